@@ -12,7 +12,7 @@ fn main() {
         for seed in 1..=3 {
             println!("acks={acks}, seed {seed}");
             let trial = run_trial(&plan, None, seed);
-            for judgement in trial.judgements.iter().filter(|it| it.verdict.is_some()) {
+            for judgement in trial.expectation_results.iter().filter(|it| it.verdict.is_some()) {
                 println!("  {}", judgement.actual);
             }
         }

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
-use retrial::testbed::checker::{Judge, Trial, Verdict};
+use retrial::testbed::checker::{Checker, Trial, Verdict};
 use retrial::testbed::plan::{Cause, Guarantee, Plan};
 use retrial::testbed::trial::{Job, sweep};
 use retrial_campaign::{Campaign, DELIVERY, QUEUES, REPLICATION, entries};
@@ -25,8 +25,8 @@ fn subjects(plan: &Plan) -> Vec<String> {
 }
 
 /// Counts each pair of guarantee and cause once per trial, so that frequent causes do not hide the others.
-fn note(trial: &Trial, past: &str, causes: &mut Causes) {
-    let judge = Judge::of(&trial.history);
+fn count_causes(trial: &Trial, label: &str, causes: &mut Causes) {
+    let judge = Checker::of(&trial.history);
     let mut seen = BTreeMap::new();
     for &guarantee in Guarantee::ALL {
         for subject in subjects(&trial.plan) {
@@ -37,13 +37,13 @@ fn note(trial: &Trial, past: &str, causes: &mut Causes) {
         }
     }
     for (broken, what) in seen {
-        let first = || format!("{} with {past}, seed {}: {what}", trial.plan.name, trial.seed);
+        let first = || format!("{} with {label}, seed {}: {what}", trial.plan.name, trial.seed);
         causes.entry(broken).or_insert_with(|| (0, first())).0 += 1;
     }
 }
 
-/// Runs a campaign with `change` applied to each plan. `past` labels the historical bug that it enables.
-fn sweep_all(campaign: &Campaign, past: &str, change: fn(&mut Plan), causes: &Mutex<Causes>) {
+/// Runs a campaign with `change` applied to each plan. `label` labels the historical bug that it enables.
+fn sweep_all(campaign: &Campaign, label: &str, change: fn(&mut Plan), causes: &Mutex<Causes>) {
     let job = |seed| {
         let mut plan = Plan::clone(&campaign.plan(seed));
         change(&mut plan);
@@ -51,7 +51,9 @@ fn sweep_all(campaign: &Campaign, past: &str, change: fn(&mut Plan), causes: &Mu
     };
     let jobs: Vec<_> = (0..TRIALS).map(job).collect();
     let threads = std::thread::available_parallelism().map_or(1, usize::from);
-    sweep(&jobs, threads, Job::run, |_, trial| note(trial, past, &mut causes.lock().unwrap()));
+    sweep(&jobs, threads, Job::run, |_, trial| {
+        count_causes(trial, label, &mut causes.lock().unwrap())
+    });
 }
 
 #[test]
@@ -62,7 +64,7 @@ fn violations_are_explained() {
     sweep_all(&REPLICATION, "nothing", |_| {}, &causes);
     sweep_all(&QUEUES, "nothing", |_| {}, &causes);
     for entry in entries() {
-        sweep_all(entry.campaign, entry.number, entry.past, &causes);
+        sweep_all(entry.campaign, entry.number, entry.restore, &causes);
     }
     let causes = causes.into_inner().unwrap();
     let all: u64 = causes.values().map(|(count, _)| count).sum();

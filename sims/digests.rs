@@ -13,12 +13,12 @@ use retrial_campaign::DELIVERY;
 use crate::standard;
 
 /// Number of generated plans whose digests are stored. Each runs with the seed that generated it.
-const DRAWN: u64 = 6;
+const GENERATED: u64 = 6;
 
 #[test]
 fn digests_equal_the_stored_ones() {
     let mut lines = vec![format!("standard 1 {}", run_trial(&standard::plan(), None, 1).digest())];
-    for seed in 0..DRAWN {
+    for seed in 0..GENERATED {
         let digest = run_trial(&DELIVERY.plan(seed), None, seed).digest();
         lines.push(format!("{} {seed} {digest}", DELIVERY.name));
     }

@@ -12,16 +12,16 @@ const TRIALS: u64 = 8;
 const SENDING_MS: u64 = 25_000;
 
 /// A dimension to scale, with its sizes in ascending order. The first size is that of the standard trial.
-struct Growth {
+struct Dimension {
     what: &'static str,
     sizes: [u32; 3],
     set: fn(&mut Plan, u32),
 }
 
-const GROWTHS: [Growth; 3] = [
-    Growth { what: "brokers", sizes: [3, 5, 9], set: brokers },
-    Growth { what: "partitions", sizes: [6, 60, 600], set: partitions },
-    Growth { what: "records", sizes: [1_000, 4_000, 16_000], set: records },
+const DIMENSIONS: [Dimension; 3] = [
+    Dimension { what: "brokers", sizes: [3, 5, 9], set: brokers },
+    Dimension { what: "partitions", sizes: [6, 60, 600], set: partitions },
+    Dimension { what: "records", sizes: [1_000, 4_000, 16_000], set: records },
 ];
 
 /// Sets the number of brokers; the quorum does not change.
@@ -49,7 +49,7 @@ fn records(plan: &mut Plan, count: u32) {
 pub fn show(standard: &Plan) {
     println!("growth of the standard trial, milliseconds of CPU");
     println!("  {:>10} {:>8} {:>9} {:>9} {:>14}", "", "", "a trial", "messages", "marginal cost");
-    for Growth { what, sizes, set } in GROWTHS {
+    for Dimension { what, sizes, set } in DIMENSIONS {
         let mut before: Option<(u32, f64)> = None;
         for size in sizes {
             let mut plan = standard.clone();
@@ -70,7 +70,7 @@ fn cost(plan: &Plan) -> (f64, u64) {
     let mut messages = 0;
     for seed in 0..TRIALS {
         let trial = black_box(run_trial(&plan.clone().into(), None, seed));
-        assert!(trial.passed(), "seed {seed}: {:?} {:?}", trial.end, trial.judgements);
+        assert!(trial.passed(), "seed {seed}: {:?} {:?}", trial.end, trial.expectation_results);
         messages += trial.messages;
     }
     (1000.0 * started.elapsed().as_secs_f64() / TRIALS as f64, messages / TRIALS)

@@ -4,7 +4,7 @@ use std::{io::Write, ops::ControlFlow, ops::RangeInclusive};
 
 use retrial::testbed::scenario::to_toml;
 use retrial_campaign::{Campaign, campaigns};
-use retrial_hunt::{FoundAnomaly, Ground, Hunt, Shard, Summary, shrink};
+use retrial_hunt::{FoundAnomaly, Hunt, SearchSpace, Shard, Summary, shrink};
 
 /// Largest acceptable fraction of unknown verdicts per guarantee. Some are inevitable: a generated plan may leave a
 /// producer or a group with nothing to do.
@@ -17,7 +17,7 @@ pub fn campaign(name: &str) -> &'static Campaign {
 
 fn hunt_of(campaign: &str, seeds: RangeInclusive<u64>) -> Hunt {
     Hunt {
-        grounds: vec![Ground::named(campaign, &[]).unwrap()],
+        spaces: vec![SearchSpace::named(campaign, &[]).unwrap()],
         seeds,
         shard: Shard { index: 0, count: 1 },
         variations: 1,
@@ -44,7 +44,7 @@ pub fn assert_no_anomaly(name: &str, summary: &Summary) {
     if let Some(first) = summary.found.iter().min_by_key(|found| found.seeds[0]) {
         let seed = first.seeds[0];
         let smallest = smallest_plan(&hunt_of(name, seed..=seed), first);
-        panic!("{}", tell(campaign(name), summary, first, &smallest));
+        panic!("{}", failure_report(campaign(name), summary, first, &smallest));
     }
 }
 
@@ -58,12 +58,17 @@ fn smallest_plan(hunt: &Hunt, found: &FoundAnomaly) -> String {
     std::fs::write(&file, to_toml(&trial.plan)).expect("the target directory is writable");
     let text = format!("{}\n  retrial run {file}\nShrinking this plan...\n", found.find);
     std::io::stderr().write_all(text.as_bytes()).expect("stderr is writable");
-    let origin = format!("From seed {} of the campaign {}.", trial.seed, found.ground);
+    let origin = format!("From seed {} of the campaign {}.", trial.seed, found.space);
     shrink(trial, found.find.clone(), threads(), |_| {}).to_file(&origin)
 }
 
 /// Formats a failure. The last line is the command that reproduces it.
-fn tell(campaign: &Campaign, summary: &Summary, first: &FoundAnomaly, smallest: &str) -> String {
+fn failure_report(
+    campaign: &Campaign,
+    summary: &Summary,
+    first: &FoundAnomaly,
+    smallest: &str,
+) -> String {
     let all =
         summary.found.iter().map(|it| format!("  seeds {:?}: {}\n", it.seeds, it.find.anomaly));
     format!(
@@ -97,14 +102,14 @@ mod tests {
     use std::collections::BTreeSet;
 
     use retrial::testbed::{plan::Guarantee, scenario::Scenario};
-    use retrial_campaign::{DELIVERY, wide_campaigns};
+    use retrial_campaign::{DELIVERY, general_campaigns};
 
     use super::*;
 
     /// A failing campaign prints its plan as a scenario file, which must load as the same plan.
     #[test]
-    fn drawn_plans_survive_their_files() {
-        for campaign in wide_campaigns() {
+    fn generated_plans_round_trip_through_toml() {
+        for campaign in general_campaigns() {
             for seed in 0..30 {
                 let plan = campaign.plan(seed);
                 let text = to_toml(&plan);
@@ -116,7 +121,7 @@ mod tests {
     }
 
     #[test]
-    fn a_find_is_told_with_its_smallest_plan_and_a_line_to_paste() {
+    fn a_failure_report_has_the_shrunk_plan_and_a_command() {
         let hunt = hunt_of("acks1-failover", 0..=9);
         let mut summary = Summary::default();
         let ended = hunt.run(0, 1, |of_seed| {
@@ -129,9 +134,12 @@ mod tests {
         });
         ended.unwrap();
         let first = &summary.found[0];
-        let told = tell(&DELIVERY, &summary, first, &smallest_plan(&hunt, first));
-        assert!(told.contains("[[step]]") && told.contains("is not in the log"), "{told}");
-        assert!(told.ends_with(&format!("hunt delivery --seeds {}\n", first.seeds[0])), "{told}");
+        let report = failure_report(&DELIVERY, &summary, first, &smallest_plan(&hunt, first));
+        assert!(report.contains("[[step]]") && report.contains("is not in the log"), "{report}");
+        assert!(
+            report.ends_with(&format!("hunt delivery --seeds {}\n", first.seeds[0])),
+            "{report}"
+        );
     }
 
     #[test]
@@ -149,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn the_same_seed_draws_the_same_plan_and_other_seeds_others() {
+    fn the_seed_determines_the_plan() {
         assert_eq!(DELIVERY.plan(7), DELIVERY.plan(7));
         let plans: BTreeSet<_> = (0..50).map(|seed| format!("{:?}", DELIVERY.plan(seed))).collect();
         assert_eq!(plans.len(), 50);

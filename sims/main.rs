@@ -11,9 +11,9 @@ use retrial_allocator as _;
 
 mod campaigns;
 mod causes;
-mod decisions;
+mod coverage;
 mod digests;
-mod drawn;
 mod hunt;
 mod seeds;
+mod settings;
 mod standard;

@@ -53,8 +53,9 @@ fn main() -> io::Result<()> {
 }
 
 fn examples() -> io::Result<Vec<PathBuf>> {
-    let folders = fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("examples"))?;
-    let entries = folders.flatten().flat_map(|folder| fs::read_dir(folder.path())).flatten();
+    let directories = fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("examples"))?;
+    let entries =
+        directories.flatten().flat_map(|directory| fs::read_dir(directory.path())).flatten();
     let mut files: Vec<PathBuf> = entries.flatten().map(|entry| entry.path()).collect();
     files.retain(|file| file.to_string_lossy().ends_with(".scenario.toml"));
     files.sort();
@@ -72,11 +73,11 @@ fn compare(file: &Path) -> io::Result<String> {
     }
     let alone = median(&real, |cost| cost.programs);
     let whole = median(&simulated, |cost| cost.retrial + cost.programs);
-    let held = median(&simulated, |cost| cost.serving + cost.programs);
+    let intercepted = median(&simulated, |cost| cost.serving + cost.programs);
     if simulated.iter().any(|cost| cost.serving == 0.0) {
         return Err(io::Error::other("retrial did not log the time that it spent on programs"));
     }
-    let cells = [held, whole].map(|time| format!("{time:.2} s | {:.2}", time / alone));
+    let cells = [intercepted, whole].map(|time| format!("{time:.2} s | {:.2}", time / alone));
     Ok(format!("{alone:.2} s | {}", cells.join(" | ")))
 }
 

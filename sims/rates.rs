@@ -63,8 +63,8 @@ fn main() {
             safe.0,
             safe.1.len() - unhealed,
         );
-        let told = |(_, what): &&(u64, String)| !what.starts_with(UNHEALED);
-        for (seed, what) in safe.1.iter().filter(told).chain(safe.1.iter().take(3)) {
+        let is_anomaly = |(_, what): &&(u64, String)| !what.starts_with(UNHEALED);
+        for (seed, what) in safe.1.iter().filter(is_anomaly).chain(safe.1.iter().take(3)) {
             eprintln!("  present {} seed {seed}: {what}", entry.campaign.name);
         }
         for (seed, what) in hits.others.iter().take(3) {
@@ -80,7 +80,7 @@ fn show(wanted: &str) {
     let entry = entries().into_iter().find(|entry| entry.number == number).expect("a known entry");
     let mut plan = Plan::clone(&entry.campaign.plan(seed));
     if parts.next() == Some("past") {
-        (entry.past)(&mut plan);
+        (entry.restore)(&mut plan);
     }
     println!("{}", to_toml(&plan));
 }
@@ -101,10 +101,10 @@ fn hits(entry: &Entry, trials: u64) -> Hits {
         let seeds = hits.run..(hits.run + 100).min(trials);
         hits.run = seeds.end;
         let found = Mutex::new((Vec::new(), Vec::new()));
-        each(seeds.collect(), entry, entry.past, |trial| {
+        run_seeds(seeds.collect(), entry, entry.restore, |trial| {
             let mut found = found.lock().unwrap();
             match &trial.end {
-                TrialEnd::Finished if breaks(trial, entry.breaks) => found.0.push(trial.seed),
+                TrialEnd::Finished if breaks(trial, entry.violates) => found.0.push(trial.seed),
                 TrialEnd::Finished => {}
                 other => {
                     found.1.push((trial.seed, format!("{other:?}").chars().take(300).collect()))
@@ -122,7 +122,7 @@ fn hits(entry: &Entry, trials: u64) -> Hits {
 /// Returns the seeds that fail without the historical bug, with the reason.
 fn anomalies(entry: &Entry, trials: u64) -> Vec<(u64, String)> {
     let found = Mutex::new(Vec::new());
-    each((0..trials).collect(), entry, keep_the_present, |trial| {
+    run_seeds((0..trials).collect(), entry, unchanged, |trial| {
         let what = match &trial.end {
             TrialEnd::Finished => broken(trial),
             TrialEnd::Broken(broken) if broken.invariant == Invariant::Heals => {
@@ -137,9 +137,9 @@ fn anomalies(entry: &Entry, trials: u64) -> Vec<(u64, String)> {
     found
 }
 
-fn keep_the_present(_: &mut Plan) {}
+fn unchanged(_: &mut Plan) {}
 
-fn each(seeds: Vec<u64>, entry: &Entry, change: fn(&mut Plan), done: impl Fn(&Trial) + Sync) {
+fn run_seeds(seeds: Vec<u64>, entry: &Entry, change: fn(&mut Plan), done: impl Fn(&Trial) + Sync) {
     let job = |seed| {
         let mut plan = Plan::clone(&entry.campaign.plan(seed));
         change(&mut plan);
@@ -152,7 +152,7 @@ fn each(seeds: Vec<u64>, entry: &Entry, change: fn(&mut Plan), done: impl Fn(&Tr
 
 /// Returns the violations that the plan does not expect.
 fn violated(trial: &Trial) -> impl Iterator<Item = (Guarantee, &Violation)> + '_ {
-    let all = trial.judgements.iter().filter(|it| !it.met).filter_map(|judgement| {
+    let all = trial.expectation_results.iter().filter(|it| !it.met).filter_map(|judgement| {
         let Some(Verdict::Violated { violations }) = &judgement.verdict else { return None };
         match &trial.plan.expectations[judgement.expectation] {
             Expectation::Guarantee { guarantee, .. } => Some((*guarantee, violations)),

@@ -26,7 +26,7 @@ fn parse(range: &str) -> Option<RangeInclusive<u64>> {
 }
 
 #[test]
-fn ranges_are_read_as_rust_writes_them() {
+fn ranges_are_parsed_in_rust_syntax() {
     assert_eq!(parse("0..=9"), Some(0..=9));
     assert_eq!(parse("5..8"), Some(5..=7));
     assert_eq!(parse("9..=5"), None);

@@ -171,8 +171,10 @@ fn measure(generator: &Path, broker: &Broker, load: &Load) -> f64 {
     let ends: Vec<Output> = ends.collect();
     let seconds = started.elapsed().as_secs_f64();
     let rates = ends.iter().map(|end| {
-        let said = String::from_utf8_lossy(&[&end.stdout[..], &end.stderr].concat()).into_owned();
-        rate(&said, load.unit).unwrap_or_else(|| panic!("{} on {}: {said}", load.name, broker.name))
+        let printed =
+            String::from_utf8_lossy(&[&end.stdout[..], &end.stderr].concat()).into_owned();
+        rate(&printed, load.unit)
+            .unwrap_or_else(|| panic!("{} on {}: {printed}", load.name, broker.name))
     });
     let first = rates.fold(0.0, f64::max);
     // A single generator reports its own rate, which excludes its start-up.
@@ -184,8 +186,9 @@ fn megabytes(load: &Load) -> f64 {
 }
 
 /// Finds the last rate in the generator's output: `159184 msgs/s and 163.01 MB/s`.
-fn rate(said: &str, unit: &str) -> Option<f64> {
-    let words: Vec<&str> = said.split(|c: char| c.is_whitespace() || "(),".contains(c)).collect();
+fn rate(printed: &str, unit: &str) -> Option<f64> {
+    let words: Vec<&str> =
+        printed.split(|c: char| c.is_whitespace() || "(),".contains(c)).collect();
     let at = words.iter().rposition(|word| *word == unit)?;
     words.get(at.checked_sub(1)?)?.parse().ok()
 }
@@ -203,8 +206,8 @@ fn serve() -> Broker {
     let mut line = String::new();
     let output = process.stdout.take().expect("it is piped");
     BufReader::new(output).read_line(&mut line).expect("the broker prints its address");
-    let said: serde_json::Value = serde_json::from_str(&line).expect("a line of JSON");
-    let address = said["listening"].as_str().expect("an address").to_owned();
+    let printed: serde_json::Value = serde_json::from_str(&line).expect("a line of JSON");
+    let address = printed["listening"].as_str().expect("an address").to_owned();
     Broker { name: "retrial", address, process, _data: data }
 }
 

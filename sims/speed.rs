@@ -31,14 +31,14 @@ fn main() {
     }
     let digest = run_trial(&plan, None, 1).digest();
     let hint = "not the digest of a debug build, or one of other sources: see sims/digests.rs";
-    assert_eq!(kept(), Some(&*digest), "{hint}");
+    assert_eq!(stored_digest(), Some(&*digest), "{hint}");
     println!("standard trial, seed 1: trace {digest}, as in a debug build");
     let started = ProcessTime::now();
     let (mut acked, mut delivered, mut messages) = (0u64, 0u64, 0u64);
     let mut virtual_time = Duration::ZERO;
     for seed in 0..TRIALS {
         let trial = run_trial(&plan, None, seed);
-        assert!(trial.passed(), "seed {seed}: {:?} {:?}", trial.end, trial.judgements);
+        assert!(trial.passed(), "seed {seed}: {:?} {:?}", trial.end, trial.expectation_results);
         virtual_time += trial.virtual_time;
         messages += trial.messages;
         for event in &trial.history.events {
@@ -62,7 +62,7 @@ fn main() {
     let rate = messages as f64 / trials;
     println!("  {:>10.0} requests per CPU-second (half of the messages)", rate / 2.0);
     println!("  {rate:>10.0} messages per CPU-second");
-    let floor = floor();
+    let floor = baseline();
     println!("floor: echo of {FRAME}-byte frames over the simulated network, empty handlers");
     println!("  {floor:>10.0} messages per CPU-second");
     println!("  {:>10.2} of the floor's rate is the trial's", rate / floor);
@@ -70,20 +70,20 @@ fn main() {
 }
 
 /// Returns the stored digest of the standard trial, which `cargo test` checks.
-fn kept() -> Option<&'static str> {
-    let kept = include_str!("snapshots/sims__digests__digests.snap");
-    kept.lines().find_map(|line| line.strip_prefix("standard 1 "))
+fn stored_digest() -> Option<&'static str> {
+    let snapshot = include_str!("snapshots/sims__digests__digests.snap");
+    snapshot.lines().find_map(|line| line.strip_prefix("standard 1 "))
 }
 
 /// Returns the baseline: messages per CPU-second of an echo server on the simulated network.
-fn floor() -> f64 {
+fn baseline() -> f64 {
     let started = ProcessTime::now();
     let done = World::run(1, WorldOptions::default(), |world| async move {
         world.add_machine("server", Default::default());
         world.add_machine("client", Default::default());
         world.start("server", |env| Box::pin(serve(env)));
-        world.start("client", |env| Box::pin(ask(env)));
-        world.ended("client").await
+        world.start("client", |env| Box::pin(echo_client(env)));
+        world.wait_for_exit("client").await
     });
     black_box(done.expect("nothing panics"));
     (2 * ECHOES) as f64 / started.elapsed().as_secs_f64()
@@ -104,11 +104,11 @@ async fn serve(env: Env) {
     }
 }
 
-async fn ask(env: Env) {
+async fn echo_client(env: Env) {
     let (sender, mut ended) = tokio::sync::mpsc::channel(CONNECTIONS);
     for _ in 0..CONNECTIONS {
         let (network, sender) = (env.network.clone(), sender.clone());
-        let ask = async move {
+        let client = async move {
             let stream = network.connect(Address::new("server", 1)).await;
             let mut stream = stream.expect("the server listens");
             let mut frame = [7; FRAME];
@@ -118,7 +118,7 @@ async fn ask(env: Env) {
             }
             sender.send(()).await.expect("the receiver is alive");
         };
-        env.tasks.spawn("ask", Box::pin(ask));
+        env.tasks.spawn("ask", Box::pin(client));
     }
     for _ in 0..CONNECTIONS {
         ended.recv().await;

@@ -41,10 +41,10 @@ pub use retrial_sim as sim;
 
 /// The system under test: Kafka's broker and clients, and the parts they are made of.
 pub mod kafka {
-    pub use retrial_behaviour as behaviour;
     pub use retrial_broker as broker;
     pub use retrial_client as client;
     pub use retrial_config as config;
+    pub use retrial_historical_bugs as historical_bugs;
     pub use retrial_log as log;
     pub use retrial_protocol as protocol;
     pub use retrial_types as types;

@@ -33,8 +33,8 @@ fn install() {
 }
 
 fn run(lesson: &str) -> Trial {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("scenarios/lessons");
-    let file = folder.join(format!("{lesson}.scenario.toml"));
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("scenarios/lessons");
+    let file = directory.join(format!("{lesson}.scenario.toml"));
     let bytes = std::fs::read(&file).unwrap();
     let overrides = [format!("run.apache-kafka={RELEASE}")];
     let scenario = Scenario::load_bytes(lesson, &file.to_string_lossy(), &bytes, &overrides);

@@ -41,7 +41,7 @@ struct Trial {
 }
 
 #[derive(Default)]
-struct Ledger {
+struct Observations {
     /// True while a cleaning or a recovery is in progress.
     begun: bool,
     /// The log before the cleaning and after each swap.
@@ -50,7 +50,7 @@ struct Ledger {
     found: Option<Contents>,
 }
 
-type Shared = Arc<Lock<Ledger>>;
+type Shared = Arc<Lock<Observations>>;
 
 fn config(segment_bytes: u32) -> Arc<TopicConfig> {
     let broker = BrokerConfig::from_settings(&Settings::new(Side::Broker)).unwrap();
@@ -98,7 +98,7 @@ fn contents(log: &Log) -> Contents {
 async fn flush(env: &Env, log: &mut Log) {
     let pending = log.begin_flush();
     let result = pending.sync().await;
-    log.flush_done(pending, result, env.clock.now()).unwrap();
+    log.complete_flush(pending, result, env.clock.now()).unwrap();
 }
 
 /// Returns a durable log with many small segments.
@@ -123,7 +123,7 @@ async fn fill(env: &Env) -> Log {
     log
 }
 
-async fn clean(log: &mut Log, ledger: &Shared) {
+async fn clean(log: &mut Log, observations: &Shared) {
     let cleanable = log.cleanable(None, NOW).unwrap();
     let limits = CleanerLimits { memory: 1 << 20, load_factor: 0.9, step_bytes: 500 };
     let mut cleaning = log.begin_cleaning(&cleanable, limits, NOW).unwrap();
@@ -134,7 +134,7 @@ async fn clean(log: &mut Log, ledger: &Shared) {
             Step::Cleaned(mut cleaned) => {
                 cleaned.store().await.unwrap();
                 let swap = log.swap_in(cleaned).unwrap();
-                ledger.lock().states.push(contents(log));
+                observations.lock().states.push(contents(log));
                 swap.finish().await.unwrap();
             }
         }
@@ -142,26 +142,26 @@ async fn clean(log: &mut Log, ledger: &Shared) {
 }
 
 /// The first process: it fills the log and cleans it.
-async fn first_life(env: Env, ledger: Shared) {
+async fn first_process(env: Env, observations: Shared) {
     let mut log = fill(&env).await;
-    ledger.lock().states.push(contents(&log));
-    ledger.lock().begun = true;
+    observations.lock().states.push(contents(&log));
+    observations.lock().begun = true;
     let start = env.clock.now();
-    clean(&mut log, &ledger).await;
+    clean(&mut log, &observations).await;
     let took = env.clock.now() - start;
-    ledger.lock().syncs = (took.as_micros() / SYNC.as_micros()) as u32;
+    observations.lock().syncs = (took.as_micros() / SYNC.as_micros()) as u32;
 }
 
 /// A later process: it records the content of the log.
-async fn later_life(env: Env, ledger: Shared) {
-    ledger.lock().begun = true;
+async fn later_process(env: Env, observations: Shared) {
+    observations.lock().begun = true;
     // A recovery point of 0 makes recovery validate every batch.
     let mut log = open(&env, Offset(0)).await;
     let found = contents(&log);
     let names = env.disk.list(DIR).unwrap();
     let temporary = |name: &String| name.ends_with("ed") || name.ends_with("swap");
     assert!(!names.iter().any(temporary), "{names:?}");
-    ledger.lock().found = Some(found.clone());
+    observations.lock().found = Some(found.clone());
     // The log can still be cleaned.
     log.set_high_watermark(log.end_offset());
     flush(&env, &mut log).await;
@@ -173,8 +173,8 @@ fn last_of_keys(contents: &Contents) -> BTreeMap<&[u8], (i64, Option<&[u8]>)> {
     contents.iter().map(|(at, key, value)| (&key[..], (*at, value.as_deref()))).collect()
 }
 
-async fn end(world: &World, loss: Loss, ledger: &Shared, during: u32) {
-    while !std::mem::take(&mut ledger.lock().begun) {
+async fn end(world: &World, loss: Loss, observations: &Shared, during: u32) {
+    while !std::mem::take(&mut observations.lock().begun) {
         world.sleep(SYNC / 10).await;
     }
     world.sleep(SYNC * during - SYNC / 2).await;
@@ -185,17 +185,17 @@ async fn end(world: &World, loss: Loss, ledger: &Shared, during: u32) {
 }
 
 /// Runs the cleaning with the crashes in `trial`, or to completion without one.
-fn run(seed: u64, trial: Option<Trial>) -> Ledger {
-    let ledger = Shared::default();
-    let outside = ledger.clone();
+fn run(seed: u64, trial: Option<Trial>) -> Observations {
+    let observations = Shared::default();
+    let outside = observations.clone();
     World::run(seed, WorldOptions::default(), |world| async move {
         world.add_machine("broker", MachineOptions::default());
         world.disk("broker").set_sync_latency(Latency::Constant(SYNC));
         let start = |later: bool| {
-            let ledger = outside.clone();
+            let observations = outside.clone();
             world.start("broker", move |env| match later {
-                false => Box::pin(first_life(env, ledger)),
-                true => Box::pin(later_life(env, ledger)),
+                false => Box::pin(first_process(env, observations)),
+                true => Box::pin(later_process(env, observations)),
             });
         };
         start(false);
@@ -207,10 +207,10 @@ fn run(seed: u64, trial: Option<Trial>) -> Ledger {
                 start(true);
             }
         }
-        world.ended("broker").await;
+        world.wait_for_exit("broker").await;
     })
     .unwrap_or_else(|crash| panic!("{trial:?}: {crash:?}"));
-    std::mem::take(&mut *ledger.lock())
+    std::mem::take(&mut *observations.lock())
 }
 
 #[test]

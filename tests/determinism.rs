@@ -20,21 +20,21 @@ fn batch(jobs: &[Job], threads: usize, run: impl Fn(&Job) -> Trial + Sync) -> Ve
 
 /// Returns the differences between trials that run alone and the same trials in batches.
 fn differences(jobs: &[Job], run: impl Fn(&Job) -> Trial + Sync) -> Vec<String> {
-    let mut told = Vec::new();
+    let mut found = Vec::new();
     let alone: Vec<Trial> = jobs.iter().map(&run).collect();
     for threads in [1, 2] {
         for (alone, batched) in alone.iter().zip(batch(jobs, threads, &run)) {
             let difference = difference(alone, &batched);
-            told.extend(difference.map(|what| format!("on {threads} threads: {what}")));
+            found.extend(difference.map(|what| format!("on {threads} threads: {what}")));
         }
     }
-    told
+    found
 }
 
 #[test]
 fn trials_are_the_same_alone_and_in_batches_on_one_and_two_threads() {
-    let told = differences(&jobs(0..24), Job::run);
-    assert!(told.is_empty(), "{}", told.join("\n"));
+    let found = differences(&jobs(0..24), Job::run);
+    assert!(found.is_empty(), "{}", found.join("\n"));
 }
 
 #[test]
@@ -48,18 +48,18 @@ fn another_seed_is_another_trial() {
 #[test]
 fn a_world_that_remembers_earlier_trials_is_seen() {
     let earlier = AtomicU64::new(0);
-    let told = differences(&jobs(0..2), |job| {
+    let found = differences(&jobs(0..2), |job| {
         let drift = earlier.fetch_add(1, Ordering::Relaxed);
         Trial { seed: job.seed, ..run_trial(&job.plan, None, job.seed + drift) }
     });
-    assert_eq!(told.len(), 4, "{told:?}");
-    assert!(told[0].contains("on 1 threads: seed 0 gave trace "), "{told:?}");
+    assert_eq!(found.len(), 4, "{found:?}");
+    assert!(found[0].contains("on 1 threads: seed 0 gave trace "), "{found:?}");
 }
 
 #[test]
 fn a_history_that_differs_in_its_last_event_is_seen() {
     let calls = AtomicU64::new(0);
-    let told = differences(&jobs(0..1), |job| {
+    let found = differences(&jobs(0..1), |job| {
         let mut trial = job.run();
         if calls.fetch_add(1, Ordering::Relaxed) > 0 {
             let last = trial.history.events.last_mut().unwrap();
@@ -67,5 +67,5 @@ fn a_history_that_differs_in_its_last_event_is_seen() {
         }
         trial
     });
-    assert_eq!(told.len(), 2, "{told:?}");
+    assert_eq!(found.len(), 2, "{found:?}");
 }

@@ -19,8 +19,8 @@ fn run(mode: &str, pause: u32, changes: &[&str]) -> Trial {
 /// As [`run`], with extra tables in the scenario.
 fn run_with(tables: &str, mode: &str, pause: u32, changes: &[&str]) -> Trial {
     let python = python();
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/programs");
-    let file = folder.join("patient.scenario.toml");
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/programs");
+    let file = directory.join("patient.scenario.toml");
     let mut overrides = vec![
         format!("groups.billing.program=['{}', 'patient.py']", python.display()),
         format!("groups.billing.env.MODE={mode}"),
@@ -49,7 +49,7 @@ fn endings(trial: &Trial) -> Vec<String> {
 
 #[test]
 #[ignore = "needs Python"]
-fn a_trial_waits_for_work_in_hand_and_no_longer() {
+fn a_trial_waits_for_work_in_progress_and_no_longer() {
     // The mode, its pause, the number of charges, and the latest end in seconds.
     let table = [
         ("prompt", 0, 3, 20),

@@ -10,7 +10,7 @@ use crate::clients::environment::{prepared, require, run, which};
 
 /// An example: its directory, and the command that builds it.
 struct Example {
-    folder: String,
+    directory: String,
     command: String,
 }
 
@@ -23,15 +23,15 @@ fn examples(home: &Path) -> Vec<Example> {
         let columns: Vec<&str> =
             row.trim_matches('|').split(" | ").map(|text| text.trim().trim_matches('`')).collect();
         let command = columns.last().expect("a row has columns");
-        Example { folder: columns[0].to_owned(), command: (*command).to_owned() }
+        Example { directory: columns[0].to_owned(), command: (*command).to_owned() }
     });
     examples.collect()
 }
 
 /// Collects a directory's files, except for build output.
-fn sources(folder: &Path, found: &mut Vec<PathBuf>) {
+fn sources(directory: &Path, found: &mut Vec<PathBuf>) {
     let mut entries: Vec<_> =
-        fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()).collect();
+        fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path()).collect();
     entries.sort();
     for path in entries {
         let is_made = ["target", "bin", "node_modules"].iter().any(|made| path.ends_with(made));
@@ -65,13 +65,13 @@ fn copy(home: &Path, files: &[&Path], directory: &Path) -> io::Result<()> {
 
 /// Copies an example into the target directory and builds it there. Changing only a scenario does not rebuild it.
 fn prepare(home: &Path, example: &Example) -> Result<PathBuf, String> {
-    let home = home.join(&example.folder);
+    let home = home.join(&example.directory);
     let mut files = Vec::new();
     sources(&home, &mut files);
     let is_scenario = |file: &&Path| file.to_string_lossy().ends_with(".scenario.toml");
     let (scenarios, programs): (Vec<&Path>, Vec<&Path>) =
         files.iter().map(PathBuf::as_path).partition(is_scenario);
-    let directory = prepared(&format!("example-{}", example.folder), &programs, |directory| {
+    let directory = prepared(&format!("example-{}", example.directory), &programs, |directory| {
         copy(&home, &programs, directory).map_err(|error| error.to_string())?;
         if example.command.starts_with("pip ") {
             run(Command::new("python3").args(["-m", "venv"]).arg(directory.join("venv")))?;
@@ -88,14 +88,14 @@ fn prepare(home: &Path, example: &Example) -> Result<PathBuf, String> {
 }
 
 #[test]
-fn the_readme_lists_every_folder_of_examples() {
+fn the_readme_lists_every_directory_of_examples() {
     let home = Path::new(env!("CARGO_MANIFEST_DIR")).join("examples");
-    let mut listed: Vec<_> = examples(&home).iter().map(|row| home.join(&row.folder)).collect();
+    let mut listed: Vec<_> = examples(&home).iter().map(|row| home.join(&row.directory)).collect();
     let entries = fs::read_dir(&home).unwrap().map(|entry| entry.unwrap().path());
-    let mut folders: Vec<_> = entries.filter(|path| path.is_dir()).collect();
+    let mut directories: Vec<_> = entries.filter(|path| path.is_dir()).collect();
     listed.sort();
-    folders.sort();
-    assert_eq!(listed, folders);
+    directories.sort();
+    assert_eq!(listed, directories);
 }
 
 /// Runs the scenarios of a built example. The error holds the full output of `retrial`.
@@ -114,8 +114,8 @@ fn run_seeds(directory: &Path, seeds: &str) -> Result<(), String> {
         .env("PATH", search_path(directory))
         .output()
         .unwrap();
-    let told = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
-    if output.status.success() { Ok(()) } else { Err(told) }
+    let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    if output.status.success() { Ok(()) } else { Err(printed) }
 }
 
 /// This is also the test of `thread-switches`: one variant shows that the race needs them.
@@ -131,30 +131,30 @@ fn the_java_producer_uses_a_sequence_number_twice() {
     run_found("sequence-reused", "1..=1");
 }
 
-fn run_found(folder: &str, seeds: &str) {
+fn run_found(directory: &str, seeds: &str) {
     let home = Path::new(env!("CARGO_MANIFEST_DIR")).join("scenarios/found");
-    let found = Example { folder: folder.into(), command: "mvn -q package".into() };
+    let found = Example { directory: directory.into(), command: "mvn -q package".into() };
     let directory = require("Java 17 with Maven", prepare(&home, &found));
-    run_scenarios(&directory, seeds).unwrap_or_else(|told| panic!("\n{told}"));
+    run_scenarios(&directory, seeds).unwrap_or_else(|printed| panic!("\n{printed}"));
 }
 
 #[test]
 #[ignore = "needs Python, Java, Maven, Node.js, Go and librdkafka"]
-fn each_example_shows_its_bug_and_its_cure() {
+fn each_example_shows_its_bug_and_its_fix() {
     let home = Path::new(env!("CARGO_MANIFEST_DIR")).join("examples");
     let mut failed = String::new();
     for example in examples(&home) {
         let directory = match prepare(&home, &example) {
             Ok(directory) => directory,
             Err(why) => {
-                failed.push_str(&format!("{} cannot be built: {why}\n", example.folder));
+                failed.push_str(&format!("{} cannot be built: {why}\n", example.directory));
                 continue;
             }
         };
         // A Java program takes seconds to start.
         let seeds = if example.command.starts_with("mvn ") { "1..=1" } else { "1..=2" };
-        if let Err(told) = run_scenarios(&directory, seeds) {
-            failed.push_str(&format!("{}:\n{told}\n", example.folder));
+        if let Err(printed) = run_scenarios(&directory, seeds) {
+            failed.push_str(&format!("{}:\n{printed}\n", example.directory));
         }
     }
     assert!(failed.is_empty(), "\n{failed}");

@@ -68,14 +68,14 @@ struct Written {
 
 /// The expected state, recorded outside of the machine.
 #[derive(Default)]
-struct Ledger {
+struct Model {
     batches: Vec<Written>,
     /// The offset below which the log reported all records as durable.
     synced: i64,
     recoveries: Vec<Recovery>,
 }
 
-impl Ledger {
+impl Model {
     fn values(&self) -> Vec<Vec<u8>> {
         self.batches.iter().flat_map(|batch| batch.values.clone()).collect()
     }
@@ -86,7 +86,7 @@ impl Ledger {
     }
 }
 
-type Shared = Arc<Lock<Ledger>>;
+type Shared = Arc<Lock<Model>>;
 
 fn config(trial: &Trial) -> TopicConfig {
     let broker = BrokerConfig::from_settings(&Settings::new(Side::Broker)).unwrap();
@@ -154,15 +154,15 @@ fn contents(log: &Log) -> Vec<Vec<u8>> {
 }
 
 /// Compares the log with the expected contents, and removes from those whatever a power loss destroyed.
-fn check(log: &mut Log, recovery: Recovery, last_end: Option<End>, ledger: &Shared) {
-    let mut known = ledger.lock();
+fn check(log: &mut Log, recovery: Recovery, last_end: Option<End>, model: &Shared) {
+    let mut known = model.lock();
     let found = contents(log);
     let expected = known.values();
     assert!(expected.starts_with(&found), "the log is a prefix of what was written");
     assert!(found.len() as i64 >= known.synced, "what was synced is there");
     if last_end.is_some_and(|end| end != End::PowerLoss) {
         assert_eq!(found.len(), expected.len(), "neither a kill nor a clean end loses anything");
-        assert_eq!(recovery.cut, None);
+        assert_eq!(recovery.truncated, None);
     }
     let mut offset = 0;
     known.batches.retain(|batch| {
@@ -175,7 +175,7 @@ fn check(log: &mut Log, recovery: Recovery, last_end: Option<End>, ledger: &Shar
 }
 
 /// Checks that the log recognises the last batches of a producer, and does not append them twice.
-fn check_duplicates(log: &mut Log, known: &Ledger) {
+fn check_duplicates(log: &mut Log, known: &Model) {
     let end = log.end_offset();
     let mut after = end.0;
     let mut seen = SortedMap::<i64, usize>::new();
@@ -204,12 +204,12 @@ async fn write(
     trial: Trial,
     last_end: Option<End>,
     stop_after: Option<Duration>,
-    ledger: Shared,
+    model: Shared,
 ) {
     let (mut log, recovery) = open(&env, &trial).await;
-    check(&mut log, recovery, last_end, &ledger);
-    let mut sequences = ledger.lock().next_sequences();
-    let round = ledger.lock().recoveries.len();
+    check(&mut log, recovery, last_end, &model);
+    let mut sequences = model.lock().next_sequences();
+    let round = model.lock().recoveries.len();
     let mut rng = env.rng.stream(&format!("writer-{round}"));
     let stop = stop_after.map(|after| env.clock.now() + after);
     while stop.is_none_or(|stop| env.clock.now() < stop) {
@@ -223,15 +223,15 @@ async fn write(
         let batch = build(&written, env.clock.wall_time().0);
         let info = append(&mut log, &batch, env.clock.wall_time());
         assert_eq!(info.outcome, Outcome::Appended);
-        ledger.lock().batches.push(written);
+        model.lock().batches.push(written);
         let mut due = log.due_flush();
         if info.must_flush || (due.is_none() && rng.random_range(0..12) == 0) {
             due = Some(log.begin_flush());
         }
         if let Some(pending) = due {
             let result = pending.sync().await;
-            log.flush_done(pending, result, env.clock.now()).unwrap();
-            ledger.lock().synced = log.recovery_point().0;
+            log.complete_flush(pending, result, env.clock.now()).unwrap();
+            model.lock().synced = log.recovery_point().0;
             // The broker does this once a minute.
             if rng.random_range(0..3) == 0 {
                 store_recovery_point(&env, &log).await;
@@ -242,7 +242,7 @@ async fn write(
     }
     let pending = log.close_clean().unwrap();
     let result = pending.sync().await;
-    log.flush_done(pending, result, env.clock.now()).unwrap();
+    log.complete_flush(pending, result, env.clock.now()).unwrap();
     store_recovery_point(&env, &log).await;
     write_atomically(env.disk.as_ref(), CLEAN, b"").await.unwrap();
 }
@@ -253,20 +253,20 @@ async fn store_recovery_point(env: &Env, log: &Log) {
 }
 
 fn run(trial: Trial) -> Vec<Recovery> {
-    let ledger = Shared::default();
-    let outside = ledger.clone();
+    let model = Shared::default();
+    let outside = model.clone();
     World::run(trial.seed, WorldOptions::default(), |world| async move {
         world.add_machine("broker", MachineOptions::default());
         let mut last_end = None;
         for &(end, after) in &trial.ends {
-            let (trial, ledger) = (trial.clone(), outside.clone());
+            let (trial, model) = (trial.clone(), outside.clone());
             let after = Duration::from_micros(after);
             let stop_after = (end == End::CleanThenPowerLoss).then_some(after);
             world.start("broker", move |env| {
-                Box::pin(write(env, trial, last_end, stop_after, ledger))
+                Box::pin(write(env, trial, last_end, stop_after, model))
             });
             match end {
-                End::CleanThenPowerLoss => drop(world.ended("broker").await),
+                End::CleanThenPowerLoss => drop(world.wait_for_exit("broker").await),
                 _ => world.sleep(after).await,
             }
             match end {
@@ -275,17 +275,17 @@ fn run(trial: Trial) -> Vec<Recovery> {
             }
             last_end = Some(end);
         }
-        let (trial, ledger) = (trial.clone(), outside.clone());
+        let (trial, model) = (trial.clone(), outside.clone());
         world.start("broker", move |env| {
             Box::pin(async move {
                 let (mut log, recovery) = open(&env, &trial).await;
-                check(&mut log, recovery, last_end, &ledger);
+                check(&mut log, recovery, last_end, &model);
             })
         });
-        world.ended("broker").await;
+        world.wait_for_exit("broker").await;
     })
     .unwrap_or_else(|crash| panic!("{crash:?}"));
-    std::mem::take(&mut ledger.lock().recoveries)
+    std::mem::take(&mut model.lock().recoveries)
 }
 
 proptest! {
@@ -310,7 +310,7 @@ fn power_losses_tear_tails() {
     let recoveries: Vec<_> = (0..20).flat_map(|seed| run(trial(seed))).collect();
     let scanned: u64 = recoveries.iter().map(|recovery| recovery.batches_scanned).sum();
     assert!(scanned > 500, "{scanned} batches");
-    assert!(recoveries.iter().any(|recovery| recovery.cut.is_some_and(|cut| cut.bytes > 0)));
+    assert!(recoveries.iter().any(|recovery| recovery.truncated.is_some_and(|cut| cut.bytes > 0)));
     assert!(recoveries.iter().any(|recovery| recovery.segments_deleted > 0));
     assert!(recoveries.iter().any(|recovery| recovery.snapshot.is_some()));
 }

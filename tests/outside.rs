@@ -56,9 +56,9 @@ fn a_project_of_somebody_else_runs_scenarios_without_flags_for_its_build() {
     let mut cargo = Command::new(env!("CARGO"));
     cargo.args(["test", "--offline", "--lib"]).current_dir(home.path());
     let output = cargo.env("RETRIAL", env!("CARGO_BIN_EXE_retrial")).output().unwrap();
-    let told = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
-    assert!(told.contains("test holds ... ok"), "{told}");
-    assert!(told.contains("test breaks ... FAILED"), "{told}");
-    assert!(told.contains("lost.scenario.toml failed"), "{told}");
-    assert!(told.contains("expected = 11, but it was 10"), "{told}");
+    let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    assert!(printed.contains("test holds ... ok"), "{printed}");
+    assert!(printed.contains("test breaks ... FAILED"), "{printed}");
+    assert!(printed.contains("lost.scenario.toml failed"), "{printed}");
+    assert!(printed.contains("expected = 11, but it was 10"), "{printed}");
 }

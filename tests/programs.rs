@@ -38,9 +38,9 @@ fn run_with(more: &str, overrides: &[&str], seed: u64) -> Trial {
 }
 
 /// Returns the program's output, the calls to the service, and how the program exited.
-fn told(trial: &Trial) -> Vec<String> {
+fn outputs(trial: &Trial) -> Vec<String> {
     let events = trial.history.events.iter();
-    let told = events.filter_map(|event| match event.kind.program() {
+    let outputs = events.filter_map(|event| match event.kind.program() {
         Some(ProgramEvent::Printed { line }) => Some(line.to_string()),
         Some(ProgramEvent::Called { request, has_worked, .. }) => {
             Some(format!("{request}, {}", if *has_worked { "done" } else { "failed" }))
@@ -50,15 +50,15 @@ fn told(trial: &Trial) -> Vec<String> {
             _ => None,
         },
     });
-    told.collect()
+    outputs.collect()
 }
 
 #[test]
 #[ignore = "needs Python"]
 fn a_program_lives_in_virtual_time_and_repeats_itself() {
     let trial = run(&[], 1);
-    let told = told(&trial);
-    let [calls @ .., after, end] = told.as_slice() else { panic!("{told:?}") };
+    let outputs = outputs(&trial);
+    let [calls @ .., after, end] = outputs.as_slice() else { panic!("{outputs:?}") };
     let charged = |number| format!("charged {number} 201");
     let called = || "POST /charges, done".to_owned();
     assert_eq!(calls, [called(), charged(0), called(), charged(1), called(), charged(2)]);
@@ -66,32 +66,32 @@ fn a_program_lives_in_virtual_time_and_repeats_itself() {
     assert!(after.starts_with("after 153 s, with "), "{after}");
     assert!(end.starts_with("the program ended with exit code 3"), "{end}");
     assert_eq!(difference(&trial, &run(&[], 1)), None);
-    assert_ne!(self::told(&run(&[], 2)), told, "another seed has other random numbers");
+    assert_ne!(self::outputs(&run(&[], 2)), outputs, "another seed has other random numbers");
 }
 
 #[test]
 #[ignore = "needs Python"]
 fn a_service_that_fails_has_done_no_work() {
     let trial = run(&["services.payments.fails=1.0"], 1);
-    let told = told(&trial);
-    assert_eq!(told[0], "POST /charges, failed");
-    let end = told.last().unwrap();
+    let outputs = outputs(&trial);
+    assert_eq!(outputs[0], "POST /charges, failed");
+    let end = outputs.last().unwrap();
     assert!(end.contains("exit code 1") && end.contains("HTTP Error 500"), "{end}");
 }
 
 #[test]
 #[ignore = "needs Python"]
 fn a_service_that_rejects_a_call_has_done_no_work() {
-    assert_eq!(told(&run(&["services.payments.status=409"], 1))[0], "POST /charges, failed");
+    assert_eq!(outputs(&run(&["services.payments.status=409"], 1))[0], "POST /charges, failed");
 }
 
 #[test]
 #[ignore = "needs Python"]
-fn a_lost_answer_is_told_after_the_work() {
+fn a_lost_response_is_reported_after_the_work() {
     let trial = run(&["services.payments.loses-responses=1.0"], 1);
-    let told = told(&trial);
-    assert_eq!(told[..2], ["POST /charges, done", "payments did not answer its call"]);
-    let end = told.last().unwrap();
+    let outputs = outputs(&trial);
+    assert_eq!(outputs[..2], ["POST /charges, done", "payments did not answer its call"]);
+    let end = outputs.last().unwrap();
     assert!(end.contains("exit code 1") && end.contains("RemoteDisconnected"), "{end}");
 }
 
@@ -102,9 +102,12 @@ fn a_program_does_the_same_in_real_time() {
         &["run.real-time=true", "producers.shop.program=[\"python3\", \"charge.py\", \"0.1\"]"],
         1,
     );
-    let told = told(&trial);
-    assert_eq!(told[..2], ["POST /charges, done", "charged 0 201"], "{told:?}");
-    assert!(told.last().unwrap().starts_with("the program ended with exit code 3"), "{told:?}");
+    let outputs = outputs(&trial);
+    assert_eq!(outputs[..2], ["POST /charges, done", "charged 0 201"], "{outputs:?}");
+    assert!(
+        outputs.last().unwrap().starts_with("the program ended with exit code 3"),
+        "{outputs:?}"
+    );
 }
 
 #[test]
@@ -156,7 +159,7 @@ fn a_program_that_never_starts_is_a_set_up_error_unless_a_fault_explains_it() {
     }
     let crash = "[[step]]\nat = '1s'\ndo = 'crash'\nnode = 'payments'\n";
     let trial = run_with(crash, &["producers.shop.start='2s'"], 1);
-    assert!(told(&trial).last().unwrap().contains("exit code 1"), "{:?}", told(&trial));
+    assert!(outputs(&trial).last().unwrap().contains("exit code 1"), "{:?}", outputs(&trial));
     assert_eq!(trial.end, TrialEnd::Finished);
 }
 
@@ -166,7 +169,7 @@ fn a_jvm_can_write_temporary_files_and_their_path_is_not_recorded() {
     require("a JDK", environment::run(Command::new("javac").arg("-version")));
     let script = "cd tmp && java -XX:TieredStopAtLevel=1 ../Temporary.java";
     let trial = run(&[&format!("producers.shop.program=['sh', '-c', '{script}']")], 1);
-    assert_eq!(told(&trial), ["created"]);
+    assert_eq!(outputs(&trial), ["created"]);
 }
 
 /// Starts a server that echoes a line in upper case after a third of a real second, and returns its port.
@@ -194,9 +197,9 @@ fn a_real_server_is_reached_only_if_the_file_names_it() {
         "producers.shop.program=['python3', 'ask.py', 'localhost:{port}', 'payments:{port}']"
     );
     let forbidden = run(&[&program], 1);
-    assert_eq!(told(&forbidden), ["ConnectionRefusedError", "ConnectionRefusedError"]);
+    assert_eq!(outputs(&forbidden), ["ConnectionRefusedError", "ConnectionRefusedError"]);
     let allowed = run(&[&program, &format!("services.payments.real=localhost:{port}")], 1);
-    assert_eq!(told(&allowed), ["HELLO LOCALHOST", "HELLO PAYMENTS"]);
+    assert_eq!(outputs(&allowed), ["HELLO LOCALHOST", "HELLO PAYMENTS"]);
     let mut events = allowed.history.events.iter();
     assert!(events.any(|it| matches!(it.kind.program(), Some(ProgramEvent::Escaped { .. }))));
 }
@@ -207,7 +210,7 @@ fn endless_output_ends_a_program_in_both_kinds_of_time() {
     for time in ["run.real-time=false", "run.real-time=true"] {
         let trial = run(&[time, "producers.shop.program=['yes']"], 1);
         assert!(trial.history.events.len() < 300_000);
-        assert!(told(&trial).last().unwrap().starts_with("it printed more than"));
+        assert!(outputs(&trial).last().unwrap().starts_with("it printed more than"));
     }
 }
 
@@ -256,7 +259,7 @@ fn no_process_of_a_program_outlives_a_killed_run() {
 #[ignore = "needs Linux 5.19 and ptrace"]
 fn a_container_needs_real_time() {
     let trial = run(&["producers.shop.program=['docker', 'run', 'shop']"], 1);
-    assert_eq!(told(&trial), ["a container runs only in real time: add --real-time"]);
+    assert_eq!(outputs(&trial), ["a container runs only in real time: add --real-time"]);
 }
 
 /// Makes an image without files, so that no registry is needed. The container gets this computer's programs.
@@ -282,9 +285,9 @@ fn pauses_and_crashes_reach_a_docker_container() {
         &["run.real-time=true", "run.end=19s", "producers.shop.env.SHOP={member}", &program],
         1,
     );
-    let told = told(&trial);
-    assert_eq!(told[1], "shop", "{told:?}");
-    let seconds: Vec<u64> = told.iter().filter_map(|line| line.parse().ok()).collect();
+    let outputs = outputs(&trial);
+    assert_eq!(outputs[1], "shop", "{outputs:?}");
+    let seconds: Vec<u64> = outputs.iter().filter_map(|line| line.parse().ok()).collect();
     assert!(seconds.windows(2).any(|pair| pair[1] - pair[0] >= 3), "{seconds:?}");
     assert!(!is_running(script));
 }

@@ -19,8 +19,8 @@ const FIRST_SEEDS: u64 = 5;
 const MIN_FAULT_SCENARIOS: usize = 3_000;
 
 /// Collects all scenario files below a directory, sorted.
-fn files(folder: &Path, found: &mut Vec<PathBuf>) {
-    let mut entries: Vec<_> = folder.read_dir().unwrap().map(|it| it.unwrap().path()).collect();
+fn files(directory: &Path, found: &mut Vec<PathBuf>) {
+    let mut entries: Vec<_> = directory.read_dir().unwrap().map(|it| it.unwrap().path()).collect();
     entries.sort();
     for path in entries {
         if path.is_dir() {
@@ -124,7 +124,7 @@ fn check_files(filter: &str, seeds_of: impl Fn(&Path, &Scenario) -> Vec<u64>) ->
     );
     // Unlike `eprintln!`, this is not captured by the test harness.
     std::io::stderr().write_all(line.as_bytes()).unwrap();
-    let failed: Vec<String> = tallies.iter().filter(|tally| !tally.passed()).map(tell).collect();
+    let failed: Vec<String> = tallies.iter().filter(|tally| !tally.passed()).map(render).collect();
     assert!(failed.is_empty(), "\n{}", failed.join("\n"));
     with_faults
 }
@@ -161,7 +161,7 @@ fn the_game_is_lost_at_first_and_won_with_five_changes_and_no_fewer() {
     };
     assert!(!played(&[], SEEDS_TO_LOSE).passed());
     let won = played(&WINNING, SEEDS_TO_WIN);
-    assert!(won.passed(), "{}", tell(&won));
+    assert!(won.passed(), "{}", render(&won));
     for left_out in 0..WINNING.len() {
         let mut changes = WINNING.to_vec();
         let change = changes.remove(left_out);
@@ -173,7 +173,7 @@ fn the_game_is_lost_at_first_and_won_with_five_changes_and_no_fewer() {
 }
 
 /// Returns the failure and the command that repeats it.
-fn tell(tally: &Tally) -> String {
+fn render(tally: &Tally) -> String {
     let variant = tally.variant.as_deref().unwrap_or("base");
     let mut text =
         format!("{} ({variant}): {} of {} seeds\n", tally.name, tally.failed, tally.runs);

@@ -7,7 +7,7 @@ use std::{
     process::Command,
 };
 
-use crate::bug::{Bug, planted};
+use crate::mutant::{Mutant, mutate};
 
 /// The files and directories that a build reads. Cargo finds `.cargo` above the copy.
 const COPIED: [&str; 7] =
@@ -19,15 +19,15 @@ const TYPES: &str = "src/kafka/types";
 ///
 /// # Errors
 /// Has a line for each file whose mutants no longer apply.
-pub fn changed_files(root: &Path, bugs: &[Bug]) -> Result<BTreeMap<PathBuf, String>, String> {
-    let mut by_file: BTreeMap<PathBuf, Vec<&Bug>> = BTreeMap::new();
-    for bug in bugs {
-        by_file.entry(Path::new("src/kafka").join(&bug.file)).or_default().push(bug);
+pub fn changed_files(root: &Path, mutants: &[Mutant]) -> Result<BTreeMap<PathBuf, String>, String> {
+    let mut by_file: BTreeMap<PathBuf, Vec<&Mutant>> = BTreeMap::new();
+    for mutant in mutants {
+        by_file.entry(Path::new("src/kafka").join(&mutant.file)).or_default().push(mutant);
     }
     let mut files = BTreeMap::new();
     let mut problems = Vec::new();
-    for (file, bugs) in by_file {
-        match read(&root.join(&file)).and_then(|text| planted(&text, &bugs)) {
+    for (file, mutants) in by_file {
+        match read(&root.join(&file)).and_then(|text| mutate(&text, &mutants)) {
             Ok(text) => drop(files.insert(file, text)),
             Err(problem) => problems.push(problem),
         }
@@ -48,8 +48,8 @@ fn read(file: &Path) -> Result<String, String> {
 ///
 /// # Errors
 /// If a mutant does not apply, a file cannot be written, or cargo fails.
-pub fn build(root: &Path, bugs: &[Bug]) -> Result<PathBuf, String> {
-    let changed = changed_files(root, bugs)?;
+pub fn build(root: &Path, mutants: &[Mutant]) -> Result<PathBuf, String> {
+    let changed = changed_files(root, mutants)?;
     let copy = root.join("target/planted");
     for path in COPIED {
         mirror(root, &copy, Path::new(path), &changed)

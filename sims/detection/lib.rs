@@ -4,7 +4,7 @@
 //! | file | purpose |
 //! |---|---|
 //! | `bugs/` | the mutants: for each a description, the original code and the mutated code |
-//! | `bug` | reads them, and inserts them into the text of a source file |
+//! | `mutant` | reads them, and inserts them into the text of a source file |
 //! | `switch` | enables one mutant at run time |
 //! | `copy` | creates and builds the copy |
 //! | `program` | runs one seed with the copy's binary |
@@ -15,9 +15,9 @@
 // This crate runs no trial: it reads files, and starts processes.
 #![allow(clippy::disallowed_methods)]
 
-mod bug;
 mod copy;
 mod measure;
+mod mutant;
 mod program;
 mod search;
 #[allow(dead_code, reason = "the copy calls its functions")]

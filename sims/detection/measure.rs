@@ -8,10 +8,10 @@ use std::{
 
 use clap::Parser;
 
-use crate::bug::{Bug, bugs};
 use crate::copy::build;
-use crate::program::{Grounds, Program};
-use crate::search::{Baseline, Search, baseline, of_past, of_planted, on_all_cores};
+use crate::mutant::{Mutant, load_mutants};
+use crate::program::{Program, Targets};
+use crate::search::{Baseline, Search, baseline, of_historical_bug, of_mutant, on_all_cores};
 use crate::table::{Row, section};
 
 /// Inserts mutants into a copy of the project, and measures how soon a hunt finds each
@@ -59,23 +59,23 @@ pub fn run_benchmark() -> ExitCode {
 fn measure(options: Options) -> Result<(), String> {
     let here = Path::new(env!("CARGO_MANIFEST_DIR"));
     let root = here.ancestors().nth(2).expect("this crate is two directories deep");
-    let mut bugs = bugs(&here.join("bugs"))?;
-    let program = Program { path: build(root, &bugs)? };
-    let Grounds { campaigns, mut past } = program.grounds()?;
+    let mut mutants = load_mutants(&here.join("bugs"))?;
+    let program = Program { path: build(root, &mutants)? };
+    let Targets { campaigns, historical: mut past } = program.targets()?;
     if let Some(unknown) = options.names.iter().find(|name| {
         !["planted", "past"].contains(&name.as_str())
-            && bugs.iter().all(|bug| bug.name != **name)
+            && mutants.iter().all(|mutant| mutant.name != **name)
             && past.iter().all(|(number, _)| number != *name)
     }) {
         return Err(format!("`{unknown}` is neither in sims/detection/bugs nor in `hunt --list`"));
     }
-    bugs.retain(|bug| options.chooses(&bug.name, "planted"));
+    mutants.retain(|mutant| options.chooses(&mutant.name, "planted"));
     past.retain(|(number, _)| options.chooses(number, "past"));
 
     let bench = Bench { options, program, out: root.join("target/planted/finds") };
-    let baseline = if bugs.is_empty() { Baseline::new() } else { bench.baseline(&campaigns)? };
-    let planted = on_all_cores(&bugs, |bug| bench.planted(bug, &baseline));
-    let past = on_all_cores(&past, |(number, name)| bench.past(number, name));
+    let baseline = if mutants.is_empty() { Baseline::new() } else { bench.baseline(&campaigns)? };
+    let planted = on_all_cores(&mutants, |mutant| bench.mutant(mutant, &baseline));
+    let past = on_all_cores(&past, |(number, name)| bench.historical(number, name));
     let mut problems = false_alarms(&baseline);
     for (kind, what, rows) in [("planted", "mutants", planted), ("past", "historical bugs", past)] {
         let file = here.join(format!("results/{kind}.md"));
@@ -97,14 +97,15 @@ fn measure(options: Options) -> Result<(), String> {
 }
 
 fn false_alarms(baseline: &Baseline) -> Vec<String> {
-    let red = baseline.iter().filter_map(|(seed, run)| Some((seed, run.find.as_ref()?)));
-    red.map(|(seed, find)| {
-        format!(
-            "fails without a mutant: retrial hunt {} --seeds {}: {}",
-            seed.ground, seed.number, find.what
-        )
-    })
-    .collect()
+    let failing = baseline.iter().filter_map(|(seed, run)| Some((seed, run.find.as_ref()?)));
+    failing
+        .map(|(seed, find)| {
+            format!(
+                "fails without a mutant: retrial hunt {} --seeds {}: {}",
+                seed.target, seed.number, find.what
+            )
+        })
+        .collect()
 }
 
 impl Options {
@@ -135,18 +136,19 @@ impl Bench {
         Ok(baseline)
     }
 
-    fn planted(&self, bug: &Bug, baseline: &Baseline) -> Row {
-        let search = of_planted(&self.program, baseline, &bug.name, self.options.finds);
-        let reached = baseline.iter().filter(|(_, run)| run.places.contains(&bug.name)).count();
+    fn mutant(&self, mutant: &Mutant, baseline: &Baseline) -> Row {
+        let search = of_mutant(&self.program, baseline, &mutant.name, self.options.finds);
+        let reached = baseline.iter().filter(|(_, run)| run.places.contains(&mutant.name)).count();
         Row {
-            causes: Some(bug.causes.clone()),
+            causes: Some(mutant.causes.clone()),
             reached: Some(reached as f64 / baseline.len() as f64),
-            ..self.row(&bug.name, Some(bug), search)
+            ..self.row(&mutant.name, Some(mutant), search)
         }
     }
 
-    fn past(&self, number: &str, name: &str) -> Row {
-        let search = of_past(&self.program, number, self.options.trials, self.options.finds);
+    fn historical(&self, number: &str, name: &str) -> Row {
+        let search =
+            of_historical_bug(&self.program, number, self.options.trials, self.options.finds);
         self.row(&format!("{number}-{name}"), None, search)
     }
 
@@ -156,22 +158,22 @@ impl Bench {
     }
 
     /// Shrinks the first finding, and prints the command that reproduces each finding to stderr.
-    fn row(&self, name: &str, bug: Option<&Bug>, search: Search) -> Row {
-        let story = bug.map(|bug| format!(". {}", bug.description)).unwrap_or_default();
-        let bug = bug.map(|bug| bug.name.as_str());
-        let switch = bug.map(|bug| format!("RETRIAL_PLANTED={bug} ")).unwrap_or_default();
-        let mut told =
+    fn row(&self, name: &str, mutant: Option<&Mutant>, search: Search) -> Row {
+        let story = mutant.map(|mutant| format!(". {}", mutant.description)).unwrap_or_default();
+        let mutant = mutant.map(|mutant| mutant.name.as_str());
+        let switch = mutant.map(|mutant| format!("RETRIAL_PLANTED={mutant} ")).unwrap_or_default();
+        let mut reported =
             format!("{name}: {} findings in {} trials{story}", search.hits.len(), search.trials);
         for hit in &search.hits {
             let program = "target/planted/target/debug/retrial";
-            told.push_str(&format!(
+            reported.push_str(&format!(
                 "\n  {}\n    {switch}{program} hunt {} --seeds {}",
-                hit.find.what, hit.seed.ground, hit.seed.number
+                hit.find.what, hit.seed.target, hit.seed.number
             ));
         }
-        eprintln!("{told}");
+        eprintln!("{reported}");
         let first = search.hits.first().filter(|_| self.is_shrunk(name));
-        let shrunk = first.map(|hit| self.program.shrink(&hit.seed, bug, &self.out.join(name)));
+        let shrunk = first.map(|hit| self.program.shrink(&hit.seed, mutant, &self.out.join(name)));
         let shrunk = shrunk.and_then(|run| Some((run.steps?, run.seconds)));
         Row { name: name.to_owned(), search, shrunk, ..Row::default() }
     }

@@ -13,8 +13,8 @@ use crate::switch::{REACHED, VARIABLE};
 
 /// Limits the CPU time and the memory of a seed, runs it, and prints its CPU time.
 const SHELL: &str = r#"ulimit -t "$1"; ulimit -v 8000000; shift; "$@"; times"#;
-const SECONDS_OF_A_SEED: &str = "60";
-const SECONDS_OF_SHRINKING: &str = "600";
+const SEED_CPU_SECONDS: &str = "60";
+const SHRINK_CPU_SECONDS: &str = "600";
 
 /// The copy's `retrial` binary.
 pub struct Program {
@@ -23,18 +23,18 @@ pub struct Program {
 }
 
 /// What a hunt can target.
-pub struct Grounds {
+pub struct Targets {
     /// The names of the general campaigns.
     pub campaigns: Vec<String>,
     /// The numbers and names of the historical bugs.
-    pub past: Vec<(String, String)>,
+    pub historical: Vec<(String, String)>,
 }
 
 /// One seed of one campaign or historical bug.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct Seed {
     /// The name that `retrial hunt` takes.
-    pub ground: String,
+    pub target: String,
     /// The seed.
     pub number: u64,
 }
@@ -70,7 +70,7 @@ impl Program {
     ///
     /// # Errors
     /// If the program does not start.
-    pub fn grounds(&self) -> Result<Grounds, String> {
+    pub fn targets(&self) -> Result<Targets, String> {
         let output = Command::new(&self.path).args(["hunt", "--list"]).output();
         let output = output.map_err(|error| format!("{}: {error}", self.path.display()))?;
         let text = String::from_utf8_lossy(&output.stdout);
@@ -78,29 +78,29 @@ impl Program {
             return Err(format!("`hunt --list` does not have three parts:\n{text}"));
         };
         let campaigns = rows(campaigns).map(|(name, _)| name).collect();
-        Ok(Grounds { campaigns, past: rows(past).collect() })
+        Ok(Targets { campaigns, historical: rows(past).collect() })
     }
 
     /// Runs a seed with this mutant enabled, or with none.
-    pub fn run(&self, seed: &Seed, bug: Option<&str>) -> Run {
-        self.hunt(seed, bug, SECONDS_OF_A_SEED, &["--no-shrink"])
+    pub fn run(&self, seed: &Seed, mutant: Option<&str>) -> Run {
+        self.hunt(seed, mutant, SEED_CPU_SECONDS, &["--no-shrink"])
     }
 
-    /// Like [`Self::run`], but also shrinks the finding and writes it into `folder`.
-    pub fn shrink(&self, seed: &Seed, bug: Option<&str>, folder: &Path) -> Run {
+    /// Like [`Self::run`], but also shrinks the finding and writes it into `dir`.
+    pub fn shrink(&self, seed: &Seed, mutant: Option<&str>, dir: &Path) -> Run {
         // An existing journal belongs to another build.
-        let _ = std::fs::remove_dir_all(folder);
-        self.hunt(seed, bug, SECONDS_OF_SHRINKING, &["--out", &folder.to_string_lossy()])
+        let _ = std::fs::remove_dir_all(dir);
+        self.hunt(seed, mutant, SHRINK_CPU_SECONDS, &["--out", &dir.to_string_lossy()])
     }
 
-    fn hunt(&self, seed: &Seed, bug: Option<&str>, seconds: &str, options: &[&str]) -> Run {
+    fn hunt(&self, seed: &Seed, mutant: Option<&str>, seconds: &str, options: &[&str]) -> Run {
         let output = Command::new("sh")
             .args(["-c", SHELL, "sh", seconds])
             .arg(&self.path)
-            .args(["hunt", &seed.ground, "--seeds", &seed.number.to_string()])
+            .args(["hunt", &seed.target, "--seeds", &seed.number.to_string()])
             .args(["--json", "--jobs", "1"])
             .args(options)
-            .env(VARIABLE, bug.unwrap_or_default())
+            .env(VARIABLE, mutant.unwrap_or_default())
             .output()
             .expect("the system has a shell");
         read(&String::from_utf8_lossy(&output.stdout), &String::from_utf8_lossy(&output.stderr))

@@ -53,7 +53,7 @@ pub fn baseline(
     let mut baseline = Baseline::new();
     let mut done = 0;
     for number in 0.. {
-        let seeds = campaigns.iter().map(|ground| Seed { ground: ground.clone(), number });
+        let seeds = campaigns.iter().map(|target| Seed { target: target.clone(), number });
         let seeds: Vec<Seed> = seeds.collect();
         let runs = on_all_cores(&seeds, |seed| program.run(seed, None));
         for (seed, run) in seeds.into_iter().zip(runs) {
@@ -69,13 +69,13 @@ pub fn baseline(
 }
 
 /// Runs the baseline's seeds with a mutant enabled, until `hits` of them have detected it.
-pub fn of_planted(program: &Program, baseline: &Baseline, bug: &str, hits: usize) -> Search {
+pub fn of_mutant(program: &Program, baseline: &Baseline, mutant: &str, hits: usize) -> Search {
     let mut search = Search::default();
     for (seed, without) in baseline {
         // A seed that fails without the mutant says nothing about it.
-        let may_show = without.places.contains(bug) && without.find.is_none();
+        let may_show = without.places.contains(mutant) && without.find.is_none();
         let run = match may_show {
-            true => program.run(seed, Some(bug)),
+            true => program.run(seed, Some(mutant)),
             false => Run { find: None, ..without.clone() },
         };
         search.add(seed, run);
@@ -88,9 +88,9 @@ pub fn of_planted(program: &Program, baseline: &Baseline, bug: &str, hits: usize
 
 /// Runs the campaign of a historical bug with the bug enabled, until `hits` seeds have detected it or `trials` trials
 /// have run.
-pub fn of_past(program: &Program, entry: &str, trials: u64, hits: usize) -> Search {
+pub fn of_historical_bug(program: &Program, entry: &str, trials: u64, hits: usize) -> Search {
     let mut search = Search::default();
-    let mut seed = Seed { ground: entry.to_owned(), number: 0 };
+    let mut seed = Seed { target: entry.to_owned(), number: 0 };
     while search.trials < trials && search.hits.len() < hits {
         search.add(&seed, program.run(&seed, None));
         seed.number += 1;

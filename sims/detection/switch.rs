@@ -14,14 +14,14 @@ static CHOSEN: LazyLock<String> = LazyLock::new(|| std::env::var(VARIABLE).unwra
 
 thread_local! {
     /// Each trial has a thread of its own.
-    static TOLD: RefCell<Vec<&'static str>> = const { RefCell::new(Vec::new()) };
+    static REPORTED: RefCell<Vec<&'static str>> = const { RefCell::new(Vec::new()) };
 }
 
 /// Reports the mutant as reached, and returns true if it is enabled.
-pub fn strikes(name: &'static str) -> bool {
-    TOLD.with_borrow_mut(|told| {
-        if !told.contains(&name) {
-            told.push(name);
+pub fn is_enabled(name: &'static str) -> bool {
+    REPORTED.with_borrow_mut(|reported| {
+        if !reported.contains(&name) {
+            reported.push(name);
             eprintln!("{REACHED}{name}");
         }
     });
@@ -30,5 +30,5 @@ pub fn strikes(name: &'static str) -> bool {
 
 /// Returns `wrong` if this mutant is enabled, and otherwise `right`.
 pub fn choose<T: PartialEq>(name: &'static str, right: T, wrong: T) -> T {
-    if right != wrong && strikes(name) { wrong } else { right }
+    if right != wrong && is_enabled(name) { wrong } else { right }
 }

@@ -5,10 +5,10 @@ use std::fmt;
 use crate::search::{Hit, Search};
 
 /// A bug fails the benchmark if a finding takes more than this many times the saved number of trials.
-const HARDER: u64 = 5;
+const MAX_SLOWDOWN: u64 = 5;
 /// The lower bound for the saved number of trials. A hunt needs about this many to visit each campaign once, so smaller
 /// numbers only reflect the order of the campaigns.
-const FEW_TRIALS: u64 = 60;
+const MIN_TRIALS: u64 = 60;
 
 /// The header of the table.
 pub const HEAD: &str = "\
@@ -30,7 +30,7 @@ pub struct Row {
 
 /// How well a finding identifies the bug.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Telling {
+pub enum Diagnosis {
     /// A correct cause, or an invariant or assertion that names the component's bug directly.
     Right,
     /// The symptom alone.
@@ -41,13 +41,13 @@ pub enum Telling {
 
 impl Row {
     /// Rates the first finding; `None` if there is none.
-    pub fn telling(&self) -> Option<Telling> {
+    pub fn diagnosis(&self) -> Option<Diagnosis> {
         let find = &self.search.hits.first()?.find;
         Some(match (&find.cause, &self.causes) {
-            (None, _) if matches!(&*find.checker, "no-progress" | "no-end") => Telling::NoCause,
-            (Some(cause), _) if cause == "unexplained" => Telling::NoCause,
-            (Some(cause), Some(causes)) if !causes.contains(cause) => Telling::Wrong,
-            _ => Telling::Right,
+            (None, _) if matches!(&*find.checker, "no-progress" | "no-end") => Diagnosis::NoCause,
+            (Some(cause), _) if cause == "unexplained" => Diagnosis::NoCause,
+            (Some(cause), Some(causes)) if !causes.contains(cause) => Diagnosis::Wrong,
+            _ => Diagnosis::Right,
         })
     }
 
@@ -65,13 +65,13 @@ impl Row {
                 self.name
             ));
         };
-        if self.telling() == Some(Telling::Wrong) && !row.contains("**") {
+        if self.diagnosis() == Some(Diagnosis::Wrong) && !row.contains("**") {
             return Some(format!("{} is now diagnosed with a wrong cause", self.name));
         }
         let cell = row.split('|').nth(4)?;
         let was: u64 = cell.trim().trim_start_matches("about ").parse().ok()?;
         let now = self.trials_for_each_find();
-        (now > HARDER * was.max(FEW_TRIALS))
+        (now > MAX_SLOWDOWN * was.max(MIN_TRIALS))
             .then(|| format!("{} takes {now} trials per finding, up from {was}", self.name))
     }
 }
@@ -85,9 +85,9 @@ impl fmt::Display for Row {
             Some(Hit { find, trials, seconds, .. }) => {
                 write!(f, "{trials} | {seconds:.0} | {each} | {} | ", find.checker)?;
                 let cause = find.cause.as_deref().unwrap_or_default();
-                match self.telling() {
-                    Some(Telling::Wrong) => write!(f, "{cause} (**wrong**) |")?,
-                    Some(Telling::NoCause) => write!(f, "**none** |")?,
+                match self.diagnosis() {
+                    Some(Diagnosis::Wrong) => write!(f, "{cause} (**wrong**) |")?,
+                    Some(Diagnosis::NoCause) => write!(f, "**none** |")?,
                     _ => write!(f, "{cause} |")?,
                 }
             }
@@ -114,7 +114,7 @@ pub fn section(rows: &[Row], what: &str) -> String {
 
 fn totals(rows: &[Row], what: &str) -> String {
     let firsts: Vec<&Hit> = rows.iter().filter_map(|row| row.search.hits.first()).collect();
-    let told = |telling| rows.iter().filter(|row| row.telling() == Some(telling)).count();
+    let reported = |diagnosis| rows.iter().filter(|row| row.diagnosis() == Some(diagnosis)).count();
     let mut text = format!(
         "Of {} {what} {} were found, at a median of {:.0} trials and {:.0} CPU-seconds. \
          The first finding has the right cause for {}, no cause for {}, and a wrong one for {}.",
@@ -122,9 +122,9 @@ fn totals(rows: &[Row], what: &str) -> String {
         firsts.len(),
         median(firsts.iter().map(|hit| hit.trials as f64)),
         median(firsts.iter().map(|hit| hit.seconds)),
-        told(Telling::Right),
-        told(Telling::NoCause),
-        told(Telling::Wrong),
+        reported(Diagnosis::Right),
+        reported(Diagnosis::NoCause),
+        reported(Diagnosis::Wrong),
     );
     let shrunk: Vec<(u64, f64)> = rows.iter().filter_map(|row| row.shrunk).collect();
     if !shrunk.is_empty() {

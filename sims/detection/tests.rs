@@ -2,24 +2,24 @@
 
 use std::path::Path;
 
-use crate::bug::{Bug, bugs, planted};
 use crate::copy::changed_files;
+use crate::mutant::{Mutant, load_mutants, mutate};
 use crate::program::{self, Find, Run, Seed};
 use crate::search::{Hit, Search};
 use crate::table::{HEAD, Row};
 
-fn bug(table: &str) -> Bug {
-    let bug = toml::from_str(&format!("description = \"\"\nfile = \"f.rs\"\n{table}")).unwrap();
-    Bug { name: "it".into(), ..bug }
+fn bug(table: &str) -> Mutant {
+    let mutant = toml::from_str(&format!("description = \"\"\nfile = \"f.rs\"\n{table}")).unwrap();
+    Mutant { name: "it".into(), ..mutant }
 }
 
 /// When this fails after a change to the code, update the mutant's `right`.
 #[test]
 fn every_bug_fits_the_code() {
     let here = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let bugs = bugs(&here.join("bugs")).unwrap_or_else(|problem| panic!("{problem}"));
-    assert!(bugs.len() >= 80);
-    changed_files(&here.join("../.."), &bugs).unwrap_or_else(|problems| panic!("{problems}"));
+    let mutants = load_mutants(&here.join("bugs")).unwrap_or_else(|problem| panic!("{problem}"));
+    assert!(mutants.len() >= 80);
+    changed_files(&here.join("../.."), &mutants).unwrap_or_else(|problems| panic!("{problems}"));
 }
 
 #[test]
@@ -28,13 +28,13 @@ fn a_bug_takes_the_place_of_its_code_however_that_is_broken_into_lines() {
     let value = bug("after = 'fn a('\nright = 'x.min(y)'\nwrong = 'y'");
     let effect = bug("right = 'x.min(y);'\nwrong = ''\nwhen = 'x > y'");
     assert_eq!(
-        planted(text, &[&effect, &value]).unwrap().replace("::retrial_types::planted::", ""),
+        mutate(text, &[&effect, &value]).unwrap().replace("::retrial_types::planted::", ""),
         "fn a() { choose(\"it\", x.min(y), y) }\n\
-         fn b() { if (x > y) && strikes(\"it\") {  } else { x\n    .min(y); } }"
+         fn b() { if (x > y) && is_enabled(\"it\") {  } else { x\n    .min(y); } }"
     );
     let twice = bug("right = 'x.min(y)'\nwrong = 'y'");
-    assert_eq!(planted(text, &[&twice]).unwrap_err(), "it: f.rs has `x.min(y)` 2 times, not once");
-    assert!(planted(text, &[&value, &value]).unwrap_err().contains("overlaps"));
+    assert_eq!(mutate(text, &[&twice]).unwrap_err(), "it: f.rs has `x.min(y)` 2 times, not once");
+    assert!(mutate(text, &[&value, &value]).unwrap_err().contains("overlaps"));
 }
 
 #[test]
@@ -55,7 +55,7 @@ fn a_run_is_read_from_what_the_hunt_and_its_shell_print() {
 fn a_bug_that_takes_several_times_the_trials_fails() {
     let find =
         Find { checker: "no-skip".into(), cause: Some("resent".into()), what: String::new() };
-    let seed = Seed { ground: "delivery".into(), number: 0 };
+    let seed = Seed { target: "delivery".into(), number: 0 };
     let row = |trials, hits| {
         let hit = Hit { seed: seed.clone(), find: find.clone(), trials, seconds: 1.0 };
         let search = Search { trials, seconds: 1.0, hits: vec![hit; hits] };

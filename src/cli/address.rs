@@ -167,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn clients_are_told_the_bound_port_unless_another_is_named() {
+    fn the_bound_port_is_advertised_unless_another_is_given() {
         let told = |text: &str| {
             let bound = Address::new("0.0.0.0", 4321);
             text.parse::<Advertise>().unwrap().of(1, &bound).unwrap().to_string()

@@ -21,7 +21,7 @@ use super::help::sections;
 #[command(name = "retrial", version, after_help = sections("retrial"), max_term_width = 100)]
 pub(super) struct Args {
     #[command(subcommand)]
-    pub verb: Verb,
+    pub subcommand: Subcommands,
 
     /// Use only ASCII characters in the output
     #[arg(long, global = true)]
@@ -29,7 +29,7 @@ pub(super) struct Args {
 }
 
 #[derive(Subcommand, Debug)]
-pub(super) enum Verb {
+pub(super) enum Subcommands {
     /// Run scenarios and check their expectations
     ///
     /// One file with one seed prints the full report: timeline, logs, verdicts and evidence. Several files, or --seeds,

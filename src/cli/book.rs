@@ -6,7 +6,7 @@ use anyhow::{Context, anyhow};
 use retrial_report::Origin;
 use retrial_viewer::{Catalogue, Entry, Link, contents};
 
-use super::page::{Ran, page, run_all};
+use super::page::{RecordedRun, page, run_all};
 use super::scenarios::{self, Loaded};
 use super::{args::Book, exit::Exit, streams::Streams};
 
@@ -16,23 +16,23 @@ const CHINESE: &str = "chinese.toml";
 /// The link from a page to its translation.
 struct OtherLanguage {
     name: &'static str,
-    folder: &'static str,
+    dir: &'static str,
 }
 
-const TO_CHINESE: OtherLanguage = OtherLanguage { name: "中文", folder: "zh/" };
-const TO_ENGLISH: OtherLanguage = OtherLanguage { name: "English", folder: "../" };
+const TO_CHINESE: OtherLanguage = OtherLanguage { name: "中文", dir: "zh/" };
+const TO_ENGLISH: OtherLanguage = OtherLanguage { name: "English", dir: "../" };
 
 #[allow(clippy::disallowed_methods, reason = "the user's directory, outside any trial")]
 pub(super) fn book(args: &Book, streams: &mut Streams) -> anyhow::Result<Exit> {
     let lessons = match scenarios::load(&args.lessons, &[], streams)? {
         Ok(lessons) => lessons,
         Err(problems) => {
-            scenarios::complain(&problems, streams)?;
+            scenarios::print_problems(&problems, streams)?;
             return Ok(Exit::BadInput);
         }
     };
     let mut chinese = Catalogue::chinese();
-    for texts in args.lessons.iter().map(|folder| folder.join(CHINESE)) {
+    for texts in args.lessons.iter().map(|dir| dir.join(CHINESE)) {
         if texts.is_file() {
             let file = String::from_utf8(scenarios::read(&texts, u64::MAX)?);
             let added = file.map_err(|error| error.to_string()).and_then(|it| chinese.add(&it));
@@ -57,12 +57,12 @@ pub(super) fn book(args: &Book, streams: &mut Streams) -> anyhow::Result<Exit> {
     let entries: Vec<_> = entries.collect();
     for (dir, other, language) in [(&args.dir, TO_CHINESE, None), (&zh, TO_ENGLISH, Some(&chinese))]
     {
-        let address = format!("{}index.html", other.folder);
-        let beside = Link { text: other.name, address: &address, is_next: false };
+        let address = format!("{}index.html", other.dir);
+        let beside = Link { text: other.name, href: &address, is_next: false };
         scenarios::write(&dir.join("index.html"), &contents(&entries, &[beside], language))?;
     }
     for text in chinese.missing() {
-        streams.complain(&format!("no Chinese translation: {text}\n"))?;
+        streams.eprint(&format!("no Chinese translation: {text}\n"))?;
     }
     streams.print(&format!("\nopen {}\n", args.dir.join("index.html").display()))?;
     Ok(Exit::AsExpected)
@@ -79,16 +79,16 @@ fn file_of(origin: &Origin) -> String {
 fn write(
     dir: &Path,
     lesson: &Loaded,
-    ran: &[Ran],
+    ran: &[RecordedRun],
     other: OtherLanguage,
     next: Option<&str>,
     language: Option<&Catalogue>,
 ) -> anyhow::Result<()> {
     let file = file_of(&lesson.origin);
-    let beside = format!("{}{file}", other.folder);
-    let mut links = vec![Link { text: "All lessons", address: "index.html", is_next: false }];
-    links.extend(next.map(|address| Link { text: "Next lesson", address, is_next: true }));
-    links.push(Link { text: other.name, address: &beside, is_next: false });
+    let beside = format!("{}{file}", other.dir);
+    let mut links = vec![Link { text: "All lessons", href: "index.html", is_next: false }];
+    links.extend(next.map(|address| Link { text: "Next lesson", href: address, is_next: true }));
+    links.push(Link { text: other.name, href: &beside, is_next: false });
     let html = page(&lesson.scenario, &lesson.origin, ran, &links, language);
     scenarios::write(&dir.join(file), &html)
 }

@@ -9,7 +9,7 @@ use std::{
 
 use anyhow::{Context, bail};
 use retrial_env::Lock;
-use retrial_hunt::Ground;
+use retrial_hunt::SearchSpace;
 use retrial_plan::Plan;
 use retrial_report::{BASE, Disagreement, Scope, disagreements};
 use retrial_scenario::{NameKind, Renamed, to_toml};
@@ -22,11 +22,11 @@ use super::{
     run::{prepare_release, select},
     scenarios::{self, Loaded},
     streams::Streams,
-    sweep::{InOrder, threads},
+    sweep::{ReorderBuffer, threads},
 };
 
 /// A trial on Apache Kafka takes seconds, so a larger comparison is almost certainly a typo.
-const MOST_TRIALS: usize = 10_000;
+const MAX_TRIALS: usize = 10_000;
 
 const HEAD: &str = "| scenario | variant | seed | differs in | here | on Apache Kafka |\n|---|---|---|---|---|---|\n";
 
@@ -38,7 +38,7 @@ struct Pair {
 
 /// The comparison so far.
 struct Table<'s, 'io> {
-    rows: InOrder,
+    rows: ReorderBuffer,
     differing: usize,
     streams: &'s mut Streams<'io>,
 }
@@ -50,38 +50,38 @@ pub(super) fn compare(args: &Compare, streams: &mut Streams) -> anyhow::Result<E
     let loaded = match scenarios::load(&paths, &[], streams)? {
         Ok(loaded) => loaded,
         Err(problems) => {
-            scenarios::complain(&problems, streams)?;
+            scenarios::print_problems(&problems, streams)?;
             return Ok(Exit::BadInput);
         }
     };
-    let mut pairs = written(args, &loaded)?;
+    let mut pairs = file_trials(args, &loaded)?;
     let names = campaigns.iter().filter_map(|name| name.to_str());
     scenarios::warn(names.filter_map(|name| Renamed::find(NameKind::Campaign, name)), streams)?;
-    pairs.extend(drawn(args, &campaigns)?);
-    if pairs.len() > MOST_TRIALS {
-        bail!("too many trials for one comparison: at most {MOST_TRIALS} are allowed");
+    pairs.extend(generated_trials(args, &campaigns)?);
+    if pairs.len() > MAX_TRIALS {
+        bail!("too many trials for one comparison: at most {MAX_TRIALS} are allowed");
     }
-    let mut left_out: SortedMap<String, usize> = SortedMap::new();
+    let mut skipped: SortedMap<String, usize> = SortedMap::new();
     pairs.retain(|pair| {
-        let Some(why) = why_not(&pair.job.plan) else { return true };
-        *left_out.entry(why).or_default() += 1;
+        let Some(why) = skip_reason(&pair.job.plan) else { return true };
+        *skipped.entry(why).or_default() += 1;
         false
     });
-    for (why, trials) in left_out {
-        streams.complain(&format!("skipped trials: {trials}. {why}\n"))?;
+    for (why, trials) in skipped {
+        streams.eprint(&format!("skipped trials: {trials}. {why}\n"))?;
     }
     if pairs.is_empty() {
         bail!("nothing to compare: all plans were skipped");
     }
-    if let Some(folder) = &args.out {
-        write_drawn(&pairs, folder)?;
+    if let Some(dir) = &args.out {
+        write_generated(&pairs, dir)?;
     }
     prepare_release(&args.kafka)?;
-    streams.complain(&format!("Comparing {} trials\n", pairs.len()))?;
+    streams.eprint(&format!("Comparing {} trials\n", pairs.len()))?;
     if !args.json {
         streams.print(HEAD)?;
     }
-    let table = Lock::new(Table { rows: InOrder::default(), differing: 0, streams });
+    let table = Lock::new(Table { rows: ReorderBuffer::default(), differing: 0, streams });
     retrial_trial::sweep(
         &pairs,
         threads(args.jobs),
@@ -105,7 +105,7 @@ pub(super) fn compare(args: &Compare, streams: &mut Streams) -> anyhow::Result<E
 }
 
 /// Returns the trials of the scenario files; at most one more than the limit, so that the caller can reject the range.
-fn written(args: &Compare, loaded: &[Loaded]) -> anyhow::Result<Vec<Pair>> {
+fn file_trials(args: &Compare, loaded: &[Loaded]) -> anyhow::Result<Vec<Pair>> {
     if loaded.is_empty() {
         return Ok(Vec::new());
     }
@@ -114,44 +114,45 @@ fn written(args: &Compare, loaded: &[Loaded]) -> anyhow::Result<Vec<Pair>> {
         let seeds = case.seeds.clone();
         seeds.map(|seed| Job { plan: Arc::clone(&case.plan), variant: case.variant.clone(), seed })
     });
-    Ok(jobs.take(MOST_TRIALS + 1).map(|job| Pair { job, scope: Scope::Everything }).collect())
+    Ok(jobs.take(MAX_TRIALS + 1).map(|job| Pair { job, scope: Scope::Everything }).collect())
 }
 
 /// Returns the trials of the campaigns, ordered by seed and then by campaign, with the same limit.
-fn drawn(args: &Compare, campaigns: &[PathBuf]) -> anyhow::Result<Vec<Pair>> {
-    let mut grounds = Vec::new();
+fn generated_trials(args: &Compare, campaigns: &[PathBuf]) -> anyhow::Result<Vec<Pair>> {
+    let mut targets = Vec::new();
     for name in campaigns {
-        let ground = Ground::named(&name.to_string_lossy(), &[]).map_err(anyhow::Error::msg)?;
-        grounds.push(ground.on(Some(args.kafka.clone())));
+        let target =
+            SearchSpace::named(&name.to_string_lossy(), &[]).map_err(anyhow::Error::msg)?;
+        targets.push(target.on(Some(args.kafka.clone())));
     }
-    let Some(first) = grounds.first() else { return Ok(Vec::new()) };
+    let Some(first) = targets.first() else { return Ok(Vec::new()) };
     let Some(Seeds(seeds)) = &args.seeds else {
         bail!("the campaign `{}` needs --seeds, like 0..100", first.name);
     };
-    let all = seeds.clone().flat_map(|seed| grounds.iter().map(move |ground| (ground, seed)));
+    let all = seeds.clone().flat_map(|seed| targets.iter().map(move |target| (target, seed)));
     let mut pairs = Vec::new();
-    for (ground, seed) in all.take(MOST_TRIALS + 1) {
-        let plan = ground.plan(seed).map_err(anyhow::Error::msg)?;
+    for (target, seed) in all.take(MAX_TRIALS + 1) {
+        let plan = target.plan(seed).map_err(anyhow::Error::msg)?;
         pairs.push(Pair { job: Job { plan, variant: None, seed }, scope: Scope::Claims });
     }
     Ok(pairs)
 }
 
 /// Writes each generated plan with its seed. The file runs on Retrial's brokers, or with `--kafka` on Apache Kafka.
-fn write_drawn(pairs: &[Pair], folder: &Path) -> anyhow::Result<()> {
-    fs::create_dir_all(folder).with_context(|| format!("failed to create {}", folder.display()))?;
+fn write_generated(pairs: &[Pair], dir: &Path) -> anyhow::Result<()> {
+    fs::create_dir_all(dir).with_context(|| format!("failed to create {}", dir.display()))?;
     for Pair { job, .. } in pairs.iter().filter(|pair| pair.scope == Scope::Claims) {
         let mut plan = Plan::clone(&job.plan);
         plan.run.apache_kafka = None;
         plan.run.seed = job.seed;
-        scenarios::write(&folder.join(format!("{}.scenario.toml", plan.name)), &to_toml(&plan))?;
+        scenarios::write(&dir.join(format!("{}.scenario.toml", plan.name)), &to_toml(&plan))?;
     }
     Ok(())
 }
 
 /// Returns why the plan cannot run unchanged on Apache Kafka, if it cannot.
-fn why_not(plan: &Plan) -> Option<String> {
-    if plan.has_past_brokers() {
+fn skip_reason(plan: &Plan) -> Option<String> {
+    if plan.has_broker_bugs() {
         return Some("Apache Kafka cannot switch the [historical-bugs] of its brokers".to_owned());
     }
     plan.obstacles().into_iter().next().map(|obstacle| obstacle.why)

@@ -1,7 +1,7 @@
 //! `retrial diff`: runs a scenario with and without a change, and shows where the runs diverge.
 
 use anyhow::bail;
-use retrial_report::{BASE, parting};
+use retrial_report::{BASE, diff_trials};
 use retrial_trial::run_trial;
 
 use super::scenarios::{self, plan_of};
@@ -18,7 +18,7 @@ pub(super) fn diff(args: &Diff, streams: &mut Streams) -> anyhow::Result<Exit> {
     let (scenario, changed) = match (scenario, changed) {
         (Ok(scenario), Ok(changed)) => (scenario, changed),
         (Err(problems), _) | (_, Err(problems)) => {
-            scenarios::complain(&[problems], streams)?;
+            scenarios::print_problems(&[problems], streams)?;
             return Ok(Exit::BadInput);
         }
     };
@@ -33,6 +33,6 @@ pub(super) fn diff(args: &Diff, streams: &mut Streams) -> anyhow::Result<Exit> {
     name.extend(args.overrides.iter().cloned());
     let one = format!("{BASE}, seed {own}");
     let other = name.join(", ");
-    streams.print(&parting([&first, &second], [&one, &other], &streams.look()))?;
+    streams.print(&diff_trials([&first, &second], [&one, &other], &streams.layout()))?;
     Ok(Exit::AsExpected)
 }

@@ -28,7 +28,7 @@ pub enum Exit {
 
 impl Exit {
     /// Returns a higher number for a worse result.
-    fn gravity(self) -> u8 {
+    fn severity(self) -> u8 {
         match self {
             Exit::AsExpected => 0,
             Exit::NotAsExpected => 1,
@@ -42,7 +42,7 @@ impl Exit {
 
     /// Returns the more severe of the two.
     pub fn worst(self, other: Exit) -> Exit {
-        if other.gravity() > self.gravity() { other } else { self }
+        if other.severity() > self.severity() { other } else { self }
     }
 
     /// Returns the exit code of the process.

@@ -8,12 +8,12 @@ use super::{exit::Exit, streams::Streams};
 
 pub(super) fn explain(args: &Explain, streams: &mut Streams) -> anyhow::Result<Exit> {
     let Some(name) = &args.name else {
-        streams.print(&scenario::vocabulary(streams.look().width))?;
+        streams.print(&scenario::vocabulary(streams.layout().width))?;
         return Ok(Exit::AsExpected);
     };
     match scenario::explain(name) {
         Ok(text) => {
-            streams.print(&fit(text.trim_end(), streams.look().width))?;
+            streams.print(&fit(text.trim_end(), streams.layout().width))?;
             Ok(Exit::AsExpected)
         }
         Err(similar) => {
@@ -27,7 +27,7 @@ pub(super) fn explain(args: &Explain, streams: &mut Streams) -> anyhow::Result<E
                 let names: Vec<String> = similar.iter().map(|name| format!("`{name}`")).collect();
                 text.push_str(&format!("  = help: did you mean {}?\n", names.join(" or ")));
             }
-            streams.complain(&text)?;
+            streams.eprint(&text)?;
             Ok(Exit::BadInput)
         }
     }

@@ -13,7 +13,7 @@ use retrial_trial::{Job, sweep};
 use super::{exit::Exit, scenarios, streams::Streams, sweep::threads};
 
 /// Seeds run in batches of this size, and stop after the first batch with a failure.
-const AT_ONCE: u64 = 100;
+const BATCH_SIZE: u64 = 100;
 
 const HELP: &str = "\
 KEY=VALUE     changes a setting: producers.shop.config.acks=all
@@ -28,7 +28,7 @@ pub(super) fn play(file: &Path, streams: &mut Streams) -> anyhow::Result<Exit> {
     let scenario = match scenarios::load_one(file, &changes)? {
         Ok(scenario) => scenario,
         Err(problems) => {
-            scenarios::complain(&[problems], streams)?;
+            scenarios::print_problems(&[problems], streams)?;
             return Ok(Exit::BadInput);
         }
     };
@@ -69,7 +69,7 @@ pub(super) fn play(file: &Path, streams: &mut Streams) -> anyhow::Result<Exit> {
             } else if settings.is_ok_and(|each| each.iter().sum::<usize>() > game.changes) {
                 streams.print("That is one change too many: `undo` another one first.\n")?;
             } else if let Err(problems) = scenarios::load_one(file, &next)? {
-                scenarios::complain(&[problems], streams)?;
+                scenarios::print_problems(&[problems], streams)?;
             } else {
                 changes = next;
             }
@@ -96,9 +96,9 @@ fn is_won(scenario: &Scenario, streams: &mut Streams) -> anyhow::Result<bool> {
     let mut first = *scenario.seeds.start();
     let last = *scenario.seeds.end();
     while first <= last {
-        let upto = last.min(first + AT_ONCE - 1);
+        let upto = last.min(first + BATCH_SIZE - 1);
         if let Some((seed, why)) = failures(scenario, first..=upto).first() {
-            streams.print(&streams.look().finish(format!("Seed {seed} fails:\n{why}\n")))?;
+            streams.print(&streams.layout().finish(format!("Seed {seed} fails:\n{why}\n")))?;
             return Ok(false);
         }
         streams.print(&format!("seeds up to {upto} hold\n"))?;

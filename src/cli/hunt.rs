@@ -8,8 +8,8 @@ use std::{
 };
 
 use anyhow::{Context, bail};
-use retrial_campaign::{campaigns, entries, wide_campaigns};
-use retrial_hunt::{Anomaly, FoundAnomaly, Ground, Hunt, Shrunk, Summary};
+use retrial_campaign::{campaigns, entries, general_campaigns};
+use retrial_hunt::{Anomaly, FoundAnomaly, Hunt, SearchSpace, Shrunk, Summary};
 use retrial_report::quoted;
 use retrial_scenario::{NameKind, Renamed, Warning};
 use tokio::signal::unix::SignalKind;
@@ -22,7 +22,7 @@ use super::{
     progress::LiveLine,
     run, scenarios,
     shrink::{json_line, shrink_to_file, sizes},
-    streams::{Audience, Streams},
+    streams::{Destination, Streams},
     sweep::threads,
 };
 
@@ -39,32 +39,32 @@ pub(super) fn hunt(args: &args::Hunt, streams: &mut Streams) -> anyhow::Result<E
     }
     if !args.merge.is_empty() {
         let journal = HuntJournal::merged(&args.merge)?;
-        return tell(&journal, args, streams);
+        return print_summary(&journal, args, streams);
     }
     let hunt = Hunt {
-        grounds: grounds(args, streams)?,
+        spaces: targets(args, streams)?,
         seeds: args.seeds.as_ref().map_or(0..=u64::MAX, |seeds| seeds.0.clone()),
         shard: args.shard,
         variations: args.variations,
     };
-    let mut journal = HuntJournal::open(args.out.as_deref(), command(args), &hunt)?;
+    let mut journal = HuntJournal::open(args.out.as_deref(), seed_flags(args), &hunt)?;
     let is_interrupted = search(args, &hunt, &mut journal, streams)?;
     journal.save()?;
-    let exit = tell(&journal, args, streams)?;
+    let exit = print_summary(&journal, args, streams)?;
     if is_interrupted {
         return Ok(Exit::Interrupted);
     }
     for found in &journal.summary.found {
-        keep(args, &hunt, &journal, found, streams)?;
+        save_finding(args, &hunt, &journal, found, streams)?;
     }
     Ok(exit)
 }
 
 fn list() -> String {
     let mut text = "general campaigns (the default)\n".to_owned();
-    let wide = wide_campaigns().len();
+    let general = general_campaigns().len();
     for (index, campaign) in campaigns().into_iter().enumerate() {
-        if index == wide {
+        if index == general {
             text.push_str("\ncampaigns that target one kind of bug\n");
         }
         text.push_str(&format!("  {:32} {}\n", campaign.name, campaign.claim));
@@ -78,37 +78,39 @@ fn list() -> String {
     text
 }
 
-fn grounds(args: &args::Hunt, streams: &mut Streams) -> anyhow::Result<Vec<Ground>> {
+fn targets(args: &args::Hunt, streams: &mut Streams) -> anyhow::Result<Vec<SearchSpace>> {
     let mut of_files = args.overrides.clone();
     of_files.extend(args.kafka.as_deref().map(run::prepare_release).transpose()?);
     let mut names: Vec<&str> = args.targets.iter().map(String::as_str).collect();
     if names.is_empty() {
-        names.extend(wide_campaigns().into_iter().map(|campaign| campaign.name));
+        names.extend(general_campaigns().into_iter().map(|campaign| campaign.name));
     }
-    let mut grounds: Vec<Ground> = Vec::new();
+    let mut targets: Vec<SearchSpace> = Vec::new();
     for name in names {
         let ground = if Path::new(name).is_file() {
             let plan =
                 scenarios::load_plan(Path::new(name), &of_files, args.variant.as_deref(), streams)?;
-            Ground::of_file(name, plan)
+            SearchSpace::of_file(name, plan)
         } else {
             scenarios::warn(Renamed::find(NameKind::Campaign, name), streams)?;
-            Ground::named(name, &args.overrides).map_err(anyhow::Error::msg)?.on(args.kafka.clone())
+            SearchSpace::named(name, &args.overrides)
+                .map_err(anyhow::Error::msg)?
+                .on(args.kafka.clone())
         };
-        if grounds.iter().any(|known| known.name == ground.name) {
+        if targets.iter().any(|known| known.name == ground.name) {
             bail!("`{}` is named twice", ground.name);
         }
-        grounds.push(ground);
+        targets.push(ground);
     }
     // Loading a file has already reported the overrides.
-    if grounds.iter().all(|ground| ground.written().is_none()) {
+    if targets.iter().all(|target| target.to_toml().is_none()) {
         scenarios::warn(Warning::of_overrides(&args.overrides), streams)?;
     }
-    Ok(grounds)
+    Ok(targets)
 }
 
 /// Returns the flags that determine which trials a seed produces.
-fn command(args: &args::Hunt) -> String {
+fn seed_flags(args: &args::Hunt) -> String {
     let sets = args.overrides.iter().map(|set| format!(" --set {}", quoted(set)));
     let variant = args.variant.iter().map(|id| format!(" --variant {}", quoted(id)));
     let release = args.kafka.iter().map(|release| format!(" --kafka {}", quoted(release)));
@@ -127,14 +129,14 @@ fn search(
     journal: &mut HuntJournal,
     streams: &mut Streams,
 ) -> anyhow::Result<bool> {
-    let interrupt = match streams.audience {
+    let interrupt = match streams.destination {
         // Job schedulers stop their jobs with SIGTERM.
-        Audience::Process => Interrupt::listen(&[SignalKind::terminate()]),
-        Audience::Caller => Interrupt::default(),
+        Destination::Process => Interrupt::listen(&[SignalKind::terminate()]),
+        Destination::Buffers => Interrupt::default(),
     };
     let before = journal.summary.clone();
     if before.seeds > 0 {
-        streams.complain(&format!("Resuming after {} seeds\n", before.seeds))?;
+        streams.eprint(&format!("Resuming after {} seeds\n", before.seeds))?;
     }
     if is_over(args, &before) {
         return Ok(interrupt.finish());
@@ -176,7 +178,11 @@ fn totals(summary: &Summary) -> String {
 }
 
 /// Prints the summary, and returns the exit code of the most severe finding.
-fn tell(journal: &HuntJournal, args: &args::Hunt, streams: &mut Streams) -> anyhow::Result<Exit> {
+fn print_summary(
+    journal: &HuntJournal,
+    args: &args::Hunt,
+    streams: &mut Streams,
+) -> anyhow::Result<Exit> {
     let summary = &journal.summary;
     if summary.seeds == 0 {
         bail!("no seed has run: none of the range belongs to this shard");
@@ -193,26 +199,26 @@ fn tell(journal: &HuntJournal, args: &args::Hunt, streams: &mut Streams) -> anyh
         streams.print(&format!("{}\n", serde_json::to_string(journal)?))?;
         return Ok(exit);
     }
-    let mut text = format!("{}\n{}", totals(summary), reached(summary, args.coverage));
+    let mut text = format!("{}\n{}", totals(summary), coverage(summary, args.coverage));
     for (why, seeds) in &summary.left_out {
         text.push_str(&format!("skipped seeds: {seeds}. {why}\n"));
     }
     text.push_str(&format!("build: {}\n", journal.build));
     for found in &summary.found {
         let seeds: Vec<String> = found.seeds.iter().map(u64::to_string).collect();
-        let FoundAnomaly { ground, count, find, .. } = found;
+        let FoundAnomaly { space: ground, count, find, .. } = found;
         text.push_str(&format!(
             "\n✗ {find}\n  in {ground}, seeds: {count} ({})\n",
             seeds.join(", ")
         ));
         text.push_str(&format!("  reproduce  {}\n", reproduce(journal, found)));
     }
-    streams.print(&streams.look().finish(text))?;
+    streams.print(&streams.layout().finish(text))?;
     Ok(exit)
 }
 
 /// Lists the rarest coverage points, or with `all` every point with its count in each campaign.
-fn reached(summary: &Summary, all: bool) -> String {
+fn coverage(summary: &Summary, all: bool) -> String {
     let mut states: Vec<(u64, &String)> =
         summary.reached.iter().map(|(state, trials)| (trials.values().sum(), state)).collect();
     states.sort();
@@ -220,19 +226,19 @@ fn reached(summary: &Summary, all: bool) -> String {
     for (trials, state) in states.into_iter().take(if all { usize::MAX } else { RAREST }) {
         text.push_str(&format!("{trials:6}  {state}\n"));
         if all {
-            let grounds = summary.reached[state].iter().map(|(name, n)| format!("{name} {n}"));
-            text.push_str(&format!("          {}\n", grounds.collect::<Vec<_>>().join(", ")));
+            let targets = summary.reached[state].iter().map(|(name, n)| format!("{name} {n}"));
+            text.push_str(&format!("          {}\n", targets.collect::<Vec<_>>().join(", ")));
         }
     }
     text
 }
 
 fn reproduce(journal: &HuntJournal, found: &FoundAnomaly) -> String {
-    format!("retrial hunt {} --seeds {} {}", quoted(&found.ground), found.seeds[0], journal.options)
+    format!("retrial hunt {} --seeds {} {}", quoted(&found.space), found.seeds[0], journal.options)
 }
 
 /// Shrinks a finding and writes it as a scenario file.
-fn keep(
+fn save_finding(
     args: &args::Hunt,
     hunt: &Hunt,
     journal: &HuntJournal,
@@ -249,11 +255,8 @@ fn keep(
         Anomaly::Violated(guarantee, cause) => format!("{guarantee}-{cause}"),
         other => other.to_string().replace(' ', "-"),
     };
-    let name = format!(
-        "{}-{}-{name}.scenario.toml",
-        scenarios::name(Path::new(&found.ground)),
-        trial.seed
-    );
+    let name =
+        format!("{}-{}-{name}.scenario.toml", scenarios::name(Path::new(&found.space)), trial.seed);
     // The paths of a real program are relative to the scenario file.
     let beside = trial.plan.has_programs().then(|| Path::new(&trial.plan.folder));
     let file = beside.or(args.out.as_deref()).unwrap_or(Path::new("")).join(name);

@@ -7,14 +7,14 @@ use std::{
 };
 
 use anyhow::{Context, bail, ensure};
-use retrial_hunt::{Ground, Hunt, Shard, Summary};
+use retrial_hunt::{Hunt, SearchSpace, Shard, Summary};
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::scenarios;
 
 /// The size limit of a journal, in bytes.
-const LARGEST: u64 = 64 << 20;
+const MAX_BYTES: u64 = 64 << 20;
 
 #[derive(Serialize, Deserialize)]
 pub(super) struct HuntJournal {
@@ -32,28 +32,26 @@ pub(super) struct HuntJournal {
 
 impl HuntJournal {
     /// Loads this hunt's journal from the directory, or starts a new one.
-    pub fn open(
-        folder: Option<&Path>,
-        options: String,
-        hunt: &Hunt,
-    ) -> anyhow::Result<HuntJournal> {
+    pub fn open(dir: Option<&Path>, options: String, hunt: &Hunt) -> anyhow::Result<HuntJournal> {
         let Shard { index, count } = hunt.shard;
         let mut journal = HuntJournal {
             build: build()?,
-            grounds: hunt.grounds.iter().map(describe).collect(),
+            grounds: hunt.spaces.iter().map(describe).collect(),
             options,
             first_seed: *hunt.seeds.start(),
             shards: vec![hunt.shard.to_string()],
             summary: Summary::default(),
-            file: folder.map(|folder| folder.join(format!("hunt-{index}-of-{count}.json"))),
+            file: dir.map(|dir| dir.join(format!("hunt-{index}-of-{count}.json"))),
         };
-        if let Some(folder) = folder {
-            fs::create_dir_all(folder)
-                .with_context(|| format!("failed to create {}", folder.display()))?;
+        if let Some(dir) = dir {
+            fs::create_dir_all(dir)
+                .with_context(|| format!("failed to create {}", dir.display()))?;
         }
         if let Some(file) = journal.file.as_deref().filter(|file| file.exists()) {
             let earlier = HuntJournal::read(file)?;
-            journal.fits(&earlier, file).context("choose another directory for --out")?;
+            journal
+                .check_same_hunt(&earlier, file)
+                .context("choose another directory for --out")?;
             ensure!(
                 hunt.has_seeds(earlier.summary.seeds),
                 "{} has more seeds than --seeds",
@@ -65,7 +63,7 @@ impl HuntJournal {
     }
 
     fn read(file: &Path) -> anyhow::Result<HuntJournal> {
-        let bytes = scenarios::read(file, LARGEST)?;
+        let bytes = scenarios::read(file, MAX_BYTES)?;
         let journal = serde_json::from_slice::<HuntJournal>(&bytes).ok();
         let is_whole =
             |it: &HuntJournal| it.summary.found.iter().all(|found| !found.seeds.is_empty());
@@ -75,7 +73,7 @@ impl HuntJournal {
     }
 
     /// Fails if the other journal belongs to a different hunt, in which the same seed produces different trials.
-    fn fits(&self, other: &HuntJournal, file: &Path) -> anyhow::Result<()> {
+    fn check_same_hunt(&self, other: &HuntJournal, file: &Path) -> anyhow::Result<()> {
         let [own, theirs] = [self, other].map(|it| {
             format!(
                 "{} {} from seed {}, by {}",
@@ -106,7 +104,7 @@ impl HuntJournal {
         let mut sum = HuntJournal::read(&files[0])?;
         for file in &files[1..] {
             let other = HuntJournal::read(file)?;
-            sum.fits(&other, file)?;
+            sum.check_same_hunt(&other, file)?;
             sum.shards.extend(other.shards);
             sum.summary.merge(other.summary);
         }
@@ -124,10 +122,10 @@ impl HuntJournal {
 }
 
 /// Returns the name, plus a hash of the plan for a scenario file. The hash does not cover the files of its programs.
-fn describe(ground: &Ground) -> String {
-    match ground.written() {
-        Some(plan) => format!("{} ({:016x})", ground.name, xxh3_64(plan.as_bytes())),
-        None => ground.name.clone(),
+fn describe(target: &SearchSpace) -> String {
+    match target.to_toml() {
+        Some(plan) => format!("{} ({:016x})", target.name, xxh3_64(plan.as_bytes())),
+        None => target.name.clone(),
     }
 }
 

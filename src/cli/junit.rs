@@ -8,7 +8,7 @@ use std::{ops::RangeInclusive, path::Path, time::Duration};
 
 use anyhow::Context;
 use retrial_report::{
-    BASE, Look, Origin, Report, Tally, as_expected, failure_details, failure_message, sweep_line,
+    BASE, Layout, Origin, Report, Tally, as_expected, failure_details, failure_message, sweep_line,
     trial_page,
 };
 use retrial_scenario::Problems;
@@ -22,10 +22,10 @@ pub(super) struct FirstFailure(Option<(u64, String)>);
 
 impl FirstFailure {
     /// Keeps the report if its trial failed with the smallest seed so far.
-    pub(super) fn add(&mut self, report: &Report, look: &Look) {
+    pub(super) fn add(&mut self, report: &Report, layout: &Layout) {
         let seed = report.trial.seed;
         if !as_expected(&report.trial) && self.0.as_ref().is_none_or(|(first, _)| seed < *first) {
-            self.0 = Some((seed, trial_page(report, 0, None, look)));
+            self.0 = Some((seed, trial_page(report, 0, None, layout)));
         }
     }
 }
@@ -43,7 +43,7 @@ pub(super) struct CaseResult<'a> {
 /// A JUnit report under construction.
 pub(super) struct Junit {
     cases: Vec<TestCase>,
-    look: Look,
+    layout: Layout,
 }
 
 struct TestCase {
@@ -63,8 +63,8 @@ struct Child {
 }
 
 impl Junit {
-    pub(super) fn new(look: Look) -> Self {
-        Junit { cases: Vec::new(), look }
+    pub(super) fn new(layout: Layout) -> Self {
+        Junit { cases: Vec::new(), layout }
     }
 
     /// Adds a test case. The variants of one file must be added consecutively.
@@ -99,7 +99,7 @@ impl Junit {
         let (tag, kind) = match result.exit {
             Exit::AsExpected => {
                 // Unknown verdicts, and violations without an expectation, fail nothing but should be visible.
-                let lines = sweep_line(result.tally, &self.look);
+                let lines = sweep_line(result.tally, &self.layout);
                 let (_, notes) = lines.split_once('\n').filter(|(_, notes)| !notes.is_empty())?;
                 return Some(Child {
                     tag: "system-out",
@@ -126,7 +126,7 @@ impl Junit {
     /// Returns the failures by cause, the commands that reproduce them, and the evidence of one seed.
     fn details(&self, result: &CaseResult) -> String {
         let CaseResult { origin, seeds, tally, first_failure, .. } = result;
-        let mut text = failure_details(tally, origin, &self.look);
+        let mut text = failure_details(tally, origin, &self.layout);
         // An unmet rate has no failing seed: only the whole range reproduces it.
         if seeds.start() != seeds.end() || first_failure.0.is_none() {
             let line = origin.reproduce_range(tally.variant.as_deref(), seeds);

@@ -5,7 +5,7 @@
 //!
 //! | module | contents |
 //! |---|---|
-//! | `door` | the entry point, which dispatches to a command |
+//! | `dispatch` | the entry point, which dispatches to a command |
 //! | `args`, `address`, `help` | the clap definitions; examples, exit codes and environment variables for `--help` |
 //! | `exit` | exit codes |
 //! | `run`, `sweep`, `junit`, `ask` | `run`: one scenario in full, or many trials in parallel; `--junit`; `--ask` |
@@ -24,7 +24,7 @@ mod ask;
 mod book;
 mod compare;
 mod diff;
-mod door;
+mod dispatch;
 mod exit;
 mod explain;
 mod game;
@@ -51,6 +51,6 @@ mod sweep;
 mod tests;
 
 pub use args::command;
-pub use door::main;
+pub use dispatch::main;
 pub use exit::Exit;
 pub use help::{ENVIRONMENT, EXIT_CODES, SERVE_EXIT_CODES};

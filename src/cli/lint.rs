@@ -8,12 +8,12 @@ pub(super) fn lint(args: &Lint, streams: &mut Streams) -> anyhow::Result<Exit> {
             let variants: usize = loaded.iter().map(|one| one.scenario.variants.len()).sum();
             let files = loaded.len();
             let text = format!("✓ {files} files, {variants} variants: no problems\n");
-            let text = streams.look().finish(text);
+            let text = streams.layout().finish(text);
             streams.print(&text)?;
             Ok(Exit::AsExpected)
         }
         Err(problems) => {
-            scenarios::complain(&problems, streams)?;
+            scenarios::print_problems(&problems, streams)?;
             Ok(Exit::BadInput)
         }
     }

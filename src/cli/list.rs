@@ -20,18 +20,18 @@ pub(super) fn list(args: &List, streams: &mut Streams) -> anyhow::Result<Exit> {
             }
         }
     }
-    let look = streams.look();
+    let layout = streams.layout();
     let width = rows.iter().map(|(name, _)| name.len()).max().unwrap_or(0);
     // In a narrow terminal the text goes below the name.
-    let indent = if width + 42 <= look.width { width + 2 } else { 4 };
+    let indent = if width + 42 <= layout.width { width + 2 } else { 4 };
     for (name, about) in rows {
-        let about = fit(&about.join("\n"), look.width - indent);
+        let about = fit(&about.join("\n"), layout.width - indent);
         let mut text = if indent > width { String::new() } else { format!("{name}\n") };
         for (index, line) in about.lines().enumerate() {
             let name = if index == 0 && indent > width { name.as_str() } else { "" };
             text.push_str(&format!("{name:indent$}{line}\n"));
         }
-        streams.print(&look.finish(text))?;
+        streams.print(&layout.finish(text))?;
     }
     Ok(exit)
 }

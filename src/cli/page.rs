@@ -7,21 +7,21 @@ use retrial_plan::Plan;
 use retrial_report::{Origin, Report};
 use retrial_scenario::Scenario;
 use retrial_trial::run_trial_with_messages;
-use retrial_viewer::{Catalogue, Link, Page, Question, Shown};
+use retrial_viewer::{Catalogue, Link, Page, PageRun, Question};
 
-use super::scenarios::about;
+use super::scenarios::description;
 
 /// A checked trial, and the messages sent on its network.
-pub(super) type Ran = (Report, Vec<Message>);
+pub(super) type RecordedRun = (Report, Vec<Message>);
 
 /// Runs and checks one trial.
-pub(super) fn run_one(plan: &Arc<Plan>, variant: Option<&str>, seed: u64) -> Ran {
+pub(super) fn run_one(plan: &Arc<Plan>, variant: Option<&str>, seed: u64) -> RecordedRun {
     let (trial, messages) = run_trial_with_messages(plan, variant, seed);
     (Report::new(trial), messages)
 }
 
 /// Runs a scenario and its variants. If a seed is given, runs only the base scenario with that seed.
-pub(super) fn run_all(scenario: &Scenario, seed: Option<u64>) -> Vec<Ran> {
+pub(super) fn run_all(scenario: &Scenario, seed: Option<u64>) -> Vec<RecordedRun> {
     let variants = scenario.variants.iter().filter(|_| seed.is_none());
     let variants = variants.map(|variant| (Some(variant.id.as_str()), &variant.plan));
     let seed = seed.unwrap_or(scenario.plan.run.seed);
@@ -33,7 +33,7 @@ pub(super) fn run_all(scenario: &Scenario, seed: Option<u64>) -> Vec<Ran> {
 pub(super) fn page(
     scenario: &Scenario,
     origin: &Origin,
-    ran: &[Ran],
+    ran: &[RecordedRun],
     links: &[Link],
     language: Option<&Catalogue>,
 ) -> String {
@@ -51,9 +51,9 @@ pub(super) fn page(
         links,
         language,
     };
-    let shown = ran.iter().map(|(report, messages)| Shown {
+    let shown = ran.iter().map(|(report, messages)| PageRun {
         report,
-        about: about(scenario, report.trial.variant.as_deref()),
+        about: description(scenario, report.trial.variant.as_deref()),
         messages,
     });
     page.html(&shown.collect::<Vec<_>>())

@@ -19,12 +19,12 @@ use super::{args::Play, exit::Exit, scenarios, streams::Streams};
 
 /// Protects against cross-site request forgery: another origin cannot send a custom header without a CORS preflight,
 /// which this server never grants.
-const FROM_PAGE: &str = "X-Retrial";
+const CSRF_HEADER: &str = "X-Retrial";
 
 /// The size limit of a request: two scenarios as JSON strings, in which escaping may double each character.
-const MOST_BYTES: usize = 4 * Scenario::MAX_BYTES;
+const MAX_BYTES: usize = 4 * Scenario::MAX_BYTES;
 
-type Answer = Response<Cursor<Vec<u8>>>;
+type HttpResponse = Response<Cursor<Vec<u8>>>;
 
 pub(super) fn play(args: &Play, streams: &mut Streams) -> anyhow::Result<Exit> {
     if args.terminal {
@@ -39,25 +39,25 @@ pub(super) fn play(args: &Play, streams: &mut Streams) -> anyhow::Result<Exit> {
         args.file.display()
     ))?;
     streams.out.flush()?;
-    let mut desk = Desk {
+    let mut session = Session {
         file: &args.file,
         port: server.server_addr().to_ip().map_or(0, |it| it.port()),
         first,
         game: None,
     };
-    let first = desk.load(&desk.first).ok();
+    let first = session.load(&session.first).ok();
     scenarios::warn(first.iter().flat_map(|scenario| &scenario.warnings), streams)?;
-    desk.game = first.as_ref().and_then(|scenario| scenario.game);
+    session.game = first.as_ref().and_then(|scenario| scenario.game);
     // One thread per request, so that a slow reader of one response does not block the next.
     std::thread::scope(|scope| {
         loop {
             let mut request = server.recv().context("failed to accept a request")?;
-            let desk = &desk;
+            let session = &session;
             scope.spawn(move || {
-                let answer = desk.answer(&mut request);
-                let answer = answer.unwrap_or_else(|error| plain(400, &format!("{error:#}")));
+                let response = session.handle(&mut request);
+                let response = response.unwrap_or_else(|error| plain(400, &format!("{error:#}")));
                 // The browser closes the connection if the text has changed in the meantime.
-                let _ = request.respond(answer);
+                let _ = request.respond(response);
             });
         }
     })
@@ -69,7 +69,7 @@ fn read(file: &Path) -> anyhow::Result<String> {
     text.with_context(|| format!("{} is not UTF-8", file.display()))
 }
 
-struct Desk<'a> {
+struct Session<'a> {
     file: &'a Path,
     port: u16,
     /// The file's text at startup, to which a game's changes apply.
@@ -77,14 +77,14 @@ struct Desk<'a> {
     game: Option<Game>,
 }
 
-impl Desk<'_> {
-    fn answer(&self, request: &mut Request) -> anyhow::Result<Answer> {
+impl Session<'_> {
+    fn handle(&self, request: &mut Request) -> anyhow::Result<HttpResponse> {
         if !self.is_from_page(request) {
             return Ok(plain(403, "only the page of `retrial play` may send requests"));
         }
         let mut text = String::new();
-        request.as_reader().take(MOST_BYTES as u64 + 1).read_to_string(&mut text)?;
-        if text.len() > MOST_BYTES {
+        request.as_reader().take(MAX_BYTES as u64 + 1).read_to_string(&mut text)?;
+        if text.len() > MAX_BYTES {
             return Ok(plain(413, "the text is too long for a scenario"));
         }
         let url = request.url().to_owned();
@@ -97,7 +97,7 @@ impl Desk<'_> {
                 let last = number(query, "last")?;
                 self.seeds(&text, first.unwrap_or(1)..=last.unwrap_or(1))
             }
-            (Method::Post, "/save") if self.game.is_none() => self.keep(&text),
+            (Method::Post, "/save") if self.game.is_none() => self.save(&text),
             _ => Ok(plain(404, "not found")),
         }
     }
@@ -108,7 +108,7 @@ impl Desk<'_> {
         let host = header(request, "Host").unwrap_or_default();
         let (name, port) = host.split_once(':').unwrap_or((host, "80"));
         let is_here = ["127.0.0.1", "localhost"].contains(&name) && port == self.port.to_string();
-        is_here && (*request.method() == Method::Get || header(request, FROM_PAGE).is_some())
+        is_here && (*request.method() == Method::Get || header(request, CSRF_HEADER).is_some())
     }
 
     /// Loads the text that the page sent. In a game, that is the changed settings, one per line.
@@ -122,7 +122,7 @@ impl Desk<'_> {
         Scenario::load(&name, &shown, &self.first, &changes)
     }
 
-    fn page(&self) -> anyhow::Result<Answer> {
+    fn page(&self) -> anyhow::Result<HttpResponse> {
         let Some(game) = self.game else {
             let text = read(self.file)?.replace("\r\n", "\n");
             return Ok(html(&editor(&json!({ "file": self.file, "text": text }))));
@@ -141,7 +141,7 @@ impl Desk<'_> {
 
     /// Saves the file, unless it has changed on disk since the page loaded it. `body` is a JSON array of the old and
     /// the new text.
-    fn keep(&self, body: &str) -> anyhow::Result<Answer> {
+    fn save(&self, body: &str) -> anyhow::Result<HttpResponse> {
         let [before, after]: [String; 2] =
             serde_json::from_str(body).context("expected an array of two strings")?;
         let now = read(self.file)?;
@@ -155,7 +155,7 @@ impl Desk<'_> {
     }
 
     /// Runs the scenario and its variants, or only the base scenario with the given seed.
-    fn run(&self, text: &str, seed: Option<u64>) -> anyhow::Result<Answer> {
+    fn run(&self, text: &str, seed: Option<u64>) -> anyhow::Result<HttpResponse> {
         let scenario = match self.load(text) {
             Ok(scenario) => scenario,
             Err(problems) => return Ok(data(422, &Value::Array(problems.to_json()))),
@@ -166,7 +166,7 @@ impl Desk<'_> {
     }
 
     /// Runs these seeds, and returns the failing ones with their reasons.
-    fn seeds(&self, text: &str, seeds: RangeInclusive<u64>) -> anyhow::Result<Answer> {
+    fn seeds(&self, text: &str, seeds: RangeInclusive<u64>) -> anyhow::Result<HttpResponse> {
         let Ok(scenario) = self.load(text) else { return Ok(plain(422, "the file has errors")) };
         let failed = failures(&scenario, seeds);
         let failed = failed.iter().map(|(seed, why)| json!({ "seed": seed, "why": why }));
@@ -186,19 +186,19 @@ fn number(query: &str, key: &str) -> anyhow::Result<Option<u64>> {
     value.transpose().with_context(|| format!("`{key}` is not a number"))
 }
 
-fn respond(status: u16, kind: &str, body: &str) -> Answer {
+fn respond(status: u16, kind: &str, body: &str) -> HttpResponse {
     let kind = Header::from_bytes("Content-Type", kind).expect("a valid header");
     Response::from_data(body.as_bytes()).with_status_code(status).with_header(kind)
 }
 
-fn plain(status: u16, text: &str) -> Answer {
+fn plain(status: u16, text: &str) -> HttpResponse {
     respond(status, "text/plain; charset=utf-8", text)
 }
 
-fn html(text: &str) -> Answer {
+fn html(text: &str) -> HttpResponse {
     respond(200, "text/html; charset=utf-8", text)
 }
 
-fn data(status: u16, value: &Value) -> Answer {
+fn data(status: u16, value: &Value) -> HttpResponse {
     respond(status, "application/json", &value.to_string())
 }

@@ -10,9 +10,9 @@ use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use super::streams::Streams;
 
 /// Without a terminal, a line is printed after each tenth of the runs.
-const SHARE: usize = 10;
+const STEPS: usize = 10;
 /// Sweeps with fewer runs print no progress lines.
-const FEW: usize = 100;
+const MIN_RUNS: usize = 100;
 
 pub(super) enum Progress {
     Bar(ProgressBar),
@@ -21,7 +21,7 @@ pub(super) enum Progress {
 
 impl Progress {
     pub(crate) fn new(streams: &Streams, runs: usize) -> Self {
-        if !streams.bar_is_seen() {
+        if !streams.is_interactive() {
             return Progress::Lines { done: 0, all: runs };
         }
         let bar = ProgressBar::with_draw_target(Some(runs as u64), ProgressDrawTarget::stderr());
@@ -37,8 +37,8 @@ impl Progress {
             Progress::Bar(bar) => bar.inc(1),
             Progress::Lines { done, all } => {
                 *done += 1;
-                let share = (*all / SHARE).max(1);
-                if *all >= FEW && done.is_multiple_of(share) {
+                let share = (*all / STEPS).max(1);
+                if *all >= MIN_RUNS && done.is_multiple_of(share) {
                     writeln!(err, "    {done}/{all} runs")?;
                 }
             }
@@ -47,7 +47,7 @@ impl Progress {
     }
 
     /// Hides the bar while `print` runs.
-    pub(crate) fn print_past<T>(&self, print: impl FnOnce() -> T) -> T {
+    pub(crate) fn suspend<T>(&self, print: impl FnOnce() -> T) -> T {
         match self {
             Progress::Bar(bar) => bar.suspend(print),
             Progress::Lines { .. } => print(),
@@ -73,7 +73,7 @@ pub(super) enum LiveLine {
 #[allow(clippy::disallowed_methods, reason = "wall-clock time, which affects no trial")]
 impl LiveLine {
     pub(crate) fn new(streams: &Streams) -> Self {
-        if streams.bar_is_seen() {
+        if streams.is_interactive() {
             LiveLine::Spinner(ProgressBar::new_spinner())
         } else {
             LiveLine::Lines { last: Instant::now() }

@@ -3,9 +3,9 @@
 use anyhow::Context;
 use retrial_checker::Trial;
 use retrial_report::{BASE, closing, logs, moment, read_trace, trial_page};
-use retrial_viewer::{Page, Shown};
+use retrial_viewer::{Page, PageRun};
 
-use super::page::{Ran, run_one};
+use super::page::{RecordedRun, run_one};
 use super::{args::Replay, exit::Exit, scenarios, streams::Streams};
 
 /// Returns the exit code that `run` would, or 3 if a trial did not repeat exactly.
@@ -14,10 +14,10 @@ pub(super) fn replay(args: &Replay, streams: &mut Streams) -> anyhow::Result<Exi
     let bytes = scenarios::read(&args.file, u64::MAX)?;
     let recordings =
         read_trace(&bytes).with_context(|| format!("failed to read {}", args.file.display()))?;
-    let look = streams.look();
+    let layout = streams.layout();
     let began = std::time::Instant::now();
     let mut exit = Exit::AsExpected;
-    let mut ran: Vec<Ran> = Vec::new();
+    let mut ran: Vec<RecordedRun> = Vec::new();
     let mut compared = String::new();
     for recording in &recordings {
         let (report, sent) = run_one(&recording.plan, recording.variant.as_deref(), recording.seed);
@@ -27,10 +27,10 @@ pub(super) fn replay(args: &Replay, streams: &mut Streams) -> anyhow::Result<Exi
             streams.print(&logs(trial))?;
         }
         if let Some(until) = args.until {
-            let shown = moment(&report, until, &look).map_err(anyhow::Error::msg)?;
+            let shown = moment(&report, until, &layout).map_err(anyhow::Error::msg)?;
             streams.print(&shown)?;
         } else if ran.is_empty() {
-            streams.print(&trial_page(&report, recordings.len() - 1, None, &look))?;
+            streams.print(&trial_page(&report, recordings.len() - 1, None, &layout))?;
         }
         let variant = recording.variant.as_deref().unwrap_or(BASE);
         match recording.difference(trial) {
@@ -47,8 +47,8 @@ pub(super) fn replay(args: &Replay, streams: &mut Streams) -> anyhow::Result<Exi
         ran.push((report, sent));
     }
     let shown: Vec<&Trial> = ran.iter().map(|(report, _)| &report.trial).collect();
-    streams.print(&closing(&shown, &recordings[0].origin, began.elapsed(), &look))?;
-    streams.print(&look.finish(compared))?;
+    streams.print(&closing(&shown, &recordings[0].origin, began.elapsed(), &layout))?;
+    streams.print(&layout.finish(compared))?;
     if let Some(file) = &args.html {
         let title = recordings[0].plan.title.as_str();
         let origin = &recordings[0].origin;
@@ -62,7 +62,7 @@ pub(super) fn replay(args: &Replay, streams: &mut Streams) -> anyhow::Result<Exi
             links: &[],
             language: None,
         };
-        let shown = ran.iter().map(|(report, messages)| Shown { report, about: None, messages });
+        let shown = ran.iter().map(|(report, messages)| PageRun { report, about: None, messages });
         let html = page.html(&shown.collect::<Vec<_>>());
         scenarios::write(file, &html).context("failed to write the page")?;
     }

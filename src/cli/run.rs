@@ -13,15 +13,15 @@ use retrial_trial::{Release, run_trial};
 
 use super::args::{Run, Seeds};
 use super::junit::{CaseResult, FirstFailure, Junit};
-use super::page::{Ran, page, run_one};
-use super::scenarios::{self, Loaded, about};
+use super::page::{RecordedRun, page, run_one};
+use super::scenarios::{self, Loaded, description};
 use super::sweep::{self, Case, Format};
 use super::{ask, exit::Exit, streams::Streams};
 
 pub(super) fn run(args: &Run, streams: &mut Streams) -> anyhow::Result<Exit> {
     if let Some(file) = &args.junit {
         // Fail before the trials if the file is not writable, and never leave the results of an earlier run in it.
-        Junit::new(streams.look()).write(file, Duration::ZERO)?;
+        Junit::new(streams.layout()).write(file, Duration::ZERO)?;
     }
     let mut overrides = args.overrides.clone();
     if args.real_time {
@@ -37,21 +37,21 @@ pub(super) fn run(args: &Run, streams: &mut Streams) -> anyhow::Result<Exit> {
                 }
             }
             if let Some(file) = &args.junit {
-                let mut junit = Junit::new(streams.look());
+                let mut junit = Junit::new(streams.layout());
                 junit.add_problems(&problems);
                 junit.write(file, Duration::ZERO)?;
             }
-            scenarios::complain(&problems, streams)?;
+            scenarios::print_problems(&problems, streams)?;
             return Ok(Exit::BadInput);
         }
     };
     let cases = select(&loaded, &args.variant, args.seeds.as_ref(), args.seed)?;
-    if args.kafka.is_some() && cases.iter().any(|case| case.plan.has_past_brokers()) {
-        streams.complain("note: [historical-bugs] changes only simulated clients. Apache Kafka's brokers are not affected\n")?;
+    if args.kafka.is_some() && cases.iter().any(|case| case.plan.has_broker_bugs()) {
+        streams.eprint("note: [historical-bugs] changes only simulated clients. Apache Kafka's brokers are not affected\n")?;
     }
     let one_file = args.paths.len() == 1 && args.paths[0].is_file();
-    let tells = one_file && args.seeds.is_none() && !args.json;
-    if args.ask && !tells {
+    let is_full_report = one_file && args.seeds.is_none() && !args.json;
+    if args.ask && !is_full_report {
         bail!("--ask needs exactly one scenario file and one seed");
     }
     if let Some(file) = &args.trace {
@@ -59,17 +59,17 @@ pub(super) fn run(args: &Run, streams: &mut Streams) -> anyhow::Result<Exit> {
         scenarios::write(file, "").context("failed to write the trace")?;
     }
     if let Some(file) = &args.html {
-        if !tells {
+        if !is_full_report {
             bail!("--html needs exactly one scenario file");
         }
         scenarios::write(file, "").context("failed to write the page")?;
     }
-    if tells {
-        return tell(args, &loaded[0], &cases, streams);
+    if is_full_report {
+        return report_in_full(args, &loaded[0], &cases, streams);
     }
     let options = sweep::Options {
         format: if args.json { Format::JsonLines } else { Format::Text },
-        repeats: if args.twice { sweep::Repeats::All } else { sweep::Repeats::Some },
+        repeats: if args.twice { sweep::Repeats::All } else { sweep::Repeats::Sample },
         threads: sweep::threads(args.jobs),
         trace: args.trace.clone(),
         junit: args.junit.clone(),
@@ -119,13 +119,13 @@ pub(super) fn select(
 
 /// Runs one scenario, and reports its first case in full and the others briefly.
 #[allow(clippy::disallowed_methods, reason = "wall-clock time, only for the closing line")]
-fn tell(
+fn report_in_full(
     args: &Run,
     loaded: &Loaded,
     cases: &[Case],
     streams: &mut Streams,
 ) -> anyhow::Result<Exit> {
-    let look = streams.look();
+    let layout = streams.layout();
     if args.ask && cases[0].variant.is_some() {
         bail!("--ask applies to the base scenario: omit --variant");
     }
@@ -137,8 +137,8 @@ fn tell(
     let width = names.max().unwrap_or(0);
     let began = Instant::now();
     let mut exit = Exit::AsExpected;
-    let mut ran: Vec<Ran> = Vec::new();
-    let mut junit = Junit::new(look);
+    let mut ran: Vec<RecordedRun> = Vec::new();
+    let mut junit = Junit::new(layout);
     for case in cases {
         let seed = *case.seeds.start();
         let variant = case.variant.as_deref();
@@ -149,9 +149,9 @@ fn tell(
         if args.logs {
             streams.print(&logs(&report.trial))?;
         }
-        let about = about(&loaded.scenario, variant);
+        let about = description(&loaded.scenario, variant);
         if ran.is_empty() {
-            streams.print(&trial_page(&report, cases.len() - 1, about, &look))?;
+            streams.print(&trial_page(&report, cases.len() - 1, about, &layout))?;
             if let (Some(predict), Some(answer)) = (&loaded.scenario.predict, answer) {
                 streams.print(&ask::compare(predict, answer))?;
             }
@@ -159,7 +159,7 @@ fn tell(
                 streams.print("\n")?;
             }
         } else {
-            streams.print(&variant_line(&report, about, width, &look))?;
+            streams.print(&variant_line(&report, about, width, &layout))?;
         }
         let mut own_exit = Exit::of_trial(&report.trial);
         if args.twice {
@@ -169,7 +169,7 @@ fn tell(
         if args.junit.is_some() {
             tally.add_report(&report);
             let mut first_failure = FirstFailure::default();
-            first_failure.add(&report, &look);
+            first_failure.add(&report, &layout);
             junit.add(&CaseResult {
                 origin: &case.origin,
                 seeds: &case.seeds,
@@ -181,10 +181,10 @@ fn tell(
         ran.push((report, sent));
     }
     if let Some(takeaway) = &loaded.scenario.takeaway {
-        streams.print(&retrial_report::takeaway(takeaway, &look))?;
+        streams.print(&retrial_report::takeaway(takeaway, &layout))?;
     }
     let shown: Vec<&Trial> = ran.iter().map(|(report, _)| &report.trial).collect();
-    streams.print(&closing(&shown, &loaded.origin, began.elapsed(), &look))?;
+    streams.print(&closing(&shown, &loaded.origin, began.elapsed(), &layout))?;
     write_files(args, loaded, &ran)?;
     if let Some(file) = &args.junit {
         junit.write(file, began.elapsed())?;
@@ -193,7 +193,7 @@ fn tell(
 }
 
 /// Writes the files of `--trace` and `--html`.
-fn write_files(args: &Run, loaded: &Loaded, ran: &[Ran]) -> anyhow::Result<()> {
+fn write_files(args: &Run, loaded: &Loaded, ran: &[RecordedRun]) -> anyhow::Result<()> {
     let Loaded { scenario, origin } = loaded;
     if let Some(file) = &args.trace {
         let text: String =
@@ -219,8 +219,8 @@ fn repeat(
         streams.print(&format!("    twice: the same trace, {}\n", first.digest()))?;
         return Ok(Exit::AsExpected);
     };
-    tally.differs(first.seed, &first.digest(), &again.digest());
+    tally.record_difference(first.seed, &first.digest(), &again.digest());
     let text = format!("    ✗ not deterministic: {difference}\n");
-    streams.print(&streams.look().finish(text))?;
+    streams.print(&streams.layout().finish(text))?;
     Ok(Exit::NotDeterministic)
 }

@@ -20,12 +20,12 @@ pub(super) struct Loaded {
     pub scenario: Scenario,
 }
 
-/// Reads at most `most` bytes of a file.
+/// Reads at most `limit` bytes of a file.
 #[allow(clippy::disallowed_methods, reason = "the user's files, outside any trial")]
-pub(super) fn read(file: &Path, most: u64) -> anyhow::Result<Vec<u8>> {
+pub(super) fn read(file: &Path, limit: u64) -> anyhow::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     fs::File::open(file)
-        .and_then(|open| open.take(most).read_to_end(&mut bytes))
+        .and_then(|open| open.take(limit).read_to_end(&mut bytes))
         .with_context(|| format!("failed to read {}", file.display()))?;
     Ok(bytes)
 }
@@ -117,9 +117,9 @@ pub(super) fn load(
 }
 
 /// Prints the problems to standard error, in the style of rustc.
-pub(super) fn complain(problems: &[Problems], streams: &mut Streams) -> io::Result<()> {
+pub(super) fn print_problems(problems: &[Problems], streams: &mut Streams) -> io::Result<()> {
     let texts: Vec<String> = problems.iter().map(Problems::coloured).collect();
-    streams.complain(&texts.join("\n"))
+    streams.eprint(&texts.join("\n"))
 }
 
 /// Prints warnings about deprecated spellings to standard error. One that repeats, as that of a `--set` does for every
@@ -131,7 +131,7 @@ pub(super) fn warn(
     let mut printed = BTreeSet::new();
     for line in warnings.into_iter().map(|warning| format!("warning: {warning}\n")) {
         if printed.insert(line.clone()) {
-            streams.complain(&line)?;
+            streams.eprint(&line)?;
         }
     }
     Ok(())
@@ -160,7 +160,7 @@ pub(super) fn load_plan(
 }
 
 /// Returns the scenario's summary, or the variant's own description, because the summary may not hold for a variant.
-pub(super) fn about<'s>(scenario: &'s Scenario, variant: Option<&str>) -> Option<&'s str> {
+pub(super) fn description<'s>(scenario: &'s Scenario, variant: Option<&str>) -> Option<&'s str> {
     let Some(id) = variant else { return scenario.summary.as_deref() };
     scenario.variants.iter().find(|one| one.id == id)?.say.as_deref()
 }

@@ -10,15 +10,15 @@
 //! | `security`, `first_user` | TLS, SASL and ACLs; `--add-scram` |
 //! | `directory`, `files` | the layout of the data directory; the file descriptor budget |
 //! | `cluster` | starts, runs and shuts down the nodes |
-//! | `apart`, `signals` | `--separate-processes`; shutdown and network partitions by signal |
+//! | `processes`, `signals` | `--separate-processes`; shutdown and network partitions by signal |
 //! | `announce` | the lines on standard output |
 
 mod announce;
-mod apart;
 mod cluster;
 mod directory;
 mod files;
 mod first_user;
+mod processes;
 mod properties;
 mod security;
 mod settings;
@@ -31,19 +31,19 @@ use directory::Nodes;
 use retrial_broker::Security;
 use retrial_config::BrokerConfig;
 use rustix::fs::Mode;
-use settings::{Given, Mistake};
-use signals::Cuts;
+use settings::{Given, SettingError};
+use signals::IsolationSignals;
 use tempfile::TempDir;
 
-use super::streams::{Audience, Streams};
+use super::streams::{Destination, Streams};
 use super::{address::Only, args::Serve, exit::Exit, logging};
 
 pub(super) fn serve(args: &Serve, streams: &mut Streams) -> anyhow::Result<Exit> {
     let runtime = runtime().context("failed to start the runtime")?;
-    let cuts = match args.only {
+    let isolation_signals = match args.only {
         Some(_) => {
             let _inside = runtime.enter();
-            Some(Cuts::listen().context("failed to listen for signals")?)
+            Some(IsolationSignals::listen().context("failed to listen for signals")?)
         }
         None => None,
     };
@@ -65,15 +65,15 @@ pub(super) fn serve(args: &Serve, streams: &mut Streams) -> anyhow::Result<Exit>
     }
     let (config, security) = match settings(args, nodes.brokers)? {
         Ok(both) => both,
-        Err(mistakes) => {
-            for Mistake { message, help } in mistakes {
+        Err(errors) => {
+            for SettingError { message, help } in errors {
                 let help = help.map_or(String::new(), |help| format!("  = help: {help}\n"));
-                streams.complain(&format!("error: {message}\n{help}"))?;
+                streams.eprint(&format!("error: {message}\n{help}"))?;
             }
             return Ok(Exit::BadInput);
         }
     };
-    if streams.audience == Audience::Caller {
+    if streams.destination == Destination::Buffers {
         bail!("serve needs a process of its own: only a signal stops it");
     }
     logging::start_warnings();
@@ -88,17 +88,24 @@ pub(super) fn serve(args: &Serve, streams: &mut Streams) -> anyhow::Result<Exit>
         }
     };
     if args.separate_processes {
-        apart::check(&data, nodes, &args.listen)?;
+        processes::check(&data, nodes, &args.listen)?;
     }
-    directory::remember(&data, nodes)?;
+    directory::record_voters(&data, nodes)?;
     if args.separate_processes {
-        runtime.block_on(apart::prepare(&data, nodes))?;
+        runtime.block_on(processes::prepare(&data, nodes))?;
         let arguments: Vec<_> = std::env::args().collect();
-        streams.print(&apart::commands(nodes, &arguments))?;
+        streams.print(&processes::commands(nodes, &arguments))?;
         return Ok(Exit::AsExpected);
     }
-    let exit =
-        runtime.block_on(cluster::serve(args, cuts, nodes, config, security, &data, streams));
+    let exit = runtime.block_on(cluster::serve(
+        args,
+        isolation_signals,
+        nodes,
+        config,
+        security,
+        &data,
+        streams,
+    ));
     // Dropping the runtime waits for any fsync in progress.
     drop(runtime);
     let removed = temporary.map_or(Ok(()), TempDir::close);
@@ -111,7 +118,7 @@ pub(super) fn serve(args: &Serve, streams: &mut Streams) -> anyhow::Result<Exit>
 fn settings(
     args: &Serve,
     brokers: u16,
-) -> anyhow::Result<Result<(BrokerConfig, Security), Vec<Mistake>>> {
+) -> anyhow::Result<Result<(BrokerConfig, Security), Vec<SettingError>>> {
     let mut given = Given::from_arguments(&args.settings);
     if let Some(file) = &args.properties {
         let text = read_file(file).with_context(|| format!("failed to read {}", file.display()))?;
@@ -119,16 +126,16 @@ fn settings(
     }
     let config = match settings::broker_config(given, &args.listen.name, brokers) {
         Ok(config) => config,
-        Err(mistakes) => return Ok(Err(mistakes)),
+        Err(errors) => return Ok(Err(errors)),
     };
     let security = security::security(&args.listen, &config.settings).and_then(|security| {
         if !args.listen.is_loopback() && !args.allow_everyone {
-            security::check_reach(&args.listen, &security, &config.settings)?;
+            security::check_exposure(&args.listen, &security, &config.settings)?;
         }
         let first_users = args.add_scram.iter().map(|text| first_user::read(text));
         Ok(Security { first_users: first_users.collect::<Result<_, _>>()?, ..security })
     });
-    Ok(security.map(|security| (config, security)).map_err(|mistake| vec![mistake]))
+    Ok(security.map(|security| (config, security)).map_err(|error| vec![error]))
 }
 
 #[allow(clippy::disallowed_methods, reason = "the user's files, outside any trial")]
@@ -138,13 +145,13 @@ fn read_file(path: &Path) -> std::io::Result<String> {
 
 /// The minimum number of worker threads. A read that misses the page cache, or a write that is throttled by dirty
 /// pages, blocks its thread.
-const LEAST_THREADS: usize = 4;
+const MIN_THREADS: usize = 4;
 
 #[allow(clippy::disallowed_methods, reason = "the process's own threads, outside any trial")]
 fn runtime() -> std::io::Result<tokio::runtime::Runtime> {
     let cores = std::thread::available_parallelism().map_or(1, std::num::NonZeroUsize::get);
     tokio::runtime::Builder::new_multi_thread()
-        .worker_threads(cores.max(LEAST_THREADS))
+        .worker_threads(cores.max(MIN_THREADS))
         .thread_name("broker")
         .enable_all()
         .build()

@@ -113,12 +113,17 @@ pub(super) fn sizes(trial: &Trial) -> String {
 pub(super) fn forks(args: &Forks, streams: &mut Streams) -> anyhow::Result<Exit> {
     let (job, trial, find) = failing(&args.failing, streams)?;
     let mut line = LiveLine::new(streams);
-    let curve =
-        retrial_hunt::futures(&job, &find, args.count, threads(args.failing.jobs), |at, failed| {
+    let curve = retrial_hunt::bisect_forks(
+        &job,
+        &find,
+        args.count,
+        threads(args.failing.jobs),
+        |at, failed| {
             line.show(streams.err, || {
                 format!("from {:.3}s: {failed} of {} forks", at.as_secs_f64(), args.count)
             });
-        });
+        },
+    );
     line.finish();
     let text = if args.failing.json {
         let point = curve.points.get(curve.no_return()).map(|(at, _)| at);
@@ -127,17 +132,17 @@ pub(super) fn forks(args: &Forks, streams: &mut Streams) -> anyhow::Result<Exit>
             serde_json::json!({ "find": find, "curve": curve, "point_of_no_return": point })
         )
     } else {
-        streams.look().finish(format!("{find}\n\n{}", picture(&curve, &trial)))
+        streams.layout().finish(format!("{find}\n\n{}", chart(&curve, &trial)))
     };
     streams.print(&text)?;
     Ok(Exit::AsExpected)
 }
 
-fn picture(curve: &Curve, trial: &Trial) -> String {
-    let mut text = format!("     from  forks with this anomaly, of {}\n", curve.futures);
+fn chart(curve: &Curve, trial: &Trial) -> String {
+    let mut text = format!("     from  forks with this anomaly, of {}\n", curve.forks);
     let no_return = curve.no_return();
     for (position, (at, failed)) in curve.points.iter().enumerate() {
-        let bar = "■".repeat((failed * BAR).div_ceil(curve.futures) as usize);
+        let bar = "■".repeat((failed * BAR).div_ceil(curve.forks) as usize);
         let mark = if position == no_return { "  ← no return" } else { "" };
         text.push_str(&format!("{:8.3}s  {failed:3} {bar}{mark}\n", at.as_secs_f64()));
     }
@@ -150,7 +155,7 @@ fn picture(curve: &Curve, trial: &Trial) -> String {
             let at = at.as_secs_f64();
             format!(
                 "\nThe point of no return is at {at:.3}s.\n{}",
-                around(trial, curve.points[no_return].0)
+                events_before(trial, curve.points[no_return].0)
             )
         }
     });
@@ -158,7 +163,7 @@ fn picture(curve: &Curve, trial: &Trial) -> String {
 }
 
 /// Lists the last three events up to this time.
-fn around(trial: &Trial, at: Duration) -> String {
+fn events_before(trial: &Trial, at: Duration) -> String {
     let events = &trial.history.events;
     let next = events.partition_point(|event| u128::from(event.at) <= at.as_nanos());
     let mut text = "The last events before it:\n".to_owned();

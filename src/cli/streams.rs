@@ -2,15 +2,15 @@
 
 use std::io::{self, BufRead, IsTerminal, Write};
 
-use retrial_report::{Look, Signs};
+use retrial_report::{Charset, Layout};
 
 /// Where the streams lead.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Audience {
+pub(super) enum Destination {
     /// The process's own streams, with progress bars and signals.
     Process,
     /// In-memory buffers of a test.
-    Caller,
+    Buffers,
 }
 
 pub(super) struct Streams<'a> {
@@ -19,9 +19,9 @@ pub(super) struct Streams<'a> {
     /// Progress and errors.
     pub err: &'a mut (dyn Write + Send),
     pub input: &'a mut (dyn BufRead + Send),
-    pub audience: Audience,
+    pub destination: Destination,
     width: usize,
-    pub signs: Signs,
+    pub charset: Charset,
 }
 
 impl<'a> Streams<'a> {
@@ -29,29 +29,29 @@ impl<'a> Streams<'a> {
         out: &'a mut (dyn Write + Send),
         err: &'a mut (dyn Write + Send),
         input: &'a mut (dyn BufRead + Send),
-        audience: Audience,
+        destination: Destination,
     ) -> Self {
-        let width = match audience {
-            Audience::Process => terminal_width(),
-            Audience::Caller => Look::DEFAULT_WIDTH,
+        let width = match destination {
+            Destination::Process => terminal_width(),
+            Destination::Buffers => Layout::DEFAULT_WIDTH,
         };
-        Streams { out, err, input, audience, width, signs: Signs::Unicode }
+        Streams { out, err, input, destination, width, charset: Charset::Unicode }
     }
 
-    pub(crate) fn look(&self) -> Look {
-        Look::new(self.width, self.signs)
+    pub(crate) fn layout(&self) -> Layout {
+        Layout::new(self.width, self.charset)
     }
 
     /// True if a progress bar would be visible.
-    pub(crate) fn bar_is_seen(&self) -> bool {
-        self.audience == Audience::Process && io::stderr().is_terminal()
+    pub(crate) fn is_interactive(&self) -> bool {
+        self.destination == Destination::Process && io::stderr().is_terminal()
     }
 
     pub(crate) fn print(&mut self, text: &str) -> io::Result<()> {
         self.out.write_all(text.as_bytes())
     }
 
-    pub(crate) fn complain(&mut self, text: &str) -> io::Result<()> {
+    pub(crate) fn eprint(&mut self, text: &str) -> io::Result<()> {
         self.err.write_all(text.as_bytes())
     }
 }
@@ -59,5 +59,5 @@ impl<'a> Streams<'a> {
 fn terminal_width() -> usize {
     let width = terminal_size::terminal_size_of(io::stdout());
     // Longer lines are hard to read.
-    width.map_or(Look::DEFAULT_WIDTH, |(width, _)| usize::from(width.0).min(200))
+    width.map_or(Layout::DEFAULT_WIDTH, |(width, _)| usize::from(width.0).min(200))
 }

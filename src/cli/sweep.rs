@@ -10,18 +10,18 @@ use std::{io, num::NonZeroUsize, ops::RangeInclusive, path::PathBuf, sync::Arc};
 use anyhow::{Context, bail};
 use retrial_plan::Plan;
 use retrial_report::{
-    Look, Origin, Report, Tally, finished_line, logs, printed_lines, run_lines, sweep_holds,
+    Layout, Origin, Report, Tally, finished_line, logs, printed_lines, run_lines, sweep_holds,
     sweep_line, sweep_summary, write_trace,
 };
 use retrial_trial::Job;
 use retrial_types::SortedMap;
 
 use super::junit::{CaseResult, FirstFailure, Junit};
-use super::streams::{Audience, Streams};
+use super::streams::{Destination, Streams};
 use super::{exit::Exit, interrupt::Interrupt, progress::Progress, scenarios};
 
 /// The limit on trials per sweep, which keeps a job and possibly some buffered output for each. Split larger ranges.
-const MOST_TRIALS: u64 = 10_000_000;
+const MAX_TRIALS: u64 = 10_000_000;
 
 /// One plan over its seeds.
 pub(super) struct Case {
@@ -47,7 +47,7 @@ pub(super) enum Format {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Repeats {
     /// A sample, and only with real programs, which might observe something that is not simulated.
-    Some,
+    Sample,
     All,
 }
 
@@ -59,13 +59,13 @@ impl Repeats {
     fn times(self, case: &Case, seed: u64) -> usize {
         let is_sample = (seed - case.seeds.start()).is_multiple_of(SAMPLE);
         let is_real = case.plan.has_programs() || case.plan.run.apache_kafka.is_some();
-        let is_doubtful = is_real && case.plan.is_repeatable();
+        let may_diverge = is_real && case.plan.is_repeatable();
         // A single seed is repeated only on request, with `--twice`.
         let is_sweep = case.seeds.start() != case.seeds.end();
         match self {
             Repeats::All => 2,
-            Repeats::Some if is_sweep && is_doubtful && is_sample => 2,
-            Repeats::Some => 1,
+            Repeats::Sample if is_sweep && may_diverge && is_sample => 2,
+            Repeats::Sample => 1,
         }
     }
 }
@@ -96,11 +96,11 @@ pub(super) fn sweep(
 ) -> anyhow::Result<Exit> {
     let began = Instant::now();
     let trials = cases.iter().map(Case::seeds).fold(0, u64::saturating_add);
-    if trials > MOST_TRIALS {
-        bail!("{trials} trials are too many for one run: at most {MOST_TRIALS} are allowed");
+    if trials > MAX_TRIALS {
+        bail!("{trials} trials are too many for one run: at most {MAX_TRIALS} are allowed");
     }
     let mut jobs = Vec::new();
-    let mut places = Vec::new();
+    let mut positions = Vec::new();
     let mut runs = 0;
     for (number, case) in cases.iter().enumerate() {
         for seed in case.seeds.clone() {
@@ -108,19 +108,19 @@ pub(super) fn sweep(
             for time in 0..times {
                 let plan = Arc::clone(&case.plan);
                 jobs.push(Job { plan, variant: case.variant.clone(), seed });
-                places.push(Place { case: number, run: runs, is_first: time == 0, times });
+                positions.push(JobPosition { case: number, run: runs, is_first: time == 0, times });
             }
             runs += 1;
         }
     }
-    let look = streams.look();
+    let layout = streams.layout();
     let format = options.format;
-    let interrupt = match streams.audience {
-        Audience::Process => Interrupt::listen(&[]),
-        Audience::Caller => Interrupt::default(),
+    let interrupt = match streams.destination {
+        Destination::Process => Interrupt::listen(&[]),
+        Destination::Buffers => Interrupt::default(),
     };
     if format == Format::Text {
-        streams.complain(&format!(
+        streams.eprint(&format!(
             "     Running {} trials of {} scenarios and variants, threads: {}\n",
             jobs.len(),
             cases.len(),
@@ -128,43 +128,43 @@ pub(super) fn sweep(
         ))?;
     }
     let progress = Progress::new(streams, jobs.len());
-    let gather = Lock::new(Gather::new(cases, places, options, look, streams, progress));
+    let collector = Lock::new(Collector::new(cases, positions, options, layout, streams, progress));
     retrial_trial::sweep(
         &jobs,
         options.threads,
         |job| Report::new(job.run()),
         |index, report| {
-            let mut gather = gather.lock();
-            gather.done(index, report);
+            let mut collector = collector.lock();
+            collector.on_trial_finished(index, report);
             if interrupt.is_pressed() {
-                let _ = gather.summary(began.elapsed(), Exit::Interrupted);
-                let _ = gather.write_junit(began.elapsed());
+                let _ = collector.summary(began.elapsed(), Exit::Interrupted);
+                let _ = collector.write_junit(began.elapsed());
                 std::process::exit(i32::from(Exit::Interrupted.code()));
             }
         },
     );
-    let mut gather = gather.into_inner();
-    gather.write_junit(began.elapsed())?;
-    if let Some(error) = gather.failed_to_print.take() {
+    let mut collector = collector.into_inner();
+    collector.write_junit(began.elapsed())?;
+    if let Some(error) = collector.failed_to_print.take() {
         return Err(error.into());
     }
-    let exit = gather.exit();
-    gather.summary(began.elapsed(), exit)?;
+    let exit = collector.exit();
+    collector.summary(began.elapsed(), exit)?;
     if let Some(file) = &options.trace {
-        scenarios::write(file, &gather.traces.text).context("failed to write the trace")?;
+        scenarios::write(file, &collector.traces.text).context("failed to write the trace")?;
     }
     Ok(exit)
 }
 
 /// A reorder buffer: pieces of text arrive in any order and are released in the order of their indices.
 #[derive(Default)]
-pub(super) struct InOrder {
+pub(super) struct ReorderBuffer {
     waiting: SortedMap<usize, String>,
     next: usize,
     text: String,
 }
 
-impl InOrder {
+impl ReorderBuffer {
     pub fn add(&mut self, index: usize, piece: String) {
         self.waiting.insert(index, piece);
         while let Some(piece) = self.waiting.remove(&self.next) {
@@ -180,7 +180,7 @@ impl InOrder {
 }
 
 /// The position of a job in the sweep.
-struct Place {
+struct JobPosition {
     /// The index of its case.
     case: usize,
     /// The index of its seed, counted across all cases.
@@ -191,7 +191,7 @@ struct Place {
     times: usize,
 }
 
-struct Gathered {
+struct CaseProgress {
     tally: Tally,
     origin: Origin,
     seeds: RangeInclusive<u64>,
@@ -203,36 +203,36 @@ struct Gathered {
     digests: SortedMap<u64, String>,
 }
 
-struct Gather<'s, 'io> {
-    cases: Vec<Gathered>,
+struct Collector<'s, 'io> {
+    cases: Vec<CaseProgress>,
     /// Indexed by job.
-    places: Vec<Place>,
+    positions: Vec<JobPosition>,
     /// The case whose line is printed next.
     next: usize,
     options: &'s Options,
-    look: Look,
-    lines: InOrder,
-    traces: InOrder,
+    layout: Layout,
+    lines: ReorderBuffer,
+    traces: ReorderBuffer,
     progress: Progress,
     streams: &'s mut Streams<'io>,
     since: Instant,
     failed_to_print: Option<io::Error>,
 }
 
-impl<'s, 'io> Gather<'s, 'io> {
+impl<'s, 'io> Collector<'s, 'io> {
     #[allow(
         clippy::disallowed_methods,
         reason = "wall-clock time, only for the durations in the output"
     )]
     fn new(
         cases: Vec<Case>,
-        places: Vec<Place>,
+        positions: Vec<JobPosition>,
         options: &'s Options,
-        look: Look,
+        layout: Layout,
         streams: &'s mut Streams<'io>,
         progress: Progress,
     ) -> Self {
-        let cases = cases.into_iter().map(|case| Gathered {
+        let cases = cases.into_iter().map(|case| CaseProgress {
             tally: Tally::new(case.plan, case.variant),
             origin: case.origin,
             seeds: case.seeds,
@@ -241,17 +241,17 @@ impl<'s, 'io> Gather<'s, 'io> {
             digests: SortedMap::new(),
         });
         let mut cases: Vec<_> = cases.collect();
-        for place in &places {
-            cases[place.case].left += 1;
+        for position in &positions {
+            cases[position.case].left += 1;
         }
-        Gather {
+        Collector {
             cases,
-            places,
+            positions,
             next: 0,
             options,
-            look,
-            lines: InOrder::default(),
-            traces: InOrder::default(),
+            layout,
+            lines: ReorderBuffer::default(),
+            traces: ReorderBuffer::default(),
             progress,
             streams,
             since: Instant::now(),
@@ -260,12 +260,12 @@ impl<'s, 'io> Gather<'s, 'io> {
     }
 
     /// Handles the trial of job `index`.
-    fn done(&mut self, index: usize, report: &Report) {
+    fn on_trial_finished(&mut self, index: usize, report: &Report) {
         let trial = &report.trial;
-        let place = &self.places[index];
-        let case = &mut self.cases[place.case];
+        let position = &self.positions[index];
+        let case = &mut self.cases[position.case];
         case.left -= 1;
-        if place.is_first {
+        if position.is_first {
             case.tally.add_report(report);
             let text = match (self.options.format, self.options.shows_logs) {
                 (Format::Text, false) => String::new(),
@@ -275,22 +275,22 @@ impl<'s, 'io> Gather<'s, 'io> {
                     printed_lines(trial) + &run_lines(report, &case.origin)
                 }
             };
-            self.lines.add(place.run, text);
+            self.lines.add(position.run, text);
             if self.options.junit.is_some() {
-                case.first_failure.add(report, &self.look);
+                case.first_failure.add(report, &self.layout);
             }
             if self.options.trace.is_some() {
-                self.traces.add(place.run, write_trace(trial, &case.origin));
+                self.traces.add(position.run, write_trace(trial, &case.origin));
             }
         }
-        if place.times > 1 {
+        if position.times > 1 {
             let digest = trial.digest();
             match case.digests.remove(&trial.seed) {
                 Some(other) if other != digest => {
                     // Sorted, so that the output does not depend on which run finished first.
                     let mut both = [&other, &digest];
                     both.sort();
-                    case.tally.differs(trial.seed, both[0], both[1]);
+                    case.tally.record_difference(trial.seed, both[0], both[1]);
                 }
                 Some(_) => {}
                 None => {
@@ -311,9 +311,9 @@ impl<'s, 'io> Gather<'s, 'io> {
             case.tally.wall = self.since.elapsed();
             self.since += case.tally.wall;
             if self.options.format == Format::Text {
-                text.push_str(&sweep_line(&case.tally, &self.look));
+                text.push_str(&sweep_line(&case.tally, &self.layout));
                 if self.options.shows_holds {
-                    text.push_str(&sweep_holds(&case.tally, &self.look));
+                    text.push_str(&sweep_holds(&case.tally, &self.layout));
                 }
             }
             self.next += 1;
@@ -322,7 +322,7 @@ impl<'s, 'io> Gather<'s, 'io> {
             return Ok(());
         }
         let streams = &mut *self.streams;
-        self.progress.print_past(|| streams.print(&text))
+        self.progress.suspend(|| streams.print(&text))
     }
 
     fn exit(&self) -> Exit {
@@ -332,8 +332,8 @@ impl<'s, 'io> Gather<'s, 'io> {
 
     fn write_junit(&self, wall: Duration) -> anyhow::Result<()> {
         let Some(file) = &self.options.junit else { return Ok(()) };
-        let mut junit = Junit::new(self.look);
-        for Gathered { tally, origin, seeds, first_failure, left, .. } in &self.cases {
+        let mut junit = Junit::new(self.layout);
+        for CaseProgress { tally, origin, seeds, first_failure, left, .. } in &self.cases {
             let is_undecided = *left > 0 && tally.failed == 0 && tally.difference.is_none();
             let exit = if is_undecided { Exit::Interrupted } else { Exit::of_tally(tally) };
             junit.add(&CaseResult { origin, seeds, tally, first_failure, exit });
@@ -348,7 +348,7 @@ impl<'s, 'io> Gather<'s, 'io> {
         let text = match self.options.format {
             Format::Text => {
                 let all = begun.map(|case| (&case.tally, &case.origin));
-                sweep_summary(all, wall, &self.look)
+                sweep_summary(all, wall, &self.layout)
             }
             Format::JsonLines => {
                 let runs = begun.clone().map(|case| case.tally.runs).sum();

@@ -20,7 +20,7 @@ struct MemoryFile {
     fail: Arc<Lock<bool>>,
 }
 
-fn missing() -> io::Error {
+fn not_found() -> io::Error {
     io::ErrorKind::NotFound.into()
 }
 
@@ -97,7 +97,7 @@ impl Disk for MemoryDisk {
         let mut files = self.files.lock();
         let create = matches!(mode, OpenMode::Create | OpenMode::Truncate);
         if !create && !files.contains_key(path) {
-            return Err(missing());
+            return Err(not_found());
         }
         let bytes = files.entry(path.into()).or_default().clone();
         if mode == OpenMode::Truncate {
@@ -108,13 +108,13 @@ impl Disk for MemoryDisk {
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {
         let mut files = self.files.lock();
-        let bytes = files.remove(from).ok_or_else(missing)?;
+        let bytes = files.remove(from).ok_or_else(not_found)?;
         files.insert(to.into(), bytes);
         Ok(())
     }
 
     fn remove(&self, path: &str) -> io::Result<()> {
-        self.files.lock().remove(path).map(drop).ok_or_else(missing)
+        self.files.lock().remove(path).map(drop).ok_or_else(not_found)
     }
 
     fn create_dir(&self, path: &str) -> io::Result<()> {
@@ -124,7 +124,7 @@ impl Disk for MemoryDisk {
 
     fn list(&self, path: &str) -> io::Result<Vec<String>> {
         if !self.directories.lock().iter().any(|known| known == path) {
-            return Err(missing());
+            return Err(not_found());
         }
         let files = self.files.lock();
         let inside = files.keys().filter_map(|name| name.strip_prefix(path)?.strip_prefix('/'));

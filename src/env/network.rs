@@ -83,7 +83,7 @@ pub trait Network: Send + Sync {
 pub struct Secured {
     pub stream: Stream,
     /// The subject of the client's certificate, such as `CN=alice,O=example`; `None` if it presented none.
-    pub client: Option<String>,
+    pub client_subject: Option<String>,
 }
 
 /// The server side of a TLS handshake. The simulator does not implement it.

@@ -47,9 +47,9 @@ mod tests {
 
     #[test]
     fn streams_depend_on_seed_and_name_alone() {
-        let draw = |seed, name: &str| Rng::new(seed).child("b1").stream(name).next_u64();
-        assert_eq!(draw(1, "disk"), draw(1, "disk"));
-        assert_ne!(draw(1, "disk"), draw(2, "disk"));
-        assert_ne!(draw(1, "disk"), draw(1, "network"));
+        let sample = |seed, name: &str| Rng::new(seed).child("b1").stream(name).next_u64();
+        assert_eq!(sample(1, "disk"), sample(1, "disk"));
+        assert_ne!(sample(1, "disk"), sample(2, "disk"));
+        assert_ne!(sample(1, "disk"), sample(1, "network"));
     }
 }

@@ -19,13 +19,13 @@ pub struct WallClock {
     trace: Trace,
     host: u32,
     /// The true time at the start of the world.
-    began: WallTime,
+    start_time: WallTime,
     offset_ms: Arc<AtomicI64>,
 }
 
 impl WallClock {
-    pub(super) fn new(trace: Trace, host: u32, began: WallTime, skew_ms: i64) -> Self {
-        WallClock { trace, host, began, offset_ms: Arc::new(AtomicI64::new(skew_ms)) }
+    pub(super) fn new(trace: Trace, host: u32, start_time: WallTime, skew_ms: i64) -> Self {
+        WallClock { trace, host, start_time, offset_ms: Arc::new(AtomicI64::new(skew_ms)) }
     }
 
     /// Sets the skew to `ms` milliseconds ahead of true time, or behind it if negative.
@@ -58,7 +58,7 @@ impl Clock for SimClock {
 
     fn wall_time(&self) -> WallTime {
         let elapsed_ms = (self.timers.now() / 1_000_000) as i64;
-        WallTime(self.wall.began.0 + elapsed_ms + self.wall.skew_ms())
+        WallTime(self.wall.start_time.0 + elapsed_ms + self.wall.skew_ms())
     }
 
     fn sleep_until(&self, deadline: Instant) -> BoxFuture<'static, ()> {

@@ -40,7 +40,7 @@ thread_local! {
 
 /// Runs `body` and converts a panic into a [`Crash`] of the driver. While it runs, panics on this thread are captured
 /// for the report instead of being printed.
-pub(super) fn catching<T>(body: impl FnOnce() -> T) -> Result<T, Crash> {
+pub(super) fn catch_crash<T>(body: impl FnOnce() -> T) -> Result<T, Crash> {
     install_hook();
     let outer = LAST_PANIC.replace(Some(None));
     let result =
@@ -84,11 +84,11 @@ pub(super) type Driver<'a> = Pin<Box<dyn Future<Output = ()> + 'a>>;
 
 /// The first crash of a world, kept until the driver reads it.
 #[derive(Default)]
-pub(super) struct CrashSite {
+pub(super) struct CrashSlot {
     state: Lock<(Option<Crash>, Option<Waker>)>,
 }
 
-impl CrashSite {
+impl CrashSlot {
     fn report(&self, crash: Crash) {
         let mut state = self.state.lock();
         state.0.get_or_insert(crash);
@@ -123,7 +123,7 @@ impl CrashSite {
 /// Catches a task's panic and reports it as a crash of its machine, so that it never reaches the executor.
 pub(super) struct Guarded {
     pub machine: Option<Arc<str>>,
-    pub site: Arc<CrashSite>,
+    pub crash_slot: Arc<CrashSlot>,
     pub future: BoxFuture<'static, ()>,
 }
 
@@ -137,7 +137,7 @@ impl Future for Guarded {
             Ok(poll) => poll,
             Err(payload) => {
                 let machine = this.machine.as_ref().map(|name| name.to_string());
-                this.site.report(crash(machine, &*payload));
+                this.crash_slot.report(crash(machine, &*payload));
                 Poll::Ready(())
             }
         }

@@ -16,7 +16,7 @@ pub struct Fork {
 
 impl Fork {
     /// Switches `rng` to this fork's stream, keeping its position.
-    pub fn divert(self, rng: &mut ChaCha8Rng) {
+    pub fn apply(self, rng: &mut ChaCha8Rng) {
         rng.set_stream(rng.get_stream() ^ self.number);
     }
 }

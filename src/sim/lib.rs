@@ -11,23 +11,23 @@
 //! | `network` | TCP over links with latency, loss and network partitions ([`LinkControl`]) |
 //! | `disk` | a page cache over durable storage, with torn writes and I/O errors ([`DiskControl`]) |
 //! | `clock`, `timers` | virtual time, and wall clocks with skew |
-//! | `chance` | portable probabilities and latency distributions |
+//! | `probability` | portable probabilities and latency distributions |
 //! | `fork` | [`Fork`]: diverging from a seed's run at a chosen time |
 //! | `trace` | the [`Digest`] that shows whether two runs were identical |
 //! | `crash` | turning a panic into a [`Crash`] |
-//! | `beside` | [`run_beside`], a helper for client-server tests |
+//! | `harness` | [`run_client`], a helper for client-server tests |
 //!
 //! Timers and task polls dominate the cost of a simulation, so the design spends one of each per message: connections
 //! have no tasks of their own, and a packet is delivered directly from its timer's waker (see `timers`).
 
-mod beside;
-mod chance;
 mod clock;
 mod crash;
 mod disk;
 mod fork;
+mod harness;
 mod machine;
 mod network;
+mod probability;
 mod tasks;
 #[cfg(test)]
 mod tests;
@@ -35,16 +35,16 @@ mod timers;
 mod trace;
 mod world;
 
-pub use beside::run_beside;
-pub use chance::{Chance, Latency};
 #[cfg(test)]
 pub(crate) use clock::EPOCH_MS;
 pub use crash::Crash;
 pub use disk::{DiskControl, DiskFault, Effect, Operation, Repeat};
 pub use fork::Fork;
-#[cfg(test)]
-pub(crate) use machine::Ending;
+pub use harness::run_client;
 pub use machine::MachineOptions;
+#[cfg(test)]
+pub(crate) use machine::Termination;
 pub use network::{LinkControl, LinkOptions, Message};
+pub use probability::{Latency, Probability};
 pub use trace::Digest;
 pub use world::{World, WorldOptions};

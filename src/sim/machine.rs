@@ -21,7 +21,7 @@ pub struct MachineOptions {
 
 /// How a machine's process terminated.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Ending {
+pub enum Termination {
     /// Its main future returned.
     Exited,
     /// The process was killed, as by `SIGKILL`. The page cache survives.
@@ -66,14 +66,14 @@ pub(super) struct Machine {
     pub host: Arc<Host>,
     pub storage: Arc<Storage>,
     pub wall: WallClock,
-    pub life: Lock<Life>,
+    pub state: Lock<MachineState>,
 }
 
 #[derive(Default)]
-pub(super) struct Life {
+pub(super) struct MachineState {
     pub starts: u32,
     pub process: Option<Arc<Process>>,
     pub paused: bool,
-    pub ending: Option<Ending>,
+    pub termination: Option<Termination>,
     pub waiting: Vec<Waker>,
 }

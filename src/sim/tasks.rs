@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use retrial_env::{BoxFuture, Tasks};
 
-use super::crash::{CrashSite, Guarded};
+use super::crash::{CrashSlot, Guarded};
 use super::machine::Process;
 
 pub(super) struct SimTasks {
     pub process: Arc<Process>,
-    pub site: Arc<CrashSite>,
+    pub crash_slot: Arc<CrashSlot>,
 }
 
 impl Tasks for SimTasks {
@@ -17,7 +17,11 @@ impl Tasks for SimTasks {
         // Destructors of a dead process may spawn tasks, which must not run.
         if self.process.is_alive() {
             let machine = Some(self.process.host.name.clone());
-            self.process.node.spawn(Guarded { machine, site: self.site.clone(), future });
+            self.process.node.spawn(Guarded {
+                machine,
+                crash_slot: self.crash_slot.clone(),
+                future,
+            });
         }
     }
 

@@ -74,7 +74,7 @@ fn busy_world(seed: u64) -> Digest {
         world.sleep(Duration::from_millis(5)).await;
         world.power_loss("c3");
         for name in ["c1", "c2"] {
-            assert_eq!(world.ended(name).await, Ending::Exited);
+            assert_eq!(world.wait_for_exit(name).await, Termination::Exited);
         }
         world.trace().digest()
     })
@@ -111,7 +111,7 @@ fn a_panic_on_a_machine_is_a_crash_with_its_name() {
 }
 
 #[test]
-fn a_driver_that_panics_or_waits_for_nothing_is_a_crash() {
+fn a_driver_that_panics_or_deadlocks_is_a_crash() {
     let crash = World::run(1, WorldOptions::default(), |world| async move {
         assert!(world.is_running("nowhere"));
     });
@@ -138,12 +138,12 @@ fn a_killed_process_runs_nothing_more() {
         assert_eq!(at_kill, 10);
         world.sleep(Duration::from_secs(1)).await;
         assert_eq!(counted.load(Ordering::Relaxed), at_kill);
-        assert_eq!(world.ending("b1"), Some(Ending::Killed));
+        assert_eq!(world.termination("b1"), Some(Termination::Killed));
     });
 }
 
 #[test]
-fn a_paused_process_stands_still_until_resumed_and_can_be_killed() {
+fn a_paused_process_does_not_run_until_resumed_and_can_be_killed() {
     let ticks = Arc::new(AtomicU64::new(0));
     let counted = ticks.clone();
     with_machines(1, &["b1"], async |world| {
@@ -164,14 +164,14 @@ fn a_paused_process_stands_still_until_resumed_and_can_be_killed() {
         world.pause("b1");
         world.sleep(Duration::from_millis(25)).await;
         world.kill("b1");
-        assert_eq!(world.ended("b1").await, Ending::Killed);
+        assert_eq!(world.wait_for_exit("b1").await, Termination::Killed);
         world.start("b1", |_| Box::pin(async {}));
-        assert_eq!(world.ended("b1").await, Ending::Exited);
+        assert_eq!(world.wait_for_exit("b1").await, Termination::Exited);
     });
 }
 
 #[test]
-fn every_incarnation_draws_from_streams_of_its_own() {
+fn every_incarnation_has_its_own_random_streams() {
     use rand::Rng as _;
     with_machines(1, &["b1"], async |world| {
         let first = boot(&world, "b1").await.rng.stream("x").next_u64();

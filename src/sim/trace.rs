@@ -27,7 +27,7 @@ pub(super) enum Event {
     Stalled = 12,
     LinkChanged = 13,
     FileWritten = 20,
-    FileCut = 21,
+    FileTruncated = 21,
     SyncBegun = 22,
     SyncEnded = 23,
     DirectoryChanged = 24,
@@ -50,30 +50,30 @@ impl fmt::Display for Digest {
 #[derive(Clone)]
 pub struct Trace {
     timers: Arc<Timers>,
-    state: Arc<Lock<Tally>>,
+    state: Arc<Lock<TraceState>>,
 }
 
 /// The running hash and the event counters.
 #[derive(Default)]
-struct Tally {
+struct TraceState {
     hasher: Xxh3,
     /// Encoded events not yet hashed. They are batched because each call to the hasher has a fixed cost.
-    gathered: Vec<u8>,
+    pending: Vec<u8>,
     events: u64,
     /// Writes to the network: each is a request or a response.
     messages: u64,
 }
 
-impl Tally {
-    fn hash_gathered(&mut self) {
-        self.hasher.update(&self.gathered);
-        self.gathered.clear();
+impl TraceState {
+    fn hash_pending(&mut self) {
+        self.hasher.update(&self.pending);
+        self.pending.clear();
     }
 }
 
 impl Trace {
     pub(super) fn new(timers: Arc<Timers>) -> Self {
-        Trace { timers, state: Arc::new(Lock::new(Tally::default())) }
+        Trace { timers, state: Arc::new(Lock::new(TraceState::default())) }
     }
 
     /// Records an event at `time`, with up to three numbers that distinguish it from others.
@@ -85,9 +85,9 @@ impl Trace {
         bytes[24..32].copy_from_slice(&c.to_le_bytes());
         bytes[32] = event as u8;
         let mut state = self.state.lock();
-        state.gathered.extend_from_slice(&bytes);
-        if state.gathered.len() >= CHUNK {
-            state.hash_gathered();
+        state.pending.extend_from_slice(&bytes);
+        if state.pending.len() >= CHUNK {
+            state.hash_pending();
         }
         state.events += 1;
         state.messages += u64::from(matches!(event, Event::Sent));
@@ -100,7 +100,7 @@ impl Trace {
 
     pub fn digest(&self) -> Digest {
         let mut state = self.state.lock();
-        state.hash_gathered();
+        state.hash_pending();
         Digest(state.hasher.digest128())
     }
 

@@ -7,9 +7,9 @@ use madsim::runtime::{Handle, NodeHandle, Runtime};
 use retrial_env::{BoxFuture, Env, Instant, Lock, Rng, WallTime};
 
 use super::clock::{EPOCH_MS, SimClock, WallClock};
-use super::crash::{self, Crash, CrashSite, Driver, Guarded};
+use super::crash::{self, Crash, CrashSlot, Driver, Guarded};
 use super::disk::{DiskControl, SimDisk, Storage};
-use super::machine::{Ending, Life, Machine, MachineOptions, Process};
+use super::machine::{Machine, MachineOptions, MachineState, Process, Termination};
 use super::network::{Fabric, LinkControl, LinkOptions, Message, SimNetwork};
 use super::trace::{Event, Trace, fingerprint};
 use super::{fork::Fork, tasks::SimTasks, timers::Timers};
@@ -26,7 +26,7 @@ pub struct WorldOptions {
     pub fork: Option<Fork>,
     /// The wall time at the start; 2026-01-01T00:00:00Z by default. Needed alongside processes that read the real
     /// clock.
-    pub began: Option<WallTime>,
+    pub start_time: Option<WallTime>,
 }
 
 /// A handle to the world on this thread. Cheap to clone; for the driver of a trial, never for processes on machines.
@@ -44,8 +44,8 @@ struct Shared {
     machines: Lock<BTreeMap<String, Arc<Machine>>>,
     /// Runs the driver's own tasks and the network's kernel task.
     driver: NodeHandle,
-    site: Arc<CrashSite>,
-    began: WallTime,
+    crash_slot: Arc<CrashSlot>,
+    start_time: WallTime,
 }
 
 impl World {
@@ -83,18 +83,18 @@ impl World {
         driver: Box<dyn FnOnce(World) -> Driver<'a> + 'a>,
     ) -> Result<(), Crash> {
         let runtime = Runtime::with_seed_and_config(seed, madsim::Config::default());
-        let mut made = None;
-        let result = crash::catching(|| {
+        let mut created = None;
+        let result = crash::catch_crash(|| {
             runtime.block_on(async {
                 let world = World::new(seed, options);
-                made = Some(world.clone());
-                let site = world.shared.site.clone();
-                site.watch(driver(world)).await
+                created = Some(world.clone());
+                let crash_slot = world.shared.crash_slot.clone();
+                crash_slot.watch(driver(world)).await
             })
         });
-        let cleaned = crash::catching(|| {
-            if let Some(world) = made {
-                world.take_apart(&runtime);
+        let cleaned = crash::catch_crash(|| {
+            if let Some(world) = created {
+                world.tear_down(&runtime);
             }
         });
         result??;
@@ -107,7 +107,7 @@ impl World {
         let trace = Trace::new(timers.clone());
         let rng = Rng::new(seed);
         let network = rng.child("network");
-        let WorldOptions { link, keeps_messages, fork, began } = options;
+        let WorldOptions { link, keeps_messages, fork, start_time } = options;
         let fabric =
             Fabric::new(timers.clone(), trace.clone(), network, link, keeps_messages, fork);
         let fabric = Arc::new(fabric);
@@ -120,8 +120,8 @@ impl World {
             fabric: fabric.clone(),
             machines: Lock::default(),
             driver,
-            site: Arc::default(),
-            began: began.unwrap_or(WallTime(EPOCH_MS)),
+            crash_slot: Arc::default(),
+            start_time: start_time.unwrap_or(WallTime(EPOCH_MS)),
         };
         let world = World { shared: Arc::new(shared) };
         world.spawn(Box::pin(fabric.run_kernels()));
@@ -134,11 +134,11 @@ impl World {
     }
 
     /// Kills all tasks and fires all timers, to break their reference cycles with the world.
-    fn take_apart(self, runtime: &Runtime) {
+    fn tear_down(self, runtime: &Runtime) {
         let shared = &self.shared;
         runtime.block_on(async {
             for machine in shared.machines() {
-                if let Some(process) = machine.life.lock().process.clone() {
+                if let Some(process) = machine.state.lock().process.clone() {
                     process.mark_dead();
                     shared.handle.kill(process.node.id());
                 }
@@ -146,7 +146,7 @@ impl World {
             shared.handle.kill(shared.driver.id());
         });
         shared.timers.fire_all();
-        shared.fabric.let_go();
+        shared.fabric.tear_down();
     }
 
     /// Adds a machine, whose name is also its host name. No process runs on it yet, so connections to it are refused.
@@ -162,9 +162,10 @@ impl World {
         let timers = shared.timers.clone();
         let trace = shared.trace.clone();
         let storage = Arc::new(Storage::new(timers, trace, host.id, options.disk, rng));
-        let wall = WallClock::new(shared.trace.clone(), host.id, shared.began, options.skew_ms);
+        let wall =
+            WallClock::new(shared.trace.clone(), host.id, shared.start_time, options.skew_ms);
         shared.record(Event::MachineAdded, &host, fingerprint(name.as_bytes()));
-        let machine = Machine { host, storage, wall, life: Lock::default() };
+        let machine = Machine { host, storage, wall, state: Lock::default() };
         machines.insert(name.to_owned(), Arc::new(machine));
     }
 
@@ -183,12 +184,16 @@ impl World {
         let shared = &self.shared;
         let machine = shared.machine(name);
         let process = {
-            let mut life = machine.life.lock();
-            assert!(life.process.is_none(), "machine {name} is already running");
-            life.starts += 1;
+            let mut state = machine.state.lock();
+            assert!(state.process.is_none(), "machine {name} is already running");
+            state.starts += 1;
             let node = shared.handle.create_node().name(name).build();
-            let process = Arc::new(Process::new(machine.host.clone(), life.starts, node));
-            *life = Life { starts: life.starts, process: Some(process.clone()), ..Life::default() };
+            let process = Arc::new(Process::new(machine.host.clone(), state.starts, node));
+            *state = MachineState {
+                starts: state.starts,
+                process: Some(process.clone()),
+                ..MachineState::default()
+            };
             process
         };
         machine.storage.set_in_use(true);
@@ -208,15 +213,19 @@ impl World {
         let of_process = process.clone();
         let future = Box::pin(async move {
             main.await;
-            ended.stop(&machine, &of_process, Ending::Exited);
+            ended.stop(&machine, &of_process, Termination::Exited);
         });
-        process.node.spawn(Guarded { machine: name, site: self.shared.site.clone(), future });
+        process.node.spawn(Guarded {
+            machine: name,
+            crash_slot: self.shared.crash_slot.clone(),
+            future,
+        });
     }
 
     /// Kills a machine's process as `SIGKILL` does, even if it is paused. The page cache survives and the kernel closes
     /// the sockets, so peers see a FIN or an RST. Does nothing if no process is running.
     pub fn kill(&self, name: &str) {
-        self.stop(name, Ending::Killed);
+        self.stop(name, Termination::Killed);
     }
 
     /// Cuts a machine's power. Unsynced pages may be lost, and peers are not notified: packets to the machine are
@@ -225,19 +234,19 @@ impl World {
     pub fn power_loss(&self, name: &str) {
         let machine = self.shared.machine(name);
         if self.is_running(name) {
-            self.stop(name, Ending::PowerLoss);
+            self.stop(name, Termination::PowerLoss);
         } else {
-            machine.life.lock().ending = Some(Ending::PowerLoss);
-            self.shared.record(Event::MachineEnded, &machine.host, Ending::PowerLoss as u64);
+            machine.state.lock().termination = Some(Termination::PowerLoss);
+            self.shared.record(Event::MachineEnded, &machine.host, Termination::PowerLoss as u64);
             self.shared.power_off(&machine);
         }
     }
 
-    fn stop(&self, name: &str, ending: Ending) {
+    fn stop(&self, name: &str, termination: Termination) {
         let machine = self.shared.machine(name);
-        let process = machine.life.lock().process.clone();
+        let process = machine.state.lock().process.clone();
         if let Some(process) = process {
-            self.shared.stop(&machine, &process, ending);
+            self.shared.stop(&machine, &process, termination);
         }
     }
 
@@ -255,9 +264,9 @@ impl World {
     fn set_paused(&self, name: &str, paused: bool) {
         let shared = &self.shared;
         let machine = shared.machine(name);
-        let mut life = machine.life.lock();
-        if let Some(process) = &life.process
-            && life.paused != paused
+        let mut state = machine.state.lock();
+        if let Some(process) = &state.process
+            && state.paused != paused
         {
             let node = process.node.id();
             if paused {
@@ -267,44 +276,44 @@ impl World {
                 shared.record(Event::MachineResumed, &machine.host, 0);
                 shared.handle.resume(node);
             }
-            life.paused = paused;
+            state.paused = paused;
         }
     }
 
     /// True if the machine has a process, even a paused one.
     pub fn is_running(&self, name: &str) -> bool {
-        self.shared.machine(name).life.lock().process.is_some()
+        self.shared.machine(name).state.lock().process.is_some()
     }
 
     /// True if the machine's process is paused.
     pub fn is_paused(&self, name: &str) -> bool {
-        self.shared.machine(name).life.lock().paused
+        self.shared.machine(name).state.lock().paused
     }
 
     /// Returns how many times the machine has been started.
     pub fn incarnation(&self, name: &str) -> u32 {
-        self.shared.machine(name).life.lock().starts
+        self.shared.machine(name).state.lock().starts
     }
 
     /// Returns how the machine's last process terminated; `None` while one is running, and before the first start.
-    pub fn ending(&self, name: &str) -> Option<Ending> {
-        self.shared.machine(name).life.lock().ending
+    pub fn termination(&self, name: &str) -> Option<Termination> {
+        self.shared.machine(name).state.lock().termination
     }
 
     /// Waits for the machine's process to terminate, and returns how it did. Returns immediately if none is running.
     ///
     /// # Panics
     /// If the machine was never started.
-    pub async fn ended(&self, name: &str) -> Ending {
+    pub async fn wait_for_exit(&self, name: &str) -> Termination {
         let machine = self.shared.machine(name);
         poll_fn(|context| {
-            let mut life = machine.life.lock();
-            match (&life.process, life.ending) {
-                (None, Some(ending)) => Poll::Ready(ending),
+            let mut state = machine.state.lock();
+            match (&state.process, state.termination) {
+                (None, Some(termination)) => Poll::Ready(termination),
                 (None, None) => panic!("machine {name} was never started"),
                 (Some(_), _) => {
-                    if !life.waiting.iter().any(|waker| waker.will_wake(context.waker())) {
-                        life.waiting.push(context.waker().clone());
+                    if !state.waiting.iter().any(|waker| waker.will_wake(context.waker())) {
+                        state.waiting.push(context.waker().clone());
                     }
                     Poll::Pending
                 }
@@ -334,7 +343,7 @@ impl World {
     pub fn isolate(&self, name: &str) {
         for other in self.machines() {
             if other != name {
-                self.links(name, &other).iter().for_each(LinkControl::sever);
+                self.links(name, &other).iter().for_each(LinkControl::start_network_partition);
             }
         }
     }
@@ -387,8 +396,8 @@ impl World {
 
     /// Spawns a task that belongs to the driver rather than to a machine.
     pub fn spawn(&self, future: BoxFuture<'static, ()>) {
-        let site = self.shared.site.clone();
-        self.shared.driver.spawn(Guarded { machine: None, site, future });
+        let crash_slot = self.shared.crash_slot.clone();
+        self.shared.driver.spawn(Guarded { machine: None, crash_slot, future });
     }
 
     /// Returns the running digest of the world's events.
@@ -418,37 +427,37 @@ impl Shared {
         let timers = self.timers.clone();
         let wall = machine.wall.clone();
         let fabric = self.fabric.clone();
-        let site = self.site.clone();
+        let crash_slot = self.crash_slot.clone();
         let storage = machine.storage.clone();
         Env {
             clock: Arc::new(SimClock { timers, wall }),
             network: Arc::new(SimNetwork { fabric, process: process.clone() }),
             disk: Arc::new(SimDisk { storage, process: process.clone() }),
-            tasks: Arc::new(SimTasks { process: process.clone(), site }),
+            tasks: Arc::new(SimTasks { process: process.clone(), crash_slot }),
             rng: self.rng.child(&format!("{}/{}", process.host.name, process.incarnation)),
         }
     }
 
     /// Ends `process`, unless it has ended already.
-    fn stop(&self, machine: &Machine, process: &Arc<Process>, ending: Ending) {
+    fn stop(&self, machine: &Machine, process: &Arc<Process>, termination: Termination) {
         if !process.is_alive() {
             return;
         }
         process.mark_dead();
-        self.record(Event::MachineEnded, &machine.host, ending as u64);
-        match ending {
-            Ending::PowerLoss => self.power_off(machine),
-            Ending::Exited | Ending::Killed => self.fabric.close_all(process),
+        self.record(Event::MachineEnded, &machine.host, termination as u64);
+        match termination {
+            Termination::PowerLoss => self.power_off(machine),
+            Termination::Exited | Termination::Killed => self.fabric.close_all(process),
         }
         // No lock may be held here, because this drops futures and all they own.
         self.handle.kill(process.node.id());
         machine.storage.set_in_use(false);
         let waiting = {
-            let mut life = machine.life.lock();
-            life.process = None;
-            life.paused = false;
-            life.ending = Some(ending);
-            std::mem::take(&mut life.waiting)
+            let mut state = machine.state.lock();
+            state.process = None;
+            state.paused = false;
+            state.termination = Some(termination);
+            std::mem::take(&mut state.waiting)
         };
         waiting.into_iter().for_each(|waker| waker.wake());
     }

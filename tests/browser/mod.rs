@@ -42,12 +42,12 @@ fn retrial() -> Command {
 
 /// Runs a program in JavaScript that opens `address` in the browser. Returns what it prints.
 fn browse(script: &str, address: &Path) -> String {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/browser");
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/browser");
     let chromium = chromium();
-    let modules = node_modules(&folder);
-    let mut look = program::node(&modules, &folder.join(script));
-    let said = program::run(look.arg(address).arg(chromium));
-    said.unwrap_or_else(|why| panic!("{why}"))
+    let modules = node_modules(&directory);
+    let mut look = program::node(&modules, &directory.join(script));
+    let printed = program::run(look.arg(address).arg(chromium));
+    printed.unwrap_or_else(|why| panic!("{why}"))
 }
 
 #[test]
@@ -55,8 +55,8 @@ fn browse(script: &str, address: &Path) -> String {
 fn a_page_is_read_with_keys_and_clicks_and_needs_no_network() {
     let page = tempfile::Builder::new().suffix(".html").tempfile().unwrap();
     program::run(retrial().args(["run", LESSON, "--html"]).arg(page.path())).unwrap();
-    let said = browse("look.mjs", page.path());
-    insta::assert_snapshot!(said);
+    let printed = browse("look.mjs", page.path());
+    insta::assert_snapshot!(printed);
 }
 
 /// Starts `retrial play`. Returns the address of its page.
@@ -80,23 +80,23 @@ fn a_scenario_is_changed_run_won_and_kept_in_the_browser() {
     let (_one, scenario_page) = play(&scenario);
     let (_other, game_page) = play(&game);
     let addresses = format!("{scenario_page} {game_page}");
-    let said = browse("play.mjs", addresses.as_ref());
-    insta::assert_snapshot!(said);
+    let printed = browse("play.mjs", addresses.as_ref());
+    insta::assert_snapshot!(printed);
     let kept = std::fs::read_to_string(&scenario).unwrap();
     assert_eq!(kept, text.replace("records = 10", "records = 7"));
     assert_eq!(std::fs::read_to_string(&game).unwrap(), GAME);
 }
 
 /// Sends a raw HTTP request. Returns the response's status and body.
-fn ask(address: &str, head: &str, body: &str) -> String {
+fn call(address: &str, head: &str, body: &str) -> String {
     let host = address.trim_start_matches("http://").trim_end_matches('/');
     let mut stream = TcpStream::connect(host).unwrap();
     let head = head.replace("HOST", host);
     let head = format!("{head}\r\nConnection: close\r\nContent-Length: {}", body.len());
     write!(stream, "{head}\r\n\r\n{body}").unwrap();
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).unwrap();
-    answer.split(' ').nth(1).unwrap().to_owned()
+    let mut response = String::new();
+    stream.read_to_string(&mut response).unwrap();
+    response.split(' ').nth(1).unwrap().to_owned()
 }
 
 #[test]
@@ -115,10 +115,10 @@ fn a_change_of_the_file_needs_the_pages_origin_and_the_current_text() {
         (own, "x".repeat(5 << 20), "413"),
         (own, "no texts".to_owned(), "400"),
     ] {
-        assert_eq!(ask(&address, head, &body), status, "{head}");
+        assert_eq!(call(&address, head, &body), status, "{head}");
         assert_eq!(std::fs::read_to_string(&file).unwrap(), text);
     }
-    assert_eq!(ask(&address, own, &keep(&text)), "200");
+    assert_eq!(call(&address, own, &keep(&text)), "200");
     assert_eq!(std::fs::read_to_string(&file).unwrap(), "new");
 }
 

@@ -60,8 +60,8 @@ impl Broker {
             }
         });
         let line = ready.recv_timeout(START).expect("the broker says that it is ready");
-        let said: serde_json::Value = serde_json::from_str(&line).expect("a line of JSON");
-        self.listening = said["listening"].as_str().expect("an address").to_owned();
+        let printed: serde_json::Value = serde_json::from_str(&line).expect("a line of JSON");
+        self.listening = printed["listening"].as_str().expect("an address").to_owned();
     }
 
     /// Returns the directory of the only broker's partitions.

@@ -25,8 +25,8 @@ pub(crate) fn python() -> PathBuf {
 }
 
 /// Installs a directory's `package-lock.json`, and returns the resulting `node_modules`.
-pub(crate) fn node_modules(folder: &Path) -> PathBuf {
-    let [package, lock] = ["package.json", "package-lock.json"].map(|name| folder.join(name));
+pub(crate) fn node_modules(directory: &Path) -> PathBuf {
+    let [package, lock] = ["package.json", "package-lock.json"].map(|name| directory.join(name));
     let installed = prepared("node", &[&package, &lock], |directory| {
         fs::create_dir_all(directory).map_err(|error| error.to_string())?;
         for file in [&package, &lock] {
@@ -98,21 +98,21 @@ pub(crate) fn prepared(
     files: &[&Path],
     prepare: impl FnOnce(&Path) -> Result<(), String>,
 ) -> ToolPath {
-    let told = |error: std::io::Error| error.to_string();
+    let to_text = |error: std::io::Error| error.to_string();
     let mut hasher = DefaultHasher::new();
     for file in files {
-        fs::read(file).map_err(told)?.hash(&mut hasher);
+        fs::read(file).map_err(to_text)?.hash(&mut hasher);
     }
     let root = Path::new(env!("CARGO_TARGET_TMPDIR")).join("clients");
-    fs::create_dir_all(&root).map_err(told)?;
+    fs::create_dir_all(&root).map_err(to_text)?;
     let directory = root.join(format!("{name}-{:016x}", hasher.finish()));
-    let lock = fs::File::create(root.join(format!("{name}.lock"))).map_err(told)?;
-    lock.lock().map_err(told)?;
+    let lock = fs::File::create(root.join(format!("{name}.lock"))).map_err(to_text)?;
+    lock.lock().map_err(to_text)?;
     let ready = directory.join("ready");
     if !ready.exists() {
         let _ = fs::remove_dir_all(&directory);
         prepare(&directory)?;
-        fs::write(ready, "").map_err(told)?;
+        fs::write(ready, "").map_err(to_text)?;
     }
     Ok(directory)
 }
@@ -124,6 +124,6 @@ pub(crate) fn run(command: &mut Command) -> Result<(), String> {
     if output.status.success() {
         return Ok(());
     }
-    let said = String::from_utf8_lossy(&output.stderr);
-    Err(format!("{name} ended with {}:\n{said}", output.status))
+    let printed = String::from_utf8_lossy(&output.stderr);
+    Err(format!("{name} ended with {}:\n{printed}", output.status))
 }

@@ -13,7 +13,7 @@ use retrial::kafka::protocol::batch::{Batch, Batches};
 
 use super::{environment::sources, requests, stored::every_compression};
 
-fn folder() -> PathBuf {
+fn directory() -> PathBuf {
     sources().join("golden")
 }
 
@@ -25,7 +25,7 @@ pub(super) fn record(client: &str, frames: &[Bytes]) {
         keep_shortest(&mut shortest, requests::name(frame), frame);
     }
     let lines = shortest.iter().map(|((api, version), frame)| (format!("{api} {version}"), frame));
-    write(&folder().join(format!("{client}.requests")), lines);
+    write(&directory().join(format!("{client}.requests")), lines);
 
     let mut shortest = BTreeMap::new();
     for batch in frames.iter().flat_map(requests::batches) {
@@ -35,7 +35,7 @@ pub(super) fn record(client: &str, frames: &[Bytes]) {
         }
     }
     let lines = shortest.iter().map(|(name, bytes)| ((*name).to_owned(), bytes));
-    write(&folder().join(format!("{client}.batches")), lines);
+    write(&directory().join(format!("{client}.batches")), lines);
 }
 
 fn keep_shortest<K: Ord>(shortest: &mut BTreeMap<K, Bytes>, key: K, bytes: &Bytes) {
@@ -51,13 +51,13 @@ fn write<'a>(path: &Path, lines: impl Iterator<Item = (String, &'a Bytes)>) {
         let hex: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
         writeln!(text, "{name} {hex}").unwrap();
     }
-    fs::create_dir_all(folder()).unwrap();
+    fs::create_dir_all(directory()).unwrap();
     fs::write(path, text).unwrap();
 }
 
 /// Returns all files of a kind: the client, and each line's name and bytes.
 fn read(kind: &str) -> Vec<(String, Vec<(String, Bytes)>)> {
-    let files = fs::read_dir(folder()).unwrap().map(|entry| entry.unwrap().path());
+    let files = fs::read_dir(directory()).unwrap().map(|entry| entry.unwrap().path());
     let mut files: Vec<_> =
         files.filter(|path| path.extension().is_some_and(|found| found == kind)).collect();
     files.sort();
@@ -98,14 +98,14 @@ fn batches_of_other_clients_are_read_in_every_compression() {
         for (client, lines) in files {
             let names: Vec<_> = lines.iter().map(|(name, _)| name.as_str()).collect();
             assert!(every_compression().iter().eq(&names), "{client}: {names:?}");
-            let told: String = lines.iter().map(|(name, bytes)| tell(name, bytes)).collect();
-            insta::assert_snapshot!(format!("batches_of_{client}"), told);
+            let output: String = lines.iter().map(|(name, bytes)| render(name, bytes)).collect();
+            insta::assert_snapshot!(format!("batches_of_{client}"), output);
         }
     });
 }
 
 /// Describes a batch: its header, and its first and last record.
-fn tell(name: &str, bytes: &Bytes) -> String {
+fn render(name: &str, bytes: &Bytes) -> String {
     let mut batches = Batches::new(bytes.clone());
     let batch = batches.next().unwrap().unwrap();
     assert!(batches.next().is_none() && batches.rest().is_empty(), "one whole batch");
@@ -114,7 +114,7 @@ fn tell(name: &str, bytes: &Bytes) -> String {
     assert_eq!(header.attributes.compression().unwrap().name(), name);
     let records: Vec<_> = batch.records().unwrap().map(Result::unwrap).collect();
     assert_eq!(records.len() as i32, header.last_offset_delta + 1);
-    let mut told = format!("{name}: {} records in {} bytes\n", records.len(), bytes.len());
+    let mut output = format!("{name}: {} records in {} bytes\n", records.len(), bytes.len());
     for record in [&records[0], &records[records.len() - 1]] {
         let text = |bytes: &Option<Bytes>| {
             let text = bytes.as_ref().map(|bytes| String::from_utf8_lossy(bytes).into_owned());
@@ -124,7 +124,7 @@ fn tell(name: &str, bytes: &Bytes) -> String {
         let headers: Vec<_> = headers.collect();
         let (key, value) = (text(&record.key), text(&record.value));
         let delta = record.offset.0 - header.base_offset.0;
-        writeln!(told, "  +{delta} {key} {headers:?} {value}").unwrap();
+        writeln!(output, "  +{delta} {key} {headers:?} {value}").unwrap();
     }
-    told
+    output
 }

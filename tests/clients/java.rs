@@ -65,13 +65,13 @@ fn kafka_streams_counts_each_word_once_through_kills_and_restarts() {
     judge.args([&address, WORDS]).stdout(Stdio::piped());
     let mut judge = Process::start(&mut judge);
     let lines = BufReader::new(judge.0.stdout.take().unwrap()).lines();
-    let (say, said) = mpsc::channel();
+    let (say, printed) = mpsc::channel();
     std::thread::spawn(move || lines.map_while(Result::ok).try_for_each(|line| say.send(line)));
-    assert_eq!(said.recv_timeout(program::BOUND).unwrap(), "ready");
+    assert_eq!(printed.recv_timeout(program::BOUND).unwrap(), "ready");
     let mut application = count();
     let mut last = String::new();
     for turn in 0.. {
-        let Ok(line) = said.recv_timeout(program::BOUND) else { break };
+        let Ok(line) = printed.recv_timeout(program::BOUND) else { break };
         let counted = line.starts_with("counted");
         last = line;
         match turn % 3 {

@@ -19,7 +19,7 @@ const READINGS: [(&str, &str, &str); 3] = [
 const KEYS: [&str; 7] = ["a", "bb", "ccc", "dddd", "eeeee", "x y", "é"];
 
 /// One test case: an application that reads ten records, and terminates while processing record 3.
-struct Behaviour {
+struct Case {
     library: &'static str,
     step: &'static str,
     reading: &'static str,
@@ -29,14 +29,14 @@ struct Behaviour {
     end: &'static str,
 }
 
-impl Behaviour {
-    fn all(readings: &[(&'static str, &'static str, &'static str)]) -> Vec<Behaviour> {
+impl Case {
+    fn all(readings: &[(&'static str, &'static str, &'static str)]) -> Vec<Case> {
         let mut all = Vec::new();
         for (library, step, reading) in readings.iter().copied() {
             for (commit, end) in
                 [("auto", "kill"), ("auto", "close"), ("loop", "kill"), ("loop", "close")]
             {
-                all.push(Behaviour { library, step, reading, commit, end });
+                all.push(Case { library, step, reading, commit, end });
             }
         }
         all
@@ -48,7 +48,7 @@ impl Behaviour {
 
     /// Returns the group's committed offset after the simulated program has ended.
     fn simulated(&self) -> i64 {
-        let Behaviour { library, step, commit, end, .. } = self;
+        let Case { library, step, commit, end, .. } = self;
         let process = if *commit == "auto" { "process" } else { "process+commit" };
         let (auto, fault) = (*commit == "auto", if *end == "kill" { "crash" } else { "throw" });
         let text = format!(
@@ -120,28 +120,24 @@ fn program(interpreter: &Path, name: &str) -> Command {
 }
 
 /// Runs all programs at once, each with its own group, and compares the committed offsets.
-fn compare(
-    python: &Path,
-    behaviours: &[Behaviour],
-    command: impl Fn(&Behaviour, &str) -> Command + Sync,
-) {
+fn compare(python: &Path, cases: &[Case], command: impl Fn(&Case, &str) -> Command + Sync) {
     let broker = Broker::start_with(&[]);
     let address = &broker.listening;
     program::run(program(python, "topics.py").arg(address)).unwrap();
     let failed = Mutex::new(Vec::new());
     std::thread::scope(|scope| {
-        for behaviour in behaviours {
+        for case in cases {
             scope.spawn(|| {
-                let ran = program::run(&mut command(behaviour, address));
+                let ran = program::run(&mut command(case, address));
                 failed.lock().unwrap().extend(ran.err());
             });
         }
     });
     let failed = failed.into_inner().unwrap();
     assert!(failed.is_empty(), "{}", failed.join("\n"));
-    let groups: Vec<_> = behaviours.iter().map(Behaviour::group).collect();
+    let groups: Vec<_> = cases.iter().map(Case::group).collect();
     let real = program::run(program(python, "committed.py").args([address, "ten"]).args(&groups));
-    let simulated = behaviours.iter().map(|one| format!("{} {}\n", one.group(), one.simulated()));
+    let simulated = cases.iter().map(|one| format!("{} {}\n", one.group(), one.simulated()));
     assert_eq!(simulated.collect::<String>(), real.unwrap());
 }
 
@@ -149,10 +145,10 @@ fn compare(
 #[ignore = "needs Python"]
 fn simulated_kafka_python_and_librdkafka_commit_what_the_real_ones_commit() {
     let python = environment::python();
-    compare(&python, &Behaviour::all(&READINGS), |behaviour, address| {
+    compare(&python, &Case::all(&READINGS), |case, address| {
         let mut command = program(&python, "consume.py");
-        command.args([address, "ten", &behaviour.group(), behaviour.reading]);
-        command.args([behaviour.commit, behaviour.end]);
+        command.args([address, "ten", &case.group(), case.reading]);
+        command.args([case.commit, case.end]);
         command
     });
 }
@@ -162,9 +158,9 @@ fn simulated_kafka_python_and_librdkafka_commit_what_the_real_ones_commit() {
 fn simulated_java_consumers_commit_what_the_real_ones_commit() {
     let python = environment::python();
     let java = environment::java_client();
-    compare(&python, &Behaviour::all(&[("java", "poll", "java")]), |behaviour, address| {
+    compare(&python, &Case::all(&[("java", "poll", "java")]), |case, address| {
         let mut command = program::java(&java, "Consume");
-        command.args([address, "ten", &behaviour.group(), behaviour.commit, behaviour.end]);
+        command.args([address, "ten", &case.group(), case.commit, case.end]);
         command
     });
 }

@@ -48,13 +48,13 @@ pub(crate) fn run(command: &mut Command) -> Ran {
         }
     };
     let output = output.map_err(|error| format!("failed to wait for {name}: {error}"))?;
-    let [printed, complaints] =
+    let [printed, stderr] =
         [output.stdout, output.stderr].map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
     if output.status.success() && !late {
         return Ok(printed);
     }
     let how = if late { format!("not done after {BOUND:?}") } else { output.status.to_string() };
-    Err(format!("{name}: {how}\n--- it printed\n{printed}--- it complained\n{complaints}"))
+    Err(format!("{name}: {how}\n--- it printed\n{printed}--- it complained\n{stderr}"))
 }
 
 /// Returns the command for a program in Python.

@@ -52,9 +52,9 @@ impl Line {
         for stream in [&client, &broker] {
             stream.set_nodelay(true).unwrap();
         }
-        let (mut answers, mut back) = (broker.try_clone().unwrap(), client.try_clone().unwrap());
+        let (mut responses, mut back) = (broker.try_clone().unwrap(), client.try_clone().unwrap());
         std::thread::spawn(move || {
-            let _ = io::copy(&mut answers, &mut back);
+            let _ = io::copy(&mut responses, &mut back);
             let _ = back.shutdown(Shutdown::Both);
         });
         while let Ok(request) = read_frame(&mut client) {

@@ -27,7 +27,7 @@ const MECHANISMS: &str = "sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256,SCRAM-SHA-
 /// The snapshot is what the program prints with Kafka 4.4.
 #[test]
 #[ignore = "needs Java and Maven"]
-fn rights_of_javas_client_are_as_with_kafka() {
+fn acls_of_javas_client_are_as_with_kafka() {
     let java = environment::java_client();
     let authorizer =
         "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer";

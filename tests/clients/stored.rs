@@ -83,9 +83,9 @@ fn fetch(broker: &str, topic: &str, partition: i32) -> Bytes {
         let ask = FetchTopic::default().with_topic(name).with_partitions(vec![ask]);
         let request = FetchRequest::default().with_max_bytes(1 << 20).with_topics(vec![ask]);
         stream.write_all(&encode_request(1, "raw", 12, &request).unwrap()).unwrap();
-        let answer: FetchResponse =
+        let response: FetchResponse =
             decode_response(read_frame(&mut stream).unwrap(), 1, 12).unwrap();
-        let found = &answer.responses[0].partitions[0];
+        let found = &response.responses[0].partitions[0];
         if found.error_code == 1 && from < found.log_start_offset {
             from = found.log_start_offset;
             continue;

@@ -19,12 +19,12 @@ const AT_ONCE: usize = 4;
 /// Runs every program in the directory, compares its output with the expected one, and checks the bytes. Returns the
 /// requests and the compressions that occurred.
 fn judge(
-    folder: &str,
+    directory: &str,
     tool: &Path,
     command: fn(&Path, &Path) -> Command,
 ) -> (Vec<Bytes>, BTreeSet<&'static str>) {
-    let programs = programs(folder);
-    assert!(!programs.is_empty(), "there are programs in {folder}");
+    let programs = programs(directory);
+    assert!(!programs.is_empty(), "there are programs in {directory}");
     let recorder = Recorder::listen();
     let broker = Broker::start_with(&["--advertise", &recorder.address]);
     recorder.forward_to(&broker.listening);
@@ -41,39 +41,39 @@ fn judge(
             });
         }
     });
-    compare(folder, ran.into_inner().unwrap());
+    compare(directory, ran.into_inner().unwrap());
     let requests = recorder.requests();
     for request in &requests {
-        requests::check(request).unwrap_or_else(|error| panic!("{folder}: {error}"));
+        requests::check(request).unwrap_or_else(|error| panic!("{directory}: {error}"));
     }
     let compressions = stored::check(&requests, &broker.data(), &broker.listening);
     (requests, compressions)
 }
 
 /// Runs the programs of one client, which must use every compression.
-fn judge_alone(folder: &str, tool: &Path, command: fn(&Path, &Path) -> Command) {
-    let (requests, compressions) = judge(folder, tool, command);
-    assert_eq!(compressions, stored::every_compression(), "{folder} writes them all");
+fn judge_alone(directory: &str, tool: &Path, command: fn(&Path, &Path) -> Command) {
+    let (requests, compressions) = judge(directory, tool, command);
+    assert_eq!(compressions, stored::every_compression(), "{directory} writes them all");
     if std::env::var_os("RETRIAL_RECORD").is_some() {
-        golden::record(folder, &requests);
+        golden::record(directory, &requests);
     }
 }
 
-fn programs(folder: &str) -> Vec<PathBuf> {
-    let entries = fs::read_dir(sources().join(folder)).unwrap();
+fn programs(directory: &str) -> Vec<PathBuf> {
+    let entries = fs::read_dir(sources().join(directory)).unwrap();
     let mut programs: Vec<_> =
         entries.map(|entry| entry.unwrap().path()).filter(|path| path.is_file()).collect();
     programs.sort();
     programs
 }
 
-fn compare(folder: &str, ran: BTreeMap<PathBuf, Ran>) {
+fn compare(directory: &str, ran: BTreeMap<PathBuf, Ran>) {
     let failures: String = ran.values().filter_map(|ran| ran.clone().err()).collect();
     assert!(failures.is_empty(), "{failures}");
     insta::with_settings!({ prepend_module_to_snapshot => false, omit_expression => true }, {
         for (program, printed) in ran {
             let program = program.file_stem().unwrap().to_string_lossy().into_owned();
-            insta::assert_snapshot!(format!("{folder}_{program}"), printed.unwrap());
+            insta::assert_snapshot!(format!("{directory}_{program}"), printed.unwrap());
         }
     });
 }

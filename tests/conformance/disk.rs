@@ -8,7 +8,7 @@ super::both_worlds! {
     reads_return_what_was_written
     a_read_is_short_only_at_the_end
     a_gap_reads_as_zeros
-    set_len_cuts_and_extends_with_zeros
+    set_len_truncates_and_extends_with_zeros
     open_modes_create_keep_and_empty
     a_file_opened_for_reading_takes_no_writes
     two_handles_see_one_file
@@ -21,9 +21,9 @@ super::both_worlds! {
     create_dir_makes_parents_and_is_fine_if_it_exists
     list_is_sorted_and_names_entries_of_one_level
     syncs_succeed
-    paths_that_could_lead_out_are_refused
-    a_file_is_no_directory
-    a_disk_knows_its_place_and_its_room
+    paths_that_could_lead_out_are_rejected
+    a_file_is_not_a_directory
+    a_disk_reports_its_location_and_space
 }
 
 fn create(env: &Env, path: &str, content: &[u8]) -> Arc<dyn File> {
@@ -84,7 +84,7 @@ async fn a_gap_reads_as_zeros(env: Env) {
     assert_eq!(file.len(), 7);
 }
 
-async fn set_len_cuts_and_extends_with_zeros(env: Env) {
+async fn set_len_truncates_and_extends_with_zeros(env: Env) {
     let file = create(&env, "f", b"abcdef");
     file.set_len(3).unwrap();
     assert_eq!(content(&*file), b"abc");
@@ -221,7 +221,7 @@ async fn syncs_succeed(env: Env) {
     assert_eq!(read(&env, "d/f"), b"synced");
 }
 
-async fn paths_that_could_lead_out_are_refused(env: Env) {
+async fn paths_that_could_lead_out_are_rejected(env: Env) {
     for path in ["..", "../f", "/f", "a/../../f", "a//f", "./f", "a/"] {
         let opened = env.disk.open(path, OpenMode::Create);
         assert_eq!(kind(opened), ErrorKind::InvalidInput, "{path}");
@@ -232,7 +232,7 @@ async fn paths_that_could_lead_out_are_refused(env: Env) {
     assert!(env.disk.list("").unwrap().is_empty());
 }
 
-async fn a_file_is_no_directory(env: Env) {
+async fn a_file_is_not_a_directory(env: Env) {
     create(&env, "f", b"");
     env.disk.create_dir("d").unwrap();
     assert_eq!(kind(env.disk.open("f/g", OpenMode::Create)), ErrorKind::NotADirectory);
@@ -241,7 +241,7 @@ async fn a_file_is_no_directory(env: Env) {
     assert_eq!(kind(env.disk.open("d", OpenMode::ReadWrite)), ErrorKind::IsADirectory);
 }
 
-async fn a_disk_knows_its_place_and_its_room(env: Env) {
+async fn a_disk_reports_its_location_and_space(env: Env) {
     assert!(env.disk.location().starts_with('/'));
     // The simulated disk has no limit by default.
     assert!(env.disk.space().unwrap().is_none_or(|space| space.free <= space.total));

@@ -48,7 +48,7 @@ fn in_simulated_worlds<F: Future<Output = ()> + Send + 'static>(claim: fn(Env) -
             world.start("here", move |env| Box::pin(claim(env)));
             tokio::select! {
                 biased;
-                _ = world.ended("here") => {}
+                _ = world.wait_for_exit("here") => {}
                 () = world.sleep(Duration::from_secs(60)) => panic!("the claim hangs"),
             }
         });

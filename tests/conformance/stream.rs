@@ -15,7 +15,7 @@ super::both_worlds! {
     bytes_before_a_close_are_read
     a_close_with_bytes_unread_is_a_reset
     writes_to_a_closed_peer_fail_in_the_end
-    connecting_where_nobody_listens_is_refused
+    connecting_without_a_listener_is_refused
     a_port_is_taken_once_and_free_after_the_listener
     port_zero_is_a_free_port
     connections_wait_in_the_backlog
@@ -122,14 +122,14 @@ async fn a_shutdown_reads_as_end_of_file_and_leaves_the_other_direction(env: Env
     let (mut one, mut other) = pair(&env).await;
     one.write_all(b"last words").await.unwrap();
     one.shutdown().await.unwrap();
-    let mut heard = Vec::new();
-    other.read_to_end(&mut heard).await.unwrap();
-    assert_eq!(heard, b"last words");
+    let mut received = Vec::new();
+    other.read_to_end(&mut received).await.unwrap();
+    assert_eq!(received, b"last words");
     assert_eq!(other.read(&mut [0; 4]).await.unwrap(), 0, "the end stays the end");
     other.write_all(b"an answer").await.unwrap();
-    let mut answer = [0; 9];
-    one.read_exact(&mut answer).await.unwrap();
-    assert_eq!(&answer, b"an answer");
+    let mut response = [0; 9];
+    one.read_exact(&mut response).await.unwrap();
+    assert_eq!(&response, b"an answer");
     assert!(one.write_all(b"more").await.is_err(), "nothing follows a shutdown");
 }
 
@@ -144,9 +144,9 @@ async fn bytes_before_a_close_are_read(env: Env) {
     let sent = numbers(50_000);
     one.write_all(&sent).await.unwrap();
     drop(one);
-    let mut heard = Vec::new();
-    other.read_to_end(&mut heard).await.unwrap();
-    assert!(heard == sent);
+    let mut received = Vec::new();
+    other.read_to_end(&mut received).await.unwrap();
+    assert!(received == sent);
 }
 
 async fn a_close_with_bytes_unread_is_a_reset(env: Env) {
@@ -173,7 +173,7 @@ async fn writes_to_a_closed_peer_fail_in_the_end(env: Env) {
     panic!("a thousand writes went nowhere without an error");
 }
 
-async fn connecting_where_nobody_listens_is_refused(env: Env) {
+async fn connecting_without_a_listener_is_refused(env: Env) {
     let address = listen(&env).await.local_address();
     let error = env.network.connect(address).await.err().expect("nothing listens");
     assert_eq!(error.kind(), ErrorKind::ConnectionRefused);
@@ -203,21 +203,21 @@ async fn connections_wait_in_the_backlog(env: Env) {
     let mut second = env.network.connect(address).await.unwrap();
     first.write_all(b"1").await.unwrap();
     second.write_all(b"2").await.unwrap();
-    let mut heard = Vec::new();
+    let mut received = Vec::new();
     for _ in 0..2 {
         let (mut stream, _) = listener.accept().await.unwrap();
-        heard.push(stream.read_u8().await.unwrap());
+        received.push(stream.read_u8().await.unwrap());
     }
-    heard.sort_unstable();
-    assert_eq!(heard, b"12");
+    received.sort_unstable();
+    assert_eq!(received, b"12");
 }
 
 async fn dropping_the_listener_keeps_accepted_connections(env: Env) {
     let (mut one, mut other) = pair(&env).await;
     one.write_all(b"still here").await.unwrap();
-    let mut heard = [0; 10];
-    other.read_exact(&mut heard).await.unwrap();
-    assert_eq!(&heard, b"still here");
+    let mut received = [0; 10];
+    other.read_exact(&mut received).await.unwrap();
+    assert_eq!(&received, b"still here");
     let idle = poll_fn(|context| {
         let mut buf = [0; 1];
         let mut buf = tokio::io::ReadBuf::new(&mut buf);

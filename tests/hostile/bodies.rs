@@ -23,9 +23,9 @@ use retrial::kafka::types::Timestamp;
 use retrial::sim::MachineOptions;
 use tokio::sync::oneshot;
 
-use super::ground::{self, Deaf, Ground, env_of, node, simulated};
-use super::honest::beside_honest_clients;
-use super::stranger::{Outcome, Stranger, bare_frame, frame_of};
+use super::fixture::{self, Fixture, NullObserver, env_of, node, simulated};
+use super::untrusted::{Outcome, UntrustedClient, bare_frame, frame_of};
+use super::well_behaved::with_well_behaved_clients;
 use crate::worlds::in_a_world;
 
 /// A request's body, and the API and version to which it is sent.
@@ -37,9 +37,9 @@ pub struct Attempt {
 }
 
 /// Returns every API and version that the broker reports, and the one that only brokers use.
-pub async fn served(stranger: &mut Stranger) -> Vec<(i16, i16)> {
-    let answer = stranger.ask(0, &ApiVersionsRequest::default()).await;
-    let apis = answer.api_keys.iter();
+pub async fn served(untrusted: &mut UntrustedClient) -> Vec<(i16, i16)> {
+    let response = untrusted.call(0, &ApiVersionsRequest::default()).await;
+    let apis = response.api_keys.iter();
     let public = apis.flat_map(|it| (it.min_version..=it.max_version).map(|v| (it.api_key, v)));
     public.chain([(ApiKey::AllocateProducerIds as i16, 0)]).collect()
 }
@@ -54,32 +54,32 @@ pub fn request(key: i16, version: i16, correlation: i32, body: &[u8]) -> Bytes {
 /// Sends requests. For each one, the broker must respond, close the connection, or wait no longer than the request
 /// allows. It must still serve other clients afterwards.
 pub fn requests(attempts: Vec<Attempt>) {
-    simulated(&[], |ground| async move {
-        let mut stranger = Stranger::open(&ground).await;
-        let served = served(&mut stranger).await;
+    simulated(&[], |fixture| async move {
+        let mut untrusted = UntrustedClient::open(&fixture).await;
+        let served = served(&mut untrusted).await;
         for (correlation, attempt) in (100..).zip(attempts) {
             let (key, version) = served[usize::from(attempt.api) % served.len()];
-            try_request(&ground, &mut stranger, (key, version, correlation), &attempt.body).await;
+            try_request(&fixture, &mut untrusted, (key, version, correlation), &attempt.body).await;
         }
-        let mut other = Stranger::open(&ground).await;
-        let answer = other.ask(1, &MetadataRequest::default()).await;
-        assert_eq!(answer.brokers.len(), 1);
+        let mut other = UntrustedClient::open(&fixture).await;
+        let response = other.call(1, &MetadataRequest::default()).await;
+        assert_eq!(response.brokers.len(), 1);
     });
 }
 
 /// Sends one request, and leaves a usable connection for the next one.
 pub async fn try_request(
-    ground: &Ground,
-    stranger: &mut Stranger,
+    fixture: &Fixture,
+    untrusted: &mut UntrustedClient,
     (key, version, correlation): (i16, i16, i32),
     body: &[u8],
 ) {
-    stranger.send(&request(key, version, correlation, body)).await;
-    match stranger.outcome(Duration::from_millis(50)).await {
-        Outcome::Answer(answer) => {
-            assert_eq!(answer[..4], correlation.to_be_bytes(), "API {key}, version {version}");
+    untrusted.send(&request(key, version, correlation, body)).await;
+    match untrusted.outcome(Duration::from_millis(50)).await {
+        Outcome::Response(response) => {
+            assert_eq!(response[..4], correlation.to_be_bytes(), "API {key}, version {version}");
         }
-        Outcome::Closed | Outcome::Nothing => *stranger = Stranger::open(ground).await,
+        Outcome::Closed | Outcome::Nothing => *untrusted = UntrustedClient::open(fixture).await,
     }
 }
 
@@ -90,8 +90,8 @@ pub fn batches(bytes: &[u8]) {
         let header = &batch.header;
         let _ = (batch.check_crc(), header.next_offset(), header.last_sequence());
         let Ok(records) = batch.records() else { continue };
-        let sound = records.take_while(Result::is_ok).count();
-        assert!(sound <= usize::try_from(header.record_count).unwrap_or(0));
+        let valid = records.take_while(Result::is_ok).count();
+        assert!(valid <= usize::try_from(header.record_count).unwrap_or(0));
         for codec in Compression::ALL {
             let _ = recompress(&batch, codec);
         }
@@ -125,7 +125,7 @@ pub enum Change {
     /// Deletes the file, unless it is the last one.
     Remove,
     /// Truncates the file.
-    Cut { at: u16 },
+    Truncate { at: u16 },
     /// Inverts these bits of one byte.
     Flip { at: u16, bits: u8 },
     /// Inserts bytes.
@@ -161,15 +161,16 @@ pub fn directory(ended: Ended, edits: &[Edit]) {
         put_files(&env_of(&world, "broker").await, &files);
         world.kill("broker");
         world.add_machine("strangers", MachineOptions::default());
-        let strangers = env_of(&world, "strangers").await;
+        let untrusted_env = env_of(&world, "strangers").await;
         let broker = Address::new("broker", 9092);
         let config = small_segments(&broker);
         world.start("broker", |env| Box::pin(open(env, config)));
-        let ground = Ground { broker, honest: strangers.clone(), strangers, simulated: true };
+        let fixture =
+            Fixture { broker, well_behaved: untrusted_env.clone(), untrusted_env, simulated: true };
         tokio::select! {
             biased;
-            _ = world.ended("broker") => {}
-            () = read_all(&ground) => { let _ = world.ended("broker").await; }
+            _ = world.wait_for_exit("broker") => {}
+            () = read_all(&fixture) => { let _ = world.wait_for_exit("broker").await; }
         }
     });
 }
@@ -185,7 +186,7 @@ fn small_segments(address: &Address) -> NodeConfig {
 /// Runs a broker for a second.
 async fn open(env: Env, config: NodeConfig) {
     let clock = Arc::clone(&env.clock);
-    match Node::start(env, config, Arc::new(Deaf)).await {
+    match Node::start(env, config, Arc::new(NullObserver)).await {
         Ok(node) => {
             let end = clock.now() + Duration::from_secs(1);
             if let Err(error) = node.run(clock.sleep_until(end)).await {
@@ -206,14 +207,19 @@ fn used_directory(ended: Ended) -> Files {
         let honest = env_of(&world, "honest").await;
         let (stop, stopped) = oneshot::channel();
         let config = small_segments(&broker);
-        world.start("broker", |env| Box::pin(ground::serve(env, config, stopped)));
-        let ground = Ground { broker, strangers: honest.clone(), honest, simulated: true };
-        beside_honest_clients(&ground, ground.pause(Duration::from_millis(500))).await;
+        world.start("broker", |env| Box::pin(fixture::serve(env, config, stopped)));
+        let fixture = Fixture {
+            broker,
+            untrusted_env: honest.clone(),
+            well_behaved: honest,
+            simulated: true,
+        };
+        with_well_behaved_clients(&fixture, fixture.pause(Duration::from_millis(500))).await;
         match ended {
             Ended::Killed => world.kill("broker"),
             Ended::Clean => {
                 stop.send(()).unwrap();
-                world.ended("broker").await;
+                world.wait_for_exit("broker").await;
             }
         }
         let disk = env_of(&world, "broker").await.disk;
@@ -258,7 +264,7 @@ fn apply(edit: &Edit, files: &mut Files) {
     match &edit.change {
         Change::Remove if count > 1 => drop(files.remove(index)),
         Change::Remove => {}
-        Change::Cut { at } => contents.truncate(place(*at, len)),
+        Change::Truncate { at } => contents.truncate(place(*at, len)),
         Change::Flip { at, bits } => {
             if let Some(byte) = contents.get_mut(place(*at, len)) {
                 *byte ^= bits;
@@ -317,29 +323,29 @@ fn overwrite(target: &mut [u8], at: usize, bytes: &[u8]) {
 }
 
 /// Reads from a broker with such a directory as a client would.
-async fn read_all(ground: &Ground) {
-    let mut stranger = Stranger::open(ground).await;
-    let topic = || TopicName(StrBytes::from_static_str(ground::TOPIC));
+async fn read_all(fixture: &Fixture) {
+    let mut untrusted = UntrustedClient::open(fixture).await;
+    let topic = || TopicName(StrBytes::from_static_str(fixture::TOPIC));
     let both = [0, 1].map(|index| {
         let partition = FetchPartition::default().with_partition(index);
         partition.with_partition_max_bytes(1 << 20)
     });
     let wanted = FetchTopic::default().with_topic(topic()).with_partitions(both.to_vec());
     let fetch = FetchRequest::default().with_max_bytes(1 << 20).with_topics(vec![wanted]);
-    let asked = ListOffsetsPartition::default().with_timestamp(1_000);
-    let asked = ListOffsetsTopic::default().with_name(topic()).with_partitions(vec![asked]);
+    let requested = ListOffsetsPartition::default().with_timestamp(1_000);
+    let requested = ListOffsetsTopic::default().with_name(topic()).with_partitions(vec![requested]);
     let committed = OffsetFetchRequest::default()
         .with_group_id(StrBytes::from_static_str("honest").into())
         .with_topics(None);
     let frames = [
         frame_of(1, 1, &MetadataRequest::default()),
         frame_of(1, 12, &fetch),
-        frame_of(1, 5, &ListOffsetsRequest::default().with_topics(vec![asked])),
+        frame_of(1, 5, &ListOffsetsRequest::default().with_topics(vec![requested])),
         frame_of(1, 7, &committed),
     ];
     for frame in frames {
-        stranger.send(&frame).await;
-        if stranger.outcome(Duration::from_millis(200)).await == Outcome::Closed {
+        untrusted.send(&frame).await;
+        if untrusted.outcome(Duration::from_millis(200)).await == Outcome::Closed {
             return;
         }
     }

@@ -16,16 +16,16 @@ use retrial::kafka::types::Timestamp;
 use tokio::io::AsyncWriteExt;
 
 use super::both_worlds;
-use super::ground::{Ground, TOPIC};
-use super::stranger::{Outcome, Stranger, bare_frame, frame_of};
+use super::fixture::{Fixture, TOPIC};
+use super::untrusted::{Outcome, UntrustedClient, bare_frame, frame_of};
 
 both_worlds! {
     nonsense_closes_its_connection with &[];
-    a_slow_writer_is_answered_in_the_end with &[];
+    a_slow_writer_gets_a_response_in_the_end with &[];
     half_closed_connections_get_what_they_asked_for with &[];
     a_client_that_never_reads_is_closed_as_idle with &[("connections.max.idle.ms", "3000")];
-    a_silent_crowd_disturbs_nobody with &[("connections.max.idle.ms", "20000")];
-    a_flood_of_pipelined_requests_is_answered_in_order with &[];
+    a_silent_crowd_disturbs_no_other_client with &[("connections.max.idle.ms", "20000")];
+    a_flood_of_pipelined_requests_gets_a_response_in_order with &[];
     waiting_requests_hold_no_connection_for_ever with &[("connections.max.idle.ms", "3000")];
 }
 
@@ -53,52 +53,52 @@ fn nonsense() -> Vec<(&'static str, Bytes)> {
     ]
 }
 
-async fn nonsense_closes_its_connection(ground: &Ground) {
+async fn nonsense_closes_its_connection(fixture: &Fixture) {
     for (what, bytes) in nonsense() {
-        let mut stranger = Stranger::open(ground).await;
-        stranger.send(&bytes).await;
-        assert_eq!(stranger.outcome(SOON).await, Outcome::Closed, "{what}");
+        let mut untrusted = UntrustedClient::open(fixture).await;
+        untrusted.send(&bytes).await;
+        assert_eq!(untrusted.outcome(SOON).await, Outcome::Closed, "{what}");
     }
     let whole = frame_of(1, 1, &MetadataRequest::default());
     for cut in 1..whole.len() {
-        let mut stranger = Stranger::open(ground).await;
-        stranger.send(&whole[..cut]).await;
-        stranger.stream.shutdown().await.unwrap();
-        assert_eq!(stranger.outcome(SOON).await, Outcome::Closed, "cut after {cut}");
+        let mut untrusted = UntrustedClient::open(fixture).await;
+        untrusted.send(&whole[..cut]).await;
+        untrusted.stream.shutdown().await.unwrap();
+        assert_eq!(untrusted.outcome(SOON).await, Outcome::Closed, "cut after {cut}");
     }
-    let mut rng = ground.strangers.rng.stream("noise");
+    let mut rng = fixture.untrusted_env.rng.stream("noise");
     for round in 0..200 {
         let mut noise = vec![0; 4 + rng.next_u32() as usize % 300];
         rng.fill_bytes(&mut noise);
-        let mut stranger = Stranger::open(ground).await;
-        stranger.send(&noise).await;
-        stranger.stream.shutdown().await.unwrap_or(());
-        assert_eq!(stranger.outcome(SOON).await, Outcome::Closed, "noise {round}");
+        let mut untrusted = UntrustedClient::open(fixture).await;
+        untrusted.send(&noise).await;
+        untrusted.stream.shutdown().await.unwrap_or(());
+        assert_eq!(untrusted.outcome(SOON).await, Outcome::Closed, "noise {round}");
     }
 }
 
-async fn a_slow_writer_is_answered_in_the_end(ground: &Ground) {
-    let between = ground.pick(Duration::from_secs(1), Duration::from_millis(5));
-    let mut stranger = Stranger::open(ground).await;
+async fn a_slow_writer_gets_a_response_in_the_end(fixture: &Fixture) {
+    let between = fixture.pick(Duration::from_secs(1), Duration::from_millis(5));
+    let mut untrusted = UntrustedClient::open(fixture).await;
     for correlation in 0..3 {
         for byte in frame_of(correlation, 0, &ApiVersionsRequest::default()) {
-            stranger.send(&[byte]).await;
-            ground.pause(between).await;
+            untrusted.send(&[byte]).await;
+            fixture.pause(between).await;
         }
-        assert_eq!(stranger.correlation(SOON).await, correlation);
+        assert_eq!(untrusted.correlation(SOON).await, correlation);
     }
 }
 
-async fn half_closed_connections_get_what_they_asked_for(ground: &Ground) {
+async fn half_closed_connections_get_what_they_asked_for(fixture: &Fixture) {
     for _ in 0..20 {
-        let mut stranger = Stranger::open(ground).await;
+        let mut untrusted = UntrustedClient::open(fixture).await;
         let mut both = BytesMut::from(&frame_of(1, 1, &MetadataRequest::default())[..]);
         both.extend(frame_of(2, 0, &ApiVersionsRequest::default()));
-        stranger.send(&both).await;
-        stranger.stream.shutdown().await.unwrap();
-        assert_eq!(stranger.correlation(SOON).await, 1);
-        assert_eq!(stranger.correlation(SOON).await, 2);
-        assert_eq!(stranger.outcome(SOON).await, Outcome::Closed);
+        untrusted.send(&both).await;
+        untrusted.stream.shutdown().await.unwrap();
+        assert_eq!(untrusted.correlation(SOON).await, 1);
+        assert_eq!(untrusted.correlation(SOON).await, 2);
+        assert_eq!(untrusted.outcome(SOON).await, Outcome::Closed);
     }
 }
 
@@ -124,34 +124,34 @@ fn produce() -> ProduceRequest {
     ProduceRequest::default().with_acks(1).with_timeout_ms(1000).with_topic_data(vec![data])
 }
 
-async fn a_client_that_never_reads_is_closed_as_idle(ground: &Ground) {
+async fn a_client_that_never_reads_is_closed_as_idle(fixture: &Fixture) {
     const REQUESTS: i32 = 100;
-    let mut stranger = Stranger::open(ground).await;
-    let answer = stranger.ask(9, &produce()).await;
-    assert_eq!(answer.responses[0].partition_responses[0].error_code, 0);
+    let mut untrusted = UntrustedClient::open(fixture).await;
+    let response = untrusted.call(9, &produce()).await;
+    assert_eq!(response.responses[0].partition_responses[0].error_code, 0);
     // These are fifty megabytes of responses, more than any socket buffer holds.
     for correlation in 0..REQUESTS {
-        stranger.send(&frame_of(correlation, 12, &fetch(0, 1, 0))).await;
+        untrusted.send(&frame_of(correlation, 12, &fetch(0, 1, 0))).await;
     }
-    ground.pause(Duration::from_secs(5)).await;
-    let mut answers = 0;
-    while let Outcome::Answer(_) = stranger.outcome(SOON).await {
-        answers += 1;
+    fixture.pause(Duration::from_secs(5)).await;
+    let mut responses = 0;
+    while let Outcome::Response(_) = untrusted.outcome(SOON).await {
+        responses += 1;
     }
-    assert!(answers < REQUESTS, "the broker waited for its reader");
+    assert!(responses < REQUESTS, "the broker waited for its reader");
 }
 
-async fn a_silent_crowd_disturbs_nobody(ground: &Ground) {
-    let size = ground.pick(10_000, connections_to_spare());
-    let mut crowd = Stranger::crowd(ground, size).await;
-    ground.pause(ground.pick(Duration::from_secs(10), Duration::from_secs(1))).await;
+async fn a_silent_crowd_disturbs_no_other_client(fixture: &Fixture) {
+    let size = fixture.pick(10_000, connections_to_spare());
+    let mut crowd = UntrustedClient::crowd(fixture, size).await;
+    fixture.pause(fixture.pick(Duration::from_secs(10), Duration::from_secs(1))).await;
     for index in [0, size / 2, size - 1] {
-        crowd[index].ask(0, &ApiVersionsRequest::default()).await;
+        crowd[index].call(0, &ApiVersionsRequest::default()).await;
     }
-    if ground.simulated {
-        ground.pause(Duration::from_secs(21)).await;
-        for stranger in &mut crowd {
-            assert_eq!(stranger.outcome(SOON).await, Outcome::Closed);
+    if fixture.simulated {
+        fixture.pause(Duration::from_secs(21)).await;
+        for untrusted in &mut crowd {
+            assert_eq!(untrusted.outcome(SOON).await, Outcome::Closed);
         }
     }
 }
@@ -164,9 +164,9 @@ fn connections_to_spare() -> usize {
     (soft.unwrap_or(1024) / 4).min(10_000)
 }
 
-async fn a_flood_of_pipelined_requests_is_answered_in_order(ground: &Ground) {
+async fn a_flood_of_pipelined_requests_gets_a_response_in_order(fixture: &Fixture) {
     const REQUESTS: i32 = 5_000;
-    let Stranger { stream, .. } = Stranger::open(ground).await;
+    let UntrustedClient { stream, .. } = UntrustedClient::open(fixture).await;
     let (reading, mut writing) = tokio::io::split(stream);
     let mut flood = BytesMut::new();
     for correlation in 0..REQUESTS {
@@ -188,13 +188,13 @@ async fn a_flood_of_pipelined_requests_is_answered_in_order(ground: &Ground) {
     tokio::join!(written, answered);
 }
 
-async fn waiting_requests_hold_no_connection_for_ever(ground: &Ground) {
-    let mut crowd = Stranger::crowd(ground, 20).await;
+async fn waiting_requests_hold_no_connection_for_ever(fixture: &Fixture) {
+    let mut crowd = UntrustedClient::crowd(fixture, 20).await;
     // The request waits for more bytes than there will ever be, for up to three weeks.
-    for stranger in &mut crowd {
-        stranger.send(&frame_of(1, 12, &fetch(0, i32::MAX, i32::MAX))).await;
+    for untrusted in &mut crowd {
+        untrusted.send(&frame_of(1, 12, &fetch(0, i32::MAX, i32::MAX))).await;
     }
-    for stranger in &mut crowd {
-        assert_eq!(stranger.outcome(SOON).await, Outcome::Closed);
+    for untrusted in &mut crowd {
+        assert_eq!(untrusted.outcome(SOON).await, Outcome::Closed);
     }
 }

@@ -11,11 +11,11 @@ use retrial::kafka::protocol::codecs::Codec;
 use retrial::kafka::types::Timestamp;
 
 use super::bodies::{self, Attempt, Change, Edit, Ended, reseal, with_header};
-use super::ground::{TOPIC, simulated};
-use super::stranger::Stranger;
+use super::fixture::{TOPIC, simulated};
+use super::untrusted::UntrustedClient;
 
 /// Generates numbers that are invalid as lengths or counts, in all encodings.
-fn monstrous() -> impl Strategy<Value = Vec<u8>> {
+fn invalid_length() -> impl Strategy<Value = Vec<u8>> {
     prop::sample::select(vec![
         vec![0x7f, 0xff, 0xff, 0xff],
         vec![0x80, 0, 0, 0],
@@ -31,7 +31,7 @@ fn monstrous() -> impl Strategy<Value = Vec<u8>> {
 #[derive(Clone, Debug)]
 enum Damage {
     Flip(Index, u8),
-    Cut(Index),
+    Truncate(Index),
     Insert(Index, Vec<u8>),
     Overwrite(Index, Vec<u8>),
     /// Copies a piece to another position.
@@ -39,10 +39,10 @@ enum Damage {
 }
 
 fn damage() -> impl Strategy<Value = Damage> {
-    let bytes = || prop_oneof![monstrous(), vec(any::<u8>(), 1..9)];
+    let bytes = || prop_oneof![invalid_length(), vec(any::<u8>(), 1..9)];
     prop_oneof![
         4 => (any::<Index>(), 1..=255_u8).prop_map(|(at, bits)| Damage::Flip(at, bits)),
-        1 => any::<Index>().prop_map(Damage::Cut),
+        1 => any::<Index>().prop_map(Damage::Truncate),
         2 => (any::<Index>(), bytes()).prop_map(|(at, bytes)| Damage::Insert(at, bytes)),
         4 => (any::<Index>(), bytes()).prop_map(|(at, bytes)| Damage::Overwrite(at, bytes)),
         1 => any::<(Index, Index, Index)>().prop_map(|(from, to, at)| Damage::Splice(from, to, at)),
@@ -57,7 +57,7 @@ fn damaged(mut bytes: Vec<u8>, damages: &[Damage]) -> Vec<u8> {
                 let at = place(at, &bytes);
                 bytes.iter_mut().skip(at).take(1).for_each(|byte| *byte ^= bits);
             }
-            Damage::Cut(at) => bytes.truncate(place(at, &bytes)),
+            Damage::Truncate(at) => bytes.truncate(place(at, &bytes)),
             Damage::Insert(at, piece) => {
                 let at = place(at, &bytes);
                 bytes.splice(at..at, piece.iter().copied());
@@ -82,7 +82,7 @@ fn codec() -> impl Strategy<Value = Compression> {
 }
 
 /// Generates a valid batch.
-fn sound_batch() -> impl Strategy<Value = Vec<u8>> {
+fn valid_batch() -> impl Strategy<Value = Vec<u8>> {
     (codec(), vec(vec(any::<u8>(), 0..40), 1..5)).prop_map(|(codec, values)| {
         let mut batch = BatchBuilder::new(codec, 1 << 16);
         for value in &values {
@@ -94,13 +94,13 @@ fn sound_batch() -> impl Strategy<Value = Vec<u8>> {
 
 /// Generates a corrupted batch, half of the time with a valid checksum.
 fn damaged_batch() -> impl Strategy<Value = Vec<u8>> {
-    let edits = vec((any::<u16>(), prop_oneof![monstrous(), vec(any::<u8>(), 1..4)]), 0..4);
+    let edits = vec((any::<u16>(), prop_oneof![invalid_length(), vec(any::<u8>(), 1..4)]), 0..4);
     prop_oneof![
-        (sound_batch(), edits).prop_map(|(mut batch, edits)| {
+        (valid_batch(), edits).prop_map(|(mut batch, edits)| {
             edits.iter().for_each(|(at, bytes)| reseal(&mut batch, *at, bytes));
             batch
         }),
-        (sound_batch(), vec(damage(), 1..5)).prop_map(|(batch, damages)| damaged(batch, &damages)),
+        (valid_batch(), vec(damage(), 1..5)).prop_map(|(batch, damages)| damaged(batch, &damages)),
     ]
 }
 
@@ -124,7 +124,7 @@ fn plausible() -> impl Strategy<Value = Vec<u8>> {
     let piece = prop_oneof![
         6 => vec(0..4_u8, 1..9),
         4 => text,
-        1 => monstrous(),
+        1 => invalid_length(),
         1 => vec(any::<u8>(), 1..9),
         1 => records,
     ];
@@ -138,7 +138,7 @@ fn encoded<R: Codec>(version: i16, request: R) -> Option<Vec<u8>> {
 }
 
 /// Returns a valid request that makes the broker act, for some of the APIs.
-fn sound_request(key: i16, version: i16, batch: &[u8]) -> Option<Vec<u8>> {
+fn valid_request(key: i16, version: i16, batch: &[u8]) -> Option<Vec<u8>> {
     let topic = || TopicName(StrBytes::from_static_str(TOPIC));
     let group = || StrBytes::from_static_str("g").into();
     let text = StrBytes::from_static_str;
@@ -222,18 +222,18 @@ proptest! {
         batch in damaged_batch(),
         damages in vec((any::<u16>(), vec(damage(), 0..3)), 1..60),
     ) {
-        simulated(&[], move |ground| async move {
-            let mut stranger = Stranger::open(&ground).await;
-            let served = bodies::served(&mut stranger).await;
-            let sound: Vec<_> = served
+        simulated(&[], move |fixture| async move {
+            let mut untrusted = UntrustedClient::open(&fixture).await;
+            let served = bodies::served(&mut untrusted).await;
+            let valid: Vec<_> = served
                 .iter()
-                .filter_map(|&(key, version)| Some((key, version, sound_request(key, version, &batch)?)))
+                .filter_map(|&(key, version)| Some((key, version, valid_request(key, version, &batch)?)))
                 .collect();
             for (correlation, (pick, damages)) in (100..).zip(&damages) {
-                let (key, version, body) = &sound[usize::from(*pick) % sound.len()];
+                let (key, version, body) = &valid[usize::from(*pick) % valid.len()];
                 let body = damaged(body.clone(), damages);
                 let head = (*key, *version, correlation);
-                bodies::try_request(&ground, &mut stranger, head, &body).await;
+                bodies::try_request(&fixture, &mut untrusted, head, &body).await;
             }
         });
     }
@@ -253,12 +253,12 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(1024))]
 
     #[test]
-    fn damaged_batches_are_opened_or_refused(batches in vec(damaged_batch(), 1..3)) {
+    fn damaged_batches_are_opened_or_rejected(batches in vec(damaged_batch(), 1..3)) {
         bodies::batches(&batches.concat());
     }
 
     #[test]
-    fn any_bytes_behind_a_header_are_opened_or_refused(
+    fn any_bytes_after_a_header_are_opened_or_rejected(
         codec in codec(),
         count in any::<i32>(),
         payload in vec(any::<u8>(), 0..200),
@@ -268,10 +268,10 @@ proptest! {
 }
 
 fn edit() -> impl Strategy<Value = Edit> {
-    let bytes = || prop_oneof![monstrous(), vec(any::<u8>(), 0..20)];
+    let bytes = || prop_oneof![invalid_length(), vec(any::<u8>(), 0..20)];
     let change = prop_oneof![
         1 => Just(Change::Remove),
-        1 => any::<u16>().prop_map(|at| Change::Cut { at }),
+        1 => any::<u16>().prop_map(|at| Change::Truncate { at }),
         3 => (any::<u16>(), 1..=255_u8).prop_map(|(at, bits)| Change::Flip { at, bits }),
         2 => (any::<u16>(), bytes()).prop_map(|(at, bytes)| Change::Insert { at, bytes }),
         1 => vec(any::<u8>(), 0..100).prop_map(|bytes| Change::Replace { bytes }),
@@ -287,7 +287,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(512))]
 
     #[test]
-    fn a_broker_opens_or_refuses_any_directory(
+    fn a_broker_opens_or_rejects_any_directory(
         ended in prop::sample::select(vec![Ended::Killed, Ended::Clean]),
         edits in vec(edit(), 0..8),
     ) {

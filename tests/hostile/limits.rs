@@ -6,8 +6,8 @@ use kafka_protocol::messages::create_topics_request::CreatableTopic;
 use kafka_protocol::messages::{ApiVersionsRequest, CreateTopicsRequest, TopicName};
 use kafka_protocol::protocol::StrBytes;
 
-use super::stranger::{Outcome, Stranger, bare_frame, frame_of};
-use super::{both_worlds, ground::Ground};
+use super::untrusted::{Outcome, UntrustedClient, bare_frame, frame_of};
+use super::{both_worlds, fixture::Fixture};
 
 both_worlds! {
     at_max_connections_newcomers_wait_until_one_ends with &[("max.connections", "12")];
@@ -15,77 +15,77 @@ both_worlds! {
     a_slow_client_is_not_idle with &[("connections.max.idle.ms", "3000")];
     a_request_that_does_not_go_on_gives_way_to_others with
         &[("queued.max.request.bytes", "100000"), ("socket.request.max.bytes", "100000")];
-    absurd_topics_are_refused with &[];
+    absurd_topics_are_rejected with &[];
 }
 
 const SOON: Duration = Duration::from_secs(30);
 
-fn question() -> bytes::Bytes {
+fn request() -> bytes::Bytes {
     frame_of(5, 0, &ApiVersionsRequest::default())
 }
 
 /// Opens connections until one is not accepted, and returns them all.
-async fn fill(ground: &Ground) -> (Vec<Stranger>, Stranger, Outcome) {
+async fn fill(fixture: &Fixture) -> (Vec<UntrustedClient>, UntrustedClient, Outcome) {
     let mut let_in = Vec::new();
     loop {
         assert!(let_in.len() <= 12);
-        let mut stranger = Stranger::open(ground).await;
-        stranger.send(&question()).await;
-        match stranger.outcome(Duration::from_secs(1)).await {
-            Outcome::Answer(_) => let_in.push(stranger),
-            outcome => return (let_in, stranger, outcome),
+        let mut untrusted = UntrustedClient::open(fixture).await;
+        untrusted.send(&request()).await;
+        match untrusted.outcome(Duration::from_secs(1)).await {
+            Outcome::Response(_) => let_in.push(untrusted),
+            outcome => return (let_in, untrusted, outcome),
         }
     }
 }
 
-async fn at_max_connections_newcomers_wait_until_one_ends(ground: &Ground) {
-    let (mut let_in, mut waiting, outcome) = fill(ground).await;
+async fn at_max_connections_newcomers_wait_until_one_ends(fixture: &Fixture) {
+    let (mut let_in, mut waiting, outcome) = fill(fixture).await;
     assert_eq!(outcome, Outcome::Nothing);
     // The two well-behaved clients have connections too.
     assert!((5..12).contains(&let_in.len()), "{}", let_in.len());
     let_in.pop();
     assert_eq!(waiting.correlation(SOON).await, 5);
-    for stranger in &mut let_in {
-        stranger.ask(0, &ApiVersionsRequest::default()).await;
+    for untrusted in &mut let_in {
+        untrusted.call(0, &ApiVersionsRequest::default()).await;
     }
 }
 
-async fn an_address_with_all_its_connections_is_turned_away(ground: &Ground) {
-    let (mut let_in, _, outcome) = fill(ground).await;
+async fn an_address_with_all_its_connections_is_turned_away(fixture: &Fixture) {
+    let (mut let_in, _, outcome) = fill(fixture).await;
     assert_eq!(outcome, Outcome::Closed);
     // Over TCP the two well-behaved clients have the same address.
-    let expected = ground.pick(12..13, 5..12);
+    let expected = fixture.pick(12..13, 5..12);
     assert!(expected.contains(&let_in.len()), "{}", let_in.len());
     let_in.pop();
-    ground.pause(Duration::from_millis(500)).await;
-    Stranger::open(ground).await.ask(0, &ApiVersionsRequest::default()).await;
+    fixture.pause(Duration::from_millis(500)).await;
+    UntrustedClient::open(fixture).await.call(0, &ApiVersionsRequest::default()).await;
 }
 
-async fn a_slow_client_is_not_idle(ground: &Ground) {
-    let mut silent = Stranger::open(ground).await;
-    let mut slow = Stranger::open(ground).await;
-    let question = question();
-    let start = ground.strangers.clock.now();
-    for part in question.chunks(question.len().div_ceil(4)) {
+async fn a_slow_client_is_not_idle(fixture: &Fixture) {
+    let mut silent = UntrustedClient::open(fixture).await;
+    let mut slow = UntrustedClient::open(fixture).await;
+    let request = request();
+    let start = fixture.untrusted_env.clock.now();
+    for part in request.chunks(request.len().div_ceil(4)) {
         slow.send(part).await;
-        ground.pause(Duration::from_secs(1)).await;
+        fixture.pause(Duration::from_secs(1)).await;
     }
     assert_eq!(slow.correlation(SOON).await, 5);
     assert_eq!(silent.outcome(SOON).await, Outcome::Closed);
     assert_eq!(slow.outcome(SOON).await, Outcome::Closed);
-    let lived = ground.strangers.clock.now() - start;
+    let lived = fixture.untrusted_env.clock.now() - start;
     assert!(lived >= Duration::from_secs(6), "{lived:?}");
 }
 
 /// Regression test: one client that started a large request used to be able to block all others, as it can in Kafka.
-async fn a_request_that_does_not_go_on_gives_way_to_others(ground: &Ground) {
+async fn a_request_that_does_not_go_on_gives_way_to_others(fixture: &Fixture) {
     let large = bare_frame(9999, 0, 1, &[0; 99_988]);
     let mut hogs = Vec::new();
     for _ in 0..3 {
-        let mut hog = Stranger::open(ground).await;
+        let mut hog = UntrustedClient::open(fixture).await;
         hog.send(&large[..99_900]).await;
-        ground.pause(Duration::from_millis(200)).await;
-        Stranger::open(ground).await.ask(0, &ApiVersionsRequest::default()).await;
+        fixture.pause(Duration::from_millis(200)).await;
+        UntrustedClient::open(fixture).await.call(0, &ApiVersionsRequest::default()).await;
         hogs.push(hog);
     }
     // Together they exceed the memory limit for requests.
@@ -93,19 +93,19 @@ async fn a_request_that_does_not_go_on_gives_way_to_others(ground: &Ground) {
     assert_eq!(hogs[1].outcome(Duration::from_secs(1)).await, Outcome::Nothing);
 }
 
-async fn absurd_topics_are_refused(ground: &Ground) {
+async fn absurd_topics_are_rejected(fixture: &Fixture) {
     let topic = |name: String, partitions| {
         CreatableTopic::default()
             .with_name(TopicName(StrBytes::from_string(name)))
             .with_num_partitions(partitions)
             .with_replication_factor(1)
     };
-    let mut stranger = Stranger::open(ground).await;
+    let mut untrusted = UntrustedClient::open(fixture).await;
     let absurd = vec![topic("absurd".into(), i32::MAX)];
     let many = (0..1_000).map(|index| topic(format!("many-{index}"), 10_000)).collect();
     for topics in [absurd, many] {
         let request = CreateTopicsRequest::default().with_topics(topics);
-        let answer = stranger.ask(7, &request).await;
-        assert!(answer.topics.iter().all(|topic| topic.error_code != 0));
+        let response = untrusted.call(7, &request).await;
+        assert!(response.topics.iter().all(|topic| topic.error_code != 0));
     }
 }

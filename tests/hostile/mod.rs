@@ -6,31 +6,31 @@
 pub mod bodies;
 mod connections;
 mod decoders;
-mod ground;
-mod honest;
+mod fixture;
 mod limits;
-mod middle;
-mod stranger;
+mod proxy;
+mod untrusted;
+mod well_behaved;
 
 /// Defines a module per attack, with a test in the simulated world and one over TCP. Well-behaved clients run
 /// alongside.
 macro_rules! both_worlds {
     ($($attack:ident with $settings:expr;)*) => {$(
         mod $attack {
-            use $crate::hostile::{ground, honest::beside_honest_clients};
+            use $crate::hostile::{fixture, well_behaved::with_well_behaved_clients};
 
-            async fn attack(ground: ground::Ground) {
-                beside_honest_clients(&ground, super::$attack(&ground)).await;
+            async fn attack(ground: fixture::Fixture) {
+                with_well_behaved_clients(&ground, super::$attack(&ground)).await;
             }
 
             #[test]
             fn simulated() {
-                ground::simulated($settings, attack);
+                fixture::simulated($settings, attack);
             }
 
             #[test]
             fn over_tcp() {
-                ground::over_tcp($settings, attack);
+                fixture::over_tcp($settings, attack);
             }
         }
     )*};

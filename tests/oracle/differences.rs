@@ -33,9 +33,9 @@ const LOGGERS: Text = "the levels of loggers cannot be changed";
 const CORDONED: Text = "no directory can be cordoned";
 const TIMES: Text = "the producer's times would be lost";
 const REPEATED: Text = "a duplicate entry gets two results";
-const ANSWERED: Text = "an invalid request gets an error response";
+const ERROR_RESPONSE: Text = "an invalid request gets an error response";
 
-pub const MEANT: &[Difference] = &[
+pub const INTENDED: &[Difference] = &[
     only_kafka("api_versions", "DelegationToken", "there are no delegation tokens"),
     only_kafka("api_versions", "88 0", GROUPS),
     only_kafka("api_versions", "89 0", GROUPS),
@@ -55,11 +55,11 @@ pub const MEANT: &[Difference] = &[
     only_kafka("rights", "TransactionalIdAuthorizationFailed", REASON),
     both("describe_quorum", "name: \"CONTROLLER\"", "name: \"PLAINTEXT\"", VOTERS),
     both("malformed", "37 bytes", "the connection is closed", "texts are read as UTF-8 alone"),
-    both("malformed", "the connection is closed", "25 bytes", ANSWERED),
+    both("malformed", "the connection is closed", "25 bytes", ERROR_RESPONSE),
     both("update_features", "from 33 to 7", "from 25 to 7", RELEASE),
     both("create_topics", "are registered or some", "are registered.", CORDONED),
-    both("alter_configs", "UnknownServerError", "Unknown operations type 9", ANSWERED),
-    both("alter_configs", "Null value not supported", "Unknown operations type 9", ANSWERED),
+    both("alter_configs", "UnknownServerError", "Unknown operations type 9", ERROR_RESPONSE),
+    both("alter_configs", "Null value not supported", "Unknown operations type 9", ERROR_RESPONSE),
     both("describe_configs", "This most likely occurs", "Unsupported resource type", REASON),
     both("describe_configs", "documentation", "documentation", "the texts are this project's own"),
     only_kafka("describe_configs", "resource_type: 8", LOGGERS),
@@ -80,8 +80,8 @@ pub const MEANT: &[Difference] = &[
     both("list_offsets", "InvalidRequest", "{timestamp: -1", REPEATED),
     both("find_coordinator", "node_id: 1, host", "node_id: 1, host", TRIALS),
     both("find_coordinator", "InvalidRequest", "InvalidRequest", REASON),
-    both("markers", "UnknownServerError", "InvalidProducerEpoch", ANSWERED),
+    both("markers", "UnknownServerError", "InvalidProducerEpoch", ERROR_RESPONSE),
     only_here("compaction", "epoch 0 none", "see the departures in `log/clean/cleaning.rs`"),
-    both("acls", "UnknownServerError", "InvalidRequest", ANSWERED),
-    both("acls", "the connection is closed", "results:", ANSWERED),
+    both("acls", "UnknownServerError", "InvalidRequest", ERROR_RESPONSE),
+    both("acls", "the connection is closed", "results:", ERROR_RESPONSE),
 ];

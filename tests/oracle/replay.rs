@@ -9,16 +9,16 @@ use kafka_protocol::messages::{
 use similar::{Algorithm, ChangeTag, capture_diff_slices, group_diff_ops};
 
 use super::{
-    cases::GROUPS, differences::MEANT, message::message, server::Server, session::Session,
+    cases::GROUPS, differences::INTENDED, message::message, server::Server, session::Session,
 };
 
 /// Unchanged lines that are shown around a difference.
 const CONTEXT: usize = 4;
 
 #[test]
-fn the_broker_answers_as_apache_kafka() {
+fn the_broker_responds_like_apache_kafka() {
     let kafka = std::env::var_os("RETRIAL_ORACLE");
-    let (mut problems, mut asked, mut offered) = (String::new(), BTreeSet::new(), Vec::new());
+    let (mut problems, mut requested, mut offered) = (String::new(), BTreeSet::new(), Vec::new());
     let only = std::env::var("RETRIAL_CASE").unwrap_or_default();
     for group in GROUPS.iter().filter(|group| group.cases.iter().any(|case| case.0.contains(&only)))
     {
@@ -33,7 +33,7 @@ fn the_broker_answers_as_apache_kafka() {
             if catch_unwind(AssertUnwindSafe(|| case(&mut session))).is_err() {
                 problems += &format!("{name} stopped\n");
             }
-            asked.extend(std::mem::take(&mut session.asked));
+            requested.extend(std::mem::take(&mut session.requested));
             let got = session.transcript();
             let file =
                 format!("{}/tests/oracle/transcripts/{name}.txt", env!("CARGO_MANIFEST_DIR"));
@@ -45,7 +45,7 @@ fn the_broker_answers_as_apache_kafka() {
         }
     }
     if kafka.is_none() && only.is_empty() {
-        for version in offered.iter().filter(|version| !asked.contains(version)) {
+        for version in offered.iter().filter(|version| !requested.contains(version)) {
             let name = ApiKey::try_from(version.0).unwrap();
             problems += &format!("no case sends {name:?} in version {}\n", version.1);
         }
@@ -56,15 +56,15 @@ fn the_broker_answers_as_apache_kafka() {
 /// Warms the broker up, so that no case has to wait for its initialisation. Returns the advertised APIs and versions.
 fn prepare(server: &Server) -> Vec<(i16, i16)> {
     let mut session = Session::new(server);
-    let offer = session.quietly(0, &ApiVersionsRequest::default());
-    session.until(9, &MetadataRequest::default(), |answer| !answer.brokers.is_empty());
+    let offer = session.call_unrecorded(0, &ApiVersionsRequest::default());
+    session.until(9, &MetadataRequest::default(), |response| !response.brokers.is_empty());
     for key_type in [0, 1] {
         let find = message!(FindCoordinatorRequest { key_type, coordinator_keys: ["a"] });
-        session.until(4, &find, |answer| answer.coordinators[0].error_code == 0);
+        session.until(4, &find, |response| response.coordinators[0].error_code == 0);
     }
     // The first producer id is 0, which in other fields means none.
     let init = message!(InitProducerIdRequest { transactional_id: None });
-    session.until(4, &init, |answer| answer.error_code == 0);
+    session.until(4, &init, |response| response.error_code == 0);
     let versions = offer.api_keys.iter().flat_map(|api| {
         // Produce is advertised from version 0, but served only from version 3.
         let least = if api.api_key == ApiKey::Produce as i16 { 3 } else { api.min_version };
@@ -77,8 +77,11 @@ fn prepare(server: &Server) -> Vec<(i16, i16)> {
 fn compare(case: &str, kafka: &str, got: &str) -> String {
     let (old, new): (Vec<_>, Vec<_>) = (kafka.lines().collect(), got.lines().collect());
     let changes = capture_diff_slices(Algorithm::Myers, &old, &new);
-    let meant: Vec<_> = MEANT.iter().filter(|meant| meant.case == case).collect();
-    assert!(meant.iter().all(|meant| meant.here != Some("")), "{case}: it matches any line");
+    let intended: Vec<_> = INTENDED.iter().filter(|intended| intended.case == case).collect();
+    assert!(
+        intended.iter().all(|intended| intended.here != Some("")),
+        "{case}: it matches any line"
+    );
     let mut seen = Vec::new();
     let mut problems = String::new();
     for part in group_diff_ops(changes, CONTEXT) {
@@ -87,24 +90,30 @@ fn compare(case: &str, kafka: &str, got: &str) -> String {
             let (line, tag) = (change.value(), change.tag());
             let (sign, mut parts): (_, Vec<_>) = match tag {
                 ChangeTag::Equal => (' ', Vec::new()),
-                ChangeTag::Delete => ('-', meant.iter().filter_map(|meant| meant.kafka).collect()),
-                ChangeTag::Insert => ('+', meant.iter().filter_map(|meant| meant.here).collect()),
+                ChangeTag::Delete => {
+                    ('-', intended.iter().filter_map(|intended| intended.kafka).collect())
+                }
+                ChangeTag::Insert => {
+                    ('+', intended.iter().filter_map(|intended| intended.here).collect())
+                }
             };
             parts.retain(|part| line.contains(part));
-            let is_meant = tag == ChangeTag::Equal || !parts.is_empty();
+            let is_intended = tag == ChangeTag::Equal || !parts.is_empty();
             seen.extend(parts);
-            is_wrong |= !is_meant;
-            text += &format!("{}{sign} {line}\n", if is_meant { ' ' } else { '!' });
+            is_wrong |= !is_intended;
+            text += &format!("{}{sign} {line}\n", if is_intended { ' ' } else { '!' });
         }
         if is_wrong {
             problems += &text;
         }
     }
-    for meant in meant {
-        for part in
-            [meant.kafka, meant.here].into_iter().flatten().filter(|part| !seen.contains(part))
+    for intended in intended {
+        for part in [intended.kafka, intended.here]
+            .into_iter()
+            .flatten()
+            .filter(|part| !seen.contains(part))
         {
-            let reason = meant.because;
+            let reason = intended.because;
             problems += &format!(
                 "{case}: `{part}` no longer differs; remove it from differences.rs ({reason})\n"
             );

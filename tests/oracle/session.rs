@@ -21,7 +21,7 @@ use super::{batches, message::message, names::Names, server::Server, text};
 use crate::clients::recorder::read_frame;
 
 /// The timeout for a response, and for a change of the broker's state.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 pub struct Session<'a> {
     server: &'a Server,
@@ -32,7 +32,7 @@ pub struct Session<'a> {
     transcript: String,
     pub names: Names,
     /// The APIs and versions of all requests.
-    pub asked: BTreeSet<(i16, i16)>,
+    pub requested: BTreeSet<(i16, i16)>,
 }
 
 /// A request that can be printed, and whose response has a default value.
@@ -57,7 +57,7 @@ impl<'a> Session<'a> {
             correlation: 0,
             transcript: String::new(),
             names: Names::default(),
-            asked: BTreeSet::new(),
+            requested: BTreeSet::new(),
         }
     }
 
@@ -86,23 +86,23 @@ impl<'a> Session<'a> {
     }
 
     /// Sends a request in every version that supports its fields. Versions with identical responses share a line.
-    pub fn ask_all<R: Printable>(&mut self, request: &R) -> R::Response {
-        let (mut answers, mut last) = (Vec::<(i16, i16, String)>::new(), R::Response::default());
+    pub fn call_all_versions<R: Printable>(&mut self, request: &R) -> R::Response {
+        let (mut responses, mut last) = (Vec::<(i16, i16, String)>::new(), R::Response::default());
         for version in R::VERSIONS.min..=R::newest_version() {
             let mut frame = bytes::BytesMut::new();
             if request.write(&mut frame, version).is_err() {
                 continue;
             }
-            let answer = self.exchange(version, request);
-            let text = self.answer(answer.as_ref());
-            last = answer.unwrap_or_default();
-            match answers.last_mut() {
+            let response = self.exchange(version, request);
+            let text = self.render_response(response.as_ref());
+            last = response.unwrap_or_default();
+            match responses.last_mut() {
                 Some((_, end, same)) if *same == text && *end == version - 1 => *end = version,
-                _ => answers.push((version, version, text)),
+                _ => responses.push((version, version, text)),
             }
         }
         self.write_request(request);
-        for (first, end, text) in answers {
+        for (first, end, text) in responses {
             let versions =
                 if first == end { first.to_string() } else { format!("{first}..={end}") };
             self.transcript += &format!("  {versions}: {text}\n");
@@ -111,10 +111,10 @@ impl<'a> Session<'a> {
     }
 
     /// Sends a request in one version. Returns a default response if none arrives.
-    pub fn ask<R: Printable>(&mut self, version: i16, request: &R) -> R::Response {
-        let answer = self.exchange(version, request);
-        self.write(version, request, answer.as_ref());
-        answer.unwrap_or_default()
+    pub fn call<R: Printable>(&mut self, version: i16, request: &R) -> R::Response {
+        let response = self.exchange(version, request);
+        self.write(version, request, response.as_ref());
+        response.unwrap_or_default()
     }
 
     /// Sends a request on another connection without waiting for its response.
@@ -124,25 +124,25 @@ impl<'a> Session<'a> {
     }
 
     pub fn receive<R: Printable>(&mut self, sent: Sent<R>) -> R::Response {
-        let answer = self.read(sent.connection).map(|frame| {
+        let response = self.read(sent.connection).map(|frame| {
             decode_response::<R::Response>(frame, sent.correlation, sent.version).unwrap()
         });
-        self.write(sent.version, &sent.request, answer.as_ref());
-        answer.unwrap_or_default()
+        self.write(sent.version, &sent.request, response.as_ref());
+        response.unwrap_or_default()
     }
 
     /// Sends raw bytes, and records the start of the response, or that the connection was closed.
     pub fn raw(&mut self, what: &str, body: &[u8]) {
         let length = u32::try_from(body.len()).unwrap().to_be_bytes();
         self.stream(0).write_all(&[&length, body].concat()).unwrap();
-        let answer = self.read(0).map_or("the connection is closed".into(), |frame| {
+        let response = self.read(0).map_or("the connection is closed".into(), |frame| {
             format!("{} bytes, which begin with {:?}", frame.len(), &frame[..frame.len().min(8)])
         });
-        self.transcript += &format!("{what}\n  {answer}\n");
+        self.transcript += &format!("{what}\n  {response}\n");
     }
 
     /// Sends a request without recording it in the transcript, and returns its response.
-    pub fn quietly<R: Printable>(&mut self, version: i16, request: &R) -> R::Response {
+    pub fn call_unrecorded<R: Printable>(&mut self, version: i16, request: &R) -> R::Response {
         self.until(version, request, |_| true)
     }
 
@@ -155,11 +155,11 @@ impl<'a> Session<'a> {
     ) -> R::Response {
         let begin = Instant::now();
         loop {
-            let answer = self.exchange(version, request);
-            if let Some(answer) = answer.filter(&is_expected) {
-                return answer;
+            let response = self.exchange(version, request);
+            if let Some(response) = response.filter(&is_expected) {
+                return response;
             }
-            assert!(begin.elapsed() < PATIENCE, "{request:?} got no expected response");
+            assert!(begin.elapsed() < TIMEOUT, "{request:?} got no expected response");
             sleep(Duration::from_millis(20));
         }
     }
@@ -177,13 +177,13 @@ impl<'a> Session<'a> {
             message!(CreatableTopic { name, num_partitions: partitions, replication_factor: 1 });
         let topic = topic.with_configs(configs.collect());
         let create = message!(CreateTopicsRequest { topics: [topic], timeout_ms: 10_000 });
-        self.until(7, &create, |answer| [0, 36].contains(&answer.topics[0].error_code));
-        let asked: Vec<_> = (0..partitions)
+        self.until(7, &create, |response| [0, 36].contains(&response.topics[0].error_code));
+        let requested: Vec<_> = (0..partitions)
             .map(|index| message!(ListOffsetsPartition { partition_index: index, timestamp: -1 }))
             .collect();
-        let topic = message!(ListOffsetsTopic { name, partitions: asked });
-        self.until(4, &message!(ListOffsetsRequest { topics: [topic] }), |answer| {
-            answer.topics[0].partitions.iter().all(|found| found.error_code == 0)
+        let topic = message!(ListOffsetsTopic { name, partitions: requested });
+        self.until(4, &message!(ListOffsetsRequest { topics: [topic] }), |response| {
+            response.topics[0].partitions.iter().all(|found| found.error_code == 0)
         });
         self.topic_id(name)
     }
@@ -191,7 +191,7 @@ impl<'a> Session<'a> {
     pub fn topic_id(&mut self, name: &'static str) -> Uuid {
         let topic = message!(MetadataRequestTopic { name });
         let request = message!(MetadataRequest { topics: [topic] });
-        self.until(12, &request, |answer| answer.topics[0].error_code == 0).topics[0].topic_id
+        self.until(12, &request, |response| response.topics[0].error_code == 0).topics[0].topic_id
     }
 
     /// Records a partition's batches on disk, once no `.cleaned` or `.swap` files are left. Clients can read a cleaned
@@ -202,7 +202,7 @@ impl<'a> Session<'a> {
         let begin = Instant::now();
         let mut segments = files(&directory);
         while segments.iter().any(|file| has_kind(file, "cleaned") || has_kind(file, "swap")) {
-            assert!(begin.elapsed() < PATIENCE, "the cleaning of {partition} does not end");
+            assert!(begin.elapsed() < TIMEOUT, "the cleaning of {partition} does not end");
             sleep(Duration::from_millis(20));
             segments = files(&directory);
         }
@@ -222,7 +222,7 @@ impl<'a> Session<'a> {
     /// Writes a request to the connection, and returns its correlation id.
     fn transmit<R: Printable>(&mut self, connection: usize, version: i16, request: &R) -> i32 {
         self.correlation += 1;
-        self.asked.insert((R::KEY, version));
+        self.requested.insert((R::KEY, version));
         let frame = encode_request(self.correlation, "oracle", version, request);
         let frame = frame.unwrap_or_else(|error| panic!("{request:?} {version}: {error}"));
         self.stream(connection).write_all(&frame).unwrap();
@@ -240,7 +240,7 @@ impl<'a> Session<'a> {
         }
         self.connections[connection].get_or_insert_with(|| {
             let mut stream = TcpStream::connect(&self.server.address).unwrap();
-            stream.set_read_timeout(Some(PATIENCE)).unwrap();
+            stream.set_read_timeout(Some(TIMEOUT)).unwrap();
             stream.set_nodelay(true).unwrap();
             if let Some((user, password)) = self.login {
                 let auth_bytes = Bytes::from(format!("\0{user}\0{password}"));
@@ -250,8 +250,8 @@ impl<'a> Session<'a> {
                     [encode_request(1, "", 1, &handshake), encode_request(2, "", 1, &login)]
                 {
                     stream.write_all(&frame.unwrap()).unwrap();
-                    let answer = read_frame(&mut stream).unwrap();
-                    assert_eq!(answer[4..6], [0, 0], "{user} logs in");
+                    let response = read_frame(&mut stream).unwrap();
+                    assert_eq!(response[4..6], [0, 0], "{user} logs in");
                 }
             }
             stream
@@ -271,15 +271,15 @@ impl<'a> Session<'a> {
         }
     }
 
-    fn write<R: Printable>(&mut self, version: i16, request: &R, answer: Option<&R::Response>) {
-        let answer = self.answer(answer);
+    fn write<R: Printable>(&mut self, version: i16, request: &R, response: Option<&R::Response>) {
+        let response = self.render_response(response);
         self.write_request(request);
-        self.transcript += &format!("  {version}: {answer}\n");
+        self.transcript += &format!("  {version}: {response}\n");
     }
 
-    fn answer<M: Message + Debug>(&mut self, answer: Option<&M>) -> String {
-        answer.map_or("the connection is closed".into(), |answer| {
-            text::lines(answer, &mut self.names, 4)
+    fn render_response<M: Message + Debug>(&mut self, response: Option<&M>) -> String {
+        response.map_or("the connection is closed".into(), |response| {
+            text::lines(response, &mut self.names, 4)
         })
     }
 

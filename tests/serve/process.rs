@@ -27,7 +27,7 @@ fn with_files(files: u32, command: Command) -> Command {
 }
 
 /// Formats a directory for nodes in separate processes, and returns the printed instructions for running them.
-pub fn prepare_apart(data: &Path, args: &[&str]) -> String {
+pub fn prepare_separate_processes(data: &Path, args: &[&str]) -> String {
     let args = [&["--data", data.to_str().unwrap(), "--separate-processes"], args].concat();
     let output = command(&args).output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
@@ -102,8 +102,8 @@ impl Served {
     /// Stops the server with SIGTERM and checks that it shuts down gracefully.
     pub fn stop(self) {
         self.signal(Signal::TERM);
-        let (code, said) = self.end();
-        assert_eq!((code, said.as_str()), (Some(0), "{\"v\":1,\"type\":\"stopped\"}\n"));
+        let (code, printed) = self.end();
+        assert_eq!((code, printed.as_str()), (Some(0), "{\"v\":1,\"type\":\"stopped\"}\n"));
     }
 
     pub fn kill(mut self) {
@@ -127,15 +127,15 @@ impl Drop for Served {
 /// A server that is not ready yet.
 pub struct Starting {
     child: Child,
-    complaints: BufReader<ChildStderr>,
+    stderr: BufReader<ChildStderr>,
 }
 
 impl Starting {
     pub fn start(args: &[&str]) -> Self {
         let mut command = command(&[args, &["--json"]].concat());
         let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-        let complaints = BufReader::new(child.stderr.take().unwrap());
-        Starting { child, complaints }
+        let stderr = BufReader::new(child.stderr.take().unwrap());
+        Starting { child, stderr }
     }
 
     /// Starts one node of a cluster whose nodes run in processes of their own.
@@ -161,9 +161,9 @@ impl Starting {
     }
 
     /// Waits for the next line on standard error and returns it.
-    pub fn complaint(&mut self) -> String {
+    pub fn stderr_line(&mut self) -> String {
         let mut line = String::new();
-        self.complaints.read_line(&mut line).unwrap();
+        self.stderr.read_line(&mut line).unwrap();
         line
     }
 
@@ -181,16 +181,16 @@ impl Starting {
 }
 
 /// Runs a server that must not start, and returns its error.
-pub fn refused(args: &[&str]) -> String {
-    refusal(command(args))
+pub fn startup_error(args: &[&str]) -> String {
+    expect_failure(command(args))
 }
 
-/// As [`refused`], in a process that may open that many files.
-pub fn refused_with_files(files: u32, args: &[&str]) -> String {
-    refusal(with_files(files, command(args)))
+/// As [`startup_error`], in a process that may open that many files.
+pub fn startup_error_with_files(files: u32, args: &[&str]) -> String {
+    expect_failure(with_files(files, command(args)))
 }
 
-fn refusal(mut command: Command) -> String {
+fn expect_failure(mut command: Command) -> String {
     let output = command.output().unwrap();
     let text = |bytes| String::from_utf8(bytes).unwrap();
     let (out, err) = (text(output.stdout), text(output.stderr));
@@ -198,7 +198,7 @@ fn refusal(mut command: Command) -> String {
     err
 }
 
-/// As [`refused`], with this data directory.
-pub fn refused_in(data: &Path, args: &[&str]) -> String {
-    refused(&[&["--data", data.to_str().unwrap()], args].concat())
+/// As [`startup_error`], with this data directory.
+pub fn startup_error_in(data: &Path, args: &[&str]) -> String {
+    startup_error(&[&["--data", data.to_str().unwrap()], args].concat())
 }

@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Breach, Source, assert_none, source};
+use super::{Source, Violation, assert_none, source};
 
 /// The permitted cycles, identified by their first file, each with its reason.
-const LEFT: [(&str, &str); 12] = [
+const ALLOWED: [(&str, &str); 12] = [
     ("controller/elections", "`Controller` is one state machine in several files"),
     ("invariants/replicas/divergence", "`Partition` is one type in several files"),
     ("kernel/calls", "`Kernel` is one state machine in several files"),
@@ -85,15 +85,15 @@ impl Crate {
     }
 
     /// Returns the import graph between the top-level modules of the crate.
-    fn rooms(&self) -> Graph {
-        let mut rooms = Graph::new();
+    fn top_level_modules(&self) -> Graph {
+        let mut top_level_modules = Graph::new();
         for (module, imported) in self.files() {
-            let Some(room) = module.first() else { continue };
+            let Some(parent) = module.first() else { continue };
             let others = imported.iter().filter_map(|other| other.first());
-            let others = others.filter(|other| *other != room).map(|other| vec![other.clone()]);
-            rooms.entry(vec![room.clone()]).or_default().extend(others);
+            let others = others.filter(|other| *other != parent).map(|other| vec![other.clone()]);
+            top_level_modules.entry(vec![parent.clone()]).or_default().extend(others);
         }
-        rooms
+        top_level_modules
     }
 }
 
@@ -101,37 +101,38 @@ impl Crate {
 type Graph = BTreeMap<Module, BTreeSet<Module>>;
 
 /// Returns the strongly connected components that contain a cycle, each with its modules sorted.
-fn circles(graph: &Graph) -> BTreeSet<Vec<Module>> {
-    let reached: BTreeMap<&Module, BTreeSet<&Module>> =
-        graph.keys().map(|module| (module, reached(graph, module))).collect();
-    let mut circles = BTreeSet::new();
+fn cycles(graph: &Graph) -> BTreeSet<Vec<Module>> {
+    let reachable_set: BTreeMap<&Module, BTreeSet<&Module>> =
+        graph.keys().map(|module| (module, reachable(graph, module))).collect();
+    let mut cycles = BTreeSet::new();
     for module in graph.keys() {
-        let others = reached[module].iter().filter(|other| reached[**other].contains(module));
-        let circle: Vec<Module> = others.map(|other| (*other).clone()).collect();
-        if !circle.is_empty() {
-            circles.insert(circle);
+        let others =
+            reachable_set[module].iter().filter(|other| reachable_set[**other].contains(module));
+        let cycle: Vec<Module> = others.map(|other| (*other).clone()).collect();
+        if !cycle.is_empty() {
+            cycles.insert(cycle);
         }
     }
-    circles
+    cycles
 }
 
 /// Returns the modules that `from` imports, directly or transitively.
-fn reached<'a>(graph: &'a Graph, from: &Module) -> BTreeSet<&'a Module> {
-    let mut reached = BTreeSet::new();
+fn reachable<'a>(graph: &'a Graph, from: &Module) -> BTreeSet<&'a Module> {
+    let mut reachable_set = BTreeSet::new();
     let mut open: Vec<&Module> = graph[from].iter().collect();
     while let Some(module) = open.pop() {
-        if reached.insert(module) {
+        if reachable_set.insert(module) {
             open.extend(graph.get(module).into_iter().flatten());
         }
     }
-    reached
+    reachable_set
 }
 
 /// Groups the files below a directory by crate.
-fn crates(sources: &[Source], folder: &str) -> BTreeMap<String, Crate> {
+fn crates(sources: &[Source], directory: &str) -> BTreeMap<String, Crate> {
     let mut crates: BTreeMap<String, Crate> = BTreeMap::new();
     for file in sources.iter().filter(|file| !file.is_test()) {
-        let Some(path) = file.path.strip_prefix(folder) else { continue };
+        let Some(path) = file.path.strip_prefix(directory) else { continue };
         let mut module: Module =
             path.trim_end_matches(".rs").split('/').map(str::to_owned).collect();
         let name = module.remove(0);
@@ -142,51 +143,52 @@ fn crates(sources: &[Source], folder: &str) -> BTreeMap<String, Crate> {
     crates
 }
 
-fn circle_breaches(sources: &[Source], left: &[(&str, &str)]) -> Vec<Breach> {
-    let mut breaches = Vec::new();
+fn cycle_violations(sources: &[Source], allowed: &[(&str, &str)]) -> Vec<Violation> {
+    let mut violations = Vec::new();
     let mut of_top = crates(sources, "src/");
     of_top.retain(|name, _| ["check", "cli", "env", "sim"].contains(&name.as_str()));
-    let of_folders = ["src/kafka/", "src/testbed/", "src/process/"];
-    let in_folders = of_folders.into_iter().flat_map(|folder| crates(sources, folder));
-    for (name, files) in in_folders.chain(of_top) {
-        let mut circles_of_it = circles(&files.files());
-        circles_of_it.extend(circles(&files.rooms()));
-        for circle in circles_of_it {
+    let of_directories = ["src/kafka/", "src/testbed/", "src/process/"];
+    let in_directories =
+        of_directories.into_iter().flat_map(|directory| crates(sources, directory));
+    for (name, files) in in_directories.chain(of_top) {
+        let mut found = cycles(&files.files());
+        found.extend(cycles(&files.top_level_modules()));
+        for cycle in found {
             let paths: Vec<_> =
-                circle.iter().map(|module| format!("{name}/{}", module.join("/"))).collect();
-            if !left.iter().any(|(first, _)| *first == paths[0]) {
-                breaches.push(format!("these import each other: {}", paths.join(", ")));
+                cycle.iter().map(|module| format!("{name}/{}", module.join("/"))).collect();
+            if !allowed.iter().any(|(first, _)| *first == paths[0]) {
+                violations.push(format!("these import each other: {}", paths.join(", ")));
             }
         }
     }
-    breaches
+    violations
 }
 
 #[test]
-fn no_new_circle_of_imports_and_none_listed_that_is_gone() {
+fn import_cycles_are_exactly_the_allowed_ones() {
     let sources = source::all();
-    assert_none(&circle_breaches(&sources, &LEFT));
-    let all = circle_breaches(&sources, &[]);
-    let is_there = |first: &str| all.iter().any(|circle| circle.contains(&format!(": {first},")));
-    let gone: Vec<_> = LEFT.iter().filter(|(first, _)| !is_there(first)).collect();
+    assert_none(&cycle_violations(&sources, &ALLOWED));
+    let all = cycle_violations(&sources, &[]);
+    let is_there = |first: &str| all.iter().any(|cycle| cycle.contains(&format!(": {first},")));
+    let gone: Vec<_> = ALLOWED.iter().filter(|(first, _)| !is_there(first)).collect();
     assert!(gone.is_empty(), "{gone:?}");
 }
 
 #[test]
-fn a_circle_is_seen_through_what_a_map_exports() {
+fn a_cycle_through_a_re_export_is_detected() {
     let sources = [
         Source::new("src/kafka/a/lib.rs", "//! A.\nmod b;\nmod c;\npub use b::{One, two};"),
         Source::new("src/kafka/a/b.rs", "//! B.\nuse crate::c::Three;\npub struct One;"),
         Source::new("src/kafka/a/c.rs", "//! C.\nuse super::One as First;\npub struct Three;"),
         Source::new("src/kafka/a/d.rs", "//! D.\nuse crate::{b, c::Three};"),
     ];
-    let breaches = circle_breaches(&sources, &[]);
-    assert_eq!(breaches, ["these import each other: a/b, a/c"]);
-    assert_eq!(circle_breaches(&sources, &[("a/b", "a reason")]), [""; 0]);
+    let violations = cycle_violations(&sources, &[]);
+    assert_eq!(violations, ["these import each other: a/b, a/c"]);
+    assert_eq!(cycle_violations(&sources, &[("a/b", "a reason")]), [""; 0]);
 }
 
 #[test]
-fn a_circle_of_folders_is_seen_although_no_file_is_in_one() {
+fn a_cycle_between_directories_is_detected() {
     let sources = [
         Source::new("src/kafka/a/lib.rs", "//! A.\nmod b;\nmod c;"),
         Source::new("src/kafka/a/b/mod.rs", "//! B."),
@@ -196,5 +198,5 @@ fn a_circle_of_folders_is_seen_although_no_file_is_in_one() {
         Source::new("src/kafka/a/c/three.rs", "//! Three.\nuse crate::b::four::Four;"),
         Source::new("src/kafka/a/b/four.rs", "//! Four.\npub struct Four;"),
     ];
-    assert_eq!(circle_breaches(&sources, &[]), ["these import each other: a/b, a/c"]);
+    assert_eq!(cycle_violations(&sources, &[]), ["these import each other: a/b, a/c"]);
 }

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use super::{Breach, Source, assert_none, source};
+use super::{Source, Violation, assert_none, source};
 
 /// Returns the directory of each crate, and the name under which it is imported.
 fn crates(sources: &[Source]) -> Vec<(String, String)> {
-    let folders = sources.iter().filter_map(|file| file.path.strip_suffix("/lib.rs"));
-    let named = folders.filter(|folder| *folder != "src").map(|folder| {
-        let name = folder.rsplit('/').next().expect("a path has a last part");
-        (folder.to_owned(), format!("retrial_{name}"))
+    let directories = sources.iter().filter_map(|file| file.path.strip_suffix("/lib.rs"));
+    let named = directories.filter(|directory| *directory != "src").map(|directory| {
+        let name = directory.rsplit('/').next().expect("a path has a last part");
+        (directory.to_owned(), format!("retrial_{name}"))
     });
     named.collect()
 }
@@ -37,16 +37,16 @@ fn public_items(file: &Source) -> (Vec<String>, Vec<String>) {
 }
 
 /// Returns every name that other crates can use, with the file that exports it.
-fn exported<'s>(sources: &'s [Source], folder: &str) -> Vec<(&'s Source, String)> {
+fn exported<'s>(sources: &'s [Source], directory: &str) -> Vec<(&'s Source, String)> {
     let find = |path: String| sources.iter().find(|file| file.path == path);
     let mut exported = Vec::new();
-    let mut open = vec![(format!("{folder}/lib.rs"), folder.to_owned())];
-    while let Some((path, folder)) = open.pop() {
+    let mut open = vec![(format!("{directory}/lib.rs"), directory.to_owned())];
+    while let Some((path, directory)) = open.pop() {
         let Some(file) = find(path) else { continue };
         let (names, modules) = public_items(file);
         exported.extend(names.into_iter().map(|name| (file, name)));
         for module in modules {
-            let inner = format!("{folder}/{module}");
+            let inner = format!("{directory}/{module}");
             open.push((format!("{inner}.rs"), inner.clone()));
             open.push((format!("{inner}/mod.rs"), inner));
         }
@@ -54,27 +54,27 @@ fn exported<'s>(sources: &'s [Source], folder: &str) -> Vec<(&'s Source, String)
     exported
 }
 
-fn unused_exports(sources: &[Source]) -> Vec<Breach> {
+fn unused_exports(sources: &[Source]) -> Vec<Violation> {
     let words = |file: &Source| -> BTreeSet<String> {
         let parts = file.text.split(|letter: char| !letter.is_alphanumeric() && letter != '_');
         parts.map(str::to_owned).collect()
     };
     let words: Vec<_> = sources.iter().map(|file| (&file.path, words(file))).collect();
-    let mut breaches = Vec::new();
-    for (folder, name) in crates(sources) {
-        let inside = format!("{folder}/");
+    let mut violations = Vec::new();
+    for (directory, name) in crates(sources) {
+        let inside = format!("{directory}/");
         let mut others: Vec<_> =
             words.iter().filter(|(path, _)| !path.starts_with(&inside)).collect();
         others.retain(|(_, words)| words.contains(&name) || words.contains("retrial"));
-        for (file, item) in exported(sources, &folder) {
+        for (file, item) in exported(sources, &directory) {
             if !others.iter().any(|(_, words)| words.contains(&item)) {
-                breaches.push(
-                    file.breach(1, &format!("`{item}` is exported, but no other crate uses it")),
+                violations.push(
+                    file.violation(1, &format!("`{item}` is exported, but no other crate uses it")),
                 );
             }
         }
     }
-    breaches
+    violations
 }
 
 #[test]
@@ -83,13 +83,13 @@ fn crates_export_only_what_others_use() {
 }
 
 #[test]
-fn an_unused_export_is_seen() {
+fn an_unused_export_is_detected() {
     let sources = [
         Source::new("src/a/lib.rs", "//! A.\npub mod b;\npub use c::{One, Two as Three};"),
         Source::new("src/a/b.rs", "//! B.\npub fn four() {}\npub(crate) fn five() {}"),
         Source::new("src/d/lib.rs", "//! D.\nuse retrial_a::One;"),
     ];
-    let breaches = unused_exports(&sources);
-    assert_eq!(breaches.len(), 2, "{breaches:?}");
-    assert!(breaches.iter().all(|text| text.contains("Three") || text.contains("four")));
+    let violations = unused_exports(&sources);
+    assert_eq!(violations.len(), 2, "{violations:?}");
+    assert!(violations.iter().all(|text| text.contains("Three") || text.contains("four")));
 }

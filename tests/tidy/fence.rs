@@ -2,7 +2,7 @@
 //!
 //! `.clippy.toml` bans the calls; this rule bans the names, so that it already finds an import.
 
-use super::{Breach, Source, assert_none, everywhere};
+use super::{Source, Violation, assert_none, check_all_files};
 
 /// A banned name, the paths where it is allowed, and what to use instead.
 const FENCED: &[(&str, &[&str], &str)] = &[
@@ -10,7 +10,7 @@ const FENCED: &[(&str, &[&str], &str)] = &[
     ("SystemTime", &["src/env/real", "src/cli"], "env.clock.wall_time()"),
     (
         "std::thread",
-        &["src/env/real", "src/cli", "src/sim/beside", "src/testbed/trial/runner"],
+        &["src/env/real", "src/cli", "src/sim/harness", "src/testbed/trial/runner"],
         "env.tasks",
     ),
     ("std::fs", &["src/env/real", "src/cli", "src/process"], "env.disk"),
@@ -54,24 +54,24 @@ const FENCED: &[(&str, &[&str], &str)] = &[
     ("watch::channel", &["src/env/real", "src/cli"], "kafka::broker::runtime::signal"),
 ];
 
-fn rule(source: &Source) -> Vec<Breach> {
+fn rule(source: &Source) -> Vec<Violation> {
     if source.is_test() {
         return Vec::new();
     }
-    let mut breaches = Vec::new();
+    let mut violations = Vec::new();
     for (number, line) in source.lines_outside_tests() {
         let code = line.split("//").next().unwrap_or_default();
         for (word, allowed, instead) in FENCED {
             if code.contains(word) && !allowed.iter().any(|place| source.is_in(place)) {
-                breaches.push(source.breach(number, &format!("`{word}` here: use {instead}")));
+                violations.push(source.violation(number, &format!("`{word}` here: use {instead}")));
             }
         }
     }
-    breaches
+    violations
 }
 
 /// Without `biased;`, `select!` picks a branch with tokio's own random generator, which the seed does not control.
-fn select_rule(source: &Source) -> Vec<Breach> {
+fn select_rule(source: &Source) -> Vec<Violation> {
     if source.is_in("tests/tidy") {
         return Vec::new();
     }
@@ -84,11 +84,11 @@ fn select_rule(source: &Source) -> Vec<Breach> {
         }
     };
     let found = (0..lines.len()).filter(unbiased);
-    found.map(|index| source.breach(index + 1, "`select!` must begin with `biased;`")).collect()
+    found.map(|index| source.violation(index + 1, "`select!` must begin with `biased;`")).collect()
 }
 
 /// The sans-I/O state machines must not contain `async` or `.await`.
-fn sans_io_rule(source: &Source) -> Vec<Breach> {
+fn sans_io_rule(source: &Source) -> Vec<Violation> {
     let sans_io = [
         "src/kafka/controller",
         "src/kafka/coordinator",
@@ -114,26 +114,28 @@ fn sans_io_rule(source: &Source) -> Vec<Breach> {
     let code =
         source.lines_outside_tests().filter(|(_, line)| !line.trim_start().starts_with("//"));
     let found = code.filter(|(_, line)| waits(line));
-    found.map(|(number, _)| source.breach(number, "a sans-I/O module must not be async")).collect()
+    found
+        .map(|(number, _)| source.violation(number, "a sans-I/O module must not be async"))
+        .collect()
 }
 
 #[test]
-fn nothing_reaches_around_the_seam() {
-    assert_none(&everywhere(rule));
+fn nothing_bypasses_env() {
+    assert_none(&check_all_files(rule));
 }
 
 #[test]
 fn every_select_is_biased() {
-    assert_none(&everywhere(select_rule));
+    assert_none(&check_all_files(select_rule));
 }
 
 #[test]
-fn state_machines_never_wait() {
-    assert_none(&everywhere(sans_io_rule));
+fn state_machines_are_not_async() {
+    assert_none(&check_all_files(sans_io_rule));
 }
 
 #[test]
-fn a_breach_of_the_fence_is_seen() {
+fn a_violation_of_the_fence_is_detected() {
     let source = Source::new("src/kafka/a.rs", "//! A.\nuse std::time::Instant;\nuse std::fs;");
     assert_eq!(rule(&source).len(), 2);
     let source = Source::new("src/kafka/a.rs", "//! A.\nuse tokio::sync::watch;");

@@ -1,8 +1,8 @@
 //! Each served API has one handler file, whose first line states the API and the versions that it accepts.
 
-use super::{Breach, Source, assert_none, source};
+use super::{Source, Violation, assert_none, source};
 
-const FOLDER: &str = "src/kafka/broker/api/";
+const DIRECTORY: &str = "src/kafka/broker/api/";
 /// Files in that directory that are not handlers.
 const OTHERS: [&str; 11] = [
     "mod",
@@ -36,31 +36,33 @@ fn between<'a>(text: &'a str, start: &str, end: &str) -> Option<&'a str> {
     Some(rest.split_once(end)?.0.trim())
 }
 
-fn handler_rule(source: &Source) -> Vec<Breach> {
-    let name = source.path.trim_start_matches(FOLDER).trim_end_matches(".rs");
+fn handler_rule(source: &Source) -> Vec<Violation> {
+    let name = source.path.trim_start_matches(DIRECTORY).trim_end_matches(".rs");
     let opening = between(&source.text, "//! ", ":").unwrap_or_default();
     let Some((api, versions)) = opening.split_once(", ") else {
-        return vec![source.breach(1, "a handler's first line must state its API and versions")];
+        return vec![source.violation(1, "a handler's first line must state its API and versions")];
     };
     let min = between(&source.text, "VersionRange { min: ", ",").unwrap_or_default();
     let max = between(&source.text, ", max: ", " }").unwrap_or_default();
     let range = if min == max { min.to_owned() } else { format!("{min} to {max}") };
-    let mut breaches = Vec::new();
+    let mut violations = Vec::new();
     if file_name(api) != name {
-        breaches
-            .push(source.breach(1, &format!("the handler of {api} belongs in {}", file_name(api))));
+        violations.push(
+            source.violation(1, &format!("the handler of {api} belongs in {}", file_name(api))),
+        );
     }
     if versions != range {
-        breaches.push(source.breach(1, &format!("documents versions {versions}, accepts {range}")));
+        violations
+            .push(source.violation(1, &format!("documents versions {versions}, accepts {range}")));
     }
-    breaches
+    violations
 }
 
 #[test]
-fn every_served_api_has_one_handler_file_that_tells_its_versions() {
+fn every_served_api_has_one_handler_file_that_states_its_versions() {
     let files: Vec<_> =
-        source::all().into_iter().filter(|file| file.path.starts_with(FOLDER)).collect();
-    let stem = |file: &Source| file.path[FOLDER.len()..].trim_end_matches(".rs").to_owned();
+        source::all().into_iter().filter(|file| file.path.starts_with(DIRECTORY)).collect();
+    let stem = |file: &Source| file.path[DIRECTORY.len()..].trim_end_matches(".rs").to_owned();
     let handlers = || files.iter().filter(|file| !OTHERS.contains(&&*stem(file)));
     assert_none(&handlers().flat_map(handler_rule).collect::<Vec<_>>());
     let table = files.iter().find(|file| stem(file) == "table").expect("the table is there");
@@ -73,16 +75,16 @@ fn every_served_api_has_one_handler_file_that_tells_its_versions() {
 }
 
 #[test]
-fn a_breach_of_the_rule_of_handlers_is_seen() {
-    let path = format!("{FOLDER}offset_fetch.rs");
+fn a_wrong_handler_heading_is_detected() {
+    let path = format!("{DIRECTORY}offset_fetch.rs");
     let text = |opening: &str| {
         format!(
             "//! {opening}: x\nconst VERSIONS: VersionRange = VersionRange {{ min: 1, max: 9 }};"
         )
     };
-    let breaches = |opening: &str| handler_rule(&Source::new(&path, &text(opening))).len();
-    assert_eq!(breaches("OffsetFetch, 1 to 9"), 0);
-    assert_eq!(breaches("OffsetFetch, 1 to 8"), 1);
-    assert_eq!(breaches("OffsetCommit, 1 to 9"), 1);
-    assert_eq!(breaches("Offsets"), 1);
+    let violations = |opening: &str| handler_rule(&Source::new(&path, &text(opening))).len();
+    assert_eq!(violations("OffsetFetch, 1 to 9"), 0);
+    assert_eq!(violations("OffsetFetch, 1 to 8"), 1);
+    assert_eq!(violations("OffsetCommit, 1 to 9"), 1);
+    assert_eq!(violations("Offsets"), 1);
 }

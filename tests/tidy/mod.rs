@@ -12,13 +12,13 @@ mod source;
 use source::Source;
 
 /// A violation of a rule, formatted as `src/a.rs:12: reason`.
-type Breach = String;
+type Violation = String;
 
-fn assert_none(breaches: &[Breach]) {
-    assert!(breaches.is_empty(), "\n{}\n", breaches.join("\n"));
+fn assert_none(violations: &[Violation]) {
+    assert!(violations.is_empty(), "\n{}\n", violations.join("\n"));
 }
 
 /// Applies a rule to every Rust file of the project.
-fn everywhere(rule: impl Fn(&Source) -> Vec<Breach>) -> Vec<Breach> {
+fn check_all_files(rule: impl Fn(&Source) -> Vec<Violation>) -> Vec<Violation> {
     source::all().iter().flat_map(rule).collect()
 }

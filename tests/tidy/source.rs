@@ -70,7 +70,7 @@ impl Source {
         lines.into_iter().take(end).enumerate().map(|(index, line)| (index + 1, line))
     }
 
-    pub fn breach(&self, line: usize, why: &str) -> super::Breach {
+    pub fn violation(&self, line: usize, why: &str) -> super::Violation {
         format!("{}:{line}: {why}", self.path)
     }
 }
@@ -116,8 +116,8 @@ fn parts(group: &str) -> impl Iterator<Item = &str> {
 pub fn all() -> Vec<Source> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let mut paths = Vec::new();
-    for folder in ["src", "tests", "sims"] {
-        walk(&root.join(folder), &mut paths);
+    for directory in ["src", "tests", "sims"] {
+        walk(&root.join(directory), &mut paths);
     }
     paths.sort();
     let read = |path: &PathBuf| {
@@ -128,8 +128,8 @@ pub fn all() -> Vec<Source> {
     paths.iter().map(read).collect()
 }
 
-fn walk(folder: &Path, paths: &mut Vec<PathBuf>) {
-    for entry in std::fs::read_dir(folder).expect("the folder is there") {
+fn walk(directory: &Path, paths: &mut Vec<PathBuf>) {
+    for entry in std::fs::read_dir(directory).expect("the folder is there") {
         let path = entry.expect("readable").path();
         if path.is_dir() {
             // This directory is the build output of the fuzz targets.
@@ -144,7 +144,7 @@ fn walk(folder: &Path, paths: &mut Vec<PathBuf>) {
 }
 
 #[test]
-fn imports_are_read_as_rust_reads_them() {
+fn nested_imports_are_parsed() {
     let text = "\
 //! A file.
 use std::fmt;
@@ -158,9 +158,9 @@ mod inner {
 }
 ";
     let imports = Source::new("src/a.rs", text).imports();
-    let told =
+    let rendered =
         imports.iter().map(|it| format!("{} {} {}", it.visibility, it.name, it.path.join("::")));
-    let told: Vec<_> = told.collect();
+    let rendered: Vec<_> = rendered.collect();
     let expected = [
         " fmt std::fmt",
         "pub(crate) a self::a",
@@ -168,5 +168,5 @@ mod inner {
         "pub(crate)  self::b",
         "pub Two super::Two",
     ];
-    assert_eq!(told, expected);
+    assert_eq!(rendered, expected);
 }

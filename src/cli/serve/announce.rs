@@ -24,12 +24,12 @@ const VERSION: u32 = 1;
 struct Line<'a> {
     v: u32,
     #[serde(flatten)]
-    what: &'a Said<'a>,
+    what: &'a Announcement<'a>,
 }
 
 #[derive(Serialize)]
 #[serde(tag = "type", rename_all = "kebab-case", rename_all_fields = "kebab-case")]
-pub(super) enum Said<'a> {
+pub(super) enum Announcement<'a> {
     BrokerReady {
         broker: i32,
         /// The advertised address, which clients can also use as a bootstrap server.
@@ -52,7 +52,7 @@ fn as_text<S: serde::Serializer>(address: &Address, serializer: S) -> Result<S::
     serializer.collect_str(address)
 }
 
-impl<'a> Said<'a> {
+impl<'a> Announcement<'a> {
     pub(crate) fn ready(
         node: BrokerId,
         address: &'a Address,
@@ -61,14 +61,14 @@ impl<'a> Said<'a> {
         is_broker: bool,
     ) -> Self {
         match is_broker {
-            true => Said::BrokerReady { broker: node.0, address, listening, data },
-            false => Said::ControllerReady { controller: node.0, listening, data },
+            true => Announcement::BrokerReady { broker: node.0, address, listening, data },
+            false => Announcement::ControllerReady { controller: node.0, listening, data },
         }
     }
 
     fn text(&self) -> String {
         match self {
-            Said::BrokerReady { broker, address, listening, data } => {
+            Announcement::BrokerReady { broker, address, listening, data } => {
                 let data = data.display();
                 let at = if address == listening {
                     String::new()
@@ -77,18 +77,22 @@ impl<'a> Said<'a> {
                 };
                 format!("broker {broker} is ready at {address}{at}, data in {data}\n")
             }
-            Said::ControllerReady { controller, listening, data } => {
+            Announcement::ControllerReady { controller, listening, data } => {
                 let name = node_name(BrokerId(*controller));
                 let data = data.display();
                 format!("controller {name} is ready at {listening}, data in {data}\n")
             }
-            Said::Stopped => "stopped: all data is on disk\n".into(),
+            Announcement::Stopped => "stopped: all data is on disk\n".into(),
         }
     }
 }
 
 /// Prints a line and flushes it, because scripts wait for it.
-pub(super) fn say(streams: &mut Streams, format: Format, what: &Said) -> io::Result<()> {
+pub(super) fn print_line(
+    streams: &mut Streams,
+    format: Format,
+    what: &Announcement,
+) -> io::Result<()> {
     let text = match format {
         Format::Text => what.text(),
         Format::JsonLines => {

@@ -5,45 +5,47 @@ use std::{io, pin::pin, sync::Arc, time::Duration};
 
 use anyhow::Context;
 use futures_util::{StreamExt, future::join_all, stream::FuturesUnordered};
-use retrial_behaviour::Behaviour;
 use retrial_broker::{
     BrokerEndpoint, Event, Node, NodeConfig, Observer, Readiness, Security, cluster_of,
     new_cluster_id,
 };
 use retrial_config::BrokerConfig;
 use retrial_env::{Address, Env, Network};
+use retrial_historical_bugs::HistoricalBugs;
 use retrial_real as real;
 use retrial_types::{BrokerId, SortedSet, node_name};
 use tokio::sync::watch;
 
-use super::announce::{Format, Said, say};
+use super::announce::{Announcement, Format, print_line};
 use super::directory::{self, Nodes};
 use super::files::{self, Files};
-use super::signals::{Cuts, Stops};
+use super::signals::{IsolationSignals, ShutdownSignals};
 use crate::{args::Serve, exit::Exit, streams::Streams};
 
 /// Startup normally takes two or three seconds. After this time `serve` reports which brokers it is waiting for, and
 /// repeats that periodically.
-const PATIENCE: Duration = Duration::from_secs(5);
-const LATER: Duration = Duration::from_secs(30);
+const FIRST_NOTICE: Duration = Duration::from_secs(5);
+const NOTICE_INTERVAL: Duration = Duration::from_secs(30);
 
 /// A node's connections to nodes in other processes, and the signals that partition and reconnect it.
 struct Link {
     sockets: Arc<real::NodeSockets>,
-    cuts: Cuts,
+    isolation_signals: IsolationSignals,
 }
 
 impl Link {
     /// Handles the next signal. Never completes if all nodes run in this process.
-    async fn obey(link: &mut Option<Link>) -> &'static str {
+    async fn handle_signal(link: &mut Option<Link>) -> &'static str {
         match link {
-            Some(Link { sockets, cuts }) => cuts.obey(sockets).await,
+            Some(Link { sockets, isolation_signals }) => {
+                isolation_signals.handle_signal(sockets).await
+            }
             None => std::future::pending().await,
         }
     }
 
     /// Handles signals until `work` completes, and returns its result.
-    async fn obey_until<T>(
+    async fn handle_signals_until<T>(
         link: &mut Option<Link>,
         work: impl Future<Output = T>,
         streams: &mut Streams<'_>,
@@ -52,7 +54,7 @@ impl Link {
         loop {
             tokio::select! {
                 biased;
-                message = Link::obey(link) => streams.complain(message)?,
+                message = Link::handle_signal(link) => streams.eprint(message)?,
                 done = &mut work => return Ok(done),
             }
         }
@@ -60,17 +62,17 @@ impl Link {
 }
 
 /// A node that is about to start: its environment and its addresses.
-struct Seat {
+struct BoundNode {
     env: Env,
     data: PathBuf,
     listen: Address,
     endpoint: BrokerEndpoint,
 }
 
-/// Serves until a signal arrives or a node's storage fails. `cuts` is set if the node runs in a process of its own.
+/// Serves until a signal arrives or a node's storage fails. `isolation_signals` is set if the node runs in a process of its own.
 pub(super) async fn serve(
     args: &Serve,
-    cuts: Option<Cuts>,
+    isolation_signals: Option<IsolationSignals>,
     cluster: Nodes,
     mut config: BrokerConfig,
     security: Security,
@@ -81,34 +83,35 @@ pub(super) async fn serve(
     let here = args.only.map_or(cluster.ids().count(), |_| 1);
     let files = Files::of_each(files::raise_limit(), here)?;
     limit_connections(args, &mut config, files);
-    let (network, mut link): (Arc<dyn Network>, _) = match cuts {
+    let (network, mut link): (Arc<dyn Network>, _) = match isolation_signals {
         None => (Arc::new(real::ProcessNetwork::default()), None),
-        Some(cuts) => {
+        Some(isolation_signals) => {
             let sockets = Arc::new(sockets(data)?);
-            (Arc::clone(&sockets) as _, Some(Link { sockets, cuts }))
+            (Arc::clone(&sockets) as _, Some(Link { sockets, isolation_signals }))
         }
     };
-    let seats = take_seats(args, data, cluster, files, &network).await?;
-    let known = known_cluster_id(&seats)?;
+    let bound_nodes = bind_nodes(args, data, cluster, files, &network).await?;
+    let known = known_cluster_id(&bound_nodes)?;
     if args.only.is_none() && known.is_some() && !security.first_users.is_empty() {
-        streams.complain(
+        streams.eprint(
             "--add-scram is ignored because the cluster already exists; use kafka-configs to change its users\n",
         )?;
     }
-    let starting = start(args, cluster, &seats, &config, security, known);
-    let nodes = Link::obey_until(&mut link, starting, streams).await??;
-    let mut stops = Stops::listen().context("failed to listen for signals")?;
+    let starting = start(args, cluster, &bound_nodes, &config, security, known);
+    let nodes = Link::handle_signals_until(&mut link, starting, streams).await??;
+    let mut stops = ShutdownSignals::listen().context("failed to listen for signals")?;
     let (stop, _) = watch::channel(false);
     // The brokers that are still running, and therefore still need the controller.
-    let (staying, _) = watch::channel(seats.iter().map(|seat| seat.endpoint.id).collect());
+    let (still_running, _) =
+        watch::channel(bound_nodes.iter().map(|bound_node| bound_node.endpoint.id).collect());
     let starting: Vec<_> = nodes.iter().map(Node::readiness).collect();
     let mut running = FuturesUnordered::new();
-    for (seat, node) in seats.iter().zip(nodes) {
-        running.push(run(seat.endpoint.id, node, stop.subscribe(), &staying));
+    for (bound_node, node) in bound_nodes.iter().zip(nodes) {
+        running.push(run(bound_node.endpoint.id, node, stop.subscribe(), &still_running));
     }
     let mut up = pin!(async { join_all(starting.iter().map(Readiness::wait)).await });
-    let clock = &seats[0].env.clock;
-    let mut patience = clock.now() + PATIENCE;
+    let clock = &bound_nodes[0].env.clock;
+    let mut next_notice = clock.now() + FIRST_NOTICE;
     // Addresses are announced only once all brokers are ready.
     let mut is_starting = true;
     let mut exit = Exit::AsExpected;
@@ -120,13 +123,13 @@ pub(super) async fn serve(
                     std::process::exit(i32::from(Exit::Interrupted.code()));
                 }
                 is_starting = false;
-                streams.complain("stopping; a second signal exits immediately\n")?;
+                streams.eprint("stopping; a second signal exits immediately\n")?;
             }
-            message = Link::obey(&mut link) => streams.complain(message)?,
+            message = Link::handle_signal(&mut link) => streams.eprint(message)?,
             ended = running.next() => match ended {
                 Some(Ok(())) => {}
                 Some(Err(error)) => {
-                    streams.complain(&format!("error: {error:#}\n"))?;
+                    streams.eprint(&format!("error: {error:#}\n"))?;
                     exit = Exit::NotAsExpected;
                     is_starting = false;
                     stop.send_replace(true);
@@ -135,16 +138,16 @@ pub(super) async fn serve(
             },
             _ = &mut up, if is_starting => {
                 is_starting = false;
-                announce(&seats, cluster, format, streams)?;
+                announce(&bound_nodes, cluster, format, streams)?;
             }
-            () = clock.sleep_until(patience), if is_starting => {
-                streams.complain(&awaited(&starting))?;
-                patience = patience + LATER;
+            () = clock.sleep_until(next_notice), if is_starting => {
+                streams.eprint(&awaited(&starting))?;
+                next_notice = next_notice + NOTICE_INTERVAL;
             }
         }
     }
     if exit == Exit::AsExpected {
-        say(streams, format, &Said::Stopped)?;
+        print_line(streams, format, &Announcement::Stopped)?;
     }
     Ok(exit)
 }
@@ -172,30 +175,30 @@ async fn run(
     id: BrokerId,
     node: Node,
     mut stop: watch::Receiver<bool>,
-    staying: &watch::Sender<SortedSet<BrokerId>>,
+    still_running: &watch::Sender<SortedSet<BrokerId>>,
 ) -> anyhow::Result<()> {
     // The senders outlive this function, so waiting cannot fail.
     let stop = async { drop(stop.wait_for(|stop| *stop).await) };
     let others = async {
-        staying.send_if_modified(|staying| staying.remove(&id));
-        drop(staying.subscribe().wait_for(SortedSet::is_empty).await);
+        still_running.send_if_modified(|still_running| still_running.remove(&id));
+        drop(still_running.subscribe().wait_for(SortedSet::is_empty).await);
     };
     let ended = node.run_until(stop, others).await;
     // The other brokers must not wait for one that has failed.
-    staying.send_if_modified(|staying| staying.remove(&id));
+    still_running.send_if_modified(|still_running| still_running.remove(&id));
     ended.with_context(|| format!("broker {id} stopped by itself"))
 }
 
 fn announce(
-    seats: &[Seat],
+    bound_nodes: &[BoundNode],
     nodes: Nodes,
     format: Format,
     streams: &mut Streams<'_>,
 ) -> io::Result<()> {
-    for Seat { data, listen, endpoint, .. } in seats {
+    for BoundNode { data, listen, endpoint, .. } in bound_nodes {
         let BrokerEndpoint { id, advertised, .. } = endpoint;
-        let ready = Said::ready(*id, advertised, listen, data, nodes.has_broker(*id));
-        say(streams, format, &ready)?;
+        let ready = Announcement::ready(*id, advertised, listen, data, nodes.has_broker(*id));
+        print_line(streams, format, &ready)?;
     }
     Ok(())
 }
@@ -216,32 +219,32 @@ fn awaited(starting: &[Readiness]) -> String {
 }
 
 /// Binds the address of every node of this process, and opens its directory. Other nodes are reached through `network`.
-async fn take_seats(
+async fn bind_nodes(
     args: &Serve,
     data: &Path,
     nodes: Nodes,
     files: Files,
     network: &Arc<dyn Network>,
-) -> anyhow::Result<Vec<Seat>> {
-    let mut seats = Vec::new();
+) -> anyhow::Result<Vec<BoundNode>> {
+    let mut bound_nodes = Vec::new();
     for (index, id) in (0..).zip(nodes.ids()) {
         if args.only.is_some_and(|only| only.0 != id) {
             continue;
         }
-        let listen = args.listen.of(index).with_context(|| beyond(id))?;
-        let network = real::BoundNetwork::beside(Arc::clone(network));
+        let listen = args.listen.of(index).with_context(|| port_overflow(id))?;
+        let network = real::BoundNetwork::new(Arc::clone(network));
         let bound = network.bind(listen.clone()).await;
         let listen = bound.with_context(|| format!("failed to listen on {listen}"))?;
         let data = directory::of_node(data, nodes, index);
         let env = open(data.clone(), files.logs)?;
         let env = Env { network: Arc::new(network), ..env };
         let endpoint = endpoint(args, index, id, &listen)?;
-        seats.push(Seat { env, data, listen, endpoint });
+        bound_nodes.push(BoundNode { env, data, listen, endpoint });
     }
-    Ok(seats)
+    Ok(bound_nodes)
 }
 
-pub(super) fn beyond(id: BrokerId) -> String {
+pub(super) fn port_overflow(id: BrokerId) -> String {
     format!("there is no port for {}: the last one is 65535", node_name(id))
 }
 
@@ -253,7 +256,7 @@ fn endpoint(
     listen: &Address,
 ) -> anyhow::Result<BrokerEndpoint> {
     let advertised = match &args.advertise {
-        Some(advertise) => advertise.of(index, listen).with_context(|| beyond(id))?,
+        Some(advertise) => advertise.of(index, listen).with_context(|| port_overflow(id))?,
         None => listen.clone(),
     };
     Ok(BrokerEndpoint { id, advertised, rack: None })
@@ -261,13 +264,13 @@ fn endpoint(
 
 /// Opens and locks a node's data directory.
 pub(super) fn open(data: PathBuf, open_files: usize) -> anyhow::Result<Env> {
-    let seed = real::draw_seed().context("failed to draw a random seed")?;
-    let env = real::env(data.clone(), open_files, seed, Arc::new(crashed));
+    let seed = real::random_seed().context("failed to draw a random seed")?;
+    let env = real::env(data.clone(), open_files, seed, Arc::new(on_panic));
     env.with_context(|| format!("failed to open {}", data.display()))
 }
 
 /// Exits without cleanup, because the broker's state is unknown after a panic. The next start recovers the logs.
-fn crashed(task: &'static str) {
+fn on_panic(task: &'static str) {
     eprintln!("error: the task {task} of a broker panicked");
     std::process::exit(i32::from(Exit::Crashed.code()));
 }
@@ -275,18 +278,23 @@ fn crashed(task: &'static str) {
 async fn start(
     args: &Serve,
     nodes: Nodes,
-    seats: &[Seat],
+    bound_nodes: &[BoundNode],
     config: &BrokerConfig,
     security: Security,
     known: Option<String>,
 ) -> anyhow::Result<Vec<Node>> {
-    let first = seats.first().expect("the cluster has at least one node");
+    let first = bound_nodes.first().expect("the cluster has at least one node");
     let cluster_id = known.unwrap_or_else(|| new_cluster_id(&first.env.rng));
     let mut endpoints = Vec::new();
     for (index, id) in (0..).zip(nodes.ids()) {
-        endpoints.push(match seats.iter().find(|seat| seat.endpoint.id == id) {
-            Some(seat) => seat.endpoint.clone(),
-            None => endpoint(args, index, id, &args.listen.of(index).with_context(|| beyond(id))?)?,
+        endpoints.push(match bound_nodes.iter().find(|bound_node| bound_node.endpoint.id == id) {
+            Some(bound_node) => bound_node.endpoint.clone(),
+            None => endpoint(
+                args,
+                index,
+                id,
+                &args.listen.of(index).with_context(|| port_overflow(id))?,
+            )?,
         });
     }
     let controllers = endpoints.split_off(nodes.brokers.into());
@@ -303,24 +311,27 @@ async fn start(
         share_groups: Default::default(),
         broker: config.clone(),
         security: Some(Arc::new(security)),
-        behaviour: Behaviour::default(),
+        historical_bugs: HistoricalBugs::default(),
     };
     let mut started = Vec::new();
-    for seat in seats {
-        let id = seat.endpoint.id;
-        let listen = seat.listen.clone();
+    for bound_node in bound_nodes {
+        let id = bound_node.endpoint.id;
+        let listen = bound_node.listen.clone();
         let node = NodeConfig { broker_id: id, listen, ..template.clone() };
-        let node = Node::start(seat.env.clone(), node, Arc::new(Log(id))).await;
-        started.push(node.with_context(|| format!("failed to start on {}", seat.data.display()))?);
+        let node = Node::start(bound_node.env.clone(), node, Arc::new(Log(id))).await;
+        started.push(
+            node.with_context(|| format!("failed to start on {}", bound_node.data.display()))?,
+        );
     }
     Ok(started)
 }
 
 /// Returns the cluster id of the first directory that has one. Each broker checks its own directory against it later.
-fn known_cluster_id(seats: &[Seat]) -> anyhow::Result<Option<String>> {
-    for seat in seats {
-        let known = cluster_of(seat.env.disk.as_ref());
-        let known = known.with_context(|| format!("failed to open {}", seat.data.display()))?;
+fn known_cluster_id(bound_nodes: &[BoundNode]) -> anyhow::Result<Option<String>> {
+    for bound_node in bound_nodes {
+        let known = cluster_of(bound_node.env.disk.as_ref());
+        let known =
+            known.with_context(|| format!("failed to open {}", bound_node.data.display()))?;
         if known.is_some() {
             return Ok(known);
         }

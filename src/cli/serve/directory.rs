@@ -18,11 +18,11 @@ pub(super) struct Nodes {
 }
 
 impl Nodes {
-    /// Returns the nodes of a new cluster. `apart` is the number of dedicated controllers.
-    pub(crate) fn new(brokers: u16, apart: u16) -> Self {
-        let controllers = match apart {
-            0 => Controllers::usual(brokers.into()),
-            apart => Controllers::Dedicated(apart.into()),
+    /// Returns the nodes of a new cluster. `dedicated` is the number of dedicated controllers.
+    pub(crate) fn new(brokers: u16, dedicated: u16) -> Self {
+        let controllers = match dedicated {
+            0 => Controllers::default_for(brokers.into()),
+            dedicated => Controllers::Dedicated(dedicated.into()),
         };
         Nodes { brokers, controllers }
     }
@@ -30,8 +30,8 @@ impl Nodes {
     /// Returns the ids: brokers first.
     pub(crate) fn ids(self) -> impl Iterator<Item = BrokerId> {
         let brokers = (1..=i32::from(self.brokers)).map(BrokerId);
-        let apart = matches!(self.controllers, Controllers::Dedicated(_));
-        brokers.chain(self.controllers.ids().filter(move |_| apart))
+        let dedicated = matches!(self.controllers, Controllers::Dedicated(_));
+        brokers.chain(self.controllers.ids().filter(move |_| dedicated))
     }
 
     pub(crate) fn has_broker(self, id: BrokerId) -> bool {
@@ -67,28 +67,29 @@ pub(super) fn nodes(
             data.display()
         );
     }
-    let held = held(data).with_context(|| format!("failed to list {}", data.display()))?;
-    let apart = match held.controllers {
-        Controllers::Dedicated(apart) => apart as u16,
+    let existing = existing(data).with_context(|| format!("failed to list {}", data.display()))?;
+    let dedicated = match existing.controllers {
+        Controllers::Dedicated(dedicated) => dedicated as u16,
         Controllers::Combined(_) => 0,
     };
-    if held.brokers == 0 {
+    if existing.brokers == 0 {
         return Ok(Nodes::new(brokers.unwrap_or(1), controllers.unwrap_or(0)));
     }
-    let nodes = Nodes { brokers: brokers.unwrap_or(held.brokers), controllers: held.controllers };
-    if nodes.brokers < held.brokers {
+    let nodes =
+        Nodes { brokers: brokers.unwrap_or(existing.brokers), controllers: existing.controllers };
+    if nodes.brokers < existing.brokers {
         bail!(
             "{} holds the data of {} brokers: {} would leave partitions without a leader; \
              start with --brokers {}, or omit the flag",
             data.display(),
-            held.brokers,
+            existing.brokers,
             nodes.brokers,
-            held.brokers
+            existing.brokers
         );
     }
-    if controllers.is_some_and(|controllers| controllers != apart) {
+    if controllers.is_some_and(|controllers| controllers != dedicated) {
         bail!(
-            "{} holds a cluster with {apart} dedicated controllers, which cannot change: omit \
+            "{} holds a cluster with {dedicated} dedicated controllers, which cannot change: omit \
              --controllers",
             data.display()
         );
@@ -116,10 +117,10 @@ pub(super) fn check_prepared(data: &Path, nodes: Nodes, node: BrokerId) -> anyho
 
 /// Returns the nodes that the directory holds; zero brokers if it is new.
 #[allow(clippy::disallowed_methods, reason = "the user's directory, outside any trial")]
-fn held(data: &Path) -> io::Result<Nodes> {
-    let [brokers, apart] = [highest(data, BROKER)?, highest(data, CONTROLLER)?];
-    let nodes = Nodes::new(brokers, apart);
-    if apart > 0 {
+fn existing(data: &Path) -> io::Result<Nodes> {
+    let [brokers, dedicated] = [highest(data, BROKER)?, highest(data, CONTROLLER)?];
+    let nodes = Nodes::new(brokers, dedicated);
+    if dedicated > 0 {
         return Ok(nodes);
     }
     match fs::read_to_string(data.join(VOTERS)) {
@@ -139,7 +140,7 @@ fn held(data: &Path) -> io::Result<Nodes> {
 
 /// Records the number of controllers for later starts. Must be called before any node writes data.
 #[allow(clippy::disallowed_methods, reason = "the user's directory, outside any trial")]
-pub(super) fn remember(data: &Path, nodes: Nodes) -> anyhow::Result<()> {
+pub(super) fn record_voters(data: &Path, nodes: Nodes) -> anyhow::Result<()> {
     let Controllers::Combined(voters) = nodes.controllers else { return Ok(()) };
     let file = data.join(VOTERS);
     let kept = fs::read_to_string(&file);
@@ -186,12 +187,12 @@ mod tests {
     fn controllers_stay_when_brokers_are_added() {
         let data = tempfile::tempdir().unwrap();
         let new = nodes(data.path(), Some(1), None).unwrap();
-        remember(data.path(), new).unwrap();
+        record_voters(data.path(), new).unwrap();
         fs::create_dir(data.path().join("broker-1")).unwrap();
         let grown = nodes(data.path(), Some(3), None).unwrap();
         let one = Controllers::Combined(1);
         assert_eq!(grown, Nodes { brokers: 3, controllers: one });
-        remember(data.path(), grown).unwrap();
+        record_voters(data.path(), grown).unwrap();
         fs::create_dir(data.path().join("broker-3")).unwrap();
         assert_eq!(nodes(data.path(), None, None).unwrap(), grown);
         assert!(nodes(data.path(), None, Some(3)).is_err());

@@ -16,9 +16,9 @@ pub(super) fn raise_limit() -> usize {
 }
 
 /// The descriptors that one broker needs with few clients and few partitions.
-const LEAST_PER_BROKER: usize = 64;
+const MIN_PER_BROKER: usize = 64;
 /// Keeping more log files open would save little: reopening one takes microseconds.
-const MOST_OF_LOGS: usize = 500;
+const MAX_LOG_FILES: usize = 500;
 
 /// The descriptor budget of one broker.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -30,16 +30,16 @@ pub(super) struct Files {
 impl Files {
     /// Divides the process's limit among its brokers. Fails if it is too low for them.
     pub(crate) fn of_each(limit: usize, brokers: usize) -> anyhow::Result<Self> {
-        let needed = brokers * LEAST_PER_BROKER;
+        let needed = brokers * MIN_PER_BROKER;
         if limit < needed {
             bail!(
-                "this process may open {limit} files and needs {needed}, {LEAST_PER_BROKER} for each broker: raise \
+                "this process may open {limit} files and needs {needed}, {MIN_PER_BROKER} for each broker: raise \
                  the limit, for example with `ulimit -n {needed}`"
             );
         }
         Ok(Files {
             connections: limit / 2 / brokers,
-            logs: (limit / 4 / brokers).min(MOST_OF_LOGS),
+            logs: (limit / 4 / brokers).min(MAX_LOG_FILES),
         })
     }
 }

@@ -3,14 +3,14 @@
 use retrial_metadata::MetadataRecord;
 use retrial_security::{ScramCredential, ScramMechanism, random_bytes};
 
-use super::settings::Mistake;
+use super::settings::SettingError;
 
 /// Parses `SCRAM-SHA-256=[name=alice,password=secret]`. The error never quotes the input, which contains a password.
-pub(super) fn read(text: &str) -> Result<MetadataRecord, Mistake> {
+pub(super) fn read(text: &str) -> Result<MetadataRecord, SettingError> {
     let parsed = parse(text).filter(|(_, user, password)| !user.is_empty() && !password.is_empty());
     let (mechanism, user, password) = parsed.ok_or_else(|| {
         let help = "write --add-scram 'SCRAM-SHA-256=[name=alice,password=secret]'";
-        Mistake::new("invalid --add-scram credential", Some(help.into()))
+        SettingError::new("invalid --add-scram credential", Some(help.into()))
     })?;
     let salt = random_bytes::<16>().to_vec();
     let credential = ScramCredential::from_password(mechanism, password, salt);
@@ -40,8 +40,8 @@ mod tests {
         for wrong in
             ["", "alice", "PLAIN=[name=a,password=hush]", "SCRAM-SHA-256=[name=,password=hush]"]
         {
-            let mistake = read(wrong).unwrap_err();
-            assert!(!mistake.message.contains("hush"), "{wrong}");
+            let error = read(wrong).unwrap_err();
+            assert!(!error.message.contains("hush"), "{wrong}");
         }
     }
 }

@@ -5,12 +5,12 @@
 
 use std::sync::Arc;
 
-use retrial_broker::{Sasl, Security, SecurityProtocol, TlsMaker};
+use retrial_broker::{Sasl, Security, SecurityProtocol, TlsFactory};
 use retrial_config::{Settings, Side, Support, find, protocol_of};
 use retrial_real::{ClientAuth, Tls, TlsSettings, TlsVersion};
 use retrial_security::{Authorizer, Mechanism, PlainUsers};
 
-use super::settings::Mistake;
+use super::settings::SettingError;
 use crate::address::Listen;
 
 /// The names of the type and location settings of a key store or trust store.
@@ -24,7 +24,7 @@ const TRUST_STORE: Store =
     Store { kind: "ssl.truststore.type", location: "ssl.truststore.location" };
 
 /// Returns the listener's security configuration.
-pub(super) fn security(listen: &Listen, settings: &Settings) -> Result<Security, Mistake> {
+pub(super) fn security(listen: &Listen, settings: &Settings) -> Result<Security, SettingError> {
     let protocol = protocol(&listen.name, settings)?;
     check_effects(&listen.name, protocol, settings)?;
     let super_users = settings.text("super.users").split(';').map(str::trim);
@@ -49,11 +49,11 @@ pub(super) fn security(listen: &Listen, settings: &Settings) -> Result<Security,
 }
 
 /// Rejects a public listener that requires no authentication, or that would send passwords in clear text.
-pub(super) fn check_reach(
+pub(super) fn check_exposure(
     listen: &Listen,
     security: &Security,
     settings: &Settings,
-) -> Result<(), Mistake> {
+) -> Result<(), SettingError> {
     let shows_certificate = security.protocol == SecurityProtocol::Ssl
         && settings.text("ssl.client.auth") == "required";
     let has_plain =
@@ -67,17 +67,17 @@ pub(super) fn check_reach(
     };
     let message = format!("{} is not a loopback address: {problem}", listen.address.host);
     let help = "secure it with --listen SASL_SSL://HOST:PORT, or pass --allow-everyone";
-    Err(Mistake::new(message, Some(help.into())))
+    Err(SettingError::new(message, Some(help.into())))
 }
 
 /// Finds the listener in `listener.security.protocol.map`.
-fn protocol(listener: &str, settings: &Settings) -> Result<SecurityProtocol, Mistake> {
+fn protocol(listener: &str, settings: &Settings) -> Result<SecurityProtocol, SettingError> {
     protocol_of(listener, settings).and_then(SecurityProtocol::from_name).ok_or_else(|| {
         let message = format!(
             "`listener.security.protocol.map` has no security protocol for the listener {listener}"
         );
         let help = "the protocols are PLAINTEXT, SSL, SASL_PLAINTEXT and SASL_SSL";
-        Mistake::new(message, Some(help.into()))
+        SettingError::new(message, Some(help.into()))
     })
 }
 
@@ -86,7 +86,7 @@ fn check_effects(
     listener: &str,
     protocol: SecurityProtocol,
     settings: &Settings,
-) -> Result<(), Mistake> {
+) -> Result<(), SettingError> {
     let names = settings.given().map(|(name, _)| name);
     let mut served = names
         .filter(|name| find(Side::Broker, name).is_some_and(|row| row.support == Support::Served));
@@ -99,7 +99,7 @@ fn check_effects(
         Some(name) => {
             let message = format!("`{name}` has no effect on the listener {listener}");
             let help = "--listen names the listener, as in SASL_SSL://127.0.0.1:9092";
-            Err(Mistake::new(message, Some(help.into())))
+            Err(SettingError::new(message, Some(help.into())))
         }
     }
 }
@@ -107,9 +107,9 @@ fn check_effects(
 /// Reads certificates and keys from the files that the settings name.
 struct KeyStores;
 
-impl TlsMaker for KeyStores {
-    fn make(&self, settings: &Settings) -> Result<retrial_broker::Tls, String> {
-        let tls = tls(settings).map_err(|mistake| mistake.message)?;
+impl TlsFactory for KeyStores {
+    fn create(&self, settings: &Settings) -> Result<retrial_broker::Tls, String> {
+        let tls = tls(settings).map_err(|error| error.message)?;
         let subject = tls.subject().to_owned();
         let hosts = tls.hosts().to_vec();
         Ok(retrial_broker::Tls { handshake: Arc::new(tls), subject, hosts })
@@ -121,13 +121,16 @@ fn given<'s>(settings: &'s Settings, name: &str) -> Option<&'s str> {
     Some(settings.text(name)).filter(|text| !text.is_empty())
 }
 
-fn tls(settings: &Settings) -> Result<Tls, Mistake> {
+fn tls(settings: &Settings) -> Result<Tls, SettingError> {
     let stored = read(&KEY_STORE, settings)?;
     let chain = given(settings, "ssl.keystore.certificate.chain").or(stored.as_deref());
     let key = given(settings, "ssl.keystore.key").or(stored.as_deref());
     let (Some(chain), Some(key)) = (chain, key) else {
         let help = "set ssl.keystore.type=PEM and ssl.keystore.location=FILE";
-        return Err(Mistake::new("TLS needs a private key and a certificate", Some(help.into())));
+        return Err(SettingError::new(
+            "TLS needs a private key and a certificate",
+            Some(help.into()),
+        ));
     };
     let client_auth = match settings.text("ssl.client.auth") {
         "required" => ClientAuth::Required,
@@ -151,17 +154,17 @@ fn tls(settings: &Settings) -> Result<Tls, Mistake> {
         trusted: trusted.unwrap_or_default(),
         versions: &versions,
     });
-    tls.map_err(|error| Mistake::new(format!("TLS cannot start: {error}"), None))
+    tls.map_err(|error| SettingError::new(format!("TLS cannot start: {error}"), None))
 }
 
 /// Reads a store, if its settings name a file.
 #[allow(clippy::disallowed_methods, reason = "the user's files, outside any trial")]
-fn read(store: &Store, settings: &Settings) -> Result<Option<String>, Mistake> {
+fn read(store: &Store, settings: &Settings) -> Result<Option<String>, SettingError> {
     let format = settings.text(store.kind);
     if format != "PEM" {
         let message = format!("`{}` is {format}, and only PEM is supported", store.kind);
         let help = "set it to PEM; `openssl pkcs12 -in STORE -nodes` converts a store";
-        return Err(Mistake::new(message, Some(help.into())));
+        return Err(SettingError::new(message, Some(help.into())));
     }
     let location = settings.text(store.location);
     if location.is_empty() {
@@ -169,23 +172,23 @@ fn read(store: &Store, settings: &Settings) -> Result<Option<String>, Mistake> {
     }
     let read = std::fs::read_to_string(location);
     read.map(Some).map_err(|error| {
-        Mistake::new(format!("`{}`: failed to read {location}: {error}", store.location), None)
+        SettingError::new(format!("`{}`: failed to read {location}: {error}", store.location), None)
     })
 }
 
-fn sasl(listener: &str, settings: &Settings) -> Result<Sasl, Mistake> {
+fn sasl(listener: &str, settings: &Settings) -> Result<Sasl, SettingError> {
     let names = settings.list("sasl.enabled.mechanisms");
     let mechanisms: Option<Vec<_>> = names.iter().map(|name| Mechanism::from_name(name)).collect();
     let Some(mechanisms) = mechanisms.filter(|all| !all.is_empty()) else {
         let help = "set sasl.enabled.mechanisms to PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512";
-        return Err(Mistake::new("GSSAPI is not supported", Some(help.into())));
+        return Err(SettingError::new("GSSAPI is not supported", Some(help.into())));
     };
     let config = settings.text("sasl.jaas.config");
     let plain = if mechanisms.contains(&Mechanism::Plain) {
         PlainUsers::from_jaas(config).map_err(|error| {
             let name = format!("listener.name.{}.plain.sasl.jaas.config", listener.to_lowercase());
             let help = "org.apache.kafka.common.security.plain.PlainLoginModule required user_alice=\"secret\";";
-            Mistake::new(format!("`{name}`: {error}"), Some(help.into()))
+            SettingError::new(format!("`{name}`: {error}"), Some(help.into()))
         })?
     } else {
         PlainUsers::default()

@@ -1,7 +1,7 @@
 //! Validates broker settings from `--set` and `--properties`, and reports all errors at once.
 
 use retrial_config::{
-    BrokerConfig, ConfigError, SMALLEST_SEGMENT, Settings, Side, Support, find, rows,
+    BrokerConfig, ConfigError, MIN_SEGMENT_BYTES, Settings, Side, Support, find, rows,
 };
 use retrial_scenario::nearest;
 use retrial_types::SortedSet;
@@ -39,14 +39,14 @@ const JAAS: &str = "sasl.jaas.config";
 
 /// An invalid setting: the problem, and a hint on how to fix it.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(super) struct Mistake {
+pub(super) struct SettingError {
     pub message: String,
     pub help: Option<String>,
 }
 
-impl Mistake {
+impl SettingError {
     pub(crate) fn new(message: impl Into<String>, help: Option<String>) -> Self {
-        Mistake { message: message.into(), help }
+        SettingError { message: message.into(), help }
     }
 }
 
@@ -54,7 +54,7 @@ impl Mistake {
 #[derive(Default)]
 pub(super) struct Given {
     pairs: Vec<(String, String)>,
-    mistakes: Vec<Mistake>,
+    errors: Vec<SettingError>,
 }
 
 impl Given {
@@ -64,12 +64,12 @@ impl Given {
         for pair in arguments {
             let Some((name, value)) = pair.split_once('=') else {
                 let help = Some("write --set name=value".into());
-                given.mistakes.push(Mistake::new(format!("`{pair}` sets nothing"), help));
+                given.errors.push(SettingError::new(format!("`{pair}` sets nothing"), help));
                 continue;
             };
             let name = name.trim().to_owned();
             if given.pairs.iter().any(|(known, _)| *known == name) {
-                given.mistakes.push(Mistake::new(format!("`{name}` is set twice"), None));
+                given.errors.push(SettingError::new(format!("`{name}` is set twice"), None));
             } else {
                 given.pairs.push((name, value.trim().to_owned()));
             }
@@ -92,45 +92,45 @@ pub(super) fn broker_config(
     given: Given,
     listener: &str,
     brokers: u16,
-) -> Result<BrokerConfig, Vec<Mistake>> {
+) -> Result<BrokerConfig, Vec<SettingError>> {
     let mut settings = Settings::new(Side::Broker);
-    let Given { pairs, mut mistakes } = given;
+    let Given { pairs, errors: mut mistakes } = given;
     // Per-listener settings are applied last, because they take precedence.
     let (own, general): (Vec<_>, Vec<_>) =
         pairs.iter().partition(|(name, _)| name.starts_with(LISTENER));
     for (name, value) in general {
-        mistakes.extend(take(&mut settings, name, value).err());
+        mistakes.extend(apply(&mut settings, name, value).err());
     }
     for (name, value) in own {
         let taken = of_listener(name, listener).and_then(|name| match name {
-            Some(name) => take(&mut settings, name, value),
+            Some(name) => apply(&mut settings, name, value),
             None => Ok(()),
         });
         mistakes.extend(taken.err());
     }
     for (name, value) in own_defaults(&settings, brokers) {
         let set = settings.set(name, &value.to_string());
-        mistakes.extend(set.err().map(|error| Mistake::new(error.to_string(), None)));
+        mistakes.extend(set.err().map(|error| SettingError::new(error.to_string(), None)));
     }
     for name in INTERNAL_TOPIC_REPLICAS.into_iter().chain(["default.replication.factor"]) {
         let replicas = settings.int(name);
         if replicas > i64::from(brokers) {
             let message = format!("`{name}` cannot be {replicas} with --brokers {brokers}");
             let help = format!("start more brokers, or set it to at most {brokers}");
-            mistakes.push(Mistake::new(message, Some(help)));
+            mistakes.push(SettingError::new(message, Some(help)));
         }
     }
     let segment = settings.int("log.segment.bytes");
-    if segment < SMALLEST_SEGMENT {
+    if segment < MIN_SEGMENT_BYTES {
         let message = format!(
-            "`log.segment.bytes` cannot be {segment}: Kafka 4 requires at least {SMALLEST_SEGMENT}"
+            "`log.segment.bytes` cannot be {segment}: Kafka 4 requires at least {MIN_SEGMENT_BYTES}"
         );
         let help = "for smaller segments, create topics with internal.segment.bytes";
-        mistakes.push(Mistake::new(message, Some(help.into())));
+        mistakes.push(SettingError::new(message, Some(help.into())));
     }
     let config = BrokerConfig::from_settings(&settings);
     let errors = config.as_ref().err().into_iter().flatten();
-    mistakes.extend(errors.map(|error| Mistake::new(error.to_string(), None)));
+    mistakes.extend(errors.map(|error| SettingError::new(error.to_string(), None)));
     config.ok().filter(|_| mistakes.is_empty()).ok_or(mistakes)
 }
 
@@ -144,12 +144,12 @@ fn own_defaults(settings: &Settings, brokers: u16) -> Vec<(&'static str, i64)> {
 }
 
 /// Strips the prefix `listener.name.LISTENER.`. Returns `None` for a setting that is accepted but ignored.
-fn of_listener<'a>(name: &'a str, listener: &str) -> Result<Option<&'a str>, Mistake> {
+fn of_listener<'a>(name: &'a str, listener: &str) -> Result<Option<&'a str>, SettingError> {
     let prefix = format!("{LISTENER}{}.", listener.to_lowercase());
     let Some(setting) = name.strip_prefix(&prefix) else {
         let message = format!("`{name}`: the only listener is {listener}");
         let help = "--listen names it, as in SASL_SSL://127.0.0.1:9092";
-        return Err(Mistake::new(message, Some(help.into())));
+        return Err(SettingError::new(message, Some(help.into())));
     };
     match setting.strip_suffix(JAAS) {
         Some("plain.") => Ok(Some(JAAS)),
@@ -159,20 +159,23 @@ fn of_listener<'a>(name: &'a str, listener: &str) -> Result<Option<&'a str>, Mis
     }
 }
 
-fn take(settings: &mut Settings, name: &str, value: &str) -> Result<(), Mistake> {
+fn apply(settings: &mut Settings, name: &str, value: &str) -> Result<(), SettingError> {
     if let Some((_, flag)) = FLAGS.iter().find(|(known, _)| *known == name) {
-        return Err(Mistake::new(format!("`{name}` cannot be set here"), Some((*flag).into())));
+        return Err(SettingError::new(
+            format!("`{name}` cannot be set here"),
+            Some((*flag).into()),
+        ));
     }
     if find(Side::Broker, name).is_some_and(|row| row.support == Support::NotModelled) {
         let message = format!("`{name}` is a Kafka setting that has no effect here");
-        return Err(Mistake::new(message, Some("remove it".into())));
+        return Err(SettingError::new(message, Some("remove it".into())));
     }
     settings.set(name, value).map_err(|error| {
         let help = match &error {
             ConfigError::Unknown { name, .. } => unknown(name),
             _ => None,
         };
-        Mistake::new(error.to_string(), help)
+        SettingError::new(error.to_string(), help)
     })
 }
 
@@ -194,13 +197,13 @@ fn unknown(name: &str) -> Option<String> {
 mod tests {
     use super::{Given, broker_config};
 
-    fn mistakes(pairs: &[&str]) -> String {
+    fn errors(pairs: &[&str]) -> String {
         let pairs: Vec<_> = pairs.iter().map(|pair| (*pair).to_owned()).collect();
         let given = Given::from_arguments(&pairs);
-        let mistakes = broker_config(given, "SASL_SSL", 1).unwrap_err();
-        let lines = mistakes.iter().map(|mistake| {
-            format!("{} / {}", mistake.message, mistake.help.as_deref().unwrap_or("-"))
-        });
+        let errors = broker_config(given, "SASL_SSL", 1).unwrap_err();
+        let lines = errors
+            .iter()
+            .map(|error| format!("{} / {}", error.message, error.help.as_deref().unwrap_or("-")));
         lines.collect::<Vec<_>>().join("\n")
     }
 
@@ -217,7 +220,7 @@ mod tests {
 
     #[test]
     fn every_wrong_setting_is_reported_with_a_hint() {
-        insta::assert_snapshot!(mistakes(&[
+        insta::assert_snapshot!(errors(&[
             "num.partition=3",
             "num.partitions=many",
             "offsets.topic.num.partitions=0",

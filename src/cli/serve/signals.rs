@@ -6,16 +6,16 @@ use retrial_real::NodeSockets;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 /// SIGINT and SIGTERM, which stop the nodes.
-pub(super) struct Stops {
+pub(super) struct ShutdownSignals {
     interrupt: Signal,
     terminate: Signal,
 }
 
-impl Stops {
+impl ShutdownSignals {
     pub(crate) fn listen() -> io::Result<Self> {
         let interrupt = signal(SignalKind::interrupt())?;
         let terminate = signal(SignalKind::terminate())?;
-        Ok(Stops { interrupt, terminate })
+        Ok(ShutdownSignals { interrupt, terminate })
     }
 
     pub(crate) async fn next(&mut self) {
@@ -31,24 +31,24 @@ impl Stops {
 /// partition.
 ///
 /// Their default action terminates the process, so the handlers are installed first.
-pub(super) struct Cuts {
-    cut: Signal,
-    join: Signal,
+pub(super) struct IsolationSignals {
+    isolate: Signal,
+    reconnect: Signal,
 }
 
-impl Cuts {
+impl IsolationSignals {
     pub(crate) fn listen() -> io::Result<Self> {
-        let cut = signal(SignalKind::user_defined1())?;
-        let join = signal(SignalKind::user_defined2())?;
-        Ok(Cuts { cut, join })
+        let isolate = signal(SignalKind::user_defined1())?;
+        let reconnect = signal(SignalKind::user_defined2())?;
+        Ok(IsolationSignals { isolate, reconnect })
     }
 
     /// Handles the next signal, and returns the message for the user.
-    pub(crate) async fn obey(&mut self, link: &NodeSockets) -> &'static str {
+    pub(crate) async fn handle_signal(&mut self, link: &NodeSockets) -> &'static str {
         let is_connected = tokio::select! {
             biased;
-            _ = self.cut.recv() => false,
-            _ = self.join.recv() => true,
+            _ = self.isolate.recv() => false,
+            _ = self.reconnect.recv() => true,
         };
         link.set_connected(is_connected);
         match is_connected {

@@ -3,11 +3,11 @@
 use clap::{CommandFactory, Parser};
 use insta::assert_snapshot;
 
-use super::super::args::{Args, Run, Seeds, Verb};
+use super::super::args::{Args, Run, Seeds, Subcommands};
 
 fn run(line: &str) -> Result<Run, String> {
-    match Args::try_parse_from(line.split(' ')).map_err(|error| error.to_string())?.verb {
-        Verb::Run(run) => Ok(run),
+    match Args::try_parse_from(line.split(' ')).map_err(|error| error.to_string())?.subcommand {
+        Subcommands::Run(run) => Ok(run),
         other => Err(format!("{other:?}")),
     }
 }
@@ -45,7 +45,7 @@ fn seeds_are_a_range_or_one() {
 }
 
 #[test]
-fn conflicting_flags_are_refused() {
+fn conflicting_flags_are_rejected() {
     for line in [
         "retrial run",
         "retrial",
@@ -60,7 +60,7 @@ fn conflicting_flags_are_refused() {
 }
 
 #[test]
-fn help_tells_every_flag_and_exit_code() {
+fn help_lists_every_flag_and_exit_code() {
     let mut command = Args::command().term_width(100);
     let run = command.find_subcommand_mut("run").unwrap();
     assert_snapshot!(run.render_long_help());

@@ -9,7 +9,7 @@ use super::super::{Exit, scenarios};
 use super::commands::{SMALL, assert_has, output_of, retrial, small};
 
 /// Checks that the command is rejected, prints no result, and reports all of `parts`.
-fn refused(args: &[&str], parts: &[&str]) {
+fn rejected(args: &[&str], parts: &[&str]) {
     let (exit, out, err) = retrial(args);
     assert_eq!((exit, out.as_str()), (Exit::BadInput, ""), "{args:?}\n{err}");
     assert_has(&err, parts);
@@ -24,12 +24,12 @@ fn files_and_directories_that_are_not_there_are_named() {
     let dir = tempfile::tempdir().unwrap();
     let (missing, empty) = (path(dir.path(), "no.scenario.toml"), path(dir.path(), ""));
     for verb in ["run", "lint", "list", "replay"] {
-        refused(&[verb, &missing], &["failed to read ", "no.scenario.toml"]);
+        rejected(&[verb, &missing], &["failed to read ", "no.scenario.toml"]);
     }
     for verb in ["run", "lint", "list"] {
-        refused(&[verb, &empty], &["no *.scenario.toml file in "]);
+        rejected(&[verb, &empty], &["no *.scenario.toml file in "]);
     }
-    refused(&["replay", &empty], &["failed to read "]);
+    rejected(&["replay", &empty], &["failed to read "]);
 }
 
 #[test]
@@ -43,25 +43,25 @@ fn the_error_of_a_wrong_number_shows_its_range() {
         ("--seeds", "0..=18446744073709551615", "at most 10000000 are allowed"),
         ("--jobs", "0", "expected a positive whole number"),
     ] {
-        refused(&["run", &file, flag, value], &[part]);
+        rejected(&["run", &file, flag, value], &[part]);
     }
 }
 
 #[test]
 fn the_error_of_an_unknown_name_lists_the_known_ones() {
     let (_dir, file) = small();
-    refused(&["run", &file, "--variant", "x"], &["no variant `x`; there are: all, base, more"]);
-    let set = |set: &str, parts: &[&str]| refused(&["run", &file, "--set", set], parts);
+    rejected(&["run", &file, "--variant", "x"], &["no variant `x`; there are: all, base, more"]);
+    let set = |set: &str, parts: &[&str]| rejected(&["run", &file, "--set", set], parts);
     set("producers.shop.config.akcs=all", &["`akcs`", "--set:1:1", "did you mean `acks`?"]);
     set("producers.shop.config.acks=2", &["--set:1:28", "expected one of all, -1, 0, 1"]);
     set("producers.nobody.records=1", &["[producers.nobody]", "defined in this file: shop"]);
     set("groups.billing.members=1", &["the scenario has no groups"]);
     set("nonsense", &["expected a dotted key", "--set producers.shop.config.acks=all"]);
-    refused(&["explain", "qqqqqqqq"], &["nothing is named `qqqqqqqq`", "lists all names"]);
+    rejected(&["explain", "qqqqqqqq"], &["nothing is named `qqqqqqqq`", "lists all names"]);
 }
 
 #[test]
-fn files_that_cannot_be_scenarios_are_refused_before_they_are_read_through() {
+fn files_that_cannot_be_scenarios_are_rejected_before_they_are_read_through() {
     let dir = tempfile::tempdir().unwrap();
     let write = |name: &str, bytes: &[u8]| {
         let file = path(dir.path(), name);
@@ -69,16 +69,16 @@ fn files_that_cannot_be_scenarios_are_refused_before_they_are_read_through() {
         file
     };
     let binary = write("binary.scenario.toml", b"scenario = 1\n\xff\xfe\x00\x80");
-    refused(&["lint", &binary], &["not UTF-8 from here on", "binary.scenario.toml:2:1"]);
+    rejected(&["lint", &binary], &["not UTF-8 from here on", "binary.scenario.toml:2:1"]);
     let huge = write("huge.scenario.toml", &vec![b'#'; 3 << 20]);
-    refused(&["run", &huge], &["huge.scenario.toml", "too large", "1048576 bytes are allowed"]);
+    rejected(&["run", &huge], &["huge.scenario.toml", "too large", "1048576 bytes are allowed"]);
 }
 
 #[test]
 fn an_unwritable_trace_is_reported_before_anything_runs() {
     let (dir, file) = small();
     let nowhere = path(dir.path(), "no/such/dir/t.trace");
-    refused(&["run", &file, "--trace", &nowhere], &["failed to write the trace", &nowhere]);
+    rejected(&["run", &file, "--trace", &nowhere], &["failed to write the trace", &nowhere]);
 }
 
 #[test]
@@ -98,7 +98,7 @@ fn the_error_of_a_damaged_trace_names_the_line() {
     let third = good.lines().nth(2).unwrap();
     let damaged = |bytes: &[u8], parts: &[&str]| {
         std::fs::write(&trace, bytes).unwrap();
-        refused(&["replay", &trace], &[&[&trace as &str], parts].concat());
+        rejected(&["replay", &trace], &[&[&trace as &str], parts].concat());
     };
     damaged(b"", &["line 1: the file is empty"]);
     damaged(SMALL.as_bytes(), &["line 1: not the header of a trace written by `run --trace`"]);
@@ -113,7 +113,7 @@ fn the_error_of_a_damaged_trace_names_the_line() {
 
 /// Users can edit the header of a trace, so its plan is validated like a scenario file.
 #[test]
-fn a_trace_whose_plan_no_scenario_could_have_is_refused() {
+fn a_trace_whose_plan_no_scenario_could_have_is_rejected() {
     let (dir, file) = small();
     let trace = path(dir.path(), "t.trace");
     output_of(&["run", &file, "--trace", &trace, "--set", "producers.shop.config.acks=all"]);
@@ -125,6 +125,6 @@ fn a_trace_whose_plan_no_scenario_could_have_is_refused() {
     ] {
         assert!(good.contains(part), "no {part} in the header");
         std::fs::write(&trace, good.replace(part, wrong)).unwrap();
-        refused(&["replay", &trace], &["line 1: the plan cannot be run: ", told]);
+        rejected(&["replay", &trace], &["line 1: the plan cannot be run: ", told]);
     }
 }

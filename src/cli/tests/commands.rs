@@ -4,7 +4,7 @@ use std::path::Path;
 
 use insta::assert_snapshot;
 
-use super::super::{Exit, door::main_from, scenarios};
+use super::super::{Exit, dispatch::main_from, scenarios};
 
 /// Runs a command. Returns its exit code, its output and its standard error, without colours.
 pub(super) fn retrial(args: &[&str]) -> (Exit, String, String) {
@@ -108,7 +108,7 @@ pub(super) fn small() -> (tempfile::TempDir, String) {
 }
 
 #[test]
-fn a_lesson_tells_its_story_with_evidence_and_the_line_to_repeat_it() {
+fn a_lesson_shows_its_timeline_evidence_and_reproduce_command() {
     let (exit, out, err) = retrial(&["run", &scenario(LESSON)]);
     assert_eq!((exit, err.as_str()), (Exit::AsExpected, ""), "{out}");
     let parts = [
@@ -126,13 +126,13 @@ fn a_lesson_tells_its_story_with_evidence_and_the_line_to_repeat_it() {
 }
 
 #[test]
-fn one_variant_is_told_in_full() {
+fn one_variant_is_reported_in_full() {
     let out = output_of(&["run", &scenario(LESSON), "--variant", "commit-after"]);
     assert_has(&out, &["because  reprocessed-after-restart", "--variant commit-after"]);
 }
 
 #[test]
-fn an_override_changes_the_run_and_stands_in_the_line_to_repeat_it() {
+fn an_override_changes_the_run_and_appears_in_the_reproduce_command() {
     let (_dir, file) = small();
     let args = ["run", &file, "--variant", "base", "--set", "producers.shop.records=7"];
     let (exit, out, _) = retrial(&args);
@@ -236,7 +236,7 @@ program = ["sh", "-c", "echo to' 'stdout; echo to' 'stderr >&2"]
 }
 
 #[test]
-fn two_runs_are_lined_up_from_where_they_part() {
+fn two_runs_are_aligned_from_where_they_diverge() {
     let lesson = scenario(LESSON);
     let (exit, out, err) = retrial(&["diff", &lesson, "--variant", "commit-after"]);
     assert_eq!((exit, err.as_str()), (Exit::AsExpected, ""));
@@ -300,7 +300,7 @@ mod playing {
     use std::io::Cursor;
 
     use super::assert_has;
-    use crate::streams::{Audience, Streams};
+    use crate::streams::{Destination, Streams};
     use crate::{Exit, game, scenarios};
 
     const GAME: &str = "
@@ -328,7 +328,7 @@ is = 10
         let file = dir.path().join("game.scenario.toml");
         scenarios::write(&file, GAME).unwrap();
         let (mut out, mut err, mut input) = (Vec::new(), Vec::new(), Cursor::new(typed));
-        let mut streams = Streams::new(&mut out, &mut err, &mut input, Audience::Caller);
+        let mut streams = Streams::new(&mut out, &mut err, &mut input, Destination::Buffers);
         let exit = game::play(&file, &mut streams).unwrap();
         (exit, String::from_utf8([out, err].concat()).unwrap())
     }
@@ -341,7 +341,7 @@ is = 10
     }
 
     #[test]
-    fn a_game_refuses_changes_against_its_rules() {
+    fn a_game_rejects_changes_against_its_rules() {
         let (exit, out) = play(
             "producers.shop.records=9\nproducers.shop.app.exit=close\nproducers.shop.config.acks=1\n\
              undo producers.shop.app.exit\nproducers.shop.config.acks=maybe\nhm\nquit\n",
@@ -361,7 +361,7 @@ mod asking {
     use retrial_scenario::Prediction;
 
     use crate::ask::{ask, compare};
-    use crate::streams::{Audience, Streams};
+    use crate::streams::{Destination, Streams};
 
     fn predict() -> Prediction {
         Prediction {
@@ -373,7 +373,7 @@ mod asking {
 
     fn answer(typed: &'static str) -> (Option<usize>, String) {
         let (mut out, mut err, mut input) = (Vec::new(), Vec::new(), Cursor::new(typed));
-        let mut streams = Streams::new(&mut out, &mut err, &mut input, Audience::Caller);
+        let mut streams = Streams::new(&mut out, &mut err, &mut input, Destination::Buffers);
         let answer = ask(&predict(), &mut streams).unwrap();
         (answer, String::from_utf8(out).unwrap())
     }

@@ -21,7 +21,7 @@ fn passed() -> Trial {
 
 fn unmet() -> Trial {
     let mut trial = passed();
-    trial.judgements[0].met = false;
+    trial.expectation_results[0].met = false;
     trial
 }
 
@@ -59,12 +59,12 @@ fn a_step_that_never_fired_is_not_as_expected() {
 }
 
 #[test]
-fn a_sweep_ends_with_the_gravest_code() {
+fn a_sweep_ends_with_the_most_severe_code() {
     assert_eq!(Exit::of_tally(&tally(&[passed()])), Exit::AsExpected);
     assert_eq!(Exit::of_tally(&tally(&[passed(), unmet()])), Exit::NotAsExpected);
     assert_eq!(Exit::of_tally(&tally(&[unmet(), stuck()])), Exit::NoProgress);
     let mut twofold = tally(&[stuck()]);
-    twofold.differs(1, "a", "b");
+    twofold.record_difference(1, "a", "b");
     assert_eq!(Exit::of_tally(&twofold).code(), 3);
     assert_eq!(Exit::of_tally(&tally(&[crashed(), stuck()])), Exit::Crashed);
 }

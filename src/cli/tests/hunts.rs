@@ -4,10 +4,10 @@ use super::super::{Exit, scenarios};
 use super::commands::{assert_has, output_of, retrial};
 
 #[test]
-fn a_hunt_ends_at_its_first_find_with_a_file_that_shows_it() {
-    let folder = tempfile::tempdir().unwrap();
-    let folder = folder.path().to_str().unwrap();
-    let (exit, out, err) = retrial(&["hunt", "acks1-failover", "--out", folder]);
+fn a_hunt_ends_at_its_first_finding_with_a_file_that_shows_it() {
+    let dir = tempfile::tempdir().unwrap();
+    let dir = dir.path().to_str().unwrap();
+    let (exit, out, err) = retrial(&["hunt", "acks1-failover", "--out", dir]);
     assert_eq!(exit, Exit::NotAsExpected, "{out}{err}");
     assert_has(&out, &["findings 1", "acked-records-survive violated", "build: retrial 0."]);
     let file = out.lines().last().unwrap().trim().strip_prefix("retrial run ").unwrap();
@@ -17,11 +17,11 @@ fn a_hunt_ends_at_its_first_find_with_a_file_that_shows_it() {
 }
 
 #[test]
-fn shards_go_on_from_their_journals_and_merge() {
-    let folder = tempfile::tempdir().unwrap();
-    let folder = folder.path().to_str().unwrap();
+fn shards_resume_from_their_journals_and_merge() {
+    let dir = tempfile::tempdir().unwrap();
+    let dir = dir.path().to_str().unwrap();
     let shard = |shard, seeds| {
-        retrial(&["hunt", "producers", "--shard", shard, "--seeds", seeds, "--out", folder])
+        retrial(&["hunt", "producers", "--shard", shard, "--seeds", seeds, "--out", dir])
     };
     assert_has(&shard("0/2", "0..4").1, &["seeds 2,", "findings 0"]);
     assert_has(&shard("0/2", "0..6").2, &["Resuming after 2 seeds"]);
@@ -29,7 +29,7 @@ fn shards_go_on_from_their_journals_and_merge() {
     assert_has(&shard("0/2", "2..6").2, &["belongs to another hunt", "choose another directory"]);
     assert_eq!(shard("1/2", "0..6").0, Exit::AsExpected);
 
-    let [first, second] = [0, 1].map(|index| format!("{folder}/hunt-{index}-of-2.json"));
+    let [first, second] = [0, 1].map(|index| format!("{dir}/hunt-{index}-of-2.json"));
     let merged = output_of(&["hunt", "--merge", &second, &first]);
     assert_eq!(merged, output_of(&["hunt", "producers", "--seeds", "0..6"]));
     for files in [[&first, &first], [&second, &second]] {
@@ -40,18 +40,12 @@ fn shards_go_on_from_their_journals_and_merge() {
 
 #[test]
 fn a_hunt_fails_a_file_as_a_run_does_and_notices_its_changes() {
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("ten.scenario.toml");
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("ten.scenario.toml");
     let plan = "scenario = 1\ntitle = 'ten'\n[topics.orders]\n[producers.shop]\ntopic = 'orders'\nrecords = 10\n\
                 [[expect]]\nfact = 'acked'\nof = 'shop'\nis = '11'\n";
-    let args = [
-        "hunt",
-        file.to_str().unwrap(),
-        "--seeds",
-        "0..2",
-        "--out",
-        folder.path().to_str().unwrap(),
-    ];
+    let args =
+        ["hunt", file.to_str().unwrap(), "--seeds", "0..2", "--out", dir.path().to_str().unwrap()];
     scenarios::write(&file, plan).unwrap();
     let (exit, out, err) = retrial(&args);
     assert_eq!(exit, Exit::NotAsExpected, "{out}{err}");
@@ -89,7 +83,7 @@ fn a_comparison_of_nothing_is_wrong_usage() {
 }
 
 #[test]
-fn a_comparison_of_a_campaign_needs_seeds_and_tells_what_it_leaves_out() {
+fn a_comparison_of_a_campaign_needs_seeds_and_reports_what_it_skips() {
     assert_has(&retrial(&["compare", "producers", "--kafka", "4.4.0"]).2, &["needs --seeds"]);
     let (_, _, err) =
         retrial(&["compare", "hw-truncation-loss", "--seeds", "0..3", "--kafka", "4.4.0"]);
@@ -97,10 +91,10 @@ fn a_comparison_of_a_campaign_needs_seeds_and_tells_what_it_leaves_out() {
 }
 
 #[test]
-fn a_find_that_is_not_shrunk_is_written_as_it_is() {
-    let folder = tempfile::tempdir().unwrap();
-    let folder = folder.path().to_str().unwrap();
-    let (_, out, _) = retrial(&["hunt", "acks1-failover", "--no-shrink", "--out", folder]);
+fn a_finding_that_is_not_shrunk_is_written_as_it_is() {
+    let dir = tempfile::tempdir().unwrap();
+    let dir = dir.path().to_str().unwrap();
+    let (_, out, _) = retrial(&["hunt", "acks1-failover", "--no-shrink", "--out", dir]);
     assert!(!out.contains("  from  "), "{out}");
     let file = out.split("retrial run ").nth(1).unwrap().lines().next().unwrap();
     assert_has(&retrial(&["run", file]).1, &["violated"]);

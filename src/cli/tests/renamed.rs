@@ -1,7 +1,7 @@
 //! Deprecated spellings on the command line: they work, and a warning goes to standard error.
 
 use retrial_campaign::campaigns;
-use retrial_hunt::Ground;
+use retrial_hunt::SearchSpace;
 use retrial_scenario::{NameKind, RENAMED};
 
 use super::super::{Exit, scenarios};
@@ -36,6 +36,6 @@ fn a_hunt_accepts_an_old_campaign_name_and_an_old_override() {
 fn every_old_campaign_name_leads_to_an_existing_campaign() {
     for renamed in RENAMED.iter().filter(|renamed| renamed.kind == NameKind::Campaign) {
         assert!(campaigns().iter().all(|campaign| campaign.name != renamed.old));
-        assert_eq!(Ground::named(renamed.old, &[]).unwrap().name, renamed.new);
+        assert_eq!(SearchSpace::named(renamed.old, &[]).unwrap().name, renamed.new);
     }
 }

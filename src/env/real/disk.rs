@@ -14,7 +14,7 @@ use {
     tokio::{io::Interest, net::TcpStream},
 };
 
-use super::open_files::{HeldFile, OpenFiles};
+use super::open_files::{FileHandle, OpenFiles};
 
 /// The lock file that guards the directory against concurrent use; Kafka uses the same name. Hidden from directory
 /// listings.
@@ -47,16 +47,16 @@ impl RealDisk {
     }
 
     /// Resolves a path against the data directory.
-    fn locate(&self, path: &str) -> io::Result<PathBuf> {
+    fn resolve(&self, path: &str) -> io::Result<PathBuf> {
         match path {
             "" => Ok(self.root.clone()),
-            path => entry(path).map(|path| self.root.join(path)),
+            path => validate_path(path).map(|path| self.root.join(path)),
         }
     }
 }
 
 /// Rejects the data directory itself, and any path that could escape from it.
-fn entry(path: &str) -> io::Result<&str> {
+fn validate_path(path: &str) -> io::Result<&str> {
     if path.split('/').any(|part| matches!(part, "" | "." | "..")) {
         return Err(io::Error::new(ErrorKind::InvalidInput, format!("{path}: invalid path")));
     }
@@ -82,27 +82,27 @@ impl Disk for RealDisk {
         options.read(true).write(is_writable);
         options.create(matches!(mode, OpenMode::Create | OpenMode::Truncate));
         options.truncate(mode == OpenMode::Truncate);
-        Ok(Arc::new(RealFile(self.files.hold(entry(path)?, &options, is_writable)?)))
+        Ok(Arc::new(RealFile(self.files.open(validate_path(path)?, &options, is_writable)?)))
     }
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {
-        self.files.rename(entry(from)?, entry(to)?)
+        self.files.rename(validate_path(from)?, validate_path(to)?)
     }
 
     fn remove(&self, path: &str) -> io::Result<()> {
-        self.files.remove(entry(path)?, |path| match fs::symlink_metadata(path)?.is_dir() {
+        self.files.remove(validate_path(path)?, |path| match fs::symlink_metadata(path)?.is_dir() {
             true => fs::remove_dir_all(path),
             false => fs::remove_file(path),
         })
     }
 
     fn create_dir(&self, path: &str) -> io::Result<()> {
-        fs::create_dir_all(self.locate(path)?)
+        fs::create_dir_all(self.resolve(path)?)
     }
 
     fn list(&self, path: &str) -> io::Result<Vec<String>> {
         let mut names = Vec::new();
-        for entry in fs::read_dir(self.locate(path)?)? {
+        for entry in fs::read_dir(self.resolve(path)?)? {
             let name = entry?.file_name().into_string();
             // Names that are not UTF-8 are skipped, because no node creates them.
             names.extend(name.ok().filter(|name| !path.is_empty() || name != LOCK));
@@ -112,7 +112,7 @@ impl Disk for RealDisk {
     }
 
     fn sync_dir(&self, path: &str) -> BoxFuture<'static, io::Result<()>> {
-        let directory = self.locate(path).and_then(|path| self.files.open_dir(&path));
+        let directory = self.resolve(path).and_then(|path| self.files.open_dir(&path));
         Box::pin(async move {
             let directory = directory?;
             blocking(move || directory.sync_all()).await
@@ -120,7 +120,7 @@ impl Disk for RealDisk {
     }
 }
 
-struct RealFile(HeldFile);
+struct RealFile(FileHandle);
 
 impl File for RealFile {
     fn read_at(&self, position: u64, buf: &mut [u8]) -> io::Result<usize> {

@@ -40,11 +40,11 @@ pub(crate) fn to_text(name: &[u8]) -> Option<String> {
     let mut parts = Vec::new();
     while !rest.is_empty() {
         let mut set = take(&mut rest, SET)?.content;
-        let mut together = Vec::new();
+        let mut attributes = Vec::new();
         while !set.is_empty() {
-            together.push(attribute(take(&mut set, SEQUENCE)?.content)?);
+            attributes.push(attribute(take(&mut set, SEQUENCE)?.content)?);
         }
-        parts.push(together.join("+"));
+        parts.push(attributes.join("+"));
     }
     // The most specific part comes first in text, and last in DER.
     parts.reverse();
@@ -124,15 +124,15 @@ fn escaped(text: &str) -> String {
     let start = text.len() - text.trim_start_matches(PADDING).len();
     let unpadded = start..text.trim_end_matches(PADDING).len();
     let mut escaped = String::new();
-    for (at, letter) in text.char_indices() {
-        if letter == '\0' {
+    for (at, character) in text.char_indices() {
+        if character == '\0' {
             escaped.push_str(r"\00");
             continue;
         }
-        if r#",=+<>#;"\"#.contains(letter) || !unpadded.contains(&at) {
+        if r#",=+<>#;"\"#.contains(character) || !unpadded.contains(&at) {
             escaped.push('\\');
         }
-        escaped.push(letter);
+        escaped.push(character);
     }
     escaped
 }

@@ -24,7 +24,7 @@ mod tasks;
 mod tests;
 mod tls;
 
-pub use machine::{draw_seed, env};
+pub use machine::{env, random_seed};
 pub use network::BoundNetwork;
 pub use nodes::{NodeSockets, ProcessNetwork, node_address};
 pub use tls::{ClientAuth, Tls, TlsSettings, TlsVersion};

@@ -8,7 +8,7 @@ use retrial_env::{Env, Rng};
 use super::{clock, disk, network, tasks, tasks::OnPanic};
 
 /// Returns the environment of this process. The disk is rooted at `data_dir`, which is created if missing and then
-/// locked, and keeps at most `open_files` descriptors open. `seed` seeds the random streams; see [`draw_seed`].
+/// locked, and keeps at most `open_files` descriptors open. `seed` seeds the random streams; see [`random_seed`].
 ///
 /// A panic in a spawned task is a bug that leaves the process in an unknown state. `on_panic` is called once per panic
 /// with the task's name, and must terminate the process.
@@ -26,6 +26,6 @@ pub fn env(data_dir: PathBuf, open_files: usize, seed: u64, on_panic: OnPanic) -
 }
 
 /// Returns a seed from the operating system's entropy source.
-pub fn draw_seed() -> io::Result<u64> {
+pub fn random_seed() -> io::Result<u64> {
     rand::rngs::SysRng.try_next_u64().map_err(io::Error::other)
 }

@@ -23,7 +23,7 @@ impl Network for RealNetwork {
     fn connect(&self, address: Address) -> BoxFuture<'static, io::Result<Stream>> {
         Box::pin(async move {
             let stream = TcpStream::connect((&*address.host, address.port)).await?;
-            Ok(without_delay(stream)? as Stream)
+            Ok(with_nodelay(stream)? as Stream)
         })
     }
 }
@@ -60,7 +60,7 @@ pub struct BoundNetwork {
 
 impl BoundNetwork {
     /// Returns a network that routes connections to the cluster's other nodes through `nodes`.
-    pub fn beside(nodes: Arc<dyn Network>) -> Self {
+    pub fn new(nodes: Arc<dyn Network>) -> Self {
         BoundNetwork { sockets: Lock::default(), nodes }
     }
 
@@ -75,7 +75,7 @@ impl BoundNetwork {
 
 impl Network for BoundNetwork {
     fn listen(&self, address: Address) -> BoxFuture<'static, io::Result<Box<dyn Listener>>> {
-        if nodes::is_of_node(&address) {
+        if nodes::is_node_address(&address) {
             return self.nodes.listen(address);
         }
         let mut sockets = self.sockets.lock();
@@ -89,7 +89,7 @@ impl Network for BoundNetwork {
     }
 
     fn connect(&self, address: Address) -> BoxFuture<'static, io::Result<Stream>> {
-        if nodes::is_of_node(&address) {
+        if nodes::is_node_address(&address) {
             return self.nodes.connect(address);
         }
         RealNetwork.connect(address)
@@ -108,7 +108,7 @@ impl Listener for RealListener {
             let (stream, peer) = self.listener.accept().await?;
             // Unmap IPv4-mapped addresses, so that a client has the same address on IPv4 and IPv6 listeners.
             let peer = Address::new(peer.ip().to_canonical().to_string(), peer.port());
-            Ok((without_delay(stream)? as Stream, peer))
+            Ok((with_nodelay(stream)? as Stream, peer))
         })
     }
 
@@ -118,7 +118,7 @@ impl Listener for RealListener {
 }
 
 /// Turns off Nagle's algorithm: requests are written whole, so waiting for more bytes would only delay them.
-fn without_delay(stream: TcpStream) -> io::Result<Box<TcpStream>> {
+fn with_nodelay(stream: TcpStream) -> io::Result<Box<TcpStream>> {
     stream.set_nodelay(true)?;
     Ok(Box::new(stream))
 }

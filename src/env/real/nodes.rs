@@ -20,7 +20,7 @@ pub fn node_address(id: u16) -> Address {
     Address::new(HOST, id)
 }
 
-pub(super) fn is_of_node(address: &Address) -> bool {
+pub(super) fn is_node_address(address: &Address) -> bool {
     address.host == HOST
 }
 
@@ -91,9 +91,9 @@ impl Listener for ProcessListener {
 }
 
 /// The longest portable socket path: the size of `sun_path` on macOS, less the terminating NUL.
-const LONGEST_PATH: usize = 103;
+const MAX_SOCKET_PATH: usize = 103;
 
-fn socket(id: u16) -> String {
+fn socket_name(id: u16) -> String {
     format!("node-{id}.socket")
 }
 
@@ -111,7 +111,7 @@ impl NodeSockets {
     /// # Errors
     /// `InvalidInput` if the socket paths would not fit into `sun_path`.
     pub fn new(directory: PathBuf) -> io::Result<Self> {
-        let longest = LONGEST_PATH - socket(u16::MAX).len() - 1;
+        let longest = MAX_SOCKET_PATH - socket_name(u16::MAX).len() - 1;
         if directory.as_os_str().len() > longest {
             let message =
                 format!("its path must not exceed {longest} bytes, because it holds Unix sockets");
@@ -126,7 +126,7 @@ impl NodeSockets {
     }
 
     fn path(&self, address: &Address) -> PathBuf {
-        self.directory.join(socket(address.port))
+        self.directory.join(socket_name(address.port))
     }
 
     /// Removes any stale socket first. The process that left it must have exited, because this one holds the lock on
@@ -139,8 +139,8 @@ impl NodeSockets {
         }
         let listener = UnixListener::bind(&path)?;
         fs::set_permissions(&path, fs::Permissions::from_mode(0o600))?;
-        let link = Link::new(self.is_connected.subscribe());
-        Ok(Box::new(SocketListener { listener, address, link }))
+        let gate = Gate::new(self.is_connected.subscribe());
+        Ok(Box::new(SocketListener { listener, address, gate }))
     }
 }
 
@@ -151,11 +151,11 @@ impl Network for NodeSockets {
 
     fn connect(&self, address: Address) -> BoxFuture<'static, io::Result<Stream>> {
         let path = self.path(&address);
-        let mut link = Link::new(self.is_connected.subscribe());
+        let mut gate = Gate::new(self.is_connected.subscribe());
         Box::pin(async move {
-            std::future::poll_fn(|context| link.poll_connected(context)).await;
+            std::future::poll_fn(|context| gate.poll_connected(context)).await;
             match UnixStream::connect(path).await {
-                Ok(stream) => Ok(Box::new(Cut::new(stream, &link)) as Stream),
+                Ok(stream) => Ok(Box::new(GatedStream::new(stream, &gate)) as Stream),
                 // There is no socket because the node has never run.
                 Err(error) if error.kind() == ErrorKind::NotFound => {
                     Err(ErrorKind::ConnectionRefused.into())
@@ -169,14 +169,14 @@ impl Network for NodeSockets {
 struct SocketListener {
     listener: UnixListener,
     address: Address,
-    link: Link,
+    gate: Gate,
 }
 
 impl Listener for SocketListener {
     fn accept(&mut self) -> BoxFuture<'_, io::Result<Accepted>> {
         Box::pin(async move {
             let (stream, _) = self.listener.accept().await?;
-            Ok((Box::new(Cut::new(stream, &self.link)) as Stream, node_address(0)))
+            Ok((Box::new(GatedStream::new(stream, &self.gate)) as Stream, node_address(0)))
         })
     }
 
@@ -186,15 +186,15 @@ impl Listener for SocketListener {
 }
 
 /// Gates one direction of a connection while the node is isolated.
-struct Link {
+struct Gate {
     is_connected: watch::Receiver<bool>,
     /// Set while the node is isolated.
     waiting: Option<BoxFuture<'static, ()>>,
 }
 
-impl Link {
+impl Gate {
     fn new(is_connected: watch::Receiver<bool>) -> Self {
-        Link { is_connected, waiting: None }
+        Gate { is_connected, waiting: None }
     }
 
     fn poll_connected(&mut self, context: &mut Context<'_>) -> Poll<()> {
@@ -217,20 +217,20 @@ impl Link {
 }
 
 /// A connection that stalls while its node is isolated.
-struct Cut {
+struct GatedStream {
     stream: UnixStream,
-    reading: Link,
-    writing: Link,
+    reading: Gate,
+    writing: Gate,
 }
 
-impl Cut {
-    fn new(stream: UnixStream, link: &Link) -> Self {
-        let [reading, writing] = [(); 2].map(|()| Link::new(link.is_connected.clone()));
-        Cut { stream, reading, writing }
+impl GatedStream {
+    fn new(stream: UnixStream, gate: &Gate) -> Self {
+        let [reading, writing] = [(); 2].map(|()| Gate::new(gate.is_connected.clone()));
+        GatedStream { stream, reading, writing }
     }
 }
 
-impl AsyncRead for Cut {
+impl AsyncRead for GatedStream {
     fn poll_read(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -241,7 +241,7 @@ impl AsyncRead for Cut {
     }
 }
 
-impl AsyncWrite for Cut {
+impl AsyncWrite for GatedStream {
     fn poll_write(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,

@@ -26,12 +26,12 @@ pub(super) struct OpenFiles {
 #[derive(Default)]
 struct FileTable {
     /// All files to which the broker has a handle, by path relative to the data directory.
-    held: BTreeMap<String, Vec<Arc<Held>>>,
+    entries: BTreeMap<String, Vec<Arc<FileEntry>>>,
     /// The eviction queue: files whose descriptor may be closed, oldest first.
-    open: VecDeque<Arc<Held>>,
+    open: VecDeque<Arc<FileEntry>>,
 }
 
-struct Held {
+struct FileEntry {
     is_writable: bool,
     descriptor: Lock<Option<Arc<fs::File>>>,
     /// The reference bit of the second-chance algorithm.
@@ -41,12 +41,12 @@ struct Held {
 }
 
 /// A handle to a file whose descriptor may be closed and reopened transparently. Dropping it closes the file.
-pub(super) struct HeldFile {
+pub(super) struct FileHandle {
     files: Arc<OpenFiles>,
-    held: Arc<Held>,
+    entry: Arc<FileEntry>,
 }
 
-impl Held {
+impl FileEntry {
     fn descriptor(&self) -> Option<Arc<fs::File>> {
         self.descriptor.lock().clone()
     }
@@ -64,26 +64,26 @@ impl OpenFiles {
     }
 
     /// Opens a file with `options`. `is_writable` is the access mode for reopening it.
-    pub(crate) fn hold(
+    pub(crate) fn open(
         self: &Arc<Self>,
         path: &str,
         options: &fs::OpenOptions,
         is_writable: bool,
-    ) -> io::Result<HeldFile> {
+    ) -> io::Result<FileHandle> {
         let mut state = self.state.lock();
         let file = state.open(&self.root.join(path), options, self.limit)?;
         if file.metadata()?.is_dir() {
             return Err(ErrorKind::IsADirectory.into());
         }
-        let held = Arc::new(Held {
+        let entry = Arc::new(FileEntry {
             is_writable,
             descriptor: Lock::new(Some(Arc::new(file))),
             is_used: AtomicBool::new(true),
             path: Lock::new(Some(path.to_owned())),
         });
-        state.open.push_back(Arc::clone(&held));
-        state.held.entry(path.to_owned()).or_default().push(Arc::clone(&held));
-        Ok(HeldFile { files: Arc::clone(self), held })
+        state.open.push_back(Arc::clone(&entry));
+        state.entries.entry(path.to_owned()).or_default().push(Arc::clone(&entry));
+        Ok(FileHandle { files: Arc::clone(self), entry })
     }
 
     /// Opens a directory for short-term use; the descriptor is not cached.
@@ -94,13 +94,13 @@ impl OpenFiles {
     /// Renames a file or directory, and updates the paths of the affected handles.
     pub(crate) fn rename(&self, from: &str, to: &str) -> io::Result<()> {
         let mut state = self.state.lock();
-        state.detach(self, to)?;
+        state.pin(self, to)?;
         fs::rename(self.root.join(from), self.root.join(to))?;
         for path in state.paths(from) {
-            let files = state.held.remove(&path).unwrap_or_default();
+            let files = state.entries.remove(&path).unwrap_or_default();
             let path = format!("{to}{}", &path[from.len()..]);
-            files.iter().for_each(|held| *held.path.lock() = Some(path.clone()));
-            state.held.insert(path, files);
+            files.iter().for_each(|entry| *entry.path.lock() = Some(path.clone()));
+            state.entries.insert(path, files);
         }
         Ok(())
     }
@@ -112,7 +112,7 @@ impl OpenFiles {
         remove: impl FnOnce(&Path) -> io::Result<()>,
     ) -> io::Result<()> {
         let mut state = self.state.lock();
-        state.detach(self, path)?;
+        state.pin(self, path)?;
         remove(&self.root.join(path))
     }
 }
@@ -126,12 +126,12 @@ impl FileTable {
         limit: usize,
     ) -> io::Result<fs::File> {
         while self.open.len() >= limit {
-            self.close_one();
+            self.evict_one();
         }
         loop {
             match options.open(path) {
                 // The process ran out of descriptors because of other users, such as sockets.
-                Err(error) if is_out_of_descriptors(&error) && self.close_one() => {}
+                Err(error) if is_out_of_descriptors(&error) && self.evict_one() => {}
                 opened => return opened,
             }
         }
@@ -139,12 +139,12 @@ impl FileTable {
 
     /// Evicts one descriptor by the second-chance algorithm, an approximation of LRU. Returns false if there is none to
     /// evict.
-    fn close_one(&mut self) -> bool {
-        while let Some(held) = self.open.pop_front() {
-            if held.is_used.swap(false, Ordering::Relaxed) {
-                self.open.push_back(held);
+    fn evict_one(&mut self) -> bool {
+        while let Some(entry) = self.open.pop_front() {
+            if entry.is_used.swap(false, Ordering::Relaxed) {
+                self.open.push_back(entry);
             } else {
-                held.descriptor.lock().take();
+                entry.descriptor.lock().take();
                 return true;
             }
         }
@@ -152,34 +152,34 @@ impl FileTable {
     }
 
     /// Returns the file's descriptor, reopening the file if it was evicted.
-    fn reopen(&mut self, files: &OpenFiles, held: &Arc<Held>) -> io::Result<Arc<fs::File>> {
-        if let Some(file) = held.descriptor() {
+    fn reopen(&mut self, files: &OpenFiles, entry: &Arc<FileEntry>) -> io::Result<Arc<fs::File>> {
+        if let Some(file) = entry.descriptor() {
             return Ok(file);
         }
-        let path = held.path.lock().clone().ok_or(ErrorKind::NotFound)?;
-        let file = Arc::new(self.open(&files.root.join(path), &held.options(), files.limit)?);
-        *held.descriptor.lock() = Some(Arc::clone(&file));
-        self.open.push_back(Arc::clone(held));
+        let path = entry.path.lock().clone().ok_or(ErrorKind::NotFound)?;
+        let file = Arc::new(self.open(&files.root.join(path), &entry.options(), files.limit)?);
+        *entry.descriptor.lock() = Some(Arc::clone(&file));
+        self.open.push_back(Arc::clone(entry));
         Ok(file)
     }
 
     /// Returns the paths of all handles at or below `path`.
     fn paths(&self, path: &str) -> Vec<String> {
         // `0` follows `/`, so the range has the paths below the directory.
-        let below = self.held.range(format!("{path}/")..format!("{path}0"));
-        let at = self.held.get_key_value(path);
+        let below = self.entries.range(format!("{path}/")..format!("{path}0"));
+        let at = self.entries.get_key_value(path);
         below.chain(at).map(|(path, _)| path.clone()).collect()
     }
 
     /// Pins the descriptor of each file at or below `path`, because the file can soon no longer be reopened by name.
-    fn detach(&mut self, files: &OpenFiles, path: &str) -> io::Result<()> {
+    fn pin(&mut self, files: &OpenFiles, path: &str) -> io::Result<()> {
         for path in self.paths(path) {
-            for held in self.held.get(&path).cloned().unwrap_or_default() {
-                self.reopen(files, &held)?;
-                self.open.retain(|open| !Arc::ptr_eq(open, &held));
-                *held.path.lock() = None;
+            for entry in self.entries.get(&path).cloned().unwrap_or_default() {
+                self.reopen(files, &entry)?;
+                self.open.retain(|open| !Arc::ptr_eq(open, &entry));
+                *entry.path.lock() = None;
             }
-            self.held.remove(&path);
+            self.entries.remove(&path);
         }
         Ok(())
     }
@@ -189,42 +189,42 @@ fn is_out_of_descriptors(error: &io::Error) -> bool {
     [Errno::MFILE, Errno::NFILE].map(Some).contains(&Errno::from_io_error(error))
 }
 
-impl HeldFile {
+impl FileHandle {
     /// Returns the descriptor, reopening the file if necessary.
     pub(crate) fn get(&self) -> io::Result<Arc<fs::File>> {
-        self.held.is_used.store(true, Ordering::Relaxed);
-        match self.held.descriptor() {
+        self.entry.is_used.store(true, Ordering::Relaxed);
+        match self.entry.descriptor() {
             Some(file) => Ok(file),
-            None => self.files.state.lock().reopen(&self.files, &self.held),
+            None => self.files.state.lock().reopen(&self.files, &self.entry),
         }
     }
 
     /// Returns the length in bytes, without reopening the file.
     pub(crate) fn len(&self) -> io::Result<u64> {
-        if let Some(file) = self.held.descriptor() {
+        if let Some(file) = self.entry.descriptor() {
             return Ok(file.metadata()?.len());
         }
         // Holding the lock excludes concurrent renames and removals.
         let _state = self.files.state.lock();
-        let path = self.held.path.lock().clone();
+        let path = self.entry.path.lock().clone();
         let metadata = match path {
             Some(path) => fs::metadata(self.files.root.join(path)),
-            None => self.held.descriptor().ok_or(ErrorKind::NotFound)?.metadata(),
+            None => self.entry.descriptor().ok_or(ErrorKind::NotFound)?.metadata(),
         };
         Ok(metadata?.len())
     }
 }
 
-impl Drop for HeldFile {
+impl Drop for FileHandle {
     fn drop(&mut self) {
         let mut state = self.files.state.lock();
-        state.open.retain(|open| !Arc::ptr_eq(open, &self.held));
-        if let Some(path) = &*self.held.path.lock()
-            && let Some(files) = state.held.get_mut(path)
+        state.open.retain(|open| !Arc::ptr_eq(open, &self.entry));
+        if let Some(path) = &*self.entry.path.lock()
+            && let Some(files) = state.entries.get_mut(path)
         {
-            files.retain(|held| !Arc::ptr_eq(held, &self.held));
+            files.retain(|entry| !Arc::ptr_eq(entry, &self.entry));
             if files.is_empty() {
-                state.held.remove(path);
+                state.entries.remove(path);
             }
         }
     }

@@ -25,7 +25,7 @@ pub(super) struct RealTasks {
 impl Tasks for RealTasks {
     fn spawn(&self, name: &'static str, future: BoxFuture<'static, ()>) {
         let on_panic = self.on_panic.clone();
-        tokio::task::spawn(Watched { name, future, on_panic });
+        tokio::task::spawn(PanicReporter { name, future, on_panic });
     }
 
     fn compute(&self, work: Box<dyn FnOnce() + Send>) -> BoxFuture<'static, ()> {
@@ -40,13 +40,13 @@ impl Tasks for RealTasks {
 }
 
 /// Reports a task's panic. tokio would store it in the join handle, which nothing here awaits.
-struct Watched {
+struct PanicReporter {
     name: &'static str,
     future: BoxFuture<'static, ()>,
     on_panic: OnPanic,
 }
 
-impl Future for Watched {
+impl Future for PanicReporter {
     type Output = ();
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<()> {

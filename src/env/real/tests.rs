@@ -10,7 +10,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use super::{NodeSockets, node_address};
 
 #[test]
-fn a_panic_in_a_task_is_told_to_the_caller_with_its_name() {
+fn a_panic_in_a_task_is_reported_to_the_caller_with_its_name() {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     runtime.block_on(async {
         let (sender, mut receiver) = tokio::sync::mpsc::unbounded_channel();
@@ -23,7 +23,7 @@ fn a_panic_in_a_task_is_told_to_the_caller_with_its_name() {
 }
 
 #[test]
-fn a_node_that_is_cut_off_sends_and_gets_nothing_until_it_is_connected_again() {
+fn an_isolated_node_sends_and_receives_nothing_until_it_is_reconnected() {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     runtime.block_on(async {
         let dir = tempfile::tempdir().unwrap();

@@ -57,11 +57,11 @@ pub enum TlsError {
     #[error("the certificate has no readable subject")]
     NoName,
     #[error("malformed certificate: {0}")]
-    Damaged(pem::Error),
+    Malformed(pem::Error),
     #[error("cannot verify client certificates: {0}")]
     Verifier(#[from] rustls::server::VerifierBuilderError),
     #[error(transparent)]
-    Refused(#[from] rustls::Error),
+    Rejected(#[from] rustls::Error),
 }
 
 /// The server's side of TLS.
@@ -136,7 +136,7 @@ impl Tls {
 
 fn certificates(pem: &str) -> Result<Vec<CertificateDer<'static>>, TlsError> {
     let all = CertificateDer::pem_slice_iter(pem.as_bytes());
-    all.collect::<Result<_, _>>().map_err(TlsError::Damaged)
+    all.collect::<Result<_, _>>().map_err(TlsError::Malformed)
 }
 
 impl Handshake for Tls {
@@ -145,9 +145,9 @@ impl Handshake for Tls {
         Box::pin(async move {
             let stream = handshake.await?;
             let (_, session) = stream.get_ref();
-            let shown = session.peer_certificates().and_then(<[_]>::first);
-            let client = shown.map(subject).transpose()?;
-            Ok(Secured { stream: Box::new(stream), client })
+            let presented = session.peer_certificates().and_then(<[_]>::first);
+            let client = presented.map(subject).transpose()?;
+            Ok(Secured { stream: Box::new(stream), client_subject: client })
         })
     }
 }

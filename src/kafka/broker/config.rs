@@ -1,6 +1,6 @@
 //! A node's static configuration.
 
-use retrial_behaviour::Behaviour;
+use retrial_historical_bugs::HistoricalBugs;
 
 use crate::prelude::*;
 use crate::security::config::{Security, SecurityProtocol};
@@ -59,7 +59,7 @@ pub struct NodeConfig {
     /// `None` in trials, which have neither authentication nor authorization.
     pub security: Option<Arc<Security>>,
     /// The historical bugs of Kafka to re-enable.
-    pub behaviour: Behaviour,
+    pub historical_bugs: HistoricalBugs,
 }
 
 impl NodeConfig {

@@ -9,10 +9,10 @@ use crate::{
 
 /// A cheaply cloneable handle to the node's shared state.
 #[derive(Clone)]
-pub struct Context(Arc<Surroundings>);
+pub struct Context(Arc<ContextInner>);
 
 /// The state that a [`Context`] points to.
-pub struct Surroundings {
+pub struct ContextInner {
     pub runtime: Arc<Runtime>,
     /// The static configuration.
     pub config: Arc<NodeConfig>,
@@ -22,9 +22,9 @@ pub struct Surroundings {
     pub metadata: Arc<MetadataStore>,
 }
 
-impl From<Surroundings> for Context {
-    fn from(surroundings: Surroundings) -> Self {
-        Context(Arc::new(surroundings))
+impl From<ContextInner> for Context {
+    fn from(inner: ContextInner) -> Self {
+        Context(Arc::new(inner))
     }
 }
 
@@ -35,15 +35,15 @@ impl PartialEq for Context {
 }
 
 impl Deref for Context {
-    type Target = Surroundings;
+    type Target = ContextInner;
 
-    fn deref(&self) -> &Surroundings {
+    fn deref(&self) -> &ContextInner {
         &self.0
     }
 }
 
 /// Lets components write `context.now()` and `context.disk`.
-impl Deref for Surroundings {
+impl Deref for ContextInner {
     type Target = Runtime;
 
     fn deref(&self) -> &Runtime {

@@ -20,8 +20,8 @@ pub(crate) fn broker_layers<'a>(config: &'a NodeConfig, image: &'a Image) -> Bro
     BrokerLayers {
         file: &config.broker.settings,
         listener: config.client_listener().0,
-        all: image.broker_config(""),
-        own: image.broker_config(&config.broker_id.to_string()),
+        cluster_default: image.broker_config(""),
+        per_broker: image.broker_config(&config.broker_id.to_string()),
     }
 }
 
@@ -50,7 +50,7 @@ impl CurrentConfig {
 impl Subscriber for CurrentConfig {
     fn apply<'a>(&'a self, change: &'a ImageChange) -> BoxFuture<'a, Result<(), LogError>> {
         if self.is_changed_by(change) {
-            let settings = broker_layers(&self.node, &change.after).now();
+            let settings = broker_layers(&self.node, &change.after).effective();
             match BrokerConfig::from_settings(&settings) {
                 Ok(mut config) => {
                     config.connection_files = self.node.broker.connection_files;

@@ -7,23 +7,23 @@ use crate::{
     config::NodeConfig,
     current_config::broker_layers,
     metadata::subscriber::{ImageChange, Subscriber},
-    security::config::{Tls, TlsMaker},
+    security::config::{Tls, TlsFactory},
 };
 
 /// The TLS configuration for new connections. Open connections keep the one that they were accepted with.
 pub struct CurrentTls {
     node: Arc<NodeConfig>,
-    maker: Arc<dyn TlsMaker>,
+    factory: Arc<dyn TlsFactory>,
     now: Lock<Arc<Tls>>,
 }
 
 impl CurrentTls {
     /// Returns `None` for a listener without TLS.
     pub(crate) fn new(node: &Arc<NodeConfig>) -> Result<Option<Self>, String> {
-        let maker = node.security.as_ref().and_then(|security| security.tls.clone());
-        let Some(maker) = maker else { return Ok(None) };
-        let now = Lock::new(Arc::new(maker.make(&node.broker.settings)?));
-        Ok(Some(CurrentTls { node: Arc::clone(node), maker, now }))
+        let factory = node.security.as_ref().and_then(|security| security.tls.clone());
+        let Some(factory) = factory else { return Ok(None) };
+        let now = Lock::new(Arc::new(factory.create(&node.broker.settings)?));
+        Ok(Some(CurrentTls { node: Arc::clone(node), factory, now }))
     }
 
     pub(crate) fn get(&self) -> Arc<Tls> {
@@ -34,7 +34,7 @@ impl CurrentTls {
     /// alternative names change, unless `ssl.allow.dn.changes` or `ssl.allow.san.changes` permits that.
     pub(crate) fn renewed(&self, settings: &Settings) -> Result<Tls, String> {
         let before = self.get();
-        let after = self.maker.make(settings)?;
+        let after = self.factory.create(settings)?;
         if before.subject != after.subject && !settings.boolean("ssl.allow.dn.changes") {
             return Err(format!(
                 "Keystore DistinguishedName does not match:  existing={}, new={}",
@@ -68,8 +68,8 @@ impl CurrentTls {
 impl Subscriber for CurrentTls {
     fn apply<'a>(&'a self, change: &'a ImageChange) -> BoxFuture<'a, Result<(), LogError>> {
         if self.is_renewed_by(change) {
-            let settings = broker_layers(&self.node, &change.after).now();
-            match self.maker.make(&settings) {
+            let settings = broker_layers(&self.node, &change.after).effective();
+            match self.factory.create(&settings) {
                 Ok(tls) => *self.now.lock() = Arc::new(tls),
                 Err(reason) => {
                     tracing::warn!(

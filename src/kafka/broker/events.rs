@@ -14,8 +14,8 @@ pub trait Observer: Send + Sync {
 
     /// Receives the events derived from the committed metadata record at this offset. Every node replays every record,
     /// so an observer of several nodes sees each offset more than once.
-    fn observe_metadata(&self, _offset: Offset, decisions: Vec<Event>) {
-        decisions.into_iter().for_each(|event| self.observe(event));
+    fn observe_metadata(&self, _offset: Offset, events: Vec<Event>) {
+        events.into_iter().for_each(|event| self.observe(event));
     }
 }
 

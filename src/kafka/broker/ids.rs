@@ -5,7 +5,7 @@ use uuid::Uuid;
 
 /// Generates a random id (`Uuid.randomUuid`). Its text form never starts with `-`, which a command line would parse as
 /// a flag. Kafka's reserved ids are not version 4 UUIDs, so they cannot occur.
-pub(crate) fn draw_id(rng: &mut impl rand::Rng) -> Uuid {
+pub(crate) fn random_id(rng: &mut impl rand::Rng) -> Uuid {
     loop {
         let mut bytes = [0; 16];
         rng.fill_bytes(&mut bytes);

@@ -27,7 +27,7 @@ impl Node {
     pub fn inspector(&self) -> Inspector {
         Inspector {
             logs: self.storage.logs.clone(),
-            registration: Arc::clone(&self.basis.registration),
+            registration: Arc::clone(&self.core.registration),
         }
     }
 }

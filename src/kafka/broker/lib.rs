@@ -68,5 +68,5 @@ pub use metadata::{snapshot_file::decode as decode_snapshot, store::Loaded};
 pub use node::Node;
 pub use readiness::Readiness;
 pub use retrial_events::Event;
-pub use security::config::{Sasl, Security, SecurityProtocol, Tls, TlsMaker};
+pub use security::config::{Sasl, Security, SecurityProtocol, Tls, TlsFactory};
 pub use storage::meta_properties::{claim_directory, cluster_of, new_cluster_id};

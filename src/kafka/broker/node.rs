@@ -15,10 +15,10 @@ use crate::{
         table,
     },
     config::NodeConfig,
-    context::{Context, Surroundings},
+    context::{Context, ContextInner},
     controller::{
         channel::ControllerChannels,
-        forwarding::{Forwarding, ForwardingTask, Order},
+        forwarding::{Command, Forwarding, ForwardingTask},
         producer_ids::ProducerIds,
         registration::{Registration, RegistrationTask},
     },
@@ -48,7 +48,7 @@ use crate::{
     server::{
         added_listeners::AddedListeners,
         connection::Server,
-        dispatch::{self, Here},
+        dispatch::{self, LocalDispatcher},
         open_listener::OpenListener,
     },
     share::{
@@ -62,7 +62,7 @@ use crate::{
         cleaner::Cleaner,
         logs::Logs,
         meta_properties::{DirectoryError, claim_directory},
-        periodic::LogUpkeep,
+        periodic::LogMaintenance,
         recovery::{PartitionOpener, open_metadata_log},
         removal::resume_removals,
         topic_configs::TopicConfigs,
@@ -71,12 +71,12 @@ use crate::{
         coordinators::{TransactionKind, Transactions},
         marker_task::MarkerTask,
         markers::Marker,
-        verification::{Questions, Verification, VerificationTask},
+        verification::{Verification, VerificationQueue, VerificationTask},
     },
 };
 
 /// How many logs are closed concurrently at shutdown. Each waits for several syncs.
-const CLOSED_AT_ONCE: usize = 32;
+const CLOSE_CONCURRENCY: usize = 32;
 
 /// Why a node failed to start or stopped on its own.
 #[derive(Debug, thiserror::Error)]
@@ -99,7 +99,7 @@ pub enum NodeError {
 
 /// A running node: a broker, a controller or both.
 pub struct Node {
-    pub(super) basis: Basis,
+    pub(super) core: NodeCore,
     pub(super) storage: Storage,
     last_shutdown: LastShutdown,
     server: Arc<Server>,
@@ -115,7 +115,7 @@ pub struct Node {
 }
 
 /// The components that most others depend on.
-pub(super) struct Basis {
+pub(super) struct NodeCore {
     pub context: Context,
     tls: Option<Arc<CurrentTls>>,
     quorum: Quorum,
@@ -127,7 +127,7 @@ pub(super) struct Basis {
 pub(super) struct Storage {
     pub logs: Logs,
     shared: Arc<Shared>,
-    upkeep: Arc<LogUpkeep>,
+    maintenance: Arc<LogMaintenance>,
 }
 
 impl Node {
@@ -146,32 +146,32 @@ impl Node {
         let durable = files.recovery_point(&TopicPartition::new(METADATA_TOPIC, 0));
         let prepared = task::prepare(&env, &config, directory, &mut log, durable).await?;
         let (quorum, inputs) = Quorum::new();
-        let basis = Basis::new(&env, config, observer, log, directory, quorum)?;
-        let Surroundings { runtime, config, metadata, .. } = &*basis.context;
+        let core = NodeCore::new(&env, config, observer, log, directory, quorum)?;
+        let ContextInner { runtime, config, metadata, .. } = &*core.context;
         if let Some((id, contents)) = prepared.newest_snapshot()? {
             metadata.load_snapshot(runtime.now(), id, contents);
         }
-        resume_removals(&basis.context, config.broker.topic_defaults.file_delete_delay);
+        resume_removals(&core.context, config.broker.topic_defaults.file_delete_delay);
         let network = &*env.network;
         let (listener, node_listener) = match config.node_listeners.get(&config.broker_id) {
             Some(address) => (None, Some(listen(network, address).await?)),
             None => (Some(listen(network, &config.listen).await?), None),
         };
 
-        let storage = basis.storage(files);
-        let (forwarding, orders) = Forwarding::new();
-        let (services, markers, questions) =
-            basis.services(&env, &storage.logs, Arc::new(forwarding));
-        let channels = basis.channels(&services);
+        let storage = core.storage(files);
+        let (forwarding, commands) = Forwarding::new();
+        let (services, markers, verifications) =
+            core.services(&env, &storage.logs, Arc::new(forwarding));
+        let channels = core.channels(&services);
         let kind = last_shutdown.kind;
-        let subscribers = storage.subscribers(&basis, &channels, &services, kind);
-        storage.upkeep.start();
+        let subscribers = storage.subscribers(&core, &channels, &services, kind);
+        storage.maintenance.start();
         runtime.start();
-        basis.start_forwarding(&services, &channels, orders);
-        basis.start_transactions(&services, &channels, markers, questions);
-        basis.start_quorum(&env, &storage.logs.checkpoints, inputs, prepared);
-        basis.start_publisher(subscribers);
-        basis.start_registration(&channels, last_shutdown.broker_epoch);
+        core.start_forwarding(&services, &channels, commands);
+        core.start_transactions(&services, &channels, markers, verifications);
+        core.start_quorum(&env, &storage.logs.checkpoints, inputs, prepared);
+        core.start_publisher(subscribers);
+        core.start_registration(&channels, last_shutdown.broker_epoch);
 
         let [server, node_server] = [false, true]
             .map(|is_for_nodes| Arc::new(Server::new(Arc::clone(&services), is_for_nodes)));
@@ -179,7 +179,7 @@ impl Node {
         let listening = Arc::new(Signal::new(listener.is_some()));
         Ok(Node {
             added,
-            basis,
+            core,
             storage,
             last_shutdown,
             server,
@@ -207,8 +207,8 @@ impl Node {
         others: impl Future<Output = ()>,
     ) -> Result<(), NodeError> {
         let readiness = self.readiness();
-        let Basis { context, quorum, registration, .. } = &self.basis;
-        let Surroundings { config, metadata, .. } = &**context;
+        let NodeCore { context, quorum, registration, .. } = &self.core;
+        let ContextInner { config, metadata, .. } = &**context;
         let opening = async {
             // All brokers of one process start together, and an early client would otherwise see only some of them.
             match config.one_process {
@@ -217,7 +217,7 @@ impl Node {
             }
             listen(&*context.network, &config.listen).await
         };
-        let mut reception = Reception {
+        let mut acceptor = Acceptor {
             context,
             server: &self.server,
             node_server: &self.node_server,
@@ -227,29 +227,29 @@ impl Node {
             listening: &self.listening,
         };
         // Keep accepting clients until the controlled shutdown has completed.
-        let leave = async {
+        let controlled_shutdown = async {
             stop.await;
             registration.shut_down(context).await;
         };
-        reception.accept_until(leave, opening).await;
-        reception.refuse_clients();
+        acceptor.accept_until(controlled_shutdown, opening).await;
+        acceptor.stop_serving_clients();
         let end = async {
             others.await;
             if config.voters.len() > 1 {
                 quorum.step_down(context).await;
             }
         };
-        reception.accept_until(end, std::future::pending()).await;
+        acceptor.accept_until(end, std::future::pending()).await;
         context.shutdown.begin();
         match context.shutdown.failure() {
             Some(failure) => Err(failure.into()),
-            None => self.storage.close(&self.basis, self.last_shutdown).await,
+            None => self.storage.close(&self.core, self.last_shutdown).await,
         }
     }
 }
 
 /// Accepts connections on all of a node's listeners.
-struct Reception<'a> {
+struct Acceptor<'a> {
     context: &'a Context,
     server: &'a Arc<Server>,
     node_server: &'a Arc<Server>,
@@ -260,7 +260,7 @@ struct Reception<'a> {
     listening: &'a Signal<bool>,
 }
 
-impl Reception<'_> {
+impl Acceptor<'_> {
     /// Accepts connections until `end` completes or the node stops. `opening` yields the client listener if it is not
     /// open yet.
     async fn accept_until(
@@ -268,13 +268,13 @@ impl Reception<'_> {
         end: impl Future<Output = ()>,
         opening: impl Future<Output = Result<Box<dyn Listener>, NodeError>>,
     ) {
-        let Reception { context, server, node_server, added, clients, nodes, listening } = self;
+        let Acceptor { context, server, node_server, added, clients, nodes, listening } = self;
         let mut end = std::pin::pin!(end);
         let mut opening = std::pin::pin!(opening);
-        let among_clients = if nodes.is_some() { Sender::Client } else { Sender::Anyone };
+        let client_listener_sender = if nodes.is_some() { Sender::Client } else { Sender::Anyone };
         let mut serving_added = std::pin::pin!(async {
             match added {
-                Some(added) => added.serve(among_clients).await,
+                Some(added) => added.serve(client_listener_sender).await,
                 None => std::future::pending().await,
             }
         });
@@ -283,7 +283,7 @@ impl Reception<'_> {
                 biased;
                 () = context.shutdown.wait() => return,
                 () = &mut end => return,
-                accepted = accept(context, server, clients) => (accepted, &*server, among_clients),
+                accepted = accept(context, server, clients) => (accepted, &*server, client_listener_sender),
                 accepted = accept(context, node_server, nodes) => {
                     (accepted, &*node_server, Sender::Anyone)
                 }
@@ -304,7 +304,7 @@ impl Reception<'_> {
     }
 
     /// Stops serving clients (`SocketServer.stopProcessingRequests`), provided that nodes have a separate listener.
-    fn refuse_clients(&mut self) {
+    fn stop_serving_clients(&mut self) {
         if self.nodes.is_some() {
             if let Some(mut added) = self.added.take() {
                 added.close();
@@ -335,7 +335,7 @@ async fn accept(
     }
 }
 
-impl Basis {
+impl NodeCore {
     fn new(
         env: &Env,
         config: NodeConfig,
@@ -359,14 +359,14 @@ impl Basis {
         let config = Arc::new(config);
         let tls = CurrentTls::new(&config).map_err(Failure::Start)?;
         let current_config = Arc::new(CurrentConfig::new(&config));
-        let context = Context::from(Surroundings {
+        let context = Context::from(ContextInner {
             runtime,
             config,
             current_config,
             events,
             metadata: Arc::new(metadata),
         });
-        Ok(Basis {
+        Ok(NodeCore {
             connector: Connector::new(context.clone()),
             context,
             tls: tls.map(Arc::new),
@@ -391,8 +391,8 @@ impl Basis {
         };
         let logs = Logs { context: context.clone(), partitions, checkpoints };
         let cleaner = Cleaner::new(logs.clone());
-        let upkeep = LogUpkeep { logs: logs.clone(), cleaner };
-        Storage { logs, shared: Arc::new(shared), upkeep: Arc::new(upkeep) }
+        let maintenance = LogMaintenance { logs: logs.clone(), cleaner };
+        Storage { logs, shared: Arc::new(shared), maintenance: Arc::new(maintenance) }
     }
 
     /// Builds the handlers' services. Also returns the queues of the marker task and the verification task.
@@ -401,17 +401,17 @@ impl Basis {
         env: &Env,
         logs: &Logs,
         forwarding: Arc<Forwarding>,
-    ) -> (Arc<Services>, mpsc::UnboundedReceiver<Marker>, Questions) {
+    ) -> (Arc<Services>, mpsc::UnboundedReceiver<Marker>, VerificationQueue) {
         let context = &self.context;
         let config = &context.config;
         let groups = Groups::new(logs.clone(), GroupKind::new(config, &env.rng));
-        let orders = Arc::clone(&forwarding);
-        let producer_ids = Arc::new(ProducerIds::new(move || orders.request_producer_ids()));
+        let commands = Arc::clone(&forwarding);
+        let producer_ids = Arc::new(ProducerIds::new(move || commands.request_producer_ids()));
         let (sender, markers) = mpsc::unbounded_channel();
         let ids = Arc::clone(&producer_ids) as _;
         let transactions =
             Transactions::new(logs.clone(), TransactionKind::new(context.clone(), ids, sender));
-        let (verification, questions) = Verification::new(context.clone());
+        let (verification, verifications) = Verification::new(context.clone());
         let states = Arc::new(ShareStates::new(logs.clone(), ShareKind::new(logs)));
         let connector = self.connector.clone();
         let persister = Persister::new(context.clone(), states, Arc::clone(&forwarding), connector);
@@ -430,21 +430,21 @@ impl Basis {
             quorum: self.quorum.clone(),
             forwarding,
             quotas: Arc::new(ClientQuotas::new(&config.broker.settings)),
-            offered: table::offered_by(config),
-            answer_forwarded: dispatch::answer_forwarded,
+            advertised: table::advertised_by(config),
+            handle_forwarded: dispatch::handle_forwarded,
         };
-        (Arc::new(services), markers, questions)
+        (Arc::new(services), markers, verifications)
     }
 
     fn channels(&self, services: &Arc<Services>) -> ControllerChannels {
         let address = self.context.config.listen.clone();
         let client = Client { address, sender: Sender::Anyone, requester: None };
-        let here = Here { services: Arc::clone(services), client };
+        let dispatcher = LocalDispatcher { services: Arc::clone(services), client };
         ControllerChannels {
             context: self.context.clone(),
             quorum: self.quorum.clone(),
             connector: self.connector.clone(),
-            local: Arc::new(here),
+            local: Arc::new(dispatcher),
         }
     }
 
@@ -452,7 +452,7 @@ impl Basis {
         &self,
         services: &Services,
         channels: &ControllerChannels,
-        orders: mpsc::UnboundedReceiver<Order>,
+        commands: mpsc::UnboundedReceiver<Command>,
     ) {
         let task = ForwardingTask {
             context: self.context.clone(),
@@ -460,7 +460,7 @@ impl Basis {
             producer_ids: Arc::clone(&services.producer_ids),
             registration: Arc::clone(&self.registration),
             channel: channels.open("forwarding", self.context.config.broker.request_timeout),
-            orders,
+            commands,
         };
         self.context.tasks.spawn("forwarding", Box::pin(task.run()));
     }
@@ -470,7 +470,7 @@ impl Basis {
         services: &Services,
         channels: &ControllerChannels,
         markers: mpsc::UnboundedReceiver<Marker>,
-        questions: Questions,
+        verifications: VerificationQueue,
     ) {
         if !self.context.config.is_broker() {
             return;
@@ -479,7 +479,7 @@ impl Basis {
         let transactions = &services.transactions;
         let task = MarkerTask::new(channels.clone(), Arc::clone(transactions), markers);
         tasks.spawn("markers", Box::pin(task.run()));
-        let task = VerificationTask::new(channels.clone(), Arc::clone(transactions), questions);
+        let task = VerificationTask::new(channels.clone(), Arc::clone(transactions), verifications);
         tasks.spawn("verification", Box::pin(task.run()));
     }
 
@@ -520,12 +520,12 @@ impl Storage {
     /// Returns the metadata subscribers, in the order in which they apply a change.
     fn subscribers(
         &self,
-        basis: &Basis,
+        core: &NodeCore,
         channels: &ControllerChannels,
         services: &Services,
         last_shutdown: LogShutdown,
     ) -> Vec<Arc<dyn Subscriber>> {
-        let Basis { context, registration, connector, .. } = basis;
+        let NodeCore { context, registration, connector, .. } = core;
         let fetchers = Arc::new(Fetchers::new(
             context.clone(),
             connector.clone(),
@@ -539,7 +539,7 @@ impl Storage {
                 last_shutdown,
             },
             fetchers,
-            isr_checks: Arc::new(self.isr_checks(basis, channels)),
+            isr_checks: Arc::new(self.isr_checks(core, channels)),
             assignments: Arc::new(Assignments::new(Arc::clone(registration), channels.clone())),
         };
         let mut subscribers: Vec<Arc<dyn Subscriber>> = vec![
@@ -554,28 +554,28 @@ impl Storage {
             Arc::clone(&services.shares.persister.states) as _,
             Arc::clone(&services.quotas) as _,
         ];
-        subscribers.extend(basis.tls.clone().map(|tls| tls as _));
+        subscribers.extend(core.tls.clone().map(|tls| tls as _));
         subscribers
     }
 
-    fn isr_checks(&self, basis: &Basis, channels: &ControllerChannels) -> IsrChecks {
-        let timeout = basis.context.config.broker.request_timeout;
+    fn isr_checks(&self, core: &NodeCore, channels: &ControllerChannels) -> IsrChecks {
+        let timeout = core.context.config.broker.request_timeout;
         let alter_partition = AlterPartitionTask {
             logs: self.logs.clone(),
             changes: Arc::clone(&self.shared.isr_changes),
             channel: channels.open("alter-partition", timeout),
         };
-        IsrChecks::new(Arc::clone(&self.upkeep), alter_partition)
+        IsrChecks::new(Arc::clone(&self.maintenance), alter_partition)
     }
 
     /// Syncs every log, writes the checkpoints, and writes the clean shutdown file.
-    async fn close(&self, basis: &Basis, last_shutdown: LastShutdown) -> Result<(), NodeError> {
-        let Basis { context, quorum, registration, .. } = basis;
-        let Surroundings { config, metadata, .. } = &**context;
+    async fn close(&self, core: &NodeCore, last_shutdown: LastShutdown) -> Result<(), NodeError> {
+        let NodeCore { context, quorum, registration, .. } = core;
+        let ContextInner { config, metadata, .. } = &**context;
         quorum.wait_for_end().await;
         metadata.wait_for_end().await;
-        for side_by_side in self.logs.partitions.all().chunks(CLOSED_AT_ONCE) {
-            try_join_all(side_by_side.iter().map(|partition| partition.close())).await?;
+        for chunk in self.logs.partitions.all().chunks(CLOSE_CONCURRENCY) {
+            try_join_all(chunk.iter().map(|partition| partition.close())).await?;
         }
         metadata.log.close().await?;
         self.logs.checkpoints.store_ends().await;

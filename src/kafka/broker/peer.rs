@@ -62,7 +62,7 @@ impl Peer {
     }
 
     /// Sets the address for the next connection.
-    pub(crate) fn moved_to(&mut self, address: Address) {
+    pub(crate) fn set_address(&mut self, address: Address) {
         self.address = address;
     }
 
@@ -72,7 +72,7 @@ impl Peer {
     }
 
     /// Sends a request and waits for the response. After a failure the next request reconnects.
-    pub(crate) async fn ask<R: Request>(
+    pub(crate) async fn send<R: Request>(
         &mut self,
         version: i16,
         request: &R,
@@ -80,23 +80,23 @@ impl Peer {
         self.correlation = self.correlation.wrapping_add(1);
         let client_id = &self.connector.client_id;
         let frame = encode_request(self.correlation, client_id, version, request)?.freeze();
-        let answer = self.ask_bytes(frame).await?;
-        Ok(decode_response(answer, self.correlation, version)?)
+        let response = self.send_bytes(frame).await?;
+        Ok(decode_response(response, self.correlation, version)?)
     }
 
     /// Sends an encoded request and returns the undecoded response.
-    pub(crate) async fn ask_bytes(&mut self, frame: Bytes) -> Result<Bytes, PeerError> {
+    pub(crate) async fn send_bytes(&mut self, frame: Bytes) -> Result<Bytes, PeerError> {
         let context = self.connector.context.clone();
         let deadline = context.now() + self.timeout;
-        let answer = tokio::select! {
+        let response = tokio::select! {
             biased;
-            answer = self.exchange(frame) => answer,
+            response = self.exchange(frame) => response,
             () = context.clock.sleep_until(deadline) => Err(PeerError::TimedOut),
         };
-        if answer.is_err() {
+        if response.is_err() {
             self.connection = None;
         }
-        answer
+        response
     }
 
     async fn exchange(&mut self, frame: Bytes) -> Result<Bytes, PeerError> {

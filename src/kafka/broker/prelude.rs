@@ -24,7 +24,7 @@ pub(crate) use retrial_config::{
     TopicConfig,
 };
 pub(crate) use retrial_controller::{
-    Controller, ControllerResponse, Effect as ControllerEffect, Refusal, check_topic_name,
+    Controller, ControllerResponse, Effect as ControllerEffect, Rejection, check_topic_name,
 };
 pub(crate) use retrial_coordinator::{
     OFFSETS_TOPIC, TRANSACTIONS_TOPIC,

@@ -15,7 +15,7 @@ pub struct Readiness {
 impl Node {
     /// Returns a handle for waiting until the node serves clients.
     pub fn readiness(&self) -> Readiness {
-        Readiness { context: self.basis.context.clone(), listening: Arc::clone(&self.listening) }
+        Readiness { context: self.core.context.clone(), listening: Arc::clone(&self.listening) }
     }
 }
 

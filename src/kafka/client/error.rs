@@ -82,7 +82,7 @@ pub enum ClientError {
     Unacknowledged,
     /// A transactional request got an error that Kafka's producer does not expect.
     #[error("{request} got {code:?}")]
-    UnexpectedAnswer { request: &'static str, code: ResponseError },
+    UnexpectedResponse { request: &'static str, code: ResponseError },
     /// The topic name is not valid.
     #[error("invalid topic {0}")]
     InvalidTopic(String),
@@ -116,7 +116,7 @@ impl ClientError {
             ClientError::Closed => "KafkaException",
             ClientError::TransactionFailed(_)
             | ClientError::Unacknowledged
-            | ClientError::UnexpectedAnswer { .. } => "KafkaException",
+            | ClientError::UnexpectedResponse { .. } => "KafkaException",
             ClientError::TransactionAbortable(_) => "TransactionAbortableException",
             ClientError::TransactionAborted => "TransactionAbortedException",
             ClientError::InvalidTopic(_) => "InvalidTopicException",
@@ -136,7 +136,7 @@ impl ClientError {
             | ClientError::RetriableCommitFailed(earlier) => {
                 Some(earlier.root().unwrap_or(earlier.exception_name()))
             }
-            ClientError::UnexpectedAnswer { code, .. } => Some(exception_of(*code)),
+            ClientError::UnexpectedResponse { code, .. } => Some(exception_of(*code)),
             // The leader did not respond within `delivery.timeout.ms`.
             ClientError::Unacknowledged => Some("TimeoutException"),
             _ => None,

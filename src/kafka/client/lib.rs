@@ -34,5 +34,7 @@ pub use consumer::{Consumer, ConsumerRecord, ListenerFuture, RebalanceListener};
 pub use error::ClientError;
 pub use group_metadata::ConsumerGroupMetadata;
 pub use observer::{ClientObserver, OffsetsByPartition};
-pub use producer::{Fate, Producer, ProducerRecord, RecordMetadata, SendError, partition_for_key};
+pub use producer::{
+    AppendOutcome, Producer, ProducerRecord, RecordMetadata, SendError, partition_for_key,
+};
 pub use share::ShareConsumer;

@@ -3,15 +3,15 @@
 use retrial_types::SortedMap;
 
 use super::{
-    listener::{LISTENERS, PROTOCOLS, behind_listener, listeners, protocol_of},
+    listener::{LISTENERS, PROTOCOLS, listeners, protocol_of, strip_listener_prefix},
     settings::{ConfigError, Settings},
     synonyms::{BrokerLayers, is_inherited},
     table::{Side, find},
-    views::{BrokerConfig, SMALLEST_SEGMENT},
+    views::{BrokerConfig, MIN_SEGMENT_BYTES},
 };
 
 /// Cluster-wide dynamic settings, apart from the topic defaults. Some have no effect here.
-const OTHERS: [&str; 42] = [
+const CLUSTER_WIDE: [&str; 42] = [
     "background.threads",
     "config.providers",
     "errors.deadletterqueue.auto.create.topics.enable",
@@ -73,7 +73,7 @@ const CERTIFICATES: [&str; 10] = [
 
 /// Other per-broker settings, which Kafka accepts for a new listener but rejects for an existing one
 /// (`PER_BROKER_CONFIGS`).
-const OF_NEW_LISTENERS: [&str; 24] = [
+const NEW_LISTENERS_ONLY: [&str; 24] = [
     "principal.builder.class",
     "sasl.enabled.mechanisms",
     "sasl.jaas.config",
@@ -113,19 +113,19 @@ const CLEANER_THREADS: &str = "log.cleaner.threads";
 
 /// True if the broker setting can be updated at run time.
 pub fn is_dynamic(name: &str) -> bool {
-    is_inherited(name) || OTHERS.contains(&name) || is_of_one_broker(name)
+    is_inherited(name) || CLUSTER_WIDE.contains(&name) || is_per_broker(name)
 }
 
-fn is_of_one_broker(name: &str) -> bool {
+fn is_per_broker(name: &str) -> bool {
     CERTIFICATES.contains(&name)
-        || OF_NEW_LISTENERS.contains(&name)
+        || NEW_LISTENERS_ONLY.contains(&name)
         || name == LISTENERS
         || name == PROTOCOLS
 }
 
 /// True if the setting is part of a listener's key store or trust store.
 pub fn changes_certificates(name: &str) -> bool {
-    behind_listener(name).is_some_and(|setting| CERTIFICATES.contains(&setting))
+    strip_listener_prefix(name).is_some_and(|setting| CERTIFICATES.contains(&setting))
 }
 
 /// Returns an error that names the settings, if there are any (`DynamicBrokerConfig.checkInvalidProps`).
@@ -135,21 +135,21 @@ fn check_none<'a>(problem: &str, names: impl Iterator<Item = &'a String>) -> Res
 }
 
 /// Formats Kafka's error message for a dynamic update that a broker component rejects.
-pub fn refused_change(problem: &str) -> String {
+pub fn rejected_change(problem: &str) -> String {
     format!(
         "Invalid value org.apache.kafka.common.config.ConfigException: {problem} for configuration Invalid dynamic \
          configuration"
     )
 }
 
-/// Validates the complete new set of dynamic settings of one broker or, with `is_for_all`, of the cluster default.
+/// Validates the complete new set of dynamic settings of one broker or, with `is_cluster_default`, of the cluster default.
 /// `layers` holds the settings before the change. Unknown names are accepted, because plug-ins may use them.
 ///
 /// # Errors
 /// The message that Kafka returns for the same change.
 pub fn check_changes(
     layers: BrokerLayers<'_>,
-    is_for_all: bool,
+    is_cluster_default: bool,
     changes: &SortedMap<String, String>,
 ) -> Result<(), String> {
     check_none(
@@ -161,34 +161,38 @@ pub fn check_changes(
         changes.keys().filter(|name| CERTIFICATES.contains(&name.as_str())),
     )?;
     for (name, value) in changes {
-        let setting = behind_listener(name).unwrap_or(name);
-        if let Some(refusal) = find(Side::Broker, setting).and_then(|row| row.refusal(value)) {
-            return Err(refusal);
+        let setting = strip_listener_prefix(name).unwrap_or(name);
+        if let Some(message) =
+            find(Side::Broker, setting).and_then(|row| row.validation_error(value))
+        {
+            return Err(message);
         }
     }
-    if is_for_all {
+    if is_cluster_default {
         check_none(
             "Cannot update these configs at default cluster level, broker id must be specified",
-            changes.keys().filter(|name| is_of_one_broker(behind_listener(name).unwrap_or(name))),
+            changes
+                .keys()
+                .filter(|name| is_per_broker(strip_listener_prefix(name).unwrap_or(name))),
         )?;
     }
-    if changes.keys().any(|name| OF_NEW_LISTENERS.contains(&name.as_str())) {
+    if changes.keys().any(|name| NEW_LISTENERS_ONLY.contains(&name.as_str())) {
         let listener = layers.listener;
-        return Err(refused_change(&format!(
+        return Err(rejected_change(&format!(
             "Configs cannot be updated dynamically for existing listener ListenerName({listener}), restart broker or \
              create a new listener for update"
         )));
     }
-    let before = layers.now();
-    let after = if is_for_all {
-        BrokerLayers { all: Some(changes), ..layers }
+    let before = layers.effective();
+    let after = if is_cluster_default {
+        BrokerLayers { cluster_default: Some(changes), ..layers }
     } else {
-        BrokerLayers { own: Some(changes), ..layers }
+        BrokerLayers { per_broker: Some(changes), ..layers }
     };
-    let after = after.now();
+    let after = after.effective();
     let segment = after.int("log.segment.bytes");
-    if segment < SMALLEST_SEGMENT && changes.contains_key("log.segment.bytes") {
-        let reason = format!("Value must be at least {SMALLEST_SEGMENT}");
+    if segment < MIN_SEGMENT_BYTES && changes.contains_key("log.segment.bytes") {
+        let reason = format!("Value must be at least {MIN_SEGMENT_BYTES}");
         return Err(format!(
             "Invalid value {segment} for configuration log.segment.bytes: {reason}"
         ));
@@ -203,15 +207,15 @@ pub fn check_changes(
     }
     let problem = THREADS
         .into_iter()
-        .find_map(|name| wrong_threads(name, before.int(name), after.int(name)))
-        .or_else(|| wrong_cleaner_threads(&before, &after))
+        .find_map(|name| thread_count_error(name, before.int(name), after.int(name)))
+        .or_else(|| cleaner_thread_count_error(&before, &after))
         .or_else(|| {
             let mut limits = ["max.connections", "max.connection.creation.rate"].into_iter();
             let none = limits.find(|name| after.int(name) == 0)?;
             Some(format!("Invalid {none} 0"))
         });
     match problem {
-        Some(problem) => Err(refused_change(&problem)),
+        Some(problem) => Err(rejected_change(&problem)),
         None => Ok(()),
     }
 }
@@ -224,7 +228,7 @@ fn check_listeners(own: &str, before: &Settings, after: &Settings) -> Result<(),
         return Err(format!("No security protocol defined for listener {own}"));
     }
     if protocol != protocol_of(own, before) {
-        return Err(refused_change(&format!(
+        return Err(rejected_change(&format!(
             "Security protocol cannot be updated for existing listener ListenerName({own})"
         )));
     }
@@ -243,7 +247,7 @@ fn check_listeners(own: &str, before: &Settings, after: &Settings) -> Result<(),
     }
     match all.iter().find(|listener| protocol_of(&listener.name, after) != protocol) {
         None => Ok(()),
-        Some(other) => Err(refused_change(&format!(
+        Some(other) => Err(rejected_change(&format!(
             "Listener {} must have the security protocol of listener {own}",
             other.name
         ))),
@@ -251,42 +255,44 @@ fn check_listeners(own: &str, before: &Settings, after: &Settings) -> Result<(),
 }
 
 /// Why a change of a thread count is invalid.
-enum Wrong {
+enum InvalidResize {
     None,
     LessThanHalf,
     MoreThanDouble,
 }
 
-fn wrong_change(before: i64, after: i64) -> Option<Wrong> {
+fn invalid_resize(before: i64, after: i64) -> Option<InvalidResize> {
     match after {
         _ if after == before => None,
-        ..=0 => Some(Wrong::None),
-        _ if after < before / 2 => Some(Wrong::LessThanHalf),
-        _ if after > before * 2 => Some(Wrong::MoreThanDouble),
+        ..=0 => Some(InvalidResize::None),
+        _ if after < before / 2 => Some(InvalidResize::LessThanHalf),
+        _ if after > before * 2 => Some(InvalidResize::MoreThanDouble),
         _ => None,
     }
 }
 
-fn wrong_threads(name: &str, before: i64, after: i64) -> Option<String> {
-    let problem = match wrong_change(before, after)? {
-        Wrong::None => "value should be at least 1".to_owned(),
-        Wrong::LessThanHalf => format!("value should be at least half the current value {before}"),
-        Wrong::MoreThanDouble => {
+fn thread_count_error(name: &str, before: i64, after: i64) -> Option<String> {
+    let problem = match invalid_resize(before, after)? {
+        InvalidResize::None => "value should be at least 1".to_owned(),
+        InvalidResize::LessThanHalf => {
+            format!("value should be at least half the current value {before}")
+        }
+        InvalidResize::MoreThanDouble => {
             format!("value should not be greater than double the current value {before}")
         }
     };
     Some(format!("Dynamic thread count update validation failed for {name}={after}, {problem}"))
 }
 
-fn wrong_cleaner_threads(before: &Settings, after: &Settings) -> Option<String> {
+fn cleaner_thread_count_error(before: &Settings, after: &Settings) -> Option<String> {
     let before = before.int(CLEANER_THREADS);
     let after = after.int(CLEANER_THREADS);
-    let problem = match wrong_change(before, after)? {
-        Wrong::None => "should be at least 1".to_owned(),
-        Wrong::LessThanHalf => {
+    let problem = match invalid_resize(before, after)? {
+        InvalidResize::None => "should be at least 1".to_owned(),
+        InvalidResize::LessThanHalf => {
             format!("cannot be reduced to less than half the current value {before}")
         }
-        Wrong::MoreThanDouble => {
+        InvalidResize::MoreThanDouble => {
             format!("cannot be increased to more than double the current value {before}")
         }
     };
@@ -299,16 +305,17 @@ mod tests {
 
     #[test]
     fn dynamic_settings_are_in_the_table() {
-        for names in [&OTHERS[..], &CERTIFICATES, &OF_NEW_LISTENERS] {
+        for names in [&CLUSTER_WIDE[..], &CERTIFICATES, &NEW_LISTENERS_ONLY] {
             assert!(names.is_sorted());
             assert!(names.iter().all(|name| find(Side::Broker, name).is_some()));
         }
     }
 
     #[test]
-    fn changes_are_refused_in_kafkas_words() {
+    fn changes_are_rejected_with_kafkas_messages() {
         let file = Settings::new(Side::Broker);
-        let layers = BrokerLayers { file: &file, listener: "SSL", all: None, own: None };
+        let layers =
+            BrokerLayers { file: &file, listener: "SSL", cluster_default: None, per_broker: None };
         let check = |name: &str, value: &str| {
             check_changes(layers, false, &[(name.to_owned(), value.to_owned())].into())
         };

@@ -13,21 +13,21 @@
 //! | `synonyms` | precedence between topic, dynamic and static values, as DescribeConfigs reports it |
 //! | `dynamic` | validation of run-time changes to a broker |
 //! | `listener` | `listeners` and per-listener settings |
-//! | `refusal` | Kafka's exact error messages for invalid values |
+//! | `validation` | Kafka's exact error messages for invalid values |
 
 mod dynamic;
 mod library;
 mod listener;
-mod refusal;
 mod settings;
 mod synonyms;
 mod table;
+mod validation;
 mod views;
 
 #[cfg(test)]
 mod tests;
 
-pub use dynamic::{changes_certificates, check_changes, is_dynamic, refused_change};
+pub use dynamic::{changes_certificates, check_changes, is_dynamic, rejected_change};
 pub use library::ClientLibrary;
 pub use listener::{ListenerAddress, listeners, protocol_of};
 pub use settings::{ConfigError, Settings};
@@ -38,8 +38,8 @@ pub use synonyms::{
 pub use table::{Kind, Row, Side, Support, find, rows};
 pub use views::{
     Acks, AssignorKind, BrokerConfig, CleanupPolicy, CommonClientConfig, ConsumerConfig,
-    GroupProtocol, InFlightLimit, IsolationLevel, MetadataLogConfig, OffsetFencing, OffsetReset,
-    ProducerConfig, ProducerPolicy, RenumberedBatches, SMALLEST_SEGMENT, TopicConfig,
+    GroupProtocol, InFlightLimit, IsolationLevel, MIN_SEGMENT_BYTES, MetadataLogConfig,
+    OffsetFencing, OffsetReset, ProducerConfig, ProducerPolicy, RenumberedBatches, TopicConfig,
     TransactionConfig, TransactionProtocol,
 };
 pub use views::{

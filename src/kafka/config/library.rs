@@ -27,23 +27,23 @@ pub enum ClientLibrary {
 
 /// A library's alias for one of Kafka's settings.
 #[derive(Debug)]
-pub struct OwnName {
+pub struct Alias {
     pub name: &'static str,
-    pub kafkas: &'static str,
+    pub kafka_name: &'static str,
     /// Pairs of the library's value and Kafka's, where they differ.
     values: &'static [(&'static str, &'static str)],
 }
 
-impl OwnName {
+impl Alias {
     /// Translates one of the library's values into Kafka's.
-    pub fn value(&self, own: &str) -> String {
+    pub fn kafka_value(&self, own: &str) -> String {
         let known = self.values.iter().find(|(value, _)| own.eq_ignore_ascii_case(value));
         known.map_or(own, |(_, kafkas)| kafkas).to_owned()
     }
 }
 
-const fn same(name: &'static str, kafkas: &'static str) -> OwnName {
-    OwnName { name, kafkas, values: &[] }
+const fn alias(name: &'static str, kafkas: &'static str) -> Alias {
+    Alias { name, kafka_name: kafkas, values: &[] }
 }
 
 impl ClientLibrary {
@@ -128,10 +128,10 @@ impl ClientLibrary {
     }
 
     /// Returns all of the library's aliases.
-    pub fn own_names(self, side: Side) -> &'static [OwnName] {
+    pub fn aliases(self, side: Side) -> &'static [Alias] {
         match (self, side) {
-            (ClientLibrary::Librdkafka, Side::Producer) => LIBRDKAFKAS_PRODUCER,
-            (ClientLibrary::Librdkafka, Side::Consumer) => LIBRDKAFKAS_CONSUMER,
+            (ClientLibrary::Librdkafka, Side::Producer) => LIBRDKAFKA_PRODUCER,
+            (ClientLibrary::Librdkafka, Side::Consumer) => LIBRDKAFKA_CONSUMER,
             (ClientLibrary::Kafkajs, Side::Producer) => KAFKAJS_PRODUCER,
             (ClientLibrary::Kafkajs, Side::Consumer) => KAFKAJS_CONSUMER,
             _ => &[],
@@ -139,21 +139,21 @@ impl ClientLibrary {
     }
 }
 
-const LIBRDKAFKAS_PRODUCER: &[OwnName] = &[
-    same("compression.codec", "compression.type"),
-    same("max.in.flight", "max.in.flight.requests.per.connection"),
-    same("message.max.bytes", "max.request.size"),
-    same("message.send.max.retries", "retries"),
-    same("message.timeout.ms", "delivery.timeout.ms"),
-    same("queue.buffering.max.ms", "linger.ms"),
-    same("request.required.acks", "acks"),
-    same("topic.metadata.refresh.interval.ms", "metadata.max.age.ms"),
+const LIBRDKAFKA_PRODUCER: &[Alias] = &[
+    alias("compression.codec", "compression.type"),
+    alias("max.in.flight", "max.in.flight.requests.per.connection"),
+    alias("message.max.bytes", "max.request.size"),
+    alias("message.send.max.retries", "retries"),
+    alias("message.timeout.ms", "delivery.timeout.ms"),
+    alias("queue.buffering.max.ms", "linger.ms"),
+    alias("request.required.acks", "acks"),
+    alias("topic.metadata.refresh.interval.ms", "metadata.max.age.ms"),
 ];
 
-const LIBRDKAFKAS_CONSUMER: &[OwnName] = &[
-    OwnName {
+const LIBRDKAFKA_CONSUMER: &[Alias] = &[
+    Alias {
         name: "auto.offset.reset",
-        kafkas: "auto.offset.reset",
+        kafka_name: "auto.offset.reset",
         values: &[
             ("smallest", "earliest"),
             ("beginning", "earliest"),
@@ -162,46 +162,46 @@ const LIBRDKAFKAS_CONSUMER: &[OwnName] = &[
             ("error", "none"),
         ],
     },
-    same("fetch.message.max.bytes", "max.partition.fetch.bytes"),
-    same("fetch.wait.max.ms", "fetch.max.wait.ms"),
-    same("socket.timeout.ms", "request.timeout.ms"),
-    same("topic.metadata.refresh.interval.ms", "metadata.max.age.ms"),
+    alias("fetch.message.max.bytes", "max.partition.fetch.bytes"),
+    alias("fetch.wait.max.ms", "fetch.max.wait.ms"),
+    alias("socket.timeout.ms", "request.timeout.ms"),
+    alias("topic.metadata.refresh.interval.ms", "metadata.max.age.ms"),
 ];
 
-const KAFKAJS_PRODUCER: &[OwnName] = &[
-    same("idempotent", "enable.idempotence"),
-    same("maxInFlightRequests", "max.in.flight.requests.per.connection"),
-    same("metadataMaxAge", "metadata.max.age.ms"),
-    same("requestTimeout", "request.timeout.ms"),
-    same("retry.retries", "retries"),
-    same("transactionTimeout", "transaction.timeout.ms"),
-    same("transactionalId", "transactional.id"),
+const KAFKAJS_PRODUCER: &[Alias] = &[
+    alias("idempotent", "enable.idempotence"),
+    alias("maxInFlightRequests", "max.in.flight.requests.per.connection"),
+    alias("metadataMaxAge", "metadata.max.age.ms"),
+    alias("requestTimeout", "request.timeout.ms"),
+    alias("retry.retries", "retries"),
+    alias("transactionTimeout", "transaction.timeout.ms"),
+    alias("transactionalId", "transactional.id"),
 ];
 
-const KAFKAJS_CONSUMER: &[OwnName] = &[
-    same("allowAutoTopicCreation", "allow.auto.create.topics"),
-    same("autoCommit", "enable.auto.commit"),
-    same("autoCommitInterval", "auto.commit.interval.ms"),
-    same("autoCommitThreshold", "auto.commit.threshold"),
-    OwnName {
+const KAFKAJS_CONSUMER: &[Alias] = &[
+    alias("allowAutoTopicCreation", "allow.auto.create.topics"),
+    alias("autoCommit", "enable.auto.commit"),
+    alias("autoCommitInterval", "auto.commit.interval.ms"),
+    alias("autoCommitThreshold", "auto.commit.threshold"),
+    Alias {
         name: "fromBeginning",
-        kafkas: "auto.offset.reset",
+        kafka_name: "auto.offset.reset",
         values: &[("true", "earliest"), ("false", "latest")],
     },
-    same("heartbeatInterval", "heartbeat.interval.ms"),
-    same("maxBytes", "fetch.max.bytes"),
-    same("maxBytesPerPartition", "max.partition.fetch.bytes"),
-    same("maxWaitTimeInMs", "fetch.max.wait.ms"),
-    same("metadataMaxAge", "metadata.max.age.ms"),
-    same("minBytes", "fetch.min.bytes"),
-    same("rackId", "client.rack"),
-    OwnName {
+    alias("heartbeatInterval", "heartbeat.interval.ms"),
+    alias("maxBytes", "fetch.max.bytes"),
+    alias("maxBytesPerPartition", "max.partition.fetch.bytes"),
+    alias("maxWaitTimeInMs", "fetch.max.wait.ms"),
+    alias("metadataMaxAge", "metadata.max.age.ms"),
+    alias("minBytes", "fetch.min.bytes"),
+    alias("rackId", "client.rack"),
+    Alias {
         name: "readUncommitted",
-        kafkas: "isolation.level",
+        kafka_name: "isolation.level",
         values: &[("true", "read_uncommitted"), ("false", "read_committed")],
     },
-    same("rebalanceTimeout", "max.poll.interval.ms"),
-    same("sessionTimeout", "session.timeout.ms"),
+    alias("rebalanceTimeout", "max.poll.interval.ms"),
+    alias("sessionTimeout", "session.timeout.ms"),
 ];
 
 #[cfg(test)]
@@ -223,13 +223,18 @@ mod tests {
     }
 
     #[test]
-    fn every_name_of_a_library_stands_for_a_setting_of_kafka() {
+    fn every_alias_names_a_kafka_setting() {
         for library in ClientLibrary::ALL {
             for side in [Side::Producer, Side::Consumer] {
-                for own in library.own_names(side) {
-                    let row = find(side, own.kafkas).unwrap();
+                for own in library.aliases(side) {
+                    let row = find(side, own.kafka_name).unwrap();
                     for (value, _) in own.values {
-                        assert_eq!(row.check(&own.value(value)), Ok(()), "{} {value}", own.name);
+                        assert_eq!(
+                            row.check(&own.kafka_value(value)),
+                            Ok(()),
+                            "{} {value}",
+                            own.name
+                        );
                     }
                 }
             }

@@ -15,13 +15,13 @@ fn split(name: &str) -> Option<(&str, &str)> {
 }
 
 /// Strips this listener's prefix from `name`; `None` if it does not have that prefix.
-pub(crate) fn of_listener<'a>(name: &'a str, listener: &str) -> Option<&'a str> {
+pub(crate) fn strip_own_listener_prefix<'a>(name: &'a str, listener: &str) -> Option<&'a str> {
     let (of, setting) = split(name)?;
     of.eq_ignore_ascii_case(listener).then_some(setting)
 }
 
 /// Strips the listener prefix, and the SASL mechanism prefix if there is one.
-pub(crate) fn behind_listener(name: &str) -> Option<&str> {
+pub(crate) fn strip_listener_prefix(name: &str) -> Option<&str> {
     let (_, setting) = split(name)?;
     match setting.split_once('.') {
         Some((_, rest)) if find(Side::Broker, setting).is_none() => Some(rest),
@@ -90,14 +90,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_setting_is_found_behind_its_listener_and_its_mechanism() {
+    fn listener_and_mechanism_prefixes_are_stripped() {
         let name = "listener.name.sasl_ssl.ssl.keystore.location";
-        assert_eq!(of_listener(name, "SASL_SSL"), Some("ssl.keystore.location"));
-        assert_eq!(of_listener(name, "SSL"), None);
-        assert_eq!(behind_listener(name), Some("ssl.keystore.location"));
+        assert_eq!(strip_own_listener_prefix(name, "SASL_SSL"), Some("ssl.keystore.location"));
+        assert_eq!(strip_own_listener_prefix(name, "SSL"), None);
+        assert_eq!(strip_listener_prefix(name), Some("ssl.keystore.location"));
         let users = "listener.name.sasl_ssl.plain.sasl.jaas.config";
-        assert_eq!(behind_listener(users), Some("sasl.jaas.config"));
-        assert_eq!(behind_listener("ssl.keystore.location"), None);
+        assert_eq!(strip_listener_prefix(users), Some("sasl.jaas.config"));
+        assert_eq!(strip_listener_prefix("ssl.keystore.location"), None);
     }
     #[test]
     fn each_listener_has_an_address_a_name_and_a_protocol() {

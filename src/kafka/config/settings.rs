@@ -61,7 +61,7 @@ impl Settings {
 
     /// Returns the same values, with another client library's defaults.
     #[must_use]
-    pub fn read_by(self, library: ClientLibrary) -> Self {
+    pub fn with_library(self, library: ClientLibrary) -> Self {
         Settings { library, ..self }
     }
 

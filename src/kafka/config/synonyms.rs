@@ -4,7 +4,7 @@
 use retrial_types::SortedMap;
 
 use super::{
-    listener::{behind_listener, of_listener},
+    listener::{strip_listener_prefix, strip_own_listener_prefix},
     settings::Settings,
     table::{self, Kind, Row, Side},
 };
@@ -79,14 +79,14 @@ pub struct BrokerLayers<'a> {
     pub file: &'a Settings,
     /// The name of the broker's listener for clients.
     pub listener: &'a str,
-    /// The cluster-wide dynamic settings. Those in `own`, for this broker alone, take precedence.
-    pub all: Option<&'a SortedMap<String, String>>,
-    pub own: Option<&'a SortedMap<String, String>>,
+    /// The cluster-wide dynamic settings. Those in `per_broker`, for this broker alone, take precedence.
+    pub cluster_default: Option<&'a SortedMap<String, String>>,
+    pub per_broker: Option<&'a SortedMap<String, String>>,
 }
 
 impl BrokerLayers<'_> {
     /// Returns the effective settings.
-    pub fn now(&self) -> Settings {
+    pub fn effective(&self) -> Settings {
         let mut settings = self.file.clone();
         // The broker that accepted a change has validated it. Names that are not in the table are for plug-ins.
         for (name, value) in self.changes() {
@@ -94,7 +94,7 @@ impl BrokerLayers<'_> {
         }
         // A per-listener setting overrides the broker-wide one.
         for (name, value) in self.changes() {
-            if let Some(setting) = of_listener(name, self.listener) {
+            if let Some(setting) = strip_own_listener_prefix(name, self.listener) {
                 let _ = settings.set(setting, value);
             }
         }
@@ -103,7 +103,7 @@ impl BrokerLayers<'_> {
 
     /// Returns the dynamic settings, lowest precedence first.
     fn changes(&self) -> impl Iterator<Item = (&String, &String)> {
-        [self.all, self.own].into_iter().flatten().flatten()
+        [self.cluster_default, self.per_broker].into_iter().flatten().flatten()
     }
 }
 
@@ -143,9 +143,9 @@ impl DescribedSetting {
         inherited: Vec<(SourcedValue, i64)>,
     ) -> Self {
         let (value, source) = match (&own, inherited.first()) {
-            (Some(own), _) => (Some(shown(row, own.value.clone())), own.source),
+            (Some(own), _) => (Some(format_value(row, own.value.clone())), own.source),
             (None, Some((first, unit))) => {
-                (Some(shown(row, in_unit(&first.value, *unit))), first.source)
+                (Some(format_value(row, in_unit(&first.value, *unit))), first.source)
             }
             (None, None) => (default_of(row), ConfigSource::Default),
         };
@@ -163,7 +163,7 @@ impl DescribedSetting {
 }
 
 /// Formats a number as Java does; returns any other value unchanged.
-fn shown(row: &Row, value: String) -> String {
+fn format_value(row: &Row, value: String) -> String {
     match (row.kind, value.trim().parse::<f64>()) {
         (Kind::Double { .. }, Ok(number)) if (1e-3..1e7).contains(&number) => format!("{number:?}"),
         (Kind::Int { .. } | Kind::Long { .. }, Ok(_)) => value.trim().to_owned(),
@@ -224,7 +224,7 @@ fn given(
 /// are set.
 pub fn describe_broker(broker: BrokerLayers<'_>) -> impl Iterator<Item = DescribedSetting> {
     let shown = table::rows(Side::Broker).iter().filter(move |row| {
-        let mut given = [broker.all, broker.own].into_iter().flatten();
+        let mut given = [broker.cluster_default, broker.per_broker].into_iter().flatten();
         !is_only_dynamic(row.name) || given.any(|given| given.contains_key(row.name))
     });
     shown.map(move |row| {
@@ -273,8 +273,10 @@ pub struct OtherSetting {
 
 /// Describes the dynamic settings whose names are not in the table.
 pub fn describe_others(broker: BrokerLayers<'_>) -> Vec<OtherSetting> {
-    let layers =
-        [(broker.own, ConfigSource::DynamicBroker), (broker.all, ConfigSource::DynamicDefault)];
+    let layers = [
+        (broker.per_broker, ConfigSource::DynamicBroker),
+        (broker.cluster_default, ConfigSource::DynamicDefault),
+    ];
     let mut others: Vec<OtherSetting> = Vec::new();
     for (changes, source) in layers {
         for (name, value) in changes.into_iter().flatten() {
@@ -283,7 +285,7 @@ pub fn describe_others(broker: BrokerLayers<'_>) -> Vec<OtherSetting> {
             if is_known {
                 continue;
             }
-            let row = behind_listener(name).and_then(|name| table::find(Side::Broker, name));
+            let row = strip_listener_prefix(name).and_then(|name| table::find(Side::Broker, name));
             let value = row.filter(|row| row.kind != Kind::Password).map(|_| value.clone());
             let inherited = match row {
                 Some(row) if value.is_some() => inherited(&[(row.name, 1)], broker),
@@ -311,8 +313,8 @@ fn synonyms(topic_setting: &str) -> &'static [Synonym] {
 fn value_from(source: ConfigSource, name: &str, broker: BrokerLayers<'_>) -> Option<String> {
     match source {
         ConfigSource::Topic | ConfigSource::Group => None,
-        ConfigSource::DynamicBroker => broker.own?.get(name).cloned(),
-        ConfigSource::DynamicDefault => broker.all?.get(name).cloned(),
+        ConfigSource::DynamicBroker => broker.per_broker?.get(name).cloned(),
+        ConfigSource::DynamicDefault => broker.cluster_default?.get(name).cloned(),
         ConfigSource::Broker => broker.file.is_set(name).then(|| broker.file.text(name).to_owned()),
         ConfigSource::Default => table::find(Side::Broker, name).and_then(default_of),
     }
@@ -353,7 +355,12 @@ mod tests {
     ) -> (String, ConfigSource, usize) {
         let topic = topic.iter().map(|(n, v)| ((*n).to_owned(), (*v).to_owned())).collect();
         let file = Settings::from_pairs(Side::Broker, broker.iter().copied()).unwrap();
-        let broker = BrokerLayers { file: &file, listener: "PLAINTEXT", all: None, own: None };
+        let broker = BrokerLayers {
+            file: &file,
+            listener: "PLAINTEXT",
+            cluster_default: None,
+            per_broker: None,
+        };
         let found =
             describe_topic(&topic, broker).find(|setting| setting.row.name == name).unwrap();
         (found.value.clone().unwrap(), found.source, found.synonyms.len())
@@ -371,7 +378,7 @@ mod tests {
     }
 
     #[test]
-    fn the_topics_value_counts_before_the_brokers_and_that_before_the_default() {
+    fn precedence_is_topic_then_broker_then_default() {
         let hours = ("log.retention.hours", "2");
         let week = (7 * 24 * 3_600_000).to_string();
         assert_eq!(described("retention.ms", &[], &[]), (week, ConfigSource::Default, 0));
@@ -387,11 +394,15 @@ mod tests {
 
     /// The expected values are those of Apache Kafka 4.4.
     #[test]
-    fn a_change_counts_before_the_file_and_brings_the_coarser_synonyms() {
+    fn a_change_overrides_the_file_and_brings_the_coarser_synonyms() {
         let file = Settings::new(Side::Broker);
         let changes = [("log.retention.ms".to_owned(), "1000".to_owned())].into();
-        let broker =
-            BrokerLayers { file: &file, listener: "PLAINTEXT", all: Some(&changes), own: None };
+        let broker = BrokerLayers {
+            file: &file,
+            listener: "PLAINTEXT",
+            cluster_default: Some(&changes),
+            per_broker: None,
+        };
         let listed = |setting: super::DescribedSetting| {
             setting.synonyms.iter().map(|it| (it.name, it.source)).collect::<Vec<_>>()
         };

@@ -220,23 +220,23 @@ static BROKER: LazyLock<Vec<Row>> = LazyLock::new(|| {
         broker::security::ROWS,
         broker::tiered::ROWS,
     ];
-    gathered(Side::Broker, own.concat().into_iter().chain(shared::ROWS.iter().copied()))
+    collect_rows(Side::Broker, own.concat().into_iter().chain(shared::ROWS.iter().copied()))
 });
 static TOPIC: LazyLock<Vec<Row>> =
-    LazyLock::new(|| gathered(Side::Topic, topic::ROWS.iter().copied()));
+    LazyLock::new(|| collect_rows(Side::Topic, topic::ROWS.iter().copied()));
 static PRODUCER: LazyLock<Vec<Row>> = LazyLock::new(|| client_rows(Side::Producer, producer::ROWS));
 static CONSUMER: LazyLock<Vec<Row>> = LazyLock::new(|| client_rows(Side::Consumer, consumer::ROWS));
 static GROUP: LazyLock<Vec<Row>> =
-    LazyLock::new(|| gathered(Side::Group, group::ROWS.iter().copied()));
+    LazyLock::new(|| collect_rows(Side::Group, group::ROWS.iter().copied()));
 
 /// Returns a client's own settings, those of all clients, and those that clients share with brokers.
 fn client_rows(side: Side, own: &[Row]) -> Vec<Row> {
     // `Served` applies only to brokers; simulated clients implement none of these.
     let shared = shared::ROWS.iter().map(|row| Row { support: Support::NotModelled, ..*row });
-    gathered(side, client::ROWS.iter().chain(own).copied().chain(shared))
+    collect_rows(side, client::ROWS.iter().chain(own).copied().chain(shared))
 }
 
-fn gathered(side: Side, rows: impl Iterator<Item = Row>) -> Vec<Row> {
+fn collect_rows(side: Side, rows: impl Iterator<Item = Row>) -> Vec<Row> {
     let mut rows: Vec<_> = rows.map(|row| Row { side, ..row }).collect();
     rows.sort_by_key(|row| row.name);
     rows

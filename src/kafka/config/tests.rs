@@ -19,7 +19,7 @@ fn view(settings: &Settings) -> String {
         Side::Group => String::new(),
         Side::Topic => {
             let broker = BrokerConfig::from_settings(&Settings::new(Side::Broker)).unwrap();
-            format!("{:?}", broker.topic_defaults.over(settings))
+            format!("{:?}", broker.topic_defaults.with_overrides(settings))
         }
     }
 }

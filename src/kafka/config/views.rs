@@ -27,5 +27,5 @@ pub use producer::{
     TransactionProtocol,
 };
 pub use share::{ShareConfig, ShareConsumerConfig, ShareGroupConfig, ShareReset};
-pub use topic::{CleanupPolicy, SMALLEST_SEGMENT, TopicConfig};
+pub use topic::{CleanupPolicy, MIN_SEGMENT_BYTES, TopicConfig};
 pub use transaction::TransactionConfig;

@@ -13,8 +13,8 @@ use retrial_security::{
 };
 
 use super::{
-    Choices, Controller, ControllerResponse, Effect, Refusal, Request, refuse, state::Decision,
-    topics::draw_id, wire,
+    Controller, ControllerResponse, Effect, RandomSeed, Rejection, Request, reject,
+    state::ControllerResult, topics::generate_id, wire,
 };
 use crate::prelude::*;
 
@@ -29,10 +29,10 @@ impl Controller {
         &mut self,
         now: Instant,
         request: Request<CreateAclsRequest>,
-        choices: Choices,
+        seed: RandomSeed,
         effects: &mut Vec<Effect>,
     ) {
-        let mut random = choices.stream();
+        let mut random = seed.stream();
         let mut records = Vec::new();
         // ACLs added by this request, which are not in the image yet.
         let mut new: Vec<Acl> = Vec::new();
@@ -40,36 +40,36 @@ impl Controller {
             let result = AclCreationResult::default();
             match acl(creation).and_then(|acl| self.check_host(&acl.host).map(|()| acl)) {
                 Ok(_) if records.len() == MAX_RECORDS => {
-                    refused(result, ResponseError::PolicyViolation, too_many())
+                    rejected(result, ResponseError::PolicyViolation, too_many())
                 }
                 Ok(acl) => {
                     if !self.image.acls().contains(&acl) && !new.contains(&acl) {
                         new.push(acl.clone());
-                        records.push(MetadataRecord::Acl { id: draw_id(&mut random), acl });
+                        records.push(MetadataRecord::Acl { id: generate_id(&mut random), acl });
                     }
                     result
                 }
-                Err((code, message)) => refused(result, code, message),
+                Err((code, message)) => rejected(result, code, message),
             }
         });
         let response = CreateAclsResponse::default().with_results(results.collect());
         let response = ControllerResponse::CreateAcls(response);
-        self.decide(now, request.token, Decision { records, response }, effects);
+        self.write_and_reply(now, request.token, ControllerResult { records, response }, effects);
     }
 
     /// Checks the host of a new entry (`AclControlManager.validateHostPattern`).
-    fn check_host(&self, host: &str) -> Result<(), Refusal> {
+    fn check_host(&self, host: &str) -> Result<(), Rejection> {
         let level = self.image.features().get(METADATA_VERSION).copied().unwrap_or_default();
         if host.is_empty() {
-            refuse(ResponseError::InvalidRequest, "Host pattern cannot be null or empty")
+            reject(ResponseError::InvalidRequest, "Host pattern cannot be null or empty")
         } else if !host.contains('/') {
             Ok(())
         } else if level < SUBNETS_SINCE {
             let message =
                 "CIDR-based ACL host patterns require metadata version 4.4-IV1 or higher.";
-            refuse(ResponseError::UnsupportedVersion, message)
+            reject(ResponseError::UnsupportedVersion, message)
         } else if Subnet::parse(host).is_none() {
-            refuse(ResponseError::InvalidRequest, format!("Invalid CIDR notation '{host}'"))
+            reject(ResponseError::InvalidRequest, format!("Invalid CIDR notation '{host}'"))
         } else {
             Ok(())
         }
@@ -84,9 +84,9 @@ impl Controller {
     ) {
         // Two filters may match the same ACL.
         let mut removed: SortedMap<Uuid, MetadataRecord> = SortedMap::new();
-        let results = request.body.filters.iter().map(|asked| {
+        let results = request.body.filters.iter().map(|requested| {
             let result = DeleteAclsFilterResult::default();
-            match self.remove_matching(asked, &mut removed) {
+            match self.remove_matching(requested, &mut removed) {
                 Ok(matching) => result.with_error_message(None).with_matching_acls(matching),
                 Err((code, message)) => result
                     .with_error_code(code.code())
@@ -96,19 +96,19 @@ impl Controller {
         let response = DeleteAclsResponse::default().with_filter_results(results.collect());
         let records = removed.into_values().collect();
         let response = ControllerResponse::DeleteAcls(response);
-        self.decide(now, request.token, Decision { records, response }, effects);
+        self.write_and_reply(now, request.token, ControllerResult { records, response }, effects);
     }
 
     /// Adds removal records for the ACLs that match one filter, and returns these ACLs.
     fn remove_matching(
         &self,
-        asked: &DeleteAclsFilter,
+        requested: &DeleteAclsFilter,
         removed: &mut SortedMap<Uuid, MetadataRecord>,
-    ) -> Result<Vec<DeleteAclsMatchingAcl>, Refusal> {
-        let filter = filter(asked)?;
+    ) -> Result<Vec<DeleteAclsMatchingAcl>, Rejection> {
+        let filter = filter(requested)?;
         let found: Vec<_> = self.image.acls().matching(&filter).collect();
         if removed.len() + found.len() > MAX_RECORDS {
-            return refuse(ResponseError::PolicyViolation, too_many());
+            return reject(ResponseError::PolicyViolation, too_many());
         }
         removed.extend(found.iter().map(|(id, _)| (*id, MetadataRecord::RemoveAcl { id: *id })));
         Ok(found.into_iter().map(|(_, acl)| deleted(acl)).collect())
@@ -119,12 +119,12 @@ fn too_many() -> String {
     format!("Cannot change more than {MAX_RECORDS} acls in a single request.")
 }
 
-fn refused(result: AclCreationResult, code: ResponseError, message: String) -> AclCreationResult {
+fn rejected(result: AclCreationResult, code: ResponseError, message: String) -> AclCreationResult {
     result.with_error_code(code.code()).with_error_message(Some(wire::text(message)))
 }
 
 /// Validates an entry of CreateAcls (`AclControlManager.validateNewAcl`).
-fn acl(creation: &AclCreation) -> Result<Acl, Refusal> {
+fn acl(creation: &AclCreation) -> Result<Acl, Rejection> {
     let acl = Acl {
         resource_type: ResourceType::from_code(creation.resource_type)
             .ok_or_else(|| invalid_code("resourceType", creation.resource_type))?,
@@ -140,10 +140,10 @@ fn acl(creation: &AclCreation) -> Result<Acl, Refusal> {
     };
     if acl.resource_type == ResourceType::Cluster && acl.resource_name != CLUSTER_NAME {
         let message = format!("The only valid name for the CLUSTER resource is {CLUSTER_NAME}");
-        return refuse(ResponseError::InvalidRequest, message);
+        return reject(ResponseError::InvalidRequest, message);
     }
     if acl.resource_name.is_empty() {
-        return refuse(ResponseError::InvalidRequest, "Invalid empty resource name");
+        return reject(ResponseError::InvalidRequest, "Invalid empty resource name");
     }
     if !acl.principal.contains(':') {
         let message = format!(
@@ -151,33 +151,33 @@ fn acl(creation: &AclCreation) -> Result<Acl, Refusal> {
              principal name)",
             acl.principal
         );
-        return refuse(ResponseError::InvalidRequest, message);
+        return reject(ResponseError::InvalidRequest, message);
     }
     Ok(acl)
 }
 
-fn invalid_code(what: &str, code: i8) -> Refusal {
+fn invalid_code(what: &str, code: i8) -> Rejection {
     (ResponseError::InvalidRequest, format!("Invalid {what} {code}"))
 }
 
 /// Validates a filter of DeleteAcls (`AclControlManager.validateFilter`).
-fn filter(asked: &DeleteAclsFilter) -> Result<AclFilter, Refusal> {
+fn filter(requested: &DeleteAclsFilter) -> Result<AclFilter, Rejection> {
     Ok(AclFilter {
-        resource_type: Choice::from_code(asked.resource_type_filter, ResourceType::from_code)
+        resource_type: Choice::from_code(requested.resource_type_filter, ResourceType::from_code)
             .ok_or_else(|| unknown("patternFilter"))?,
-        resource_name: asked.resource_name_filter.as_ref().map(ToString::to_string),
-        pattern_type: PatternChoice::from_code(asked.pattern_type_filter)
+        resource_name: requested.resource_name_filter.as_ref().map(ToString::to_string),
+        pattern_type: PatternChoice::from_code(requested.pattern_type_filter)
             .ok_or_else(|| unknown("patternFilter"))?,
-        principal: asked.principal_filter.as_ref().map(ToString::to_string),
-        host: asked.host_filter.as_ref().map(ToString::to_string),
-        operation: Choice::from_code(asked.operation, Operation::from_code)
+        principal: requested.principal_filter.as_ref().map(ToString::to_string),
+        host: requested.host_filter.as_ref().map(ToString::to_string),
+        operation: Choice::from_code(requested.operation, Operation::from_code)
             .ok_or_else(|| unknown("entryFilter"))?,
-        permission: Choice::from_code(asked.permission_type, Permission::from_code)
+        permission: Choice::from_code(requested.permission_type, Permission::from_code)
             .ok_or_else(|| unknown("entryFilter"))?,
     })
 }
 
-fn unknown(what: &str) -> Refusal {
+fn unknown(what: &str) -> Rejection {
     (ResponseError::InvalidRequest, format!("Unknown {what}."))
 }
 

@@ -16,17 +16,17 @@ use retrial_metadata::LeaderRecoveryState;
 
 use super::{
     AlterPartitionBrokerEpoch, Controller, ControllerResponse, Effect, Request,
-    isr_updates::change_record, partition_change::Election, state::Decision, wire,
+    isr_updates::change_record, partition_change::Election, state::ControllerResult, wire,
 };
 use crate::prelude::*;
 
 /// The ISR that a leader proposes, with the broker epoch in which it saw each member in sync.
-struct WantedIsr {
+struct ProposedIsr {
     members: Vec<(BrokerId, BrokerEpoch)>,
     recovery: LeaderRecoveryState,
 }
 
-impl WantedIsr {
+impl ProposedIsr {
     /// Parses a proposal; `None` if the recovery state is invalid. Version 2 of the request has no broker epochs.
     fn of(data: &PartitionData) -> Option<Self> {
         let plain = data.new_isr.iter().map(|id| (wire::broker(*id), BrokerEpoch::NONE));
@@ -35,7 +35,7 @@ impl WantedIsr {
             .iter()
             .map(|state| (wire::broker(state.broker_id), BrokerEpoch(state.broker_epoch)));
         let recovery = LeaderRecoveryState::from_code(data.leader_recovery_state)?;
-        Some(WantedIsr { members: plain.chain(with_epochs).collect(), recovery })
+        Some(ProposedIsr { members: plain.chain(with_epochs).collect(), recovery })
     }
 
     fn ids(&self) -> Vec<BrokerId> {
@@ -66,25 +66,25 @@ impl Controller {
             }
         };
         let response = ControllerResponse::AlterPartition(response);
-        self.decide(now, request.token, Decision { records, response }, effects);
+        self.write_and_reply(now, request.token, ControllerResult { records, response }, effects);
     }
 
     fn alter_topic(
         &self,
         leader: BrokerId,
-        asked: &TopicData,
+        requested: &TopicData,
         records: &mut Vec<MetadataRecord>,
     ) -> TopicAnswer {
-        let topic = self.image.topic_by_id(asked.topic_id);
-        let partitions = asked.partitions.iter().map(|data| {
+        let topic = self.image.topic_by_id(requested.topic_id);
+        let partitions = requested.partitions.iter().map(|data| {
             let altered = match topic {
                 None => Err(ResponseError::UnknownTopicId),
                 Some(topic) => self.alter_partition(leader, topic, data, records),
             };
-            let answer = PartitionAnswer::default().with_partition_index(data.partition_index);
+            let result = PartitionAnswer::default().with_partition_index(data.partition_index);
             match altered {
-                Err(code) => answer.with_error_code(code.code()),
-                Ok(partition) => answer
+                Err(code) => result.with_error_code(code.code()),
+                Ok(partition) => result
                     .with_leader_id(WireBrokerId(partition.leader.0))
                     .with_leader_epoch(partition.leader_epoch.0)
                     .with_isr(wire::wire_brokers(&partition.isr))
@@ -92,7 +92,9 @@ impl Controller {
                     .with_partition_epoch(partition.partition_epoch.0),
             }
         });
-        TopicAnswer::default().with_topic_id(asked.topic_id).with_partitions(partitions.collect())
+        TopicAnswer::default()
+            .with_topic_id(requested.topic_id)
+            .with_partitions(partitions.collect())
     }
 
     fn alter_partition(
@@ -106,17 +108,17 @@ impl Controller {
         let partition =
             topic.partitions.get(&index).ok_or(ResponseError::UnknownTopicOrPartition)?;
         check_epochs(leader, partition, data)?;
-        let wanted = WantedIsr::of(data).ok_or(ResponseError::InvalidRequest)?;
-        check_isr(partition, &wanted)?;
-        if wanted.members.iter().any(|(id, epoch)| !self.may_be_in_sync(*id, *epoch)) {
+        let proposed = ProposedIsr::of(data).ok_or(ResponseError::InvalidRequest)?;
+        check_isr(partition, &proposed)?;
+        if proposed.members.iter().any(|(id, epoch)| !self.may_be_in_sync(*id, *epoch)) {
             return Err(ResponseError::IneligibleReplica);
         }
         let mut change = self.change(topic, partition);
         if self.is_unclean_allowed(topic) {
             change.election = Election::Unclean;
         }
-        change.isr = wanted.ids();
-        change.recovery = wanted.recovery;
+        change.isr = proposed.ids();
+        change.recovery = proposed.recovery;
         let mut altered = PartitionImage::clone(partition);
         if let Some(record) = change_record(topic, index, change) {
             if let MetadataRecord::PartitionChange { change, .. } = &record {
@@ -165,14 +167,14 @@ fn check_epochs(
 }
 
 /// Checks that the proposed ISR is possible for the partition.
-fn check_isr(partition: &PartitionImage, wanted: &WantedIsr) -> Result<(), ResponseError> {
-    let isr = wanted.ids();
+fn check_isr(partition: &PartitionImage, proposed: &ProposedIsr) -> Result<(), ResponseError> {
+    let isr = proposed.ids();
     let different: SortedSet<_> = isr.iter().collect();
-    let is_recovering = wanted.recovery == LeaderRecoveryState::Recovering;
-    let makes_sense = different.len() == isr.len()
+    let is_recovering = proposed.recovery == LeaderRecoveryState::Recovering;
+    let is_valid = different.len() == isr.len()
         && isr.iter().all(|id| partition.replicas.contains(id))
         && isr.contains(&partition.leader)
         && !(is_recovering && isr.len() > 1)
         && !(is_recovering && partition.recovery == LeaderRecoveryState::Recovered);
-    if makes_sense { Ok(()) } else { Err(ResponseError::InvalidRequest) }
+    if is_valid { Ok(()) } else { Err(ResponseError::InvalidRequest) }
 }

@@ -2,7 +2,7 @@
 
 use retrial_config::{Kind, Side, find};
 
-use super::{Refusal, refuse};
+use super::{Rejection, reject};
 use crate::prelude::*;
 
 /// A requested change of a topic's or node's settings.
@@ -61,7 +61,7 @@ pub fn altered(
     side: Side,
     present: &SortedMap<String, String>,
     change: &ConfigChange,
-) -> Result<SortedMap<String, String>, Refusal> {
+) -> Result<SortedMap<String, String>, Rejection> {
     let adjustments = match change {
         ConfigChange::Replace(settings) => return Ok(settings.clone()),
         ConfigChange::Adjust(adjustments) => adjustments,
@@ -100,11 +100,11 @@ fn list(
     operation: &str,
     name: &str,
     present: &SortedMap<String, String>,
-) -> Result<Vec<String>, Refusal> {
+) -> Result<Vec<String>, Rejection> {
     let row = find(side, name).filter(|row| matches!(row.kind, Kind::List(_)));
     let Some(row) = row else {
         let message = format!("Can't {operation} to key {name} because its type is not LIST.");
-        return refuse(ResponseError::InvalidConfig, message);
+        return reject(ResponseError::InvalidConfig, message);
     };
     let text = present.get(name).map_or(row.default, String::as_str);
     Ok(text.split(',').filter(|part| !part.is_empty()).map(str::to_owned).collect())
@@ -171,10 +171,10 @@ mod tests {
     #[test]
     fn a_replacement_removes_the_settings_that_it_does_not_name() {
         let present = map(&[("retention.ms", "5".to_owned()), ("flush.ms", "6".to_owned())]);
-        let wanted = map(&[("flush.ms", "7".to_owned())]);
+        let target = map(&[("flush.ms", "7".to_owned())]);
         assert_eq!(
-            altered(Side::Topic, &present, &ConfigChange::Replace(wanted.clone())),
-            Ok(wanted)
+            altered(Side::Topic, &present, &ConfigChange::Replace(target.clone())),
+            Ok(target)
         );
         let kept = ConfigChange::Adjust(map(&[("retention.ms", Adjustment::Delete)]));
         assert_eq!(altered(Side::Topic, &present, &kept), Ok(map(&[("flush.ms", "6".to_owned())])));

@@ -16,8 +16,8 @@ use kafka_protocol::messages::{
 use retrial_config::{ConsumerGroupSettings, Settings, Side};
 
 use super::{
-    Adjustment, ConfigChange, Controller, ControllerConfig, ControllerResponse, Effect, Refusal,
-    Request, altered, changed_settings, check_topic_name, refuse, state::Decision, wire,
+    Adjustment, ConfigChange, Controller, ControllerConfig, ControllerResponse, Effect, Rejection,
+    Request, altered, changed_settings, check_topic_name, reject, state::ControllerResult, wire,
 };
 use crate::prelude::*;
 
@@ -33,25 +33,25 @@ struct ConfigResourceName {
 fn check_dead_letters(
     before: &SortedMap<String, String>,
     after: &SortedMap<String, String>,
-) -> Result<(), Refusal> {
+) -> Result<(), Rejection> {
     const NAME: &str = "errors.deadletterqueue.topic.name";
     if after.get(NAME).is_none_or(|topic| topic.is_empty() || before.get(NAME) == Some(topic)) {
         return Ok(());
     }
     let message = format!("{NAME} is not supported: records that are given up go to no topic.");
-    refuse(ResponseError::InvalidConfig, message)
+    reject(ResponseError::InvalidConfig, message)
 }
 
 /// Validates a topic's overrides on top of the broker's defaults. Only simulated trials allow very small segments.
 pub(crate) fn check_topic_settings(
     given: &[(String, Option<String>)],
     config: &ControllerConfig,
-) -> Result<(), Refusal> {
+) -> Result<(), Rejection> {
     let without: Vec<_> = given.iter().filter(|(_, value)| value.is_none()).collect();
     if !without.is_empty() {
         let names: Vec<_> = without.iter().map(|(name, _)| name.as_str()).collect();
         let message = format!("Null value not supported for topic configs: {}", names.join(","));
-        return refuse(ResponseError::InvalidConfig, message);
+        return reject(ResponseError::InvalidConfig, message);
     }
     let pairs = given.iter().filter_map(|(name, value)| Some((name.as_str(), value.as_deref()?)));
     let settings = Settings::from_request(Side::Topic, pairs)
@@ -63,16 +63,16 @@ pub(crate) fn check_topic_settings(
             settings.int(SEGMENT),
             config.smallest_segment
         );
-        return refuse(ResponseError::InvalidConfig, message);
+        return reject(ResponseError::InvalidConfig, message);
     }
     if settings.boolean("remote.storage.enable") {
         let message = "Tiered Storage functionality is disabled in the broker. Topic cannot be configured with remote \
                        log storage.";
-        return refuse(ResponseError::InvalidConfig, message);
+        return reject(ResponseError::InvalidConfig, message);
     }
-    if let Err(errors) = config.broker.topic_defaults.over(&settings) {
+    if let Err(errors) = config.broker.topic_defaults.with_overrides(&settings) {
         let errors: Vec<_> = errors.iter().map(ToString::to_string).collect();
-        return refuse(ResponseError::InvalidConfig, errors.join("; "));
+        return reject(ResponseError::InvalidConfig, errors.join("; "));
     }
     Ok(())
 }
@@ -85,11 +85,11 @@ impl Controller {
         request: Request<AlterConfigsRequest>,
         effects: &mut Vec<Effect>,
     ) {
-        let asked = request.body.resources.iter().map(|resource| {
+        let requested = request.body.resources.iter().map(|resource| {
             let name = resource_name(resource.resource_type, &resource.resource_name);
             (name, replacement(resource))
         });
-        let (records, results) = self.alter(asked.collect(), request.body.validate_only);
+        let (records, results) = self.alter(requested.collect(), request.body.validate_only);
         let responses = results.into_iter().map(|(resource, result)| {
             let (code, message) = code_and_message(result);
             AlterConfigsResourceResponse::default()
@@ -100,7 +100,7 @@ impl Controller {
         });
         let response = AlterConfigsResponse::default().with_responses(responses.collect());
         let response = ControllerResponse::AlterConfigs(response);
-        self.decide(now, request.token, Decision { records, response }, effects);
+        self.write_and_reply(now, request.token, ControllerResult { records, response }, effects);
     }
 
     /// Handles IncrementalAlterConfigs, which changes individual settings.
@@ -110,11 +110,11 @@ impl Controller {
         request: Request<IncrementalAlterConfigsRequest>,
         effects: &mut Vec<Effect>,
     ) {
-        let asked = request.body.resources.iter().map(|resource| {
+        let requested = request.body.resources.iter().map(|resource| {
             let name = resource_name(resource.resource_type, &resource.resource_name);
             (name, adjustments(resource))
         });
-        let (records, results) = self.alter(asked.collect(), request.body.validate_only);
+        let (records, results) = self.alter(requested.collect(), request.body.validate_only);
         let responses = results.into_iter().map(|(resource, result)| {
             let (code, message) = code_and_message(result);
             IncrementalResponse::default()
@@ -126,23 +126,23 @@ impl Controller {
         let response = ControllerResponse::IncrementalAlterConfigs(
             IncrementalAlterConfigsResponse::default().with_responses(responses.collect()),
         );
-        self.decide(now, request.token, Decision { records, response }, effects);
+        self.write_and_reply(now, request.token, ControllerResult { records, response }, effects);
     }
 
     #[expect(clippy::type_complexity, reason = "each resource with its result, in order")]
     fn alter(
         &self,
-        asked: Vec<(ConfigResourceName, Result<ConfigChange, Refusal>)>,
+        requested: Vec<(ConfigResourceName, Result<ConfigChange, Rejection>)>,
         validate_only: bool,
-    ) -> (Vec<MetadataRecord>, Vec<(ConfigResourceName, Result<(), Refusal>)>) {
+    ) -> (Vec<MetadataRecord>, Vec<(ConfigResourceName, Result<(), Rejection>)>) {
         let mut times: BTreeMap<ConfigResourceName, usize> = BTreeMap::new();
-        for (resource, _) in &asked {
+        for (resource, _) in &requested {
             *times.entry(resource.clone()).or_default() += 1;
         }
         let mut records = Vec::new();
-        let results = asked.into_iter().map(|(resource, change)| {
+        let results = requested.into_iter().map(|(resource, change)| {
             let result = if times[&resource] > 1 {
-                refuse(ResponseError::InvalidRequest, "Each resource must appear at most once.")
+                reject(ResponseError::InvalidRequest, "Each resource must appear at most once.")
             } else {
                 change.and_then(|change| self.alter_resource(&resource, &change))
             };
@@ -157,7 +157,7 @@ impl Controller {
         &self,
         resource: &ConfigResourceName,
         change: &ConfigChange,
-    ) -> Result<Vec<MetadataRecord>, Refusal> {
+    ) -> Result<Vec<MetadataRecord>, Rejection> {
         let resource = self.resource(resource)?;
         let none = SortedMap::new();
         let before = self.image.config(&resource).unwrap_or(&none);
@@ -189,9 +189,9 @@ impl Controller {
     }
 
     /// Returns the resource in the request, if it is valid (`ControllerConfigurationValidator`).
-    fn resource(&self, asked: &ConfigResourceName) -> Result<ConfigResource, Refusal> {
-        let name = asked.name.as_str();
-        let problem = match asked.kind {
+    fn resource(&self, requested: &ConfigResourceName) -> Result<ConfigResource, Rejection> {
+        let name = requested.name.as_str();
+        let problem = match requested.kind {
             2 if name.is_empty() => "Default topic resources are not allowed.".to_owned(),
             2 => {
                 check_topic_name(name)?;
@@ -209,7 +209,7 @@ impl Controller {
             kind @ (8 | 16) => format!("Unsupported resource type: {kind}"),
             kind => format!("Unknown resource type {kind}"),
         };
-        refuse(ResponseError::InvalidRequest, problem)
+        reject(ResponseError::InvalidRequest, problem)
     }
 
     /// While eligible leader replicas are enabled (KIP-966), rejects changing `min.insync.replicas` for a single
@@ -219,7 +219,7 @@ impl Controller {
         node: &str,
         before: &SortedMap<String, String>,
         after: &SortedMap<String, String>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         const NAME: &str = "min.insync.replicas";
         let level = self.image.features().get("eligible.leader.replicas.version");
         let before = before.get(NAME);
@@ -234,18 +234,18 @@ impl Controller {
             }
             _ => return Ok(()),
         };
-        refuse(ResponseError::InvalidConfig, problem)
+        reject(ResponseError::InvalidConfig, problem)
     }
 
-    fn check_presence(&self, resource: &ConfigResource) -> Result<(), Refusal> {
+    fn check_presence(&self, resource: &ConfigResource) -> Result<(), Rejection> {
         match resource {
             ConfigResource::Topic(name) if self.image.topic(name.as_str()).is_none() => {
                 let message = format!("The topic '{name}' does not exist.");
-                refuse(ResponseError::UnknownTopicOrPartition, message)
+                reject(ResponseError::UnknownTopicOrPartition, message)
             }
             ConfigResource::Broker(node) if !node.is_empty() && !self.is_node(node) => {
                 let message = format!("No node with id {node} found.");
-                refuse(ResponseError::BrokerIdNotRegistered, message)
+                reject(ResponseError::BrokerIdNotRegistered, message)
             }
             _ => Ok(()),
         }
@@ -282,9 +282,9 @@ impl Controller {
             .dynamic_setting(topic, "min.insync.replicas")
             .and_then(|value| value.trim().parse::<usize>().ok());
         let default = self.config.broker.topic_defaults.min_insync_replicas;
-        let wanted = given.unwrap_or_else(|| usize::try_from(default).unwrap_or(1));
+        let target = given.unwrap_or_else(|| usize::try_from(default).unwrap_or(1));
         let replicas = topic.partitions.values().next().map_or(1, |first| first.replicas.len());
-        wanted.min(replicas)
+        target.min(replicas)
     }
 }
 
@@ -292,7 +292,7 @@ fn resource_name(kind: i8, name: &StrBytes) -> ConfigResourceName {
     ConfigResourceName { kind, name: name.clone() }
 }
 
-fn code_and_message(result: Result<(), Refusal>) -> (i16, Option<StrBytes>) {
+fn code_and_message(result: Result<(), Rejection>) -> (i16, Option<StrBytes>) {
     match result {
         Ok(()) => (0, None),
         Err((code, message)) => (code.code(), Some(wire::text(message))),
@@ -300,46 +300,46 @@ fn code_and_message(result: Result<(), Refusal>) -> (i16, Option<StrBytes>) {
 }
 
 /// Rejects a request that names a setting twice.
-fn check_repeated<'a>(names: impl Iterator<Item = &'a StrBytes> + Clone) -> Result<(), Refusal> {
+fn check_repeated<'a>(names: impl Iterator<Item = &'a StrBytes> + Clone) -> Result<(), Rejection> {
     let different: SortedSet<_> = names.clone().collect();
     if different.len() == names.count() {
         return Ok(());
     }
-    refuse(ResponseError::InvalidRequest, "Error due to duplicate config keys")
+    reject(ResponseError::InvalidRequest, "Error due to duplicate config keys")
 }
 
 /// Returns the change that AlterConfigs requests for one resource.
-pub fn replacement(asked: &AlterConfigsResource) -> Result<ConfigChange, Refusal> {
-    check_repeated(asked.configs.iter().map(|config| &config.name))?;
-    let given = asked.configs.iter().map(|config| {
+pub fn replacement(requested: &AlterConfigsResource) -> Result<ConfigChange, Rejection> {
+    check_repeated(requested.configs.iter().map(|config| &config.name))?;
+    let given = requested.configs.iter().map(|config| {
         let value = given_value(&config.name, config.value.as_ref())?;
         Ok((config.name.to_string(), value))
     });
-    Ok(ConfigChange::Replace(given.collect::<Result<_, Refusal>>()?))
+    Ok(ConfigChange::Replace(given.collect::<Result<_, Rejection>>()?))
 }
 
 /// Returns the change that IncrementalAlterConfigs requests for one resource.
-pub fn adjustments(asked: &IncrementalResource) -> Result<ConfigChange, Refusal> {
-    check_repeated(asked.configs.iter().map(|config| &config.name))?;
+pub fn adjustments(requested: &IncrementalResource) -> Result<ConfigChange, Rejection> {
+    check_repeated(requested.configs.iter().map(|config| &config.name))?;
     let given =
-        asked.configs.iter().map(|config| Ok((config.name.to_string(), adjustment(config)?)));
-    Ok(ConfigChange::Adjust(given.collect::<Result<_, Refusal>>()?))
+        requested.configs.iter().map(|config| Ok((config.name.to_string(), adjustment(config)?)));
+    Ok(ConfigChange::Adjust(given.collect::<Result<_, Rejection>>()?))
 }
 
-fn given_value(name: &StrBytes, value: Option<&StrBytes>) -> Result<String, Refusal> {
+fn given_value(name: &StrBytes, value: Option<&StrBytes>) -> Result<String, Rejection> {
     value.map(ToString::to_string).ok_or_else(|| {
         (ResponseError::InvalidRequest, format!("Null value not supported for : {name}"))
     })
 }
 
 /// Converts an operation by its number in `AlterConfigOp.OpType`.
-fn adjustment(config: &AlterableConfig) -> Result<Adjustment, Refusal> {
+fn adjustment(config: &AlterableConfig) -> Result<Adjustment, Rejection> {
     let value = config.value.as_ref();
     match config.config_operation {
         0 => Ok(Adjustment::Set(given_value(&config.name, value)?)),
         1 => Ok(Adjustment::Delete),
         2 => Ok(Adjustment::Append(given_value(&config.name, value)?)),
         3 => Ok(Adjustment::Subtract(given_value(&config.name, value)?)),
-        other => refuse(ResponseError::InvalidRequest, format!("Unknown operations type {other}")),
+        other => reject(ResponseError::InvalidRequest, format!("Unknown operations type {other}")),
     }
 }

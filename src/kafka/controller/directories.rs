@@ -11,7 +11,7 @@ use kafka_protocol::messages::{
 use super::{
     Controller, ControllerResponse, Effect, Request,
     isr_updates::{BrokerChange, change_record},
-    state::Decision,
+    state::ControllerResult,
     wire,
 };
 use crate::prelude::*;
@@ -40,8 +40,8 @@ impl Controller {
             Err((code, _)) => response.with_error_code(code.code()),
             Ok(broker) => {
                 let mut directories = Vec::with_capacity(body.directories.len());
-                for asked in &body.directories {
-                    directories.push(self.assign_to(broker, asked, &mut assigned));
+                for requested in &body.directories {
+                    directories.push(self.assign_to(broker, requested, &mut assigned));
                 }
                 response.with_directories(directories)
             }
@@ -52,35 +52,35 @@ impl Controller {
             records.extend(self.isr_update(BrokerChange::Gone(id), topic, index));
         }
         let response = ControllerResponse::AssignReplicas(response);
-        self.decide(now, request.token, Decision { records, response }, effects);
+        self.write_and_reply(now, request.token, ControllerResult { records, response }, effects);
     }
 
     fn assign_to(
         &self,
         broker: &BrokerRegistration,
-        asked: &DirectoryAsked,
+        requested: &DirectoryAsked,
         assigned: &mut Assigned,
     ) -> DirectoryData {
-        let directory = asked.id;
+        let directory = requested.id;
         let is_online = broker.has_online_directory(directory);
         let mut topics = Vec::new();
-        for TopicAsked { topic_id, partitions, .. } in &asked.topics {
-            let mut answers = Vec::new();
+        for TopicAsked { topic_id, partitions, .. } in &requested.topics {
+            let mut results = Vec::new();
             for partition in partitions {
                 let index = partition.partition_index;
-                let answer = PartitionData::default().with_partition_index(index);
-                answers.push(match self.assignment(broker.id, directory, *topic_id, index) {
-                    Err(code) => answer.with_error_code(code.code()),
+                let result = PartitionData::default().with_partition_index(index);
+                results.push(match self.assignment(broker.id, directory, *topic_id, index) {
+                    Err(code) => result.with_error_code(code.code()),
                     Ok(record) => {
                         assigned.records.extend(record);
                         if !is_online {
                             assigned.offline.push((*topic_id, index));
                         }
-                        answer
+                        result
                     }
                 });
             }
-            topics.push(TopicData::default().with_topic_id(*topic_id).with_partitions(answers));
+            topics.push(TopicData::default().with_topic_id(*topic_id).with_partitions(results));
         }
         DirectoryData::default().with_id(directory).with_topics(topics)
     }

@@ -35,18 +35,18 @@ impl<R> Request<R> {
 
 /// The seed for a request's random choices (replica placement, topic and ACL ids). The shell generates one per request.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Choices(pub u64);
+pub struct RandomSeed(pub u64);
 
-impl Choices {
+impl RandomSeed {
     pub(super) fn stream(self) -> ChaCha8Rng {
         ChaCha8Rng::seed_from_u64(self.0)
     }
 }
 
 /// An error code with its message for the client.
-pub type Refusal = (ResponseError, String);
+pub type Rejection = (ResponseError, String);
 
-pub(crate) fn refuse<T>(code: ResponseError, message: impl Into<String>) -> Result<T, Refusal> {
+pub(crate) fn reject<T>(code: ResponseError, message: impl Into<String>) -> Result<T, Rejection> {
     Err((code, message.into()))
 }
 
@@ -55,15 +55,15 @@ pub(crate) fn refuse<T>(code: ResponseError, message: impl Into<String>) -> Resu
 #[derive(Clone, Default)]
 pub struct PartitionQuota(Option<Arc<Decide>>);
 
-type Decide = dyn Fn(usize) -> Result<(), Refusal> + Send + Sync;
+type Decide = dyn Fn(usize) -> Result<(), Rejection> + Send + Sync;
 
 impl PartitionQuota {
     /// `decide` receives the number of partitions to create or delete, and may reject them.
-    pub fn new(decide: impl Fn(usize) -> Result<(), Refusal> + Send + Sync + 'static) -> Self {
+    pub fn new(decide: impl Fn(usize) -> Result<(), Rejection> + Send + Sync + 'static) -> Self {
         PartitionQuota(Some(Arc::new(decide)))
     }
 
-    pub(super) fn take(&self, partitions: usize) -> Result<(), Refusal> {
+    pub(super) fn take(&self, partitions: usize) -> Result<(), Rejection> {
         match &self.0 {
             Some(decide) => decide(partitions),
             None => Ok(()),
@@ -94,7 +94,7 @@ pub enum Effect {
 }
 
 /// Defines [`ControllerResponse`], and its conversions to and from each response message.
-macro_rules! answers {
+macro_rules! responses {
     ($($kind:ident($answer:ty),)+) => {
         /// The response to a request, as one of Kafka's messages.
         #[derive(Clone, PartialEq, Debug)]
@@ -122,7 +122,7 @@ macro_rules! answers {
     };
 }
 
-answers! {
+responses! {
     Registration(BrokerRegistrationResponse),
     Heartbeat(BrokerHeartbeatResponse),
     Unregistration(UnregisterBrokerResponse),

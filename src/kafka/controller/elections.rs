@@ -3,8 +3,8 @@
 use kafka_protocol::messages::elect_leaders_response::{PartitionResult, ReplicaElectionResult};
 
 use super::{
-    Controller, ControllerResponse, Effect, Refusal, Request, isr_updates::change_record,
-    partition_change::Election, refuse, state::Decision, wire,
+    Controller, ControllerResponse, Effect, Rejection, Request, isr_updates::change_record,
+    partition_change::Election, reject, state::ControllerResult, wire,
 };
 use crate::prelude::*;
 
@@ -23,32 +23,32 @@ impl Controller {
         request: Request<ElectLeadersRequest>,
         effects: &mut Vec<Effect>,
     ) {
-        let wanted = match request.body.election_type {
+        let election_type = match request.body.election_type {
             0 => Ok(ElectionType::Preferred),
             1 => Ok(ElectionType::Unclean),
             other => {
-                refuse(ResponseError::InvalidRequest, format!("Unknown election type {other}"))
+                reject(ResponseError::InvalidRequest, format!("Unknown election type {other}"))
             }
         };
         let mut records = Vec::new();
-        let results = self.elect_leaders(&wanted, &request.body, &mut records);
+        let results = self.elect_leaders(&election_type, &request.body, &mut records);
         let response = ElectLeadersResponse::default()
-            .with_error_code(wanted.map_or_else(|(code, _)| code.code(), |_| 0))
+            .with_error_code(election_type.map_or_else(|(code, _)| code.code(), |_| 0))
             .with_replica_election_results(results);
         let response = ControllerResponse::ElectLeaders(response);
-        self.decide(now, request.token, Decision { records, response }, effects);
+        self.write_and_reply(now, request.token, ControllerResult { records, response }, effects);
     }
 
     fn elect_leaders(
         &self,
-        wanted: &Result<ElectionType, Refusal>,
+        election_type: &Result<ElectionType, Rejection>,
         request: &ElectLeadersRequest,
         records: &mut Vec<MetadataRecord>,
     ) -> Vec<ReplicaElectionResult> {
         let partitions: Vec<(&str, Vec<i32>)> = match &request.topic_partitions {
             Some(topics) => topics
                 .iter()
-                .map(|asked| (asked.topic.as_str(), asked.partitions.clone()))
+                .map(|requested| (requested.topic.as_str(), requested.partitions.clone()))
                 .collect(),
             None => self
                 .image
@@ -61,7 +61,10 @@ impl Controller {
             let mut elected = Vec::new();
             for index in partitions {
                 let result = PartitionResult::default().with_partition_id(index);
-                match wanted.clone().and_then(|wanted| self.elect(topic, index, wanted)) {
+                match election_type
+                    .clone()
+                    .and_then(|election_type| self.elect(topic, index, election_type))
+                {
                     Ok(record) => {
                         records.push(record);
                         elected.push(result.with_error_message(None));
@@ -86,33 +89,33 @@ impl Controller {
         &self,
         name: &str,
         index: i32,
-        wanted: ElectionType,
-    ) -> Result<MetadataRecord, Refusal> {
+        election_type: ElectionType,
+    ) -> Result<MetadataRecord, Rejection> {
         let Some(topic) = self.image.topic(name) else {
             let message = format!("No such topic as {name}");
-            return refuse(ResponseError::UnknownTopicOrPartition, message);
+            return reject(ResponseError::UnknownTopicOrPartition, message);
         };
         let Some(partition) = topic.partitions.get(&index) else {
             let message = format!("No such partition as {name}-{index}");
-            return refuse(ResponseError::UnknownTopicOrPartition, message);
+            return reject(ResponseError::UnknownTopicOrPartition, message);
         };
-        let (has_leader, election) = match wanted {
+        let (has_leader, election) = match election_type {
             ElectionType::Preferred => (partition.has_preferred_leader(), Election::Preferred),
             ElectionType::Unclean => (partition.has_leader(), Election::Unclean),
         };
         if has_leader {
             let message = "Leader election not needed for topic partition.";
-            return refuse(ResponseError::ElectionNotNeeded, message);
+            return reject(ResponseError::ElectionNotNeeded, message);
         }
         if let Some(record) = self.election_record(topic, index, election) {
             return Ok(record);
         }
-        match wanted {
-            ElectionType::Preferred => refuse(
+        match election_type {
+            ElectionType::Preferred => reject(
                 ResponseError::PreferredLeaderNotAvailable,
                 "The preferred leader was not available.",
             ),
-            ElectionType::Unclean => refuse(
+            ElectionType::Unclean => reject(
                 ResponseError::EligibleLeadersNotAvailable,
                 "Eligible topic partition leaders are not available.",
             ),

@@ -4,7 +4,8 @@ use kafka_protocol::messages::update_features_request::FeatureUpdateKey;
 use retrial_metadata::METADATA_VERSION;
 
 use super::{
-    Controller, ControllerResponse, Effect, Refusal, Request, refuse, state::Decision, wire,
+    Controller, ControllerResponse, Effect, Rejection, Request, reject, state::ControllerResult,
+    wire,
 };
 use crate::prelude::*;
 
@@ -39,10 +40,10 @@ impl Controller {
             records.clear();
         }
         let response = ControllerResponse::Features(response);
-        self.decide(now, request.token, Decision { records, response }, effects);
+        self.write_and_reply(now, request.token, ControllerResult { records, response }, effects);
     }
 
-    fn update(&self, update: &FeatureUpdateKey) -> Result<MetadataRecord, Refusal> {
+    fn update(&self, update: &FeatureUpdateKey) -> Result<MetadataRecord, Rejection> {
         let name = update.feature.as_str();
         let level = update.max_version_level;
         let now = self.image.features().get(name).copied().unwrap_or_default();
@@ -67,12 +68,12 @@ impl Controller {
                 "Unsupported {name} downgrade from {now} to {level}. Refusing to perform the requested \
                  downgrade because it might delete metadata information."
             );
-            return refuse(ResponseError::InvalidUpdateVersion, message);
+            return reject(ResponseError::InvalidUpdateVersion, message);
         } else {
             return Ok(MetadataRecord::FeatureLevel { name: name.to_owned(), level });
         };
         let message = format!("Invalid update version {level} for feature {name}. {reason}");
-        refuse(ResponseError::InvalidUpdateVersion, message)
+        reject(ResponseError::InvalidUpdateVersion, message)
     }
 
     /// Returns an error message if some broker does not support the feature at this level.

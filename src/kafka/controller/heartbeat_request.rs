@@ -5,7 +5,7 @@ use retrial_metadata::RegistrationChange;
 
 use super::{
     Controller, ControllerResponse, Effect, Request, heartbeats::BrokerState,
-    isr_updates::BrokerChange, state::Decision, wire,
+    isr_updates::BrokerChange, state::ControllerResult, wire,
 };
 use crate::prelude::*;
 
@@ -24,8 +24,8 @@ impl Controller {
             Err((code, _)) => {
                 let response = BrokerHeartbeatResponse::default().with_error_code(code.code());
                 let response = ControllerResponse::Heartbeat(response);
-                let decision = Decision { records: Vec::new(), response };
-                return self.decide(now, request.token, decision, effects);
+                let result = ControllerResult { records: Vec::new(), response };
+                return self.write_and_reply(now, request.token, result, effects);
             }
         };
         let read = Offset(body.current_metadata_offset);
@@ -44,7 +44,7 @@ impl Controller {
                 .with_is_fenced(next.is_fenced())
                 .with_should_shut_down(next == BrokerState::ShutdownNow),
         );
-        self.decide(now, request.token, Decision { records, response }, effects);
+        self.write_and_reply(now, request.token, ControllerResult { records, response }, effects);
         if next == BrokerState::ControlledShutdown {
             // The other brokers must first read all records up to the shutdown's changes.
             self.heartbeats.begin_shutdown(id, self.last_offset());

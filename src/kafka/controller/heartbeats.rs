@@ -6,7 +6,7 @@ use std::time::Duration;
 use crate::prelude::*;
 
 /// A session is still valid exactly at its timeout, and expires this much later.
-const PAST: Duration = Duration::from_nanos(1);
+const EXPIRY_MARGIN: Duration = Duration::from_nanos(1);
 
 #[derive(Debug)]
 struct Session {
@@ -124,8 +124,8 @@ impl Heartbeats {
     /// Returns the brokers that can be assigned replicas, and whether each is fenced. Excludes brokers that are
     /// shutting down.
     pub(crate) fn usable(&self) -> impl Iterator<Item = (BrokerId, bool)> {
-        let goes_on = self.sessions.iter().filter(|(_, s)| s.shutdown_offset.is_none());
-        goes_on.map(|(id, session)| (*id, session.fenced))
+        let running = self.sessions.iter().filter(|(_, s)| s.shutdown_offset.is_none());
+        running.map(|(id, session)| (*id, session.fenced))
     }
 
     fn oldest(&self) -> Option<(BrokerId, Instant)> {
@@ -134,9 +134,9 @@ impl Heartbeats {
     }
 
     /// Returns the earliest time at which a session can expire.
-    pub(crate) fn next_end(&self) -> Instant {
+    pub(crate) fn next_expiry(&self) -> Instant {
         match self.oldest() {
-            Some((_, contact)) => contact + self.timeout + PAST,
+            Some((_, contact)) => contact + self.timeout + EXPIRY_MARGIN,
             None => Instant::FAR_FUTURE,
         }
     }

@@ -67,9 +67,9 @@ pub use config_change::altered;
 pub(crate) use config_change::{Adjustment, changed_settings};
 pub(crate) use configs::check_topic_settings;
 pub use configs::{adjustments, replacement};
-pub(crate) use effect::refuse;
+pub(crate) use effect::reject;
 pub use effect::{
-    Choices, ControllerResponse, Effect, PartitionQuota, Refusal, Request, RequestToken,
+    ControllerResponse, Effect, PartitionQuota, RandomSeed, Rejection, Request, RequestToken,
 };
 pub use names::check_topic_name;
 pub use producer_ids::PRODUCER_ID_BLOCK;

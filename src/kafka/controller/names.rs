@@ -2,14 +2,14 @@
 
 use retrial_metadata::Image;
 
-use super::{Refusal, refuse};
+use super::{Rejection, reject};
 use crate::prelude::*;
 
 /// `Topic.MAX_NAME_LENGTH`.
 const MAX_NAME: usize = 249;
 
 /// Checks a name as `Topic.validate` does.
-pub fn check_topic_name(name: &str) -> Result<(), Refusal> {
+pub fn check_topic_name(name: &str) -> Result<(), Rejection> {
     let problem = if name.is_empty() {
         "the empty string is not allowed".to_owned()
     } else if matches!(name, "." | "..") {
@@ -23,20 +23,20 @@ pub fn check_topic_name(name: &str) -> Result<(), Refusal> {
     } else {
         return Ok(());
     };
-    refuse(ResponseError::InvalidTopicException, format!("Topic name is invalid: {problem}"))
+    reject(ResponseError::InvalidTopicException, format!("Topic name is invalid: {problem}"))
 }
 
 /// Rejects a name that differs from another only in `.` and `_`, because metrics do not distinguish them.
-pub(super) fn check_collision(name: &str, image: &Image) -> Result<(), Refusal> {
+pub(super) fn check_collision(name: &str, image: &Image) -> Result<(), Rejection> {
     if !name.contains(['.', '_']) {
         return Ok(());
     }
-    let wanted = name.replace('.', "_");
+    let target = name.replace('.', "_");
     let mut present = image.topics().map(|topic| topic.name.as_str());
-    match present.find(|present| present.replace('.', "_") == wanted) {
+    match present.find(|present| present.replace('.', "_") == target) {
         Some(present) => {
             let message = format!("Topic '{name}' collides with existing topic: {present}");
-            refuse(ResponseError::InvalidTopicException, message)
+            reject(ResponseError::InvalidTopicException, message)
         }
         None => Ok(()),
     }

@@ -80,7 +80,7 @@ impl<'a> ChangeBuilder<'a> {
     pub(crate) fn build(mut self) -> Option<PartitionChange> {
         let mut change = PartitionChange::default();
         self.complete_reassignment();
-        self.find_eligible();
+        self.compute_eligible();
         self.elect(&mut change);
         let loses_replicas =
             self.partition.replicas.iter().any(|replica| !self.replicas.contains(replica));
@@ -90,8 +90,8 @@ impl<'a> ChangeBuilder<'a> {
         }
         self.keep_eligible(&mut change);
         // Without ELR the last member stays in the ISR even when it is gone.
-        let may_be = !self.isr.is_empty() || self.has_elr();
-        if change.isr.is_none() && may_be && self.isr != self.partition.isr {
+        let is_isr_allowed = !self.isr.is_empty() || self.has_elr();
+        if change.isr.is_none() && is_isr_allowed && self.isr != self.partition.isr {
             change.isr = Some(self.isr.clone());
         }
         self.keep_last_leader(&mut change);
@@ -126,7 +126,7 @@ impl<'a> ChangeBuilder<'a> {
     ///
     /// Departure from Kafka: a reassignment's removed replicas are not eligible. Kafka lists them, but never elects
     /// them.
-    fn find_eligible(&mut self) {
+    fn compute_eligible(&mut self) {
         if !self.has_elr() {
             return;
         }
@@ -179,17 +179,17 @@ impl<'a> ChangeBuilder<'a> {
             reached!("controller: elects the last leader because no replica is eligible");
             return Elected::uncleanly(last);
         }
-        let mut there = self.replicas.iter().filter(|id| (self.cluster.may_lead)(**id));
-        match there.next() {
-            Some(there) if self.election == Election::Unclean => Elected::uncleanly(*there),
+        let mut available = self.replicas.iter().filter(|id| (self.cluster.may_lead)(**id));
+        match available.next() {
+            Some(available) if self.election == Election::Unclean => Elected::uncleanly(*available),
             _ => Elected::cleanly(BrokerId::NONE),
         }
     }
 
     fn is_valid_leader(&self, id: BrokerId) -> bool {
-        let knows_all =
+        let has_committed_records =
             self.isr.contains(&id) || (self.isr.is_empty() && self.eligible.contains(&id));
-        knows_all && (self.cluster.may_lead)(id)
+        has_committed_records && (self.cluster.may_lead)(id)
     }
 
     /// Returns the last leader, if it is available, and no replica is in sync or eligible (`canElectLastKnownLeader`;
@@ -238,10 +238,10 @@ impl<'a> ChangeBuilder<'a> {
         });
         let directories: Vec<_> = directories.collect();
         // A partition without directory assignments gets none until one is reported or its replicas change.
-        let is_silent = partition.directories.is_empty()
+        let has_no_directories = partition.directories.is_empty()
             && self.directory.is_none()
             && self.replicas == partition.replicas;
-        if !is_silent && directories != partition.directories {
+        if !has_no_directories && directories != partition.directories {
             change.directories = Some(directories);
         }
         change.replicas = changed(&self.replicas, &partition.replicas);

@@ -6,11 +6,11 @@ use kafka_protocol::messages::{
 };
 
 use super::{
-    Choices, Controller, ControllerResponse, Effect, MAX_PARTITIONS, PartitionQuota, Refusal,
+    Controller, ControllerResponse, Effect, MAX_PARTITIONS, PartitionQuota, RandomSeed, Rejection,
     Request,
-    placement::{Usable, place_replicas},
-    refuse,
-    state::Decision,
+    placement::{UsableBroker, place_replicas},
+    reject,
+    state::ControllerResult,
     topics::{all_fenced, assignment_fenced},
     wire,
 };
@@ -22,30 +22,30 @@ impl Controller {
         &mut self,
         now: Instant,
         request: Request<CreatePartitionsRequest>,
-        choices: Choices,
+        seed: RandomSeed,
         effects: &mut Vec<Effect>,
     ) {
-        let mut random = choices.stream();
-        let mut asked: BTreeMap<_, Vec<&CreatePartitionsTopic>> = BTreeMap::new();
+        let mut random = seed.stream();
+        let mut requested: BTreeMap<_, Vec<&CreatePartitionsTopic>> = BTreeMap::new();
         for topic in &request.body.topics {
-            asked.entry(&topic.name).or_default().push(topic);
+            requested.entry(&topic.name).or_default().push(topic);
         }
         let mut records = Vec::new();
         let mut results = Vec::new();
-        for (name, topics) in asked {
+        for (name, topics) in requested {
             let result = match topics[..] {
                 [topic] => self.create_partitions(topic, &request.quota, &mut random),
-                _ => refuse(ResponseError::InvalidRequest, "Duplicate topic name."),
+                _ => reject(ResponseError::InvalidRequest, "Duplicate topic name."),
             };
-            let answered = CreatePartitionsTopicResult::default().with_name(name.clone());
+            let entry = CreatePartitionsTopicResult::default().with_name(name.clone());
             results.push(match result {
-                Ok(made) => {
-                    records.extend(made);
-                    answered.with_error_message(None)
+                Ok(new_records) => {
+                    records.extend(new_records);
+                    entry.with_error_message(None)
                 }
-                Err((code, message)) => answered
-                    .with_error_code(code.code())
-                    .with_error_message(Some(wire::text(message))),
+                Err((code, message)) => {
+                    entry.with_error_code(code.code()).with_error_message(Some(wire::text(message)))
+                }
             });
         }
         if request.body.validate_only {
@@ -53,33 +53,33 @@ impl Controller {
         }
         let response = CreatePartitionsResponse::default().with_results(results);
         let response = ControllerResponse::CreatePartitions(response);
-        self.decide(now, request.token, Decision { records, response }, effects);
+        self.write_and_reply(now, request.token, ControllerResult { records, response }, effects);
     }
 
     fn create_partitions(
         &self,
-        asked: &CreatePartitionsTopic,
+        requested: &CreatePartitionsTopic,
         quota: &PartitionQuota,
         random: &mut ChaCha8Rng,
-    ) -> Result<Vec<MetadataRecord>, Refusal> {
-        let Some(topic) = self.image.topic(&asked.name) else {
+    ) -> Result<Vec<MetadataRecord>, Rejection> {
+        let Some(topic) = self.image.topic(&requested.name) else {
             let message = "This server does not host this topic-partition.";
-            return refuse(ResponseError::UnknownTopicOrPartition, message);
+            return reject(ResponseError::UnknownTopicOrPartition, message);
         };
         let present = i32::try_from(topic.partitions.len()).expect("partition indexes are i32");
-        let added = check_count(&asked.name, present, asked.count)?;
-        if let Some(chosen) = &asked.assignments
+        let added = check_count(&requested.name, present, requested.count)?;
+        if let Some(chosen) = &requested.assignments
             && chosen.len() != added
         {
             let message = format!(
                 "Attempted to add {added} additional partition(s), but only {} assignment(s) were specified.",
                 chosen.len()
             );
-            return refuse(ResponseError::InvalidReplicaAssignment, message);
+            return reject(ResponseError::InvalidReplicaAssignment, message);
         }
         quota.take(added)?;
         let factor = topic.partitions.values().next().map_or(1, |first| first.replicas.len());
-        let replicas = match &asked.assignments {
+        let replicas = match &requested.assignments {
             None => place_replicas(&self.usable_brokers(), added, factor, random)?,
             Some(chosen) => {
                 let chosen: Vec<_> =
@@ -93,7 +93,7 @@ impl Controller {
         let mut records = Vec::with_capacity(replicas.len());
         for (partition, replicas) in (present..).zip(replicas) {
             let Some(image) = self.new_partition(&replicas) else {
-                return Err(match &asked.assignments {
+                return Err(match &requested.assignments {
                     None => all_fenced(factor),
                     Some(_) => assignment_fenced(partition.cast_unsigned() as usize),
                 });
@@ -116,7 +116,7 @@ impl Controller {
         &self,
         replicas: &[BrokerId],
         factor: Option<usize>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         let mut seen = SortedSet::new();
         let mut sorted = replicas.to_vec();
         sorted.sort();
@@ -138,30 +138,30 @@ impl Controller {
         } else {
             return Ok(());
         };
-        refuse(ResponseError::InvalidReplicaAssignment, problem)
+        reject(ResponseError::InvalidReplicaAssignment, problem)
     }
 
-    pub(super) fn usable_brokers(&self) -> Vec<Usable> {
+    pub(super) fn usable_brokers(&self) -> Vec<UsableBroker> {
         let usable = self.heartbeats.usable().map(|(id, fenced)| {
             let rack = self.image.broker(id).and_then(|broker| broker.rack.clone());
-            Usable { id, rack, fenced }
+            UsableBroker { id, rack, fenced }
         });
         usable.collect()
     }
 }
 
 /// Returns the number of partitions to add.
-fn check_count(topic: &str, present: i32, wanted: i32) -> Result<usize, Refusal> {
-    let problem = if wanted == present {
+fn check_count(topic: &str, present: i32, target: i32) -> Result<usize, Rejection> {
+    let problem = if target == present {
         format!("Topic already has {present} partition(s).")
-    } else if wanted < present {
+    } else if target < present {
         format!(
-            "The topic {topic} currently has {present} partition(s); {wanted} would not be an increase."
+            "The topic {topic} currently has {present} partition(s); {target} would not be an increase."
         )
-    } else if wanted > MAX_PARTITIONS {
+    } else if target > MAX_PARTITIONS {
         format!("Number of partitions must be from 1 to {MAX_PARTITIONS}.")
     } else {
-        return Ok(usize::try_from(wanted - present).expect("the count increases"));
+        return Ok(usize::try_from(target - present).expect("the count increases"));
     };
-    refuse(ResponseError::InvalidPartitions, problem)
+    reject(ResponseError::InvalidPartitions, problem)
 }

@@ -30,7 +30,7 @@ impl Controller {
             .flatten()
             .min()
             .unwrap_or(Instant::FAR_FUTURE)
-            .min(self.heartbeats.next_end())
+            .min(self.heartbeats.next_expiry())
     }
 
     /// Runs any tasks that are due. Safe to call at any time.

@@ -7,12 +7,12 @@
 
 use rand::{Rng, RngExt, seq::SliceRandom};
 
-use super::{Refusal, refuse};
+use super::{Rejection, reject};
 use crate::prelude::*;
 
 /// A broker that may get replicas.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(super) struct Usable {
+pub(super) struct UsableBroker {
     pub id: BrokerId,
     pub rack: Option<String>,
     pub fenced: bool,
@@ -20,7 +20,7 @@ pub(super) struct Usable {
 
 /// The brokers of one rack, in round-robin order.
 #[derive(Default)]
-struct Turns {
+struct BrokerList {
     brokers: Vec<BrokerId>,
     /// Number of brokers already used for the current partition.
     index: usize,
@@ -30,7 +30,7 @@ struct Turns {
     round: usize,
 }
 
-impl Turns {
+impl BrokerList {
     fn begin(&mut self, random: &mut impl Rng) {
         if !self.brokers.is_empty() {
             self.brokers.sort();
@@ -59,8 +59,8 @@ impl Turns {
 
 #[derive(Default)]
 struct Rack {
-    unfenced: Turns,
-    fenced: Turns,
+    unfenced: BrokerList,
+    fenced: BrokerList,
 }
 
 impl Rack {
@@ -79,7 +79,7 @@ struct Racks {
 }
 
 impl Racks {
-    fn new(brokers: &[Usable], random: &mut impl Rng) -> Self {
+    fn new(brokers: &[UsableBroker], random: &mut impl Rng) -> Self {
         // Sorted by name; brokers without a rack come first.
         let mut racks: SortedMap<Option<&String>, Rack> = SortedMap::new();
         for broker in brokers {
@@ -117,10 +117,10 @@ impl Racks {
         let mut placed = vec![leader];
         let mut at = self.offset;
         // The leader's rack is skipped in the first round.
-        let mut pass_over = Some(first);
+        let mut skip = Some(first);
         while placed.len() < factor {
-            if pass_over == Some(at) {
-                pass_over = None;
+            if skip == Some(at) {
+                skip = None;
             } else {
                 placed.extend(self.racks[at].next(round));
             }
@@ -143,11 +143,11 @@ impl Racks {
 
 /// Returns the replicas of each partition, with the preferred leader first.
 pub(super) fn place_replicas(
-    brokers: &[Usable],
+    brokers: &[UsableBroker],
     partitions: usize,
     factor: usize,
     random: &mut impl Rng,
-) -> Result<Vec<Vec<BrokerId>>, Refusal> {
+) -> Result<Vec<Vec<BrokerId>>, Rejection> {
     let total = brokers.len();
     let problem = if brokers.iter().all(|broker| broker.fenced) {
         "All brokers are currently fenced.".into()
@@ -160,5 +160,5 @@ pub(super) fn place_replicas(
         let mut racks = Racks::new(brokers, random);
         return Ok((0..partitions).map(|_| racks.place(factor, random)).collect());
     };
-    refuse(ResponseError::InvalidReplicationFactor, problem)
+    reject(ResponseError::InvalidReplicationFactor, problem)
 }

@@ -4,7 +4,8 @@ use kafka_protocol::messages::ProducerId as WireProducerId;
 use retrial_types::ProducerId;
 
 use super::{
-    Controller, ControllerResponse, Effect, Refusal, Request, refuse, state::Decision, wire,
+    Controller, ControllerResponse, Effect, Rejection, Request, reject, state::ControllerResult,
+    wire,
 };
 use crate::prelude::*;
 
@@ -32,19 +33,19 @@ impl Controller {
             Err((code, _)) => (Vec::new(), response.with_error_code(code.code())),
         };
         let response = ControllerResponse::ProducerIds(response);
-        self.decide(now, request.token, Decision { records, response }, effects);
+        self.write_and_reply(now, request.token, ControllerResult { records, response }, effects);
     }
 
     fn allocate(
         &self,
         broker: BrokerId,
         epoch: BrokerEpoch,
-    ) -> Result<(ProducerId, MetadataRecord), Refusal> {
+    ) -> Result<(ProducerId, MetadataRecord), Rejection> {
         self.check_broker_epoch(broker, epoch)?;
         let first = self.image.next_producer_id();
         let Some(next) = first.0.checked_add(PRODUCER_ID_BLOCK) else {
             let message = "Exhausted all producerIds";
-            return refuse(ResponseError::UnknownServerError, message);
+            return reject(ResponseError::UnknownServerError, message);
         };
         let next = ProducerId(next);
         Ok((first, MetadataRecord::ProducerIds { broker, epoch, next }))

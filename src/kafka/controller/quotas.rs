@@ -15,7 +15,8 @@ use retrial_metadata::{
 };
 
 use super::{
-    Controller, ControllerResponse, Effect, Refusal, Request, refuse, state::Decision, wire,
+    Controller, ControllerResponse, Effect, Rejection, Request, reject, state::ControllerResult,
+    wire,
 };
 use crate::prelude::*;
 
@@ -23,13 +24,13 @@ use crate::prelude::*;
 type Quota = (&'static str, Option<(f64, &'static str)>);
 
 /// The quotas of users and client ids.
-const OF_CLIENTS: &[Quota] = &[
+const CLIENT_QUOTAS: &[Quota] = &[
     ("producer_byte_rate", Some((i64::MAX as f64, "a LONG"))),
     ("consumer_byte_rate", Some((i64::MAX as f64, "a LONG"))),
     ("request_percentage", None),
     ("controller_mutation_rate", None),
 ];
-const OF_ADDRESSES: &[Quota] = &[("connection_creation_rate", Some((i32::MAX as f64, "an INT")))];
+const IP_QUOTAS: &[Quota] = &[("connection_creation_rate", Some((i32::MAX as f64, "an INT")))];
 
 impl Controller {
     /// Handles AlterClientQuotas. The changes to each entity are applied atomically.
@@ -40,38 +41,39 @@ impl Controller {
         effects: &mut Vec<Effect>,
     ) {
         let mut records = Vec::new();
-        let mut results: BTreeMap<QuotaEntity, Result<(), Refusal>> = BTreeMap::new();
-        for asked in &request.body.entries {
-            let parts = asked.entity.iter().map(|part| {
+        let mut results: BTreeMap<QuotaEntity, Result<(), Rejection>> = BTreeMap::new();
+        for requested in &request.body.entries {
+            let parts = requested.entity.iter().map(|part| {
                 (part.entity_type.to_string(), part.entity_name.as_ref().map(ToString::to_string))
             });
             let entity: QuotaEntity = parts.collect();
             let mut changes = BTreeMap::new();
-            let mut changed = asked.ops.iter().map(|op| changes.insert(&op.key, op).is_none());
+            let mut changed = requested.ops.iter().map(|op| changes.insert(&op.key, op).is_none());
             let is_repeated = !changed.all(|is_new| is_new) || results.contains_key(&entity);
             let result = if is_repeated {
                 // As in Kafka, the first entry's changes are still applied.
-                let message = format!("Ignoring duplicate entity {}", shown(&entity));
-                refuse(ResponseError::InvalidRequest, message)
+                let message = format!("Ignoring duplicate entity {}", format_entity(&entity));
+                reject(ResponseError::InvalidRequest, message)
             } else {
-                self.alter_quotas(&entity, changes.into_values()).map(|made| records.extend(made))
+                self.alter_quotas(&entity, changes.into_values())
+                    .map(|new_records| records.extend(new_records))
             };
             results.insert(entity, result);
         }
         if request.body.validate_only {
             records.clear();
         }
-        let entries = results.into_iter().map(|(entity, result)| answered(entity, result));
+        let entries = results.into_iter().map(|(entity, result)| to_entry(entity, result));
         let response = AlterClientQuotasResponse::default().with_entries(entries.collect());
         let response = ControllerResponse::AlterClientQuotas(response);
-        self.decide(now, request.token, Decision { records, response }, effects);
+        self.write_and_reply(now, request.token, ControllerResult { records, response }, effects);
     }
 
     fn alter_quotas<'a>(
         &self,
         entity: &QuotaEntity,
         changes: impl Iterator<Item = &'a OpData>,
-    ) -> Result<Vec<MetadataRecord>, Refusal> {
+    ) -> Result<Vec<MetadataRecord>, Rejection> {
         let quotas = quotas_of(entity)?;
         let present = self.image.client_quotas().get(entity);
         let mut records = Vec::new();
@@ -93,14 +95,14 @@ impl Controller {
     }
 }
 
-fn invalid(message: String) -> Refusal {
+fn invalid(message: String) -> Rejection {
     (ResponseError::InvalidRequest, message)
 }
 
 /// Returns the quotas that the entity may have.
 ///
 /// Departure from Kafka: host names are not resolved.
-fn quotas_of(entity: &QuotaEntity) -> Result<&'static [Quota], Refusal> {
+fn quotas_of(entity: &QuotaEntity) -> Result<&'static [Quota], Rejection> {
     if entity.is_empty() {
         return Err(invalid("Invalid empty client quota entity".into()));
     }
@@ -113,7 +115,7 @@ fn quotas_of(entity: &QuotaEntity) -> Result<&'static [Quota], Refusal> {
         }
     }
     match entity.get(IP) {
-        None => Ok(OF_CLIENTS),
+        None => Ok(CLIENT_QUOTAS),
         Some(_) if entity.len() > 1 => {
             let message = "Invalid quota entity combination, IP entity shouldnot be combined with User or ClientId";
             Err(invalid(message.into()))
@@ -121,11 +123,11 @@ fn quotas_of(entity: &QuotaEntity) -> Result<&'static [Quota], Refusal> {
         Some(Some(name)) if name.parse::<IpAddr>().is_err() => {
             Err(invalid(format!("{name} is not a valid IP or resolvable host.")))
         }
-        Some(_) => Ok(OF_ADDRESSES),
+        Some(_) => Ok(IP_QUOTAS),
     }
 }
 
-fn check_value(quotas: &[Quota], name: &str, value: f64) -> Result<(), Refusal> {
+fn check_value(quotas: &[Quota], name: &str, value: f64) -> Result<(), Rejection> {
     let Some((_, whole)) = quotas.iter().find(|(known, _)| *known == name) else {
         return Err(invalid(format!("Invalid configuration key {name}")));
     };
@@ -144,13 +146,13 @@ fn check_value(quotas: &[Quota], name: &str, value: f64) -> Result<(), Refusal> 
 }
 
 /// Formats the entity as Kafka's error messages do.
-fn shown(entity: &QuotaEntity) -> String {
+fn format_entity(entity: &QuotaEntity) -> String {
     let parts =
         entity.iter().map(|(kind, name)| format!("{kind}={}", name.as_deref().unwrap_or("null")));
     format!("ClientQuotaEntity(entries={{{}}})", parts.collect::<Vec<_>>().join(", "))
 }
 
-fn answered(entity: QuotaEntity, result: Result<(), Refusal>) -> EntryData {
+fn to_entry(entity: QuotaEntity, result: Result<(), Rejection>) -> EntryData {
     let parts = entity.into_iter().map(|(kind, name)| {
         EntityData::default()
             .with_entity_type(wire::text(kind))

@@ -14,8 +14,8 @@ use kafka_protocol::messages::{
 };
 
 use super::{
-    Controller, ControllerResponse, Effect, Refusal, Request, isr_updates::change_record,
-    partition_change::Election, refuse, state::Decision, wire,
+    Controller, ControllerResponse, Effect, Rejection, Request, isr_updates::change_record,
+    partition_change::Election, reject, state::ControllerResult, wire,
 };
 use crate::prelude::*;
 
@@ -52,24 +52,28 @@ impl Controller {
         let body = &request.body;
         let mut records = Vec::new();
         let mut responses = Vec::new();
-        for asked in &body.topics {
+        for requested in &body.topics {
             let mut partitions = Vec::new();
-            for target in &asked.partitions {
-                let answer = ReassignablePartitionResponse::default()
+            for target in &requested.partitions {
+                let result = ReassignablePartitionResponse::default()
                     .with_partition_index(target.partition_index);
                 let may_resize = body.allow_replication_factor_change;
-                let sizes = if may_resize { Sizes::Any } else { Sizes::Same };
-                partitions.push(match self.reassign(&asked.name, target, sizes) {
+                let sizes = if may_resize {
+                    ReplicationFactorRule::Any
+                } else {
+                    ReplicationFactorRule::Same
+                };
+                partitions.push(match self.reassign(&requested.name, target, sizes) {
                     Ok(record) => {
                         records.extend(record);
-                        answer.with_error_message(None)
+                        result.with_error_message(None)
                     }
-                    Err((code, message)) => answer
+                    Err((code, message)) => result
                         .with_error_code(code.code())
                         .with_error_message(Some(wire::text(message))),
                 });
             }
-            let topic = ReassignableTopicResponse::default().with_name(asked.name.clone());
+            let topic = ReassignableTopicResponse::default().with_name(requested.name.clone());
             responses.push(topic.with_partitions(partitions));
         }
         let response = ControllerResponse::Reassign(
@@ -78,30 +82,30 @@ impl Controller {
                 .with_error_message(None)
                 .with_responses(responses),
         );
-        self.decide(now, request.token, Decision { records, response }, effects);
+        self.write_and_reply(now, request.token, ControllerResult { records, response }, effects);
     }
 
     fn reassign(
         &self,
         name: &str,
         target: &ReassignablePartition,
-        sizes: Sizes,
-    ) -> Result<Option<MetadataRecord>, Refusal> {
+        sizes: ReplicationFactorRule,
+    ) -> Result<Option<MetadataRecord>, Rejection> {
         let index = target.partition_index;
         let Some(topic) = self.image.topic(name) else {
             let message = format!("Unable to find a topic named {name}.");
-            return refuse(ResponseError::UnknownTopicOrPartition, message);
+            return reject(ResponseError::UnknownTopicOrPartition, message);
         };
         let Some(partition) = topic.partitions.get(&index) else {
             let message = format!("Unable to find partition {name}:{index}.");
-            return refuse(ResponseError::UnknownTopicOrPartition, message);
+            return reject(ResponseError::UnknownTopicOrPartition, message);
         };
         match &target.replicas {
             None => self.cancel_reassignment(topic, index, partition),
             Some(replicas) => {
                 let replicas = wire::brokers(replicas);
                 self.check_assignment(&replicas, None)?;
-                if sizes == Sizes::Same {
+                if sizes == ReplicationFactorRule::Same {
                     check_size(partition, &replicas)?;
                 }
                 Ok(self.begin_reassignment(topic, index, partition, &replicas))
@@ -115,10 +119,10 @@ impl Controller {
         topic: &TopicImage,
         index: i32,
         partition: &PartitionImage,
-    ) -> Result<Option<MetadataRecord>, Refusal> {
+    ) -> Result<Option<MetadataRecord>, Rejection> {
         if !partition.is_reassigning() {
             let message = "No partition reassignment is in progress.";
-            return refuse(ResponseError::NoReassignmentInProgress, message);
+            return reject(ResponseError::NoReassignmentInProgress, message);
         }
         let replicas = without(&partition.replicas, &partition.adding);
         let mut isr = without(&partition.isr, &partition.adding);
@@ -127,7 +131,7 @@ impl Controller {
             // Only new replicas are in sync, so the reversal loses the records that the old ones lack.
             let Some(first) = replicas.first() else {
                 let message = "Invalid replica assignment: addingReplicas contains all replicas.";
-                return refuse(ResponseError::InvalidReplicaAssignment, message);
+                return reject(ResponseError::InvalidReplicaAssignment, message);
             };
             if !is_unclean_allowed {
                 let message = format!(
@@ -135,7 +139,7 @@ impl Controller {
                      leader election.",
                     topic.name
                 );
-                return refuse(ResponseError::InvalidReplicaAssignment, message);
+                return reject(ResponseError::InvalidReplicaAssignment, message);
             }
             isr.push(*first);
         }
@@ -184,40 +188,45 @@ impl Controller {
             None => self.image.topics().filter_map(|topic| ongoing(topic, None)).collect(),
             Some(topics) => topics
                 .iter()
-                .filter_map(|asked| {
-                    ongoing(self.image.topic(&asked.name)?, Some(&asked.partition_indexes))
+                .filter_map(|requested| {
+                    ongoing(self.image.topic(&requested.name)?, Some(&requested.partition_indexes))
                 })
                 .collect(),
         };
         let response = ListPartitionReassignmentsResponse::default().with_error_message(None);
         let response = ControllerResponse::Reassignments(response.with_topics(topics));
-        self.decide(now, request.token, Decision { records: Vec::new(), response }, effects);
+        self.write_and_reply(
+            now,
+            request.token,
+            ControllerResult { records: Vec::new(), response },
+            effects,
+        );
     }
 }
 
 /// The number of replicas that a reassignment may request (KIP-860).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Sizes {
+enum ReplicationFactorRule {
     Any,
     /// The same number as before.
     Same,
 }
 
-fn check_size(partition: &PartitionImage, target: &[BrokerId]) -> Result<(), Refusal> {
+fn check_size(partition: &PartitionImage, target: &[BrokerId]) -> Result<(), Rejection> {
     let present = without(&partition.replicas, &partition.removing).len();
     if present == target.len() {
         return Ok(());
     }
     let message = format!("The replication factor is changed from {present} to {}", target.len());
-    refuse(ResponseError::InvalidReplicationFactor, message)
+    reject(ResponseError::InvalidReplicationFactor, message)
 }
 
 /// Returns a topic's reassignments, of all partitions or of these; `None` if there are none.
-fn ongoing(topic: &TopicImage, asked: Option<&[i32]>) -> Option<OngoingTopicReassignment> {
+fn ongoing(topic: &TopicImage, requested: Option<&[i32]>) -> Option<OngoingTopicReassignment> {
     let mut partitions = Vec::new();
     for (index, partition) in &topic.partitions {
-        let is_asked = asked.is_none_or(|asked| asked.contains(index));
-        if is_asked && partition.is_reassigning() {
+        let is_requested = requested.is_none_or(|requested| requested.contains(index));
+        if is_requested && partition.is_reassigning() {
             partitions.push(describe(*index, partition));
         }
     }

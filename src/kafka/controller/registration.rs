@@ -4,8 +4,8 @@ use kafka_protocol::messages::broker_registration_request::Feature;
 use retrial_metadata::{BrokerEndpoint, BrokerFeature, directory};
 
 use super::{
-    BrokerEpochCheck, Controller, ControllerResponse, Effect, EligibleLeaders, Refusal, Request,
-    isr_updates::BrokerChange, refuse, state::Decision, wire,
+    BrokerEpochCheck, Controller, ControllerResponse, Effect, EligibleLeaders, Rejection, Request,
+    isr_updates::BrokerChange, reject, state::ControllerResult, wire,
 };
 use crate::prelude::*;
 
@@ -32,14 +32,14 @@ impl Controller {
             }
         };
         let response = ControllerResponse::Registration(response);
-        self.decide(now, request.token, Decision { records, response }, effects);
+        self.write_and_reply(now, request.token, ControllerResult { records, response }, effects);
     }
 
     fn register(
         &self,
         now: Instant,
         request: &BrokerRegistrationRequest,
-    ) -> Result<(Vec<MetadataRecord>, BrokerEpoch), Refusal> {
+    ) -> Result<(Vec<MetadataRecord>, BrokerEpoch), Rejection> {
         let id = wire::broker(request.broker_id);
         let existing = self.image.broker(id);
         self.check_registration(now, id, request)?;
@@ -89,12 +89,12 @@ impl Controller {
         now: Instant,
         id: BrokerId,
         request: &BrokerRegistrationRequest,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         let cluster_id = &self.config.cluster_id;
         if request.cluster_id.as_str() != cluster_id {
             let given = &request.cluster_id;
             let message = format!("Expected cluster ID {cluster_id}, but got cluster ID {given}");
-            return refuse(ResponseError::InconsistentClusterId, message);
+            return reject(ResponseError::InconsistentClusterId, message);
         }
         if !self.config.one_process
             && self.heartbeats.has_valid_session(now, id)
@@ -104,11 +104,11 @@ impl Controller {
                 .is_some_and(|broker| broker.incarnation != request.incarnation_id)
         {
             let message = "Another broker is registered with that broker id.";
-            return refuse(ResponseError::DuplicateBrokerRegistration, message);
+            return reject(ResponseError::DuplicateBrokerRegistration, message);
         }
         if request.is_migrating_zk_broker {
             let message = "Controller does not support registering ZK brokers.";
-            return refuse(ResponseError::BrokerIdNotRegistered, message);
+            return reject(ResponseError::BrokerIdNotRegistered, message);
         }
         self.check_directories(id, request)?;
         self.check_features(&request.features)
@@ -118,7 +118,7 @@ impl Controller {
         &self,
         id: BrokerId,
         request: &BrokerRegistrationRequest,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         let dirs = &request.log_dirs;
         let taken = dirs.iter().find_map(|dir| {
             let mut others = self.image.brokers().filter(|broker| broker.id != id);
@@ -136,11 +136,11 @@ impl Controller {
         } else {
             return Ok(());
         };
-        refuse(ResponseError::InvalidRegistration, problem)
+        reject(ResponseError::InvalidRegistration, problem)
     }
 
     /// Checks that the broker supports every feature at the cluster's level.
-    fn check_features(&self, given: &[Feature]) -> Result<(), Refusal> {
+    fn check_features(&self, given: &[Feature]) -> Result<(), Rejection> {
         for (name, level) in self.image.features() {
             let range = given.iter().find(|feature| feature.name.as_str() == name);
             let (min, max) = range.map_or((0, 0), |feature| {
@@ -151,7 +151,7 @@ impl Controller {
                     "Unable to register because the broker does not support finalized version {level} of \
                      {name}. The broker wants a version between {min} and {max}, inclusive."
                 );
-                return refuse(ResponseError::UnsupportedVersion, message);
+                return reject(ResponseError::UnsupportedVersion, message);
             }
         }
         Ok(())
@@ -181,7 +181,7 @@ impl Controller {
             }
         };
         let response = ControllerResponse::Unregistration(response);
-        self.decide(now, request.token, Decision { records, response }, effects);
+        self.write_and_reply(now, request.token, ControllerResult { records, response }, effects);
     }
 
     /// Checks that a request comes from the broker's current incarnation.
@@ -189,16 +189,16 @@ impl Controller {
         &self,
         id: BrokerId,
         epoch: BrokerEpoch,
-    ) -> Result<&Arc<BrokerRegistration>, Refusal> {
+    ) -> Result<&Arc<BrokerRegistration>, Rejection> {
         let Some(broker) = self.image.broker(id) else {
             let message = format!("No broker registration found for broker id {id}");
-            return refuse(ResponseError::StaleBrokerEpoch, message);
+            return reject(ResponseError::StaleBrokerEpoch, message);
         };
         let is_checked = self.config.policies.broker_epoch_check == BrokerEpochCheck::On;
         if is_checked && broker.epoch != epoch {
             let expected = broker.epoch;
             let message = format!("Expected broker epoch {expected}, but got broker epoch {epoch}");
-            return refuse(ResponseError::StaleBrokerEpoch, message);
+            return reject(ResponseError::StaleBrokerEpoch, message);
         }
         Ok(broker)
     }

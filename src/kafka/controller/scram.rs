@@ -7,7 +7,8 @@ use kafka_protocol::messages::{
 use retrial_security::{ScramCredential, ScramMechanism};
 
 use super::{
-    Controller, ControllerResponse, Effect, Refusal, Request, refuse, state::Decision, wire,
+    Controller, ControllerResponse, Effect, Rejection, Request, reject, state::ControllerResult,
+    wire,
 };
 use crate::prelude::*;
 
@@ -21,13 +22,16 @@ impl Controller {
         request: Request<AlterUserScramCredentialsRequest>,
         effects: &mut Vec<Effect>,
     ) {
-        let deletions = request.body.deletions.iter().map(|asked| {
-            let record = self.delete_credential(&asked.name, asked.mechanism);
-            (&asked.name, record)
+        let deletions = request.body.deletions.iter().map(|requested| {
+            let record = self.delete_credential(&requested.name, requested.mechanism);
+            (&requested.name, record)
         });
-        let upsertions =
-            request.body.upsertions.iter().map(|asked| (&asked.name, upsert_credential(asked)));
-        let mut by_user: BTreeMap<&StrBytes, Result<MetadataRecord, Refusal>> = BTreeMap::new();
+        let upsertions = request
+            .body
+            .upsertions
+            .iter()
+            .map(|requested| (&requested.name, upsert_credential(requested)));
+        let mut by_user: BTreeMap<&StrBytes, Result<MetadataRecord, Rejection>> = BTreeMap::new();
         for (user, record) in deletions.chain(upsertions) {
             match by_user.get_mut(user) {
                 None => {
@@ -35,7 +39,7 @@ impl Controller {
                 }
                 Some(known) if known.is_ok() => {
                     let message = "A user credential cannot be altered twice in the same request";
-                    *known = refuse(ResponseError::DuplicateResource, message);
+                    *known = reject(ResponseError::DuplicateResource, message);
                 }
                 Some(_) => {}
             }
@@ -56,43 +60,43 @@ impl Controller {
         let results = results.collect();
         let response = AlterUserScramCredentialsResponse::default().with_results(results);
         let response = ControllerResponse::AlterScramCredentials(response);
-        self.decide(now, request.token, Decision { records, response }, effects);
+        self.write_and_reply(now, request.token, ControllerResult { records, response }, effects);
     }
 
-    fn delete_credential(&self, user: &str, mechanism: i8) -> Result<MetadataRecord, Refusal> {
+    fn delete_credential(&self, user: &str, mechanism: i8) -> Result<MetadataRecord, Rejection> {
         let mechanism = check_user(user, mechanism)?;
         if self.image.scram_credential(mechanism, user).is_none() {
             let message = "Attempt to delete a user credential that does not exist";
-            return refuse(ResponseError::ResourceNotFound, message);
+            return reject(ResponseError::ResourceNotFound, message);
         }
         Ok(MetadataRecord::RemoveScramCredential { user: user.to_owned(), mechanism })
     }
 }
 
-fn upsert_credential(asked: &ScramCredentialUpsertion) -> Result<MetadataRecord, Refusal> {
-    let mechanism = check_user(&asked.name, asked.mechanism)?;
-    if asked.iterations < ScramMechanism::MIN_ITERATIONS {
-        return refuse(ResponseError::UnacceptableCredential, "Too few iterations");
+fn upsert_credential(requested: &ScramCredentialUpsertion) -> Result<MetadataRecord, Rejection> {
+    let mechanism = check_user(&requested.name, requested.mechanism)?;
+    if requested.iterations < ScramMechanism::MIN_ITERATIONS {
+        return reject(ResponseError::UnacceptableCredential, "Too few iterations");
     }
-    if asked.iterations > MAX_ITERATIONS {
-        return refuse(ResponseError::UnacceptableCredential, "Too many iterations");
+    if requested.iterations > MAX_ITERATIONS {
+        return reject(ResponseError::UnacceptableCredential, "Too many iterations");
     }
     let credential = ScramCredential::from_salted_password(
         mechanism,
-        &asked.salted_password,
-        asked.salt.to_vec(),
-        asked.iterations,
+        &requested.salted_password,
+        requested.salt.to_vec(),
+        requested.iterations,
     );
-    Ok(MetadataRecord::ScramCredential { user: asked.name.to_string(), mechanism, credential })
+    Ok(MetadataRecord::ScramCredential { user: requested.name.to_string(), mechanism, credential })
 }
 
-fn check_user(user: &str, mechanism: i8) -> Result<ScramMechanism, Refusal> {
+fn check_user(user: &str, mechanism: i8) -> Result<ScramMechanism, Rejection> {
     if user.is_empty() {
         let message = "Username must not be empty";
-        return refuse(ResponseError::UnacceptableCredential, message);
+        return reject(ResponseError::UnacceptableCredential, message);
     }
     match ScramMechanism::from_code(mechanism) {
         Some(mechanism) => Ok(mechanism),
-        None => refuse(ResponseError::UnsupportedSaslMechanism, "Unknown SCRAM mechanism"),
+        None => reject(ResponseError::UnsupportedSaslMechanism, "Unknown SCRAM mechanism"),
     }
 }

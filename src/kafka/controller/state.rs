@@ -48,7 +48,7 @@ struct Waiting {
 }
 
 /// The records to write for a request, and its response (Kafka's `ControllerResult`).
-pub(super) struct Decision {
+pub(super) struct ControllerResult {
     pub records: Vec<MetadataRecord>,
     pub response: ControllerResponse,
 }
@@ -86,7 +86,7 @@ impl Controller {
                     !partition.has_leader(),
                     "controller: takes over a partition without a leader"
                 );
-                controller.note_leader((topic.id, *index), partition);
+                controller.track_leader((topic.id, *index), partition);
             }
         }
         controller.image = image;
@@ -137,15 +137,15 @@ impl Controller {
 
     /// Appends a request's records, which take effect in the image immediately, and sends its response once they are
     /// committed. A response without records waits for all earlier records, because it may depend on them.
-    pub(super) fn decide(
+    pub(super) fn write_and_reply(
         &mut self,
         now: Instant,
         request: RequestToken,
-        decision: Decision,
+        result: ControllerResult,
         effects: &mut Vec<Effect>,
     ) {
-        self.append(now, decision.records, effects);
-        let response = decision.response;
+        self.append(now, result.records, effects);
+        let response = result.response;
         if self.written <= self.committed {
             effects.push(Effect::Reply { request, response });
         } else {
@@ -239,18 +239,18 @@ impl Controller {
                 let topic = self.image.topic_by_id(*topic_id);
                 let image = topic.and_then(|topic| topic.partitions.get(partition)).cloned();
                 if let Some(image) = image {
-                    self.note_leader((*topic_id, *partition), &image);
+                    self.track_leader((*topic_id, *partition), &image);
                 }
             }
             _ => {}
         }
     }
 
-    fn note_leader(&mut self, key: PartitionKey, partition: &PartitionImage) {
+    fn track_leader(&mut self, key: PartitionKey, partition: &PartitionImage) {
         let is_led = !partition.has_leader() || partition.isr.contains(&partition.leader);
         assert!(is_led, "the leader of {key:?} is not in the ISR: {partition:?}");
-        note(&mut self.leaderless, key, !partition.has_leader());
-        note(&mut self.imbalanced, key, !partition.has_preferred_leader());
+        set_membership(&mut self.leaderless, key, !partition.has_leader());
+        set_membership(&mut self.imbalanced, key, !partition.has_preferred_leader());
     }
 
     fn forget_topic(&mut self, id: Uuid) {
@@ -274,7 +274,7 @@ impl Controller {
 }
 
 /// Inserts the partition into the set if `is_in`, and removes it otherwise.
-fn note(set: &mut SortedSet<PartitionKey>, key: PartitionKey, is_in: bool) {
+fn set_membership(set: &mut SortedSet<PartitionKey>, key: PartitionKey, is_in: bool) {
     if is_in {
         set.insert(key);
     } else {

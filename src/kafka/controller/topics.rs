@@ -9,9 +9,9 @@ use retrial_metadata::{METADATA_TOPIC, directory};
 use retrial_types::TopicName;
 
 use super::{
-    Choices, Controller, ControllerResponse, Effect, PartitionQuota, Refusal, Request,
+    Controller, ControllerResponse, Effect, PartitionQuota, RandomSeed, Rejection, Request,
     check_topic_name, check_topic_settings, names::check_collision, placement::place_replicas,
-    refuse, state::Decision, wire,
+    reject, state::ControllerResult, wire,
 };
 use crate::prelude::*;
 
@@ -40,7 +40,7 @@ pub(crate) fn topic_records(
 }
 
 /// Generates a random id. As in Kafka's `Uuid.randomUuid`, it is not reserved, and its text does not begin with a dash.
-pub(super) fn draw_id(random: &mut impl Rng) -> Uuid {
+pub(super) fn generate_id(random: &mut impl Rng) -> Uuid {
     // Value of the six bits that base64url writes as `-`.
     const DASH: u8 = 62;
     loop {
@@ -59,35 +59,35 @@ impl Controller {
         &mut self,
         now: Instant,
         request: Request<CreateTopicsRequest>,
-        choices: Choices,
+        seed: RandomSeed,
         effects: &mut Vec<Effect>,
     ) {
-        let mut random = choices.stream();
+        let mut random = seed.stream();
         let body = &request.body;
         let mut times: BTreeMap<&WireTopicName, usize> = BTreeMap::new();
         for topic in &body.topics {
             *times.entry(&topic.name).or_default() += 1;
         }
-        let too_many = self.asked_for(body) > i64::from(MAX_PARTITIONS);
+        let too_many = self.requested_partitions(body) > i64::from(MAX_PARTITIONS);
         let mut records = Vec::new();
         let mut response = CreateTopicsResponse::default();
         for topic in &body.topics {
             let times = times.get_mut(&topic.name).expect("each topic is counted");
             let created = if too_many {
                 let message = "Excessively large number of partitions per request.";
-                refuse(ResponseError::PolicyViolation, message)
+                reject(ResponseError::PolicyViolation, message)
             } else if *times == 0 {
                 continue;
             } else if *times > 1 {
                 // All entries for a duplicated topic are rejected with a single result, as in `ControllerApis`.
                 *times = 0;
-                refuse(ResponseError::InvalidRequest, "Duplicate topic name.")
+                reject(ResponseError::InvalidRequest, "Duplicate topic name.")
             } else {
                 self.create_topic(topic, &request.quota, &mut random)
             };
             response.topics.push(match created {
-                Ok((made, result)) => {
-                    records.extend(made);
+                Ok((new_records, result)) => {
+                    records.extend(new_records);
                     result
                 }
                 Err((code, message)) => CreatableTopicResult::default()
@@ -102,11 +102,11 @@ impl Controller {
             records.clear();
         }
         let response = ControllerResponse::CreateTopics(response);
-        self.decide(now, request.token, Decision { records, response }, effects);
+        self.write_and_reply(now, request.token, ControllerResult { records, response }, effects);
     }
 
     /// Returns the total number of partitions requested. Invalid counts are rejected later, per topic.
-    fn asked_for(&self, request: &CreateTopicsRequest) -> i64 {
+    fn requested_partitions(&self, request: &CreateTopicsRequest) -> i64 {
         let partitions = request.topics.iter().map(|topic| match topic.num_partitions {
             _ if !topic.assignments.is_empty() => topic.assignments.len() as i64,
             -1 => i64::from(self.config.broker.num_partitions),
@@ -120,11 +120,11 @@ impl Controller {
         topic: &CreatableTopic,
         quota: &PartitionQuota,
         random: &mut ChaCha8Rng,
-    ) -> Result<(Vec<MetadataRecord>, CreatableTopicResult), Refusal> {
+    ) -> Result<(Vec<MetadataRecord>, CreatableTopicResult), Rejection> {
         // Its first partition would use the same directory as the metadata log.
         if topic.name.as_str() == METADATA_TOPIC {
             let message = format!("Creation of internal topic {METADATA_TOPIC} is prohibited.");
-            return refuse(ResponseError::InvalidRequest, message);
+            return reject(ResponseError::InvalidRequest, message);
         }
         check_topic_name(&topic.name)?;
         check_collision_or_presence(&topic.name, self)?;
@@ -150,7 +150,7 @@ impl Controller {
         let count = i32::try_from(partitions.len()).expect("within MAX_PARTITIONS");
         let factor = partitions.first().map_or(0, |partition| partition.replicas.len());
         let factor = i16::try_from(factor).expect("an i16, or at most the broker count");
-        let id = draw_id(random);
+        let id = generate_id(random);
         let result = CreatableTopicResult::default()
             .with_name(topic.name.clone())
             .with_topic_id(id)
@@ -165,7 +165,7 @@ impl Controller {
         &self,
         topic: &CreatableTopic,
         random: &mut ChaCha8Rng,
-    ) -> Result<Vec<Vec<BrokerId>>, Refusal> {
+    ) -> Result<Vec<Vec<BrokerId>>, Rejection> {
         let factor = match topic.replication_factor {
             -1 => self.config.broker.default_replication_factor,
             factor => factor,
@@ -173,7 +173,7 @@ impl Controller {
         let Some(factor) = usize::try_from(factor).ok().filter(|factor| *factor > 0) else {
             let message =
                 "Replication factor must be larger than 0, or -1 to use the default value.";
-            return refuse(ResponseError::InvalidReplicationFactor, message);
+            return reject(ResponseError::InvalidReplicationFactor, message);
         };
         let count = match topic.num_partitions {
             -1 => self.config.broker.num_partitions,
@@ -181,7 +181,7 @@ impl Controller {
         };
         let Some(count) = usize::try_from(count).ok().filter(|count| *count > 0) else {
             let message = "Number of partitions was set to an invalid non-positive value.";
-            return refuse(ResponseError::InvalidPartitions, message);
+            return reject(ResponseError::InvalidPartitions, message);
         };
         let placed = place_replicas(&self.usable_brokers(), count, factor, random);
         placed.map_err(|(code, why)| {
@@ -190,15 +190,15 @@ impl Controller {
     }
 
     /// Returns the replicas that the request assigns.
-    fn assigned(&self, topic: &CreatableTopic) -> Result<Vec<Vec<BrokerId>>, Refusal> {
+    fn assigned(&self, topic: &CreatableTopic) -> Result<Vec<Vec<BrokerId>>, Rejection> {
         if topic.replication_factor != -1 {
-            return refuse(
+            return reject(
                 ResponseError::InvalidRequest,
                 "A manual partition assignment was specified, but replication factor was not set to -1.",
             );
         }
         if topic.num_partitions != -1 {
-            return refuse(
+            return reject(
                 ResponseError::InvalidRequest,
                 "A manual partition assignment was specified, but numPartitions was not set to -1.",
             );
@@ -213,12 +213,12 @@ impl Controller {
             if assigned.insert(index, replicas).is_some() {
                 let message =
                     format!("Found multiple manual partition assignments for partition {index}");
-                return refuse(ResponseError::InvalidReplicaAssignment, message);
+                return reject(ResponseError::InvalidReplicaAssignment, message);
             }
         }
         if !(0..).zip(assigned.keys()).all(|(expected, index)| expected == *index) {
             let message = "partitions should be a consecutive 0-based integer sequence";
-            return refuse(ResponseError::InvalidReplicaAssignment, message);
+            return reject(ResponseError::InvalidReplicaAssignment, message);
         }
         Ok(assigned.into_values().collect())
     }
@@ -230,30 +230,31 @@ impl Controller {
         request: Request<DeleteTopicsRequest>,
         effects: &mut Vec<Effect>,
     ) {
-        let mut asked: BTreeMap<Named, usize> = BTreeMap::new();
+        let mut requested: BTreeMap<TopicRef, usize> = BTreeMap::new();
         for named in named(request.body) {
-            *asked.entry(named).or_default() += 1;
+            *requested.entry(named).or_default() += 1;
         }
-        let once =
-            asked.iter().filter(|(named, times)| matches!(named, Named::Name(_)) && **times == 1);
+        let once = requested
+            .iter()
+            .filter(|(named, times)| matches!(named, TopicRef::Name(_)) && **times == 1);
         let by_name: Vec<_> = once.filter_map(|(named, _)| self.find(named).ok()).collect();
         let mut records = Vec::new();
         let mut responses = Vec::new();
-        for (named, times) in asked.iter() {
+        for (named, times) in requested.iter() {
             let deleted = match (named, self.find(named)) {
-                (Named::Name(_), _) if *times > 1 => {
-                    refuse(ResponseError::InvalidRequest, "Duplicate topic name.")
+                (TopicRef::Name(_), _) if *times > 1 => {
+                    reject(ResponseError::InvalidRequest, "Duplicate topic name.")
                 }
-                (Named::Id(_), _) if *times > 1 => {
-                    refuse(ResponseError::InvalidRequest, "Duplicate topic id.")
+                (TopicRef::Id(_), _) if *times > 1 => {
+                    reject(ResponseError::InvalidRequest, "Duplicate topic id.")
                 }
                 // The result for the topic's name covers its id too.
-                (Named::Id(_), Ok(id)) if by_name.contains(&id) => continue,
-                (Named::Name(name), Ok(id)) if asked.contains_key(&Named::Id(id)) => {
+                (TopicRef::Id(_), Ok(id)) if by_name.contains(&id) => continue,
+                (TopicRef::Name(name), Ok(id)) if requested.contains_key(&TopicRef::Id(id)) => {
                     let reason = "The provided topic name maps to an ID that was already supplied.";
-                    let both = Named::Wrongly(Some(name.clone()), id);
-                    let refused = refuse(ResponseError::InvalidRequest, reason);
-                    responses.push(self.deleted(&both, refused));
+                    let both = TopicRef::Invalid(Some(name.clone()), id);
+                    let rejected = reject(ResponseError::InvalidRequest, reason);
+                    responses.push(self.deleted(&both, rejected));
                     continue;
                 }
                 (_, Ok(id)) => {
@@ -270,42 +271,42 @@ impl Controller {
         }
         let response = DeleteTopicsResponse::default().with_responses(responses);
         let response = ControllerResponse::DeleteTopics(response);
-        self.decide(now, request.token, Decision { records, response }, effects);
+        self.write_and_reply(now, request.token, ControllerResult { records, response }, effects);
     }
 
-    fn find(&self, named: &Named) -> Result<Uuid, Refusal> {
+    fn find(&self, named: &TopicRef) -> Result<Uuid, Rejection> {
         match named {
-            Named::Name(name) => match self.image.topic(name) {
+            TopicRef::Name(name) => match self.image.topic(name) {
                 Some(topic) => Ok(topic.id),
-                None => refuse(
+                None => reject(
                     ResponseError::UnknownTopicOrPartition,
                     "This server does not host this topic-partition.",
                 ),
             },
-            Named::Id(id) => match self.image.topic_by_id(*id) {
+            TopicRef::Id(id) => match self.image.topic_by_id(*id) {
                 Some(topic) => Ok(topic.id),
-                None => refuse(
+                None => reject(
                     ResponseError::UnknownTopicId,
                     "This server does not host this topic ID.",
                 ),
             },
-            Named::Wrongly(None, _) => {
-                refuse(ResponseError::InvalidRequest, "Neither topic name nor id were specified.")
+            TopicRef::Invalid(None, _) => {
+                reject(ResponseError::InvalidRequest, "Neither topic name nor id were specified.")
             }
-            Named::Wrongly(Some(_), _) => refuse(
+            TopicRef::Invalid(Some(_), _) => reject(
                 ResponseError::InvalidRequest,
                 "You may not specify both topic name and topic id.",
             ),
         }
     }
 
-    fn deleted(&self, named: &Named, deleted: Result<Uuid, Refusal>) -> DeletableTopicResult {
+    fn deleted(&self, named: &TopicRef, deleted: Result<Uuid, Rejection>) -> DeletableTopicResult {
         let known = deleted.as_ref().ok().and_then(|id| self.image.topic_by_id(*id));
         let (name, id) = match (known, named) {
             (Some(topic), _) => (Some(wire::wire_topic(topic.name.as_str())), topic.id),
-            (None, Named::Name(name)) => (Some(name.clone()), Uuid::nil()),
-            (None, Named::Id(id)) => (None, *id),
-            (None, Named::Wrongly(name, id)) => (name.clone(), *id),
+            (None, TopicRef::Name(name)) => (Some(name.clone()), Uuid::nil()),
+            (None, TopicRef::Id(id)) => (None, *id),
+            (None, TopicRef::Invalid(name, id)) => (name.clone(), *id),
         };
         let result = DeletableTopicResult::default().with_name(name).with_topic_id(id);
         match deleted {
@@ -319,32 +320,32 @@ impl Controller {
 
 /// How a request identifies a topic.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
-enum Named {
+enum TopicRef {
     Name(WireTopicName),
     Id(Uuid),
     /// Invalid: both name and id, or neither.
-    Wrongly(Option<WireTopicName>, Uuid),
+    Invalid(Option<WireTopicName>, Uuid),
 }
 
-fn named(request: DeleteTopicsRequest) -> impl Iterator<Item = Named> {
-    let names = request.topic_names.into_iter().map(Named::Name);
+fn named(request: DeleteTopicsRequest) -> impl Iterator<Item = TopicRef> {
+    let names = request.topic_names.into_iter().map(TopicRef::Name);
     let states = request.topics.into_iter().map(|state| match (state.name, state.topic_id) {
-        (Some(name), id) if id.is_nil() => Named::Name(name),
-        (None, id) if !id.is_nil() => Named::Id(id),
-        (name, id) => Named::Wrongly(name, id),
+        (Some(name), id) if id.is_nil() => TopicRef::Name(name),
+        (None, id) if !id.is_nil() => TopicRef::Id(id),
+        (name, id) => TopicRef::Invalid(name, id),
     });
     names.chain(states)
 }
 
-fn check_collision_or_presence(name: &str, controller: &Controller) -> Result<(), Refusal> {
+fn check_collision_or_presence(name: &str, controller: &Controller) -> Result<(), Rejection> {
     if controller.image.topic(name).is_some() {
         let message = format!("Topic '{name}' already exists.");
-        return refuse(ResponseError::TopicAlreadyExists, message);
+        return reject(ResponseError::TopicAlreadyExists, message);
     }
     check_collision(name, &controller.image)
 }
 
-pub(super) fn all_fenced(factor: usize) -> Refusal {
+pub(super) fn all_fenced(factor: usize) -> Rejection {
     let message = format!(
         "Unable to replicate the partition {factor} time(s): All brokers are currently fenced or in controlled \
          shutdown."
@@ -352,7 +353,7 @@ pub(super) fn all_fenced(factor: usize) -> Refusal {
     (ResponseError::InvalidReplicationFactor, message)
 }
 
-pub(super) fn assignment_fenced(index: usize) -> Refusal {
+pub(super) fn assignment_fenced(index: usize) -> Rejection {
     let message = format!(
         "All brokers specified in the manual partition assignment for partition {index} are fenced or in \
          controlled shutdown."

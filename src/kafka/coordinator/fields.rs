@@ -23,11 +23,11 @@ pub struct Record {
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum RecordError {
     #[error("record is truncated")]
-    CutOff,
+    Truncated,
     #[error("record has the invalid length {0}")]
     Length(i64),
     #[error("record has a string that is not UTF-8")]
-    NotText,
+    InvalidUtf8,
     #[error("record has the unknown {what} {value}")]
     Value { what: &'static str, value: i64 },
     #[error("{what} has the unknown version {version}")]
@@ -152,7 +152,7 @@ pub(crate) struct Reader {
 
 impl Reader {
     pub(crate) fn key(mut bytes: Bytes) -> Result<Self, RecordError> {
-        let version = bytes.try_get_i16().map_err(|_| RecordError::CutOff)?;
+        let version = bytes.try_get_i16().map_err(|_| RecordError::Truncated)?;
         Ok(Reader { bytes, version, flexible: false })
     }
 
@@ -171,28 +171,28 @@ impl Reader {
     }
 
     pub(crate) fn i8(&mut self) -> Result<i8, RecordError> {
-        self.bytes.try_get_i8().map_err(|_| RecordError::CutOff)
+        self.bytes.try_get_i8().map_err(|_| RecordError::Truncated)
     }
 
     pub(crate) fn i16(&mut self) -> Result<i16, RecordError> {
-        self.bytes.try_get_i16().map_err(|_| RecordError::CutOff)
+        self.bytes.try_get_i16().map_err(|_| RecordError::Truncated)
     }
 
     pub(crate) fn i32(&mut self) -> Result<i32, RecordError> {
-        self.bytes.try_get_i32().map_err(|_| RecordError::CutOff)
+        self.bytes.try_get_i32().map_err(|_| RecordError::Truncated)
     }
 
     pub(crate) fn i64(&mut self) -> Result<i64, RecordError> {
-        self.bytes.try_get_i64().map_err(|_| RecordError::CutOff)
+        self.bytes.try_get_i64().map_err(|_| RecordError::Truncated)
     }
 
     pub(crate) fn uuid(&mut self) -> Result<Uuid, RecordError> {
-        let bytes = self.bytes.try_get_u128().map_err(|_| RecordError::CutOff)?;
+        let bytes = self.bytes.try_get_u128().map_err(|_| RecordError::Truncated)?;
         Ok(Uuid::from_u128(bytes))
     }
 
     fn varint(&mut self) -> Result<i64, RecordError> {
-        unsigned_varint::take(&mut self.bytes).map(i64::from).ok_or(RecordError::CutOff)
+        unsigned_varint::take(&mut self.bytes).map(i64::from).ok_or(RecordError::Truncated)
     }
 
     /// Reads a length, which may be [`NULL`].
@@ -206,7 +206,7 @@ impl Reader {
     fn take(&mut self, length: i64) -> Result<Bytes, RecordError> {
         let length = usize::try_from(length).map_err(|_| RecordError::Length(length))?;
         if length > self.bytes.len() {
-            return Err(RecordError::CutOff);
+            return Err(RecordError::Truncated);
         }
         Ok(self.bytes.split_to(length))
     }
@@ -222,7 +222,7 @@ impl Reader {
         }
         // This is a copy, because a slice would keep the whole batch in memory.
         let text = Bytes::copy_from_slice(&self.take(length)?);
-        StrBytes::from_utf8(text).map(Some).map_err(|_| RecordError::NotText)
+        StrBytes::from_utf8(text).map(Some).map_err(|_| RecordError::InvalidUtf8)
     }
 
     pub(crate) fn blob(&mut self) -> Result<Bytes, RecordError> {

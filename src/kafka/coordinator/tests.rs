@@ -25,7 +25,7 @@ pub(crate) trait Kind: Sized {
 
     fn coordinator(&self) -> Self::Coordinator;
     /// Updates a client's state from a response, and formats the response.
-    fn answered(
+    fn on_response(
         &mut self,
         who: &str,
         response: &<Self::Coordinator as Coordinator>::Response,
@@ -42,12 +42,12 @@ pub(crate) struct Driver<K: Kind> {
     pub coordinator: K::Coordinator,
     now: Instant,
     /// The client of each request.
-    asked: SortedMap<RequestToken, String>,
+    requests: SortedMap<RequestToken, String>,
     pub next: u64,
     holds: bool,
     held: VecDeque<(AppendToken, Content)>,
     pub log: Vec<Content>,
-    pub told: Vec<String>,
+    pub transcript: Vec<String>,
 }
 
 impl<K: Kind> Player for Driver<K> {
@@ -69,7 +69,7 @@ impl<K: Kind> Player for Driver<K> {
             }
             _ => K::play(self, input),
         }
-        std::mem::take(&mut self.told)
+        std::mem::take(&mut self.transcript)
     }
 }
 
@@ -79,12 +79,12 @@ impl<K: Kind> Driver<K> {
             coordinator: kind.coordinator(),
             kind,
             now: Instant::from_nanos(0),
-            asked: SortedMap::new(),
+            requests: SortedMap::new(),
             next: 0,
             holds: false,
             held: VecDeque::new(),
             log: Vec::new(),
-            told: Vec::new(),
+            transcript: Vec::new(),
         }
     }
 
@@ -96,14 +96,14 @@ impl<K: Kind> Driver<K> {
         !self.held.is_empty()
     }
 
-    pub fn owes_answers(&self) -> bool {
-        !self.asked.is_empty()
+    pub fn has_pending_requests(&self) -> bool {
+        !self.requests.is_empty()
     }
 
-    pub fn ask<R>(&mut self, who: &str, body: R, api_version: i16) -> Request<R> {
+    pub fn new_request<R>(&mut self, who: &str, body: R, api_version: i16) -> Request<R> {
         let token = RequestToken(self.next);
         self.next += 1;
-        self.asked.insert(token, who.to_owned());
+        self.requests.insert(token, who.to_owned());
         let caller =
             Caller { client_id: text(who), client_host: text(&format!("/{who}")), api_version };
         Request { token, caller, body }
@@ -122,18 +122,22 @@ impl<K: Kind> Driver<K> {
         for effect in effects {
             match effect {
                 Effect::Reply { request, response } => {
-                    let who = self.asked.remove(&request).expect("one response per request");
-                    self.told.push(format!("{who} <- {}", self.kind.answered(&who, &response)));
+                    let who = self.requests.remove(&request).expect("one response per request");
+                    self.transcript
+                        .push(format!("{who} <- {}", self.kind.on_response(&who, &response)));
                 }
                 Effect::Append { append, content } => {
-                    self.told.extend(K::appended(&content).iter().map(|line| format!("+ {line}")));
+                    self.transcript
+                        .extend(K::appended(&content).iter().map(|line| format!("+ {line}")));
                     self.held.push_back((append, content));
                     if !self.holds {
                         self.finish(Ok(()));
                     }
                 }
-                Effect::Observe(event) => self.told.push(format!("* {}", K::observed(&event))),
-                Effect::Do(task) => self.told.push(format!("! {}", self.kind.ordered(task))),
+                Effect::Observe(event) => {
+                    self.transcript.push(format!("* {}", K::observed(&event)))
+                }
+                Effect::Do(task) => self.transcript.push(format!("! {}", self.kind.ordered(task))),
             }
         }
     }
@@ -143,10 +147,10 @@ impl<K: Kind> Driver<K> {
         let end = self.now + time;
         loop {
             self.now = self.coordinator.next_deadline().max(self.now).min(end);
-            let before = self.told.len();
+            let before = self.transcript.len();
             self.with(Coordinator::handle_deadline);
-            if self.told.len() > before {
-                self.told.insert(before, format!("at {}", self.now));
+            if self.transcript.len() > before {
+                self.transcript.insert(before, format!("at {}", self.now));
             }
             if self.now == end && self.coordinator.next_deadline() > end {
                 return;
@@ -168,7 +172,7 @@ impl<K: Kind> Driver<K> {
     pub fn reload(&mut self) {
         self.coordinator = self.kind.coordinator();
         self.held.clear();
-        self.asked.clear();
+        self.requests.clear();
         replay(&mut self.coordinator, at(self.now), &self.log);
     }
 }

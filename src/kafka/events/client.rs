@@ -5,7 +5,7 @@ use std::sync::Arc;
 use retrial_types::{Offset, TopicPartition};
 use serde::Serialize;
 
-use super::{Failure, LeaveReason, NodeName, OffsetReach, Outcome, PositionReason};
+use super::{Failure, LeaveReason, NodeName, Outcome, PartitionOffset, PositionReason};
 
 /// What triggered an offset commit.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
@@ -44,9 +44,9 @@ pub enum ClientEvent {
     /// The leader redirected the consumer to a follower in its rack (KIP-392).
     ReadsFrom { partition: TopicPartition, broker: NodeName },
     /// The consumer started an offset commit.
-    CommitInvoked { kind: CommitKind, offsets: Vec<OffsetReach> },
+    CommitInvoked { kind: CommitKind, offsets: Vec<PartitionOffset> },
     /// An offset commit completed.
-    CommitEnded { kind: CommitKind, outcome: Outcome, offsets: Vec<OffsetReach> },
+    CommitEnded { kind: CommitKind, outcome: Outcome, offsets: Vec<PartitionOffset> },
     /// A client or application call failed. `name` is the corresponding exception of the Java client.
     Error { name: Arc<str>, message: Arc<str> },
     /// The producer bumped its epoch after a sequence error in these partitions.

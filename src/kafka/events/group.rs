@@ -10,14 +10,14 @@ use super::{PositionReason, RemovalReason, Settlement, SharedRecords};
 /// A partition and an offset in it. As a commit or a position, it covers all records below `offset`.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[allow(missing_docs)]
-pub struct OffsetReach {
+pub struct PartitionOffset {
     pub partition: TopicPartition,
     pub offset: Offset,
 }
 
-impl From<(TopicPartition, Offset)> for OffsetReach {
+impl From<(TopicPartition, Offset)> for PartitionOffset {
     fn from((partition, offset): (TopicPartition, Offset)) -> Self {
-        OffsetReach { partition, offset }
+        PartitionOffset { partition, offset }
     }
 }
 
@@ -25,7 +25,7 @@ impl From<(TopicPartition, Offset)> for OffsetReach {
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct LoadedOffsets {
     /// The committed offsets.
-    pub committed: Vec<OffsetReach>,
+    pub committed: Vec<PartitionOffset>,
     /// The ids of the producers with pending offsets in an open transaction.
     pub open: Vec<i64>,
 }
@@ -53,9 +53,9 @@ pub enum GroupChange {
         offsets: Option<Box<LoadedOffsets>>,
     },
     /// The coordinator accepted an offset commit.
-    OffsetsCommitted { client: Arc<str>, offsets: Vec<OffsetReach> },
+    OffsetsCommitted { client: Arc<str>, offsets: Vec<PartitionOffset> },
     /// The coordinator accepted offsets in an open transaction. They take effect if the transaction commits.
-    OffsetsPending { producer_id: i64, client: Arc<str>, offsets: Vec<OffsetReach> },
+    OffsetsPending { producer_id: i64, client: Arc<str>, offsets: Vec<PartitionOffset> },
     /// The coordinator deleted committed offsets, because they expired in an empty group or their topic was deleted.
     OffsetsRemoved { partitions: Vec<TopicPartition> },
     /// The coordinator rejected an offset commit.
@@ -64,7 +64,7 @@ pub enum GroupChange {
     GenerationFormed { generation: i32, members: Vec<Arc<str>> },
     /// A transaction ended, and its pending offsets were committed or discarded. Offsets that a later commit has
     /// superseded are omitted.
-    TransactionEnded { producer_id: i64, result: TransactionResult, offsets: Vec<OffsetReach> },
+    TransactionEnded { producer_id: i64, result: TransactionResult, offsets: Vec<PartitionOffset> },
     /// A KIP-848 group persisted a reconciliation step towards the target assignment of its epoch. Members and owners
     /// are client names.
     Reconciling {
@@ -80,9 +80,9 @@ pub enum GroupChange {
     ShareLoaded { partition: TopicPartition, start: Offset, why: PositionReason },
     /// A member of a share group acquired records: the partition leader locked them for it.
     Acquired { client: Arc<str>, records: SharedRecords },
-    /// A member's lock on records ended. `is_given_up` is true if they were archived because they reached the delivery
+    /// A member's lock on records ended. `is_archived` is true if they were archived because they reached the delivery
     /// count limit.
-    Settled { client: Arc<str>, records: SharedRecords, how: Settlement, is_given_up: bool },
+    Settled { client: Arc<str>, records: SharedRecords, how: Settlement, is_archived: bool },
     /// The share-partition start offset advanced: all records before `start` are acknowledged or archived.
     ShareAdvanced { partition: TopicPartition, start: Offset },
 }

@@ -35,7 +35,7 @@ pub use batch::{BatchAt, KnownProducer, TransactionPart};
 pub use broker::BrokerEvent;
 pub use client::{ClientEvent, CommitKind};
 pub use event::Event;
-pub use group::{GroupChange, LoadedOffsets, OffsetReach};
+pub use group::{GroupChange, LoadedOffsets, PartitionOffset};
 pub use log::LogChange;
 pub use metadata::{ClusterEvent, ElectionKind, PartitionChange};
 pub use node::{NodeName, name_of, names_of};

@@ -43,7 +43,7 @@ pub enum PartitionChange {
     /// Replicas left the ISR, and none joined it.
     IsrShrunk { isr: Vec<NodeName>, was: Vec<NodeName>, partition_epoch: i32 },
     /// At least one replica joined the ISR.
-    IsrGrown { isr: Vec<NodeName>, was: Vec<NodeName>, partition_epoch: i32 },
+    IsrExpanded { isr: Vec<NodeName>, was: Vec<NodeName>, partition_epoch: i32 },
     /// A reassignment changed the partition's replica set.
     ReplicasChanged { replicas: Vec<NodeName> },
 }
@@ -55,7 +55,7 @@ impl PartitionChange {
             PartitionChange::Created { partition_epoch, .. }
             | PartitionChange::Elected { partition_epoch, .. }
             | PartitionChange::IsrShrunk { partition_epoch, .. }
-            | PartitionChange::IsrGrown { partition_epoch, .. } => Some(*partition_epoch),
+            | PartitionChange::IsrExpanded { partition_epoch, .. } => Some(*partition_epoch),
             PartitionChange::ReplicasChanged { .. } => None,
         }
     }

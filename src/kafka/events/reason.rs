@@ -103,7 +103,7 @@ impl fmt::Display for RemovalReason {
 #[serde(rename_all = "kebab-case")]
 pub enum DecisionReason {
     /// The producer committed or aborted it.
-    Asked,
+    Requested,
     /// The transaction took longer than `transaction.timeout.ms`.
     Timeout,
     /// Another producer started with the same `transactional.id`.
@@ -113,7 +113,7 @@ pub enum DecisionReason {
 impl fmt::Display for DecisionReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            DecisionReason::Asked => "its producer asked for it",
+            DecisionReason::Requested => "its producer asked for it",
             DecisionReason::Timeout => "transaction.timeout.ms passed",
             DecisionReason::Replaced => "a new producer has its transactional.id",
         })
@@ -121,7 +121,7 @@ impl fmt::Display for DecisionReason {
 }
 
 /// Hashes reasons by their `Display` text, so that adding a variant changes no digest. Changing a text does.
-macro_rules! hash_by_words {
+macro_rules! hash_by_display {
     ($($reason:ty),*) => {$(
         impl Hash for $reason {
             fn hash<H: Hasher>(&self, state: &mut H) {
@@ -131,4 +131,4 @@ macro_rules! hash_by_words {
     )*};
 }
 
-hash_by_words!(PositionReason, LeaveReason, RemovalReason, DecisionReason);
+hash_by_display!(PositionReason, LeaveReason, RemovalReason, DecisionReason);

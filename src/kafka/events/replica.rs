@@ -23,14 +23,14 @@ pub enum ReplicaChange {
     /// The leader reported that this log has diverged: in the leader's log, `epoch` ends at `end`.
     Diverged { leader: NodeName, epoch: i32, end: Offset },
     /// The leader sent an ISR change to the controller.
-    IsrChangeAsked {
+    IsrChangeRequested {
         joining: Vec<NodeName>,
         leaving: Vec<NodeName>,
         /// The partition epoch on which the change is based.
         partition_epoch: i32,
     },
     /// The controller rejected an ISR change.
-    IsrChangeRefused,
+    IsrChangeRejected,
     /// The controller confirmed an ISR change to the leader.
     IsrConfirmed { isr: Vec<NodeName>, partition_epoch: i32 },
 }

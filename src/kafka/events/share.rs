@@ -51,7 +51,7 @@ pub enum Settlement {
 
 impl Settlement {
     /// True if the records become available again, unless they have reached the delivery count limit.
-    pub fn gives_back(self) -> bool {
+    pub fn releases(self) -> bool {
         matches!(self, Settlement::Released | Settlement::LockExpired | Settlement::SessionEnded)
     }
 }

@@ -25,7 +25,7 @@ pub enum TransactionChange {
     /// The transactional id was not used for `transactional.id.expiration.ms`, and was removed.
     Expired,
     /// Writing the marker to this partition failed and will be retried. Reported whenever the error changes.
-    MarkerRefused { partition: TopicPartition, error: Failure },
+    MarkerRejected { partition: TopicPartition, error: Failure },
     /// The marker was written to this partition after an earlier failure.
     MarkerWritten { partition: TopicPartition },
 }

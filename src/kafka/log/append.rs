@@ -147,7 +147,7 @@ impl Log {
             max: (header.max_timestamp, last),
             batches: 1,
         };
-        self.changing(|log| log.write(batch, appended, now))?;
+        self.mutate(|log| log.write(batch, appended, now))?;
         self.update_producers(&header, marker)?;
         Ok(AppendInfo {
             first_offset: header.base_offset,
@@ -186,7 +186,7 @@ impl Log {
         let last = replicated.last();
         let count = replicated.batches.len();
         let appended = Appended { first, last, max: replicated.max, batches: count };
-        self.changing(|log| log.write(bytes, appended, now))?;
+        self.mutate(|log| log.write(bytes, appended, now))?;
         for (header, marker) in &replicated.batches {
             self.update_producers(header, *marker)?;
         }
@@ -214,10 +214,10 @@ impl Log {
         marker: Option<EndTransactionMarker>,
     ) -> Result<()> {
         let Some(aborted) = self.producers.update(header, marker) else { return Ok(()) };
-        self.changing(|log| {
+        self.mutate(|log| {
             let disk = Arc::clone(&log.disk);
             if log.active().aborted.append(disk.as_ref(), aborted)? {
-                log.flush.files_changed();
+                log.flush.on_files_changed();
             }
             Ok(())
         })
@@ -241,7 +241,7 @@ impl Log {
     /// next [`Log::due_flush`] flushes the snapshot and the old segment.
     pub fn roll(&mut self, now: WallTime) -> Result<()> {
         let end = self.end;
-        self.changing(|log| log.roll_to(end, now))
+        self.mutate(|log| log.roll_to(end, now))
     }
 
     pub(super) fn roll_to(&mut self, base: Offset, now: WallTime) -> Result<()> {
@@ -253,7 +253,7 @@ impl Log {
         self.segments.push(segment);
         self.producers.set_end(base);
         let snapshot = self.producers.take_snapshot(self.disk.as_ref())?;
-        self.flush.rolled(base, snapshot);
+        self.flush.on_roll(base, snapshot);
         Ok(())
     }
 

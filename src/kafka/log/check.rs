@@ -15,10 +15,10 @@ use super::{
 use crate::prelude::*;
 
 /// Decompressed size, in bytes, that can be validated in a fraction of a millisecond.
-const FEW_BYTES: usize = 64 << 10;
+const QUICK_CHECK_BYTES: usize = 64 << 10;
 
 /// Maximum number of rejected records reported for one batch, which may have millions.
-const MOST_REFUSED: usize = 10_000;
+const MAX_RECORD_ERRORS: usize = 10_000;
 
 /// A batch that has been validated against a topic's configuration.
 pub struct CheckedBatch {
@@ -41,7 +41,7 @@ impl CheckedBatch {
         config: &TopicConfig,
         now: WallTime,
     ) -> Result<Self, AppendError> {
-        Checker { origin, config, now, most: None }.check(records)
+        Checker { origin, config, now, max_bytes: None }.check(records)
     }
 
     /// Returns the batch header. Its base offset has not been assigned yet.
@@ -56,14 +56,16 @@ impl CheckedBatch {
 
     /// Validates the batch if that is cheap, as it nearly always is. Returns `None` if it decompresses to more than 64
     /// KiB.
-    pub fn if_quick(
+    pub fn new_if_quick(
         records: &Bytes,
         origin: AppendOrigin,
         config: &TopicConfig,
         now: WallTime,
     ) -> Option<Result<Self, AppendError>> {
-        match (Checker { origin, config, now, most: Some(FEW_BYTES) }).check(records) {
-            Err(AppendError::Unreadable(BatchError::TooLarge { most: FEW_BYTES })) => None,
+        match (Checker { origin, config, now, max_bytes: Some(QUICK_CHECK_BYTES) }).check(records) {
+            Err(AppendError::Unreadable(BatchError::TooLarge { max_bytes: QUICK_CHECK_BYTES })) => {
+                None
+            }
             checked => Some(checked),
         }
     }
@@ -75,7 +77,7 @@ struct Checker<'a> {
     config: &'a TopicConfig,
     now: WallTime,
     /// Limit on the decompressed size in bytes; `None` for the default limit.
-    most: Option<usize>,
+    max_bytes: Option<usize>,
 }
 
 impl Checker<'_> {
@@ -107,7 +109,7 @@ impl Checker<'_> {
             header.max_timestamp = self.check_records(&header, &bytes)?;
         }
         let marker = marker_in(&header, &bytes).map_err(|error| invalid(error.to_string()))?;
-        let Some(codec) = self.other_compression(&header) else {
+        let Some(codec) = self.target_compression(&header) else {
             return Ok(CheckedBatch { header, bytes, marker, origin });
         };
         let bytes = self.recompressed(header, bytes, codec)?;
@@ -131,14 +133,14 @@ impl Checker<'_> {
     /// consumers permanently. Returns the largest timestamp.
     fn check_records(&self, header: &BatchHeader, bytes: &Bytes) -> Result<Timestamp, AppendError> {
         let batch = Batch { header: *header, bytes: bytes.clone() };
-        let records = match self.most {
+        let records = match self.max_bytes {
             Some(most) => batch.records_within(most),
             None => batch.records(),
         };
         let compacted = !matches!(self.config.cleanup_policy, CleanupPolicy::Delete);
         let mut largest = Timestamp::NONE;
         let mut for_timestamp = false;
-        let mut refused = Vec::new();
+        let mut rejected = Vec::new();
         for (index, record) in (0..).zip(records.map_err(AppendError::Unreadable)?) {
             let record = record.map_err(|error| invalid(error.to_string()))?;
             if record.offset != header.base_offset + i64::from(index) {
@@ -150,24 +152,24 @@ impl Checker<'_> {
             let reason = if compacted && record.key.is_none() {
                 Some("a compacted topic accepts no record without a key".to_owned())
             } else {
-                let far = self.far_timestamp(record.timestamp);
+                let far = self.timestamp_error(record.timestamp);
                 for_timestamp |= far.is_some();
                 far
             };
-            refused.extend(reason.map(|reason| RecordError { index, reason }));
-            if refused.len() == MOST_REFUSED {
+            rejected.extend(reason.map(|reason| RecordError { index, reason }));
+            if rejected.len() == MAX_RECORD_ERRORS {
                 break;
             }
         }
-        if refused.is_empty() {
+        if rejected.is_empty() {
             Ok(largest)
         } else {
-            Err(AppendError::RefusedRecords { records: refused, for_timestamp })
+            Err(AppendError::RejectedRecords { records: rejected, for_timestamp })
         }
     }
 
     /// Returns an error message if a producer's timestamp is out of range (`LogValidator.validateTimestamp`).
-    fn far_timestamp(&self, at: Timestamp) -> Option<String> {
+    fn timestamp_error(&self, at: Timestamp) -> Option<String> {
         let Checker { config, now, .. } = self;
         let ahead = i128::from(at.0) - i128::from(now.0);
         let is_far = ahead > i128::from(config.timestamp_after_max_ms)
@@ -178,7 +180,7 @@ impl Checker<'_> {
 
     /// Returns the codec of `compression.type` if it differs from the batch's. Markers are never recompressed
     /// (`LogValidator`).
-    fn other_compression(&self, header: &BatchHeader) -> Option<Compression> {
+    fn target_compression(&self, header: &BatchHeader) -> Option<Compression> {
         if header.attributes.is_control() {
             return None;
         }

@@ -221,7 +221,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_text_is_kafkas() {
+    fn the_format_matches_kafka() {
         let text = encode(["orders 0 12".to_owned(), "orders 1 0".to_owned()].into_iter());
         assert_eq!(text, "0\n2\norders 0 12\norders 1 0\n");
         let entries = decode(&text, |line| Some(line.to_owned())).unwrap();
@@ -229,7 +229,7 @@ mod tests {
     }
 
     #[test]
-    fn a_short_or_foreign_file_is_refused() {
+    fn a_truncated_or_unknown_file_is_rejected() {
         let any = |line: &str| Some(line.to_owned());
         assert_eq!(decode("", any), Ok(vec![]));
         assert!(decode("1\n0\n", any).is_err());

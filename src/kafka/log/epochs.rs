@@ -2,7 +2,7 @@
 //!
 //! The checkpoint file is rewritten by a flush, before the recovery point moves, and not on every change. Every batch
 //! carries its epoch, so recovery can rebuild the entries after the recovery point. Departure from Kafka: if such a
-//! batch and the file disagree about an epoch, the batch wins ([`LeaderEpochs::found`]).
+//! batch and the file disagree about an epoch, the batch wins ([`LeaderEpochs::on_recovered_batch`]).
 
 use super::checkpoint::{self, CheckpointError};
 use crate::prelude::*;
@@ -10,7 +10,7 @@ use crate::prelude::*;
 pub(super) const FILE_NAME: &str = "leader-epoch-checkpoint";
 
 /// A sentinel greater than any real offset.
-const NOWHERE: Offset = Offset(i64::MAX);
+const MAX_OFFSET: Offset = Offset(i64::MAX);
 
 /// An epoch and the first offset written (or to be written) under it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -23,7 +23,7 @@ pub struct EpochEntry {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(super) enum Change {
     /// Entries at the beginning or the end were removed or moved.
-    Cut,
+    Truncated,
     /// An entry was added, or all were removed.
     Renewed,
 }
@@ -81,21 +81,21 @@ impl LeaderEpochs {
             from = from.min(last.start);
         }
         self.entries.insert(epoch, start);
-        self.changed(Change::Renewed, from);
+        self.mark_changed(Change::Renewed, from);
     }
 
     /// Records the epoch of a batch found during recovery, and removes entries that claim its offset for a later epoch.
     /// Such an entry is stale: a power loss undid the truncation before it, or the file was not written after the entry
     /// was removed. Kafka trusts the file, so a follower cannot detect where its log diverges from the leader's.
-    pub(crate) fn found(&mut self, epoch: LeaderEpoch, offset: Offset) {
+    pub(crate) fn on_recovered_batch(&mut self, epoch: LeaderEpoch, offset: Offset) {
         let is_known = self.entries.get(&epoch).is_some_and(|start| *start <= offset);
         let later = self.entries.range(next_of(epoch)..).next();
-        let refuted = later.is_some_and(|(_, start)| *start <= offset);
-        if epoch.0 < 0 || (is_known && !refuted) {
+        let is_contradicted = later.is_some_and(|(_, start)| *start <= offset);
+        if epoch.0 < 0 || (is_known && !is_contradicted) {
             return;
         }
         let mut from = offset;
-        if refuted {
+        if is_contradicted {
             // Entries of still later epochs are stale too.
             for start in self.entries.split_off(&next_of(epoch)).into_values() {
                 from = from.min(start);
@@ -105,14 +105,14 @@ impl LeaderEpochs {
             self.entries.retain(|other, start| *other > epoch || *start < offset);
             self.entries.insert(epoch, offset);
         }
-        self.changed(Change::Renewed, from);
+        self.mark_changed(Change::Renewed, from);
     }
 
     /// Removes the epochs that begin at or after `end`, after a truncation.
     pub(crate) fn truncate_from_end(&mut self, end: Offset) {
         while self.latest().is_some_and(|last| last.start >= end) {
             self.entries.pop_last();
-            self.changed(Change::Cut, end);
+            self.mark_changed(Change::Truncated, end);
         }
     }
 
@@ -126,19 +126,19 @@ impl LeaderEpochs {
             self.entries.insert(epoch, start);
             // A restart would remove the same entries again, so recovery does not need the new file.
             if was != start {
-                self.changed(Change::Cut, NOWHERE);
+                self.mark_changed(Change::Truncated, MAX_OFFSET);
             }
         }
     }
 
     pub(crate) fn clear(&mut self) {
         if let Some(first) = self.earliest() {
-            self.changed(Change::Renewed, first.start);
+            self.mark_changed(Change::Renewed, first.start);
         }
         self.entries.clear();
     }
 
-    fn changed(&mut self, change: Change, from: Offset) {
+    fn mark_changed(&mut self, change: Change, from: Offset) {
         self.changed = Some(match self.changed {
             Some((other, upto)) => (change.max(other), from.min(upto)),
             None => (change, from),
@@ -183,7 +183,7 @@ impl LeaderEpochs {
     /// Returns the offset up to which the file is correct. Recovery rebuilds later entries from the batches.
     pub(crate) fn written_upto(&self) -> Offset {
         let unwritten = self.changed.into_iter().chain(self.writing);
-        unwritten.map(|(_, from)| from).min().unwrap_or(NOWHERE)
+        unwritten.map(|(_, from)| from).min().unwrap_or(MAX_OFFSET)
     }
 
     /// True if the file has all entries.
@@ -192,19 +192,19 @@ impl LeaderEpochs {
     }
 
     /// Records that the contents from [`LeaderEpochs::take_dirty`] were written.
-    pub(crate) fn written(&mut self) {
+    pub(crate) fn on_written(&mut self) {
         self.writing = None;
     }
 
     /// Records that the write was abandoned, which makes its changes dirty again.
-    pub(crate) fn given_up(&mut self) {
+    pub(crate) fn on_write_abandoned(&mut self) {
         if let Some((change, from)) = self.writing.take() {
-            self.changed(change, from);
+            self.mark_changed(change, from);
         }
     }
 
     /// Returns the new file contents and the kind of change, if anything changed since the last call. Report the
-    /// outcome with [`LeaderEpochs::written`] or [`LeaderEpochs::given_up`] before calling this again.
+    /// outcome with [`LeaderEpochs::on_written`] or [`LeaderEpochs::on_write_abandoned`] before calling this again.
     pub(crate) fn take_dirty(&mut self) -> Option<(String, Change)> {
         self.writing = Some(self.changed.take()?);
         let (change, _) = self.writing?;
@@ -249,7 +249,7 @@ mod tests {
         let found = |batches: &[(i32, i64)]| {
             let mut epochs = epochs(&file);
             for &(epoch, offset) in batches {
-                epochs.found(LeaderEpoch(epoch), Offset(offset));
+                epochs.on_recovered_batch(LeaderEpoch(epoch), Offset(offset));
             }
             epochs.entries.iter().map(|(epoch, start)| (epoch.0, start.0)).collect::<Vec<_>>()
         };
@@ -274,9 +274,9 @@ mod tests {
         let changed = |epochs: &mut LeaderEpochs| epochs.take_dirty().map(|(_, change)| change);
         assert_eq!(changed(&mut epochs), Some(Change::Renewed));
         epochs.truncate_from_end(Offset(10));
-        assert_eq!(changed(&mut epochs), Some(Change::Cut));
+        assert_eq!(changed(&mut epochs), Some(Change::Truncated));
         epochs.truncate_from_start(Offset(7));
-        assert_eq!(changed(&mut epochs), Some(Change::Cut));
+        assert_eq!(changed(&mut epochs), Some(Change::Truncated));
         epochs.truncate_from_start(Offset(8));
         epochs.assign(LeaderEpoch(4), Offset(9));
         assert_eq!(changed(&mut epochs), Some(Change::Renewed), "it carries the cut with it");
@@ -285,7 +285,7 @@ mod tests {
     }
 
     #[test]
-    fn end_offsets_answer_as_kafkas_cache() {
+    fn end_offsets_match_kafkas_cache() {
         let epochs = epochs(&[(1, 5), (3, 10), (4, 20)]);
         let ask = |epoch| {
             epochs

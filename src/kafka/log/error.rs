@@ -54,7 +54,7 @@ pub enum AppendError {
     InvalidTimestamp(String),
     /// `INVALID_TIMESTAMP` (32) if a timestamp is among the reasons, otherwise `INVALID_RECORD` (87).
     #[error("{} of the batch's records are refused; the first: {}", records.len(), records[0].reason)]
-    RefusedRecords { records: Vec<RecordError>, for_timestamp: bool },
+    RejectedRecords { records: Vec<RecordError>, for_timestamp: bool },
     /// `OUT_OF_ORDER_SEQUENCE_NUMBER` (45).
     #[error("producer {producer} sent sequence {got} where its last was {last}")]
     OutOfOrderSequence { producer: ProducerId, last: Sequence, got: Sequence },
@@ -83,8 +83,8 @@ pub enum AppendError {
 #[allow(missing_docs)]
 pub enum ReadError {
     /// `OFFSET_OUT_OF_RANGE` (1).
-    #[error("offset {asked} is outside of {start}..={end}")]
-    OutOfRange { asked: Offset, start: Offset, end: Offset },
+    #[error("offset {requested} is outside of {start}..={end}")]
+    OutOfRange { requested: Offset, start: Offset, end: Offset },
     /// `KAFKA_STORAGE_ERROR` (56).
     #[error(transparent)]
     Log(#[from] LogError),

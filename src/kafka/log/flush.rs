@@ -29,7 +29,7 @@ pub(super) struct FlushState {
     recovery_point: Offset,
     last_flush: Instant,
     /// End of the last append that `flush.messages` requires to be synced.
-    asked: Offset,
+    required: Offset,
     /// Segments below this base offset have been rolled but not flushed.
     rolled: Option<Offset>,
     snapshots: Vec<DirtyFile>,
@@ -47,7 +47,7 @@ pub(super) struct FlushState {
     next_id: u64,
     /// Held while a flush replaces `leader-epoch-checkpoint`, because two concurrent replacements could overwrite each
     /// other.
-    epochs_in_flight: Weak<UnderWay>,
+    epochs_in_flight: Weak<InProgress>,
     /// All records before it are synced, but `leader-epoch-checkpoint` may still lack some of their epochs.
     synced: Offset,
     /// Once set, nothing may be written, not even by flushes in progress.
@@ -81,7 +81,7 @@ impl FlushState {
         FlushState {
             recovery_point,
             last_flush: now,
-            asked: Offset(0),
+            required: Offset(0),
             rolled: None,
             snapshots: Vec::new(),
             directory_changed: true,
@@ -116,7 +116,7 @@ impl FlushState {
         self.synced = offset;
     }
 
-    pub(crate) fn rolled(&mut self, base: Offset, snapshot: Option<DirtyFile>) {
+    pub(crate) fn on_roll(&mut self, base: Offset, snapshot: Option<DirtyFile>) {
         self.rolled = Some(base);
         self.snapshots.extend(snapshot);
         self.directory_changed = true;
@@ -133,14 +133,14 @@ impl FlushState {
     }
 
     /// Notes that files were created or removed.
-    pub(crate) fn files_changed(&mut self) {
+    pub(crate) fn on_files_changed(&mut self) {
         self.directory_changed = true;
     }
 
-    pub(crate) fn truncated(&mut self, end: Offset) {
+    pub(crate) fn on_truncation(&mut self, end: Offset) {
         self.truncations += 1;
         self.recovery_point = self.recovery_point.min(end);
-        self.asked = self.asked.min(end);
+        self.required = self.required.min(end);
         self.synced = self.synced.min(end);
         self.rolled = self.rolled.filter(|&base| base <= end);
         self.directory_changed = true;
@@ -158,19 +158,19 @@ fn directory_durable(policy: LogPolicy) -> Durable {
 /// Returns how durable a flush makes `leader-epoch-checkpoint` after this kind of change.
 fn epochs_durable(policy: LogPolicy, change: Change) -> Durable {
     match (policy.epoch_checkpoint_fsync, change) {
-        (EpochCheckpointFsync::Off, Change::Cut) => Durable::Nothing,
+        (EpochCheckpointFsync::Off, Change::Truncated) => Durable::Nothing,
         (EpochCheckpointFsync::On, _) | (_, Change::Renewed) => Durable::ContentsAndName,
     }
 }
 
 /// A token that is dropped with its flush, even if the flush is cancelled.
-struct UnderWay;
+struct InProgress;
 
 /// Sequence number of a truncation of a log.
 #[derive(Clone, Copy, Debug)]
 pub struct Truncation(u64);
 
-/// A flush in progress. Call [`PendingFlush::sync`] without holding the log, then [`Log::flush_done`] with the result.
+/// A flush in progress. Call [`PendingFlush::sync`] without holding the log, then [`Log::complete_flush`] with the result.
 /// Several flushes may be in progress at once.
 #[must_use]
 pub struct PendingFlush {
@@ -178,7 +178,7 @@ pub struct PendingFlush {
     disk: Arc<dyn Disk>,
     dir: String,
     work: Work,
-    epochs: Option<(String, Durable, Arc<UnderWay>)>,
+    epochs: Option<(String, Durable, Arc<InProgress>)>,
     abandoned: Arc<AtomicBool>,
 }
 
@@ -232,7 +232,7 @@ impl Log {
     }
 
     /// True if a truncation must be durable before anything is written over it.
-    pub fn syncs_cuts(&self) -> bool {
+    pub fn syncs_truncations(&self) -> bool {
         self.policy.truncation_fsync == TruncationFsync::On
     }
 
@@ -244,7 +244,7 @@ impl Log {
     }
 
     /// Records that the recovery point was checkpointed after this truncation.
-    pub fn truncation_stored(&mut self, Truncation(number): Truncation) {
+    pub fn on_truncation_stored(&mut self, Truncation(number): Truncation) {
         self.flush.truncations_stored = self.flush.truncations_stored.max(number);
     }
 
@@ -263,7 +263,7 @@ impl Log {
     ///
     /// Kafka checks this only every `log.flush.scheduler.interval.ms`, which is never by default
     /// (`LogManager.flushDirtyLogs`).
-    pub fn has_waited_for_flush(&self, now: Instant) -> bool {
+    pub fn flush_interval_elapsed(&self, now: Instant) -> bool {
         let Some(interval) = self.config.flush_interval else { return false };
         self.end > self.flush.begun()
             && now.since(self.flush.last_flush) >= interval
@@ -284,9 +284,9 @@ impl Log {
     /// the meantime must wait for a sync too.
     pub(super) fn must_flush_append(&mut self) -> bool {
         if self.flush_messages_reached(self.flush.begun()) {
-            self.flush.asked = self.end;
+            self.flush.required = self.end;
         }
-        self.flush.asked > self.flush.recovery_point
+        self.flush.required > self.flush.recovery_point
     }
 
     /// True if nothing may be acknowledged, and nothing more fetched from a leader, before the next sync.
@@ -297,8 +297,8 @@ impl Log {
     /// Returns the offset up to which the log may be acknowledged: its end, or the recovery point while
     /// `flush.messages` waits for a sync.
     pub fn acknowledged_end(&self) -> Offset {
-        let FlushState { asked, recovery_point, .. } = self.flush;
-        if asked > recovery_point { recovery_point } else { self.end }
+        let FlushState { required, recovery_point, .. } = self.flush;
+        if required > recovery_point { recovery_point } else { self.end }
     }
 
     /// Begins a flush of rolled segments and new leader epochs, if one is due.
@@ -341,11 +341,11 @@ impl Log {
         state.in_flight.insert(id, work.clone());
         let mut epochs = None;
         if state.epochs_in_flight.strong_count() == 0 {
-            self.epochs.given_up();
+            self.epochs.on_write_abandoned();
             epochs = self.epochs.take_dirty().map(|(text, change)| {
-                let under_way = Arc::new(UnderWay);
-                state.epochs_in_flight = Arc::downgrade(&under_way);
-                (text, epochs_durable(self.policy, change).min(directory), under_way)
+                let in_progress = Arc::new(InProgress);
+                state.epochs_in_flight = Arc::downgrade(&in_progress);
+                (text, epochs_durable(self.policy, change).min(directory), in_progress)
             });
         }
         PendingFlush {
@@ -364,18 +364,18 @@ impl Log {
     }
 
     /// Completes a flush: advances the recovery point on success, and poisons the log on failure.
-    pub fn flush_done(
+    pub fn complete_flush(
         &mut self,
         pending: PendingFlush,
         result: Result<()>,
         now: Instant,
     ) -> Result<()> {
-        self.changing(|log| {
+        self.mutate(|log| {
             result?;
             let state = &mut log.flush;
             state.in_flight.remove(&pending.id);
             if pending.epochs.is_some() {
-                log.epochs.written();
+                log.epochs.on_written();
             }
             if pending.work.truncations == state.truncations {
                 state.synced = state.synced.max(pending.work.upto);
@@ -391,7 +391,7 @@ impl Log {
     /// Prepares a clean shutdown: completes the indexes, writes a producer snapshot, and begins to flush everything.
     /// After that flush nothing may be appended, and the broker stores its checkpoints and `.kafka_cleanshutdown`.
     pub fn close_clean(&mut self) -> Result<PendingFlush> {
-        self.changing(|log| {
+        self.mutate(|log| {
             log.active().seal()?;
             let snapshot = log.producers.take_snapshot(log.disk.as_ref())?;
             log.flush.add_snapshot(snapshot);

@@ -39,7 +39,7 @@ fn number_at(bytes: &[u8], at: usize) -> u32 {
 /// Result of loading an index.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum IndexState {
-    Sound,
+    Valid,
     Missing,
     Corrupt,
 }
@@ -63,7 +63,7 @@ impl<E: Entry> Index<E> {
             None => IndexState::Missing,
             Some(all) if all.len() % E::SIZE != 0 => IndexState::Corrupt,
             Some(_) if !entries.is_sorted_by(|&a, &b| b.follows(a)) => IndexState::Corrupt,
-            Some(_) => IndexState::Sound,
+            Some(_) => IndexState::Valid,
         };
         let capacity = max_bytes as usize / E::SIZE;
         let dirty = found == IndexState::Missing;

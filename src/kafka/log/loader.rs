@@ -17,7 +17,7 @@ use super::{
     index::IndexState,
     partition_log::{Log, OpenOptions, Shutdown},
     producers::Producers,
-    segment::{Cut, SUFFIXES, Segment, offset_of, path_of, total_size},
+    segment::{SUFFIXES, Segment, TruncatedTail, offset_of, path_of, total_size},
 };
 use crate::prelude::*;
 
@@ -29,12 +29,12 @@ pub struct Recovery {
     pub segments_scanned: usize,
     pub batches_scanned: u64,
     /// Set if the log did not end in a valid batch.
-    pub cut: Option<Cut>,
+    pub truncated: Option<TruncatedTail>,
     /// Segments removed after the truncation point, or because the log start offset was past the log end offset.
     pub segments_deleted: usize,
     /// True if batches before the recovery point were damaged, so that all segments were checked. Kafka fails to load
     /// such a log.
-    pub trust_was_misplaced: bool,
+    pub corrupt_before_recovery_point: bool,
     /// Segments whose indexes were missing or corrupt.
     pub indexes_rebuilt: usize,
     pub producers_loaded: usize,
@@ -88,23 +88,23 @@ impl Log {
             poisoned: false,
         };
         let mut recovery = Recovery::default();
-        let bases = log.without_deleted(files.bases)?;
-        let unsound = log.load_segments(&bases, options.wall_time)?;
-        match log.recover(&unsound, options, log.first_to_check(options), &mut recovery) {
+        let bases = log.remove_segments_below_start(files.bases)?;
+        let invalid_indexes = log.load_segments(&bases, options.wall_time)?;
+        match log.recover(&invalid_indexes, options, log.first_to_check(options), &mut recovery) {
             // Data before the recovery point is corrupt: the disk lost a synced write, or a sector went bad.
             Err(LogError::Corrupt { .. }) => {
-                recovery = Recovery { trust_was_misplaced: true, ..Recovery::default() };
-                log.recover(&unsound, options, 0, &mut recovery)?;
+                recovery = Recovery { corrupt_before_recovery_point: true, ..Recovery::default() };
+                log.recover(&invalid_indexes, options, 0, &mut recovery)?;
             }
             recovered => recovered?,
         }
-        log.settle(options, &mut recovery)?;
+        log.finish_loading(options, &mut recovery)?;
         Ok((log, recovery))
     }
 
     /// Removes the segments below the log's start. A power loss may have undone only some of their deletions, and
     /// recovery would mistake the gap for the end of a torn log.
-    fn without_deleted(&mut self, bases: Vec<Offset>) -> Result<Vec<Offset>> {
+    fn remove_segments_below_start(&mut self, bases: Vec<Offset>) -> Result<Vec<Offset>> {
         let kept = bases.partition_point(|&base| base <= self.start).saturating_sub(1);
         let (gone, kept) = bases.split_at(kept);
         for (base, suffix) in gone.iter().flat_map(|base| SUFFIXES.map(|suffix| (*base, suffix))) {
@@ -121,16 +121,16 @@ impl Log {
 
     /// Opens the segments and returns the slots of those without valid indexes.
     fn load_segments(&mut self, bases: &[Offset], now: WallTime) -> Result<Vec<usize>> {
-        let mut unsound = Vec::new();
+        let mut invalid_indexes = Vec::new();
         for (slot, &base) in bases.iter().enumerate() {
             let (segment, found) =
                 Segment::open(self.disk.as_ref(), &self.dir, base, &self.config, now)?;
-            if found != IndexState::Sound {
-                unsound.push(slot);
+            if found != IndexState::Valid {
+                invalid_indexes.push(slot);
             }
             self.segments.push(segment);
         }
-        Ok(unsound)
+        Ok(invalid_indexes)
     }
 
     /// Returns the slot of the first segment that is not trusted.
@@ -147,17 +147,17 @@ impl Log {
     /// Checks the segments from slot `first` on, and brings producers and epochs to the end of the log.
     fn recover(
         &mut self,
-        unsound: &[usize],
+        invalid_indexes: &[usize],
         options: &OpenOptions,
         first: usize,
         recovery: &mut Recovery,
     ) -> Result<()> {
-        recovery.indexes_rebuilt = unsound.len();
-        for &slot in unsound.iter().filter(|&&slot| slot < first) {
+        recovery.indexes_rebuilt = invalid_indexes.len();
+        for &slot in invalid_indexes.iter().filter(|&&slot| slot < first) {
             let recovered = self.segments[slot].recover(|_, _| ())?;
             recovery.segments_scanned += 1;
             recovery.batches_scanned += recovered.batches;
-            recovery.cut = recovered.cut.or(recovery.cut);
+            recovery.truncated = recovered.truncated.or(recovery.truncated);
         }
         let checked_from = self.segments.get(first).map(|segment| segment.base);
         if let Some(from) = checked_from {
@@ -192,7 +192,11 @@ impl Log {
             let base = self.segments[slot].base;
             if base != end && (dense || base > durable) {
                 reached!("recovery: removes the segments behind a gap");
-                return self.cut(slot, Cut { offset: end, upto: end, bytes: 0 }, recovery);
+                return self.truncate_segments(
+                    slot,
+                    TruncatedTail { offset: end, upto: end, bytes: 0 },
+                    recovery,
+                );
             }
             if slot > first {
                 self.producers.set_end(base);
@@ -204,7 +208,7 @@ impl Log {
             let mut aborted = Vec::new();
             let recovered = self.segments[slot].recover(|header, marker| {
                 aborted.extend(producers.update(header, marker));
-                epochs.found(header.leader_epoch, header.base_offset);
+                epochs.on_recovered_batch(header.leader_epoch, header.base_offset);
             })?;
             reached!(
                 aborted != self.segments[slot].aborted.entries(),
@@ -214,20 +218,25 @@ impl Log {
             recovery.segments_scanned += 1;
             recovery.batches_scanned += recovered.batches;
             end = recovered.end;
-            if let Some(cut) = recovered.cut {
+            if let Some(cut) = recovered.truncated {
                 reached!("recovery: cuts a torn batch off");
-                return self.cut(slot + 1, cut, recovery);
+                return self.truncate_segments(slot + 1, cut, recovery);
             }
         }
         Ok(())
     }
 
     /// Removes the segments from `slot` on, after `cut` bytes were truncated before them.
-    fn cut(&mut self, slot: usize, cut: Cut, recovery: &mut Recovery) -> Result<()> {
+    fn truncate_segments(
+        &mut self,
+        slot: usize,
+        cut: TruncatedTail,
+        recovery: &mut Recovery,
+    ) -> Result<()> {
         let later = total_size(&self.segments[slot..]);
         let end = self.segments[slot..].last().and_then(|last| last.read_next_offset().ok());
         let upto = end.map_or(cut.upto, |end| end.max(cut.upto));
-        recovery.cut = Some(Cut { bytes: cut.bytes + later, upto, ..cut });
+        recovery.truncated = Some(TruncatedTail { bytes: cut.bytes + later, upto, ..cut });
         recovery.segments_deleted += self.segments.len() - slot;
         self.remove_segments(slot..self.segments.len())
     }
@@ -261,7 +270,7 @@ impl Log {
     }
 
     /// Derives the remaining state from the log start and end offsets.
-    fn settle(&mut self, options: &OpenOptions, recovery: &mut Recovery) -> Result<()> {
+    fn finish_loading(&mut self, options: &OpenOptions, recovery: &mut Recovery) -> Result<()> {
         if self.end < options.log_start {
             recovery.segments_deleted += self.segments.len();
             self.remove_segments(0..self.segments.len())?;
@@ -285,15 +294,19 @@ impl Log {
         self.epochs.truncate_from_end(self.end);
         self.epochs.truncate_from_start(self.start);
         self.producers.set_end(self.end);
-        self.producers.log_start_raised(self.start);
+        self.producers.on_log_start_advanced(self.start);
         self.remove_stray_snapshots()?;
         let recovered_to = match options.shutdown {
-            Shutdown::Clean if recovery.cut.is_none() && !recovery.trust_was_misplaced => self.end,
+            Shutdown::Clean
+                if recovery.truncated.is_none() && !recovery.corrupt_before_recovery_point =>
+            {
+                self.end
+            }
             _ => options.recovery_point.min(self.end),
         };
         self.flush.set_recovery_point(recovered_to);
         if recovered_to < options.recovery_point {
-            self.flush.truncated(recovered_to);
+            self.flush.on_truncation(recovered_to);
         }
         recovery.producers_loaded = self.producers.len();
         Ok(())

@@ -109,7 +109,7 @@ impl Log {
     /// Sets the high watermark, clamped to the log's range, and returns the new value.
     pub fn set_high_watermark(&mut self, offset: Offset) -> Offset {
         self.high_watermark = offset.clamp(self.start, self.end);
-        self.producers.high_watermark_moved(self.high_watermark);
+        self.producers.on_high_watermark_updated(self.high_watermark);
         self.check_invariants();
         self.high_watermark
     }
@@ -218,7 +218,7 @@ impl Log {
     }
 
     /// Runs an operation that modifies files. A failure poisons the log, because the state of the disk is then unknown.
-    pub(super) fn changing<T>(&mut self, change: impl FnOnce(&mut Self) -> Result<T>) -> Result<T> {
+    pub(super) fn mutate<T>(&mut self, change: impl FnOnce(&mut Self) -> Result<T>) -> Result<T> {
         self.check_usable()?;
         let result = change(self);
         self.poisoned = result.is_err();

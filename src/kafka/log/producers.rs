@@ -395,7 +395,7 @@ impl Producers {
         }
         let is_transactional = batch.attributes.is_transactional();
         if is_transactional {
-            self.verifications.appended(batch);
+            self.verifications.on_append(batch);
         }
         if batch.attributes.is_control() {
             // Compaction can empty a control batch that it has to retain. The whole transaction is gone by then.
@@ -447,8 +447,8 @@ impl Producers {
         })
     }
 
-    pub(crate) fn high_watermark_moved(&mut self, high_watermark: Offset) {
-        self.transactions.high_watermark_moved(high_watermark);
+    pub(crate) fn on_high_watermark_updated(&mut self, high_watermark: Offset) {
+        self.transactions.on_high_watermark_updated(high_watermark);
     }
 
     pub(crate) fn first_unstable_offset(&self) -> Option<Offset> {
@@ -456,7 +456,7 @@ impl Producers {
     }
 
     /// Drops producers whose records are all before `start`, under [`ProducerStateRetention::WithRecords`].
-    pub(crate) fn log_start_raised(&mut self, start: Offset) {
+    pub(crate) fn on_log_start_advanced(&mut self, start: Offset) {
         if self.policy.producer_state_retention == ProducerStateRetention::UntilExpiration {
             return;
         }
@@ -534,22 +534,25 @@ impl Producers {
         Ok(Some((path, file)))
     }
 
-    /// Deletes the snapshots whose offset matches `doomed`.
+    /// Deletes the snapshots whose offset matches `should_delete`.
     pub(crate) fn remove_snapshots(
         &mut self,
         disk: &dyn Disk,
-        doomed: impl Fn(Offset) -> bool,
+        should_delete: impl Fn(Offset) -> bool,
     ) -> Result<()> {
-        for path in self.forget_snapshots(doomed) {
+        for path in self.forget_snapshots(should_delete) {
             disk.remove(&path).map_err(LogError::io("remove", &path))?;
         }
         Ok(())
     }
 
-    /// Stops tracking the snapshots whose offset matches `doomed`, and returns their paths for the caller to delete.
-    pub(crate) fn forget_snapshots(&mut self, doomed: impl Fn(Offset) -> bool) -> Vec<String> {
+    /// Stops tracking the snapshots whose offset matches `should_delete`, and returns their paths for the caller to delete.
+    pub(crate) fn forget_snapshots(
+        &mut self,
+        should_delete: impl Fn(Offset) -> bool,
+    ) -> Vec<String> {
         let (gone, kept): (Vec<Offset>, _) =
-            self.snapshots.iter().partition(|&&offset| doomed(offset));
+            self.snapshots.iter().partition(|&&offset| should_delete(offset));
         self.snapshots = kept;
         gone.into_iter().map(|offset| self.path(offset)).collect()
     }

@@ -26,7 +26,7 @@ pub enum MinOneMessage {
 
 /// The target of a lookup by timestamp.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum WantedTime {
+pub enum TimestampQuery {
     /// The first record with at least this timestamp.
     AtLeast(Timestamp),
     /// The one with the largest timestamp; the first of them if there are several.
@@ -163,7 +163,11 @@ impl Log {
     ) -> Result<Option<(&Segment, Slice)>, ReadError> {
         self.check_usable()?;
         if from < self.start || from > self.end {
-            return Err(ReadError::OutOfRange { asked: from, start: self.start, end: self.end });
+            return Err(ReadError::OutOfRange {
+                requested: from,
+                start: self.start,
+                end: self.end,
+            });
         }
         if from >= upto.min(self.end) {
             return Ok(None);
@@ -172,15 +176,15 @@ impl Log {
             let Some(place) = segment.find(from)? else { continue };
             let first = place.size as usize;
             let end = self.position_limit(segment, upto)?;
-            let room = end.saturating_sub(place.position) as usize;
-            if room < first || (min_one == MinOneMessage::No && max_bytes < first) {
+            let available = end.saturating_sub(place.position) as usize;
+            if available < first || (min_one == MinOneMessage::No && max_bytes < first) {
                 return Ok(None);
             }
-            let mut len = max_bytes.max(first).min(room);
-            if len < room {
+            let mut len = max_bytes.max(first).min(available);
+            if len < available {
                 // Clients discard a partial batch and fetch it again, so sending one is wasted work.
                 let limit = place.position + len as u32;
-                let whole = segment.whole_before(place.position + place.size, limit);
+                let whole = segment.last_boundary_before(place.position + place.size, limit);
                 len = (whole - place.position) as usize;
             }
             let slice = Slice::new(Arc::clone(&segment.file), u64::from(place.position), len);
@@ -205,7 +209,7 @@ impl Log {
         };
         if let Some((segment, slice)) = self.locate_in(from, max_bytes, upto, min_one)? {
             let bytes = read_exact(segment, slice.position as u32, slice.len)?;
-            self.take_whole(bytes, upto, &mut info);
+            self.take_complete_batches(bytes, upto, &mut info);
         }
         Ok(info)
     }
@@ -245,7 +249,7 @@ impl Log {
     }
 
     /// Keeps the batches that are complete and end below `upto`.
-    fn take_whole(&self, mut bytes: BytesMut, upto: Offset, info: &mut ReadInfo) {
+    fn take_complete_batches(&self, mut bytes: BytesMut, upto: Offset, info: &mut ReadInfo) {
         let mut end = 0;
         while !starts_with_partial(&bytes[end..]) {
             // Stop at a corrupt batch. The next read starts there and reports the error.
@@ -261,11 +265,11 @@ impl Log {
     }
 
     /// Returns the first batch that contains a matching record, at or after both `from` and the log start offset.
-    pub fn find_by_time(&self, wanted: WantedTime, from: Offset) -> Result<Option<FoundBatch>> {
+    pub fn find_by_time(&self, wanted: TimestampQuery, from: Offset) -> Result<Option<FoundBatch>> {
         self.check_usable()?;
         let from = from.max(self.start);
         match wanted {
-            WantedTime::AtLeast(timestamp) => {
+            TimestampQuery::AtLeast(timestamp) => {
                 // Kafka searches only the first candidate segment, and finds nothing if the log start offset is past
                 // it.
                 for segment in &self.segments {
@@ -280,7 +284,7 @@ impl Log {
                 }
                 Ok(None)
             }
-            WantedTime::Largest => {
+            TimestampQuery::Largest => {
                 let mut latest = &self.segments[0];
                 for segment in &self.segments {
                     if segment.max_timestamp().0 > latest.max_timestamp().0 {

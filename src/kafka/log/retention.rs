@@ -22,7 +22,7 @@ impl Log {
         self.check_usable()?;
         if offset > self.high_watermark {
             let end = self.high_watermark;
-            return Err(ReadError::OutOfRange { asked: offset, start: self.start, end });
+            return Err(ReadError::OutOfRange { requested: offset, start: self.start, end });
         }
         self.raise_start(offset);
         Ok(())
@@ -32,7 +32,7 @@ impl Log {
         if offset > self.start {
             self.start = offset;
             self.epochs.truncate_from_start(offset);
-            self.producers.log_start_raised(offset);
+            self.producers.on_log_start_advanced(offset);
             self.check_invariants();
         }
     }
@@ -41,7 +41,7 @@ impl Log {
     /// `cleanup.policy` includes `delete`. Segments that reach the high watermark stay. Returns true if there are
     /// segments to delete, from this call or an earlier one.
     pub fn expire(&mut self, now: WallTime) -> Result<bool> {
-        self.changing(|log| {
+        self.mutate(|log| {
             if !matches!(log.config.cleanup_policy, CleanupPolicy::Compact) {
                 let kept = log.first_kept(now);
                 if kept == log.segments.len() {
@@ -65,7 +65,7 @@ impl Log {
         let config = &self.config;
         let first = self.below_start();
         let live = total_size(&self.segments[first..]);
-        let mut surplus = config.retention_bytes.map_or(0, |most| live.saturating_sub(most));
+        let mut surplus = config.retention_bytes.map_or(0, |limit| live.saturating_sub(limit));
         let by_size = self.count_deletable(first, |segment| {
             let delete = u64::from(segment.size) <= surplus && surplus > 0;
             surplus = surplus.saturating_sub(u64::from(segment.size));
@@ -75,14 +75,18 @@ impl Log {
         assert!(by_size == first || is_enough, "{} would keep less than retention.bytes", self.dir);
         self.count_deletable(by_size, |segment| {
             let age = i128::from(now.0) - i128::from(segment.largest_timestamp().0);
-            config.retention.is_some_and(|most| age > most.as_millis() as i128)
+            config.retention.is_some_and(|limit| age > limit.as_millis() as i128)
         })
     }
 
-    /// Returns the first slot, from `first` on, whose segment cannot be deleted or does not match `doomed`.
-    fn count_deletable(&self, first: usize, mut doomed: impl FnMut(&Segment) -> bool) -> usize {
+    /// Returns the first slot, from `first` on, whose segment cannot be deleted or does not match `should_delete`.
+    fn count_deletable(
+        &self,
+        first: usize,
+        mut should_delete: impl FnMut(&Segment) -> bool,
+    ) -> usize {
         let gone = (first..self.segments.len())
-            .take_while(|&slot| self.may_delete(slot) && doomed(&self.segments[slot]));
+            .take_while(|&slot| self.may_delete(slot) && should_delete(&self.segments[slot]));
         first + gone.count()
     }
 
@@ -96,7 +100,7 @@ impl Log {
     /// Removes the segments below the log's start, renames their files to `.deleted`, and returns their base offsets.
     /// The caller syncs the directory; [`Log::take_deleted`] lists the files.
     pub fn delete_below_start(&mut self) -> Result<Vec<Offset>> {
-        self.changing(|log| {
+        self.mutate(|log| {
             let count = log.below_start();
             let gone = log.segment_bases().take(count).collect();
             log.retire_segments(0..count, None)?;

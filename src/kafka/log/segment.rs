@@ -13,7 +13,7 @@ const RECENT: usize = 64;
 
 /// Position and size of a batch in the file, in bytes.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Place {
+pub(super) struct BatchLocation {
     pub position: u32,
     pub size: u32,
 }
@@ -32,7 +32,7 @@ pub(super) struct Appended {
 struct Recent {
     base: Offset,
     last: Offset,
-    place: Place,
+    place: BatchLocation,
     batches: usize,
 }
 
@@ -68,12 +68,12 @@ pub(super) struct Recovered {
     /// The offset after the last valid batch.
     pub end: Offset,
     /// The tail that was truncated, if any.
-    pub cut: Option<Cut>,
+    pub truncated: Option<TruncatedTail>,
 }
 
 /// The tail that recovery truncated from a log.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Cut {
+pub struct TruncatedTail {
     /// The new log end offset.
     pub offset: Offset,
     /// The previous log end offset, as far as it can be inferred from the corrupt data.
@@ -118,8 +118,8 @@ impl IndexSizes {
         IndexSizes { offsets, times: self.times + other.times }
     }
 
-    pub(crate) fn exceed(self, most: u32) -> bool {
-        self.offsets.max(self.times) > u64::from(most)
+    pub(crate) fn exceed(self, limit: u32) -> bool {
+        self.offsets.max(self.times) > u64::from(limit)
     }
 }
 
@@ -183,9 +183,9 @@ impl Segment {
         }
         let found = match (found, times_found) {
             // An empty segment has nothing to index.
-            (IndexState::Missing, IndexState::Missing) if size == 0 => IndexState::Sound,
-            (IndexState::Sound, _) if beyond => IndexState::Corrupt,
-            (IndexState::Sound, times) => times,
+            (IndexState::Missing, IndexState::Missing) if size == 0 => IndexState::Valid,
+            (IndexState::Valid, _) if beyond => IndexState::Corrupt,
+            (IndexState::Valid, times) => times,
             (found, _) => found,
         };
         let (max_timestamp, offset_of_max) = times.last();
@@ -287,7 +287,12 @@ impl Segment {
             self.recent.drain(..RECENT / 2);
         }
         self.bytes_since_entry = self.bytes_since_entry.saturating_add(size);
-        self.recent.push(Recent { base: first, last, place: Place { position, size }, batches });
+        self.recent.push(Recent {
+            base: first,
+            last,
+            place: BatchLocation { position, size },
+            batches,
+        });
         Ok(())
     }
 
@@ -306,7 +311,7 @@ impl Segment {
     }
 
     /// Returns the first batch that ends at or after `offset`; `None` if all end before it.
-    pub(crate) fn find(&self, offset: Offset) -> Result<Option<Place>> {
+    pub(crate) fn find(&self, offset: Offset) -> Result<Option<BatchLocation>> {
         if self.recent.first().is_some_and(|first| first.base <= offset) {
             let slot = self.recent.partition_point(|batch| batch.last < offset);
             return match self.recent.get(slot) {
@@ -318,12 +323,12 @@ impl Segment {
         self.find_from(self.index.lookup(offset), offset)
     }
 
-    fn find_from(&self, position: u32, offset: Offset) -> Result<Option<Place>> {
+    fn find_from(&self, position: u32, offset: Offset) -> Result<Option<BatchLocation>> {
         let mut scan = self.scan_from(position);
         while let Some(found) = scan.expect_next()? {
             if found.header.last_offset() >= offset {
                 let size = found.header.size() as u32;
-                return Ok(Some(Place { position: found.position as u32, size }));
+                return Ok(Some(BatchLocation { position: found.position as u32, size }));
             }
         }
         Ok(None)
@@ -331,7 +336,7 @@ impl Segment {
 
     /// Returns the end position of the last complete batch before `limit`, stopping early at a corrupt batch. `known`
     /// must be a batch boundary.
-    pub(crate) fn whole_before(&self, known: u32, limit: u32) -> u32 {
+    pub(crate) fn last_boundary_before(&self, known: u32, limit: u32) -> u32 {
         let mut end = known.max(self.index.position_before(limit));
         let mut scan = self.scan_from(end);
         while let Ok(Some(_)) = scan.next()
@@ -358,8 +363,8 @@ impl Segment {
         &mut self,
         mut on_batch: impl FnMut(&BatchHeader, Option<EndTransactionMarker>),
     ) -> Result<Recovered> {
-        self.forget_derived()?;
-        let mut recovered = Recovered { batches: 0, end: self.base, cut: None };
+        self.reset_derived()?;
+        let mut recovered = Recovered { batches: 0, end: self.base, truncated: None };
         let file = self.file.clone();
         let path = self.path.clone();
         let end = u64::from(self.size);
@@ -399,8 +404,9 @@ impl Segment {
             on_batch(&header, marker);
         }
         if valid < end {
-            let upto = self.end_behind(valid, recovered.end);
-            recovered.cut = Some(Cut { offset: recovered.end, upto, bytes: end - valid });
+            let upto = self.estimate_end_offset(valid, recovered.end);
+            recovered.truncated =
+                Some(TruncatedTail { offset: recovered.end, upto, bytes: end - valid });
             self.set_size(valid as u32)?;
             self.aborted.truncate_to(recovered.end)?;
         }
@@ -412,7 +418,7 @@ impl Segment {
     }
 
     /// Estimates the end offset of the batches from the invalid one at `position` on, using only their headers.
-    fn end_behind(&self, position: u64, end: Offset) -> Offset {
+    fn estimate_end_offset(&self, position: u64, end: Offset) -> Offset {
         let left = i64::from(self.size) - position as i64;
         let mut upto = end;
         let mut scan = self.scan_from(position as u32);
@@ -427,7 +433,7 @@ impl Segment {
     }
 
     /// Empties the indexes and everything else derived from the batches.
-    fn forget_derived(&mut self) -> Result<()> {
+    fn reset_derived(&mut self) -> Result<()> {
         self.index.truncate_to(self.base)?;
         self.times.truncate_to(self.base)?;
         self.recent.clear();

@@ -112,7 +112,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn damage_is_noticed(at in 0..56_usize, flip in 1..=255_u8) {
+        fn corruption_is_detected(at in 0..56_usize, flip in 1..=255_u8) {
             let mut bytes = encode([(ProducerId(5), &entry())].into_iter());
             let at = at % bytes.len();
             bytes[at] ^= flip;

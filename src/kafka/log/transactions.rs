@@ -50,7 +50,7 @@ impl Transactions {
         self.open.remove(&first);
     }
 
-    pub(crate) fn high_watermark_moved(&mut self, high_watermark: Offset) {
+    pub(crate) fn on_high_watermark_updated(&mut self, high_watermark: Offset) {
         if !self.unreplicated.is_empty() {
             self.unreplicated.retain(|_, marker| *marker >= high_watermark);
         }

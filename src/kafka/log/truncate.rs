@@ -16,7 +16,7 @@ impl Log {
     /// If `offset` is negative.
     pub fn truncate_to(&mut self, offset: Offset, now: WallTime) -> Result<()> {
         assert!(offset.0 >= 0, "a log is not truncated to a negative offset");
-        self.changing(|log| {
+        self.mutate(|log| {
             if offset >= log.end {
                 // An epoch that began here and wrote nothing may contradict the leader's epochs.
                 log.epochs.truncate_from_end(log.end);
@@ -37,7 +37,7 @@ impl Log {
 
     /// Empties the log; its next record gets `offset`.
     pub fn truncate_fully_and_start_at(&mut self, offset: Offset, now: WallTime) -> Result<()> {
-        self.changing(|log| log.restart_at(offset, now))
+        self.mutate(|log| log.restart_at(offset, now))
     }
 
     fn restart_at(&mut self, offset: Offset, now: WallTime) -> Result<()> {
@@ -49,7 +49,7 @@ impl Log {
         self.end = offset;
         self.start = offset;
         self.high_watermark = offset;
-        self.flush.truncated(offset);
+        self.flush.on_truncation(offset);
         Ok(())
     }
 
@@ -58,9 +58,9 @@ impl Log {
         self.epochs.truncate_from_end(end);
         self.start = self.start.min(end);
         self.high_watermark = self.high_watermark.min(end);
-        self.flush.truncated(end);
+        self.flush.on_truncation(end);
         self.reload_producers(end, now)?;
-        self.producers.high_watermark_moved(self.high_watermark);
+        self.producers.on_high_watermark_updated(self.high_watermark);
         Ok(())
     }
 
@@ -109,7 +109,7 @@ impl Log {
             act(self.disk.as_ref(), &path)?;
         }
         if !gone.is_empty() {
-            self.flush.files_changed();
+            self.flush.on_files_changed();
         }
         Ok(())
     }

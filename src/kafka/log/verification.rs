@@ -21,12 +21,12 @@ pub(super) struct Verification {
     pub lowest_sequence: Sequence,
     /// True if the client begins a new epoch with each transaction (`transaction.version` 2).
     pub supports_epoch_bump: bool,
-    begun: WallTime,
+    started: WallTime,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Verifications {
-    under_way: SortedMap<ProducerId, Verification>,
+    in_progress: SortedMap<ProducerId, Verification>,
     last_guard: u64,
 }
 
@@ -40,14 +40,14 @@ impl Verifications {
         now: WallTime,
     ) -> VerificationGuard {
         let last_guard = &mut self.last_guard;
-        let verification = self.under_way.entry(producer.id).or_insert_with(|| {
+        let verification = self.in_progress.entry(producer.id).or_insert_with(|| {
             *last_guard += 1;
             Verification {
                 guard: VerificationGuard(*last_guard),
                 epoch: producer.epoch,
                 lowest_sequence: first,
                 supports_epoch_bump,
-                begun: now,
+                started: now,
             }
         });
         if producer.epoch > verification.epoch {
@@ -60,7 +60,7 @@ impl Verifications {
     }
 
     pub(crate) fn get(&self, producer: ProducerId) -> Option<&Verification> {
-        self.under_way.get(&producer)
+        self.in_progress.get(&producer)
     }
 
     /// True if the guard belongs to the producer's current verification.
@@ -69,7 +69,7 @@ impl Verifications {
     }
 
     /// Ends the producer's verification, because a transactional batch or a marker of it was appended.
-    pub(crate) fn appended(&mut self, batch: &BatchHeader) {
+    pub(crate) fn on_append(&mut self, batch: &BatchHeader) {
         // The producer's next transaction has the epoch of the marker, and may be under verification already.
         let is_of_next = self.get(batch.producer_id).is_some_and(|known| {
             known.supports_epoch_bump
@@ -77,13 +77,13 @@ impl Verifications {
                 && batch.producer_epoch == known.epoch
         });
         if !is_of_next {
-            self.under_way.remove(&batch.producer_id);
+            self.in_progress.remove(&batch.producer_id);
         }
     }
 
     pub(crate) fn remove_expired(&mut self, now: WallTime, expiration: Duration) {
-        self.under_way.retain(|_, known| {
-            let age = i128::from(now.0) - i128::from(known.begun.0);
+        self.in_progress.retain(|_, known| {
+            let age = i128::from(now.0) - i128::from(known.started.0);
             age < expiration.as_millis() as i128
         });
     }

@@ -51,7 +51,7 @@ struct Guarded {
 // `#[inline]` because this crate is built without optimisation, and the codecs of frequent messages use this type too.
 impl Guarded {
     #[inline]
-    fn most(&self) -> usize {
+    fn max_length(&self) -> usize {
         self.bytes.len() + SLACK
     }
 
@@ -66,7 +66,7 @@ impl Guarded {
             return Ok(());
         }
         let requested = value as usize;
-        if requested > self.most() {
+        if requested > self.max_length() {
             return Err(TryGetError { requested, available: self.bytes.len() });
         }
         Ok(())
@@ -104,11 +104,11 @@ impl Buf for Guarded {
         if self.exact {
             return Ok(value);
         }
-        // `most` exceeds the remaining bytes, so an array of this length fails.
-        let most = i32::try_from(self.most()).unwrap_or(i32::MAX);
-        if value > most {
+        // `max_length` exceeds the remaining bytes, so an array of this length fails.
+        let max_length = i32::try_from(self.max_length()).unwrap_or(i32::MAX);
+        if value > max_length {
             self.clamped = true;
-            return Ok(most);
+            return Ok(max_length);
         }
         Ok(value)
     }
@@ -139,7 +139,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn arrays_that_announce_more_than_there_is_are_refused() {
+    fn oversized_array_lengths_are_rejected() {
         for (version, length) in
             [(4, &[0x7f, 0xff, 0xff, 0xff][..]), (9, &[255, 255, 255, 255, 15])]
         {
@@ -152,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn large_numbers_that_are_no_lengths_come_out_as_they_are() {
+    fn large_numbers_other_than_lengths_are_preserved() {
         for version in 4..=17 {
             let request =
                 FetchRequest::default().with_max_bytes(i32::MAX).with_max_wait_ms(1_000_000);
@@ -166,7 +166,7 @@ mod tests {
     }
 
     /// Generates malicious input: mostly small numbers, with some huge ones.
-    fn hostile() -> impl Strategy<Value = Vec<u8>> {
+    fn malicious() -> impl Strategy<Value = Vec<u8>> {
         let piece = prop_oneof![
             4 => prop::collection::vec(0..4u8, 1..6),
             1 => Just(vec![0x7f, 0xff, 0xff, 0xff]),
@@ -186,7 +186,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn hostile_bodies_never_panic(bytes in hostile()) {
+        fn malicious_bodies_never_panic(bytes in malicious()) {
             attempt::<messages::ProduceRequest>(&bytes);
             attempt::<messages::FetchRequest>(&bytes);
             attempt::<messages::ListOffsetsRequest>(&bytes);

@@ -69,7 +69,7 @@ mod tests {
 
     use super::super::{
         MetadataRecord,
-        record::tests::{is_sound, records},
+        record::tests::{is_consistent, records},
     };
     use super::*;
 
@@ -101,7 +101,7 @@ mod tests {
                     MetadataRecord::Topic { id, .. } => ids.insert(*id),
                     _ => true,
                 };
-                if is_new && is_sound(&record, &image) {
+                if is_new && is_consistent(&record, &image) {
                     image.apply(record);
                 }
                 if index == seen {

@@ -364,7 +364,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn records_add_up_to_an_image_and_old_images_stay() {
+    fn replay_builds_an_image_and_leaves_old_images_unchanged() {
         let id = Uuid::from_u128(9);
         let mut image = Image::default();
         image.apply(MetadataRecord::Topic { name: "orders".into(), id });

@@ -169,17 +169,17 @@ impl ConfigResource {
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum RecordError {
     #[error("metadata record is truncated")]
-    CutOff,
+    Truncated,
     #[error("metadata record has the unknown frame version {0}")]
     FrameVersion(u32),
     #[error("metadata record has the unknown type {kind} or version {version}")]
     Unknown { kind: u32, version: u32 },
     #[error("metadata record has a string that is not UTF-8")]
-    NotText,
+    InvalidUtf8,
     #[error("metadata record has the invalid value {value} for {field}")]
     Value { field: &'static str, value: i8 },
     #[error("metadata record has the invalid leader epoch {0}")]
     LeaderEpoch(i32),
     #[error("metadata record has {0} trailing bytes")]
-    Stray(usize),
+    TrailingBytes(usize),
 }

@@ -62,11 +62,11 @@ pub struct FetchedPartition {
 
 /// A frame without its records.
 #[derive(Debug)]
-pub struct FrameAround {
+pub struct FrameWithGaps {
     /// The encoded frame. Its length prefix includes the records.
     pub frame: BytesMut,
     /// The byte positions in `frame` at which to insert records: one per partition that has any, in ascending order.
-    pub places: Vec<usize>,
+    pub gaps: Vec<usize>,
 }
 
 /// Encodes a response, leaving gaps for the records. `head` supplies the top-level fields and must have no topics.
@@ -75,9 +75,9 @@ pub fn encode_fetch_response(
     version: i16,
     head: &FetchResponse,
     topics: &[FetchedTopic],
-) -> Result<FrameAround, MessageError> {
+) -> Result<FrameWithGaps, MessageError> {
     let frame = begin_response(correlation_id, FetchResponse::header_version(version));
-    let mut writer = Writer { frame, version, places: Vec::new() };
+    let mut writer = Writer { frame, version, gaps: Vec::new() };
     let begin = writer.frame.len();
     let encoded = head.encode(&mut writer.frame, version);
     encoded.map_err(|error| unreadable("response", error))?;
@@ -89,15 +89,15 @@ pub fn encode_fetch_response(
     topics.iter().try_for_each(|topic| writer.put_topic(topic))?;
     let nothing = if writer.is_flexible() { 1 } else { 4 };
     writer.frame.put_slice(&tail[nothing..]);
-    let Writer { frame, places, .. } = writer;
+    let Writer { frame, gaps, .. } = writer;
     let sizes = topics.iter().flat_map(|topic| &topic.partitions).map(|partition| partition.size);
-    Ok(FrameAround { frame: finish(frame, sizes.sum())?, places })
+    Ok(FrameWithGaps { frame: finish(frame, sizes.sum())?, gaps })
 }
 
 struct Writer {
     frame: BytesMut,
     version: i16,
-    places: Vec<usize>,
+    gaps: Vec<usize>,
 }
 
 impl Writer {
@@ -154,7 +154,7 @@ impl Writer {
         }
         self.put_count(partition.size)?;
         if partition.size > 0 {
-            self.places.push(self.frame.len());
+            self.gaps.push(self.frame.len());
         }
         if self.is_flexible() {
             self.put_tags(partition);
@@ -307,7 +307,7 @@ mod tests {
             let partitions = topics.iter().flat_map(|topic| &topic.partitions);
             let mut sizes = partitions.map(|partition| partition.size).filter(|size| *size > 0);
             let (mut filled, mut from) = (Vec::new(), 0);
-            for place in around.places {
+            for place in around.gaps {
                 filled.extend_from_slice(&around.frame[from..place]);
                 filled.resize(filled.len() + sizes.next().unwrap(), 7);
                 from = place;

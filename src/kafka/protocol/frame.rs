@@ -13,7 +13,7 @@ const READ_BYTES: usize = 8 * 1024;
 /// Largest buffer space allocated at once for a large frame.
 const GROWTH_BYTES: usize = 1024 * 1024;
 /// The buffer's growth factor, chosen so that a large frame is copied only about twice.
-const ROOM_PER_BYTE: usize = 16;
+const GROWTH_FACTOR: usize = 16;
 
 /// Why the next frame cannot be read.
 #[derive(Debug, thiserror::Error)]
@@ -35,7 +35,7 @@ const KEPT_BYTES: usize = 2 * READ_BYTES;
 pub struct FrameReader {
     buffer: BytesMut,
     /// Size of the memory that the buffer shares with the frames taken from it.
-    room: usize,
+    capacity: usize,
     max: usize,
 }
 
@@ -45,7 +45,7 @@ impl FrameReader {
 
     /// `max` is the frame size limit in bytes, excluding the length prefix (`socket.request.max.bytes`).
     pub fn new(max: usize) -> Self {
-        FrameReader { buffer: BytesMut::new(), room: 0, max }
+        FrameReader { buffer: BytesMut::new(), capacity: 0, max }
     }
 
     /// Changes the size limit, in bytes, for subsequent frames.
@@ -78,25 +78,25 @@ impl FrameReader {
                 // Part of the previous frame is still referenced. Start a new buffer, so that the old one is freed with
                 // it.
                 self.buffer = BytesMut::new();
-                self.room = 0;
-            } else if self.room > KEPT_BYTES {
+                self.capacity = 0;
+            } else if self.capacity > KEPT_BYTES {
                 tokio::select! {
                     biased;
-                    read = stream.read_buf(&mut self.buffer) => return self.goes_on(read?),
+                    read = stream.read_buf(&mut self.buffer) => return self.is_open(read?),
                     // Otherwise an idle connection would keep the memory of its largest frame.
-                    () = std::future::ready(()) => (self.buffer, self.room) = (BytesMut::new(), 0),
+                    () = std::future::ready(()) => (self.buffer, self.capacity) = (BytesMut::new(), 0),
                 }
             }
         }
-        let most = GROWTH_BYTES.min(ROOM_PER_BYTE * self.buffer.len()).max(READ_BYTES);
-        self.buffer.reserve(self.missing().clamp(READ_BYTES, most));
-        self.room = self.room.max(self.buffer.capacity());
+        let max_bytes = GROWTH_BYTES.min(GROWTH_FACTOR * self.buffer.len()).max(READ_BYTES);
+        self.buffer.reserve(self.missing().clamp(READ_BYTES, max_bytes));
+        self.capacity = self.capacity.max(self.buffer.capacity());
         let read = stream.read_buf(&mut self.buffer).await?;
-        self.goes_on(read)
+        self.is_open(read)
     }
 
     /// Returns whether the stream is still open, given the size of the last read.
-    fn goes_on(&self, read: usize) -> Result<bool, FrameError> {
+    fn is_open(&self, read: usize) -> Result<bool, FrameError> {
         match (read, self.buffer.is_empty()) {
             (0, true) => Ok(false),
             (0, false) => Err(FrameError::CutOff),
@@ -106,7 +106,7 @@ impl FrameReader {
 
     /// Returns the size of the next frame, excluding the prefix, once the prefix has arrived.
     fn size(&self) -> Result<Option<usize>, FrameError> {
-        let Some(size) = self.announced() else { return Ok(None) };
+        let Some(size) = self.declared_length() else { return Ok(None) };
         let legal = usize::try_from(size).ok().filter(|length| *length <= self.max);
         legal.map(Some).ok_or(FrameError::BadLength { size, max: self.max })
     }
@@ -126,12 +126,12 @@ impl FrameReader {
         Ok(Some(self.buffer.split_to(length).freeze()))
     }
 
-    fn announced(&self) -> Option<i32> {
+    fn declared_length(&self) -> Option<i32> {
         self.buffer.first_chunk().map(|length| i32::from_be_bytes(*length))
     }
 
     fn missing(&self) -> usize {
-        let whole = self.announced().map_or(0, |size| 4 + size as usize);
+        let whole = self.declared_length().map_or(0, |size| 4 + size as usize);
         whole.saturating_sub(self.buffer.len())
     }
 }
@@ -170,7 +170,7 @@ mod tests {
     }
 
     #[test]
-    fn an_absurd_length_is_refused_before_any_memory_is_taken() {
+    fn an_absurd_length_is_rejected_before_any_memory_is_taken() {
         let (_, error) = frames(&i32::MAX.to_be_bytes(), 100);
         assert!(matches!(error, Some(FrameError::BadLength { size: i32::MAX, max: 100 })));
         let (_, error) = frames(&(-1i32).to_be_bytes(), 100);
@@ -180,18 +180,18 @@ mod tests {
     #[test]
     fn the_buffer_grows_with_received_bytes_and_not_with_the_announced_size() {
         let mut reader = FrameReader::new(100 << 20);
-        for (sent, most) in [(5, 16 << 10), (4 << 10, 160 << 10), (512 << 10, 4 << 20)] {
+        for (sent, max_bytes) in [(5, 16 << 10), (4 << 10, 160 << 10), (512 << 10, 4 << 20)] {
             let mut bytes = vec![0; sent];
             bytes[..4].copy_from_slice(&(100_i32 << 20).to_be_bytes());
             reader.buffer = bytes[..].into();
             let mut more = &[0][..];
             assert!(matches!(polled(reader.fill(&mut more)), Poll::Ready(Ok(true))));
-            assert!(reader.buffer.capacity() <= most, "{sent}: {}", reader.buffer.capacity());
+            assert!(reader.buffer.capacity() <= max_bytes, "{sent}: {}", reader.buffer.capacity());
         }
     }
 
     #[test]
-    fn the_room_of_a_large_frame_is_given_back_when_nothing_follows() {
+    fn a_large_buffer_is_freed_when_the_connection_is_idle() {
         let mut reader = FrameReader::new(1 << 20);
         let mut bytes = vec![0; 4 + (512 << 10)];
         bytes[..4].copy_from_slice(&(512_i32 << 10).to_be_bytes());
@@ -211,7 +211,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn frames_come_out_as_they_went_in(
+        fn frames_round_trip(
             sent in prop::collection::vec(prop::collection::vec(any::<u8>(), 0..40), 0..8),
             cut in 0..3usize,
         ) {

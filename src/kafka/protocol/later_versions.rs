@@ -393,7 +393,7 @@ mod tests {
     }
 
     #[test]
-    fn a_client_may_say_which_node_it_means() {
+    fn api_versions_can_name_the_expected_node() {
         let intended = |rest: &[u8]| {
             let request = read::<ApiVersionsRequest>(&[&[1, 1], rest, &[0]].concat(), 5).unwrap();
             intended_node(&request.unknown_tagged_fields)
@@ -424,7 +424,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn hostile_bytes_never_panic(bytes in prop::collection::vec(
+        fn malicious_bytes_never_panic(bytes in prop::collection::vec(
             prop_oneof![4 => 0..4_u8, 1 => Just(255_u8), 1 => any::<u8>()], 0..80,
         )) {
             attempt::<ApiVersionsRequest>(&bytes);

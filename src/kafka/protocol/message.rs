@@ -187,8 +187,8 @@ pub(super) fn begin_response(correlation_id: i32, header_version: i16) -> BytesM
 }
 
 /// Frames another broker's response for the client: adds the length prefix and replaces the correlation id.
-pub fn pass_on_response(answer: &[u8], correlation_id: i32) -> Result<BytesMut, MessageError> {
-    let rest = answer.get(4..).ok_or_else(|| unreadable("response", "it is too short"))?;
+pub fn reframe_response(response: &[u8], correlation_id: i32) -> Result<BytesMut, MessageError> {
+    let rest = response.get(4..).ok_or_else(|| unreadable("response", "it is too short"))?;
     let mut frame = BytesMut::with_capacity(8 + rest.len());
     frame.put_i32(0);
     frame.put_i32(correlation_id);

@@ -3,7 +3,7 @@
 use bytes::{Buf, BufMut};
 
 /// The maximum encoded length of 32 bits, at seven bits per byte.
-const MOST_BYTES: u32 = 5;
+const MAX_BYTES: u32 = 5;
 
 /// Writes a number in groups of seven bits, the lowest first.
 pub fn put(out: &mut impl BufMut, value: u32) {
@@ -19,7 +19,7 @@ pub fn put(out: &mut impl BufMut, value: u32) {
 /// dropped, as in Kafka's `ByteUtils`.
 pub fn take(bytes: &mut impl Buf) -> Option<u32> {
     let mut value = 0_u32;
-    for index in 0..MOST_BYTES {
+    for index in 0..MAX_BYTES {
         let byte = bytes.try_get_u8().ok()?;
         value |= u32::from(byte & 0x7f) << (7 * index);
         if byte & 0x80 == 0 {
@@ -46,7 +46,7 @@ mod tests {
         }
 
         #[test]
-        fn an_unterminated_varint_is_refused(bytes in prop::collection::vec(0x80..=0xff_u8, 0..9)) {
+        fn an_unterminated_varint_is_rejected(bytes in prop::collection::vec(0x80..=0xff_u8, 0..9)) {
             prop_assert_eq!(take(&mut &bytes[..]), None);
         }
     }

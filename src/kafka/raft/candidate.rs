@@ -33,7 +33,7 @@ impl Quorum {
         let Role::Candidate(candidate) = &self.role else { return Polled::Settled };
         if candidate.tally.is_won() {
             // The epoch starts at the log's end, so the candidate waits until pending appends are done.
-            if self.log_in_flux {
+            if self.log_change_pending {
                 return Polled::Settled;
             }
             let granting = candidate.tally.granting();
@@ -50,12 +50,12 @@ impl Quorum {
         }
         let due = candidate.backing_off.unwrap_or(candidate.election_deadline);
         if now.instant >= due {
-            self.stand_for_election(now, effects);
+            self.start_election(now, effects);
             return Polled::Changed;
         }
         if candidate.backing_off.is_none() {
-            let voters = candidate.tally.unheard();
-            self.ask_for_votes(now, log, &voters, Ballot::Vote, effects);
+            let voters = candidate.tally.unrecorded();
+            self.request_votes(now, log, &voters, Ballot::Vote, effects);
         }
         Polled::Settled
     }

@@ -56,7 +56,7 @@ impl QuorumConfig {
     pub fn is_voter(&self, replica: ReplicaKey) -> bool {
         self.voters
             .get(&replica.id)
-            .is_some_and(|&directory| ReplicaKey::new(replica.id, directory).admits(replica))
+            .is_some_and(|&directory| ReplicaKey::new(replica.id, directory).matches(replica))
     }
 
     /// Returns the number of voters needed to elect a leader or commit a record.

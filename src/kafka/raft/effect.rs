@@ -1,6 +1,6 @@
 //! Effects: the actions that the core requests from the shell.
 
-use super::{ElectionState, FetchResponse, OffsetAndEpoch, Request, Response, Standing};
+use super::{ElectionState, FetchResponse, OffsetAndEpoch, Request, Response, ResponseStatus};
 use crate::prelude::*;
 
 /// Identifies a received request, which must get exactly one response.
@@ -30,22 +30,22 @@ pub enum Effect {
         correlation: Correlation,
         request: Request,
     },
-    Answer {
+    Respond {
         request: RequestToken,
         response: Response,
     },
     /// Respond to a Fetch with the records from `from` on, committed or not, in place of those in `response`. Send
     /// about `max_bytes` of complete batches, and at least one batch if any exists.
-    AnswerWithRecords {
+    RespondWithRecords {
         request: RequestToken,
         from: Offset,
         max_bytes: i32,
         response: FetchResponse,
     },
     /// Respond to a FetchSnapshot with the snapshot's bytes from `position` on.
-    AnswerWithSnapshot {
+    RespondWithSnapshot {
         request: RequestToken,
-        standing: Standing,
+        status: ResponseStatus,
         snapshot: OffsetAndEpoch,
         size: u64,
         position: u64,
@@ -105,6 +105,6 @@ pub enum Effect {
 pub enum Fault {
     #[error("leader asks to truncate to {to}, below the high watermark {high_watermark}")]
     CommittedTruncated { to: Offset, high_watermark: Offset },
-    #[error("leader's high watermark {told} is below the known {known}")]
-    HighWatermarkFell { told: Offset, known: Offset },
+    #[error("leader's high watermark {reported} is below the known {known}")]
+    HighWatermarkDecreased { reported: Offset, known: Offset },
 }

@@ -41,8 +41,8 @@ pub enum ElectionStateError {
     Version(i64),
     #[error("quorum-state has no {0}")]
     Missing(&'static str),
-    #[error("quorum-state has {field} {value}, which is not {wanted}")]
-    Unfit { field: &'static str, value: String, wanted: &'static str },
+    #[error("quorum-state has {field} {value}, which is not {expected}")]
+    InvalidField { field: &'static str, value: String, expected: &'static str },
 }
 
 impl ElectionState {
@@ -104,26 +104,26 @@ fn int(number: i64) -> i32 {
 fn number(
     object: &Map<String, Value>,
     field: &'static str,
-    least: i64,
+    min: i64,
 ) -> Result<i64, ElectionStateError> {
     let value = object.get(field).ok_or(ElectionStateError::Missing(field))?;
     let number = value
         .as_i64()
-        .filter(|number| least == i64::MIN || (least..=i64::from(i32::MAX)).contains(number));
-    number.ok_or_else(|| ElectionStateError::Unfit {
+        .filter(|number| min == i64::MIN || (min..=i64::from(i32::MAX)).contains(number));
+    number.ok_or_else(|| ElectionStateError::InvalidField {
         field,
         value: value.to_string(),
-        wanted: "a number it can have",
+        expected: "a number it can have",
     })
 }
 
 fn directory(object: &Map<String, Value>) -> Result<Uuid, ElectionStateError> {
     let field = "votedDirectoryId";
     let value = object.get(field).ok_or(ElectionStateError::Missing(field))?;
-    value.as_str().and_then(from_base64).ok_or_else(|| ElectionStateError::Unfit {
+    value.as_str().and_then(from_base64).ok_or_else(|| ElectionStateError::InvalidField {
         field,
         value: value.to_string(),
-        wanted: "a directory id",
+        expected: "a directory id",
     })
 }
 

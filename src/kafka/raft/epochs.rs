@@ -3,12 +3,12 @@
 
 use super::{
     BeginQuorumEpochRequest, Effect, EndQuorumEpochRequest, Now, Quorum, ReplicaKey, RequestToken,
-    Response, Standing, quorum::Role, votes::Refusal,
+    Response, ResponseStatus, quorum::Role, votes::Rejection,
 };
 use crate::prelude::*;
 
 impl Quorum {
-    pub(super) fn begun(
+    pub(super) fn on_begin_quorum_epoch(
         &mut self,
         now: Now,
         token: RequestToken,
@@ -16,8 +16,8 @@ impl Quorum {
         effects: &mut Vec<Effect>,
     ) {
         let result = self.begin(now, request, effects);
-        let response = self.told(result, Response::BeginQuorumEpoch);
-        effects.push(Effect::Answer { request: token, response });
+        let response = self.to_response(result, Response::BeginQuorumEpoch);
+        effects.push(Effect::Respond { request: token, response });
     }
 
     fn begin(
@@ -25,14 +25,14 @@ impl Quorum {
         now: Now,
         request: &BeginQuorumEpochRequest,
         effects: &mut Vec<Effect>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         self.check_cluster(request.cluster_id.as_deref())?;
         self.check_voter_request(request.leader, request.epoch)?;
-        self.learn_from_request(now, request.epoch, request.leader, effects)?;
-        self.check_meant_for_us(request.voter)
+        self.transition_from_request(now, request.epoch, request.leader, effects)?;
+        self.check_voter_key(request.voter)
     }
 
-    pub(super) fn ended(
+    pub(super) fn on_end_quorum_epoch(
         &mut self,
         now: Now,
         token: RequestToken,
@@ -40,8 +40,8 @@ impl Quorum {
         effects: &mut Vec<Effect>,
     ) {
         let result = self.end(now, request, effects);
-        let response = self.told(result, Response::EndQuorumEpoch);
-        effects.push(Effect::Answer { request: token, response });
+        let response = self.to_response(result, Response::EndQuorumEpoch);
+        effects.push(Effect::Respond { request: token, response });
     }
 
     /// Handles the leader's resignation by shortening the fetch timeout. The first preferred successor starts an
@@ -51,10 +51,10 @@ impl Quorum {
         now: Now,
         request: &EndQuorumEpochRequest,
         effects: &mut Vec<Effect>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         self.check_cluster(request.cluster_id.as_deref())?;
         self.check_voter_request(request.leader, request.epoch)?;
-        self.learn_from_request(now, request.epoch, request.leader, effects)?;
+        self.transition_from_request(now, request.epoch, request.leader, effects)?;
         let wait = self.succession_wait(&request.preferred_candidates);
         if let Role::Follower(follower) = &mut self.role
             && follower.leader == request.leader
@@ -69,7 +69,7 @@ impl Quorum {
     fn succession_wait(&self, candidates: &[ReplicaKey]) -> Duration {
         let max = self.config.election_backoff_max;
         let local = self.config.local;
-        let position = candidates.iter().position(|candidate| candidate.admits(local));
+        let position = candidates.iter().position(|candidate| candidate.matches(local));
         // A restarted leader sends an empty list, so that no voter waits.
         match position.unwrap_or(candidates.len()) {
             0 => Duration::ZERO,
@@ -83,34 +83,38 @@ impl Quorum {
 
     /// Updates epoch and leader from a request. Two leaders in one epoch mean a bug, or a sender that is not a voter.
     /// As in Kafka, the sender then gets UNKNOWN_SERVER_ERROR.
-    fn learn_from_request(
+    fn transition_from_request(
         &mut self,
         now: Now,
         epoch: LeaderEpoch,
         leader: BrokerId,
         effects: &mut Vec<Effect>,
-    ) -> Result<(), Refusal> {
-        self.learn(now, epoch, Some(leader), effects)
-            .map_err(|_| Refusal::Partition(ResponseError::UnknownServerError))
+    ) -> Result<(), Rejection> {
+        self.maybe_transition(now, epoch, Some(leader), effects)
+            .map_err(|_| Rejection::Partition(ResponseError::UnknownServerError))
     }
 
-    fn told(&self, result: Result<(), Refusal>, answer: fn(Standing) -> Response) -> Response {
+    fn to_response(
+        &self,
+        result: Result<(), Rejection>,
+        wrap: fn(ResponseStatus) -> Response,
+    ) -> Response {
         match result {
-            Ok(()) => answer(self.standing(None)),
-            Err(Refusal::Partition(error)) => answer(self.standing(Some(error))),
-            Err(Refusal::Whole(error)) => Response::Refused(error),
+            Ok(()) => wrap(self.status(None)),
+            Err(Rejection::Partition(error)) => wrap(self.status(Some(error))),
+            Err(Rejection::TopLevel(error)) => Response::Rejected(error),
         }
     }
 
-    pub(super) fn standing(&self, error: Option<ResponseError>) -> Standing {
-        Standing { error, epoch: self.election.epoch, leader: self.election.leader }
+    pub(super) fn status(&self, error: Option<ResponseError>) -> ResponseStatus {
+        ResponseStatus { error, epoch: self.election.epoch, leader: self.election.leader }
     }
 
     /// Rejects requests with a different cluster id.
-    pub(super) fn check_cluster(&self, cluster_id: Option<&str>) -> Result<(), Refusal> {
+    pub(super) fn check_cluster(&self, cluster_id: Option<&str>) -> Result<(), Rejection> {
         match cluster_id {
             Some(id) if id != self.config.cluster_id => {
-                Err(Refusal::Whole(ResponseError::InconsistentClusterId))
+                Err(Rejection::TopLevel(ResponseError::InconsistentClusterId))
             }
             _ => Ok(()),
         }
@@ -122,11 +126,11 @@ impl Quorum {
         &self,
         remote: BrokerId,
         epoch: LeaderEpoch,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         if epoch < self.election.epoch {
-            Err(Refusal::Partition(ResponseError::FencedLeaderEpoch))
+            Err(Rejection::Partition(ResponseError::FencedLeaderEpoch))
         } else if remote.0 < 0 || epoch.0 == i32::MAX {
-            Err(Refusal::Partition(ResponseError::InvalidRequest))
+            Err(Rejection::Partition(ResponseError::InvalidRequest))
         } else {
             Ok(())
         }
@@ -134,10 +138,10 @@ impl Quorum {
 
     /// Checks that the request is addressed to this replica, as `isValidVoterKey` does. This fails if the address used
     /// to belong to another node, or if this node's disk was replaced.
-    pub(super) fn check_meant_for_us(&self, voter: Option<ReplicaKey>) -> Result<(), Refusal> {
+    pub(super) fn check_voter_key(&self, voter: Option<ReplicaKey>) -> Result<(), Rejection> {
         match voter {
-            Some(voter) if !voter.admits(self.config.local) => {
-                Err(Refusal::Partition(ResponseError::InvalidVoterKey))
+            Some(voter) if !voter.matches(self.config.local) => {
+                Err(Rejection::Partition(ResponseError::InvalidVoterKey))
             }
             _ => Ok(()),
         }

@@ -3,7 +3,7 @@
 
 use super::{
     Effect, Fault, FetchOutcome, FetchRequest, FetchResponse, Now, OffsetAndEpoch, Quorum,
-    QuorumLog, RequestToken, Response, Standing,
+    QuorumLog, RequestToken, Response, ResponseStatus,
     follower::SnapshotFetch,
     leader::Parked,
     log::{self, Position},
@@ -16,7 +16,7 @@ use crate::prelude::*;
 pub(super) const FETCH_MAX_WAIT: Duration = Duration::from_millis(500);
 
 impl Quorum {
-    pub(super) fn fetch_requested(
+    pub(super) fn on_fetch_request(
         &mut self,
         now: Now,
         log: &dyn QuorumLog,
@@ -25,29 +25,29 @@ impl Quorum {
         effects: &mut Vec<Effect>,
     ) {
         if self.check_cluster(request.cluster_id.as_deref()).is_err() {
-            let response = Response::Refused(ResponseError::InconsistentClusterId);
-            effects.push(Effect::Answer { request: token, response });
+            let response = Response::Rejected(ResponseError::InconsistentClusterId);
+            effects.push(Effect::Respond { request: token, response });
             return;
         }
-        let unfit = request.offset < Offset(0)
+        let is_invalid = request.offset < Offset(0)
             || request.last_fetched_epoch < LeaderEpoch(0)
             || request.last_fetched_epoch > request.epoch
             || request.replica.id == self.config.local.id;
-        if unfit {
+        if is_invalid {
             let error = Some(ResponseError::InvalidRequest);
-            self.answer_empty(log, token, self.standing(error), effects);
+            self.respond_empty(log, token, self.status(error), effects);
             return;
         }
         if let Err(error) = self.check_leader_request(request.epoch) {
-            self.answer_empty(log, token, self.standing(Some(error)), effects);
+            self.respond_empty(log, token, self.status(Some(error)), effects);
             return;
         }
         let position = log::validate(log, request.offset, request.last_fetched_epoch);
         if position == Position::Valid {
             // If this advances the high watermark, parked Fetches are completed before this one.
-            self.note_fetch(now, log, request.replica, request.offset, effects);
+            self.record_fetch(now, log, request.replica, request.offset, effects);
         }
-        if !self.has_news(log, &request, position) && request.max_wait > Duration::ZERO {
+        if !self.can_complete_fetch(log, &request, position) && request.max_wait > Duration::ZERO {
             let until = now.instant + request.max_wait;
             if let Role::Leader(leader) = &mut self.role {
                 leader.parked.push(Parked { token, request, until });
@@ -71,7 +71,12 @@ impl Quorum {
         }
     }
 
-    fn has_news(&self, log: &dyn QuorumLog, request: &FetchRequest, position: Position) -> bool {
+    fn can_complete_fetch(
+        &self,
+        log: &dyn QuorumLog,
+        request: &FetchRequest,
+        position: Position,
+    ) -> bool {
         let Role::Leader(leader) = &self.role else { return true };
         position != Position::Valid
             || log.end_offset() > request.offset
@@ -93,20 +98,20 @@ impl Quorum {
             Position::Snapshot(snapshot) => FetchOutcome::Snapshot(snapshot),
         };
         let response = FetchResponse {
-            standing: self.standing(None),
+            status: self.status(None),
             high_watermark: leader.high_watermark,
             log_start: log.start_offset(),
             outcome,
         };
         effects.push(if position == Position::Valid && log.end_offset() > request.offset {
-            Effect::AnswerWithRecords {
+            Effect::RespondWithRecords {
                 request: token,
                 from: request.offset,
                 max_bytes: request.max_bytes,
                 response,
             }
         } else {
-            Effect::Answer { request: token, response: Response::Fetch(response) }
+            Effect::Respond { request: token, response: Response::Fetch(response) }
         });
     }
 
@@ -130,14 +135,14 @@ impl Quorum {
     /// Completes the parked Fetches that now have something to return.
     pub(super) fn serve_ready(&mut self, log: &dyn QuorumLog, effects: &mut Vec<Effect>) {
         let Role::Leader(leader) = &mut self.role else { return };
-        if leader.parked.is_empty() || self.log_in_flux {
+        if leader.parked.is_empty() || self.log_change_pending {
             return;
         }
         let parked = std::mem::take(&mut leader.parked);
         let (ready, waiting): (Vec<_>, Vec<_>) = parked.into_iter().partition(|parked| {
             let request = &parked.request;
             let position = log::validate(log, request.offset, request.last_fetched_epoch);
-            self.has_news(log, request, position)
+            self.can_complete_fetch(log, request, position)
         });
         if let Role::Leader(leader) = &mut self.role {
             leader.parked = waiting;
@@ -146,37 +151,37 @@ impl Quorum {
     }
 
     /// Fails all parked Fetches with NOT_LEADER_OR_FOLLOWER when the leader steps down.
-    pub(super) fn dismiss(&self, leader: super::leader::Leader, effects: &mut Vec<Effect>) {
+    pub(super) fn fail_parked(&self, leader: super::leader::Leader, effects: &mut Vec<Effect>) {
         for parked in leader.parked {
             let response = FetchResponse {
-                standing: self.standing(Some(ResponseError::NotLeaderOrFollower)),
+                status: self.status(Some(ResponseError::NotLeaderOrFollower)),
                 high_watermark: None,
                 log_start: Offset(-1),
                 outcome: FetchOutcome::Records(Bytes::new()),
             };
             let response = Response::Fetch(response);
-            effects.push(Effect::Answer { request: parked.token, response });
+            effects.push(Effect::Respond { request: parked.token, response });
         }
     }
 
-    fn answer_empty(
+    fn respond_empty(
         &self,
         log: &dyn QuorumLog,
         token: RequestToken,
-        standing: Standing,
+        status: ResponseStatus,
         effects: &mut Vec<Effect>,
     ) {
         let response = Response::Fetch(FetchResponse {
-            standing,
+            status,
             high_watermark: None,
             log_start: log.start_offset(),
             outcome: FetchOutcome::Records(Bytes::new()),
         });
-        effects.push(Effect::Answer { request: token, response });
+        effects.push(Effect::Respond { request: token, response });
     }
 
     /// Handles a successful Fetch response from the leader.
-    pub(super) fn fetched(
+    pub(super) fn on_fetch_response(
         &mut self,
         now: Now,
         log: &dyn QuorumLog,
@@ -185,16 +190,16 @@ impl Quorum {
     ) -> Outcome {
         match response.outcome {
             FetchOutcome::Diverging(end) => self.truncate(log, end, effects),
-            FetchOutcome::Snapshot(snapshot) => self.turn_to_snapshot(log, snapshot, effects),
+            FetchOutcome::Snapshot(snapshot) => self.start_snapshot_fetch(log, snapshot, effects),
             FetchOutcome::Records(records) => {
                 if !records.is_empty() {
-                    self.log_in_flux = true;
+                    self.log_change_pending = true;
                     effects.push(Effect::AppendFetched { records });
                 }
-                self.hear_high_watermark(log, response.high_watermark, effects);
+                self.on_leader_high_watermark(log, response.high_watermark, effects);
             }
         }
-        self.leader_is_alive(now);
+        self.reset_fetch_timeout(now);
         Outcome::Done
     }
 
@@ -206,7 +211,7 @@ impl Quorum {
             return;
         }
         if to < log.end_offset() {
-            self.log_in_flux = true;
+            self.log_change_pending = true;
             reached!("quorum: a replica truncates its log");
             self.synced = self.synced.min(to);
             self.syncing = None;
@@ -217,7 +222,7 @@ impl Quorum {
     /// Starts fetching a snapshot. If a complete copy exists already, because a power loss interrupted its
     /// installation, it is installed immediately (`createNewSnapshotUnchecked`). In that situation Kafka retries
     /// forever if its log has a later epoch than the snapshot.
-    fn turn_to_snapshot(
+    fn start_snapshot_fetch(
         &mut self,
         log: &dyn QuorumLog,
         snapshot: OffsetAndEpoch,

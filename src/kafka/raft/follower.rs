@@ -4,7 +4,7 @@ use super::{
     Effect, Fault, FetchRequest, FetchSnapshotRequest, Now, OffsetAndEpoch, Quorum, QuorumLog,
     Request,
     fetches::FETCH_MAX_WAIT,
-    log::reach,
+    log::log_end,
     quorum::{Polled, Role},
 };
 use crate::prelude::*;
@@ -50,13 +50,13 @@ impl Quorum {
         let Role::Follower(follower) = &self.role else { return Polled::Settled };
         let timed_out = now.instant >= follower.fetch_deadline;
         if timed_out && self.is_voter() {
-            self.stand_for_election(now, effects);
+            self.start_election(now, effects);
             return Polled::Changed;
         }
         // An unresponsive leader may have been replaced, and any other voter may know the new one.
         if timed_out || self.peers.is_failing(follower.leader, now.instant) {
-            self.fetch_from_anybody(now, log, effects);
-        } else if self.may_show_log() && !self.peers.is_any_in_flight(now.instant) {
+            self.fetch_from_any_voter(now, log, effects);
+        } else if self.is_log_reportable() && !self.peers.is_any_in_flight(now.instant) {
             let request = match follower.fetching {
                 Some(fetching) => Request::FetchSnapshot(self.snapshot_request(fetching)),
                 None => Request::Fetch(self.fetch_request(log)),
@@ -68,28 +68,28 @@ impl Quorum {
 
     pub(super) fn follower_deadline(&self, follower: &Follower) -> Instant {
         if self.is_voter() {
-            follower.fetch_deadline.min(self.anybody_ready_at())
+            follower.fetch_deadline.min(self.any_voter_ready_at())
         } else {
             // After its fetch timeout an observer just keeps fetching from random voters, so only their readiness
             // matters.
-            self.anybody_ready_at()
+            self.any_voter_ready_at()
         }
     }
 
     /// Sends a Fetch to a random voter that is ready, unless another request is in flight.
-    pub(super) fn fetch_from_anybody(
+    pub(super) fn fetch_from_any_voter(
         &mut self,
         now: Now,
         log: &dyn QuorumLog,
         effects: &mut Vec<Effect>,
     ) {
-        if !self.may_show_log() || self.peers.is_any_in_flight(now.instant) {
+        if !self.is_log_reportable() || self.peers.is_any_in_flight(now.instant) {
             return;
         }
         let others: Vec<BrokerId> = self.config.others().map(|voter| voter.id).collect();
         let first = usize::try_from(now.jitter.below(others.len() as u64)).unwrap_or(0);
-        let turned = others.iter().cycle().skip(first).take(others.len());
-        let ready = turned.copied().find(|voter| self.peers.is_ready(*voter, now.instant));
+        let rotated = others.iter().cycle().skip(first).take(others.len());
+        let ready = rotated.copied().find(|voter| self.peers.is_ready(*voter, now.instant));
         if let Some(voter) = ready {
             let request = self.fetch_request(log);
             self.send_if_ready(now, voter, || Request::Fetch(request), effects);
@@ -98,8 +98,8 @@ impl Quorum {
 
     /// Returns when a Fetch can next be sent to some voter. While the log is being synced this is never, because the
     /// end of the sync triggers a poll.
-    pub(super) fn anybody_ready_at(&self) -> Instant {
-        if !self.may_show_log() {
+    pub(super) fn any_voter_ready_at(&self) -> Instant {
+        if !self.is_log_reportable() {
             return Instant::FAR_FUTURE;
         }
         if let Some(until) = self.peers.latest_in_flight() {
@@ -110,13 +110,13 @@ impl Quorum {
     }
 
     fn fetch_request(&self, log: &dyn QuorumLog) -> FetchRequest {
-        let reach = reach(log);
+        let end = log_end(log);
         FetchRequest {
             cluster_id: Some(self.config.cluster_id.clone()),
             replica: self.config.local,
             epoch: self.election.epoch,
-            last_fetched_epoch: reach.epoch,
-            offset: reach.offset,
+            last_fetched_epoch: end.epoch,
+            offset: end.offset,
             max_wait: FETCH_MAX_WAIT,
             max_bytes: self.config.fetch_max_bytes,
             high_watermark: self.high_watermark.unwrap_or(Offset(-1)),
@@ -135,7 +135,7 @@ impl Quorum {
     }
 
     /// Restarts the fetch timeout after a valid response from the leader.
-    pub(super) fn leader_is_alive(&mut self, now: Now) {
+    pub(super) fn reset_fetch_timeout(&mut self, now: Now) {
         let deadline = now.instant + self.config.fetch_timeout;
         if let Role::Follower(follower) = &mut self.role {
             follower.has_fetched = true;
@@ -144,19 +144,19 @@ impl Quorum {
     }
 
     /// Records the leader's high watermark. If an append is in progress, it takes effect when the append completes.
-    pub(super) fn hear_high_watermark(
+    pub(super) fn on_leader_high_watermark(
         &mut self,
         log: &dyn QuorumLog,
-        told: Option<Offset>,
+        reported: Option<Offset>,
         effects: &mut Vec<Effect>,
     ) {
-        let (Some(told), Role::Follower(follower)) = (told, &mut self.role) else { return };
-        follower.leader_high_watermark = Some(told);
+        let (Some(reported), Role::Follower(follower)) = (reported, &mut self.role) else { return };
+        follower.leader_high_watermark = Some(reported);
         match self.high_watermark {
-            Some(known) if told < known => {
-                effects.push(Effect::Halt(Fault::HighWatermarkFell { told, known }));
+            Some(known) if reported < known => {
+                effects.push(Effect::Halt(Fault::HighWatermarkDecreased { reported, known }));
             }
-            _ if !self.log_in_flux => self.follow_high_watermark(log, effects),
+            _ if !self.log_change_pending => self.follow_high_watermark(log, effects),
             _ => {}
         }
     }
@@ -164,9 +164,9 @@ impl Quorum {
     /// Raises the high watermark to the leader's, capped at the local log end offset.
     pub(super) fn follow_high_watermark(&mut self, log: &dyn QuorumLog, effects: &mut Vec<Effect>) {
         if let Role::Follower(follower) = &self.role
-            && let Some(told) = follower.leader_high_watermark
+            && let Some(reported) = follower.leader_high_watermark
         {
-            self.raise_high_watermark(told.min(log.end_offset()), effects);
+            self.raise_high_watermark(reported.min(log.end_offset()), effects);
         }
     }
 }

@@ -38,7 +38,7 @@ impl Progress {
         }
     }
 
-    fn fetched(&mut self, now: Instant, offset: Offset, leader_end: Offset) {
+    fn on_fetch(&mut self, now: Instant, offset: Offset, leader_end: Offset) {
         if offset >= leader_end {
             self.last_caught_up = Some(now);
         } else if self.leader_end > Offset(0) && offset >= self.leader_end {
@@ -69,7 +69,7 @@ pub(super) struct Leader {
     voters: SortedMap<BrokerId, Progress>,
     observers: SortedMap<ReplicaKey, Progress>,
     /// Other voters that fetched since the check-quorum timeout was last reset.
-    heard: SortedSet<BrokerId>,
+    fetched_voters: SortedSet<BrokerId>,
     check_quorum_deadline: Instant,
     /// When the next BeginQuorumEpoch is due for each voter. A Fetch from that voter postpones it.
     begin_due: SortedMap<BrokerId, Instant>,
@@ -88,7 +88,7 @@ impl Leader {
             announced: false,
             voters: voters.collect(),
             observers: SortedMap::new(),
-            heard: SortedSet::new(),
+            fetched_voters: SortedSet::new(),
             check_quorum_deadline: now + check_quorum_timeout(config),
             begin_due: config.others().map(|voter| (voter.id, now)).collect(),
             parked: Vec::new(),
@@ -173,13 +173,13 @@ impl Quorum {
                 epoch: self.election.epoch,
             };
             self.send_if_ready(now, voter, || Request::BeginQuorumEpoch(request), effects);
-            self.begin_later(now, voter);
+            self.postpone_begin_epoch(now, voter);
         }
     }
 
     /// Postpones a voter's BeginQuorumEpoch by half a fetch timeout, so that it still arrives before the voter times
     /// out.
-    fn begin_later(&mut self, now: Now, voter: BrokerId) {
+    fn postpone_begin_epoch(&mut self, now: Now, voter: BrokerId) {
         let due = now.instant + self.config.fetch_timeout / 2;
         if let Role::Leader(leader) = &mut self.role
             && let Some(begin) = leader.begin_due.get_mut(&voter)
@@ -189,7 +189,7 @@ impl Quorum {
     }
 
     /// Records a replica's Fetch: its log agrees with the leader's up to `offset`.
-    pub(super) fn note_fetch(
+    pub(super) fn record_fetch(
         &mut self,
         now: Now,
         log: &dyn QuorumLog,
@@ -205,7 +205,7 @@ impl Quorum {
         if !self.config.is_voter(replica) {
             let progress =
                 leader.observers.entry(replica).or_insert_with(|| Progress::new(replica));
-            progress.fetched(now.instant, offset, end);
+            progress.on_fetch(now.instant, offset, end);
             leader.observers.retain(|_, it| {
                 it.last_fetch.is_some_and(|last| now.instant - last < OBSERVER_SESSION)
             });
@@ -213,25 +213,25 @@ impl Quorum {
         }
         if let Some(progress) = leader.voters.get_mut(&replica.id) {
             progress.seen = replica;
-            progress.fetched(now.instant, offset, end);
+            progress.on_fetch(now.instant, offset, end);
         }
-        self.note_voter(now, replica);
+        self.record_voter_alive(now, replica);
         self.advance_leader(log, effects);
     }
 
     /// Records that a voter is alive. Once a majority is, the check-quorum timeout starts again.
-    pub(super) fn note_voter(&mut self, now: Now, replica: ReplicaKey) {
+    pub(super) fn record_voter_alive(&mut self, now: Now, replica: ReplicaKey) {
         if !self.config.is_voter(replica) {
             return;
         }
         let Role::Leader(leader) = &mut self.role else { return };
-        leader.heard.insert(replica.id);
+        leader.fetched_voters.insert(replica.id);
         // The leader counts as one of the majority.
-        if leader.heard.len() + 1 >= self.config.majority() {
-            leader.heard.clear();
+        if leader.fetched_voters.len() + 1 >= self.config.majority() {
+            leader.fetched_voters.clear();
             leader.check_quorum_deadline = now.instant + check_quorum_timeout(&self.config);
         }
-        self.begin_later(now, replica.id);
+        self.postpone_begin_epoch(now, replica.id);
     }
 
     /// Moves the high watermark after the leader's or a voter's log has grown, and completes parked Fetches.

@@ -18,7 +18,7 @@
 //!
 //! The shell is the broker task that does the I/O for a replica. It feeds in one input at a time, and performs all of a
 //! call's [`Effect`]s in order before the next call. A vote is thus durable before the response is sent, because
-//! [`Effect::Persist`] precedes [`Effect::Answer`]. Responses and completed log syncs come back as inputs. Whenever the
+//! [`Effect::Persist`] precedes [`Effect::Respond`]. Responses and completed log syncs come back as inputs. Whenever the
 //! log's start or end changes, through an effect or an append by the controller, the next input must be
 //! `handle_log_changed`.
 //!
@@ -70,7 +70,7 @@ pub(crate) use effect::Fault;
 pub use effect::{Correlation, Effect, RequestToken, SyncToken};
 pub use election_state::{ElectionState, ElectionStateError, QUORUM_STATE_FILE};
 pub use log::QuorumLog;
-pub(crate) use messages::{Ballot, Standing};
+pub(crate) use messages::{Ballot, ResponseStatus};
 pub use messages::{
     BeginQuorumEpochRequest, EndQuorumEpochRequest, FetchOutcome, FetchRequest, FetchResponse,
     FetchSnapshotRequest, FetchSnapshotResponse, Request, Response, SnapshotPart, VoteRequest,

@@ -79,6 +79,6 @@ pub(super) fn truncation_point(log: &dyn QuorumLog, diverging: OffsetAndEpoch) -
 }
 
 /// Returns the end of the log, as votes report it.
-pub(super) fn reach(log: &dyn QuorumLog) -> OffsetAndEpoch {
+pub(super) fn log_end(log: &dyn QuorumLog) -> OffsetAndEpoch {
     OffsetAndEpoch::new(log.end_offset(), log.last_epoch())
 }

@@ -95,7 +95,7 @@ pub struct FetchSnapshotRequest {
 
 /// The responder's error code, epoch and known leader, which nearly every response carries.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Standing {
+pub struct ResponseStatus {
     pub error: Option<ResponseError>,
     pub epoch: LeaderEpoch,
     pub leader: Option<BrokerId>,
@@ -106,13 +106,13 @@ pub struct Standing {
 #[allow(missing_docs)]
 pub enum Response {
     /// A top-level error: the whole request was rejected.
-    Refused(ResponseError),
+    Rejected(ResponseError),
     Vote {
-        standing: Standing,
+        status: ResponseStatus,
         granted: bool,
     },
-    BeginQuorumEpoch(Standing),
-    EndQuorumEpoch(Standing),
+    BeginQuorumEpoch(ResponseStatus),
+    EndQuorumEpoch(ResponseStatus),
     Fetch(FetchResponse),
     FetchSnapshot(FetchSnapshotResponse),
 }
@@ -121,7 +121,7 @@ pub enum Response {
 #[derive(Clone, PartialEq, Debug)]
 #[allow(missing_docs)]
 pub struct FetchResponse {
-    pub standing: Standing,
+    pub status: ResponseStatus,
     /// `None` until the leader has committed a record of its epoch.
     pub high_watermark: Option<Offset>,
     pub log_start: Offset,
@@ -143,7 +143,7 @@ pub enum FetchOutcome {
 #[derive(Clone, PartialEq, Debug)]
 #[allow(missing_docs)]
 pub struct FetchSnapshotResponse {
-    pub standing: Standing,
+    pub status: ResponseStatus,
     /// `None` if the response has an error.
     pub part: Option<SnapshotPart>,
 }

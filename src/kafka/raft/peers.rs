@@ -64,7 +64,7 @@ impl Peers {
 
     /// Records a sent request. Also drops requests that have timed out, so that their responses cannot interleave with
     /// later ones.
-    pub(crate) fn sent(&mut self, peer: BrokerId, now: Instant) -> Correlation {
+    pub(crate) fn on_sent(&mut self, peer: BrokerId, now: Instant) -> Correlation {
         self.busy.retain(|_, peer| !matches!(peer, Peer::Awaiting { until, .. } if *until <= now));
         let correlation = Correlation(self.next);
         self.next += 1;
@@ -74,7 +74,7 @@ impl Peers {
     }
 
     /// Records that a request completed or failed. Returns false if it was no longer awaited.
-    pub(crate) fn answered(&mut self, peer: BrokerId, correlation: Correlation) -> bool {
+    pub(crate) fn on_completed(&mut self, peer: BrokerId, correlation: Correlation) -> bool {
         match self.busy.get(&peer) {
             Some(Peer::Awaiting { correlation: awaited, .. }) if *awaited == correlation => {
                 self.busy.remove(&peer);

@@ -43,8 +43,8 @@ impl Quorum {
             }
             return Polled::Changed;
         }
-        let voters = prospective.tally.unheard();
-        self.ask_for_votes(now, log, &voters, Ballot::PreVote, effects);
+        let voters = prospective.tally.unrecorded();
+        self.request_votes(now, log, &voters, Ballot::PreVote, effects);
         Polled::Settled
     }
 

@@ -76,7 +76,7 @@ pub struct Quorum {
     pub(super) syncing: Option<(SyncToken, Offset)>,
     pub(super) next_sync: u64,
     /// True from an effect that changes the log until `handle_log_changed`.
-    pub(super) log_in_flux: bool,
+    pub(super) log_change_pending: bool,
 }
 
 /// The progress of a replica, as its leader knows it.
@@ -108,11 +108,11 @@ impl Quorum {
             synced: log.start_offset(),
             syncing: None,
             next_sync: 0,
-            log_in_flux: false,
+            log_change_pending: false,
             config,
         };
         quorum.resume(now, log, effects);
-        quorum.want_sync(log, effects);
+        quorum.maybe_request_sync(log, effects);
         quorum.poll(now, log, effects);
         quorum
     }
@@ -128,12 +128,16 @@ impl Quorum {
         effects: &mut Vec<Effect>,
     ) {
         match request {
-            Request::Vote(request) => self.vote_requested(now, log, token, &request, effects),
-            Request::BeginQuorumEpoch(request) => self.begun(now, token, &request, effects),
-            Request::EndQuorumEpoch(request) => self.ended(now, token, &request, effects),
-            Request::Fetch(request) => self.fetch_requested(now, log, token, request, effects),
+            Request::Vote(request) => self.on_vote_request(now, log, token, &request, effects),
+            Request::BeginQuorumEpoch(request) => {
+                self.on_begin_quorum_epoch(now, token, &request, effects)
+            }
+            Request::EndQuorumEpoch(request) => {
+                self.on_end_quorum_epoch(now, token, &request, effects)
+            }
+            Request::Fetch(request) => self.on_fetch_request(now, log, token, request, effects),
             Request::FetchSnapshot(request) => {
-                self.snapshot_requested(now, log, token, &request, effects);
+                self.on_fetch_snapshot_request(now, log, token, &request, effects);
             }
         }
         self.poll(now, log, effects);
@@ -149,8 +153,8 @@ impl Quorum {
         response: Response,
         effects: &mut Vec<Effect>,
     ) {
-        if self.peers.answered(from, correlation) {
-            self.answered(now, log, from, response, effects);
+        if self.peers.on_completed(from, correlation) {
+            self.on_response(now, log, from, response, effects);
         }
         self.poll(now, log, effects);
     }
@@ -164,7 +168,7 @@ impl Quorum {
         correlation: Correlation,
         effects: &mut Vec<Effect>,
     ) {
-        if self.peers.answered(to, correlation) {
+        if self.peers.on_completed(to, correlation) {
             self.peers.back_off(to, now.instant);
         }
         self.poll(now, log, effects);
@@ -173,8 +177,8 @@ impl Quorum {
     /// Handles a change of the log's start or end: an effect was performed, the controller appended as leader, or a
     /// local snapshot replaced old records.
     pub fn handle_log_changed(&mut self, now: Now, log: &dyn QuorumLog, effects: &mut Vec<Effect>) {
-        self.log_in_flux = false;
-        self.want_sync(log, effects);
+        self.log_change_pending = false;
+        self.maybe_request_sync(log, effects);
         self.follow_high_watermark(log, effects);
         self.advance_leader(log, effects);
         self.poll(now, log, effects);
@@ -191,7 +195,7 @@ impl Quorum {
         // A sync requested before a truncation does not cover records appended after it.
         if let Some((_, end)) = self.syncing.take_if(|(token, _)| *token == sync) {
             self.synced = self.synced.max(end);
-            self.want_sync(log, effects);
+            self.maybe_request_sync(log, effects);
             self.advance_leader(log, effects);
         }
         self.poll(now, log, effects);
@@ -263,7 +267,7 @@ impl Quorum {
         let committed = self.high_watermark;
         let reaches = synced <= end && committed.is_none_or(|committed| committed <= end);
         assert!(
-            reaches || self.log_in_flux,
+            reaches || self.log_change_pending,
             "the log ends at {end}, but is synced to {synced} and committed to {committed:?}"
         );
     }
@@ -340,15 +344,15 @@ impl Quorum {
     /// progress. An observer never syncs, because its log does not count towards a majority.
     ///
     /// Kafka syncs as part of the append and needs no such check.
-    pub(super) fn may_show_log(&self) -> bool {
-        !self.log_in_flux && self.syncing.is_none()
+    pub(super) fn is_log_reportable(&self) -> bool {
+        !self.log_change_pending && self.syncing.is_none()
     }
 
     /// Requests a sync if one is needed and none is in progress.
     ///
     /// Departure from Kafka: after a restart, the log is treated as unsynced. Kafka treats all of it as durable, even
     /// records that its killed process had appended and not synced.
-    pub(super) fn want_sync(&mut self, log: &dyn QuorumLog, effects: &mut Vec<Effect>) {
+    pub(super) fn maybe_request_sync(&mut self, log: &dyn QuorumLog, effects: &mut Vec<Effect>) {
         let end = log.end_offset();
         // Records covered by a local snapshot are durable in the snapshot.
         self.synced = self.synced.max(log.start_offset());

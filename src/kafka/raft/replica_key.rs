@@ -22,7 +22,7 @@ impl ReplicaKey {
     }
 
     /// True if `other` can be this replica; a key without a directory matches any directory.
-    pub fn admits(self, other: ReplicaKey) -> bool {
+    pub fn matches(self, other: ReplicaKey) -> bool {
         self.id == other.id && (self.directory.is_nil() || self.directory == other.directory)
     }
 }

@@ -12,7 +12,7 @@ use crate::prelude::*;
 #[derive(Debug)]
 pub(super) struct Resigned {
     /// Voters that have not acknowledged EndQuorumEpoch.
-    pub unaware: SortedSet<BrokerId>,
+    pub unacknowledged: SortedSet<BrokerId>,
     pub election_deadline: Instant,
     /// Voters, best first; none after a restart.
     pub successors: Vec<ReplicaKey>,
@@ -24,8 +24,8 @@ impl Resigned {
         election_deadline: Instant,
         successors: Vec<ReplicaKey>,
     ) -> Self {
-        let unaware = others.map(|voter| voter.id).collect();
-        Resigned { unaware, election_deadline, successors }
+        let unacknowledged = others.map(|voter| voter.id).collect();
+        Resigned { unacknowledged, election_deadline, successors }
     }
 }
 
@@ -44,14 +44,14 @@ impl Quorum {
             epoch: self.election.epoch,
             preferred_candidates: resigned.successors.clone(),
         });
-        for voter in resigned.unaware.clone() {
+        for voter in resigned.unacknowledged.clone() {
             self.send_if_ready(now, voter, || request.clone(), effects);
         }
         Polled::Settled
     }
 
     pub(super) fn resigned_deadline(&self, resigned: &Resigned) -> Instant {
-        let ready = resigned.unaware.iter().map(|voter| self.peers.ready_at(*voter)).min();
+        let ready = resigned.unacknowledged.iter().map(|voter| self.peers.ready_at(*voter)).min();
         ready.map_or(resigned.election_deadline, |ready| ready.min(resigned.election_deadline))
     }
 }

@@ -1,7 +1,7 @@
 //! Responses to this replica's requests: the common handling (`maybeHandleCommonResponse`), and dispatch by type.
 
 use super::{
-    Effect, Now, Quorum, QuorumLog, ReplicaKey, Request, Response, Standing, quorum::Role,
+    Effect, Now, Quorum, QuorumLog, ReplicaKey, Request, Response, ResponseStatus, quorum::Role,
 };
 use crate::prelude::*;
 
@@ -15,7 +15,7 @@ pub(super) enum Outcome {
 }
 
 impl Quorum {
-    pub(super) fn answered(
+    pub(super) fn on_response(
         &mut self,
         now: Now,
         log: &dyn QuorumLog,
@@ -24,32 +24,36 @@ impl Quorum {
         effects: &mut Vec<Effect>,
     ) {
         let outcome = match response {
-            Response::Refused(_) => Outcome::Failed,
-            Response::Vote { standing, granted } => {
-                self.take_standing(now, standing, effects).unwrap_or_else(|| {
-                    self.without_error(standing, |it| it.vote_answered(from, granted))
+            Response::Rejected(_) => Outcome::Failed,
+            Response::Vote { status, granted } => {
+                self.handle_common_response(now, status, effects).unwrap_or_else(|| {
+                    self.without_error(status, |it| it.on_vote_response(from, granted))
                 })
             }
             // Nothing more to do: the voter's Fetch will show that it knows the leader.
-            Response::BeginQuorumEpoch(standing) => self
-                .take_standing(now, standing, effects)
-                .unwrap_or_else(|| self.without_error(standing, |_| ())),
-            Response::EndQuorumEpoch(standing) => self
-                .take_standing(now, standing, effects)
-                .unwrap_or_else(|| self.without_error(standing, |it| it.end_heard(from))),
+            Response::BeginQuorumEpoch(status) => self
+                .handle_common_response(now, status, effects)
+                .unwrap_or_else(|| self.without_error(status, |_| ())),
+            Response::EndQuorumEpoch(status) => {
+                self.handle_common_response(now, status, effects).unwrap_or_else(|| {
+                    self.without_error(status, |it| it.on_end_quorum_epoch_response(from))
+                })
+            }
             Response::Fetch(response) => {
-                let standing = response.standing;
-                match self.take_standing(now, standing, effects) {
+                let status = response.status;
+                match self.handle_common_response(now, status, effects) {
                     Some(outcome) => outcome,
-                    None if standing.error.is_some() => Outcome::Failed,
+                    None if status.error.is_some() => Outcome::Failed,
                     // Only the current leader's records count.
-                    None if self.is_follower_of(from) => self.fetched(now, log, response, effects),
+                    None if self.is_follower_of(from) => {
+                        self.on_fetch_response(now, log, response, effects)
+                    }
                     None => Outcome::Failed,
                 }
             }
             Response::FetchSnapshot(response) => self
-                .take_standing(now, response.standing, effects)
-                .unwrap_or_else(|| self.snapshot_fetched(now, response, effects)),
+                .handle_common_response(now, response.status, effects)
+                .unwrap_or_else(|| self.on_fetch_snapshot_response(now, response, effects)),
         };
         if outcome == Outcome::Failed {
             self.peers.back_off(from, now.instant);
@@ -60,17 +64,17 @@ impl Quorum {
         matches!(&self.role, Role::Follower(follower) if follower.leader == leader)
     }
 
-    fn without_error(&mut self, standing: Standing, take: impl FnOnce(&mut Self)) -> Outcome {
-        if standing.error.is_some() {
+    fn without_error(&mut self, status: ResponseStatus, take: impl FnOnce(&mut Self)) -> Outcome {
+        if status.error.is_some() {
             return Outcome::Failed;
         }
         take(self);
         Outcome::Done
     }
 
-    fn end_heard(&mut self, from: BrokerId) {
+    fn on_end_quorum_epoch_response(&mut self, from: BrokerId) {
         if let Role::Resigned(resigned) = &mut self.role {
-            resigned.unaware.remove(&from);
+            resigned.unacknowledged.remove(&from);
         }
     }
 
@@ -78,13 +82,13 @@ impl Quorum {
     ///
     /// Departure from Kafka: an error that carries no new information causes a backoff. Kafka treats most such errors
     /// as handled and retries immediately, so the follower of a resigned leader retries in a tight loop.
-    fn take_standing(
+    fn handle_common_response(
         &mut self,
         now: Now,
-        standing: Standing,
+        status: ResponseStatus,
         effects: &mut Vec<Effect>,
     ) -> Option<Outcome> {
-        let Standing { error, epoch, leader } = standing;
+        let ResponseStatus { error, epoch, leader } = status;
         let known = self.election;
         if epoch < known.epoch || error == Some(ResponseError::UnknownLeaderEpoch) {
             // The responder has a stale epoch, and will learn the current one from others.
@@ -96,9 +100,9 @@ impl Quorum {
             Some(ResponseError::FencedLeaderEpoch | ResponseError::NotLeaderOrFollower)
         );
         if newer || elsewhere || (leader.is_some() && known.leader.is_none()) {
-            let learnt = self.learn(now, epoch, leader, effects);
+            let transition = self.maybe_transition(now, epoch, leader, effects);
             let moved = self.election != known;
-            if learnt.is_err() || !moved {
+            if transition.is_err() || !moved {
                 return Some(Outcome::Failed);
             }
             // A replica that was searching for the leader may have reached it directly, and the response then has
@@ -122,7 +126,7 @@ impl Quorum {
         effects: &mut Vec<Effect>,
     ) {
         if self.peers.is_ready(to, now.instant) {
-            let correlation = self.peers.sent(to, now.instant);
+            let correlation = self.peers.on_sent(to, now.instant);
             effects.push(Effect::Send { to, correlation, request: request() });
         }
     }

@@ -3,12 +3,13 @@
 
 use super::{
     Effect, FetchSnapshotRequest, FetchSnapshotResponse, Now, Quorum, QuorumLog, RequestToken,
-    Response, SnapshotPart, Standing, log::BOOTSTRAP_SNAPSHOT, quorum::Role, responses::Outcome,
+    Response, ResponseStatus, SnapshotPart, log::BOOTSTRAP_SNAPSHOT, quorum::Role,
+    responses::Outcome,
 };
 use crate::prelude::*;
 
 impl Quorum {
-    pub(super) fn snapshot_requested(
+    pub(super) fn on_fetch_snapshot_request(
         &mut self,
         now: Now,
         log: &dyn QuorumLog,
@@ -17,8 +18,8 @@ impl Quorum {
         effects: &mut Vec<Effect>,
     ) {
         if self.check_cluster(request.cluster_id.as_deref()).is_err() {
-            let response = Response::Refused(ResponseError::InconsistentClusterId);
-            effects.push(Effect::Answer { request: token, response });
+            let response = Response::Rejected(ResponseError::InconsistentClusterId);
+            effects.push(Effect::Respond { request: token, response });
             return;
         }
         let size = self.check_leader_request(request.epoch).and_then(|()| {
@@ -35,10 +36,10 @@ impl Quorum {
         });
         match size {
             Ok(size) => {
-                self.note_voter(now, request.replica);
-                effects.push(Effect::AnswerWithSnapshot {
+                self.record_voter_alive(now, request.replica);
+                effects.push(Effect::RespondWithSnapshot {
                     request: token,
-                    standing: self.standing(None),
+                    status: self.status(None),
                     snapshot: request.snapshot,
                     size,
                     position: request.position,
@@ -46,10 +47,10 @@ impl Quorum {
                 });
             }
             Err(error) => {
-                let standing: Standing = self.standing(Some(error));
+                let status: ResponseStatus = self.status(Some(error));
                 let response =
-                    Response::FetchSnapshot(FetchSnapshotResponse { standing, part: None });
-                effects.push(Effect::Answer { request: token, response });
+                    Response::FetchSnapshot(FetchSnapshotResponse { status, part: None });
+                effects.push(Effect::Respond { request: token, response });
             }
         }
     }
@@ -57,7 +58,7 @@ impl Quorum {
     /// Handles a FetchSnapshot response that the common handling did not consume.
     ///
     /// After an unexpected chunk the follower backs off and starts over, where Kafka throws.
-    pub(super) fn snapshot_fetched(
+    pub(super) fn on_fetch_snapshot_response(
         &mut self,
         now: Now,
         response: FetchSnapshotResponse,
@@ -65,12 +66,12 @@ impl Quorum {
     ) -> Outcome {
         let Role::Follower(follower) = &mut self.role else { return Outcome::Done };
         let Some(fetching) = follower.fetching else { return Outcome::Done };
-        let part = match (response.standing.error, response.part) {
+        let part = match (response.status.error, response.part) {
             (None, Some(part)) => part,
             // The leader no longer has this snapshot.
             (Some(ResponseError::SnapshotNotFound) | None, _) => {
                 follower.fetching = None;
-                self.leader_is_alive(now);
+                self.reset_fetch_timeout(now);
                 return Outcome::Done;
             }
             (Some(_), _) => {
@@ -90,7 +91,7 @@ impl Quorum {
         if end == size {
             self.install(snapshot, effects);
         }
-        self.leader_is_alive(now);
+        self.reset_fetch_timeout(now);
         Outcome::Done
     }
 
@@ -108,7 +109,7 @@ impl Quorum {
         if let Role::Follower(follower) = &mut self.role {
             follower.fetching = None;
         }
-        self.log_in_flux = true;
+        self.log_change_pending = true;
         self.syncing = None;
         self.synced = snapshot.offset;
         reached!("quorum: a replica replaces its log with a snapshot");

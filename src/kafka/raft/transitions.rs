@@ -55,7 +55,7 @@ impl Quorum {
             && self.is_voter()
             && !matches!(self.role, Role::Candidate(_))
         {
-            self.stand_for_election(now, effects);
+            self.start_election(now, effects);
         }
     }
 
@@ -85,7 +85,7 @@ impl Quorum {
             effects.push(Effect::LeaderChanged { epoch: election.epoch, leader: election.leader });
         }
         if let Role::Leader(leader) = left {
-            self.dismiss(leader, effects);
+            self.fail_parked(leader, effects);
         }
     }
 
@@ -160,7 +160,7 @@ impl Quorum {
     }
 
     /// Starts an election, after a timeout without a leader or after losing one.
-    pub(super) fn stand_for_election(&mut self, now: Now, effects: &mut Vec<Effect>) {
+    pub(super) fn start_election(&mut self, now: Now, effects: &mut Vec<Effect>) {
         match self.config.policies.pre_vote {
             PreVote::On => self.become_prospective(now, effects),
             PreVote::Off => self.become_candidate(now, effects),
@@ -205,11 +205,11 @@ impl Quorum {
     ) {
         let epoch = self.election.epoch;
         let id = self.config.local.id;
-        let leader = Leader::new(now.instant, &self.config, log::reach(log).offset);
+        let leader = Leader::new(now.instant, &self.config, log::log_end(log).offset);
         let election = ElectionState { epoch, leader: Some(id), voted: None };
         self.enter(Role::Leader(leader), election, effects);
         self.peers.reset();
-        self.log_in_flux = true;
+        self.log_change_pending = true;
         let voters = self.config.voters.keys().copied().collect();
         effects.push(Effect::AppendLeaderChange { epoch, leader: id, voters, granting });
     }
@@ -227,7 +227,7 @@ impl Quorum {
     }
 
     /// Updates epoch and leader from a request or response (`maybeTransition`).
-    pub(super) fn learn(
+    pub(super) fn maybe_transition(
         &mut self,
         now: Now,
         epoch: LeaderEpoch,
@@ -241,8 +241,9 @@ impl Quorum {
         }
         if let Some(leader) = leader {
             let contradicts = epoch == known.epoch && known.leader.is_some_and(|it| it != leader);
-            let crowned = leader == local && (epoch > known.epoch || known.leader != Some(local));
-            if contradicts || crowned || !self.config.voters.contains_key(&leader) {
+            let wrongly_names_us =
+                leader == local && (epoch > known.epoch || known.leader != Some(local));
+            if contradicts || wrongly_names_us || !self.config.voters.contains_key(&leader) {
                 return Err(InconsistentLeader);
             }
             if epoch > known.epoch || known.leader.is_none() {

@@ -22,15 +22,15 @@ impl Quorum {
     ) -> Polled {
         let Role::Unattached(unattached) = &self.role else { return Polled::Settled };
         if now.instant >= unattached.election_deadline {
-            self.stand_for_election(now, effects);
+            self.start_election(now, effects);
             return Polled::Changed;
         }
-        self.fetch_from_anybody(now, log, effects);
+        self.fetch_from_any_voter(now, log, effects);
         Polled::Settled
     }
 
     pub(super) fn unattached_deadline(&self) -> Instant {
         let Role::Unattached(unattached) = &self.role else { return Instant::FAR_FUTURE };
-        unattached.election_deadline.min(self.anybody_ready_at())
+        unattached.election_deadline.min(self.any_voter_ready_at())
     }
 }

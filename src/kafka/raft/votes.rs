@@ -2,12 +2,12 @@
 
 use super::{
     Ballot, Effect, Now, Quorum, QuorumConfig, QuorumLog, ReplicaKey, Request, RequestToken,
-    Response, VoteRequest, log::reach, quorum::Role,
+    Response, VoteRequest, log::log_end, quorum::Role,
 };
 use crate::prelude::*;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Answer {
+enum VoteState {
     Granted,
     Rejected,
 }
@@ -15,7 +15,7 @@ enum Answer {
 /// The votes of one election, as its candidate counts them.
 #[derive(Debug)]
 pub(super) struct Tally {
-    voters: SortedMap<BrokerId, Option<Answer>>,
+    voters: SortedMap<BrokerId, Option<VoteState>>,
     majority: usize,
 }
 
@@ -24,48 +24,48 @@ impl Tally {
     pub(crate) fn new(config: &QuorumConfig) -> Self {
         let mut voters = SortedMap::new();
         for id in config.voters.keys() {
-            voters.insert(*id, (*id == config.local.id).then_some(Answer::Granted));
+            voters.insert(*id, (*id == config.local.id).then_some(VoteState::Granted));
         }
         Tally { voters, majority: config.majority() }
     }
 
     /// Records a vote. Only a voter's first response counts.
     fn record(&mut self, voter: BrokerId, granted: bool) {
-        if let Some(answer @ None) = self.voters.get_mut(&voter) {
-            *answer = Some(if granted { Answer::Granted } else { Answer::Rejected });
+        if let Some(state @ None) = self.voters.get_mut(&voter) {
+            *state = Some(if granted { VoteState::Granted } else { VoteState::Rejected });
         }
     }
 
-    fn count(&self, answer: Option<Answer>) -> usize {
-        self.voters.values().filter(|it| **it == answer).count()
+    fn count(&self, state: Option<VoteState>) -> usize {
+        self.voters.values().filter(|it| **it == state).count()
     }
 
     pub(crate) fn is_won(&self) -> bool {
-        self.count(Some(Answer::Granted)) >= self.majority
+        self.count(Some(VoteState::Granted)) >= self.majority
     }
 
     /// True if a majority is no longer possible.
     pub(crate) fn is_lost(&self) -> bool {
-        self.voters.len() - self.count(Some(Answer::Rejected)) < self.majority
+        self.voters.len() - self.count(Some(VoteState::Rejected)) < self.majority
     }
 
-    fn with(&self, answer: Option<Answer>) -> Vec<BrokerId> {
-        self.voters.iter().filter(|(_, it)| **it == answer).map(|(id, _)| *id).collect()
+    fn with(&self, state: Option<VoteState>) -> Vec<BrokerId> {
+        self.voters.iter().filter(|(_, it)| **it == state).map(|(id, _)| *id).collect()
     }
 
-    pub(crate) fn unheard(&self) -> Vec<BrokerId> {
+    pub(crate) fn unrecorded(&self) -> Vec<BrokerId> {
         self.with(None)
     }
 
     pub(crate) fn granting(&self) -> Vec<BrokerId> {
-        self.with(Some(Answer::Granted))
+        self.with(Some(VoteState::Granted))
     }
 }
 
 impl Quorum {
     /// Requests votes from all of `voters` that are ready, once the reported log is durable. Otherwise a candidate
     /// could lose records and still win, because a voter that granted its vote grants it again without comparing logs.
-    pub(super) fn ask_for_votes(
+    pub(super) fn request_votes(
         &mut self,
         now: Now,
         log: &dyn QuorumLog,
@@ -73,7 +73,7 @@ impl Quorum {
         ballot: Ballot,
         effects: &mut Vec<Effect>,
     ) {
-        if !self.may_show_log() {
+        if !self.is_log_reportable() {
             return;
         }
         for &voter in voters {
@@ -82,7 +82,7 @@ impl Quorum {
                 voter: Some(self.voter_key(voter)),
                 replica: self.config.local,
                 epoch: self.election.epoch,
-                last: reach(log),
+                last: log_end(log),
                 ballot,
             };
             self.send_if_ready(now, voter, || Request::Vote(request), effects);
@@ -92,15 +92,15 @@ impl Quorum {
     /// Returns when the next request can go to a voter that has not responded. While the log is being synced this is
     /// never, because the end of the sync triggers a poll.
     pub(super) fn voters_ready_at(&self, tally: &Tally) -> Instant {
-        if !self.may_show_log() {
+        if !self.is_log_reportable() {
             return Instant::FAR_FUTURE;
         }
-        let waiting = tally.voters.iter().filter(|(_, answer)| answer.is_none());
+        let waiting = tally.voters.iter().filter(|(_, state)| state.is_none());
         let ready = waiting.map(|(voter, _)| self.peers.ready_at(*voter));
         ready.min().unwrap_or(Instant::FAR_FUTURE)
     }
 
-    pub(super) fn vote_requested(
+    pub(super) fn on_vote_request(
         &mut self,
         now: Now,
         log: &dyn QuorumLog,
@@ -108,23 +108,23 @@ impl Quorum {
         request: &VoteRequest,
         effects: &mut Vec<Effect>,
     ) {
-        let response = match self.consider(now, log, request, effects) {
-            Err(Refusal::Whole(error)) => Response::Refused(error),
-            Err(Refusal::Partition(error)) => {
-                Response::Vote { standing: self.standing(Some(error)), granted: false }
+        let response = match self.decide_vote(now, log, request, effects) {
+            Err(Rejection::TopLevel(error)) => Response::Rejected(error),
+            Err(Rejection::Partition(error)) => {
+                Response::Vote { status: self.status(Some(error)), granted: false }
             }
-            Ok(granted) => Response::Vote { standing: self.standing(None), granted },
+            Ok(granted) => Response::Vote { status: self.status(None), granted },
         };
-        effects.push(Effect::Answer { request: token, response });
+        effects.push(Effect::Respond { request: token, response });
     }
 
-    fn consider(
+    fn decide_vote(
         &mut self,
         now: Now,
         log: &dyn QuorumLog,
         request: &VoteRequest,
         effects: &mut Vec<Effect>,
-    ) -> Result<bool, Refusal> {
+    ) -> Result<bool, Rejection> {
         self.check_cluster(request.cluster_id.as_deref())?;
         let last = request.last;
         let too_new = match request.ballot {
@@ -132,18 +132,18 @@ impl Quorum {
             Ballot::Vote => last.epoch >= request.epoch,
         };
         if last.offset < Offset(0) || last.epoch < LeaderEpoch(0) || too_new {
-            return Err(Refusal::Partition(ResponseError::InvalidRequest));
+            return Err(Rejection::Partition(ResponseError::InvalidRequest));
         }
         self.check_voter_request(request.replica.id, request.epoch)?;
         if request.epoch > self.election.epoch {
             self.become_unattached(now, request.epoch, effects);
         }
-        self.check_meant_for_us(request.voter)?;
+        self.check_voter_key(request.voter)?;
         reached!(
-            last < reach(log) && last.offset >= log.end_offset(),
+            last < log_end(log) && last.offset >= log.end_offset(),
             "quorum: a voter refuses a longer log of an older epoch"
         );
-        let granted = self.can_grant(request.replica, last >= reach(log), request.ballot);
+        let granted = self.can_grant(request.replica, last >= log_end(log), request.ballot);
         reached!(
             request.ballot == Ballot::Vote && self.election.voted.is_some() && !granted,
             "quorum: a voter refuses a second candidate of one epoch"
@@ -164,7 +164,7 @@ impl Quorum {
         match &self.role {
             Role::Unattached(_) | Role::Prospective(_) => match (ballot, self.election.voted) {
                 (Ballot::PreVote, _) => up_to_date,
-                (Ballot::Vote, Some(voted)) => voted.admits(replica),
+                (Ballot::Vote, Some(voted)) => voted.matches(replica),
                 (Ballot::Vote, None) => self.election.leader.is_none() && up_to_date,
             },
             // A follower that reaches its leader rejects pre-votes.
@@ -175,7 +175,7 @@ impl Quorum {
     }
 
     /// Records a vote; the role's next poll evaluates it.
-    pub(super) fn vote_answered(&mut self, from: BrokerId, granted: bool) {
+    pub(super) fn on_vote_response(&mut self, from: BrokerId, granted: bool) {
         match &mut self.role {
             Role::Prospective(prospective) => prospective.tally.record(from, granted),
             Role::Candidate(candidate) => candidate.tally.record(from, granted),
@@ -186,7 +186,7 @@ impl Quorum {
 
 /// Why a request is rejected: a top-level or a partition-level error.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Refusal {
-    Whole(ResponseError),
+pub(super) enum Rejection {
+    TopLevel(ResponseError),
     Partition(ResponseError),
 }

@@ -46,13 +46,13 @@ pub(super) fn diverging(
 #[allow(missing_docs)]
 pub struct KnownBroker {
     pub epoch: BrokerEpoch,
-    pub standing: BrokerStanding,
+    pub status: BrokerStatus,
 }
 
 /// The state of a broker in the metadata. Only an active one may join an ISR.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[allow(missing_docs)]
-pub enum BrokerStanding {
+pub enum BrokerStatus {
     Active,
     Fenced,
     InControlledShutdown,

@@ -34,7 +34,7 @@ impl Isr {
 
     /// True if `broker` is in the maximal ISR, that is, it may be a member once the pending request completes. A
     /// pending shrink is ignored, because it may fail.
-    pub(crate) fn may_hold(&self, broker: BrokerId) -> bool {
+    pub(crate) fn maximal_contains(&self, broker: BrokerId) -> bool {
         let joining = matches!(&self.pending, Some(Pending { change: Change::Expand(joining), .. }) if *joining == broker);
         joining || self.committed.contains(&broker)
     }

@@ -42,12 +42,10 @@ mod role;
 mod tests;
 
 pub use config::ReplicaConfig;
-pub use context::{
-    BrokerStanding, Brokers, KnownBroker, LogView, PartitionMetadata, ReplicaContext,
-};
+pub use context::{BrokerStatus, Brokers, KnownBroker, LogView, PartitionMetadata, ReplicaContext};
 pub use effect::{AlterPartition, AlteredPartition, Effect};
-pub use follower::{Answer, Follower, FollowerRequest, Question};
-pub(crate) use leader::FetchAnswer;
+pub use follower::{Follower, FollowerRequest, LeaderQuery, LeaderResponse};
+pub(crate) use leader::FetchResult;
 pub use leader::{AcksState, FetchOutcome, FollowerFetch, Leader, RequiredAcks};
 pub use policy::ReplicaPolicy;
 pub(crate) use policy::{

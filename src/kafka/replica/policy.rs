@@ -144,7 +144,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_policy_is_written_by_its_names() {
+    fn a_policy_is_parsed_from_its_names() {
         let text = "truncation = \"leader-epoch-kip279\"\nfetch-epoch-check = \"off\"";
         let old = ReplicaPolicy {
             truncation: Truncation::LeaderEpochKip279,

@@ -1,7 +1,7 @@
 //! Requests that both leaders and followers serve: Fetch, ListOffsets and OffsetForLeaderEpoch.
 
 use super::{
-    Effect, FetchAnswer, FollowerFetch, LogView, Replica, ReplicaContext, context::diverging,
+    Effect, FetchResult, FollowerFetch, LogView, Replica, ReplicaContext, context::diverging,
     role::Role,
 };
 use crate::prelude::*;
@@ -57,11 +57,11 @@ impl Replica {
         context: ReplicaContext<'_>,
         fetch: &FollowerFetch,
         effects: &mut Vec<Effect>,
-    ) -> Result<FetchAnswer, ResponseError> {
+    ) -> Result<FetchResult, ResponseError> {
         check_epoch(self.leader_epoch(), fetch.current_leader_epoch)?;
-        let answer = self.leader_mut()?.handle_fetch(context, fetch, effects);
+        let response = self.leader_mut()?.handle_fetch(context, fetch, effects);
         self.check_invariants();
-        answer
+        response
     }
 
     /// Fast path for a follower's fetch that is identical to its last one: records only the time. Returns false if the
@@ -80,7 +80,7 @@ impl Replica {
         &self,
         log: &dyn LogView,
         fetch: &FollowerFetch,
-    ) -> Result<FetchAnswer, ResponseError> {
+    ) -> Result<FetchResult, ResponseError> {
         check_epoch(self.leader_epoch(), fetch.current_leader_epoch)?;
         self.leader().ok_or(ResponseError::NotLeaderOrFollower)?.check_fetch(log, fetch)
     }

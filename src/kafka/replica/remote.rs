@@ -56,7 +56,12 @@ impl RemoteReplica {
     }
 
     /// Keeps the offsets when the same leader continues in a new epoch.
-    pub(crate) fn reelected(&mut self, now: Instant, leader_end: Offset, membership: Membership) {
+    pub(crate) fn on_reelection(
+        &mut self,
+        now: Instant,
+        leader_end: Offset,
+        membership: Membership,
+    ) {
         let since = (membership == Membership::InSync).then_some(now);
         self.last_fetch_leader_end = leader_end;
         self.last_fetch = since;
@@ -66,7 +71,7 @@ impl RemoteReplica {
     /// Records a fetch. A follower that fetches at the leader's log end offset is caught up now. One that has reached
     /// the leader's end offset as of its previous fetch was caught up at that time, which keeps it in sync under
     /// constant writes.
-    pub(crate) fn fetched(&mut self, progress: Progress) {
+    pub(crate) fn on_fetch(&mut self, progress: Progress) {
         let Progress { at, log_start, fetch_offset, leader_end, broker_epoch } = progress;
         if fetch_offset >= leader_end {
             self.last_caught_up = self.last_caught_up.max(Some(at));

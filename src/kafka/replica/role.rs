@@ -1,7 +1,7 @@
 //! A broker's replica of one partition, and the effect of metadata changes on it.
 
 use super::{
-    AlterPartition, AlteredPartition, Answer, Effect, Follower, FollowerRequest, Leader,
+    AlterPartition, AlteredPartition, Effect, Follower, FollowerRequest, Leader, LeaderResponse,
     PartitionMetadata, ReplicaConfig, ReplicaContext,
 };
 use crate::prelude::*;
@@ -27,7 +27,7 @@ pub struct Replica {
     partition_epoch: PartitionEpoch,
     pub(super) role: Role,
     /// An AlterPartition from an earlier leadership that is still in flight.
-    unanswered: Option<AlterPartition>,
+    in_flight: Option<AlterPartition>,
 }
 
 impl Replica {
@@ -38,7 +38,7 @@ impl Replica {
             leader_epoch: LeaderEpoch(-1),
             partition_epoch: PartitionEpoch(-1),
             role: Role::Idle,
-            unanswered: None,
+            in_flight: None,
         }
     }
 
@@ -113,7 +113,7 @@ impl Replica {
             Role::Idle => return,
             Role::Leader(leader) => {
                 leader.check_invariants();
-                let earlier = &self.unanswered;
+                let earlier = &self.in_flight;
                 assert!(
                     earlier.is_none(),
                     "the leader in epoch {known} did not inherit {earlier:?}"
@@ -137,8 +137,8 @@ impl Replica {
         match &mut self.role {
             Role::Leader(leader) => leader.update(context, metadata, effects),
             Role::Idle | Role::Follower(_) => {
-                let unanswered = self.unanswered.take();
-                let leader = Leader::elected(&self.config, context, metadata, unanswered, effects);
+                let in_flight = self.in_flight.take();
+                let leader = Leader::elected(&self.config, context, metadata, in_flight, effects);
                 self.role = Role::Leader(leader);
             }
         }
@@ -151,7 +151,7 @@ impl Replica {
         effects: &mut Vec<Effect>,
     ) {
         if let Role::Leader(leader) = &mut self.role {
-            self.unanswered = leader.take_unanswered();
+            self.in_flight = leader.take_in_flight();
         } else if metadata.leader_epoch <= self.leader_epoch {
             return;
         }
@@ -167,15 +167,15 @@ impl Replica {
 
     /// Handles the response to a request from [`Self::next_request`], or its failure. A response to a request that the
     /// follower would no longer send is ignored.
-    pub fn handle_answer(
+    pub fn handle_response(
         &mut self,
         context: ReplicaContext<'_>,
         request: &FollowerRequest,
-        answer: Result<Answer, ResponseError>,
+        response: Result<LeaderResponse, ResponseError>,
         effects: &mut Vec<Effect>,
     ) {
         if let Role::Follower(follower) = &mut self.role {
-            follower.handle_answer(context, request, answer, effects);
+            follower.handle_response(context, request, response, effects);
             self.check_invariants();
         }
     }
@@ -197,7 +197,7 @@ impl Replica {
     ) {
         match &mut self.role {
             Role::Leader(leader) => leader.handle_altered(context, response, effects),
-            Role::Idle | Role::Follower(_) => self.unanswered = None,
+            Role::Idle | Role::Follower(_) => self.in_flight = None,
         }
         self.check_invariants();
     }

@@ -107,7 +107,7 @@ impl Acl {
     }
 
     /// True if the ACL's principal and host match.
-    pub fn is_about(&self, principal: &str, host: &str) -> bool {
+    pub fn matches_client(&self, principal: &str, host: &str) -> bool {
         (self.principal == principal || self.principal == EVERY_USER)
             && (self.host == host
                 || self.host == WILDCARD

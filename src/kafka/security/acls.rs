@@ -67,7 +67,11 @@ impl Acls {
     }
 
     /// Returns the ACLs whose patterns match the resource.
-    pub fn about<'a>(&'a self, kind: ResourceType, name: &'a str) -> impl Iterator<Item = &'a Acl> {
+    pub fn for_resource<'a>(
+        &'a self,
+        kind: ResourceType,
+        name: &'a str,
+    ) -> impl Iterator<Item = &'a Acl> {
         let names = self.by_resource.get(&kind);
         let by_prefix = name
             .char_indices()

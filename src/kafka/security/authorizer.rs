@@ -34,19 +34,21 @@ impl Authorizer {
     pub fn allows(
         &self,
         acls: &Acls,
-        who: &Requester,
+        requester: &Requester,
         operation: Operation,
         resource: (ResourceType, &str),
     ) -> bool {
-        if self.super_users.contains(who.principal.as_str()) {
+        if self.super_users.contains(requester.principal.as_str()) {
             return true;
         }
         let (kind, name) = resource;
         let mut is_known = false;
         let mut is_allowed = false;
-        for acl in acls.about(kind, name) {
+        for acl in acls.for_resource(kind, name) {
             is_known = true;
-            if !acl.is_about(who.principal.as_str(), &who.host) || !acl.covers(operation) {
+            if !acl.matches_client(requester.principal.as_str(), &requester.host)
+                || !acl.covers(operation)
+            {
                 continue;
             }
             match acl.permission {
@@ -62,16 +64,16 @@ impl Authorizer {
     pub fn allows_any(
         &self,
         acls: &Acls,
-        who: &Requester,
+        requester: &Requester,
         operation: Operation,
         kind: ResourceType,
     ) -> bool {
         // Kafka probes the same dummy name, which covers super users and `allow.everyone.if.no.acl.found`.
-        if self.allows(acls, who, operation, (kind, "hardcode")) {
+        if self.allows(acls, requester, operation, (kind, "hardcode")) {
             return true;
         }
         let relevant = acls.of_type(kind).filter(|acl| {
-            acl.is_about(who.principal.as_str(), &who.host)
+            acl.matches_client(requester.principal.as_str(), &requester.host)
                 && (acl.operation == operation || acl.operation == Operation::All)
         });
         let (allowing, denying): (Vec<_>, Vec<_>) =
@@ -103,8 +105,8 @@ mod tests {
         let mut acls = Acls::default();
         for (id, line) in (1..).zip(lines) {
             let words: [&str; 4] = line.split(' ').collect::<Vec<_>>().try_into().unwrap();
-            let [who, permission, operation, name] = words;
-            let (principal, host) = who.split_once('@').unwrap();
+            let [requester, permission, operation, name] = words;
+            let (principal, host) = requester.split_once('@').unwrap();
             let prefix = name.strip_suffix('*').filter(|prefix| !prefix.is_empty());
             let acl = Acl {
                 resource_type: ResourceType::Topic,
@@ -131,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn an_entry_counts_for_its_user_host_name_and_operation() {
+    fn an_acl_matches_by_user_host_name_and_operation() {
         use Operation as O;
         let cases: &[(&[&str], Operation, bool)] = &[
             (&[], O::Read, false),
@@ -166,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn without_an_entry_about_the_resource_the_setting_decides() {
+    fn a_resource_without_acls_follows_allow_everyone_if_no_acl_found() {
         let authorizer = Authorizer { allow_if_no_acl: true, ..Authorizer::default() };
         let acls = acls(&["User:bob@* allow read orders"]);
         let allows =

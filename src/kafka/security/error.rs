@@ -8,5 +8,5 @@ pub enum SaslError {
     Credentials,
     /// A failure whose message is sent to the client.
     #[error("{0}")]
-    Refused(String),
+    Rejected(String),
 }

@@ -29,12 +29,12 @@ impl PlainUsers {
     /// Verifies a PLAIN message and returns the authenticated user name.
     pub(crate) fn verify(&self, message: &[u8]) -> Result<String, SaslError> {
         let parts: Vec<_> = message.split(|byte| *byte == 0).collect();
-        let [asked, name, password] = parts[..] else {
+        let [authorization_id, name, password] = parts[..] else {
             let count = parts.len().min(4);
             let reason = format!("Invalid SASL/PLAIN response: expected 3 tokens, got {count}");
-            return Err(SaslError::Refused(reason));
+            return Err(SaslError::Rejected(reason));
         };
-        let asked = String::from_utf8_lossy(asked);
+        let authorization_id = String::from_utf8_lossy(authorization_id);
         let name = String::from_utf8_lossy(name);
         let expected = self.0.get(name.as_ref());
         let problem = if name.is_empty() {
@@ -43,12 +43,12 @@ impl PlainUsers {
             "password not specified"
         } else if !expected.is_some_and(|expected| expected.as_bytes().ct_eq(password).into()) {
             "Invalid username or password"
-        } else if !asked.is_empty() && asked != name {
+        } else if !authorization_id.is_empty() && authorization_id != name {
             "Client requested an authorization id that is different from username"
         } else {
             return Ok(name.into_owned());
         };
-        Err(SaslError::Refused(format!("Authentication failed: {problem}")))
+        Err(SaslError::Rejected(format!("Authentication failed: {problem}")))
     }
 }
 

@@ -53,30 +53,30 @@ pub enum Exchange {
 
 impl Exchange {
     /// Processes the client's next token and returns the server's. After an error the exchange must not be used again.
-    pub fn answer(
+    pub fn evaluate(
         &mut self,
         message: &[u8],
         plain: &PlainUsers,
         scram: ScramUsers<'_>,
     ) -> Result<Vec<u8>, SaslError> {
-        let (next, answer) = match self {
+        let (next, response) = match self {
             Exchange::Started(Mechanism::Plain) => {
                 (Exchange::Complete(plain.verify(message)?), Vec::new())
             }
             Exchange::Started(Mechanism::Scram(mechanism)) => {
                 let nonce = BASE64.encode(random_bytes::<18>());
                 let mechanism = *mechanism;
-                let (challenge, answer) =
+                let (challenge, response) =
                     Challenge::begin(mechanism, message, |name| scram(mechanism, name), &nonce)?;
-                (Exchange::Challenged(challenge), answer)
+                (Exchange::Challenged(challenge), response)
             }
             Exchange::Challenged(challenge) => {
-                let answer = challenge.finish(message)?;
-                (Exchange::Complete(challenge.user.clone()), answer)
+                let response = challenge.finish(message)?;
+                (Exchange::Complete(challenge.user.clone()), response)
             }
             Exchange::Complete(_) => return Err(SaslError::Credentials),
         };
         *self = next;
-        Ok(answer)
+        Ok(response)
     }
 }

@@ -43,17 +43,17 @@ impl Challenge {
             .ok_or(SaslError::Credentials)?;
         let credential = credential(&first.name).ok_or(SaslError::Credentials)?;
         if !first.authorization_id.is_empty() && first.authorization_id != first.name {
-            return Err(SaslError::Refused(
+            return Err(SaslError::Rejected(
                 "Authentication failed: Client requested an authorization id that is different from username"
                     .into(),
             ));
         }
         let nonce = format!("{}{server_nonce}", first.nonce);
         let salt = BASE64.encode(&credential.salt);
-        let answer = format!("r={nonce},s={salt},i={}", credential.iterations);
-        let signed = format!("{},{answer}", first.bare);
+        let response = format!("r={nonce},s={salt},i={}", credential.iterations);
+        let signed = format!("{},{response}", first.bare);
         let challenge = Challenge { mechanism, user: first.name, credential, nonce, signed };
-        Ok((challenge, answer.into_bytes()))
+        Ok((challenge, response.into_bytes()))
     }
 
     /// Verifies the proof in the client-final message, and returns the server-final message.
@@ -104,8 +104,8 @@ fn unescape(name: &str) -> Option<String> {
     let mut parts = name.split('=');
     let mut plain = parts.next()?.to_owned();
     for part in parts {
-        let (sign, rest) = part.split_at_checked(2)?;
-        plain.push(match sign {
+        let (escape, rest) = part.split_at_checked(2)?;
+        plain.push(match escape {
             "2C" => ',',
             "3D" => '=',
             _ => return None,
@@ -129,9 +129,9 @@ mod tests {
         };
         let first = b"n,,n=user,r=rOprNGfwEbeRWgbNEkqO";
         let nonce = "%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0";
-        let (challenge, answer) = Challenge::begin(mechanism, first, find, nonce).unwrap();
+        let (challenge, response) = Challenge::begin(mechanism, first, find, nonce).unwrap();
         let expected = "r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,s=W22ZaJ0SNY7soEsUEjb6gQ==,i=4096";
-        assert_eq!(answer, expected.as_bytes());
+        assert_eq!(response, expected.as_bytes());
         let last = "c=biws,r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,\
                     p=dHzbZapWIk4jUhN+Ute9ytag9zjfMHgsqmmiz7AndVQ=";
         let proven = challenge.finish(last.as_bytes()).unwrap();

@@ -14,8 +14,8 @@ impl Subnet {
     pub fn parse(text: &str) -> Option<Self> {
         let (address, bits) = text.split_once('/')?;
         let subnet = Subnet { address: address.parse().ok()?, bits: bits.parse().ok()? };
-        let most = if subnet.address.is_ipv4() { u32::BITS } else { u128::BITS };
-        (subnet.bits <= most).then_some(subnet)
+        let max_bits = if subnet.address.is_ipv4() { u32::BITS } else { u128::BITS };
+        (subnet.bits <= max_bits).then_some(subnet)
     }
 
     /// True if the subnet contains the host. IPv4-mapped addresses such as `::ffff:10.0.0.1`, which an IPv6 listener

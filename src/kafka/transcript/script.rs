@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, sync::Mutex};
 use expect_test::Expect;
 
 /// The transcripts that have already failed in this process.
-static DIFFERENT: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+static FAILED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
 
 /// A test driver that feeds script inputs to a state machine.
 pub trait Player: Sized {
@@ -27,7 +27,7 @@ pub trait Player: Sized {
         }
         if played.lines().ne(lines) {
             // `expect-test` corrupts a source file if it rewrites the same transcript twice.
-            let is_first = DIFFERENT.lock().is_ok_and(|mut known| known.insert(script.to_owned()));
+            let is_first = FAILED.lock().is_ok_and(|mut known| known.insert(script.to_owned()));
             assert!(
                 is_first,
                 "this shared transcript differs; another test shows the diff:\n{played}"

@@ -12,9 +12,9 @@
 //! | `nodes` | node names such as `b1` and `c1` |
 //! | `pattern` | [`Pattern`], a size-limited regular expression |
 //! | `sorted_map`, `sorted_set` | [`SortedMap`] and [`SortedSet`], ordered collections that compile quickly |
-//! | `decisions` | coverage points, marked with [`reached!`] |
+//! | `coverage` | coverage points, marked with [`reached!`] |
 
-mod decisions;
+mod coverage;
 mod ids;
 mod keys;
 mod nodes;
@@ -23,7 +23,7 @@ mod sorted_map;
 mod sorted_set;
 mod time;
 
-pub use decisions::Decisions;
+pub use coverage::CoveragePoints;
 pub use ids::{
     BrokerEpoch, BrokerId, GenerationId, GroupId, LeaderEpoch, MemberId, Offset, PartitionEpoch,
     ProducerEpoch, ProducerId, ProducerIdAndEpoch, Sequence, TopicName, TopicPartition,

@@ -1,42 +1,43 @@
 //! The system call table: which calls pass through to the host kernel, and which handler emulates each of the others.
 
-use retrial_trap::{Call, Filter, Rule};
+use retrial_trap::{Filter, Rule, Syscall};
 use syscalls::Sysno;
 
 use crate::{
     errno::Errno,
-    kernel::{Kernel, Reply},
-    processes::FIRST_NUMBER,
-    status::Asked,
+    kernel::{Kernel, Outcome},
+    metadata::FileRef,
+    processes::FIRST_PID,
 };
 
 /// The lowest virtual descriptor, that is, one that this crate emulates. Lower numbers are the host kernel's. The value
 /// leaves room below `FD_SETSIZE` (1024), the limit of select(2).
-pub(crate) const FIRST_KEPT: i32 = 600;
+pub(crate) const FIRST_VIRTUAL_FD: i32 = 600;
 
 /// Builds the rules of the seccomp filter. A call that is in no list is intercepted, and reported as an escape from the
 /// simulation if it has no handler. With `has_disk`, all writes and syncs are intercepted for the simulated disk.
 pub(crate) fn filter(has_disk: bool) -> Filter {
     let mut rules = Vec::new();
     if !has_disk {
-        rules.extend(WRITES.iter().map(|call| (call.id() as u32, Rule::HoldKeptOrStandard(0))));
-        rules.extend(SYNCS.iter().map(|call| (call.id() as u32, Rule::HoldKept(0))));
+        rules
+            .extend(WRITES.iter().map(|call| (call.id() as u32, Rule::InterceptVirtualOrStdio(0))));
+        rules.extend(SYNCS.iter().map(|call| (call.id() as u32, Rule::InterceptVirtual(0))));
     }
     for (calls, rule) in [
-        (RUN, Rule::Run),
-        (ON_A_DESCRIPTOR, Rule::HoldKeptOrStandard(0)),
-        (ON_A_FILE, Rule::HoldKept(0)),
-        (REFUSED, Rule::Refuse(libc::ENOSYS as u16)),
+        (PASS_THROUGH, Rule::Allow),
+        (ON_A_DESCRIPTOR, Rule::InterceptVirtualOrStdio(0)),
+        (ON_A_FILE, Rule::InterceptVirtual(0)),
+        (UNSUPPORTED, Rule::Errno(libc::ENOSYS as u16)),
         #[cfg(target_arch = "x86_64")]
-        (RUN_ON_X86, Rule::Run),
+        (PASS_THROUGH_ON_X86, Rule::Allow),
     ] {
         rules.extend(calls.iter().map(|call| (call.id() as u32, rule)));
     }
-    Filter { rules, first_kept: FIRST_KEPT as u32 }
+    Filter { rules, first_virtual_fd: FIRST_VIRTUAL_FD as u32 }
 }
 
 /// Passed through: these affect only the process's own memory, files or credentials.
-const RUN: &[Sysno] = &[
+const PASS_THROUGH: &[Sysno] = &[
     Sysno::mmap,
     Sysno::munmap,
     Sysno::mprotect,
@@ -112,7 +113,7 @@ const RUN: &[Sysno] = &[
 ];
 
 #[cfg(target_arch = "x86_64")]
-const RUN_ON_X86: &[Sysno] = &[
+const PASS_THROUGH_ON_X86: &[Sysno] = &[
     Sysno::arch_prctl,
     Sysno::access,
     Sysno::readlink,
@@ -172,7 +173,7 @@ const WRITES: &[Sysno] = &[Sysno::write, Sysno::writev, Sysno::pwrite64, Sysno::
 const SYNCS: &[Sysno] = &[Sysno::fsync, Sysno::fdatasync];
 
 /// These fail with `ENOSYS`. They cannot be emulated in virtual time, and programs can do without them.
-const REFUSED: &[Sysno] = &[
+const UNSUPPORTED: &[Sysno] = &[
     Sysno::io_uring_setup,
     Sysno::io_uring_enter,
     Sysno::io_uring_register,
@@ -184,7 +185,7 @@ const REFUSED: &[Sysno] = &[
 ];
 
 /// The raw result of getpriority(2) for a nice value of 0: the system call returns `20 - nice`.
-const USUAL_PRIORITY: i64 = 20;
+const DEFAULT_PRIORITY: i64 = 20;
 
 /// Returns the name of a call, for messages.
 pub(crate) fn name(number: u32) -> String {
@@ -195,11 +196,11 @@ impl Kernel {
     /// Dispatches a system call of the current thread to its handler. A blocked call is dispatched again whenever it
     /// may be able to complete.
     #[allow(clippy::too_many_lines, reason = "a table: one line for each call")]
-    pub(crate) fn answer(&mut self, call: &Call) -> Result<Reply, Errno> {
+    pub(crate) fn dispatch(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         let Some(name) = Sysno::new(call.number as usize) else { return self.escape(call) };
         #[cfg(target_arch = "x86_64")]
-        if let Some(reply) = self.answer_old(name, call) {
-            return reply;
+        if let Some(outcome) = self.dispatch_legacy(name, call) {
+            return outcome;
         }
         match name {
             Sysno::futex => self.futex(call),
@@ -209,41 +210,41 @@ impl Kernel {
             Sysno::clock_nanosleep => self.clock_nanosleep(call),
             Sysno::times => self.times(call),
             Sysno::getrusage => self.getrusage(call),
-            Sysno::sched_yield => Ok(Reply::Value(0)),
+            Sysno::sched_yield => Ok(Outcome::Return(0)),
             Sysno::sched_getaffinity => self.sched_getaffinity(call),
-            Sysno::sched_setaffinity => Ok(Reply::Value(0)),
+            Sysno::sched_setaffinity => Ok(Outcome::Return(0)),
             Sysno::getcpu => self.getcpu(call),
             Sysno::getrandom => self.getrandom(call),
 
-            Sysno::getpid => Ok(Reply::Value(self.process().number.into())),
-            Sysno::gettid => Ok(Reply::Value(self.thread().number.into())),
-            Sysno::getppid => Ok(Reply::Value(self.parent_number())),
+            Sysno::getpid => Ok(Outcome::Return(self.process().virtual_pid.into())),
+            Sysno::gettid => Ok(Outcome::Return(self.thread().virtual_tid.into())),
+            Sysno::getppid => Ok(Outcome::Return(self.getppid())),
             Sysno::set_tid_address => self.set_tid_address(call),
             // These are a new thread's first calls. Intercepting them stops it from running concurrently with its
             // creator.
-            Sysno::set_robust_list | Sysno::rt_sigprocmask => Ok(Reply::Run),
+            Sysno::set_robust_list | Sysno::rt_sigprocmask => Ok(Outcome::PassThrough),
             Sysno::rseq => Err(Errno(libc::ENOSYS)),
             Sysno::clone => self.clone_process(call),
             Sysno::clone3 => self.clone3(call),
-            Sysno::execve => Ok(Reply::Load),
-            Sysno::exit => Ok(Reply::Leave),
-            Sysno::exit_group => Ok(Reply::Exit),
+            Sysno::execve => Ok(Outcome::Execve),
+            Sysno::exit => Ok(Outcome::ExitThread),
+            Sysno::exit_group => Ok(Outcome::ExitGroup),
             Sysno::wait4 => self.wait4(call),
             Sysno::waitid => self.waitid(call),
             // All processes of a machine are in one process group, and have the same priority.
-            Sysno::getpgid | Sysno::getsid => Ok(Reply::Value(FIRST_NUMBER.into())),
-            Sysno::setsid => Ok(Reply::Value(self.process().number.into())),
+            Sysno::getpgid | Sysno::getsid => Ok(Outcome::Return(FIRST_PID.into())),
+            Sysno::setsid => Ok(Outcome::Return(self.process().virtual_pid.into())),
             Sysno::setpgid
             | Sysno::setpriority
             | Sysno::sched_setparam
             | Sysno::sched_setscheduler
             | Sysno::sched_setattr
-            | Sysno::sched_getscheduler => Ok(Reply::Value(0)),
+            | Sysno::sched_getscheduler => Ok(Outcome::Return(0)),
             Sysno::sched_getparam => {
                 self.write_int(call.arguments[1], 0)?;
-                Ok(Reply::Value(0))
+                Ok(Outcome::Return(0))
             }
-            Sysno::getpriority => Ok(Reply::Value(USUAL_PRIORITY)),
+            Sysno::getpriority => Ok(Outcome::Return(DEFAULT_PRIORITY)),
             Sysno::kill => self.kill(call),
             Sysno::tkill => self.tkill(call),
             Sysno::tgkill => self.tgkill(call),
@@ -253,7 +254,7 @@ impl Kernel {
 
             Sysno::uname => self.uname(call),
             Sysno::sysinfo => self.sysinfo(call),
-            Sysno::openat => self.open(Asked::at(call, call.arguments[2])),
+            Sysno::openat => self.open(FileRef::at(call, call.arguments[2])),
 
             Sysno::read | Sysno::readv => self.read(call),
             Sysno::pread64 | Sysno::preadv => self.pread(call),
@@ -261,20 +262,22 @@ impl Kernel {
             Sysno::close => self.close(call),
             Sysno::close_range => self.close_range(call),
             Sysno::dup => self.dup(call),
-            Sysno::dup3 => self.dup_to(call, call.arguments[1], call.arguments[2]),
+            Sysno::dup3 => self.dup3(call, call.arguments[1], call.arguments[2]),
             Sysno::fcntl => self.fcntl(call),
             Sysno::ioctl => self.ioctl(call),
-            Sysno::fstat => self.stat(Asked::descriptor(call.arguments[0]), call.arguments[1]),
-            FSTATAT => self.stat(Asked::at(call, call.arguments[3]), call.arguments[2]),
+            Sysno::fstat => self.stat(FileRef::descriptor(call.arguments[0]), call.arguments[1]),
+            FSTATAT => self.stat(FileRef::at(call, call.arguments[3]), call.arguments[2]),
             Sysno::statx => self.statx(call),
-            Sysno::statfs => self.statfs(Asked::path(call.arguments[0], 0), call.arguments[1]),
-            Sysno::fstatfs => self.statfs(Asked::descriptor(call.arguments[0]), call.arguments[1]),
-            Sysno::fchmod | Sysno::fchown => {
-                self.change_status(Asked::descriptor(call.arguments[0]))
+            Sysno::statfs => self.statfs(FileRef::path(call.arguments[0], 0), call.arguments[1]),
+            Sysno::fstatfs => {
+                self.statfs(FileRef::descriptor(call.arguments[0]), call.arguments[1])
             }
-            Sysno::fchmodat => self.change_status(Asked::at(call, 0)),
-            Sysno::fchownat => self.change_status(Asked::at(call, call.arguments[4])),
-            Sysno::utimensat => self.change_status(Asked::at(call, call.arguments[3])),
+            Sysno::fchmod | Sysno::fchown => {
+                self.change_metadata(FileRef::descriptor(call.arguments[0]))
+            }
+            Sysno::fchmodat => self.change_metadata(FileRef::at(call, 0)),
+            Sysno::fchownat => self.change_metadata(FileRef::at(call, call.arguments[4])),
+            Sysno::utimensat => self.change_metadata(FileRef::at(call, call.arguments[3])),
             Sysno::getdents64 => self.getdents(call),
             Sysno::lseek => self.lseek(call),
             Sysno::pipe2 => self.pipe(call, call.arguments[1]),
@@ -283,10 +286,10 @@ impl Kernel {
             Sysno::timerfd_settime => self.timerfd_settime(call),
             Sysno::timerfd_gettime => self.timerfd_gettime(call),
             Sysno::inotify_init1 => self.inotify_init(call),
-            Sysno::inotify_add_watch => Ok(Reply::Value(1)),
-            Sysno::inotify_rm_watch => Ok(Reply::Value(0)),
+            Sysno::inotify_add_watch => Ok(Outcome::Return(1)),
+            Sysno::inotify_rm_watch => Ok(Outcome::Return(0)),
             Sysno::sendfile => self.sendfile(call),
-            Sysno::fsync | Sysno::fdatasync => self.sync(call),
+            Sysno::fsync | Sysno::fdatasync => self.fsync(call),
 
             Sysno::epoll_create1 => self.epoll_create(call, call.arguments[0]),
             Sysno::epoll_ctl => self.epoll_ctl(call),
@@ -318,25 +321,27 @@ impl Kernel {
 
     /// Dispatches the legacy calls that x86-64 has and newer architectures lack.
     #[cfg(target_arch = "x86_64")]
-    fn answer_old(&mut self, name: Sysno, call: &Call) -> Option<Result<Reply, Errno>> {
+    fn dispatch_legacy(&mut self, name: Sysno, call: &Syscall) -> Option<Result<Outcome, Errno>> {
         Some(match name {
             Sysno::time => self.time(call),
             Sysno::fork | Sysno::vfork => self.fork(name == Sysno::vfork),
-            Sysno::getpgrp => Ok(Reply::Value(FIRST_NUMBER.into())),
+            Sysno::getpgrp => Ok(Outcome::Return(FIRST_PID.into())),
             Sysno::alarm => self.alarm(call),
             Sysno::pause => Ok(self.wait_for_signal()),
-            Sysno::open => self.open(Asked::path(call.arguments[0], call.arguments[1] as i32)),
-            Sysno::stat => self.stat(Asked::path(call.arguments[0], 0), call.arguments[1]),
+            Sysno::open => self.open(FileRef::path(call.arguments[0], call.arguments[1] as i32)),
+            Sysno::stat => self.stat(FileRef::path(call.arguments[0], 0), call.arguments[1]),
             Sysno::lstat => {
-                let link = Asked::path(call.arguments[0], libc::AT_SYMLINK_NOFOLLOW);
+                let link = FileRef::path(call.arguments[0], libc::AT_SYMLINK_NOFOLLOW);
                 self.stat(link, call.arguments[1])
             }
-            Sysno::chmod | Sysno::chown => self.change_status(Asked::path(call.arguments[0], 0)),
-            Sysno::lchown => {
-                self.change_status(Asked::path(call.arguments[0], libc::AT_SYMLINK_NOFOLLOW))
+            Sysno::chmod | Sysno::chown => {
+                self.change_metadata(FileRef::path(call.arguments[0], 0))
             }
-            Sysno::creat => Ok(Reply::Run),
-            Sysno::dup2 => self.dup_to(call, call.arguments[1], 0),
+            Sysno::lchown => {
+                self.change_metadata(FileRef::path(call.arguments[0], libc::AT_SYMLINK_NOFOLLOW))
+            }
+            Sysno::creat => Ok(Outcome::PassThrough),
+            Sysno::dup2 => self.dup3(call, call.arguments[1], 0),
             Sysno::pipe => self.pipe(call, 0),
             Sysno::eventfd => self.eventfd(call, 0),
             Sysno::inotify_init => self.inotify_init(call),
@@ -349,9 +354,9 @@ impl Kernel {
     }
 
     /// Passes a call without a handler through to the host kernel, and reports the loss of determinism.
-    fn escape(&mut self, call: &Call) -> Result<Reply, Errno> {
+    fn escape(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         let name = name(call.number);
-        self.observer.escaped(&format!("made the system call {name}, which is not simulated"));
-        Ok(Reply::Run)
+        self.observer.on_escape(&format!("made the system call {name}, which is not simulated"));
+        Ok(Outcome::PassThrough)
     }
 }

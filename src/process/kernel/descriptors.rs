@@ -6,14 +6,14 @@ use std::{
     sync::Arc,
 };
 
-use retrial_trap::Call;
+use retrial_trap::Syscall;
 
 use crate::{
     Output,
-    calls::FIRST_KEPT,
+    calls::FIRST_VIRTUAL_FD,
     errno::Errno,
     files,
-    kernel::{Kernel, Reply},
+    kernel::{Kernel, Outcome},
     polling::Epoll,
     tcp::Tcp,
     udp::Udp,
@@ -23,10 +23,10 @@ use crate::{
 pub(crate) const PIPE_BYTES: usize = 64 << 10;
 
 /// The limit on open objects, so that a program that leaks descriptors gets `ENFILE`.
-const MOST_OBJECTS: usize = 20_000;
+const MAX_OBJECTS: usize = 20_000;
 
 /// The number of standard streams.
-const STANDARD: u64 = 3;
+const STDIO_COUNT: u64 = 3;
 
 /// The index of an open object in [`Objects`].
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -41,16 +41,16 @@ pub(crate) enum Object {
     /// An emulated read-only file, such as `/proc/meminfo`.
     Text(Text),
     /// One end of a pipe or socket pair.
-    End(End),
+    Pipe(PipeEnd),
     /// eventfd(2).
-    Counter(Counter),
+    Eventfd(Eventfd),
     /// timerfd_create(2).
-    Timer(Timer),
+    Timerfd(Timerfd),
     Epoll(Epoll),
     Tcp(Box<Tcp>),
     Udp(Udp),
     /// A stub that never becomes readable: an inotify(7) instance, or an `AF_UNIX` socket from socket(2).
-    Silent,
+    Stub,
 }
 
 pub(crate) struct Text {
@@ -66,44 +66,44 @@ impl Text {
 
 /// The buffer of a pipe, or of one direction of a socket pair.
 #[derive(Default)]
-pub(crate) struct Queue {
+pub(crate) struct PipeBuffer {
     pub bytes: VecDeque<u8>,
     /// True once the write end is closed.
-    pub is_finished: bool,
+    pub is_write_closed: bool,
     /// True once the read end is closed.
-    pub is_abandoned: bool,
+    pub is_read_closed: bool,
     /// The number of writes, for edge-triggered epoll.
-    pub arrivals: u64,
+    pub writes: u64,
     /// The number of reads, for edge-triggered epoll.
-    pub departures: u64,
+    pub reads: u64,
 }
 
-pub(crate) struct End {
-    pub incoming: Option<Arc<Lock<Queue>>>,
-    pub outgoing: Option<Arc<Lock<Queue>>>,
+pub(crate) struct PipeEnd {
+    pub incoming: Option<Arc<Lock<PipeBuffer>>>,
+    pub outgoing: Option<Arc<Lock<PipeBuffer>>>,
     pub is_socket: bool,
 }
 
-impl Drop for End {
+impl Drop for PipeEnd {
     fn drop(&mut self) {
         if let Some(incoming) = &self.incoming {
-            incoming.lock().is_abandoned = true;
+            incoming.lock().is_read_closed = true;
         }
         if let Some(outgoing) = &self.outgoing {
-            outgoing.lock().is_finished = true;
+            outgoing.lock().is_write_closed = true;
         }
     }
 }
 
-pub(crate) struct Counter {
+pub(crate) struct Eventfd {
     pub value: u64,
     /// `EFD_SEMAPHORE`: a read decrements the counter instead of resetting it.
     pub is_semaphore: bool,
-    pub arrivals: u64,
+    pub writes: u64,
 }
 
 #[derive(Default)]
-pub(crate) struct Timer {
+pub(crate) struct Timerfd {
     pub clock: u64,
     /// The next expiration, in nanoseconds on the machine's clock; `None` if disarmed.
     pub deadline: Option<u64>,
@@ -112,7 +112,7 @@ pub(crate) struct Timer {
 }
 
 /// An open file description (open(2)): the state that duplicated descriptors share.
-pub(crate) struct Opened {
+pub(crate) struct OpenFile {
     pub object: Object,
     pub is_nonblocking: bool,
     references: usize,
@@ -120,7 +120,7 @@ pub(crate) struct Opened {
 
 /// All open objects of a program.
 pub(crate) struct Objects {
-    list: Vec<Option<Opened>>,
+    list: Vec<Option<OpenFile>>,
 }
 
 /// An entry in a process's descriptor table.
@@ -137,25 +137,25 @@ pub(crate) struct Descriptors(BTreeMap<i32, Descriptor>);
 impl Objects {
     /// Creates the table with stdout and stderr as its first two objects.
     pub fn new() -> Self {
-        let streams = [Output::Normal, Output::Error].map(|stream| {
+        let streams = [Output::Stdout, Output::Stderr].map(|stream| {
             let object = Object::Output(stream);
-            Some(Opened { object, is_nonblocking: false, references: 1 })
+            Some(OpenFile { object, is_nonblocking: false, references: 1 })
         });
         Objects { list: streams.into() }
     }
 
-    pub fn get(&mut self, id: ObjectId) -> Option<&mut Opened> {
+    pub fn get(&mut self, id: ObjectId) -> Option<&mut OpenFile> {
         self.list.get_mut(id.0)?.as_mut()
     }
 
     /// Adds an object that no descriptor refers to yet.
     pub fn add(&mut self, object: Object, is_nonblocking: bool) -> Result<ObjectId, Errno> {
-        let opened = Some(Opened { object, is_nonblocking, references: 0 });
+        let opened = Some(OpenFile { object, is_nonblocking, references: 0 });
         if let Some(free) = self.list.iter().position(Option::is_none) {
             self.list[free] = opened;
             return Ok(ObjectId(free));
         }
-        if self.list.len() == MOST_OBJECTS {
+        if self.list.len() == MAX_OBJECTS {
             return Err(Errno(libc::ENFILE));
         }
         self.list.push(opened);
@@ -163,7 +163,7 @@ impl Objects {
     }
 
     /// Adds a reference for each descriptor that a child inherits.
-    pub fn share(&mut self, descriptors: &Descriptors) {
+    pub fn inherit(&mut self, descriptors: &Descriptors) {
         for descriptor in descriptors.0.values() {
             if let Some(opened) = self.get(descriptor.object) {
                 opened.references += 1;
@@ -189,7 +189,7 @@ impl Objects {
     /// Returns the earliest expiration of any timerfd.
     pub fn next_timer(&self) -> Option<u64> {
         let timers = self.list.iter().flatten().filter_map(|opened| match &opened.object {
-            Object::Timer(timer) => timer.deadline,
+            Object::Timerfd(timer) => timer.deadline,
             _ => None,
         });
         timers.min()
@@ -213,8 +213,8 @@ impl Descriptors {
     }
 
     /// Returns the lowest unused virtual descriptor that is at least `from`.
-    fn free(&self, from: i32) -> i32 {
-        let mut free = from.max(FIRST_KEPT);
+    fn lowest_unused(&self, from: i32) -> i32 {
+        let mut free = from.max(FIRST_VIRTUAL_FD);
         while self.0.contains_key(&free) {
             free += 1;
         }
@@ -255,49 +255,49 @@ impl Kernel {
     }
 
     /// True if the descriptor belongs to the host kernel.
-    pub fn is_of_system(&self, number: u64) -> bool {
+    pub fn is_host_fd(&self, number: u64) -> bool {
         let number = number as i32;
-        (0..FIRST_KEPT).contains(&number) && self.process().descriptors.get(number).is_none()
+        (0..FIRST_VIRTUAL_FD).contains(&number) && self.process().descriptors.get(number).is_none()
     }
 
-    pub fn opened(&mut self, id: ObjectId) -> &mut Opened {
+    pub fn opened(&mut self, id: ObjectId) -> &mut OpenFile {
         self.objects.get(id).expect("an object lives as long as its descriptors")
     }
 
     /// Adds an object and returns a new descriptor for it. `flags` are those of open(2).
-    pub fn open_object(&mut self, object: Object, flags: u64) -> Result<Reply, Errno> {
+    pub fn open_object(&mut self, object: Object, flags: u64) -> Result<Outcome, Errno> {
         let flags = flags as i32;
         let id = self.objects.add(object, flags & libc::O_NONBLOCK != 0)?;
-        let number = self.describe(id, flags & libc::O_CLOEXEC != 0, FIRST_KEPT);
-        Ok(Reply::Value(number.into()))
+        let number = self.allocate_fd(id, flags & libc::O_CLOEXEC != 0, FIRST_VIRTUAL_FD);
+        Ok(Outcome::Return(number.into()))
     }
 
     /// Returns a new descriptor for the object of an existing one. `flags` are those of open(2).
-    pub fn open_again(&mut self, number: u64, flags: u64) -> Result<Reply, Errno> {
+    pub fn reopen(&mut self, number: u64, flags: u64) -> Result<Outcome, Errno> {
         let object = self.object(number)?;
         let closes_on_exec = flags as i32 & libc::O_CLOEXEC != 0;
-        Ok(Reply::Value(self.describe(object, closes_on_exec, FIRST_KEPT).into()))
+        Ok(Outcome::Return(self.allocate_fd(object, closes_on_exec, FIRST_VIRTUAL_FD).into()))
     }
 
     /// Allocates the lowest unused virtual descriptor that is at least `from` for the object.
-    fn describe(&mut self, object: ObjectId, closes_on_exec: bool, from: i32) -> i32 {
+    fn allocate_fd(&mut self, object: ObjectId, closes_on_exec: bool, from: i32) -> i32 {
         self.opened(object).references += 1;
         let descriptors = &mut self.process_mut().descriptors;
-        let number = descriptors.free(from);
+        let number = descriptors.lowest_unused(from);
         descriptors.0.insert(number, Descriptor { object, closes_on_exec });
         number
     }
 
     /// Opens two objects and stores their descriptors at `at`, as pipe(2) and socketpair(2) do.
-    pub fn open_both(&mut self, ends: [Object; 2], flags: u64, at: u64) -> Result<Reply, Errno> {
+    pub fn open_pair(&mut self, ends: [Object; 2], flags: u64, at: u64) -> Result<Outcome, Errno> {
         let mut address = at;
         for end in ends {
-            if let Reply::Value(number) = self.open_object(end, flags)? {
+            if let Outcome::Return(number) = self.open_object(end, flags)? {
                 self.write_int(address, number as i32)?;
             }
             address += 4;
         }
-        Ok(Reply::Value(0))
+        Ok(Outcome::Return(0))
     }
 
     pub fn release_all(&mut self, objects: Vec<ObjectId>) {
@@ -306,10 +306,10 @@ impl Kernel {
                 self.close_connection(*tcp);
             }
         }
-        self.news = true;
+        self.needs_retry = true;
     }
 
-    pub fn close(&mut self, call: &Call) -> Result<Reply, Errno> {
+    pub fn close(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         let number = call.arguments[0] as i32;
         let closed = self.process_mut().descriptors.0.remove(&number);
         if let Some(closed) = closed {
@@ -317,13 +317,13 @@ impl Kernel {
         }
         match number {
             // The host kernel has a descriptor with this number too.
-            0..FIRST_KEPT => Ok(Reply::Run),
-            _ if closed.is_some() => Ok(Reply::Value(0)),
+            0..FIRST_VIRTUAL_FD => Ok(Outcome::PassThrough),
+            _ if closed.is_some() => Ok(Outcome::Return(0)),
             _ => Err(Errno(libc::EBADF)),
         }
     }
 
-    pub fn close_range(&mut self, call: &Call) -> Result<Reply, Errno> {
+    pub fn close_range(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         let [first, last, flags, ..] = call.arguments;
         let first = first as u32;
         let last = last as u32;
@@ -335,32 +335,36 @@ impl Kernel {
             let closed = self.process_mut().descriptors.close_range(first, last);
             self.release_all(closed);
         }
-        Ok(Reply::Run)
+        Ok(Outcome::PassThrough)
     }
 
-    pub fn dup(&mut self, call: &Call) -> Result<Reply, Errno> {
-        if self.is_of_system(call.arguments[0]) {
-            return Ok(Reply::Run);
+    pub fn dup(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+        if self.is_host_fd(call.arguments[0]) {
+            return Ok(Outcome::PassThrough);
         }
         // Older programs close a standard stream and expect dup(2) to reuse its number.
         let process = self.process().id;
-        match (0..STANDARD).find(|number| !files::is_open(process, *number)) {
-            Some(free) => self.dup_to(call, free, 0),
-            None => self.open_again(call.arguments[0], 0),
+        match (0..STDIO_COUNT).find(|number| !files::is_open(process, *number)) {
+            Some(free) => self.dup3(call, free, 0),
+            None => self.reopen(call.arguments[0], 0),
         }
     }
 
     /// dup2(2) and dup3(2).
-    pub fn dup_to(&mut self, call: &Call, to: u64, flags: u64) -> Result<Reply, Errno> {
+    pub fn dup3(&mut self, call: &Syscall, to: u64, flags: u64) -> Result<Outcome, Errno> {
         let from = call.arguments[0];
         let number = to as i32;
         if from as i32 == number {
-            return Ok(if self.is_of_system(from) { Reply::Run } else { Reply::Value(to as i64) });
+            return Ok(if self.is_host_fd(from) {
+                Outcome::PassThrough
+            } else {
+                Outcome::Return(to as i64)
+            });
         }
         let descriptor = self.process().descriptors.get(from as i32);
         let replaced = self.process_mut().descriptors.0.remove(&number);
         if let Some(descriptor) = descriptor {
-            if to < STANDARD {
+            if to < STDIO_COUNT {
                 self.supervisor.reserve(call, number)?;
             }
             self.opened(descriptor.object).references += 1;
@@ -369,14 +373,14 @@ impl Kernel {
             self.process_mut().descriptors.0.insert(number, copy);
         }
         self.release_all(replaced.into_iter().map(|replaced| replaced.object).collect());
-        let is_for_system = descriptor.is_none();
-        Ok(if is_for_system { Reply::Run } else { Reply::Value(to as i64) })
+        let is_host_fd = descriptor.is_none();
+        Ok(if is_host_fd { Outcome::PassThrough } else { Outcome::Return(to as i64) })
     }
 
-    pub fn fcntl(&mut self, call: &Call) -> Result<Reply, Errno> {
+    pub fn fcntl(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         let [number, command, argument, ..] = call.arguments;
-        if self.is_of_system(number) {
-            return Ok(Reply::Run);
+        if self.is_host_fd(number) {
+            return Ok(Outcome::PassThrough);
         }
         let object = self.object(number)?;
         let argument = argument as i32;
@@ -400,11 +404,11 @@ impl Kernel {
                 }
                 0
             }
-            libc::F_DUPFD => self.describe(object, false, argument),
-            libc::F_DUPFD_CLOEXEC => self.describe(object, true, argument),
+            libc::F_DUPFD => self.allocate_fd(object, false, argument),
+            libc::F_DUPFD_CLOEXEC => self.allocate_fd(object, true, argument),
             libc::F_GETPIPE_SZ | libc::F_SETPIPE_SZ => PIPE_BYTES as i32,
             _ => return Err(Errno(libc::EINVAL)),
         };
-        Ok(Reply::Value(result.into()))
+        Ok(Outcome::Return(result.into()))
     }
 }

@@ -10,19 +10,19 @@ use std::{
     time::Duration,
 };
 
-use retrial_trap::{Call, Pid};
+use retrial_trap::{Pid, Syscall};
 
 use crate::{
     errno::Errno,
-    kernel::{Kernel, On, Reply, Wait},
+    kernel::{Kernel, On, Outcome, Wait},
 };
 
 /// The prefix of the per-user directory in which JVMs publish performance data for tools such as `jps`. A starting JVM
 /// scans it, so its run would depend on the host's other JVMs.
-pub(crate) const JVMS: &str = "/tmp/hsperfdata_";
+pub(crate) const HSPERFDATA: &str = "/tmp/hsperfdata_";
 
-/// Creates the [`JVMS`] directory, because a JVM takes another code path if it is missing.
-pub(crate) fn make_folder_of_jvms() {
+/// Creates the [`HSPERFDATA`] directory, because a JVM takes another code path if it is missing.
+pub(crate) fn create_hsperfdata_directory() {
     let users = fs::read_to_string("/etc/passwd").unwrap_or_default();
     let own = rustix::process::geteuid().as_raw().to_string();
     // `anna:x:1000:1000::/home/anna:/bin/bash`
@@ -30,15 +30,15 @@ pub(crate) fn make_folder_of_jvms() {
     let user = lines.find(|fields| fields.get(2) == Some(&&*own));
     if let Some(user) = user.and_then(|fields| fields.first().copied()) {
         // It already exists if the user has ever run a JVM.
-        let _ = fs::create_dir(format!("{JVMS}{user}"));
+        let _ = fs::create_dir(format!("{HSPERFDATA}{user}"));
     }
 }
 
 /// Returns the paths that a program may write to: its working directory, data sinks such as `/dev/null`, and shared
 /// memory.
-pub(crate) fn writable(folder: &Path) -> Vec<PathBuf> {
+pub(crate) fn writable(directory: &Path) -> Vec<PathBuf> {
     let others = ["/dev/null", "/dev/full", "/dev/zero", "/dev/shm"];
-    [folder.to_owned()].into_iter().chain(others.map(PathBuf::from)).collect()
+    [directory.to_owned()].into_iter().chain(others.map(PathBuf::from)).collect()
 }
 
 /// Returns the descriptor that a path such as `/dev/stdout` refers to.
@@ -57,7 +57,7 @@ pub(crate) fn is_open(process: Pid, descriptor: u64) -> bool {
 }
 
 /// Returns the system call in which a thread is blocked; `None` if it is running or waiting for disk I/O.
-pub(crate) fn sleeps_in(process: Pid, thread: Pid) -> Option<u32> {
+pub(crate) fn blocked_in(process: Pid, thread: Pid) -> Option<u32> {
     status_of(process, thread).find("State:\tS")?;
     let call = fs::read_to_string(format!("/proc/{process}/task/{thread}/syscall")).ok()?;
     call.split(' ').next()?.parse().ok()
@@ -68,14 +68,14 @@ pub(crate) fn shared_memory(process: Pid, address: u64) -> Option<(u64, u64)> {
     let maps = fs::read_to_string(format!("/proc/{process}/maps")).ok()?;
     // `7f20a000-7f20b000 rw-s 00000000 00:1b 42 /dev/shm/queue`
     maps.lines().find_map(|line| {
-        let mut words = line.split_ascii_whitespace();
-        let (start, end) = words.next()?.split_once('-')?;
+        let mut fields = line.split_ascii_whitespace();
+        let (start, end) = fields.next()?.split_once('-')?;
         let start = u64::from_str_radix(start, 16).ok()?;
         let end = u64::from_str_radix(end, 16).ok()?;
         let is_here = (start..end).contains(&address);
-        let is_shared = words.next()?.ends_with('s');
-        let offset = u64::from_str_radix(words.next()?, 16).ok()?;
-        let file = words.nth(1)?.parse().ok()?;
+        let is_shared = fields.next()?.ends_with('s');
+        let offset = u64::from_str_radix(fields.next()?, 16).ok()?;
+        let file = fields.nth(1)?.parse().ok()?;
         (is_here && is_shared).then(|| (file, offset + (address - start)))
     })
 }
@@ -91,10 +91,10 @@ pub(crate) fn cpu_time(process: Pid) -> Duration {
 }
 
 /// Returns the total size of the files below a directory, in bytes. Symbolic links are not followed.
-pub(crate) fn size_of(folder: &Path) -> u64 {
-    let entries = fs::read_dir(folder).into_iter().flatten().flatten();
+pub(crate) fn directory_size(directory: &Path) -> u64 {
+    let entries = fs::read_dir(directory).into_iter().flatten().flatten();
     let sizes = entries.map(|entry| match entry.metadata() {
-        Ok(found) if found.is_dir() => size_of(&entry.path()),
+        Ok(found) if found.is_dir() => directory_size(&entry.path()),
         Ok(found) if found.is_file() => found.len(),
         _ => 0,
     });
@@ -130,34 +130,34 @@ pub(crate) fn has_pending_signal(process: Pid, thread: Pid) -> bool {
 
 /// The effect of a signal on a process, from its disposition and the thread's mask (signal(7)).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Handling {
+pub(crate) enum Disposition {
     /// A handler runs in this thread.
     Caught,
     Ignored,
     /// The thread's mask blocks it.
     Blocked,
     /// It terminates the process.
-    Deadly,
+    Fatal,
 }
 
-impl Handling {
+impl Disposition {
     /// Returns the effect of delivering the signal to this thread.
-    pub fn of(process: Pid, thread: Pid, signal: i32) -> Handling {
+    pub fn of(process: Pid, thread: Pid, signal: i32) -> Disposition {
         let status = status_of(process, thread);
         let is_harmless =
             [0, libc::SIGCHLD, libc::SIGURG, libc::SIGWINCH, libc::SIGCONT].contains(&signal);
         if signal == libc::SIGKILL {
-            Handling::Deadly
+            Disposition::Fatal
         } else if has_signal(&status, "SigIgn:", signal) {
-            Handling::Ignored
+            Disposition::Ignored
         } else if has_signal(&status, "SigBlk:", signal) {
-            Handling::Blocked
+            Disposition::Blocked
         } else if has_signal(&status, "SigCgt:", signal) {
-            Handling::Caught
+            Disposition::Caught
         } else if is_harmless {
-            Handling::Ignored
+            Disposition::Ignored
         } else {
-            Handling::Deadly
+            Disposition::Fatal
         }
     }
 }
@@ -168,36 +168,36 @@ impl Kernel {
     }
 
     /// Passes a write to a host file through, unless the simulated disk fails it.
-    pub fn write_file(&mut self, call: &Call, length: usize) -> Result<Reply, Errno> {
+    pub fn write_file(&mut self, call: &Syscall, length: usize) -> Result<Outcome, Errno> {
         let path = self.path_of(call.arguments[0])?;
-        match self.observer.refuses(&path, length) {
+        match self.observer.before_file_write(&path, length) {
             Some(error) => Err(error.into()),
-            None => Ok(Reply::Run),
+            None => Ok(Outcome::PassThrough),
         }
     }
 
     /// fsync(2) and fdatasync(2). If the file is on a simulated disk, blocks until that disk has synced it.
-    pub fn sync(&mut self, call: &Call) -> Result<Reply, Errno> {
+    pub fn fsync(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         let file = call.arguments[0];
-        if !self.is_of_system(file) {
+        if !self.is_host_fd(file) {
             return Err(Errno(libc::EINVAL));
         }
         let begun = self.syncs.iter().position(|(thread, _)| *thread == call.thread);
         let mut syncing = match begun {
             Some(begun) => self.syncs.swap_remove(begun).1,
-            None => match self.observer.synced(&self.path_of(file)?) {
+            None => match self.observer.on_fsync(&self.path_of(file)?) {
                 Some(syncing) => syncing,
-                None => return Ok(Reply::Run),
+                None => return Ok(Outcome::PassThrough),
             },
         };
         match syncing.as_mut().poll(&mut Context::from_waker(&self.waker())) {
             Poll::Ready(result) => {
                 result?;
-                Ok(Reply::Value(0))
+                Ok(Outcome::Return(0))
             }
             Poll::Pending => {
                 self.syncs.push((call.thread, syncing));
-                Ok(Reply::Wait(Wait { on: On::News, deadline: None, late: 0 }))
+                Ok(Outcome::Block(Wait { on: On::Io, deadline: None, timeout_result: 0 }))
             }
         }
     }

@@ -1,11 +1,11 @@
 //! futex(2), the primitive below the locks and condition variables of all language runtimes.
 
-use retrial_trap::{Call, Pid};
+use retrial_trap::{Pid, Syscall};
 
 use crate::{
     errno::Errno,
     files,
-    kernel::{Kernel, On, Reply, Thread, ThreadState, Wait},
+    kernel::{Kernel, On, Outcome, Thread, ThreadState, Wait},
 };
 
 /// The smallest page size, in bytes.
@@ -13,16 +13,16 @@ const PAGE: u64 = 4096;
 
 /// Identifies a futex word by its process and virtual address.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Place {
+pub(crate) struct FutexKey {
     pub process: Pid,
     pub address: u64,
     /// True without `FUTEX_PRIVATE_FLAG`: the word may also be mapped at another address or in another process.
     pub may_be_shared: bool,
 }
 
-impl Place {
+impl FutexKey {
     /// True if both refer to the same word. Reading `/proc/PID/maps` is expensive, so the cheap checks come first.
-    fn is(self, other: Place) -> bool {
+    fn matches(self, other: FutexKey) -> bool {
         if self.process == other.process && self.address == other.address {
             return true;
         }
@@ -38,119 +38,121 @@ impl Place {
 /// A thread's wait on a futex word, with its `FUTEX_WAIT_BITSET` mask.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Futex {
-    pub place: Place,
-    bits: u32,
+    pub key: FutexKey,
+    bitset: u32,
     /// A sequence number, so that waiters are woken in FIFO order.
-    turn: u64,
+    sequence: u64,
 }
 
 /// `FUTEX_BITSET_MATCH_ANY`.
-const ANY: u32 = u32::MAX;
+const BITSET_MATCH_ANY: u32 = u32::MAX;
 
 impl Kernel {
-    pub fn futex(&mut self, call: &Call) -> Result<Reply, Errno> {
+    pub fn futex(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         let [address, operation, value, timeout, second, third] = call.arguments;
         let operation = operation as i32;
         let count = value as i32 as usize;
-        let place = self.place(address, operation);
+        let key = self.key(address, operation);
         let number = match operation & libc::FUTEX_CMD_MASK {
             libc::FUTEX_WAIT => {
                 let deadline = self.deadline(timeout)?;
-                return self.wait_at(address, place, value as i32, ANY, deadline);
+                return self.futex_wait(address, key, value as i32, BITSET_MATCH_ANY, deadline);
             }
             libc::FUTEX_WAIT_BITSET => {
-                let deadline = self.absolute(timeout, operation)?;
-                return self.wait_at(address, place, value as i32, third as u32, deadline);
+                let deadline = self.absolute_deadline(timeout, operation)?;
+                return self.futex_wait(address, key, value as i32, third as u32, deadline);
             }
-            libc::FUTEX_WAKE => self.wake(place, ANY, count),
-            libc::FUTEX_WAKE_BITSET => self.wake(place, third as u32, count),
+            libc::FUTEX_WAKE => self.futex_wake(key, BITSET_MATCH_ANY, count),
+            libc::FUTEX_WAKE_BITSET => self.futex_wake(key, third as u32, count),
             libc::FUTEX_REQUEUE => {
-                let woken = self.wake(place, ANY, count);
-                woken + self.requeue(place, self.place(second, operation), timeout as i32 as usize)
+                let woken = self.futex_wake(key, BITSET_MATCH_ANY, count);
+                woken
+                    + self.futex_requeue(key, self.key(second, operation), timeout as i32 as usize)
             }
             libc::FUTEX_CMP_REQUEUE => {
                 if self.read_int(address)? != third as i32 {
                     return Err(Errno(libc::EAGAIN));
                 }
-                let woken = self.wake(place, ANY, count);
-                woken + self.requeue(place, self.place(second, operation), timeout as i32 as usize)
+                let woken = self.futex_wake(key, BITSET_MATCH_ANY, count);
+                woken
+                    + self.futex_requeue(key, self.key(second, operation), timeout as i32 as usize)
             }
             libc::FUTEX_WAKE_OP => {
-                let also = self.change(second, third as u32)?;
-                let woken = self.wake(place, ANY, count);
+                let also = self.apply_wake_op(second, third as u32)?;
+                let woken = self.futex_wake(key, BITSET_MATCH_ANY, count);
                 let others = if also { timeout as i32 as usize } else { 0 };
-                woken + self.wake(self.place(second, operation), ANY, others)
+                woken + self.futex_wake(self.key(second, operation), BITSET_MATCH_ANY, others)
             }
             // Priority-inheritance futexes. On `ENOSYS`, glibc reports them as unsupported.
             _ => return Err(Errno(libc::ENOSYS)),
         };
-        Ok(Reply::Value(number as i64))
+        Ok(Outcome::Return(number as i64))
     }
 
     /// Identifies the futex word at an address of the current thread.
-    fn place(&self, address: u64, operation: i32) -> Place {
+    fn key(&self, address: u64, operation: i32) -> FutexKey {
         let may_be_shared = operation & libc::FUTEX_PRIVATE_FLAG == 0;
-        Place { process: self.thread().process, address, may_be_shared }
+        FutexKey { process: self.thread().process, address, may_be_shared }
     }
 
     /// Reads the absolute timeout of `FUTEX_WAIT_BITSET`; `None` for a null pointer.
-    fn absolute(&self, address: u64, operation: i32) -> Result<Option<u64>, Errno> {
+    fn absolute_deadline(&self, address: u64, operation: i32) -> Result<Option<u64>, Errno> {
         if address == 0 {
             return Ok(None);
         }
         let is_wall = operation & libc::FUTEX_CLOCK_REALTIME != 0;
         let clock = if is_wall { libc::CLOCK_REALTIME } else { libc::CLOCK_MONOTONIC };
-        Ok(Some(self.moment(clock as u64, self.read_time(address)?)))
+        Ok(Some(self.to_env_time(clock as u64, self.read_time(address)?)))
     }
 
-    fn wait_at(
+    fn futex_wait(
         &mut self,
         address: u64,
-        place: Place,
+        key: FutexKey,
         expected: i32,
         bits: u32,
         deadline: Option<u64>,
-    ) -> Result<Reply, Errno> {
+    ) -> Result<Outcome, Errno> {
         if self.read_int(address)? != expected {
             return Err(Errno(libc::EAGAIN));
         }
         self.waits += 1;
-        let futex = Futex { place, bits, turn: self.waits };
-        let late = -i64::from(libc::ETIMEDOUT);
-        Ok(Reply::Wait(Wait { on: On::Futex(futex), deadline, late }))
+        let futex = Futex { key, bitset: bits, sequence: self.waits };
+        let timeout_result = -i64::from(libc::ETIMEDOUT);
+        Ok(Outcome::Block(Wait { on: On::Futex(futex), deadline, timeout_result }))
     }
 
     /// Wakes up to `count` waiters in FIFO order, and returns how many it woke.
-    pub fn wake(&mut self, place: Place, bits: u32, count: usize) -> usize {
+    pub fn futex_wake(&mut self, key: FutexKey, bits: u32, count: usize) -> usize {
         let mut waiting: Vec<(u64, &mut Thread)> = Vec::new();
         for thread in &mut self.threads {
-            if let ThreadState::Waiting(_, Wait { on: On::Futex(futex), .. }) = &thread.state
-                && futex.place.is(place)
-                && futex.bits & bits != 0
+            if let ThreadState::Blocked(_, Wait { on: On::Futex(futex), .. }) = &thread.state
+                && futex.key.matches(key)
+                && futex.bitset & bits != 0
             {
-                waiting.push((futex.turn, thread));
+                waiting.push((futex.sequence, thread));
             }
         }
         waiting.sort_by_key(|(turn, _)| *turn);
         waiting.truncate(count);
         for (_, thread) in &mut waiting {
-            thread.end_wait(0);
+            thread.unblock(0);
         }
         waiting.len()
     }
 
     /// Moves up to `count` waiters to another futex word.
-    fn requeue(&mut self, from: Place, to: Place, count: usize) -> usize {
+    fn futex_requeue(&mut self, from: FutexKey, to: FutexKey, count: usize) -> usize {
         let futexes = self.threads.iter_mut().filter_map(|thread| match &mut thread.state {
-            ThreadState::Waiting(_, Wait { on: On::Futex(futex), .. }) => Some(futex),
+            ThreadState::Blocked(_, Wait { on: On::Futex(futex), .. }) => Some(futex),
             _ => None,
         });
-        let here = futexes.filter(|futex| futex.place.is(from));
-        here.take(count).map(|futex| futex.place = to).count()
+        let here = futexes.filter(|futex| futex.key.matches(from));
+        here.take(count).map(|futex| futex.key = to).count()
     }
 
     /// Applies the operation of `FUTEX_WAKE_OP` to a word, and returns the result of the comparison with its old value.
-    fn change(&mut self, address: u64, operation: u32) -> Result<bool, Errno> {
+    fn apply_wake_op(&mut self, address: u64, operation: u32) -> Result<bool, Errno> {
         let before = self.read_int(address)?;
         // `oparg` and `cmparg` are signed 12-bit fields.
         let mut argument = (operation as i32) << 8 >> 20;

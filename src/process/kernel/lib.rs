@@ -14,31 +14,31 @@
 //! | module | contents |
 //! |---|---|
 //! | `program` | the public types: what to run, how it ended, and the [`Observer`] |
-//! | `run`, `elsewhere` | the entry point on Linux, and the stub for other platforms |
+//! | `run`, `unsupported` | the entry point on Linux, and the stub for other platforms |
 //! | `calls` | the system call table: filter rules and dispatch |
 //! | `kernel` | the scheduler and the resource limits |
 //! | `processes`, `signals` | clone(2), execve(2), exit(2), wait4(2); kill(2), setitimer(2) |
 //! | `futex`, `time` | futex(2); clocks and sleeps |
-//! | `quiet` | calls without side effects, which a process handles on its fast path |
+//! | `noop` | calls without side effects, which a process handles on its fast path |
 //! | `descriptors` | the descriptor table: dup(2), close(2), fcntl(2) |
 //! | `streams`, `polling` | read(2) and write(2) on pipes, eventfds and timerfds; poll(2), select(2), epoll(7) |
-//! | `sockets`, `tcp`, `udp`, `names` | the socket calls, both transports, and DNS |
-//! | `files`, `status` | writes and fsync(2); stat(2) and getdents(2) |
-//! | `computer` | open(2), uname(2) and the emulated files in `/proc`, `/sys` and `/etc` |
+//! | `sockets`, `tcp`, `udp`, `dns` | the socket calls, both transports, and DNS |
+//! | `files`, `metadata` | writes and fsync(2); stat(2) and getdents(2) |
+//! | `hardware` | open(2), uname(2) and the emulated files in `/proc`, `/sys` and `/etc` |
 //! | `memory`, `errno` | access to the caller's memory; error numbers |
 //! | `watchdog` | detects a program that spins or blocks outside the simulation |
-//! | `warden` | kills the program if this process dies |
+//! | `reaper` | kills the program if this process dies |
 //! | `meter` | measures the overhead of supervision |
 
 #[cfg_attr(not(target_os = "linux"), allow(dead_code, reason = "only Linux resolves names"))]
-mod names;
+mod dns;
 mod program;
-mod warden;
+mod reaper;
 
 cfg_if::cfg_if! {
     if #[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))] {
         mod calls;
-        mod computer;
+        mod hardware;
         mod descriptors;
         mod errno;
         mod files;
@@ -48,11 +48,11 @@ cfg_if::cfg_if! {
         mod meter;
         mod polling;
         mod processes;
-        mod quiet;
+        mod noop;
         mod run;
         mod signals;
         mod sockets;
-        mod status;
+        mod metadata;
         mod streams;
         mod tcp;
         #[cfg(test)]
@@ -63,12 +63,12 @@ cfg_if::cfg_if! {
 
         pub use run::run;
     } else {
-        mod elsewhere;
+        mod unsupported;
 
-        pub use elsewhere::run;
+        pub use unsupported::run;
     }
 }
 
-pub use names::Names;
-pub use program::{Ending, Observer, Output, Printed, Program, Timer, Writer};
-pub use warden::Warden;
+pub use dns::Hosts;
+pub use program::{Observer, Output, OutputLimit, Program, Termination, Timer, Writer};
+pub use reaper::Reaper;

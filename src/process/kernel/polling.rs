@@ -2,19 +2,19 @@
 
 use std::task::Context;
 
-use retrial_trap::Call;
+use retrial_trap::Syscall;
 
 use crate::{
-    descriptors::{End, Object, ObjectId, PIPE_BYTES},
+    descriptors::{Object, ObjectId, PIPE_BYTES, PipeEnd},
     errno::Errno,
-    kernel::{Kernel, On, Reply, Wait},
+    kernel::{Kernel, On, Outcome, Wait},
 };
 
 const IN: u32 = libc::EPOLLIN as u32;
 const OUT: u32 = libc::EPOLLOUT as u32;
 const ERROR: u32 = libc::EPOLLERR as u32;
 const HANG_UP: u32 = libc::EPOLLHUP as u32;
-const PEER_FINISHED: u32 = libc::EPOLLRDHUP as u32;
+const READ_HANG_UP: u32 = libc::EPOLLRDHUP as u32;
 
 /// The size of `struct epoll_event` and the offset of its `data`. The struct is packed only on x86-64.
 #[cfg(target_arch = "x86_64")]
@@ -46,9 +46,9 @@ struct Interest {
     events: u32,
     data: u64,
     /// The edge that was last reported; `None` after `EPOLL_CTL_ADD` or `EPOLL_CTL_MOD`.
-    told: Option<u64>,
+    reported_edge: Option<u64>,
     /// False once an `EPOLLONESHOT` event has been reported.
-    is_on: bool,
+    is_armed: bool,
 }
 
 impl Epoll {
@@ -67,12 +67,12 @@ impl Kernel {
         match &mut self.opened(id).object {
             Object::Tcp(tcp) => tcp.readiness(context),
             Object::Udp(udp) => udp.readiness(),
-            Object::End(end) => of_end(end),
-            Object::Counter(counter) => {
-                let readable = if counter.value > 0 { IN } else { 0 };
-                Readiness { events: readable | OUT, edge: counter.arrivals }
+            Object::Pipe(end) => pipe_readiness(end),
+            Object::Eventfd(eventfd) => {
+                let readable = if eventfd.value > 0 { IN } else { 0 };
+                Readiness { events: readable | OUT, edge: eventfd.writes }
             }
-            Object::Timer(timer) => {
+            Object::Timerfd(timer) => {
                 let has_ended = timer.deadline.is_some_and(|deadline| deadline <= now);
                 let edge = timer.deadline.unwrap_or(0);
                 Readiness { events: if has_ended { IN } else { 0 }, edge }
@@ -84,7 +84,7 @@ impl Kernel {
                 let mut ready = interests.into_iter().filter(|one| self.is_wanted(one));
                 Readiness { events: if ready.next().is_some() { IN } else { 0 }, edge: 0 }
             }
-            Object::Silent => Readiness::default(),
+            Object::Stub => Readiness::default(),
         }
     }
 
@@ -97,7 +97,7 @@ impl Kernel {
         if number < 0 {
             return 0;
         }
-        if self.is_of_system(number as u64) {
+        if self.is_host_fd(number as u64) {
             return wanted & (IN | OUT);
         }
         match self.object(number as u64) {
@@ -107,23 +107,23 @@ impl Kernel {
     }
 
     #[cfg(target_arch = "x86_64")]
-    pub fn poll(&mut self, call: &Call) -> Result<Reply, Errno> {
+    pub fn poll(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         let deadline = self.deadline_in(call.arguments[2]);
         self.poll_all(call, deadline)
     }
 
-    pub fn ppoll(&mut self, call: &Call) -> Result<Reply, Errno> {
+    pub fn ppoll(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         let deadline = self.deadline(call.arguments[2])?;
         self.poll_all(call, deadline)
     }
 
     /// The common part of poll(2) and ppoll(2): fills in an array of `struct pollfd`.
-    fn poll_all(&mut self, call: &Call, deadline: Option<u64>) -> Result<Reply, Errno> {
+    fn poll_all(&mut self, call: &Syscall, deadline: Option<u64>) -> Result<Outcome, Errno> {
         let [address, count, ..] = call.arguments;
         if count > 1 << 16 {
             return Err(Errno(libc::EINVAL));
         }
-        let before = match self.thread().earlier {
+        let before = match self.thread().previous_wait {
             Some(_) => std::mem::take(&mut self.thread_mut().polled),
             None => self.read_bytes(address, 8 * count as usize)?,
         };
@@ -141,72 +141,73 @@ impl Kernel {
             self.write_bytes(address, &bytes)?;
         }
         self.thread_mut().polled = bytes;
-        Ok(self.waited(ready, deadline))
+        Ok(self.return_or_block(ready, deadline))
     }
 
     /// Returns the number of ready descriptors, or blocks if there is none and the deadline has not passed.
-    fn waited(&self, ready: i64, deadline: Option<u64>) -> Reply {
-        let deadline = match &self.thread().earlier {
+    fn return_or_block(&self, ready: i64, deadline: Option<u64>) -> Outcome {
+        let deadline = match &self.thread().previous_wait {
             Some(earlier) => earlier.deadline,
             None => deadline,
         };
         let is_over = deadline.is_some_and(|deadline| deadline <= self.clock.now);
         if ready > 0 || is_over {
-            return Reply::Value(ready);
+            return Outcome::Return(ready);
         }
-        Reply::Wait(Wait { on: On::News, deadline, late: 0 })
+        Outcome::Block(Wait { on: On::Io, deadline, timeout_result: 0 })
     }
 
     /// select(2), whose timeout is a `struct timeval`.
     #[cfg(target_arch = "x86_64")]
-    pub fn select(&mut self, call: &Call) -> Result<Reply, Errno> {
+    pub fn select(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         let deadline = match call.arguments[4] {
             0 => None,
             address => {
-                let [seconds, micros] = self.read_numbers(address)?;
+                let [seconds, micros] = self.read_words(address)?;
                 Some(self.clock.now + seconds * 1_000_000_000 + micros * 1000)
             }
         };
         self.select_all(call, deadline)
     }
 
-    pub fn pselect(&mut self, call: &Call) -> Result<Reply, Errno> {
+    pub fn pselect(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         let deadline = self.deadline(call.arguments[4])?;
         self.select_all(call, deadline)
     }
 
     /// The common part of select(2) and pselect(2): fills in `readfds`, `writefds` and `exceptfds`.
-    fn select_all(&mut self, call: &Call, deadline: Option<u64>) -> Result<Reply, Errno> {
+    fn select_all(&mut self, call: &Syscall, deadline: Option<u64>) -> Result<Outcome, Errno> {
         let [count, sets @ .., _, _] = call.arguments;
         let count = (count as usize).min(libc::FD_SETSIZE);
         let length = count.div_ceil(64) * 8;
         let mut ready = 0;
-        let mut answers = Vec::new();
+        let mut results = Vec::new();
         for (set, wanted) in sets.into_iter().zip([IN | HANG_UP | ERROR, OUT | ERROR, 0]) {
             if set == 0 {
                 continue;
             }
-            let asked = self.read_bytes(set, length)?;
+            let requested = self.read_bytes(set, length)?;
             let mut found = vec![0; length];
-            for number in (0..count).filter(|number| asked[number / 8] >> (number % 8) & 1 == 1) {
+            for number in (0..count).filter(|number| requested[number / 8] >> (number % 8) & 1 == 1)
+            {
                 if self.poll_one(number as i32, wanted) & wanted != 0 {
                     found[number / 8] |= 1 << (number % 8);
                     ready += 1;
                 }
             }
-            answers.push((set, found));
+            results.push((set, found));
         }
-        let reply = self.waited(ready, deadline);
+        let outcome = self.return_or_block(ready, deadline);
         // A blocked call is retried and needs its input sets, so they are overwritten only when it returns.
-        if matches!(reply, Reply::Value(_)) {
-            for (set, found) in answers {
+        if matches!(outcome, Outcome::Return(_)) {
+            for (set, found) in results {
                 self.write_bytes(set, &found)?;
             }
         }
-        Ok(reply)
+        Ok(outcome)
     }
 
-    pub fn epoll_create(&mut self, _call: &Call, flags: u64) -> Result<Reply, Errno> {
+    pub fn epoll_create(&mut self, _call: &Syscall, flags: u64) -> Result<Outcome, Errno> {
         self.open_object(Object::Epoll(Epoll::default()), flags)
     }
 
@@ -217,17 +218,23 @@ impl Kernel {
         }
     }
 
-    pub fn epoll_ctl(&mut self, call: &Call) -> Result<Reply, Errno> {
+    pub fn epoll_ctl(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         let [epoll, operation, number, event, ..] = call.arguments;
         let epoll = self.object(epoll)?;
         let descriptor = number as i32;
-        if self.is_of_system(number) {
+        if self.is_host_fd(number) {
             return Err(Errno(libc::EPERM));
         }
         let object = self.object(number)?;
         let operation = operation as i32;
-        let mut interest =
-            Interest { descriptor, object, events: 0, data: 0, told: None, is_on: true };
+        let mut interest = Interest {
+            descriptor,
+            object,
+            events: 0,
+            data: 0,
+            reported_edge: None,
+            is_armed: true,
+        };
         if operation != libc::EPOLL_CTL_DEL {
             let (size, data) = EVENT;
             let bytes = self.read_bytes(event, size)?;
@@ -246,33 +253,33 @@ impl Kernel {
             (libc::EPOLL_CTL_DEL, Some(known)) => drop(interests.remove(known)),
             _ => return Err(Errno(libc::EINVAL)),
         }
-        self.news = true;
-        Ok(Reply::Value(0))
+        self.needs_retry = true;
+        Ok(Outcome::Return(0))
     }
 
-    pub fn epoll_wait(&mut self, call: &Call) -> Result<Reply, Errno> {
+    pub fn epoll_wait(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         let deadline = self.deadline_in(call.arguments[3]);
         self.epoll_events(call, deadline)
     }
 
-    pub fn epoll_pwait2(&mut self, call: &Call) -> Result<Reply, Errno> {
+    pub fn epoll_pwait2(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         let deadline = self.deadline(call.arguments[3])?;
         self.epoll_events(call, deadline)
     }
 
-    fn epoll_events(&mut self, call: &Call, deadline: Option<u64>) -> Result<Reply, Errno> {
-        let [epoll, address, most, ..] = call.arguments;
+    fn epoll_events(&mut self, call: &Syscall, deadline: Option<u64>) -> Result<Outcome, Errno> {
+        let [epoll, address, max_events, ..] = call.arguments;
         let id = self.object(epoll)?;
         let epoll = self.epoll(id)?;
         let start = epoll.next;
         let mut interests = epoll.interests.clone();
         let count = interests.len();
-        let most = usize::try_from(most as i32).map_err(|_| Errno(libc::EINVAL))?;
+        let max_events = usize::try_from(max_events as i32).map_err(|_| Errno(libc::EINVAL))?;
         let (size, data) = EVENT;
         let mut events = Vec::new();
         let mut next = start;
         for step in 0..count {
-            if events.len() == most * size {
+            if events.len() == max_events * size {
                 break;
             }
             next = start + step + 1;
@@ -287,47 +294,47 @@ impl Kernel {
         epoll.next = next.checked_rem(count).unwrap_or(0);
         epoll.interests = interests;
         self.write_bytes(address, &events)?;
-        Ok(self.waited((events.len() / size) as i64, deadline))
+        Ok(self.return_or_block((events.len() / size) as i64, deadline))
     }
 
     /// Returns the events to report for one descriptor; `None` if it is not ready, or is edge-triggered and unchanged.
     fn event_of(&mut self, interest: &mut Interest) -> Option<u32> {
-        if !interest.is_on {
+        if !interest.is_armed {
             return None;
         }
         let ready = self.readiness(interest.object);
         let found = ready.events & (interest.events | ERROR | HANG_UP);
-        let tells_once = interest.events & libc::EPOLLET as u32 != 0;
-        if found == 0 || tells_once && interest.told == Some(ready.edge) {
+        let is_edge_triggered = interest.events & libc::EPOLLET as u32 != 0;
+        if found == 0 || is_edge_triggered && interest.reported_edge == Some(ready.edge) {
             return None;
         }
-        interest.told = Some(ready.edge);
-        interest.is_on = interest.events & libc::EPOLLONESHOT as u32 == 0;
+        interest.reported_edge = Some(ready.edge);
+        interest.is_armed = interest.events & libc::EPOLLONESHOT as u32 == 0;
         Some(found)
     }
 }
 
-fn of_end(end: &End) -> Readiness {
+fn pipe_readiness(end: &PipeEnd) -> Readiness {
     let mut ready = Readiness::default();
     if let Some(incoming) = &end.incoming {
         let incoming = incoming.lock();
-        if !incoming.bytes.is_empty() || incoming.is_finished && end.is_socket {
+        if !incoming.bytes.is_empty() || incoming.is_write_closed && end.is_socket {
             ready.events |= IN;
         }
-        if incoming.is_finished {
-            ready.events |= if end.is_socket { PEER_FINISHED | HANG_UP } else { HANG_UP };
+        if incoming.is_write_closed {
+            ready.events |= if end.is_socket { READ_HANG_UP | HANG_UP } else { HANG_UP };
         }
-        ready.edge += incoming.arrivals;
+        ready.edge += incoming.writes;
     }
     if let Some(outgoing) = &end.outgoing {
         let outgoing = outgoing.lock();
-        if outgoing.is_abandoned && !end.is_socket {
+        if outgoing.is_read_closed && !end.is_socket {
             ready.events |= ERROR;
         }
         if outgoing.bytes.len() < PIPE_BYTES {
             ready.events |= OUT;
         }
-        ready.edge += outgoing.departures;
+        ready.edge += outgoing.reads;
     }
     ready
 }

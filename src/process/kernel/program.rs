@@ -11,12 +11,12 @@ use retrial_env::{Address, BoxFuture};
 
 /// Enforces the limits on a program's output. Lines are limited too, because each becomes a history event.
 #[derive(Default)]
-pub struct Printed {
+pub struct OutputLimit {
     bytes: usize,
     lines: usize,
 }
 
-impl Printed {
+impl OutputLimit {
     /// Counts these bytes.
     pub fn add(&mut self, bytes: &[u8]) {
         self.bytes += bytes.len();
@@ -43,20 +43,20 @@ pub struct Program {
     pub directory: PathBuf,
     /// The host name of its machine.
     pub host: String,
-    /// True if writes and syncs go through the observer's simulated disk; see [`Observer::refuses`] and
-    /// [`Observer::synced`].
+    /// True if writes and syncs go through the observer's simulated disk; see [`Observer::before_file_write`] and
+    /// [`Observer::on_fsync`].
     pub has_disk: bool,
 }
 
 /// How a program ended.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Ending {
+pub enum Termination {
     /// It exited with this code.
     Exited(i32),
     /// It was killed by this signal, such as 11 (`SIGSEGV`).
     Killed(i32),
     /// It exited after a shutdown was requested with `SIGTERM`.
-    Asked,
+    ShutDown,
     /// It could not be started, or exceeded a limit. The message says why.
     Failed(String),
 }
@@ -65,9 +65,9 @@ pub enum Ending {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Output {
     /// Standard output.
-    Normal,
+    Stdout,
     /// Standard error.
-    Error,
+    Stderr,
 }
 
 /// The virtual pid and thread id of a writer to stdout or stderr; 0 if unknown.
@@ -97,46 +97,46 @@ pub trait Observer: Send + Sync {
     fn is_alive(&self) -> bool;
 
     /// The program printed these bytes.
-    fn printed(&self, by: Writer, output: Output, bytes: &[u8]);
+    fn on_output(&self, by: Writer, output: Output, bytes: &[u8]);
 
     /// The program began to connect. `connection` is a new id, which later calls refer to.
-    fn connected(&self, connection: u64, to: &Address);
+    fn on_connect(&self, connection: u64, to: &Address);
 
     /// The program accepted a connection. Returns true to observe its traffic.
-    fn accepted(&self, _connection: u64, _from: &Address) -> bool {
+    fn on_accept(&self, _connection: u64, _from: &Address) -> bool {
         false
     }
 
     /// The program is about to send something on this connection.
-    fn sends(&self, _connection: u64) {}
+    fn before_send(&self, _connection: u64) {}
 
     /// The program sent these bytes.
-    fn sent(&self, connection: u64, bytes: &[u8]);
+    fn on_send(&self, connection: u64, bytes: &[u8]);
 
     /// The program received these bytes.
-    fn received(&self, connection: u64, bytes: &[u8]);
+    fn on_receive(&self, connection: u64, bytes: &[u8]);
 
     /// The program is about to write this many bytes to a file. Returns an error to fail the write.
-    fn refuses(&self, _file: &Path, _length: usize) -> Option<io::Error> {
+    fn before_file_write(&self, _file: &Path, _length: usize) -> Option<io::Error> {
         None
     }
 
     /// The program called fsync(2) or fdatasync(2). Returns the simulated sync to wait for, or `None` to pass the call
     /// through.
-    fn synced(&self, _file: &Path) -> Option<BoxFuture<'static, io::Result<()>>> {
+    fn on_fsync(&self, _file: &Path) -> Option<BoxFuture<'static, io::Result<()>>> {
         None
     }
 
     /// The program closed the connection.
-    fn disconnected(&self, connection: u64);
+    fn on_disconnect(&self, connection: u64);
 
     /// The program looked up a name that does not exist, or connected to an address and port that no machine has.
-    fn unreachable(&self, _host: &str, _port: Option<u16>) {}
+    fn on_unreachable(&self, _host: &str, _port: Option<u16>) {}
 
     /// All threads of the program are blocked, some of them with these timeouts.
-    fn idles(&self, _timers: &mut dyn Iterator<Item = Timer>) {}
+    fn on_idle(&self, _timers: &mut dyn Iterator<Item = Timer>) {}
 
     /// The program escaped the simulation, so the run may not be reproducible. `how` completes a sentence whose subject
     /// is the program.
-    fn escaped(&self, how: &str);
+    fn on_escape(&self, how: &str);
 }

@@ -8,24 +8,24 @@ use std::{
 
 use retrial_env::{BoxFuture, Env};
 
-use crate::{Ending, Names, Observer, Program, kernel::Kernel, meter::metered};
+use crate::{Hosts, Observer, Program, Termination, kernel::Kernel, meter::metered};
 
-/// Runs a program to completion. Dropping the future kills it. When `farewell` completes, the program gets `SIGTERM`.
+/// Runs a program to completion. Dropping the future kills it. When `shutdown_signal` completes, the program gets `SIGTERM`.
 ///
-/// A failure to start is returned as [`Ending::Failed`].
+/// A failure to start is returned as [`Termination::Failed`].
 pub async fn run(
     env: &Env,
     program: &Program,
-    names: Arc<Names>,
+    names: Arc<Hosts>,
     observer: Arc<dyn Observer>,
-    farewell: BoxFuture<'static, ()>,
-) -> Ending {
+    shutdown_signal: BoxFuture<'static, ()>,
+) -> Termination {
     metered(async {
-        match Kernel::start(env.clone(), program, names, observer, farewell) {
+        match Kernel::start(env.clone(), program, names, observer, shutdown_signal) {
             Ok(kernel) => kernel.await,
             Err(error) => {
                 let file = program.file.display();
-                Ending::Failed(format!("{file} could not be started: {error}"))
+                Termination::Failed(format!("{file} could not be started: {error}"))
             }
         }
     })
@@ -39,8 +39,9 @@ impl Program {
             return Ok(self.directory.join(&self.file));
         }
         let path = self.environment.iter().find(|(name, _)| name == "PATH");
-        let folders = path.map(|(_, folders)| std::env::split_paths(folders));
-        let mut files = folders.into_iter().flatten().map(|folder| folder.join(&self.file));
+        let directories = path.map(|(_, directories)| std::env::split_paths(directories));
+        let mut files =
+            directories.into_iter().flatten().map(|directory| directory.join(&self.file));
         files
             .find(|file| is_executable(file))
             .ok_or_else(|| io::Error::new(io::ErrorKind::NotFound, "no folder of PATH has it"))

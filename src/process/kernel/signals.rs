@@ -1,11 +1,11 @@
 //! Signals. The host kernel delivers them; this module interrupts the blocked calls of their targets.
 
-use retrial_trap::{Call, Pid};
+use retrial_trap::{Pid, Syscall};
 
 use crate::{
     errno::Errno,
-    files::{Handling, has_pending_signal, pending_signals},
-    kernel::{Kernel, On, Reply, ThreadState, Wait},
+    files::{Disposition, has_pending_signal, pending_signals},
+    kernel::{Kernel, On, Outcome, ThreadState, Wait},
     time::SECOND,
 };
 
@@ -36,28 +36,28 @@ impl Kernel {
     }
 
     #[cfg(target_arch = "x86_64")]
-    pub fn alarm(&mut self, call: &Call) -> Result<Reply, Errno> {
+    pub fn alarm(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         let left = self.set_alarm(call.arguments[0] * SECOND, 0);
-        Ok(Reply::Value(left.div_ceil(SECOND) as i64))
+        Ok(Outcome::Return(left.div_ceil(SECOND) as i64))
     }
 
     /// setitimer(2). Only `ITIMER_REAL` fires; the CPU-time timers, which profilers use, are ignored.
-    pub fn setitimer(&mut self, call: &Call) -> Result<Reply, Errno> {
+    pub fn setitimer(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         let [kind, new, old, ..] = call.arguments;
         if kind != 0 {
-            return Ok(Reply::Value(0));
+            return Ok(Outcome::Return(0));
         }
-        let [interval, interval_micros, time, micros] = self.read_numbers(new)?;
+        let [interval, interval_micros, time, micros] = self.read_words(new)?;
         let interval = interval * SECOND + interval_micros * MICRO;
         let left = self.set_alarm(time * SECOND + micros * MICRO, interval);
         if old != 0 {
-            self.write_numbers(old, &[0, 0, left / SECOND, left % SECOND / MICRO])?;
+            self.write_words(old, &[0, 0, left / SECOND, left % SECOND / MICRO])?;
         }
-        Ok(Reply::Value(0))
+        Ok(Outcome::Return(0))
     }
 
     /// Raises `SIGALRM` for each expired alarm.
-    pub fn ring(&mut self) -> Result<(), Errno> {
+    pub fn expire_alarms(&mut self) -> Result<(), Errno> {
         let now = self.clock.now;
         let due: Vec<Alarm> = self.alarms.extract_if(.., |alarm| alarm.deadline <= now).collect();
         for alarm in due {
@@ -71,66 +71,70 @@ impl Kernel {
     }
 
     /// rt_sigtimedwait(2). Once a signal of the set is pending, the call is passed through to dequeue it.
-    pub fn rt_sigtimedwait(&mut self, call: &Call) -> Result<Reply, Errno> {
-        let [wanted] = self.read_numbers(call.arguments[0])?;
+    pub fn rt_sigtimedwait(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+        let [wanted] = self.read_words(call.arguments[0])?;
         let deadline = self.deadline(call.arguments[2])?;
         let thread = self.thread();
         if pending_signals(thread.process, thread.id) & wanted != 0 {
-            return Ok(Reply::Run);
+            return Ok(Outcome::PassThrough);
         }
-        Ok(Reply::Wait(Wait { on: On::Signal, deadline, late: -i64::from(libc::EAGAIN) }))
+        Ok(Outcome::Block(Wait {
+            on: On::Signal,
+            deadline,
+            timeout_result: -i64::from(libc::EAGAIN),
+        }))
     }
 
     /// pause(2) and rt_sigsuspend(2). Once a signal is pending the call is passed through, because only the host kernel
     /// can run the handler.
-    pub fn wait_for_signal(&mut self) -> Reply {
+    pub fn wait_for_signal(&mut self) -> Outcome {
         let thread = self.thread();
         if has_pending_signal(thread.process, thread.id) {
-            return Reply::Run;
+            return Outcome::PassThrough;
         }
-        Reply::Wait(Wait { on: On::Signal, deadline: None, late: 0 })
+        Outcome::Block(Wait { on: On::Signal, deadline: None, timeout_result: 0 })
     }
 
-    pub fn kill(&mut self, call: &Call) -> Result<Reply, Errno> {
+    pub fn kill(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         let target = call.arguments[0] as i32;
         let signal = call.arguments[1] as i32;
         // Zero and negative pids name process groups, and all of the program's processes are in one.
-        let meant: Vec<Pid> = self
+        let targets: Vec<Pid> = self
             .processes
             .iter()
-            .filter(|process| !process.has_ended && (target <= 0 || process.number == target))
+            .filter(|process| !process.is_zombie && (target <= 0 || process.virtual_pid == target))
             .map(|process| process.id)
             .collect();
-        if meant.is_empty() {
+        if targets.is_empty() {
             return Err(Errno(libc::ESRCH));
         }
-        for process in meant {
+        for process in targets {
             self.signal_process(process, signal)?;
         }
-        Ok(Reply::Value(0))
+        Ok(Outcome::Return(0))
     }
 
-    pub fn tkill(&mut self, call: &Call) -> Result<Reply, Errno> {
+    pub fn tkill(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         self.signal_thread(call.arguments[0] as i32, call.arguments[1] as i32)
     }
 
-    pub fn tgkill(&mut self, call: &Call) -> Result<Reply, Errno> {
+    pub fn tgkill(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         self.signal_thread(call.arguments[1] as i32, call.arguments[2] as i32)
     }
 
-    fn signal_thread(&mut self, target: i32, signal: i32) -> Result<Reply, Errno> {
-        let thread = self.threads.iter().find(|one| one.number == target);
+    fn signal_thread(&mut self, target: i32, signal: i32) -> Result<Outcome, Errno> {
+        let thread = self.threads.iter().find(|one| one.virtual_tid == target);
         let thread = thread.ok_or(Errno(libc::ESRCH))?;
         let process = thread.process;
         let id = thread.id;
-        let handling = Handling::of(process, id, signal);
+        let disposition = Disposition::of(process, id, signal);
         self.supervisor.signal(process, id, signal)?;
-        match handling {
-            Handling::Caught => self.interrupt_thread(id),
-            Handling::Deadly => self.await_death(process),
-            Handling::Blocked | Handling::Ignored => {}
+        match disposition {
+            Disposition::Caught => self.interrupt_thread(id),
+            Disposition::Fatal => self.expect_exit(process),
+            Disposition::Blocked | Disposition::Ignored => {}
         }
-        Ok(Reply::Value(0))
+        Ok(Outcome::Return(0))
     }
 
     /// Sends a signal to the calling thread.
@@ -142,10 +146,10 @@ impl Kernel {
 
     /// Sends a process-directed signal, as kill(1) does.
     pub fn signal_process(&mut self, process: Pid, signal: i32) -> Result<(), Errno> {
-        let handling = Handling::of(process, process, signal);
+        let disposition = Disposition::of(process, process, signal);
         self.supervisor.signal_process(process, signal)?;
-        match handling {
-            Handling::Deadly => self.await_death(process),
+        match disposition {
+            Disposition::Fatal => self.expect_exit(process),
             _ => self.interrupt(process, signal),
         }
         Ok(())
@@ -154,11 +158,12 @@ impl Kernel {
     /// Interrupts the first thread of the process that will handle the signal, if any.
     pub fn interrupt(&mut self, process: Pid, signal: i32) {
         let takes = self.threads.iter().find(|thread| {
-            let handling = Handling::of(process, thread.id, signal);
+            let disposition = Disposition::of(process, thread.id, signal);
             let waits =
-                matches!(&thread.state, ThreadState::Waiting(_, Wait { on: On::Signal, .. }));
+                matches!(&thread.state, ThreadState::Blocked(_, Wait { on: On::Signal, .. }));
             // A thread that waits for a signal receives it even if its mask blocks it.
-            let is_taken = handling == Handling::Caught || waits && handling == Handling::Blocked;
+            let is_taken =
+                disposition == Disposition::Caught || waits && disposition == Disposition::Blocked;
             thread.process == process && is_taken
         });
         if let Some(id) = takes.map(|thread| thread.id) {
@@ -169,15 +174,15 @@ impl Kernel {
     fn interrupt_thread(&mut self, id: Pid) {
         let Some(thread) = self.threads.iter_mut().find(|thread| thread.id == id) else { return };
         match thread.state {
-            ThreadState::Waiting(call, Wait { on: On::Signal, .. }) => {
-                thread.state = ThreadState::Ready(call, Reply::Run);
+            ThreadState::Blocked(call, Wait { on: On::Signal, .. }) => {
+                thread.state = ThreadState::Runnable(call, Outcome::PassThrough);
             }
-            _ => thread.end_wait(-i64::from(libc::EINTR)),
+            _ => thread.unblock(-i64::from(libc::EINTR)),
         }
     }
 
     /// Marks the threads of a fatally signalled process as running, so that the scheduler waits for its exit.
-    fn await_death(&mut self, process: Pid) {
+    fn expect_exit(&mut self, process: Pid) {
         for thread in self.threads.iter_mut().filter(|thread| thread.process == process) {
             thread.state = ThreadState::Running;
         }

@@ -7,63 +7,61 @@ use std::{
 };
 
 use retrial_env::{Address, Lock};
-use retrial_trap::Call;
+use retrial_trap::Syscall;
 
 use crate::{
-    descriptors::{End, Object, ObjectId, Queue},
+    descriptors::{Object, ObjectId, PipeBuffer, PipeEnd},
+    dns::unmap_ipv4,
     errno::Errno,
-    kernel::{Kernel, Reply},
-    names::plain,
-    streams::MOST_BYTES,
+    kernel::{Kernel, Outcome},
+    streams::MAX_TRANSFER_BYTES,
     tcp::Tcp,
     udp::Udp,
 };
 
 /// The first ephemeral port, as in Linux.
-const FIRST_PORT: u16 = 32_768;
+const FIRST_EPHEMERAL_PORT: u16 = 32_768;
 
 /// The value reported for `SO_SNDBUF` and `SO_RCVBUF`.
 const BUFFER_BYTES: i32 = 131_072;
 
 /// The layout of `struct msghdr`: its size in words, the offset of `msg_flags`, and its size in bytes.
-const MESSAGE_NUMBERS: usize = 7;
-const MESSAGE_FLAGS: u64 = 48;
-const MESSAGE_BYTES: u64 = 56;
+const MSGHDR_WORDS: usize = 7;
+const MSG_FLAGS_OFFSET: u64 = 48;
+const MSGHDR_BYTES: u64 = 56;
 
 impl Kernel {
-    pub fn socket(&mut self, call: &Call) -> Result<Reply, Errno> {
+    pub fn socket(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         let [family, kind, ..] = call.arguments;
         let flags = kind & (libc::SOCK_NONBLOCK | libc::SOCK_CLOEXEC) as u64;
         let kind = kind as i32 & 0xf;
-        let is_version_six = family as i32 == libc::AF_INET6;
+        let is_ipv6 = family as i32 == libc::AF_INET6;
         let object = match (family as i32, kind) {
             (libc::AF_INET | libc::AF_INET6, libc::SOCK_STREAM) => {
-                Object::Tcp(Box::new(Tcp::new(is_version_six)))
+                Object::Tcp(Box::new(Tcp::new(is_ipv6)))
             }
-            (libc::AF_INET | libc::AF_INET6, libc::SOCK_DGRAM) => {
-                Object::Udp(Udp::new(is_version_six))
-            }
+            (libc::AF_INET | libc::AF_INET6, libc::SOCK_DGRAM) => Object::Udp(Udp::new(is_ipv6)),
             // connect(2) fails with `ENOENT` for every path.
-            (libc::AF_UNIX, _) => Object::Silent,
+            (libc::AF_UNIX, _) => Object::Stub,
             _ => return Err(Errno(libc::EAFNOSUPPORT)),
         };
         self.open_object(object, flags)
     }
 
-    pub fn socketpair(&mut self, call: &Call) -> Result<Reply, Errno> {
+    pub fn socketpair(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         let [family, kind, _, address, ..] = call.arguments;
         if family as i32 != libc::AF_UNIX {
             return Err(Errno(libc::EOPNOTSUPP));
         }
-        let queues = [(); 2].map(|()| Arc::new(Lock::new(Queue::default())));
+        let queues = [(); 2].map(|()| Arc::new(Lock::new(PipeBuffer::default())));
         let [one, other] = queues;
-        let first = End {
+        let first = PipeEnd {
             incoming: Some(Arc::clone(&one)),
             outgoing: Some(Arc::clone(&other)),
             is_socket: true,
         };
-        let second = End { incoming: Some(other), outgoing: Some(one), is_socket: true };
-        self.open_both([Object::End(first), Object::End(second)], kind, address)
+        let second = PipeEnd { incoming: Some(other), outgoing: Some(one), is_socket: true };
+        self.open_pair([Object::Pipe(first), Object::Pipe(second)], kind, address)
     }
 
     fn tcp(&mut self, id: ObjectId) -> Result<&mut Tcp, Errno> {
@@ -96,7 +94,7 @@ impl Kernel {
     fn write_address(
         &self,
         socket: SocketAddr,
-        is_version_six: bool,
+        is_ipv6: bool,
         address: u64,
         length: u64,
     ) -> Result<(), Errno> {
@@ -104,8 +102,8 @@ impl Kernel {
             return Ok(());
         }
         let mut bytes = Vec::new();
-        if is_version_six {
-            let ip = match plain(socket.ip()) {
+        if is_ipv6 {
+            let ip = match unmap_ipv4(socket.ip()) {
                 IpAddr::V4(four) => four.to_ipv6_mapped(),
                 IpAddr::V6(six) => six,
             };
@@ -115,50 +113,50 @@ impl Kernel {
             bytes.extend(ip.octets());
             bytes.extend([0; 4]);
         } else {
-            let IpAddr::V4(ip) = plain(socket.ip()) else { return Err(Errno(libc::EINVAL)) };
+            let IpAddr::V4(ip) = unmap_ipv4(socket.ip()) else { return Err(Errno(libc::EINVAL)) };
             bytes.extend((libc::AF_INET as u16).to_ne_bytes());
             bytes.extend(socket.port().to_be_bytes());
             bytes.extend(ip.octets());
             bytes.extend([0; 8]);
         }
-        let room = self.read_int(length)?.max(0) as usize;
-        self.write_bytes(address, &bytes[..room.min(bytes.len())])?;
+        let capacity = self.read_int(length)?.max(0) as usize;
+        self.write_bytes(address, &bytes[..capacity.min(bytes.len())])?;
         self.write_int(length, bytes.len() as i32)
     }
 
     /// Returns the source address for a connection to `peer`: loopback or this machine's address.
     fn own_ip(&self, peer: IpAddr) -> IpAddr {
-        let own = self.names.address_of(&self.host).filter(|_| !plain(peer).is_loopback());
+        let own = self.hosts.address_of(&self.host).filter(|_| !unmap_ipv4(peer).is_loopback());
         IpAddr::V4(own.unwrap_or(Ipv4Addr::LOCALHOST))
     }
 
     /// Allocates the next ephemeral port.
-    fn free_port(&mut self) -> u16 {
-        self.ports = self.ports.wrapping_add(1) % (u16::MAX - FIRST_PORT);
-        FIRST_PORT + self.ports
+    fn allocate_port(&mut self) -> u16 {
+        self.ports = self.ports.wrapping_add(1) % (u16::MAX - FIRST_EPHEMERAL_PORT);
+        FIRST_EPHEMERAL_PORT + self.ports
     }
 
-    pub fn bind(&mut self, call: &Call) -> Result<Reply, Errno> {
+    pub fn bind(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         let [socket, address, length, ..] = call.arguments;
         let id = self.object(socket)?;
         let mut local = self.read_address(address, length)?;
         if local.port() == 0 {
-            local.set_port(self.free_port());
+            local.set_port(self.allocate_port());
         }
         match &mut self.opened(id).object {
             Object::Tcp(tcp) => tcp.local = Some(local),
             Object::Udp(udp) => udp.local = Some(local),
             _ => return Err(Errno(libc::EOPNOTSUPP)),
         }
-        Ok(Reply::Value(0))
+        Ok(Outcome::Return(0))
     }
 
-    pub fn listen(&mut self, call: &Call) -> Result<Reply, Errno> {
+    pub fn listen(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         let id = self.object(call.arguments[0])?;
         if self.tcp(id)?.is_listening() {
-            return Ok(Reply::Value(0));
+            return Ok(Outcome::Return(0));
         }
-        let port = self.free_port();
+        let port = self.allocate_port();
         let any = SocketAddr::new(Ipv4Addr::UNSPECIFIED.into(), port);
         let tcp = self.tcp(id)?;
         let local = *tcp.local.get_or_insert(any);
@@ -168,59 +166,59 @@ impl Kernel {
             Poll::Ready(listener) => self.tcp(id)?.listen(listener?),
             Poll::Pending => return Err(Errno(libc::EADDRNOTAVAIL)),
         }
-        Ok(Reply::Value(0))
+        Ok(Outcome::Return(0))
     }
 
     /// accept(2) and accept4(2). `flags` apply to the new socket.
-    pub fn accept(&mut self, call: &Call, flags: u64) -> Result<Reply, Errno> {
+    pub fn accept(&mut self, call: &Syscall, flags: u64) -> Result<Outcome, Errno> {
         let [socket, address, length, ..] = call.arguments;
         let id = self.object(socket)?;
         let waker = self.waker();
         let listening = self.tcp(id)?;
-        let is_version_six = listening.is_version_six;
+        let is_ipv6 = listening.is_ipv6;
         let own = listening.local;
         let Some((stream, from)) = listening.accept(&mut Context::from_waker(&waker))? else {
             return self.wait_for(id, 0);
         };
-        let ip = self.names.address_of(&from.host).unwrap_or(Ipv4Addr::LOCALHOST);
+        let ip = self.hosts.address_of(&from.host).unwrap_or(Ipv4Addr::LOCALHOST);
         let peer = SocketAddr::new(ip.into(), from.port);
-        let mut tcp = Tcp::accepted(stream, is_version_six);
+        let mut tcp = Tcp::accepted(stream, is_ipv6);
         tcp.peer = Some(peer);
         tcp.local = own.map(|own| SocketAddr::new(self.own_ip(peer.ip()), own.port()));
         self.connections += 1;
-        tcp.number = self.observer.accepted(self.connections, &from).then_some(self.connections);
-        self.write_address(peer, is_version_six, address, length)?;
+        tcp.number = self.observer.on_accept(self.connections, &from).then_some(self.connections);
+        self.write_address(peer, is_ipv6, address, length)?;
         self.open_object(Object::Tcp(Box::new(tcp)), flags)
     }
 
-    pub fn connect(&mut self, call: &Call) -> Result<Reply, Errno> {
+    pub fn connect(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         let [socket, address, length, ..] = call.arguments;
         let id = self.object(socket)?;
-        if matches!(self.opened(id).object, Object::Silent) {
+        if matches!(self.opened(id).object, Object::Stub) {
             return Err(Errno(libc::ENOENT));
         }
         let peer = self.read_address(address, length)?;
-        let port = self.free_port();
+        let port = self.allocate_port();
         let local = SocketAddr::new(self.own_ip(peer.ip()), port);
         if let Object::Udp(udp) = &mut self.opened(id).object {
             udp.peer = Some(peer);
             udp.local.get_or_insert(local);
-            return Ok(Reply::Value(0));
+            return Ok(Outcome::Return(0));
         }
-        let Some(machine) = self.names.machine_at(peer) else {
-            self.observer.unreachable(&plain(peer.ip()).to_string(), Some(peer.port()));
+        let Some(machine) = self.hosts.machine_at(peer) else {
+            self.observer.on_unreachable(&unmap_ipv4(peer.ip()).to_string(), Some(peer.port()));
             return Err(Errno(libc::ENETUNREACH));
         };
-        let is_again = self.thread().earlier.is_some();
+        let is_retry = self.thread().previous_wait.is_some();
         let waker = self.waker();
         let context = &mut Context::from_waker(&waker);
         if !self.tcp(id)?.is_new() {
             let tcp = self.tcp(id)?;
             return match tcp.is_connected(context) {
-                Some(true) if is_again => Ok(Reply::Value(0)),
+                Some(true) if is_retry => Ok(Outcome::Return(0)),
                 Some(true) => Err(Errno(libc::EISCONN)),
                 Some(false) => Err(tcp.take_error().unwrap_or(Errno(libc::ECONNABORTED))),
-                None if is_again => self.wait_for(id, 0),
+                None if is_retry => self.wait_for(id, 0),
                 None => Err(Errno(libc::EALREADY)),
             };
         }
@@ -234,7 +232,7 @@ impl Kernel {
         tcp.connect(attempt);
         // The future is lazy: polling it starts the attempt.
         tcp.is_connected(context);
-        self.observer.connected(number, &machine);
+        self.observer.on_connect(number, &machine);
         // A non-blocking socket gets `EINPROGRESS` instead of `EAGAIN`.
         self.wait_for(id, 0).map_err(|_| Errno(libc::EINPROGRESS))
     }
@@ -242,45 +240,45 @@ impl Kernel {
     /// Closes a connection whose last descriptor is gone.
     pub fn close_connection(&mut self, tcp: Tcp) {
         if let Some(number) = tcp.number {
-            self.observer.disconnected(number);
+            self.observer.on_disconnect(number);
         }
     }
 
-    pub fn getsockname(&mut self, call: &Call) -> Result<Reply, Errno> {
+    pub fn getsockname(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         let [socket, address, length, ..] = call.arguments;
         let id = self.object(socket)?;
         let none = SocketAddr::new(Ipv4Addr::UNSPECIFIED.into(), 0);
-        let (local, is_version_six) = match &self.opened(id).object {
-            Object::Tcp(tcp) => (tcp.local.unwrap_or(none), tcp.is_version_six),
-            Object::Udp(udp) => (udp.local.unwrap_or(none), udp.is_version_six),
+        let (local, is_ipv6) = match &self.opened(id).object {
+            Object::Tcp(tcp) => (tcp.local.unwrap_or(none), tcp.is_ipv6),
+            Object::Udp(udp) => (udp.local.unwrap_or(none), udp.is_ipv6),
             _ => return self.write_unnamed(address, length),
         };
-        self.write_address(local, is_version_six, address, length)?;
-        Ok(Reply::Value(0))
+        self.write_address(local, is_ipv6, address, length)?;
+        Ok(Outcome::Return(0))
     }
 
     /// Writes the address of an unnamed `AF_UNIX` socket, which is just the family.
-    fn write_unnamed(&self, address: u64, length: u64) -> Result<Reply, Errno> {
+    fn write_unnamed(&self, address: u64, length: u64) -> Result<Outcome, Errno> {
         self.write_bytes(address, &(libc::AF_UNIX as u16).to_ne_bytes())?;
         self.write_int(length, 2)?;
-        Ok(Reply::Value(0))
+        Ok(Outcome::Return(0))
     }
 
-    pub fn getpeername(&mut self, call: &Call) -> Result<Reply, Errno> {
+    pub fn getpeername(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         let [socket, address, length, ..] = call.arguments;
         let id = self.object(socket)?;
-        let (peer, is_version_six) = match &self.opened(id).object {
-            Object::Tcp(tcp) => (tcp.peer, tcp.is_version_six),
-            Object::Udp(udp) => (udp.peer, udp.is_version_six),
-            Object::End(_) => return self.write_unnamed(address, length),
+        let (peer, is_ipv6) = match &self.opened(id).object {
+            Object::Tcp(tcp) => (tcp.peer, tcp.is_ipv6),
+            Object::Udp(udp) => (udp.peer, udp.is_ipv6),
+            Object::Pipe(_) => return self.write_unnamed(address, length),
             _ => (None, false),
         };
         let peer = peer.ok_or(Errno(libc::ENOTCONN))?;
-        self.write_address(peer, is_version_six, address, length)?;
-        Ok(Reply::Value(0))
+        self.write_address(peer, is_ipv6, address, length)?;
+        Ok(Outcome::Return(0))
     }
 
-    pub fn getsockopt(&mut self, call: &Call) -> Result<Reply, Errno> {
+    pub fn getsockopt(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         let [socket, level, name, value, length, _] = call.arguments;
         let id = self.object(socket)?;
         let waker = self.waker();
@@ -297,7 +295,7 @@ impl Kernel {
                 _ => libc::SOCK_STREAM,
             },
             (libc::SOL_SOCKET, libc::SO_DOMAIN) => match &self.opened(id).object {
-                Object::Tcp(tcp) if tcp.is_version_six => libc::AF_INET6,
+                Object::Tcp(tcp) if tcp.is_ipv6 => libc::AF_INET6,
                 Object::Tcp(_) | Object::Udp(_) => libc::AF_INET,
                 _ => libc::AF_UNIX,
             },
@@ -308,30 +306,30 @@ impl Kernel {
             (libc::SOL_SOCKET, libc::SO_SNDBUF | libc::SO_RCVBUF) => BUFFER_BYTES,
             _ => 0,
         };
-        let room = self.read_int(length)?.clamp(0, 4) as usize;
-        self.write_bytes(value, &number.to_ne_bytes()[..room])?;
-        self.write_int(length, room as i32)?;
-        Ok(Reply::Value(0))
+        let capacity = self.read_int(length)?.clamp(0, 4) as usize;
+        self.write_bytes(value, &number.to_ne_bytes()[..capacity])?;
+        self.write_int(length, capacity as i32)?;
+        Ok(Outcome::Return(0))
     }
 
     /// setsockopt(2). Accepts every option, and implements only `SO_RCVTIMEO`.
-    pub fn setsockopt(&mut self, call: &Call) -> Result<Reply, Errno> {
+    pub fn setsockopt(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         let [socket, level, name, value, _, _] = call.arguments;
         let id = self.object(socket)?;
         if (level as i32, name as i32) == (libc::SOL_SOCKET, libc::SO_RCVTIMEO) {
-            let [seconds, micros] = self.read_numbers(value)?;
-            let patience = seconds * 1_000_000_000 + micros * 1000;
-            let patience = (patience > 0).then_some(patience);
+            let [seconds, micros] = self.read_words(value)?;
+            let timeout = seconds * 1_000_000_000 + micros * 1000;
+            let timeout = (timeout > 0).then_some(timeout);
             match &mut self.opened(id).object {
-                Object::Tcp(tcp) => tcp.patience = patience,
-                Object::Udp(udp) => udp.patience = patience,
+                Object::Tcp(tcp) => tcp.timeout = timeout,
+                Object::Udp(udp) => udp.timeout = timeout,
                 _ => {}
             }
         }
-        Ok(Reply::Value(0))
+        Ok(Outcome::Return(0))
     }
 
-    pub fn shutdown(&mut self, call: &Call) -> Result<Reply, Errno> {
+    pub fn shutdown(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         let [socket, how, ..] = call.arguments;
         let id = self.object(socket)?;
         let waker = self.waker();
@@ -340,14 +338,14 @@ impl Kernel {
         {
             tcp.shut_down(&mut Context::from_waker(&waker));
         }
-        self.news = true;
-        Ok(Reply::Value(0))
+        self.needs_retry = true;
+        Ok(Outcome::Return(0))
     }
 
-    pub fn sendto(&mut self, call: &Call) -> Result<Reply, Errno> {
+    pub fn sendto(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         let [socket, buffer, length, flags, address, address_length] = call.arguments;
         let id = self.object(socket)?;
-        let bytes = self.read_bytes(buffer, (length as usize).min(MOST_BYTES))?;
+        let bytes = self.read_bytes(buffer, (length as usize).min(MAX_TRANSFER_BYTES))?;
         self.send_message(id, &bytes, flags as i32, address, address_length)
     }
 
@@ -358,20 +356,20 @@ impl Kernel {
         flags: i32,
         address: u64,
         address_length: u64,
-    ) -> Result<Reply, Errno> {
+    ) -> Result<Outcome, Errno> {
         if address != 0 && matches!(self.opened(id).object, Object::Udp(_)) {
             let to = self.read_address(address, address_length)?;
-            return Ok(Reply::Value(self.send_datagram(id, bytes, to)? as i64));
+            return Ok(Outcome::Return(self.send_datagram(id, bytes, to)? as i64));
         }
         self.send(id, bytes, flags)
     }
 
-    pub fn recvfrom(&mut self, call: &Call) -> Result<Reply, Errno> {
+    pub fn recvfrom(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         let [socket, buffer, length, flags, address, address_length] = call.arguments;
         let id = self.object(socket)?;
         self.write_sender(id, address, address_length)?;
-        let part = crate::memory::Part { address: buffer, length: length as usize };
-        self.receive(id, &[part], flags as i32)
+        let iovec = crate::memory::Iovec { address: buffer, length: length as usize };
+        self.receive(id, &[iovec], flags as i32)
     }
 
     /// Writes the address of the next datagram's sender.
@@ -379,57 +377,56 @@ impl Kernel {
         if let Object::Udp(udp) = &self.opened(id).object
             && let Some(sender) = udp.next_sender()
         {
-            let is_version_six = udp.is_version_six;
-            self.write_address(sender, is_version_six, address, length)?;
+            let is_ipv6 = udp.is_ipv6;
+            self.write_address(sender, is_ipv6, address, length)?;
         }
         Ok(())
     }
 
-    pub fn sendmsg(&mut self, call: &Call) -> Result<Reply, Errno> {
+    pub fn sendmsg(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         let [socket, message, flags, ..] = call.arguments;
-        self.send_described(socket, message, flags as i32)
+        self.send_msghdr(socket, message, flags as i32)
     }
 
     /// Sends what a `struct msghdr` describes.
-    fn send_described(&mut self, socket: u64, message: u64, flags: i32) -> Result<Reply, Errno> {
+    fn send_msghdr(&mut self, socket: u64, message: u64, flags: i32) -> Result<Outcome, Errno> {
         let id = self.object(socket)?;
-        let [address, length, parts, count, _, _, _] =
-            self.read_numbers::<MESSAGE_NUMBERS>(message)?;
-        let parts = self.read_parts(parts, count)?;
-        let bytes = self.gather(&parts, MOST_BYTES)?;
+        let [address, length, iovecs, count, _, _, _] = self.read_words::<MSGHDR_WORDS>(message)?;
+        let iovecs = self.read_iovecs(iovecs, count)?;
+        let bytes = self.gather(&iovecs, MAX_TRANSFER_BYTES)?;
         self.send_message(id, &bytes, flags, address, u64::from(length as u32))
     }
 
     /// sendmmsg(2): sends each message and stores the number of bytes sent in its `msg_len`.
-    pub fn sendmmsg(&mut self, call: &Call) -> Result<Reply, Errno> {
+    pub fn sendmmsg(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         let [socket, messages, count, flags, ..] = call.arguments;
         let mut sent = 0;
         for index in 0..count.min(1024) {
-            let message = messages + index * (MESSAGE_BYTES + 8);
-            match self.send_described(socket, message, flags as i32) {
-                Ok(Reply::Value(length)) => {
-                    self.write_int(message + MESSAGE_BYTES, length as i32)?;
+            let message = messages + index * (MSGHDR_BYTES + 8);
+            match self.send_msghdr(socket, message, flags as i32) {
+                Ok(Outcome::Return(length)) => {
+                    self.write_int(message + MSGHDR_BYTES, length as i32)?;
                     sent += 1;
                 }
                 other if sent == 0 => return other,
                 _ => break,
             }
         }
-        Ok(Reply::Value(sent))
+        Ok(Outcome::Return(sent))
     }
 
-    pub fn recvmsg(&mut self, call: &Call) -> Result<Reply, Errno> {
+    pub fn recvmsg(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         let [socket, message, flags, ..] = call.arguments;
         let id = self.object(socket)?;
-        let [address, _, parts, count, _, _, _] = self.read_numbers::<MESSAGE_NUMBERS>(message)?;
-        let parts = self.read_parts(parts, count)?;
+        let [address, _, iovecs, count, _, _, _] = self.read_words::<MSGHDR_WORDS>(message)?;
+        let iovecs = self.read_iovecs(iovecs, count)?;
         self.write_sender(id, address, message + 8)?;
-        let reply = self.receive(id, &parts, flags as i32)?;
-        if let Reply::Value(_) = reply {
+        let outcome = self.receive(id, &iovecs, flags as i32)?;
+        if let Outcome::Return(_) = outcome {
             // No control data, and no flags.
-            self.write_numbers(message + MESSAGE_FLAGS - 8, &[0])?;
-            self.write_int(message + MESSAGE_FLAGS, 0)?;
+            self.write_words(message + MSG_FLAGS_OFFSET - 8, &[0])?;
+            self.write_int(message + MSG_FLAGS_OFFSET, 0)?;
         }
-        Ok(reply)
+        Ok(outcome)
     }
 }

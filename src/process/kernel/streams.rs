@@ -3,134 +3,141 @@
 use retrial_env::Lock;
 use std::{sync::Arc, task::Context};
 
-use retrial_trap::Call;
+use retrial_trap::Syscall;
 
 use crate::{
-    descriptors::{Counter, End, Object, ObjectId, PIPE_BYTES, Queue, Text, Timer},
+    descriptors::{Eventfd, Object, ObjectId, PIPE_BYTES, PipeBuffer, PipeEnd, Text, Timerfd},
     errno::Errno,
     files,
-    kernel::{Kernel, On, Reply, Wait},
-    memory::Part,
+    kernel::{Kernel, On, Outcome, Wait},
+    memory::Iovec,
 };
 
 /// The most bytes that one call transfers.
-pub(crate) const MOST_BYTES: usize = 1 << 20;
+pub(crate) const MAX_TRANSFER_BYTES: usize = 1 << 20;
 
 impl Kernel {
     /// Returns the buffers of a read or write call, whether vectored or not.
-    fn parts(&self, call: &Call) -> Result<Vec<Part>, Errno> {
+    fn iovecs(&self, call: &Syscall) -> Result<Vec<Iovec>, Errno> {
         let [_, address, length, ..] = call.arguments;
         let is_list = [libc::SYS_readv, libc::SYS_writev, libc::SYS_preadv, libc::SYS_pwritev];
         if is_list.contains(&i64::from(call.number)) {
-            return self.read_parts(address, length);
+            return self.read_iovecs(address, length);
         }
-        Ok(vec![Part { address, length: length as usize }])
+        Ok(vec![Iovec { address, length: length as usize }])
     }
 
-    pub fn read(&mut self, call: &Call) -> Result<Reply, Errno> {
-        if self.is_of_system(call.arguments[0]) {
-            return Ok(Reply::Run);
+    pub fn read(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+        if self.is_host_fd(call.arguments[0]) {
+            return Ok(Outcome::PassThrough);
         }
         let object = self.object(call.arguments[0])?;
-        let parts = self.parts(call)?;
-        self.receive(object, &parts, 0)
+        let iovecs = self.iovecs(call)?;
+        self.receive(object, &iovecs, 0)
     }
 
     /// Reads from an object into the caller's buffers. `flags` are those of recv(2).
     pub fn receive(
         &mut self,
         object: ObjectId,
-        parts: &[Part],
+        iovecs: &[Iovec],
         flags: i32,
-    ) -> Result<Reply, Errno> {
-        let limit = parts.iter().map(|part| part.length).sum::<usize>().min(MOST_BYTES);
-        match self.take(object, limit, flags & libc::MSG_PEEK != 0)? {
+    ) -> Result<Outcome, Errno> {
+        let limit = iovecs.iter().map(|iovec| iovec.length).sum::<usize>().min(MAX_TRANSFER_BYTES);
+        match self.try_read(object, limit, flags & libc::MSG_PEEK != 0)? {
             Some(bytes) => {
-                self.scatter(parts, &bytes)?;
-                Ok(Reply::Value(bytes.len() as i64))
+                self.scatter(iovecs, &bytes)?;
+                Ok(Outcome::Return(bytes.len() as i64))
             }
             None => self.wait_for(object, flags),
         }
     }
 
     /// Blocks until the object may be ready; `EAGAIN` if the descriptor or the call is non-blocking.
-    pub fn wait_for(&mut self, object: ObjectId, flags: i32) -> Result<Reply, Errno> {
+    pub fn wait_for(&mut self, object: ObjectId, flags: i32) -> Result<Outcome, Errno> {
         let now = self.clock.now;
         let opened = self.opened(object);
         if opened.is_nonblocking || flags & libc::MSG_DONTWAIT != 0 {
             return Err(Errno(libc::EAGAIN));
         }
-        let patience = match &opened.object {
-            Object::Tcp(tcp) => tcp.patience,
-            Object::Udp(udp) => udp.patience,
+        let timeout = match &opened.object {
+            Object::Tcp(tcp) => tcp.timeout,
+            Object::Udp(udp) => udp.timeout,
             _ => None,
         };
-        let deadline = match &self.thread().earlier {
+        let deadline = match &self.thread().previous_wait {
             Some(earlier) => earlier.deadline,
-            None => patience.map(|patience| now + patience),
+            None => timeout.map(|timeout| now + timeout),
         };
-        Ok(Reply::Wait(Wait { on: On::News, deadline, late: -i64::from(libc::EAGAIN) }))
+        Ok(Outcome::Block(Wait { on: On::Io, deadline, timeout_result: -i64::from(libc::EAGAIN) }))
     }
 
     /// Reads up to `limit` bytes from an object. Returns no bytes at end of file, and `None` if the read would block.
-    fn take(&mut self, id: ObjectId, limit: usize, peeks: bool) -> Result<Option<Vec<u8>>, Errno> {
+    fn try_read(
+        &mut self,
+        id: ObjectId,
+        limit: usize,
+        peeks: bool,
+    ) -> Result<Option<Vec<u8>>, Errno> {
         let waker = self.waker();
         let now = self.clock.now;
         let taken = match &mut self.opened(id).object {
-            Object::Random => return Ok(Some(self.draw(limit))),
+            Object::Random => return Ok(Some(self.random_bytes(limit))),
             Object::Text(text) => {
                 let rest = &text.content.as_bytes()[text.position..];
                 let bytes = rest[..limit.min(rest.len())].to_vec();
                 text.position += bytes.len();
                 Some(bytes)
             }
-            Object::End(end) => {
+            Object::Pipe(end) => {
                 let incoming = end.incoming.as_ref().ok_or(Errno(libc::EBADF))?;
                 take_from(&mut incoming.lock(), limit, peeks)
             }
-            Object::Counter(counter) => match counter.value {
+            Object::Eventfd(eventfd) => match eventfd.value {
                 _ if limit < 8 => return Err(Errno(libc::EINVAL)),
                 0 => None,
                 value => {
-                    let taken = if counter.is_semaphore { 1 } else { value };
-                    counter.value -= taken;
+                    let taken = if eventfd.is_semaphore { 1 } else { value };
+                    eventfd.value -= taken;
                     Some(taken.to_ne_bytes().to_vec())
                 }
             },
-            Object::Timer(timer) => timer.ends_until(now).map(|ends| ends.to_ne_bytes().to_vec()),
+            Object::Timerfd(timer) => {
+                timer.take_expirations(now).map(|ends| ends.to_ne_bytes().to_vec())
+            }
             Object::Tcp(tcp) => {
                 let received = tcp.receive(&mut Context::from_waker(&waker), limit, peeks)?;
                 if let (Some(bytes), Some(connection), false) = (&received, tcp.number, peeks) {
                     let observer = Arc::clone(&self.observer);
-                    observer.received(connection, bytes);
+                    observer.on_receive(connection, bytes);
                 }
                 received
             }
             Object::Udp(udp) => udp.receive(limit),
-            Object::Silent => None,
+            Object::Stub => None,
             Object::Output(_) | Object::Epoll(_) => return Err(Errno(libc::EINVAL)),
         };
         if taken.as_ref().is_some_and(|bytes| !bytes.is_empty()) {
-            self.news = true;
+            self.needs_retry = true;
         }
         Ok(taken)
     }
 
-    pub fn write(&mut self, call: &Call) -> Result<Reply, Errno> {
-        if self.is_of_system(call.arguments[0]) {
-            let length = self.parts(call)?.iter().map(|part| part.length).sum();
+    pub fn write(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+        if self.is_host_fd(call.arguments[0]) {
+            let length = self.iovecs(call)?.iter().map(|iovec| iovec.length).sum();
             return self.write_file(call, length);
         }
         let object = self.object(call.arguments[0])?;
-        let parts = self.parts(call)?;
-        let bytes = self.gather(&parts, MOST_BYTES)?;
+        let iovecs = self.iovecs(call)?;
+        let bytes = self.gather(&iovecs, MAX_TRANSFER_BYTES)?;
         self.send(object, &bytes, 0)
     }
 
     /// Writes to an object, and raises `SIGPIPE` on `EPIPE`. `flags` are those of send(2).
-    pub fn send(&mut self, object: ObjectId, bytes: &[u8], flags: i32) -> Result<Reply, Errno> {
-        match self.put(object, bytes) {
-            Ok(Some(written)) => Ok(Reply::Value(written as i64)),
+    pub fn send(&mut self, object: ObjectId, bytes: &[u8], flags: i32) -> Result<Outcome, Errno> {
+        match self.try_write(object, bytes) {
+            Ok(Some(written)) => Ok(Outcome::Return(written as i64)),
             Ok(None) => self.wait_for(object, flags),
             Err(Errno(libc::EPIPE)) if flags & libc::MSG_NOSIGNAL == 0 => {
                 self.signal_caller(libc::SIGPIPE)?;
@@ -141,12 +148,12 @@ impl Kernel {
     }
 
     /// Writes to an object and returns the number of bytes written; `None` if the write would block.
-    fn put(&mut self, id: ObjectId, bytes: &[u8]) -> Result<Option<usize>, Errno> {
+    fn try_write(&mut self, id: ObjectId, bytes: &[u8]) -> Result<Option<usize>, Errno> {
         let waker = self.waker();
         if let Object::Tcp(tcp) = &self.opened(id).object
             && let Some(connection) = tcp.number
         {
-            self.observer.sends(connection);
+            self.observer.before_send(connection);
             if !self.observer.is_alive() {
                 // A fault triggered by this send has stopped the machine.
                 return Ok(None);
@@ -158,16 +165,16 @@ impl Kernel {
                 self.print(output, bytes);
                 Some(bytes.len())
             }
-            Object::End(end) => {
+            Object::Pipe(end) => {
                 let outgoing = end.outgoing.as_ref().ok_or(Errno(libc::EBADF))?;
                 put_into(&mut outgoing.lock(), bytes)?
             }
-            Object::Counter(counter) => {
+            Object::Eventfd(eventfd) => {
                 let number = bytes.first_chunk().ok_or(Errno(libc::EINVAL))?;
-                let sum = counter.value.checked_add(u64::from_ne_bytes(*number));
+                let sum = eventfd.value.checked_add(u64::from_ne_bytes(*number));
                 sum.filter(|sum| *sum < u64::MAX).map(|sum| {
-                    counter.value = sum;
-                    counter.arrivals += 1;
+                    eventfd.value = sum;
+                    eventfd.writes += 1;
                     8
                 })
             }
@@ -175,7 +182,7 @@ impl Kernel {
                 let sent = tcp.send(&mut Context::from_waker(&waker), bytes)?;
                 if let (Some(length), Some(connection)) = (sent, tcp.number) {
                     let observer = Arc::clone(&self.observer);
-                    observer.sent(connection, &bytes[..length]);
+                    observer.on_send(connection, &bytes[..length]);
                 }
                 sent
             }
@@ -184,15 +191,15 @@ impl Kernel {
                 return self.send_datagram(id, bytes, server).map(Some);
             }
             Object::Random => Some(bytes.len()),
-            Object::Text(_) | Object::Timer(_) | Object::Epoll(_) | Object::Silent => {
+            Object::Text(_) | Object::Timerfd(_) | Object::Epoll(_) | Object::Stub => {
                 return Err(Errno(libc::EINVAL));
             }
         };
-        self.news = true;
+        self.needs_retry = true;
         Ok(put)
     }
 
-    pub fn pread(&mut self, call: &Call) -> Result<Reply, Errno> {
+    pub fn pread(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         let object = self.object(call.arguments[0])?;
         let position = call.arguments[3] as usize;
         let Object::Text(text) = &mut self.opened(object).object else {
@@ -206,7 +213,7 @@ impl Kernel {
         result
     }
 
-    pub fn lseek(&mut self, call: &Call) -> Result<Reply, Errno> {
+    pub fn lseek(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         let [number, offset, whence, ..] = call.arguments;
         let object = self.object(number)?;
         let Object::Text(Text { content, position }) = &mut self.opened(object).object else {
@@ -220,13 +227,13 @@ impl Kernel {
         };
         let to = from.checked_add_signed(offset as isize).ok_or(Errno(libc::EINVAL))?;
         *position = to.min(content.len());
-        Ok(Reply::Value(to as i64))
+        Ok(Outcome::Return(to as i64))
     }
 
-    pub fn ioctl(&mut self, call: &Call) -> Result<Reply, Errno> {
+    pub fn ioctl(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         let [number, request, argument, ..] = call.arguments;
-        if self.is_of_system(number) {
-            return Ok(Reply::Run);
+        if self.is_host_fd(number) {
+            return Ok(Outcome::PassThrough);
         }
         let object = self.object(number)?;
         match request as libc::Ioctl {
@@ -245,7 +252,7 @@ impl Kernel {
             // No virtual descriptor is a terminal.
             _ => return Err(Errno(libc::ENOTTY)),
         }
-        Ok(Reply::Value(0))
+        Ok(Outcome::Return(0))
     }
 
     /// Returns the number of bytes that can be read without blocking (`FIONREAD`).
@@ -253,7 +260,7 @@ impl Kernel {
         let waker = self.waker();
         match &mut self.opened(id).object {
             Object::Text(text) => text.content.len() - text.position,
-            Object::End(End { incoming: Some(incoming), .. }) => incoming.lock().bytes.len(),
+            Object::Pipe(PipeEnd { incoming: Some(incoming), .. }) => incoming.lock().bytes.len(),
             Object::Tcp(tcp) => tcp.readable(&mut Context::from_waker(&waker)),
             Object::Udp(udp) => udp.readable(),
             _ => 0,
@@ -261,33 +268,33 @@ impl Kernel {
     }
 
     /// pipe(2) and pipe2(2).
-    pub fn pipe(&mut self, call: &Call, flags: u64) -> Result<Reply, Errno> {
-        let queue = Some(Arc::new(Lock::new(Queue::default())));
-        let reader = End { incoming: queue.clone(), outgoing: None, is_socket: false };
-        let writer = End { incoming: None, outgoing: queue, is_socket: false };
-        self.open_both([Object::End(reader), Object::End(writer)], flags, call.arguments[0])
+    pub fn pipe(&mut self, call: &Syscall, flags: u64) -> Result<Outcome, Errno> {
+        let queue = Some(Arc::new(Lock::new(PipeBuffer::default())));
+        let reader = PipeEnd { incoming: queue.clone(), outgoing: None, is_socket: false };
+        let writer = PipeEnd { incoming: None, outgoing: queue, is_socket: false };
+        self.open_pair([Object::Pipe(reader), Object::Pipe(writer)], flags, call.arguments[0])
     }
 
-    pub fn eventfd(&mut self, call: &Call, flags: u64) -> Result<Reply, Errno> {
+    pub fn eventfd(&mut self, call: &Syscall, flags: u64) -> Result<Outcome, Errno> {
         let is_semaphore = flags as i32 & libc::EFD_SEMAPHORE != 0;
         let value = u64::from(call.arguments[0] as u32);
-        self.open_object(Object::Counter(Counter { value, is_semaphore, arrivals: 0 }), flags)
+        self.open_object(Object::Eventfd(Eventfd { value, is_semaphore, writes: 0 }), flags)
     }
 
-    pub fn timerfd_create(&mut self, call: &Call) -> Result<Reply, Errno> {
-        let timer = Timer { clock: call.arguments[0], ..Timer::default() };
-        self.open_object(Object::Timer(timer), call.arguments[1])
+    pub fn timerfd_create(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+        let timer = Timerfd { clock: call.arguments[0], ..Timerfd::default() };
+        self.open_object(Object::Timerfd(timer), call.arguments[1])
     }
 
-    fn timer(&mut self, number: u64) -> Result<&mut Timer, Errno> {
+    fn timer(&mut self, number: u64) -> Result<&mut Timerfd, Errno> {
         let object = self.object(number)?;
         match &mut self.opened(object).object {
-            Object::Timer(timer) => Ok(timer),
+            Object::Timerfd(timer) => Ok(timer),
             _ => Err(Errno(libc::EINVAL)),
         }
     }
 
-    pub fn timerfd_settime(&mut self, call: &Call) -> Result<Reply, Errno> {
+    pub fn timerfd_settime(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         let [number, flags, new, old, ..] = call.arguments;
         if old != 0 {
             self.write_timer(number, old)?;
@@ -296,17 +303,18 @@ impl Kernel {
         let first = self.read_time(new + 16)?;
         let clock = self.timer(number)?.clock;
         let is_absolute = flags as i32 & libc::TFD_TIMER_ABSTIME != 0;
-        let deadline = if is_absolute { self.moment(clock, first) } else { self.clock.now + first };
+        let deadline =
+            if is_absolute { self.to_env_time(clock, first) } else { self.clock.now + first };
         let timer = self.timer(number)?;
         timer.deadline = (first != 0).then_some(deadline);
         timer.interval = interval;
-        self.news = true;
-        Ok(Reply::Value(0))
+        self.needs_retry = true;
+        Ok(Outcome::Return(0))
     }
 
-    pub fn timerfd_gettime(&mut self, call: &Call) -> Result<Reply, Errno> {
+    pub fn timerfd_gettime(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         self.write_timer(call.arguments[0], call.arguments[1])?;
-        Ok(Reply::Value(0))
+        Ok(Outcome::Return(0))
     }
 
     /// Writes a timerfd's interval and remaining time as a `struct itimerspec`.
@@ -320,35 +328,35 @@ impl Kernel {
     }
 
     /// inotify_init(2). The instance never reports an event.
-    pub fn inotify_init(&mut self, call: &Call) -> Result<Reply, Errno> {
-        self.open_object(Object::Silent, call.arguments[0])
+    pub fn inotify_init(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+        self.open_object(Object::Stub, call.arguments[0])
     }
 
     /// sendfile(2).
-    pub fn sendfile(&mut self, call: &Call) -> Result<Reply, Errno> {
+    pub fn sendfile(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         let [to, from, offset, length, ..] = call.arguments;
-        if self.is_of_system(to) && self.is_of_system(from) {
-            return Ok(Reply::Run);
+        if self.is_host_fd(to) && self.is_host_fd(from) {
+            return Ok(Outcome::PassThrough);
         }
         // A null offset would require updating the file offset. On `EINVAL`, programs fall back to read and write.
-        if offset == 0 || !self.is_of_system(from) {
+        if offset == 0 || !self.is_host_fd(from) {
             return Err(Errno(libc::EINVAL));
         }
-        let [position] = self.read_numbers(offset)?;
-        let length = (length as usize).min(MOST_BYTES);
+        let [position] = self.read_words(offset)?;
+        let length = (length as usize).min(MAX_TRANSFER_BYTES);
         let bytes = files::read_open_file(self.process().id, from as i32, position, length)?;
         let object = self.object(to)?;
-        let reply = self.send(object, &bytes, 0)?;
-        if let Reply::Value(sent) = reply {
-            self.write_numbers(offset, &[position + sent as u64])?;
+        let outcome = self.send(object, &bytes, 0)?;
+        if let Outcome::Return(sent) = outcome {
+            self.write_words(offset, &[position + sent as u64])?;
         }
-        Ok(reply)
+        Ok(outcome)
     }
 }
 
-impl Timer {
+impl Timerfd {
     /// Returns the number of expirations since the last read and rearms the timer; `None` if there were none.
-    fn ends_until(&mut self, now: u64) -> Option<u64> {
+    fn take_expirations(&mut self, now: u64) -> Option<u64> {
         let deadline = self.deadline.filter(|deadline| *deadline <= now)?;
         let more = (now - deadline).checked_div(self.interval);
         self.deadline = more.map(|more| deadline + (more + 1) * self.interval);
@@ -357,28 +365,28 @@ impl Timer {
 }
 
 /// Reads up to `limit` bytes from a pipe's buffer; `None` if the read would block.
-fn take_from(queue: &mut Queue, limit: usize, peeks: bool) -> Option<Vec<u8>> {
+fn take_from(queue: &mut PipeBuffer, limit: usize, peeks: bool) -> Option<Vec<u8>> {
     if queue.bytes.is_empty() {
-        return queue.is_finished.then(Vec::new);
+        return queue.is_write_closed.then(Vec::new);
     }
     let length = limit.min(queue.bytes.len());
     if peeks {
         return Some(queue.bytes.range(..length).copied().collect());
     }
-    queue.departures += 1;
+    queue.reads += 1;
     Some(queue.bytes.drain(..length).collect())
 }
 
 /// Writes as many bytes as fit into a pipe's buffer; `None` if it is full.
-fn put_into(queue: &mut Queue, bytes: &[u8]) -> Result<Option<usize>, Errno> {
-    if queue.is_abandoned {
+fn put_into(queue: &mut PipeBuffer, bytes: &[u8]) -> Result<Option<usize>, Errno> {
+    if queue.is_read_closed {
         return Err(Errno(libc::EPIPE));
     }
-    let room = PIPE_BYTES.saturating_sub(queue.bytes.len()).min(bytes.len());
-    if room == 0 && !bytes.is_empty() {
+    let capacity = PIPE_BYTES.saturating_sub(queue.bytes.len()).min(bytes.len());
+    if capacity == 0 && !bytes.is_empty() {
         return Ok(None);
     }
-    queue.bytes.extend(&bytes[..room]);
-    queue.arrivals += 1;
-    Ok(Some(room))
+    queue.bytes.extend(&bytes[..capacity]);
+    queue.writes += 1;
+    Ok(Some(capacity))
 }

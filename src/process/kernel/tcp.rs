@@ -17,7 +17,7 @@ const IN: u32 = libc::EPOLLIN as u32;
 const OUT: u32 = libc::EPOLLOUT as u32;
 const ERROR: u32 = libc::EPOLLERR as u32;
 const HANG_UP: u32 = libc::EPOLLHUP as u32;
-const PEER_FINISHED: u32 = libc::EPOLLRDHUP as u32;
+const READ_HANG_UP: u32 = libc::EPOLLRDHUP as u32;
 
 /// The size of the receive buffer, in bytes.
 const BUFFERED: usize = 64 << 10;
@@ -44,40 +44,40 @@ pub(crate) struct Tcp {
     pub local: Option<SocketAddr>,
     pub peer: Option<SocketAddr>,
     /// True for `AF_INET6`.
-    pub is_version_six: bool,
+    pub is_ipv6: bool,
     /// `SO_RCVTIMEO`, in nanoseconds; `None` waits indefinitely.
-    pub patience: Option<u64>,
+    pub timeout: Option<u64>,
     incoming: VecDeque<u8>,
     outgoing: VecDeque<u8>,
     /// True once the peer has shut down its side.
-    has_ended: bool,
+    is_peer_closed: bool,
     /// True after shutdown(2) for writing.
-    is_shut: bool,
+    is_shut_down: bool,
     error: Option<Errno>,
     edge: u64,
 }
 
 impl Tcp {
-    pub fn new(is_version_six: bool) -> Self {
+    pub fn new(is_ipv6: bool) -> Self {
         Tcp {
             state: SocketState::New,
             number: None,
             local: None,
             peer: None,
-            is_version_six,
-            patience: None,
+            is_ipv6,
+            timeout: None,
             incoming: VecDeque::new(),
             outgoing: VecDeque::new(),
-            has_ended: false,
-            is_shut: false,
+            is_peer_closed: false,
+            is_shut_down: false,
             error: None,
             edge: 0,
         }
     }
 
     /// Creates the socket for an accepted connection.
-    pub fn accepted(stream: Stream, is_version_six: bool) -> Self {
-        Tcp { state: SocketState::Connected(stream), ..Tcp::new(is_version_six) }
+    pub fn accepted(stream: Stream, is_ipv6: bool) -> Self {
+        Tcp { state: SocketState::Connected(stream), ..Tcp::new(is_ipv6) }
     }
 
     pub fn listen(&mut self, listener: Box<dyn Listener>) {
@@ -98,7 +98,7 @@ impl Tcp {
 
     /// Returns whether the socket is connected; `None` while the attempt is in progress.
     pub fn is_connected(&mut self, context: &mut Context<'_>) -> Option<bool> {
-        self.go_on(context);
+        self.make_progress(context);
         match self.state {
             SocketState::Connecting(_) => None,
             SocketState::Connected(_) => Some(true),
@@ -115,7 +115,7 @@ impl Tcp {
         &mut self,
         context: &mut Context<'_>,
     ) -> Result<Option<(Stream, Address)>, Errno> {
-        self.go_on(context);
+        self.make_progress(context);
         match &mut self.state {
             SocketState::Listening(_, waiting) => Ok(waiting.pop_front()),
             _ => Err(Errno(libc::EINVAL)),
@@ -123,7 +123,7 @@ impl Tcp {
     }
 
     /// Makes progress without blocking: accepts connections, completes a connect, or transfers buffered bytes.
-    fn go_on(&mut self, context: &mut Context<'_>) {
+    fn make_progress(&mut self, context: &mut Context<'_>) {
         match &mut self.state {
             SocketState::New | SocketState::Broken => {}
             SocketState::Listening(listener, waiting) => {
@@ -138,7 +138,7 @@ impl Tcp {
                 self.edge += 1;
                 match result {
                     Ok(stream) => self.state = SocketState::Connected(stream),
-                    Err(error) => self.break_with(error.into()),
+                    Err(error) => self.fail(error.into()),
                 }
             }
             SocketState::Connected(stream) => {
@@ -146,17 +146,17 @@ impl Tcp {
                     stream,
                     &mut self.incoming,
                     &mut self.outgoing,
-                    &mut self.has_ended,
+                    &mut self.is_peer_closed,
                     &mut self.edge,
                     context,
                 ) {
-                    self.break_with(error.into());
+                    self.fail(error.into());
                 }
             }
         }
     }
 
-    fn break_with(&mut self, error: Errno) {
+    fn fail(&mut self, error: Errno) {
         self.error = Some(error);
         self.state = SocketState::Broken;
         self.edge += 1;
@@ -169,7 +169,7 @@ impl Tcp {
         limit: usize,
         peeks: bool,
     ) -> Result<Option<Vec<u8>>, Errno> {
-        self.go_on(context);
+        self.make_progress(context);
         let length = limit.min(self.incoming.len());
         if length > 0 {
             return Ok(Some(if peeks {
@@ -182,7 +182,7 @@ impl Tcp {
             return Err(error);
         }
         match self.state {
-            _ if self.has_ended => Ok(Some(Vec::new())),
+            _ if self.is_peer_closed => Ok(Some(Vec::new())),
             SocketState::Connected(_) => Ok(None),
             SocketState::Broken => Ok(Some(Vec::new())),
             _ => Err(Errno(libc::ENOTCONN)),
@@ -190,7 +190,7 @@ impl Tcp {
     }
 
     pub fn readable(&mut self, context: &mut Context<'_>) -> usize {
-        self.go_on(context);
+        self.make_progress(context);
         self.incoming.len()
     }
 
@@ -200,12 +200,12 @@ impl Tcp {
         context: &mut Context<'_>,
         bytes: &[u8],
     ) -> Result<Option<usize>, Errno> {
-        self.go_on(context);
+        self.make_progress(context);
         if let Some(error) = self.take_error() {
             return Err(error);
         }
         match self.state {
-            _ if self.is_shut => return Err(Errno(libc::EPIPE)),
+            _ if self.is_shut_down => return Err(Errno(libc::EPIPE)),
             SocketState::Connected(_) => {}
             SocketState::Broken => return Err(Errno(libc::EPIPE)),
             _ => return Err(Errno(libc::ENOTCONN)),
@@ -214,22 +214,22 @@ impl Tcp {
             return Ok(None);
         }
         self.outgoing.extend(bytes);
-        self.go_on(context);
+        self.make_progress(context);
         Ok(Some(bytes.len()))
     }
 
     /// Shuts down the sending side.
     pub fn shut_down(&mut self, context: &mut Context<'_>) {
-        self.go_on(context);
+        self.make_progress(context);
         if let SocketState::Connected(stream) = &mut self.state {
             // An error surfaces on the next read or write.
             let _ = Pin::new(stream).poll_shutdown(context);
         }
-        self.is_shut = true;
+        self.is_shut_down = true;
     }
 
     pub fn readiness(&mut self, context: &mut Context<'_>) -> Readiness {
-        self.go_on(context);
+        self.make_progress(context);
         let mut events = match &self.state {
             SocketState::New => OUT | HANG_UP,
             SocketState::Listening(_, waiting) if waiting.is_empty() => 0,
@@ -245,9 +245,9 @@ impl Tcp {
         if !self.incoming.is_empty() {
             events |= IN;
         }
-        if self.has_ended {
-            events |= IN | PEER_FINISHED;
-            events |= if self.is_shut { HANG_UP } else { 0 };
+        if self.is_peer_closed {
+            events |= IN | READ_HANG_UP;
+            events |= if self.is_shut_down { HANG_UP } else { 0 };
         }
         Readiness { events, edge: self.edge }
     }

@@ -10,12 +10,12 @@ use retrial_env::{Address, Env};
 use retrial_sim::{MachineOptions, World, WorldOptions};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
-use crate::{Ending, Names, Observer, Output, Program, Writer, run};
+use crate::{Hosts, Observer, Output, Program, Termination, Writer, run};
 
 /// The output of a program, and when it ended.
 #[derive(Clone, PartialEq, Debug)]
 struct Ran {
-    ending: Ending,
+    termination: Termination,
     printed: String,
     /// The digest of the simulation.
     digest: u128,
@@ -31,16 +31,16 @@ impl Observer for Printed {
         true
     }
 
-    fn printed(&self, _: Writer, _: Output, bytes: &[u8]) {
+    fn on_output(&self, _: Writer, _: Output, bytes: &[u8]) {
         self.0.lock().unwrap().extend(bytes);
     }
 
-    fn connected(&self, _: u64, _: &Address) {}
-    fn sent(&self, _: u64, _: &[u8]) {}
-    fn received(&self, _: u64, _: &[u8]) {}
-    fn disconnected(&self, _: u64) {}
+    fn on_connect(&self, _: u64, _: &Address) {}
+    fn on_send(&self, _: u64, _: &[u8]) {}
+    fn on_receive(&self, _: u64, _: &[u8]) {}
+    fn on_disconnect(&self, _: u64) {}
 
-    fn escaped(&self, how: &str) {
+    fn on_escape(&self, how: &str) {
         // A container may forbid disabling address space layout randomisation.
         if !how.contains("other addresses") {
             self.0.lock().unwrap().extend(format!("[escaped: {how}]").bytes());
@@ -71,12 +71,12 @@ async fn shout(env: Env) {
 /// Runs a program on the machine `client`, beside a server named `server`.
 #[allow(clippy::disallowed_methods, reason = "each world needs a thread of its own")]
 fn run_program(seed: u64, file: &str, arguments: &[&str]) -> Ran {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let program = Program {
         file: file.into(),
         arguments: arguments.iter().map(|one| (*one).to_owned()).collect(),
         environment: vec![("PATH".into(), "/usr/bin:/bin".into())],
-        directory: folder.path().to_owned(),
+        directory: directory.path().to_owned(),
         host: "client".into(),
         has_disk: false,
     };
@@ -86,20 +86,20 @@ fn run_program(seed: u64, file: &str, arguments: &[&str]) -> Ran {
             world.start("server", |env| Box::pin(shout(env)));
             world.add_machine("client", MachineOptions::default());
             let printed = Arc::new(Printed::default());
-            let ending = Arc::new(Mutex::new(None));
-            let names = Arc::new(Names::new(["server", "client"].map(str::to_owned)));
+            let termination = Arc::new(Mutex::new(None));
+            let names = Arc::new(Hosts::new(["server", "client"].map(str::to_owned)));
             let observer = Arc::clone(&printed);
-            let result = Arc::clone(&ending);
+            let result = Arc::clone(&termination);
             world.start("client", move |env| {
                 Box::pin(async move {
-                    let farewell = Box::pin(std::future::pending());
-                    let ended = run(&env, &program, names, observer, farewell).await;
+                    let shutdown_signal = Box::pin(std::future::pending());
+                    let ended = run(&env, &program, names, observer, shutdown_signal).await;
                     *result.lock().unwrap() = Some(ended);
                 })
             });
-            world.ended("client").await;
+            world.wait_for_exit("client").await;
             Ran {
-                ending: ending.lock().unwrap().take().unwrap(),
+                termination: termination.lock().unwrap().take().unwrap(),
                 printed: String::from_utf8_lossy(&printed.0.lock().unwrap()).into_owned(),
                 digest: world.trace().digest().0,
                 ended: world.now().as_nanos() / 1_000_000,
@@ -123,7 +123,7 @@ fn run_python(seed: u64, script: &str) -> Ran {
 #[ignore = "needs Linux 5.19 and ptrace"]
 fn a_program_sleeps_in_virtual_time() {
     let ran = run_program(1, "sleep", &["1000"]);
-    assert_eq!(ran.ending, Ending::Exited(0));
+    assert_eq!(ran.termination, Termination::Exited(0));
     assert_eq!(ran.ended, 1_000_000, "{}", ran.printed);
 }
 
@@ -133,7 +133,7 @@ fn a_shell_starts_other_programs() {
     let script = "echo \"$(date -u +%Y)\" | tr 0 o | sed s/6/six/; sleep 3 & wait; exit 3";
     let ran = run_program(1, "sh", &["-c", script]);
     assert_eq!(ran.printed, "2o2six\n");
-    assert_eq!(ran.ending, Ending::Exited(3));
+    assert_eq!(ran.termination, Termination::Exited(3));
     assert_eq!(ran.ended / 100, 30);
 }
 
@@ -188,9 +188,9 @@ with socket.create_connection(('server', 7)) as s:
 
 #[test]
 #[ignore = "needs Linux 5.19 and ptrace"]
-fn a_program_that_breaks_a_limit_ends_with_a_sentence() {
-    let failed = |script| match run_program(1, "sh", &["-c", script]).ending {
-        Ending::Failed(sentence) => sentence,
+fn a_program_that_exceeds_a_limit_fails_with_a_message() {
+    let failed = |script| match run_program(1, "sh", &["-c", script]).termination {
+        Termination::Failed(sentence) => sentence,
         other => panic!("{other:?}"),
     };
     assert!(failed("yes").contains("printed more than 16 MiB"));
@@ -200,7 +200,7 @@ fn a_program_that_breaks_a_limit_ends_with_a_sentence() {
 
 #[test]
 #[ignore = "needs Python"]
-fn processes_beyond_the_limit_are_refused() {
+fn processes_beyond_the_limit_are_rejected() {
     let ran = run_python(
         1,
         "
@@ -221,7 +221,7 @@ except BlockingIOError:
 
 #[test]
 #[ignore = "needs Python"]
-fn a_timer_of_the_system_ends_in_virtual_time() {
+fn an_interval_timer_expires_in_virtual_time() {
     let ran = run_python(
         1,
         "
@@ -238,7 +238,7 @@ signal.pause()
 
 #[test]
 #[ignore = "needs Python"]
-fn children_have_the_numbers_of_this_world_and_share_memory() {
+fn children_have_virtual_pids_and_share_memory() {
     let script = "
 import multiprocessing, os, signal, subprocess, time
 child = os.fork()
@@ -265,7 +265,7 @@ worker.join()
 
 #[test]
 #[ignore = "needs Python"]
-fn files_have_the_times_and_the_order_of_the_world() {
+fn files_have_virtual_timestamps_and_a_fixed_order() {
     let script = "
 import os, shutil, time
 def age(): return round(time.time() - os.stat('a').st_mtime)
@@ -292,7 +292,7 @@ os.rmdir('many')
 
 #[test]
 #[ignore = "needs Python"]
-fn the_shortcut_shows_nothing_of_this_computer() {
+fn the_fast_path_shows_nothing_of_the_host() {
     let script = "
 import os, time
 open('own', 'w').close()
@@ -332,22 +332,26 @@ print(time.monotonic_ns(), time.thread_time_ns())
 "
     );
     let ran = run_python(1, &script);
-    assert_eq!((&ran.ending, ran.printed.lines().count()), (&Ending::Exited(0), 51), "{ran:?}");
+    assert_eq!(
+        (&ran.termination, ran.printed.lines().count()),
+        (&Termination::Exited(0), 51),
+        "{ran:?}"
+    );
     ran
 }
 
 #[test]
 #[ignore = "needs Python"]
-fn a_quiet_call_takes_the_time_of_a_held_one() {
-    let held = beside_a_sleeper(&libc::SYS_getppid.to_string());
-    assert_eq!(beside_a_sleeper(&libc::SYS_gettid.to_string()), held);
+fn a_noop_call_costs_as_much_as_an_intercepted_one() {
+    let intercepted = beside_a_sleeper(&libc::SYS_getppid.to_string());
+    assert_eq!(beside_a_sleeper(&libc::SYS_gettid.to_string()), intercepted);
     let wake = libc::FUTEX_WAKE | libc::FUTEX_PRIVATE_FLAG;
-    assert_eq!(beside_a_sleeper(&format!("{}, word, {wake}, 1", libc::SYS_futex)), held);
+    assert_eq!(beside_a_sleeper(&format!("{}, word, {wake}, 1", libc::SYS_futex)), intercepted);
 }
 
 #[test]
 #[ignore = "needs Python"]
-fn the_shortcut_knows_each_thread_and_where_it_waits() {
+fn the_fast_path_knows_each_thread_and_where_it_waits() {
     let script = format!(
         "
 import ctypes, threading, time
@@ -391,7 +395,7 @@ print(round((time.monotonic() - start) * 1000))
 
 #[test]
 #[ignore = "needs Linux 5.19 and ptrace"]
-fn nothing_under_proc_tells_of_this_computer() {
+fn nothing_under_proc_reveals_the_host() {
     let ran = run_program(1, "cat", &["/proc/self/io", "/proc/1/stat", "/proc/self/mountinfo"]);
     assert!(ran.printed.starts_with("rchar: 0\n"), "{ran:?}");
     assert_eq!(ran.printed.matches("No such file").count(), 2, "{ran:?}");
@@ -402,7 +406,7 @@ fn nothing_under_proc_tells_of_this_computer() {
 fn a_thread_that_waits_for_a_file_lets_others_run() {
     let ran =
         run_program(1, "sh", &["-c", "(sleep 0.001; :> there) & until [ -e there ]; do :; done"]);
-    assert_eq!(ran.ending, Ending::Exited(0), "{ran:?}");
+    assert_eq!(ran.termination, Termination::Exited(0), "{ran:?}");
 }
 
 #[test]
@@ -415,7 +419,7 @@ fn a_thread_that_reads_the_clock_in_a_loop_lets_others_run() {
 
 #[test]
 #[ignore = "needs Python"]
-fn a_file_keeps_its_number_under_other_names() {
+fn a_file_keeps_its_inode_under_other_names() {
     let script = "
 import os
 open('log', 'w').close()
@@ -449,13 +453,13 @@ fn a_program_changes_the_mode_of_its_own_files_only() {
 #[ignore = "needs Linux 5.19 and ptrace"]
 fn a_wait_that_is_not_simulated_is_named() {
     let ran = run_program(1, "sh", &["-c", "mkfifo pipe; cat pipe"]);
-    let Ending::Failed(sentence) = ran.ending else { panic!("{ran:?}") };
+    let Termination::Failed(sentence) = ran.termination else { panic!("{ran:?}") };
     assert!(sentence.starts_with("it waits in the system call openat"), "{sentence}");
 }
 
 #[test]
 #[ignore = "needs Linux 5.19 and ptrace"]
-fn a_program_is_loaded_after_its_streams_were_moved_or_closed() {
+fn execve_works_after_standard_streams_were_moved_or_closed() {
     let script = "echo one >&2; /bin/echo two; /bin/echo three <&-";
     assert_eq!(run_program(1, "sh", &["-c", script]).printed, "one\ntwo\nthree\n");
 }

@@ -10,22 +10,22 @@ use crate::{
 };
 
 /// The DNS port.
-const NAMES: u16 = 53;
+const DNS_PORT: u16 = 53;
 
 #[derive(Default)]
 pub(crate) struct Udp {
     pub local: Option<SocketAddr>,
     pub peer: Option<SocketAddr>,
-    pub is_version_six: bool,
+    pub is_ipv6: bool,
     /// `SO_RCVTIMEO`, in nanoseconds; `None` waits indefinitely.
-    pub patience: Option<u64>,
+    pub timeout: Option<u64>,
     incoming: VecDeque<(Vec<u8>, SocketAddr)>,
     arrivals: u64,
 }
 
 impl Udp {
-    pub fn new(is_version_six: bool) -> Self {
-        Udp { is_version_six, ..Udp::default() }
+    pub fn new(is_ipv6: bool) -> Self {
+        Udp { is_ipv6, ..Udp::default() }
     }
 
     /// Returns the next datagram, truncated to `limit` bytes.
@@ -58,14 +58,14 @@ impl Kernel {
         bytes: &[u8],
         to: SocketAddr,
     ) -> Result<usize, Errno> {
-        let answer = self.names.answer(bytes).filter(|_| to.port() == NAMES);
-        if let Some(name) = self.names.unknown_name(bytes).filter(|_| answer.is_some()) {
-            self.observer.unreachable(&name, None);
+        let response = self.hosts.respond(bytes).filter(|_| to.port() == DNS_PORT);
+        if let Some(name) = self.hosts.unknown_name(bytes).filter(|_| response.is_some()) {
+            self.observer.on_unreachable(&name, None);
         }
-        if let (Some(answer), Object::Udp(udp)) = (answer, &mut self.opened(socket).object) {
-            udp.incoming.push_back((answer, to));
+        if let (Some(response), Object::Udp(udp)) = (response, &mut self.opened(socket).object) {
+            udp.incoming.push_back((response, to));
             udp.arrivals += 1;
-            self.news = true;
+            self.needs_retry = true;
         }
         Ok(bytes.len())
     }

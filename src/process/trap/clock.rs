@@ -5,7 +5,7 @@
 
 /// After this many consecutive reads, `clock_gettime` makes a real system call so that other threads get a turn. A Java
 /// thread whose timed wait has just been signalled spins on the clock until the signaller proceeds (`awaitNanos`).
-pub(crate) const MOST_READINGS: u64 = 100_000;
+pub(crate) const MAX_CLOCK_READS: u64 = 100_000;
 
 /// The state of a program's clocks.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -13,7 +13,7 @@ pub struct ClockPage {
     /// The monotonic clock, in nanoseconds. Each reading adds `step` before it returns.
     pub monotonic: u64,
     /// The wall clock minus the monotonic clock, in nanoseconds.
-    pub wall_ahead: u64,
+    pub wall_offset: u64,
     /// The virtual cost of one read, in nanoseconds.
     pub step: u64,
 }

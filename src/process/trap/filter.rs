@@ -4,15 +4,15 @@
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Rule {
     /// Allow the call (`SECCOMP_RET_ALLOW`).
-    Run,
+    Allow,
     /// Send it to the supervisor (`SECCOMP_RET_USER_NOTIF`).
-    Hold,
-    /// Intercept it if the argument with this index is a virtual descriptor, that is, at least [`Filter::first_kept`].
-    HoldKept(u8),
+    Intercept,
+    /// Intercept it if the argument with this index is a virtual descriptor, that is, at least [`Filter::first_virtual_fd`].
+    InterceptVirtual(u8),
     /// Intercept it if the argument with this index is a virtual descriptor or a standard stream (0, 1 or 2).
-    HoldKeptOrStandard(u8),
+    InterceptVirtualOrStdio(u8),
     /// Fail it with this error number (`SECCOMP_RET_ERRNO`).
-    Refuse(u16),
+    Errno(u16),
 }
 
 /// The rules for all system calls. A call without a rule is intercepted.
@@ -21,14 +21,14 @@ pub struct Filter {
     /// Rules by system call number.
     pub rules: Vec<(u32, Rule)>,
     /// The lowest virtual descriptor, which the supervisor emulates. `RLIMIT_NOFILE` keeps real ones below it.
-    pub first_kept: u32,
+    pub first_virtual_fd: u32,
 }
 
 /// The socket on which the child sends its seccomp listener to the parent, after the filter is installed. The program
-/// may reuse the number later; no descriptor below [`Filter::first_kept`] should be a socket.
-pub(crate) const REPORT: i32 = 3;
+/// may reuse the number later; no descriptor below [`Filter::first_virtual_fd`] should be a socket.
+pub(crate) const REPORT_FD: i32 = 3;
 
-/// The calls that the [`shortcut`](crate::shortcut) makes itself. The filter allows them if their unused sixth argument
+/// The calls that the [`fast_path`](crate::fast_path) makes itself. The filter allows them if their unused sixth argument
 /// is [`MARK`].
 #[cfg(target_arch = "x86_64")]
 pub(crate) const ON_FILES: &[i64] = &[libc::SYS_openat, libc::SYS_newfstatat, libc::SYS_fstat];
@@ -56,7 +56,7 @@ const THIS_ARCHITECTURE: u32 = 0xC000_003E;
 const THIS_ARCHITECTURE: u32 = 0xC000_00B7;
 
 const ALLOW: Instruction = returning(libc::SECCOMP_RET_ALLOW);
-const HOLD: Instruction = returning(libc::SECCOMP_RET_USER_NOTIF);
+const INTERCEPT: Instruction = returning(libc::SECCOMP_RET_USER_NOTIF);
 
 const fn returning(action: u32) -> Instruction {
     Instruction { code: RETURN, jt: 0, jf: 0, k: action }
@@ -96,37 +96,37 @@ impl Filter {
             returning(libc::SECCOMP_RET_ERRNO | libc::ENOSYS as u32),
             load(NUMBER),
         ];
-        program.extend(allow_with(libc::SYS_sendmsg, 0, REPORT as u32));
+        program.extend(allow_with(libc::SYS_sendmsg, 0, REPORT_FD as u32));
         program.extend(ON_FILES.iter().flat_map(|call| allow_with(*call, 5, MARK)));
         for (number, rule) in &self.rules {
             let body = self.body(*rule);
             program.push(jump(IS_EQUAL, *number, 0, body.len() as u8));
             program.extend(body);
         }
-        program.push(HOLD);
+        program.push(INTERCEPT);
         program
     }
 
     /// Returns the instructions for a call whose number has matched. Every path through them returns.
     fn body(&self, rule: Rule) -> Vec<Instruction> {
         match rule {
-            Rule::Run => vec![ALLOW],
-            Rule::Hold => vec![HOLD],
-            Rule::Refuse(error) => vec![returning(libc::SECCOMP_RET_ERRNO | u32::from(error))],
-            Rule::HoldKept(argument) => vec![
+            Rule::Allow => vec![ALLOW],
+            Rule::Intercept => vec![INTERCEPT],
+            Rule::Errno(error) => vec![returning(libc::SECCOMP_RET_ERRNO | u32::from(error))],
+            Rule::InterceptVirtual(argument) => vec![
                 load_descriptor(argument),
                 jump(IS_AT_LEAST, 1 << 31, 1, 0),
-                jump(IS_AT_LEAST, self.first_kept, 1, 0),
+                jump(IS_AT_LEAST, self.first_virtual_fd, 1, 0),
                 ALLOW,
-                HOLD,
+                INTERCEPT,
             ],
-            Rule::HoldKeptOrStandard(argument) => vec![
+            Rule::InterceptVirtualOrStdio(argument) => vec![
                 load_descriptor(argument),
                 jump(IS_AT_LEAST, 1 << 31, 2, 0),
-                jump(IS_AT_LEAST, self.first_kept, 2, 0),
+                jump(IS_AT_LEAST, self.first_virtual_fd, 2, 0),
                 jump(IS_AT_LEAST, 3, 0, 1),
                 ALLOW,
-                HOLD,
+                INTERCEPT,
             ],
         }
     }
@@ -168,31 +168,31 @@ mod tests {
     }
 
     #[test]
-    fn a_call_is_held_by_its_number_and_its_descriptor() {
+    fn a_call_is_intercepted_by_its_number_and_its_descriptor() {
         let rules = vec![
-            (1, Rule::Run),
-            (2, Rule::Hold),
-            (3, Rule::HoldKept(0)),
-            (4, Rule::HoldKeptOrStandard(0)),
-            (5, Rule::Refuse(38)),
+            (1, Rule::Allow),
+            (2, Rule::Intercept),
+            (3, Rule::InterceptVirtual(0)),
+            (4, Rule::InterceptVirtualOrStdio(0)),
+            (5, Rule::Errno(38)),
         ];
-        let program = Filter { rules, first_kept: 600 }.compile();
+        let program = Filter { rules, first_virtual_fd: 600 }.compile();
         let run = libc::SECCOMP_RET_ALLOW;
-        let held = libc::SECCOMP_RET_USER_NOTIF;
+        let intercepted = libc::SECCOMP_RET_USER_NOTIF;
         let cases = [
             (1, 0, run),
-            (2, 0, held),
+            (2, 0, intercepted),
             (3, 1, run),
             (3, 599, run),
-            (3, 600, held),
+            (3, 600, intercepted),
             (3, -100, run),
-            (4, 0, held),
-            (4, 2, held),
+            (4, 0, intercepted),
+            (4, 2, intercepted),
             (4, 3, run),
-            (4, 700, held),
+            (4, 700, intercepted),
             (4, -1, run),
             (5, 0, libc::SECCOMP_RET_ERRNO | 38),
-            (6, 0, held),
+            (6, 0, intercepted),
         ];
         for (number, argument, expected) in cases {
             assert_eq!(decide(&program, number, argument), expected, "call {number}({argument})");

@@ -17,7 +17,7 @@ const STACK_BYTES: usize = 256 << 10;
 const VDSO_BYTES: usize = 64 << 10;
 
 /// The values of `AT_SYSINFO_EHDR` and `AT_RANDOM` in the auxiliary vector (getauxval(3)).
-struct Auxiliary {
+struct Auxv {
     vdso: Option<u64>,
     random: Option<u64>,
 }
@@ -27,16 +27,16 @@ struct Auxiliary {
 /// which libraries derive seeds.
 pub(crate) fn prepare(process: Pid, shared: i32, random: [u8; 16]) -> io::Result<u64> {
     let before = Registers::read(process)?;
-    let auxiliary = auxiliary(process, before.stack())?;
-    if let Some(address) = auxiliary.random {
+    let auxv = auxv(process, before.stack())?;
+    if let Some(address) = auxv.random {
         memory::write(process, address, &random)?;
     }
     let protection = libc::PROT_READ | libc::PROT_WRITE | libc::PROT_EXEC;
     let length = 2 * PAGE as u64;
     let arguments = [0, length, protection as u64, libc::MAP_SHARED as u64, shared as u64, 0];
-    let pages = call(process, &before, libc::SYS_mmap, arguments)?;
+    let pages = inject_syscall(process, &before, libc::SYS_mmap, arguments)?;
     close(process, shared)?;
-    if let Some(vdso) = auxiliary.vdso {
+    if let Some(vdso) = auxv.vdso {
         replace_clocks(process, vdso, pages + PAGE as u64)?;
     }
     before.write(process)?;
@@ -46,11 +46,11 @@ pub(crate) fn prepare(process: Pid, shared: i32, random: [u8; 16]) -> io::Result
 /// Makes a stopped process close a descriptor.
 pub(crate) fn close(process: Pid, descriptor: i32) -> io::Result<()> {
     let before = Registers::read(process)?;
-    call(process, &before, libc::SYS_close, [descriptor as u64, 0, 0, 0, 0, 0])?;
+    inject_syscall(process, &before, libc::SYS_close, [descriptor as u64, 0, 0, 0, 0, 0])?;
     before.write(process)
 }
 
-fn auxiliary(process: Pid, stack: u64) -> io::Result<Auxiliary> {
+fn auxv(process: Pid, stack: u64) -> io::Result<Auxv> {
     let mut bytes = vec![0; STACK_BYTES];
     let length = memory::read(process, stack, &mut bytes)?;
     let (words, _) = bytes[..length].as_chunks::<8>();
@@ -58,7 +58,7 @@ fn auxiliary(process: Pid, stack: u64) -> io::Result<Auxiliary> {
     // The initial stack holds `argc`, `argv`, a null, `envp`, a null, and the auxiliary vector.
     let arguments = words.next().unwrap_or_default();
     let mut words = words.skip(arguments as usize + 1).skip_while(|word| *word != 0).skip(1);
-    let mut found = Auxiliary { vdso: None, random: None };
+    let mut found = Auxv { vdso: None, random: None };
     while let (Some(kind), Some(value)) = (words.next(), words.next()) {
         match kind {
             libc::AT_NULL => break,
@@ -71,7 +71,12 @@ fn auxiliary(process: Pid, stack: u64) -> io::Result<Auxiliary> {
 }
 
 /// Injects a system call into a stopped process and returns its result. The caller must restore the registers `before`.
-fn call(process: Pid, before: &Registers, number: i64, arguments: [u64; 6]) -> io::Result<u64> {
+fn inject_syscall(
+    process: Pid,
+    before: &Registers,
+    number: i64,
+    arguments: [u64; 6],
+) -> io::Result<u64> {
     let at = before.instruction();
     let mut original = [0; SYSTEM_CALL.len()];
     memory::read(process, at, &mut original)?;

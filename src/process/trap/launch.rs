@@ -26,11 +26,11 @@ use rustix::{
 
 use crate::{
     Filter, Pid,
-    filter::{Instruction, REPORT},
+    filter::{Instruction, REPORT_FD},
 };
 
 /// Disables address space layout randomisation (personality(2)).
-const SAME_ADDRESSES: libc::c_ulong = libc::ADDR_NO_RANDOMIZE as libc::c_ulong;
+const NO_ASLR: libc::c_ulong = libc::ADDR_NO_RANDOMIZE as libc::c_ulong;
 
 /// `RLIMIT_STACK`. It is fixed because the kernel derives the address space layout from it.
 const STACK_BYTES: u64 = 8 << 20;
@@ -49,7 +49,7 @@ pub struct Launch<'a> {
     /// The only directories and files that the program may write to. Enforced if the kernel has Landlock (Linux 5.13).
     pub writable: &'a [PathBuf],
     /// The limit on the size of a file, in bytes (`RLIMIT_FSIZE`).
-    pub largest_file: u64,
+    pub max_file_bytes: u64,
     /// Selects the system calls to intercept.
     pub filter: &'a Filter,
 }
@@ -60,8 +60,8 @@ pub(crate) struct Launched {
     /// The seccomp notification descriptor.
     pub listener: OwnedFd,
     /// False if address space layout randomisation could not be disabled.
-    pub has_same_addresses: bool,
-    pub handle: OwnedFd,
+    pub is_aslr_disabled: bool,
+    pub pidfd: OwnedFd,
     /// The read end of the program's stdout and stderr, held so that the pipe stays open. Writes are intercepted and
     /// never reach it.
     pub output: OwnedFd,
@@ -77,10 +77,10 @@ struct Prepared {
     output: OwnedFd,
     /// The socket on which the child sends its listener or an error.
     report: UnixStream,
-    rights: Option<OwnedFd>,
+    landlock_ruleset: Option<OwnedFd>,
     filter: Vec<Instruction>,
     open_files: u64,
-    largest_file: u64,
+    max_file_bytes: u64,
 }
 
 /// C strings with a null-terminated array of pointers to them, as execve(2) takes.
@@ -97,7 +97,7 @@ impl Pointers {
     }
 }
 
-fn text(text: &OsStr) -> io::Result<CString> {
+fn c_string(text: &OsStr) -> io::Result<CString> {
     CString::new(text.as_bytes()).map_err(io::Error::from)
 }
 
@@ -105,45 +105,44 @@ impl Launch<'_> {
     /// Starts the process. Its first intercepted call is the `execve` of the program.
     pub(crate) fn start(&self) -> io::Result<Launched> {
         let (output, program_output) = io::pipe()?;
-        let (answer, report) = UnixStream::pair()?;
-        let arguments: io::Result<_> = self.arguments.iter().map(|one| text(one)).collect();
+        let (socket, report) = UnixStream::pair()?;
+        let arguments: io::Result<_> = self.arguments.iter().map(|one| c_string(one)).collect();
         let environment = self.environment.iter().map(|(name, value)| {
             let mut pair = name.clone();
             pair.push("=");
             pair.push(value);
-            text(&pair)
+            c_string(&pair)
         });
         let prepared = Prepared {
-            program: text(self.program.as_os_str())?,
+            program: c_string(self.program.as_os_str())?,
             arguments: Pointers::new(arguments?),
             environment: Pointers::new(environment.collect::<io::Result<_>>()?),
-            directory: text(self.directory.as_os_str())?,
+            directory: c_string(self.directory.as_os_str())?,
             input: open_null()?,
             output: program_output.into(),
             report,
-            rights: rights(self.writable).map_err(io::Error::other)?,
+            landlock_ruleset: landlock_ruleset(self.writable).map_err(io::Error::other)?,
             filter: self.filter.compile(),
-            open_files: u64::from(self.filter.first_kept),
-            largest_file: self.largest_file,
+            open_files: u64::from(self.filter.first_virtual_fd),
+            max_file_bytes: self.max_file_bytes,
         };
         // SAFETY: the child calls only async-signal-safe functions, as required after `fork` in a multithreaded
         // program: system calls, on memory that was prepared beforehand.
         let process = match unsafe { libc::fork() } {
             -1 => return Err(io::Error::last_os_error()),
             // SAFETY: this is the child, and everything was prepared before.
-            0 => unsafe { prepared.become_program() },
+            0 => unsafe { prepared.exec() },
             process => process,
         };
-        let handle = handle_of(process)?;
+        let handle = open_pidfd(process)?;
         drop(prepared);
-        let (listener, has_same_addresses) =
-            take_listener(&answer).inspect_err(|_| kill(&handle))?;
-        Ok(Launched { process, listener, has_same_addresses, handle, output: output.into() })
+        let (listener, is_aslr_disabled) = take_listener(&socket).inspect_err(|_| kill(&handle))?;
+        Ok(Launched { process, listener, is_aslr_disabled, pidfd: handle, output: output.into() })
     }
 }
 
 /// Builds a Landlock ruleset that allows writes only below these paths; `None` if the kernel lacks Landlock.
-fn rights(writable: &[PathBuf]) -> Result<Option<OwnedFd>, RulesetError> {
+fn landlock_ruleset(writable: &[PathBuf]) -> Result<Option<OwnedFd>, RulesetError> {
     let writes = AccessFs::from_write(ABI::V3);
     let mut rules = Ruleset::default()
         .set_compatibility(CompatLevel::BestEffort)
@@ -169,18 +168,18 @@ impl Prepared {
     ///
     /// # Safety
     /// Must be called only in the child of a `fork`.
-    unsafe fn become_program(&self) -> ! {
+    unsafe fn exec(&self) -> ! {
         // SAFETY: all pointers are to memory of `self`, and all calls are system calls.
         unsafe {
-            let has_same_addresses = match self.set_up() {
-                Ok(has_same_addresses) => has_same_addresses,
+            let is_aslr_disabled = match self.set_up() {
+                Ok(is_aslr_disabled) => is_aslr_disabled,
                 Err(error) => {
-                    tell(self.report.as_raw_fd(), -error, None);
+                    report_to_parent(self.report.as_raw_fd(), -error, None);
                     libc::_exit(127);
                 }
             };
             // The filter allows `sendmsg` only on this descriptor.
-            libc::dup3(self.report.as_raw_fd(), REPORT, libc::O_CLOEXEC);
+            libc::dup3(self.report.as_raw_fd(), REPORT_FD, libc::O_CLOEXEC);
             let mut filter = libc::sock_fprog {
                 len: self.filter.len() as u16,
                 filter: self.filter.as_ptr().cast_mut(),
@@ -194,10 +193,10 @@ impl Prepared {
             let mode = libc::SECCOMP_SET_MODE_FILTER;
             let listener = libc::syscall(libc::SYS_seccomp, mode, flags, filter);
             if listener < 0 {
-                tell(REPORT, -*libc::__errno_location(), None);
+                report_to_parent(REPORT_FD, -*libc::__errno_location(), None);
                 libc::_exit(127);
             }
-            tell(REPORT, i32::from(has_same_addresses), Some(listener as RawFd));
+            report_to_parent(REPORT_FD, i32::from(is_aslr_disabled), Some(listener as RawFd));
             let arguments = &self.arguments.list;
             let environment = &self.environment.list;
             libc::execve(self.program.as_ptr(), arguments.as_ptr(), environment.as_ptr());
@@ -220,7 +219,7 @@ impl Prepared {
             for (resource, limit) in [
                 (libc::RLIMIT_STACK, STACK_BYTES),
                 (libc::RLIMIT_NOFILE, self.open_files),
-                (libc::RLIMIT_FSIZE, self.largest_file),
+                (libc::RLIMIT_FSIZE, self.max_file_bytes),
                 (libc::RLIMIT_CORE, 0),
             ] {
                 let limit = libc::rlimit { rlim_cur: limit, rlim_max: limit };
@@ -232,11 +231,11 @@ impl Prepared {
             libc::sigemptyset(&raw mut none);
             check(libc::sigprocmask(libc::SIG_SETMASK, &none, ptr::null_mut()))?;
             check(libc::prctl(libc::PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0))?;
-            if let Some(rights) = &self.rights {
+            if let Some(landlock_ruleset) = &self.landlock_ruleset {
                 let call = libc::SYS_landlock_restrict_self;
-                check(libc::syscall(call, rights.as_raw_fd(), 0) as libc::c_int)?;
+                check(libc::syscall(call, landlock_ruleset.as_raw_fd(), 0) as libc::c_int)?;
             }
-            Ok(libc::personality(SAME_ADDRESSES) != -1)
+            Ok(libc::personality(NO_ASLR) != -1)
         }
     }
 }
@@ -245,7 +244,7 @@ impl Prepared {
 ///
 /// # Safety
 /// Both descriptors must be open.
-unsafe fn tell(report: RawFd, number: i32, descriptor: Option<RawFd>) {
+unsafe fn report_to_parent(report: RawFd, number: i32, descriptor: Option<RawFd>) {
     // SAFETY: the caller guarantees that both are open.
     let (report, descriptor) = unsafe {
         (
@@ -268,12 +267,12 @@ pub(crate) fn open_null() -> io::Result<OwnedFd> {
 }
 
 /// Receives the child's seccomp listener, and whether address space layout randomisation is disabled.
-fn take_listener(answer: &UnixStream) -> io::Result<(OwnedFd, bool)> {
+fn take_listener(socket: &UnixStream) -> io::Result<(OwnedFd, bool)> {
     let mut number = [0; 4];
     let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(1))];
     let mut control = RecvAncillaryBuffer::new(&mut space);
     let flags = RecvFlags::CMSG_CLOEXEC;
-    let received = recvmsg(answer, &mut [io::IoSliceMut::new(&mut number)], &mut control, flags)?;
+    let received = recvmsg(socket, &mut [io::IoSliceMut::new(&mut number)], &mut control, flags)?;
     let number = i32::from_ne_bytes(number);
     if received.bytes != 4 {
         return Err(io::Error::other("the child exited before it could execute the program"));
@@ -295,7 +294,7 @@ fn take_listener(answer: &UnixStream) -> io::Result<(OwnedFd, bool)> {
 }
 
 /// Opens a pidfd, which refers to the process even if its pid is reused (pidfd_open(2)).
-pub(crate) fn handle_of(process: Pid) -> io::Result<OwnedFd> {
+pub(crate) fn open_pidfd(process: Pid) -> io::Result<OwnedFd> {
     let process = rustix::process::Pid::from_raw(process);
     let process = process.ok_or_else(|| io::Error::other("0 is not a valid pid"))?;
     Ok(pidfd_open(process, PidfdFlags::empty())?)

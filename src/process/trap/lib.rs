@@ -17,35 +17,35 @@
 //! | `supervisor` | receives intercepted calls and responds to them |
 //! | `launch` | fork, resource limits, Landlock and exec |
 //! | `filter` | compiles the seccomp BPF filter |
-//! | `changed` | runs a call with different arguments, using ptrace(2) |
+//! | `restart` | runs a call with different arguments, using ptrace(2) |
 //! | `image` | patches a process after `execve` |
 //! | `clock` | the replacements for the vDSO's functions |
-//! | `shortcut`, `quiet` | the fast path, and its conditions for calls without side effects |
+//! | `fast_path`, `noop` | the fast path, and its conditions for calls without side effects |
 //! | `pages` | the memory shared with the program |
 //! | `memory`, `registers` | access to a program's memory and registers |
 
 #![cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
 
-mod changed;
 mod clock;
+mod fast_path;
 mod filter;
 mod image;
 mod launch;
 mod memory;
+mod noop;
 mod pages;
-mod quiet;
 mod registers;
-mod shortcut;
+mod restart;
 mod supervisor;
 #[cfg(test)]
 mod tests;
 
 pub use clock::ClockPage;
+pub use fast_path::ExternalFiles;
 pub use filter::{Filter, Rule};
 pub use launch::Launch;
-pub use quiet::{Quiet, QuietCalls};
-pub use shortcut::Foreign;
-pub use supervisor::{Call, Exit, Happening, Supervisor};
+pub use noop::{NoopCalls, NoopConditions};
+pub use supervisor::{ExitStatus, Notification, Supervisor, Syscall};
 
 /// A process or thread id of the host kernel.
 pub type Pid = i32;

@@ -18,35 +18,35 @@ pub(crate) const PAGE: usize = 4096;
 
 /// The 64-bit slots at the start of the data page. The assembly code depends on their order.
 #[derive(Clone, Copy)]
-pub(crate) enum Number {
+pub(crate) enum Slot {
     Monotonic,
-    WallAhead,
+    WallOffset,
     Step,
     /// The monotonic time after which `clock_gettime` makes a real system call.
     ReadsUntil,
     FreeCalls,
     Process,
-    ForeignBefore,
-    QuietUntil,
+    ExternalBefore,
+    NoopUntil,
     CallTime,
     Thread,
     FreeCallsOfTurn,
-    QuietCalls,
-    QuietEnded,
+    NoopCalls,
+    NoopEnded,
     /// The number of futex addresses that follow.
     Awaited,
 }
 
 /// The capacity of the list of futex addresses.
-pub(crate) const AWAITED: usize = 128;
+pub(crate) const MAX_AWAITED: usize = 128;
 
 /// The number of slots in the data page.
-pub(crate) const NUMBERS: usize = Number::Awaited as usize + 1 + AWAITED;
+pub(crate) const SLOTS: usize = Slot::Awaited as usize + 1 + MAX_AWAITED;
 
 #[derive(Debug)]
 pub(crate) struct Pages {
     memory: File,
-    numbers: NonNull<[AtomicU64; NUMBERS]>,
+    slots: NonNull<[AtomicU64; SLOTS]>,
 }
 
 // SAFETY: the slots are atomic, so any thread may access them.
@@ -65,8 +65,8 @@ impl Pages {
             libc::mmap(nowhere, PAGE, protection, libc::MAP_SHARED, memory.as_raw_fd(), 0)
         };
         let first = NonNull::new(first).filter(|_| first != libc::MAP_FAILED);
-        let numbers = first.ok_or_else(io::Error::last_os_error)?.cast();
-        Ok(Pages { memory, numbers })
+        let slots = first.ok_or_else(io::Error::last_os_error)?.cast();
+        Ok(Pages { memory, slots })
     }
 
     pub fn memory(&self) -> BorrowedFd<'_> {
@@ -78,23 +78,23 @@ impl Pages {
         self.memory.write_all_at(bytes, offset as u64)
     }
 
-    fn numbers(&self) -> &[AtomicU64; NUMBERS] {
+    fn slots(&self) -> &[AtomicU64; SLOTS] {
         // SAFETY: the page stays mapped while `self` lives, and starts with these slots.
-        unsafe { self.numbers.as_ref() }
+        unsafe { self.slots.as_ref() }
     }
 
-    pub fn get(&self, number: Number) -> u64 {
-        self.numbers()[number as usize].load(Ordering::Relaxed)
+    pub fn get(&self, slot: Slot) -> u64 {
+        self.slots()[slot as usize].load(Ordering::Relaxed)
     }
 
-    pub fn set(&self, number: Number, value: u64) {
-        self.numbers()[number as usize].store(value, Ordering::Relaxed);
+    pub fn set(&self, slot: Slot, value: u64) {
+        self.slots()[slot as usize].store(value, Ordering::Relaxed);
     }
 
-    /// Sets [`Number::Awaited`] and the addresses after it.
+    /// Sets [`Slot::Awaited`] and the addresses after it.
     pub fn set_awaited(&self, addresses: &[u64]) {
-        self.set(Number::Awaited, addresses.len() as u64);
-        let places = &self.numbers()[Number::Awaited as usize + 1..][..addresses.len()];
+        self.set(Slot::Awaited, addresses.len() as u64);
+        let places = &self.slots()[Slot::Awaited as usize + 1..][..addresses.len()];
         for (place, address) in places.iter().zip(addresses) {
             place.store(*address, Ordering::Relaxed);
         }
@@ -104,6 +104,6 @@ impl Pages {
 impl Drop for Pages {
     fn drop(&mut self) {
         // SAFETY: no reference into the page is left.
-        unsafe { libc::munmap(self.numbers.as_ptr().cast(), PAGE) };
+        unsafe { libc::munmap(self.slots.as_ptr().cast(), PAGE) };
     }
 }

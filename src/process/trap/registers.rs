@@ -17,7 +17,7 @@ pub(crate) fn ptrace(
 }
 
 /// `NT_PRSTATUS`: the general registers.
-const GENERAL: usize = 1;
+const NT_PRSTATUS: usize = 1;
 
 /// The machine code of the system call instruction.
 #[cfg(target_arch = "x86_64")]
@@ -36,7 +36,7 @@ impl Registers {
             iov_base: registers.as_mut_ptr().cast(),
             iov_len: size_of::<libc::user_regs_struct>(),
         };
-        ptrace(libc::PTRACE_GETREGSET, thread, GENERAL, &raw mut vector as usize)?;
+        ptrace(libc::PTRACE_GETREGSET, thread, NT_PRSTATUS, &raw mut vector as usize)?;
         // SAFETY: the kernel has filled it, and any bytes are valid numbers.
         Ok(Registers(unsafe { registers.assume_init() }))
     }
@@ -47,7 +47,7 @@ impl Registers {
             iov_base: (&raw mut copy).cast(),
             iov_len: size_of::<libc::user_regs_struct>(),
         };
-        ptrace(libc::PTRACE_SETREGSET, thread, GENERAL, &raw mut vector as usize)
+        ptrace(libc::PTRACE_SETREGSET, thread, NT_PRSTATUS, &raw mut vector as usize)
     }
 }
 

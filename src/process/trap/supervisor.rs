@@ -9,17 +9,18 @@ use std::{
 };
 
 use crate::{
-    ClockPage, Launch, Pid, Quiet, QuietCalls, clock, image,
-    launch::{Launched, handle_of, kill, open_null},
+    ClockPage, Launch, NoopCalls, NoopConditions, Pid, clock,
+    fast_path::{CallSite, ExternalFiles, FastPaths},
+    image,
+    launch::{Launched, kill, open_null, open_pidfd},
     memory,
-    pages::{Number, PAGE, Pages},
+    pages::{PAGE, Pages, Slot},
     registers::ptrace,
-    shortcut::{Foreign, Shortcuts, Site},
 };
 
 /// An intercepted system call. Its thread is suspended until the supervisor responds.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Call {
+pub struct Syscall {
     /// The calling thread.
     pub thread: Pid,
     /// The system call number, which depends on the architecture.
@@ -27,22 +28,22 @@ pub struct Call {
     /// The raw arguments.
     pub arguments: [u64; 6],
     /// The address after the system call instruction.
-    behind: u64,
+    return_address: u64,
     id: u64,
 }
 
 /// An event in a supervised program.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Happening {
+pub enum Notification {
     /// A thread has made an intercepted call.
-    Called(Call),
+    Syscall(Syscall),
     /// A process has exited.
-    Ended(Pid),
+    Exited(Pid),
 }
 
 /// How the initial process terminated.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Exit {
+pub enum ExitStatus {
     /// It exited with this code.
     Code(i32),
     /// It was killed by this signal.
@@ -56,42 +57,43 @@ pub enum Exit {
 pub struct Supervisor {
     first: Pid,
     listener: OwnedFd,
-    has_same_addresses: bool,
+    is_aslr_disabled: bool,
     processes: BTreeMap<Pid, OwnedFd>,
     /// Calls that arrived while waiting for a specific thread.
-    early: VecDeque<Call>,
+    queued: VecDeque<Syscall>,
     /// Signals that ptrace suppressed while a call was being restarted, and that must be resent.
-    pub(crate) late_signals: Vec<(Pid, i32)>,
+    pub(crate) deferred_signals: Vec<(Pid, i32)>,
     has_reaped: bool,
     /// The highest real descriptor, through which the shared pages are passed across `execve`.
     spare: i32,
     pages: Pages,
-    shortcuts: Shortcuts,
+    fast_paths: FastPaths,
     _output: OwnedFd,
 }
 
 impl Supervisor {
-    /// Starts a program. Its first intercepted call is its own `execve`; see [`Supervisor::load`].
+    /// Starts a program. Its first intercepted call is its own `execve`; see [`Supervisor::execve`].
     ///
     /// # Errors
     /// Fails on kernels before Linux 5.19, or if a container forbids seccomp notifications.
     pub fn start(launch: &Launch) -> io::Result<Self> {
         let pages = Pages::new()?;
         pages.write(PAGE, clock::code())?;
-        let Launched { process, listener, has_same_addresses, handle, output } = launch.start()?;
+        let Launched { process, listener, is_aslr_disabled, pidfd: handle, output } =
+            launch.start()?;
         let processes = BTreeMap::from([(process, handle)]);
-        wake_here(&listener);
+        enable_sync_wake_up(&listener);
         Ok(Supervisor {
             first: process,
             listener,
-            has_same_addresses,
+            is_aslr_disabled,
             processes,
-            early: VecDeque::new(),
-            late_signals: Vec::new(),
+            queued: VecDeque::new(),
+            deferred_signals: Vec::new(),
             has_reaped: false,
-            spare: launch.filter.first_kept as i32 - 1,
+            spare: launch.filter.first_virtual_fd as i32 - 1,
             pages,
-            shortcuts: Shortcuts::default(),
+            fast_paths: FastPaths::default(),
             _output: output,
         })
     }
@@ -102,17 +104,17 @@ impl Supervisor {
     }
 
     /// False if address space layout randomisation could not be disabled.
-    pub fn has_same_addresses(&self) -> bool {
-        self.has_same_addresses
+    pub fn is_aslr_disabled(&self) -> bool {
+        self.is_aslr_disabled
     }
 
     /// Waits for the next intercepted call or process exit. Returns `None` after `patience` of real time.
-    pub fn next(&mut self, patience: Duration) -> io::Result<Option<Happening>> {
-        if let Some(call) = self.early.pop_front() {
-            return Ok(Some(Happening::Called(call)));
+    pub fn next(&mut self, patience: Duration) -> io::Result<Option<Notification>> {
+        if let Some(call) = self.queued.pop_front() {
+            return Ok(Some(Notification::Syscall(call)));
         }
-        let mut watched = vec![polled(&self.listener)];
-        watched.extend(self.processes.values().map(polled));
+        let mut watched = vec![pollfd(&self.listener)];
+        watched.extend(self.processes.values().map(pollfd));
         loop {
             let timeout = i32::try_from(patience.as_millis()).unwrap_or(i32::MAX);
             // SAFETY: the kernel changes only the elements of a live vector.
@@ -129,7 +131,7 @@ impl Supervisor {
             }
             if watched[0].revents & libc::POLLIN != 0 {
                 if let Some(call) = self.receive()? {
-                    return Ok(Some(Happening::Called(call)));
+                    return Ok(Some(Notification::Syscall(call)));
                 }
                 continue;
             }
@@ -143,37 +145,38 @@ impl Supervisor {
                 if process != self.first {
                     self.processes.remove(&process);
                 }
-                self.shortcuts.ended(process);
-                return Ok(Some(Happening::Ended(process)));
+                self.fast_paths.on_exit(process);
+                return Ok(Some(Notification::Exited(process)));
             }
         }
     }
 
     /// Waits for the imminent call of one thread, and queues those of others.
-    pub(crate) fn receive_from(&mut self, thread: Pid) -> io::Result<Call> {
+    pub(crate) fn receive_from(&mut self, thread: Pid) -> io::Result<Syscall> {
         loop {
             match self.receive()? {
                 Some(call) if call.thread == thread => return Ok(call),
-                Some(call) => self.early.push_back(call),
+                Some(call) => self.queued.push_back(call),
                 None => {}
             }
         }
     }
 
     /// Receives a call; `None` if its thread was killed meanwhile.
-    fn receive(&self) -> io::Result<Option<Call>> {
+    fn receive(&self) -> io::Result<Option<Syscall>> {
         // SAFETY: all fields are integers, and the kernel requires the struct to be zeroed.
-        let mut held: libc::seccomp_notif = unsafe { std::mem::zeroed() };
+        let mut notification: libc::seccomp_notif = unsafe { std::mem::zeroed() };
         let request = libc::SECCOMP_IOCTL_NOTIF_RECV;
         // SAFETY: the pointer is to a live struct of the type that this ioctl writes.
-        let result = unsafe { libc::ioctl(self.listener.as_raw_fd(), request, &raw mut held) };
+        let result =
+            unsafe { libc::ioctl(self.listener.as_raw_fd(), request, &raw mut notification) };
         if result == 0 {
-            return Ok(Some(Call {
-                thread: held.pid as Pid,
-                number: held.data.nr as u32,
-                arguments: held.data.args,
-                behind: held.data.instruction_pointer,
-                id: held.id,
+            return Ok(Some(Syscall {
+                thread: notification.pid as Pid,
+                number: notification.data.nr as u32,
+                arguments: notification.data.args,
+                return_address: notification.data.instruction_pointer,
+                id: notification.id,
             }));
         }
         let error = io::Error::last_os_error();
@@ -184,19 +187,19 @@ impl Supervisor {
     }
 
     /// Completes a call with a result or a negated error number. Does nothing if its thread has died.
-    pub fn answer(&self, call: &Call, result: i64) -> io::Result<()> {
+    pub fn complete(&self, call: &Syscall, result: i64) -> io::Result<()> {
         let is_error = (-4095..0).contains(&result);
         let (value, error) = if is_error { (0, result as i32) } else { (result, 0) };
         self.respond(call, libc::seccomp_notif_resp { id: call.id, val: value, error, flags: 0 })
     }
 
     /// Passes a call through to the kernel (`SECCOMP_USER_NOTIF_FLAG_CONTINUE`).
-    pub fn let_run(&self, call: &Call) -> io::Result<()> {
+    pub fn pass_through(&self, call: &Syscall) -> io::Result<()> {
         let flags = libc::SECCOMP_USER_NOTIF_FLAG_CONTINUE as u32;
         self.respond(call, libc::seccomp_notif_resp { id: call.id, val: 0, error: 0, flags })
     }
 
-    fn respond(&self, call: &Call, mut response: libc::seccomp_notif_resp) -> io::Result<()> {
+    fn respond(&self, call: &Syscall, mut response: libc::seccomp_notif_resp) -> io::Result<()> {
         let request = libc::SECCOMP_IOCTL_NOTIF_SEND;
         // SAFETY: the pointer is to a live struct of the type that this ioctl reads.
         let result = unsafe { libc::ioctl(self.listener.as_raw_fd(), request, &raw mut response) };
@@ -212,13 +215,13 @@ impl Supervisor {
 
     /// Passes an `execve` through and prepares the new image: its clocks follow [`Self::set_clock`], and `random`
     /// becomes its `AT_RANDOM` bytes. Returns false if the call failed, in which case the old program continues.
-    pub fn load(&mut self, call: &Call, process: Pid, random: [u8; 16]) -> io::Result<bool> {
-        self.give(call, self.pages.memory(), self.spare)?;
+    pub fn execve(&mut self, call: &Syscall, process: Pid, random: [u8; 16]) -> io::Result<bool> {
+        self.add_fd(call, self.pages.memory(), self.spare)?;
         let options = libc::PTRACE_O_TRACEEXEC as usize;
         ptrace(libc::PTRACE_SEIZE, call.thread, 0, options)?;
         // Stop the thread after the call, even if it fails.
         ptrace(libc::PTRACE_INTERRUPT, call.thread, 0, 0)?;
-        self.let_run(call)?;
+        self.pass_through(call)?;
         let status = image::wait_for_stop(call.thread)?;
         if status >> 16 != libc::PTRACE_EVENT_EXEC {
             image::close(call.thread, self.spare)?;
@@ -231,19 +234,19 @@ impl Supervisor {
         ptrace(libc::PTRACE_CONT, process, 0, 0)?;
         image::wait_for_stop(process)?;
         let pages = image::prepare(process, self.spare, random)?;
-        self.shortcuts.loaded(process, pages);
+        self.fast_paths.on_exec(process, pages);
         image::detach(process)?;
         Ok(true)
     }
 
     /// Occupies a descriptor number in the caller with `/dev/null`, so that the kernel does not allocate a number that
     /// the supervisor emulates.
-    pub fn reserve(&self, call: &Call, number: i32) -> io::Result<()> {
-        self.give(call, open_null()?.as_fd(), number)
+    pub fn reserve(&self, call: &Syscall, number: i32) -> io::Result<()> {
+        self.add_fd(call, open_null()?.as_fd(), number)
     }
 
     /// Installs a descriptor in the caller under this number, without close-on-exec.
-    fn give(&self, call: &Call, descriptor: BorrowedFd, number: i32) -> io::Result<()> {
+    fn add_fd(&self, call: &Syscall, descriptor: BorrowedFd, number: i32) -> io::Result<()> {
         let mut given = libc::seccomp_notif_addfd {
             id: call.id,
             flags: libc::SECCOMP_ADDFD_FLAG_SETFD as u32,
@@ -259,12 +262,12 @@ impl Supervisor {
 
     /// Starts watching a descendant process, so that [`Self::next`] reports its exit.
     pub fn watch(&mut self, process: Pid) -> io::Result<()> {
-        self.processes.insert(process, handle_of(process)?);
+        self.processes.insert(process, open_pidfd(process)?);
         Ok(())
     }
 
     /// Reaps the initial process and returns its exit status; `None` if it is still running.
-    pub fn exit(&mut self) -> io::Result<Option<Exit>> {
+    pub fn try_wait(&mut self) -> io::Result<Option<ExitStatus>> {
         let mut status = 0;
         // SAFETY: the kernel writes the status into a live variable.
         let waited = unsafe { libc::waitpid(self.first, &raw mut status, libc::WNOHANG) };
@@ -275,9 +278,9 @@ impl Supervisor {
                 self.has_reaped = true;
                 self.processes.remove(&self.first);
                 Ok(Some(if libc::WIFSIGNALED(status) {
-                    Exit::Signal(libc::WTERMSIG(status))
+                    ExitStatus::Signal(libc::WTERMSIG(status))
                 } else {
-                    Exit::Code(libc::WEXITSTATUS(status))
+                    ExitStatus::Code(libc::WEXITSTATUS(status))
                 }))
             }
         }
@@ -310,55 +313,59 @@ impl Supervisor {
 
     /// Returns the program's monotonic time in nanoseconds, including the cost of its clock reads.
     pub fn clock(&self) -> u64 {
-        self.pages.get(Number::Monotonic)
+        self.pages.get(Slot::Monotonic)
     }
 
     /// Sets the clocks of all processes.
     pub fn set_clock(&self, clock: ClockPage) {
-        self.pages.set(Number::Monotonic, clock.monotonic);
-        self.pages.set(Number::WallAhead, clock.wall_ahead);
-        self.pages.set(Number::Step, clock.step);
-        self.pages.set(Number::ReadsUntil, clock.monotonic + clock::MOST_READINGS * clock.step);
+        self.pages.set(Slot::Monotonic, clock.monotonic);
+        self.pages.set(Slot::WallOffset, clock.wall_offset);
+        self.pages.set(Slot::Step, clock.step);
+        self.pages.set(Slot::ReadsUntil, clock.monotonic + clock::MAX_CLOCK_READS * clock.step);
     }
 
-    /// Installs the fast path and defines the files that it may handle. Must precede [`Self::shorten`].
-    pub fn set_foreign(&self, foreign: &Foreign) -> io::Result<()> {
-        Shortcuts::install(&self.pages, foreign)
+    /// Installs the fast path and defines the files that it may handle. Must precede [`Self::patch_call_site`].
+    pub fn set_external(&self, external: &ExternalFiles) -> io::Result<()> {
+        FastPaths::install(&self.pages, external)
     }
 
     /// Patches the site of this call to use the fast path, if possible. No thread of the process may be running.
-    pub fn shorten(&mut self, process: Pid, call: &Call) {
-        self.shortcuts.add(&self.pages, process, Site { behind: call.behind, number: call.number });
+    pub fn patch_call_site(&mut self, process: Pid, call: &Syscall) {
+        self.fast_paths.patch(
+            &self.pages,
+            process,
+            CallSite { return_address: call.return_address, number: call.number },
+        );
     }
 
     /// Returns the remaining budget of free calls, which take no virtual time. The fast path uses one for each call
     /// that it handles, but never the last.
     pub fn free_calls(&self) -> u64 {
-        self.pages.get(Number::FreeCalls)
+        self.pages.get(Slot::FreeCalls)
     }
 
     /// Sets the budget of free calls. It must be 0 while more than one thread is running.
     pub fn set_free_calls(&self, calls: u64) {
-        self.pages.set(Number::FreeCalls, calls);
+        self.pages.set(Slot::FreeCalls, calls);
     }
 
     /// Sets the fast path's result for `getpid`.
-    pub fn set_process_number(&self, number: i32) {
-        self.pages.set(Number::Process, number as u64);
+    pub fn set_pid(&self, number: i32) {
+        self.pages.set(Slot::Process, number as u64);
     }
 
     /// Lets the fast path handle the next thread's no-op calls while it has free calls left. `None` disables that.
-    pub fn set_quiet(&self, terms: Option<Quiet>) {
-        Quiet::write(terms, &self.pages);
+    pub fn set_noop(&self, conditions: Option<NoopConditions>) {
+        NoopConditions::write(conditions, &self.pages);
     }
 
     /// Returns the no-op calls that the fast path has handled since this was last called.
-    pub fn take_quiet_calls(&self) -> Option<QuietCalls> {
-        QuietCalls::take(&self.pages)
+    pub fn take_noop_calls(&self) -> Option<NoopCalls> {
+        NoopCalls::take(&self.pages)
     }
 
     /// Spins until an exiting thread is gone, which is when the kernel zeroes its `clear_child_tid` word at `address`.
-    pub fn wait_for_departure(&self, process: Pid, address: u64) {
+    pub fn wait_for_thread_exit(&self, process: Pid, address: u64) {
         let mut number = [1; 4];
         while memory::read(process, address, &mut number).is_ok() && number != [0; 4] {
             thread::yield_now();
@@ -367,16 +374,16 @@ impl Supervisor {
 }
 
 /// `SECCOMP_USER_NOTIF_FD_SYNC_WAKE_UP`: program and supervisor alternate, so each wakes the other on its own CPU.
-const WAKE_HERE: libc::c_ulong = 1;
+const SYNC_WAKE_UP: libc::c_ulong = 1;
 
 /// Requests cheaper context switches. Kernels before 6.6 reject the flag, which is harmless.
-fn wake_here(listener: &OwnedFd) {
+fn enable_sync_wake_up(listener: &OwnedFd) {
     let request = libc::SECCOMP_IOCTL_NOTIF_SET_FLAGS;
     // SAFETY: the argument is an integer.
-    unsafe { libc::ioctl(listener.as_raw_fd(), request, WAKE_HERE) };
+    unsafe { libc::ioctl(listener.as_raw_fd(), request, SYNC_WAKE_UP) };
 }
 
-fn polled(descriptor: &OwnedFd) -> libc::pollfd {
+fn pollfd(descriptor: &OwnedFd) -> libc::pollfd {
     libc::pollfd { fd: descriptor.as_raw_fd(), events: libc::POLLIN, revents: 0 }
 }
 

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use rand::Rng;
 
 use super::file::FileState;
-use crate::chance::Chance;
+use crate::probability::Probability;
 
 pub(super) struct FileNode {
     pub id: u64,
@@ -69,7 +69,7 @@ impl Directory {
 }
 
 /// An update of one directory entry; `node` is `None` if the entry is removed.
-struct Setting {
+struct EntryUpdate {
     directory: Arc<Directory>,
     name: Arc<str>,
     node: Option<Node>,
@@ -77,7 +77,7 @@ struct Setting {
 
 struct Change {
     number: u64,
-    settings: Vec<Setting>,
+    updates: Vec<EntryUpdate>,
     /// The id of the file or directory that was created, renamed or removed.
     subject: u64,
 }
@@ -89,19 +89,19 @@ pub(super) struct Tree {
 }
 
 /// A resolved path: the parent directory and the final component.
-pub(super) struct Place<'p> {
+pub(super) struct Location<'p> {
     pub directory: Arc<Directory>,
     pub name: &'p str,
 }
 
-impl Place<'_> {
+impl Location<'_> {
     /// Looks up the entry. Fails with `NotFound` if there is none.
     pub(crate) fn node(&self) -> io::Result<Node> {
         self.directory.get(self.name).ok_or(ErrorKind::NotFound.into())
     }
 
-    fn set(self, node: Option<Node>) -> Setting {
-        Setting { directory: self.directory, name: self.name.into(), node }
+    fn set(self, node: Option<Node>) -> EntryUpdate {
+        EntryUpdate { directory: self.directory, name: self.name.into(), node }
     }
 }
 
@@ -120,50 +120,54 @@ impl Tree {
                 Some(Node::Directory(next)) => next,
                 // An invalid component never exists, so the path needs validating only when a lookup fails.
                 Some(Node::File(_)) => {
-                    return Err(check(path).err().unwrap_or(error(ErrorKind::NotADirectory, path)));
+                    return Err(validate_path(path)
+                        .err()
+                        .unwrap_or(error(ErrorKind::NotADirectory, path)));
                 }
-                None => return Err(check(path).err().unwrap_or(ErrorKind::NotFound.into())),
+                None => {
+                    return Err(validate_path(path).err().unwrap_or(ErrorKind::NotFound.into()));
+                }
             };
         }
         Ok(directory)
     }
 
     /// Resolves `path`. Its parent directory must exist.
-    pub(crate) fn place<'p>(&self, path: &'p str) -> io::Result<Place<'p>> {
+    pub(crate) fn locate<'p>(&self, path: &'p str) -> io::Result<Location<'p>> {
         let (parent, name) = path.rsplit_once('/').unwrap_or(("", path));
         if path.starts_with('/') || !is_name(name) {
             return Err(error(ErrorKind::InvalidInput, path));
         }
-        Ok(Place { directory: self.directory(parent)?, name })
+        Ok(Location { directory: self.directory(parent)?, name })
     }
 
     pub(crate) fn node(&self, path: &str) -> io::Result<Node> {
         if path.is_empty() {
             return Ok(Node::Directory(self.root.clone()));
         }
-        self.place(path)?.node()
+        self.locate(path)?.node()
     }
 
-    /// Adds a new node at `place`.
-    pub(crate) fn create(&mut self, place: Place<'_>, node: Node) {
-        self.change(node.id(), vec![place.set(Some(node))]);
+    /// Adds a new node at `location`.
+    pub(crate) fn create(&mut self, location: Location<'_>, node: Node) {
+        self.change(node.id(), vec![location.set(Some(node))]);
     }
 
-    pub(crate) fn remove(&mut self, place: Place<'_>, node: &Node) {
-        self.change(node.id(), vec![place.set(None)]);
+    pub(crate) fn remove(&mut self, location: Location<'_>, node: &Node) {
+        self.change(node.id(), vec![location.set(None)]);
     }
 
-    pub(crate) fn rename(&mut self, from: Place<'_>, to: Place<'_>, node: Node) {
+    pub(crate) fn rename(&mut self, from: Location<'_>, to: Location<'_>, node: Node) {
         self.change(node.id(), vec![from.set(None), to.set(Some(node))]);
     }
 
-    fn change(&mut self, subject: u64, settings: Vec<Setting>) {
-        for setting in &settings {
-            let cached = &mut setting.directory.entries.lock().cached;
-            set(cached, setting);
+    fn change(&mut self, subject: u64, updates: Vec<EntryUpdate>) {
+        for update in &updates {
+            let cached = &mut update.directory.entries.lock().cached;
+            set(cached, update);
         }
         self.changes += 1;
-        self.pending.push(Change { number: self.changes, settings, subject });
+        self.pending.push(Change { number: self.changes, updates, subject });
     }
 
     /// Returns the sequence number of the latest change. A sync that starts now covers changes up to this one.
@@ -182,10 +186,10 @@ impl Tree {
     }
 
     /// Applies a power loss. Returns how many unsynced changes survived.
-    pub(crate) fn lose_power(&mut self, rng: &mut impl Rng, survival: Chance) -> u64 {
-        let survivors = self.commit(|_| survival.hits(rng));
+    pub(crate) fn lose_power(&mut self, rng: &mut impl Rng, survival: Probability) -> u64 {
+        let survivors = self.commit(|_| survival.sample(rng));
         self.pending.clear();
-        forget_unsynced(&self.root);
+        discard_unsynced(&self.root);
         survivors
     }
 
@@ -196,11 +200,11 @@ impl Tree {
         let mut subjects = BTreeSet::new();
         let mut kept: Vec<bool> = Vec::with_capacity(self.pending.len());
         for change in self.pending.iter().rev() {
-            let builds = subjects.contains(&change.subject)
-                || change.settings.iter().any(|setting| names.contains(&setting.key()));
-            let keep = wanted(change) || builds;
+            let is_dependency = subjects.contains(&change.subject)
+                || change.updates.iter().any(|update| names.contains(&update.key()));
+            let keep = wanted(change) || is_dependency;
             if keep {
-                names.extend(change.settings.iter().map(Setting::key));
+                names.extend(change.updates.iter().map(EntryUpdate::key));
                 subjects.insert(change.subject);
             }
             kept.push(keep);
@@ -208,8 +212,8 @@ impl Tree {
         let count = kept.iter().filter(|keep| **keep).count();
         self.pending.retain(|change| {
             let keep = kept.pop() == Some(true);
-            for setting in change.settings.iter().filter(|_| keep) {
-                set(&mut setting.directory.entries.lock().durable, setting);
+            for update in change.updates.iter().filter(|_| keep) {
+                set(&mut update.directory.entries.lock().durable, update);
             }
             !keep
         });
@@ -225,10 +229,10 @@ impl Tree {
 
     /// Looks up `path` using durable entries only, as after a power loss that no unsynced change survives.
     pub(crate) fn durable_file(&self, path: &str) -> Option<Arc<FileNode>> {
-        check(path).ok()?;
+        validate_path(path).ok()?;
         let (parent, name) = path.rsplit_once('/').unwrap_or(("", path));
         let mut directory = self.root.clone();
-        for part in parts(parent) {
+        for part in components(parent) {
             let next = directory.entries.lock().durable.get(part).cloned();
             match next? {
                 Node::Directory(next) => directory = next,
@@ -245,31 +249,31 @@ impl Tree {
 
 impl Change {
     fn touches(&self, directory: &Arc<Directory>) -> bool {
-        self.settings.iter().any(|setting| Arc::ptr_eq(&setting.directory, directory))
+        self.updates.iter().any(|update| Arc::ptr_eq(&update.directory, directory))
     }
 }
 
-impl Setting {
+impl EntryUpdate {
     fn key(&self) -> (u64, &str) {
         (self.directory.id, &self.name)
     }
 }
 
-fn set(names: &mut BTreeMap<Arc<str>, Node>, setting: &Setting) {
-    match &setting.node {
-        Some(node) => drop(names.insert(setting.name.clone(), node.clone())),
-        None => drop(names.remove(&setting.name)),
+fn set(names: &mut BTreeMap<Arc<str>, Node>, update: &EntryUpdate) {
+    match &update.node {
+        Some(node) => drop(names.insert(update.name.clone(), node.clone())),
+        None => drop(names.remove(&update.name)),
     }
 }
 
-fn forget_unsynced(directory: &Arc<Directory>) {
+fn discard_unsynced(directory: &Arc<Directory>) {
     let mut entries = directory.entries.lock();
     entries.cached = entries.durable.clone();
     let children: Vec<Node> = entries.cached.values().cloned().collect();
     drop(entries);
     for child in children {
         if let Node::Directory(child) = child {
-            forget_unsynced(&child);
+            discard_unsynced(&child);
         }
     }
 }
@@ -285,12 +289,12 @@ fn collect(prefix: &str, directory: &Arc<Directory>, found: &mut Vec<(String, Ar
 }
 
 /// Returns the components of a validated path.
-pub(super) fn parts(path: &str) -> impl Iterator<Item = &str> {
+pub(super) fn components(path: &str) -> impl Iterator<Item = &str> {
     path.split('/').filter(|part| !part.is_empty())
 }
 
 /// Rejects a path with an empty component, `.` or `..`.
-pub(super) fn check(path: &str) -> io::Result<()> {
+pub(super) fn validate_path(path: &str) -> io::Result<()> {
     if path.is_empty() || path.split('/').all(is_name) {
         return Ok(());
     }

@@ -4,7 +4,7 @@ use std::{io, sync::Arc, time::Duration};
 
 use super::directory::{Node, Tree, error};
 use super::storage::Storage;
-use crate::chance::{Chance, Latency};
+use crate::probability::{Latency, Probability};
 use crate::trace::Event;
 
 /// The options of a new disk.
@@ -16,9 +16,9 @@ pub struct DiskOptions {
     pub sync_latency: Latency,
     /// Probability that an unsynced page, file length or directory change survives a power loss. `NEVER` keeps only
     /// what was synced; `ALWAYS` behaves like a kill.
-    pub survival: Chance,
+    pub survival: Probability,
     /// Probability that a surviving page is torn, so that some of its sectors still have their old contents.
-    pub torn: Chance,
+    pub torn: Probability,
 }
 
 impl Default for DiskOptions {
@@ -29,8 +29,8 @@ impl Default for DiskOptions {
         DiskOptions {
             capacity: None,
             sync_latency: Latency::Uniform { min, max },
-            survival: Chance::EVEN,
-            torn: Chance::of(0.3),
+            survival: Probability::EVEN,
+            torn: Probability::of(0.3),
         }
     }
 }
@@ -96,7 +96,7 @@ impl DiskControl {
     /// current usage loses no data, but no file can grow.
     pub fn set_capacity(&self, bytes: Option<u64>) {
         self.storage.settings.lock().options.capacity = bytes;
-        self.note(1);
+        self.record_change(1);
     }
 
     /// Returns the number of bytes in use.
@@ -107,16 +107,16 @@ impl DiskControl {
     /// Sets the latency of future syncs.
     pub fn set_sync_latency(&self, latency: Latency) {
         self.storage.settings.lock().options.sync_latency = latency;
-        self.note(2);
+        self.record_change(2);
     }
 
     /// Sets the probabilities that an unsynced page survives a power loss, and that it is torn.
-    pub fn set_survival(&self, survival: Chance, torn: Chance) {
+    pub fn set_survival(&self, survival: Probability, torn: Probability) {
         let mut settings = self.storage.settings.lock();
         settings.options.survival = survival;
         settings.options.torn = torn;
         drop(settings);
-        self.note(7);
+        self.record_change(7);
     }
 
     /// Returns the current options.
@@ -127,7 +127,7 @@ impl DiskControl {
     /// Injects a fault. It stays active until its count is used up or the disk is healed.
     pub fn add_fault(&self, fault: DiskFault) {
         self.storage.settings.lock().faults.push(fault);
-        self.note(3);
+        self.record_change(3);
     }
 
     /// Removes all faults and restores the machine's original disk options. Corrupted data stays corrupted.
@@ -136,7 +136,7 @@ impl DiskControl {
         settings.faults.clear();
         settings.options = settings.original.clone();
         drop(settings);
-        self.note(4);
+        self.record_change(4);
     }
 
     /// Flips bits of one random byte in the 512-byte sector that contains `position`, both on disk and in the page
@@ -148,7 +148,7 @@ impl DiskControl {
         let Node::File(file) = self.storage.tree.lock().node(path)? else {
             return Err(error(io::ErrorKind::IsADirectory, path));
         };
-        self.note(5);
+        self.record_change(5);
         let rng = &mut self.storage.settings.lock().rng;
         match file.state.lock().corrupt(position, rng) {
             true => Ok(()),
@@ -165,7 +165,7 @@ impl DiskControl {
         let Node::File(file) = self.storage.tree.lock().node(path)? else {
             return Err(error(io::ErrorKind::IsADirectory, path));
         };
-        self.note(8);
+        self.record_change(8);
         match file.state.lock().overwrite(position, bytes) {
             true => Ok(()),
             false => Err(error(io::ErrorKind::InvalidInput, path)),
@@ -178,7 +178,7 @@ impl DiskControl {
     /// If the machine is running, because the effect on its process would be undefined.
     pub fn wipe(&self) {
         assert!(!self.storage.in_use(), "cannot wipe the disk of a running machine");
-        self.note(6);
+        self.record_change(6);
         self.storage.wipe();
     }
 
@@ -226,7 +226,7 @@ impl DiskControl {
         sizes
     }
 
-    fn note(&self, change: u64) {
+    fn record_change(&self, change: u64) {
         self.storage.record(Event::DiskFault, change, 0);
     }
 }

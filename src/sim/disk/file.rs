@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use rand::{Rng, RngExt as _};
 
-use crate::chance::Chance;
+use crate::probability::Probability;
 
 pub(super) const PAGE: u64 = 4096;
 pub(super) const SECTOR: usize = 512;
@@ -60,7 +60,7 @@ impl FileState {
     }
 
     /// Returns the allocated size in bytes, which excludes a trailing hole.
-    pub(crate) fn footprint(&self) -> u64 {
+    pub(crate) fn allocated_bytes(&self) -> u64 {
         self.data.len() as u64
     }
 
@@ -100,7 +100,7 @@ impl FileState {
     pub(crate) fn set_len(&mut self, len: u64) {
         if len < self.len {
             // Pages in the trailing hole read as zeros either way, so they need no image.
-            for page in len / PAGE..self.footprint().div_ceil(PAGE) {
+            for page in len / PAGE..self.allocated_bytes().div_ceil(PAGE) {
                 self.make_dirty(page);
             }
             self.data.truncate(len as usize);
@@ -227,39 +227,47 @@ impl FileState {
     /// page, given its images (oldest first) and its newest state.
     fn content(&self, len: u64, mut choose: impl FnMut(&[Image], &Image) -> Image) -> Vec<u8> {
         let unsynced = self.unsynced_pages();
-        let end = unsynced.last().map_or(0, |page| (page + 1) * PAGE).max(self.footprint());
+        let end = unsynced.last().map_or(0, |page| (page + 1) * PAGE).max(self.allocated_bytes());
         let mut content = self.data.clone();
         content.resize(end.min(len) as usize, 0);
         for page in unsynced {
             let start = page * PAGE;
-            let room = len.saturating_sub(start).min(PAGE) as usize;
-            if room > 0 {
+            let available = len.saturating_sub(start).min(PAGE) as usize;
+            if available > 0 {
                 let chosen = choose(&self.images(page), &self.image(page)).padded();
                 let start = start as usize;
-                content[start..start + room].copy_from_slice(&chosen[..room]);
+                content[start..start + available].copy_from_slice(&chosen[..available]);
             }
         }
         content
     }
 
     /// Sets the file to one of the states that the disk may have after a power loss.
-    pub(crate) fn lose_power(&mut self, rng: &mut impl Rng, survival: Chance, torn: Chance) {
+    pub(crate) fn lose_power(
+        &mut self,
+        rng: &mut impl Rng,
+        survival: Probability,
+        torn: Probability,
+    ) {
         if self.unsyncable.is_empty() && self.is_clean() {
             return;
         }
-        let len = match survival.hits(rng) {
+        let len = match survival.sample(rng) {
             true => self.surviving_len(rng),
             false => self.durable_len,
         };
         self.data = self.content(len, |images, newest| {
             let on_disk = &images[0];
-            if !survival.hits(rng) {
+            if !survival.sample(rng) {
                 return on_disk.clone();
             }
-            let later: Vec<Image> =
-                images[1..].iter().chain([newest]).map(|version| version.over(on_disk)).collect();
+            let later: Vec<Image> = images[1..]
+                .iter()
+                .chain([newest])
+                .map(|version| version.overlay(on_disk))
+                .collect();
             let mut survivor = later[rng.random_range(0..later.len())].clone();
-            if torn.hits(rng) {
+            if torn.sample(rng) {
                 survivor.tear(on_disk, rng);
             }
             survivor
@@ -288,13 +296,13 @@ impl FileState {
     /// such sector.
     pub(crate) fn corrupt(&mut self, position: u64, rng: &mut impl Rng) -> bool {
         let sector = position / SECTOR as u64 * SECTOR as u64;
-        let room = (self.data.len() as u64).saturating_sub(sector).min(SECTOR as u64);
-        if room == 0 {
+        let available = (self.data.len() as u64).saturating_sub(sector).min(SECTOR as u64);
+        if available == 0 {
             return false;
         }
-        let at = (sector + rng.random_range(0..room)) as usize;
+        let at = (sector + rng.random_range(0..available)) as usize;
         let flip = rng.random_range(1..=u8::MAX);
-        self.damage(at, |byte| byte ^ flip);
+        self.corrupt_byte(at, |byte| byte ^ flip);
         true
     }
 
@@ -305,13 +313,13 @@ impl FileState {
             return false;
         }
         for (at, byte) in (start..).zip(bytes) {
-            self.damage(at, |_| *byte);
+            self.corrupt_byte(at, |_| *byte);
         }
         true
     }
 
     /// Changes a byte in the cache and in every image of its page.
-    fn damage(&mut self, at: usize, change: impl Fn(u8) -> u8) {
+    fn corrupt_byte(&mut self, at: usize, change: impl Fn(u8) -> u8) {
         self.data[at] = change(self.data[at]);
         let page = at as u64 / PAGE;
         let within = at % PAGE as usize;
@@ -332,7 +340,7 @@ impl Image {
     }
 
     /// Overlays this image on `base`. Bytes past the end of this image keep their old values.
-    fn over(&self, base: &Image) -> Image {
+    fn overlay(&self, base: &Image) -> Image {
         let mut bytes = self.bytes.to_vec();
         bytes.resize(self.valid, 0);
         if let Some(rest) = base.padded().get(self.valid..base.valid) {
@@ -346,7 +354,7 @@ impl Image {
         let mut mine = self.padded();
         let other = other.padded();
         for (sector, theirs) in mine.chunks_mut(SECTOR).zip(other.chunks(SECTOR)) {
-            if Chance::EVEN.hits(rng) {
+            if Probability::EVEN.sample(rng) {
                 sector.copy_from_slice(theirs);
             }
         }

@@ -9,7 +9,7 @@ use std::task::{Poll, Wake, Waker};
 use rand_chacha::ChaCha8Rng;
 use retrial_env::{BoxFuture, Disk, File, Lock, OpenMode, Space};
 
-use super::directory::{Directory, FileNode, Node, Place, Tree, error};
+use super::directory::{Directory, FileNode, Location, Node, Tree, error};
 use super::faults::{DiskFault, DiskOptions, Effect, Operation, Repeat};
 use super::file::FileState;
 use crate::trace::{Event, Trace, fingerprint};
@@ -84,7 +84,7 @@ impl Storage {
             let mut state = file.state.lock();
             state.lose_power(&mut settings.rng, survival, torn);
             state.linked = true;
-            used += state.footprint();
+            used += state.allocated_bytes();
             content = u64::rotate_left(content, 1) ^ fingerprint(path.as_bytes()) ^ state.len();
         }
         self.used.store(used, Ordering::Relaxed);
@@ -121,23 +121,23 @@ impl Storage {
 
     fn check(&self, operation: Operation, path: &str) -> io::Result<()> {
         match self.fault(operation, path) {
-            Some(_) => Err(failure(path)),
+            Some(_) => Err(io_error(path)),
             None => Ok(()),
         }
     }
 
     /// Reserves space for up to `wanted` more bytes, and returns how many fit.
-    fn take_room(&self, wanted: u64) -> u64 {
+    fn reserve(&self, wanted: u64) -> u64 {
         let used = self.used();
-        let room = match self.settings.lock().options.capacity {
+        let available = match self.settings.lock().options.capacity {
             Some(capacity) => capacity.saturating_sub(used).min(wanted),
             None => wanted,
         };
-        self.used.store(used + room, Ordering::Relaxed);
-        room
+        self.used.store(used + available, Ordering::Relaxed);
+        available
     }
 
-    fn give_back(&self, bytes: u64) {
+    fn release(&self, bytes: u64) {
         self.used.fetch_sub(bytes, Ordering::Relaxed);
     }
 
@@ -152,32 +152,37 @@ impl Storage {
         for file in files {
             let mut state = file.state.lock();
             if std::mem::take(&mut state.linked) {
-                self.give_back(state.footprint());
+                self.release(state.allocated_bytes());
             }
         }
     }
 
-    fn changed(&self, path: &str, kind: u64) {
+    fn record_change(&self, path: &str, kind: u64) {
         self.record(Event::DirectoryChanged, kind, fingerprint(path.as_bytes()));
     }
 
-    fn new_file(&self, tree: &mut Tree, place: Place<'_>, path: &str) -> io::Result<Arc<FileNode>> {
+    fn new_file(
+        &self,
+        tree: &mut Tree,
+        location: Location<'_>,
+        path: &str,
+    ) -> io::Result<Arc<FileNode>> {
         self.check(Operation::Change, path)?;
         let state = FileState::linked();
         let file = Arc::new(FileNode { id: self.id(), state: Lock::new(state) });
-        tree.create(place, Node::File(file.clone()));
-        self.changed(path, 1);
+        tree.create(location, Node::File(file.clone()));
+        self.record_change(path, 1);
         Ok(file)
     }
 
     fn sync_latency(&self) -> u64 {
         let settings = &mut *self.settings.lock();
-        settings.options.sync_latency.draw(&mut settings.rng)
+        settings.options.sync_latency.sample(&mut settings.rng)
     }
 }
 
 /// Returns the equivalent of `EIO`, for which Rust has no portable `ErrorKind`.
-fn failure(path: &str) -> io::Error {
+fn io_error(path: &str) -> io::Error {
     io::Error::other(format!("{path}: input/output error"))
 }
 
@@ -203,12 +208,12 @@ impl Disk for SimDisk {
         self.process.check_alive()?;
         let storage = &self.storage;
         let mut tree = storage.tree.lock();
-        let place = tree.place(path)?;
-        let node = match (place.directory.get(place.name), mode) {
+        let location = tree.locate(path)?;
+        let node = match (location.directory.get(location.name), mode) {
             (Some(Node::File(file)), _) => file,
             (Some(Node::Directory(_)), _) => return Err(error(ErrorKind::IsADirectory, path)),
             (None, OpenMode::Create | OpenMode::Truncate) => {
-                storage.new_file(&mut tree, place, path)?
+                storage.new_file(&mut tree, location, path)?
             }
             (None, OpenMode::Read | OpenMode::ReadWrite) => {
                 return Err(ErrorKind::NotFound.into());
@@ -229,9 +234,9 @@ impl Disk for SimDisk {
         self.process.check_alive()?;
         let storage = &self.storage;
         let mut tree = storage.tree.lock();
-        let source = tree.place(from)?;
+        let source = tree.locate(from)?;
         let node = source.node()?;
-        let target = tree.place(to)?;
+        let target = tree.locate(to)?;
         if from == to {
             return Ok(());
         }
@@ -258,8 +263,8 @@ impl Disk for SimDisk {
             storage.unlink(replaced);
         }
         tree.rename(source, target, node);
-        storage.changed(from, 2);
-        storage.changed(to, 3);
+        storage.record_change(from, 2);
+        storage.record_change(to, 3);
         Ok(())
     }
 
@@ -267,12 +272,12 @@ impl Disk for SimDisk {
         self.process.check_alive()?;
         let storage = &self.storage;
         let mut tree = storage.tree.lock();
-        let place = tree.place(path)?;
-        let node = place.node()?;
+        let location = tree.locate(path)?;
+        let node = location.node()?;
         storage.check(Operation::Change, path)?;
         storage.unlink(&node);
-        tree.remove(place, &node);
-        storage.changed(path, 4);
+        tree.remove(location, &node);
+        storage.record_change(path, 4);
         Ok(())
     }
 
@@ -281,21 +286,21 @@ impl Disk for SimDisk {
         let storage = &self.storage;
         let mut tree = storage.tree.lock();
         let mut so_far = String::new();
-        super::directory::check(path)?;
-        for part in super::directory::parts(path) {
+        super::directory::validate_path(path)?;
+        for part in super::directory::components(path) {
             if !so_far.is_empty() {
                 so_far.push('/');
             }
             so_far.push_str(part);
-            let place = tree.place(&so_far)?;
-            match place.directory.get(place.name) {
+            let location = tree.locate(&so_far)?;
+            match location.directory.get(location.name) {
                 Some(Node::Directory(_)) => {}
                 Some(Node::File(_)) => return Err(error(ErrorKind::AlreadyExists, &so_far)),
                 None => {
                     storage.check(Operation::Change, &so_far)?;
                     let directory = Arc::new(Directory::new(storage.id()));
-                    tree.create(place, Node::Directory(directory));
-                    storage.changed(&so_far, 5);
+                    tree.create(location, Node::Directory(directory));
+                    storage.record_change(&so_far, 5);
                 }
             }
         }
@@ -351,14 +356,14 @@ impl File for SimFile {
         self.check_writable()?;
         let mut state = self.node.state.lock();
         let end = position + data.len() as u64;
-        let growth = end.saturating_sub(state.footprint());
+        let growth = end.saturating_sub(state.allocated_bytes());
         let mut fits = data.len();
         if growth > 0 && state.linked && !data.is_empty() {
-            let room = self.storage.take_room(growth);
-            let missing = growth - room;
+            let available = self.storage.reserve(growth);
+            let missing = growth - available;
             fits = fits.saturating_sub(missing as usize);
             if fits == 0 {
-                self.storage.give_back(room);
+                self.storage.release(available);
             }
         }
         state.write_at(position, &data[..fits]);
@@ -376,12 +381,12 @@ impl File for SimFile {
     fn set_len(&self, len: u64) -> io::Result<()> {
         self.check_writable()?;
         let mut state = self.node.state.lock();
-        let before = state.footprint();
+        let before = state.allocated_bytes();
         state.set_len(len);
         if state.linked {
-            self.storage.give_back(before - state.footprint());
+            self.storage.release(before - state.allocated_bytes());
         }
-        self.storage.record(Event::FileCut, self.node.id, len);
+        self.storage.record(Event::FileTruncated, self.node.id, len);
         Ok(())
     }
 
@@ -447,7 +452,7 @@ impl SyncInProgress {
             })
             .await;
             match failed {
-                Some(path) => Err(failure(&path)),
+                Some(path) => Err(io_error(&path)),
                 None => Ok(()),
             }
         })

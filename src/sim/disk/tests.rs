@@ -8,7 +8,7 @@ use retrial_env::{Env, OpenMode};
 
 use super::*;
 use crate::tests::{boot, with_machines};
-use crate::{Chance, Latency, MachineOptions, World, WorldOptions};
+use crate::{Latency, MachineOptions, Probability, World, WorldOptions};
 
 /// Runs `body` with one seed on a running machine `m`; the test plays the role of its process.
 fn with_seed<T, F: Future<Output = T>>(seed: u64, body: impl FnOnce(World, Env) -> F) -> T {
@@ -84,9 +84,9 @@ fn power_loss_drops_unsynced_pages() {
 
 #[test]
 fn survival_can_be_made_certain_either_way() {
-    for (survival, expected) in [(Chance::NEVER, b"old"), (Chance::ALWAYS, b"new")] {
+    for (survival, expected) in [(Probability::NEVER, b"old"), (Probability::ALWAYS, b"new")] {
         let outcomes = outcomes(|world, env| async move {
-            world.disk("m").set_survival(survival, Chance::NEVER);
+            world.disk("m").set_survival(survival, Probability::NEVER);
             store(&env, "f", b"old").await;
             write(&env, "f", b"new");
             write(&env, "g", &[7; 9000]);
@@ -94,7 +94,7 @@ fn survival_can_be_made_certain_either_way() {
             let disk = world.disk("m");
             (disk.files().len(), disk.read("f").unwrap())
         });
-        let files = if survival == Chance::NEVER { 1 } else { 2 };
+        let files = if survival == Probability::NEVER { 1 } else { 2 };
         assert_eq!(outcomes, BTreeSet::from([(files, expected.to_vec())]));
     }
 }
@@ -175,7 +175,7 @@ fn an_unsynced_length_survives_or_not_and_lost_pages_read_as_zeros() {
 }
 
 #[test]
-fn an_unsynced_cut_may_be_undone() {
+fn an_unsynced_truncation_may_be_undone() {
     let outcomes = outcomes(|world, env| async move {
         store(&env, "f", &[1; 5000]).await;
         env.disk.open("f", OpenMode::ReadWrite).unwrap().set_len(100).unwrap();
@@ -260,7 +260,7 @@ fn a_rename_is_atomic() {
 }
 
 #[test]
-fn a_chain_of_renames_never_doubles_or_loses_a_file() {
+fn a_chain_of_renames_never_duplicates_or_loses_a_file() {
     let outcomes = outcomes(|world, env| async move {
         env.disk.create_dir("d").unwrap();
         store(&env, "a", b"A").await;
@@ -307,7 +307,7 @@ fn a_lying_sync_of_a_directory_keeps_nothing() {
 }
 
 #[test]
-fn a_full_disk_takes_a_prefix_and_room_comes_back() {
+fn a_full_disk_writes_a_prefix_and_space_is_reclaimed() {
     with_seed(1, |world, env| async move {
         write(&env, "ballast", &[0; 600]);
         world.disk("m").set_capacity(Some(1000));
@@ -327,7 +327,7 @@ fn a_full_disk_takes_a_prefix_and_room_comes_back() {
 }
 
 #[test]
-fn faults_hit_the_paths_and_the_times_they_name() {
+fn faults_match_by_path_and_count() {
     with_seed(1, |world, env| async move {
         write(&env, "a", b"a");
         write(&env, "b", b"b");
@@ -366,7 +366,7 @@ fn a_slow_disk_syncs_slowly_and_a_clean_file_at_once() {
 }
 
 #[test]
-fn a_corrupt_sector_differs_in_one_byte_for_good() {
+fn a_corrupt_sector_differs_in_one_byte_permanently() {
     with_seed(1, |world, env| async move {
         store(&env, "f", &[1; 2000]).await;
         write(&env, "f", &[1; 10]);
@@ -410,7 +410,7 @@ fn a_wiped_disk_is_empty() {
 }
 
 #[test]
-fn a_large_gap_takes_no_room() {
+fn a_large_hole_takes_no_space() {
     with_seed(1, |world, env| async move {
         let file = env.disk.open("f", OpenMode::Create).unwrap();
         file.set_len(1 << 40).unwrap();
@@ -575,8 +575,8 @@ proptest! {
 }
 
 #[test]
-fn a_torn_page_mixes_at_sector_borders_as_often_as_asked() {
-    for (torn, seen) in [(Chance::NEVER, false), (Chance::ALWAYS, true)] {
+fn a_torn_page_mixes_at_sector_boundaries_as_often_as_asked() {
+    for (torn, seen) in [(Probability::NEVER, false), (Probability::ALWAYS, true)] {
         let options = DiskOptions { torn, ..DiskOptions::default() };
         let mixed = (0..100).filter(|seed| {
             let options = MachineOptions { disk: options.clone(), ..MachineOptions::default() };

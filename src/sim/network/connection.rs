@@ -85,14 +85,14 @@ enum Receiver {
 struct Direction {
     buffer: VecDeque<u8>,
     readable: usize,
-    flight: VecDeque<Segment>,
+    in_flight: VecDeque<Segment>,
     last_due: u64,
     stalled: usize,
     /// When the first stalled segment should have arrived.
     stalled_since: u64,
-    retry_set: bool,
+    retransmission_scheduled: bool,
     /// When the last retransmission arrives.
-    retried: u64,
+    last_retransmission: u64,
     finished: bool,
     end_of_file: bool,
     receiver: Receiver,
@@ -122,12 +122,17 @@ impl Direction {
 
     /// Asserts the invariants listed in the module documentation.
     fn check_invariants(&self) {
-        let flying: usize = self.flight.iter().map(|segment| segment.payload.bytes()).sum();
+        let in_flight_bytes: usize =
+            self.in_flight.iter().map(|segment| segment.payload.bytes()).sum();
         let held = self.buffer.len();
         let readable = self.readable;
-        assert_eq!(held, readable + flying, "{readable} bytes are readable and {flying} sent");
+        assert_eq!(
+            held,
+            readable + in_flight_bytes,
+            "{readable} bytes are readable and {in_flight_bytes} sent"
+        );
         let stalled = self.stalled;
-        let sent = self.flight.len();
+        let sent = self.in_flight.len();
         assert!(stalled <= sent, "{stalled} segments stalled of {sent}");
         let is_closed = self.receiver == Receiver::Closed;
         assert!(!is_closed || readable == 0, "{readable} bytes readable at a closed end");
@@ -135,9 +140,10 @@ impl Direction {
 
     /// Drops the segments from index `first` onwards, with their data. Their timers become no-ops.
     fn lose_from(&mut self, first: usize) {
-        let lost: usize = self.flight.range(first..).map(|segment| segment.payload.bytes()).sum();
+        let lost: usize =
+            self.in_flight.range(first..).map(|segment| segment.payload.bytes()).sum();
         self.buffer.truncate(self.buffer.len() - lost);
-        for segment in self.flight.range_mut(first..) {
+        for segment in self.in_flight.range_mut(first..) {
             segment.payload = Payload::Lost;
         }
     }
@@ -151,7 +157,7 @@ pub(super) struct Connection {
     pub links: [Arc<Link>; 2],
     fabric: Arc<Fabric>,
     /// For work deferred to the kernel task.
-    itself: Weak<Connection>,
+    this: Weak<Connection>,
     state: Lock<Ends>,
 }
 
@@ -160,7 +166,7 @@ pub(super) struct Connection {
 struct Ends {
     established: bool,
     /// True once a middlebox has dropped its state for the connection: every packet is blackholed.
-    forgotten: bool,
+    blackholed: bool,
     owners: [Option<Arc<Process>>; 2],
     /// `directions[side]` has the bytes that this side sends.
     directions: [Direction; 2],
@@ -178,19 +184,19 @@ impl Wake for Arrival {
     }
 
     fn wake_by_ref(self: &Arc<Self>) {
-        self.connection.arrive(self.direction);
+        self.connection.on_arrival(self.direction);
     }
 }
 
 /// The waker for a retransmission of stalled segments.
-struct Retry {
+struct Retransmission {
     connection: Arc<Connection>,
     direction: usize,
 }
 
-impl Wake for Retry {
+impl Wake for Retransmission {
     fn wake(self: Arc<Self>) {
-        self.connection.retry(self.direction);
+        self.connection.retransmit(self.direction);
     }
 }
 
@@ -203,12 +209,12 @@ impl Connection {
         client: Arc<Process>,
     ) -> Arc<Self> {
         let state = Lock::new(Ends { owners: [Some(client), None], ..Ends::default() });
-        Arc::new_cyclic(|itself| Connection {
+        Arc::new_cyclic(|this| Connection {
             id,
             addresses,
             links,
             fabric,
-            itself: itself.clone(),
+            this: this.clone(),
             state,
         })
     }
@@ -228,26 +234,31 @@ impl Connection {
 
     /// Sends a packet without data.
     pub(crate) fn send(&self, side: usize, payload: Payload, arrivals: &Waker) {
-        self.put(&mut self.state.lock().directions[side], side, payload, arrivals);
+        self.transmit(&mut self.state.lock().directions[side], side, payload, arrivals);
     }
 
     /// Sends a segment over the link.
-    fn put(&self, direction: &mut Direction, side: usize, payload: Payload, arrivals: &Waker) {
+    fn transmit(&self, direction: &mut Direction, side: usize, payload: Payload, arrivals: &Waker) {
         let timers = &self.fabric.timers;
         let now = timers.now();
-        let passage = self.links[side].pass(now, HEADER_BYTES + payload.bytes() as u64);
-        let due = passage.due.max(direction.last_due + 1).max(now + 1);
+        let transmission = self.links[side].transmit(now, HEADER_BYTES + payload.bytes() as u64);
+        let due = transmission.due.max(direction.last_due + 1).max(now + 1);
         direction.last_due = due;
-        direction.flight.push_back(Segment { payload, sent: passage.sent, due, message: None });
+        direction.in_flight.push_back(Segment {
+            payload,
+            sent: transmission.sent,
+            due,
+            message: None,
+        });
         timers.wake_at(due, arrivals);
     }
 
     /// Handles a timer of `direction`: its next segment arrives. Runs under madsim's timer lock.
-    fn arrive(&self, side: usize) {
+    fn on_arrival(&self, side: usize) {
         let state = &mut *self.state.lock();
         let direction = &mut state.directions[side];
-        let due = direction.flight[direction.stalled].due;
-        if direction.stalled > 0 || state.forgotten || self.links[side].is_blocked() {
+        let due = direction.in_flight[direction.stalled].due;
+        if direction.stalled > 0 || state.blackholed || self.links[side].is_blocked() {
             if direction.stalled == 0 {
                 direction.stalled_since = due;
             }
@@ -262,11 +273,11 @@ impl Connection {
     /// Delivers the first segment in flight from `side`.
     fn deliver(&self, state: &mut Ends, side: usize, time: u64) {
         let direction = &mut state.directions[side];
-        let segment = direction.flight.pop_front().expect("a delivery has its segment");
+        let segment = direction.in_flight.pop_front().expect("a delivery has its segment");
         let payload = segment.payload;
         self.fabric.trace.record(time, Event::Delivered, self.id, side as u64, payload.code());
         if let (Some(message), Payload::Data(_)) = (segment.message, payload) {
-            self.fabric.messages.arrived(message, time.max(direction.retried));
+            self.fabric.messages.on_arrival(message, time.max(direction.last_retransmission));
         }
         match payload {
             Payload::Syn => self.defer(KernelWork::Connect),
@@ -283,7 +294,7 @@ impl Connection {
                 direction.buffer.drain(unread..unread + bytes as usize);
                 direction.wake_writer();
                 if direction.receiver != Receiver::Silent {
-                    self.answer_with_reset(direction, side);
+                    self.respond_with_reset(direction, side);
                 }
             }
             Payload::Fin => match direction.receiver {
@@ -291,29 +302,29 @@ impl Connection {
                     direction.end_of_file = true;
                     direction.wake_reader();
                 }
-                Receiver::Unknown => self.answer_with_reset(direction, side),
+                Receiver::Unknown => self.respond_with_reset(direction, side),
                 Receiver::Closed | Receiver::Silent => {}
             },
-            Payload::Reset => Self::break_end(state, side),
+            Payload::Reset => Self::apply_reset(state, side),
             Payload::Lost => {}
         }
     }
 
     /// Sends one RST back to `side`.
-    fn answer_with_reset(&self, direction: &mut Direction, side: usize) {
+    fn respond_with_reset(&self, direction: &mut Direction, side: usize) {
         direction.receiver = Receiver::Silent;
         self.defer(|connection| KernelWork::Reset(connection, 1 - side));
     }
 
     /// Defers work to the kernel task, because a timer's waker must not send packets.
     fn defer(&self, work: impl FnOnce(Arc<Connection>) -> KernelWork) {
-        if let Some(connection) = self.itself.upgrade() {
+        if let Some(connection) = self.this.upgrade() {
             self.fabric.kernel.push(work(connection));
         }
     }
 
     /// Applies an RST at the receiver of `side`'s packets.
-    fn break_end(state: &mut Ends, side: usize) {
+    fn apply_reset(state: &mut Ends, side: usize) {
         let refused = side == 1 && !state.established;
         let kind = if refused { ErrorKind::ConnectionRefused } else { ErrorKind::ConnectionReset };
         let inbound = &mut state.directions[side];
@@ -328,15 +339,15 @@ impl Connection {
     }
 
     /// Retransmits stalled segments, which arrive unless the link is blocked. Runs under madsim's timer lock.
-    fn retry(&self, side: usize) {
+    fn retransmit(&self, side: usize) {
         let state = &mut *self.state.lock();
-        state.directions[side].retry_set = false;
-        if state.forgotten || self.links[side].is_blocked() {
+        state.directions[side].retransmission_scheduled = false;
+        if state.blackholed || self.links[side].is_blocked() {
             return;
         }
         let mut waiting = std::mem::take(&mut state.directions[side].stalled);
         while waiting > 0 {
-            let due = state.directions[side].flight[0].due;
+            let due = state.directions[side].in_flight[0].due;
             self.deliver(state, side, due);
             waiting -= 1;
         }
@@ -344,23 +355,25 @@ impl Connection {
     }
 
     /// Schedules TCP's next retransmission after the link from `side` was healed.
-    pub(crate) fn schedule_retry(self: &Arc<Self>, side: usize) {
+    pub(crate) fn schedule_retransmission(self: &Arc<Self>, side: usize) {
         let state = &mut *self.state.lock();
         let direction = &mut state.directions[side];
-        if state.forgotten || direction.stalled == 0 || direction.retry_set {
+        if state.blackholed || direction.stalled == 0 || direction.retransmission_scheduled {
             return;
         }
-        direction.retry_set = true;
-        let retry = self.links[side].next_retry(direction.stalled_since, self.fabric.timers.now());
-        direction.retried = retry;
-        let waker = Waker::from(Arc::new(Retry { connection: self.clone(), direction: side }));
+        direction.retransmission_scheduled = true;
+        let retry =
+            self.links[side].next_retransmission(direction.stalled_since, self.fabric.timers.now());
+        direction.last_retransmission = retry;
+        let waker =
+            Waker::from(Arc::new(Retransmission { connection: self.clone(), direction: side }));
         self.fabric.timers.wake_at(retry, &waker);
     }
 
     /// Delivers held packets at once after the link from `side` was released.
     pub(crate) fn release(&self, side: usize) {
-        self.state.lock().directions[side].retried = self.fabric.timers.now();
-        self.retry(side);
+        self.state.lock().directions[side].last_retransmission = self.fabric.timers.now();
+        self.retransmit(side);
     }
 
     /// Waits for the handshake at the connecting side.
@@ -393,7 +406,7 @@ impl Connection {
             into.put_slice(&back[..bytes - from_front]);
             inbound.buffer.drain(..bytes);
             inbound.readable -= bytes;
-            self.make_room(inbound, side);
+            self.update_window(inbound, side);
             inbound.check_invariants();
             return Poll::Ready(Ok(()));
         }
@@ -413,13 +426,13 @@ impl Connection {
 
     /// Models a window update: once a quarter of the capacity is free, wakes a blocked writer after the latency of the
     /// reverse link.
-    fn make_room(&self, inbound: &mut Direction, reader: usize) {
+    fn update_window(&self, inbound: &mut Direction, reader: usize) {
         if inbound.writer.is_some()
             && CAPACITY - inbound.buffer.len() >= CAPACITY / 4
             && let Some(writer) = inbound.writer.take()
         {
             let now = self.fabric.timers.now();
-            let delay = self.links[reader].shortest_latency();
+            let delay = self.links[reader].min_latency();
             self.fabric.timers.wake_at(now + delay, &writer);
         }
     }
@@ -439,8 +452,8 @@ impl Connection {
         if outbound.finished {
             return Poll::Ready(Err(ErrorKind::BrokenPipe.into()));
         }
-        let mut room = CAPACITY - outbound.buffer.len();
-        if room == 0 {
+        let mut available = CAPACITY - outbound.buffer.len();
+        if available == 0 {
             match &mut outbound.writer {
                 Some(waker) => waker.clone_from(context.waker()),
                 none => *none = Some(context.waker().clone()),
@@ -450,25 +463,30 @@ impl Connection {
         let mut written = 0;
         let mut content = 0;
         for part in parts {
-            let taken = &part[..room.min(part.len())];
+            let taken = &part[..available.min(part.len())];
             outbound.buffer.extend(taken);
             content = fingerprint(taken) ^ u64::rotate_left(content, 1);
             written += taken.len();
-            room -= taken.len();
+            available -= taken.len();
         }
         if written > 0 {
             let now = self.fabric.timers.now();
             let end = (self.id << 1) | side as u64;
             self.fabric.trace.record(now, Event::Sent, end, written as u64, content);
             match self.links[side].split(written) {
-                None => self.put(outbound, side, Payload::Data(written as u32), arrivals),
+                None => self.transmit(outbound, side, Payload::Data(written as u32), arrivals),
                 Some(first) => {
-                    self.put(outbound, side, Payload::Data(first as u32), arrivals);
-                    self.put(outbound, side, Payload::Data((written - first) as u32), arrivals);
+                    self.transmit(outbound, side, Payload::Data(first as u32), arrivals);
+                    self.transmit(
+                        outbound,
+                        side,
+                        Payload::Data((written - first) as u32),
+                        arrivals,
+                    );
                 }
             }
             let message = self.fabric.messages.add(|| self.message(side, now, written, parts));
-            outbound.flight.back_mut().expect("a segment was just sent").message = message;
+            outbound.in_flight.back_mut().expect("a segment was just sent").message = message;
             outbound.check_invariants();
         }
         Poll::Ready(Ok(written))
@@ -488,14 +506,14 @@ impl Connection {
     }
 
     /// Half-closes the connection, like shutdown(2) with `SHUT_WR`: sends a FIN from `side`.
-    pub(crate) fn finish(&self, side: usize, arrivals: &Waker) -> io::Result<()> {
+    pub(crate) fn shutdown(&self, side: usize, arrivals: &Waker) -> io::Result<()> {
         let outbound = &mut self.state.lock().directions[side];
         if let Some(kind) = outbound.write_error {
             return Err(kind.into());
         }
         if !outbound.finished {
             outbound.finished = true;
-            self.put(outbound, side, Payload::Fin, arrivals);
+            self.transmit(outbound, side, Payload::Fin, arrivals);
         }
         Ok(())
     }
@@ -513,21 +531,21 @@ impl Connection {
             Receiver::Open => inbound.receiver = Receiver::Closed,
             Receiver::Closed | Receiver::Unknown | Receiver::Silent => return,
         }
-        let given_up = side == 0 && !state.established;
-        if given_up {
+        let abandoned = side == 0 && !state.established;
+        if abandoned {
             // TCP does not retransmit the handshake of an abandoned connect.
             let stalled = outbound.stalled;
-            for segment in outbound.flight.range_mut(..stalled) {
+            for segment in outbound.in_flight.range_mut(..stalled) {
                 segment.payload = Payload::Lost;
             }
         }
-        if unread || given_up {
+        if unread || abandoned {
             inbound.receiver = Receiver::Silent;
             outbound.finished = true;
-            self.put(outbound, side, Payload::Reset, arrivals);
+            self.transmit(outbound, side, Payload::Reset, arrivals);
         } else if !outbound.finished {
             outbound.finished = true;
-            self.put(outbound, side, Payload::Fin, arrivals);
+            self.transmit(outbound, side, Payload::Fin, arrivals);
         }
     }
 
@@ -539,7 +557,7 @@ impl Connection {
         let now = self.fabric.timers.now();
         // Stalled segments are lost too, and the receiver cannot use any bytes after the gap.
         let first = match outbound.stalled {
-            0 => outbound.flight.partition_point(|segment| segment.sent <= now),
+            0 => outbound.in_flight.partition_point(|segment| segment.sent <= now),
             _ => 0,
         };
         outbound.lose_from(first);
@@ -554,21 +572,21 @@ impl Connection {
     }
 
     /// Sends an RST from `side`, whose kernel has no state for the connection.
-    pub(crate) fn refuse(&self, side: usize, arrivals: &Waker) {
+    pub(crate) fn send_reset(&self, side: usize, arrivals: &Waker) {
         let state = &mut *self.state.lock();
         state.directions[1 - side].receiver = Receiver::Silent;
-        self.put(&mut state.directions[side], side, Payload::Reset, arrivals);
+        self.transmit(&mut state.directions[side], side, Payload::Reset, arrivals);
     }
 
     /// Blackholes the connection from now on. Neither end is notified.
-    pub(crate) fn forget(&self) {
-        self.state.lock().forgotten = true;
+    pub(crate) fn blackhole(&self) {
+        self.state.lock().blackholed = true;
     }
 
     /// Injects a forged RST at the receiver of `side`'s packets, whose kernel then drops its state for the connection.
     pub(crate) fn forge_reset(&self, side: usize) {
         let state = &mut *self.state.lock();
-        Self::break_end(state, side);
+        Self::apply_reset(state, side);
         state.directions[side].receiver = Receiver::Unknown;
     }
 }

@@ -154,7 +154,7 @@ impl Fabric {
             match self.kernel.next().await {
                 KernelWork::Connect(connection) => self.accept(&connection),
                 KernelWork::Reset(connection, side) => {
-                    connection.refuse(side, &connection.arrivals(side));
+                    connection.send_reset(side, &connection.arrivals(side));
                 }
             }
         }
@@ -166,7 +166,7 @@ impl Fabric {
         let port = host.ports.lock().bound.get(&connection.addresses[1].port).cloned();
         let arrivals = connection.arrivals(1);
         let Some(port) = port else {
-            connection.refuse(1, &arrivals);
+            connection.send_reset(1, &arrivals);
             return;
         };
         connection.set_owner(1, port.process.clone());
@@ -174,7 +174,7 @@ impl Fabric {
         match port.offer(stream, connection.addresses[0].clone()) {
             Ok(()) => connection.send(1, Payload::SynAck, &arrivals),
             Err(refused) => {
-                connection.refuse(1, &arrivals);
+                connection.send_reset(1, &arrivals);
                 drop(refused);
             }
         }
@@ -233,37 +233,37 @@ impl Fabric {
     }
 
     /// Returns the live connections, oldest first. They are collected into a vector because the caller may drop some.
-    fn living(&self) -> Vec<Arc<Connection>> {
+    fn live_connections(&self) -> Vec<Arc<Connection>> {
         self.state.lock().connections.values().filter_map(Weak::upgrade).collect()
     }
 
     /// Returns the sides of connections whose packets use `link`.
-    fn over(&self, link: &Arc<Link>) -> Vec<(Arc<Connection>, usize)> {
-        let living = self.living().into_iter();
-        let sides = living.flat_map(|connection| [0, 1].map(|side| (connection.clone(), side)));
+    fn connections_over(&self, link: &Arc<Link>) -> Vec<(Arc<Connection>, usize)> {
+        let live = self.live_connections().into_iter();
+        let sides = live.flat_map(|connection| [0, 1].map(|side| (connection.clone(), side)));
         sides.filter(|(connection, side)| Arc::ptr_eq(&connection.links[*side], link)).collect()
     }
 
-    pub(super) fn way_opened(&self, link: &Arc<Link>) {
+    pub(super) fn on_link_healed(&self, link: &Arc<Link>) {
         if !link.is_blocked() {
-            for (connection, side) in self.over(link) {
-                connection.schedule_retry(side);
+            for (connection, side) in self.connections_over(link) {
+                connection.schedule_retransmission(side);
             }
         }
     }
 
-    pub(super) fn way_released(&self, link: &Arc<Link>) {
-        for (connection, side) in self.over(link) {
+    pub(super) fn on_link_released(&self, link: &Arc<Link>) {
+        for (connection, side) in self.connections_over(link) {
             connection.release(side);
         }
     }
 
-    pub(super) fn forget_over(&self, link: &Arc<Link>) {
-        self.over(link).iter().for_each(|(connection, _)| connection.forget());
+    pub(super) fn blackhole_over(&self, link: &Arc<Link>) {
+        self.connections_over(link).iter().for_each(|(connection, _)| connection.blackhole());
     }
 
     pub(super) fn reset_over(&self, link: &Arc<Link>) {
-        for (connection, side) in self.over(link) {
+        for (connection, side) in self.connections_over(link) {
             connection.forge_reset(side);
         }
     }
@@ -281,7 +281,7 @@ impl Fabric {
     pub(crate) fn power_off(&self, host: &Arc<Host>) {
         host.powered.store(false, Ordering::Relaxed);
         let bound = std::mem::take(&mut host.ports.lock().bound);
-        for connection in self.living() {
+        for connection in self.live_connections() {
             for side in [0, 1] {
                 if connection.links[side].from.id == host.id {
                     connection.lose_power(side);
@@ -296,18 +296,18 @@ impl Fabric {
         if host.powered.swap(true, Ordering::Relaxed) {
             return;
         }
-        for connection in self.living() {
+        for connection in self.live_connections() {
             for side in [0, 1] {
                 let link = &connection.links[side];
                 if link.to.id == host.id && !link.is_blocked() {
-                    connection.schedule_retry(side);
+                    connection.schedule_retransmission(side);
                 }
             }
         }
     }
 
     /// Drops listeners and pending work when the world ends, to break their reference cycles with the fabric.
-    pub(crate) fn let_go(&self) {
+    pub(crate) fn tear_down(&self) {
         self.kernel.state.lock().0.clear();
         let hosts: Vec<Arc<Host>> = self.state.lock().hosts.values().cloned().collect();
         for host in hosts {
@@ -318,7 +318,7 @@ impl Fabric {
 
     fn owned_by(&self, process: &Arc<Process>) -> Vec<(Arc<Connection>, usize)> {
         let mut owned = Vec::new();
-        for connection in self.living() {
+        for connection in self.live_connections() {
             for side in [0, 1] {
                 if connection.is_owned_by(side, process) {
                     owned.push((connection.clone(), side));

@@ -8,8 +8,8 @@ use std::{num::NonZeroU64, time::Duration};
 use rand_chacha::ChaCha8Rng;
 
 use super::fabric::{Fabric, Host};
-use crate::chance::{Chance, Latency, nanos};
 use crate::fork::Fork;
+use crate::probability::{Latency, Probability, nanos};
 use crate::trace::Event;
 
 /// How a link delays, loses and splits packets.
@@ -20,15 +20,15 @@ pub struct LinkOptions {
     /// Bytes per second, shared by all connections over the link; `None` for no limit.
     pub bandwidth: Option<NonZeroU64>,
     /// Probability that a packet is lost. TCP retransmits it, so the loss appears as a delay.
-    pub loss: Chance,
+    pub loss: Probability,
     /// The delay of a lost packet. 200 ms is Linux's shortest retransmission timeout.
     pub loss_delay: Duration,
     /// Probability that a write arrives as two segments, which exercises short reads.
-    pub split: Chance,
+    pub split: Probability,
     /// The maximum retransmission timeout. A packet that hits a network partition or a powered-off machine is
     /// retransmitted after 200 ms, with exponential backoff up to this limit. Data may stall for this long after a
     /// heal, so the default is much shorter than Linux's 2 minutes, and a trial recovers within seconds.
-    pub longest_retry: Duration,
+    pub max_rto: Duration,
 }
 
 impl Default for LinkOptions {
@@ -40,10 +40,10 @@ impl Default for LinkOptions {
                 max: Duration::from_micros(500),
             },
             bandwidth: None,
-            loss: Chance::NEVER,
-            loss_delay: FIRST_RETRY,
-            split: Chance::of(0.01),
-            longest_retry: Duration::from_secs(1),
+            loss: Probability::NEVER,
+            loss_delay: MIN_RTO,
+            split: Probability::of(0.01),
+            max_rto: Duration::from_secs(1),
         }
     }
 }
@@ -58,10 +58,10 @@ impl LinkOptions {
 }
 
 /// Linux's `TCP_RTO_MIN`.
-const FIRST_RETRY: Duration = Duration::from_millis(200);
+const MIN_RTO: Duration = Duration::from_millis(200);
 
 /// The times at which a packet is sent and arrives.
-pub(super) struct Passage {
+pub(super) struct Transmission {
     /// When the last byte has left the sender.
     pub sent: u64,
     pub due: u64,
@@ -70,7 +70,7 @@ pub(super) struct Passage {
 pub(super) struct Link {
     pub from: Arc<Host>,
     pub to: Arc<Host>,
-    severed: AtomicBool,
+    in_network_partition: AtomicBool,
     held: AtomicBool,
     traffic: Lock<Traffic>,
 }
@@ -92,21 +92,27 @@ impl Link {
         fork: Option<Fork>,
     ) -> Self {
         let traffic = Lock::new(Traffic { options, rng, fork, busy_until: 0 });
-        Link { from, to, severed: AtomicBool::new(false), held: AtomicBool::new(false), traffic }
+        Link {
+            from,
+            to,
+            in_network_partition: AtomicBool::new(false),
+            held: AtomicBool::new(false),
+            traffic,
+        }
     }
 
     /// True if the link currently drops or holds all packets.
     pub(crate) fn is_blocked(&self) -> bool {
-        self.severed.load(Ordering::Relaxed)
+        self.in_network_partition.load(Ordering::Relaxed)
             || self.held.load(Ordering::Relaxed)
             || !self.to.has_power()
     }
 
     /// Samples the arrival time of a packet of `bytes` bytes that is sent at `now`.
-    pub(crate) fn pass(&self, now: u64, bytes: u64) -> Passage {
+    pub(crate) fn transmit(&self, now: u64, bytes: u64) -> Transmission {
         let traffic = &mut *self.traffic.lock();
         if let Some(fork) = traffic.fork.take_if(|fork| now >= nanos(fork.at)) {
-            fork.divert(&mut traffic.rng);
+            fork.apply(&mut traffic.rng);
         }
         let mut sent = now;
         if let Some(bandwidth) = traffic.options.bandwidth {
@@ -114,37 +120,37 @@ impl Link {
             sent = traffic.busy_until.max(now) + nanos as u64;
             traffic.busy_until = sent;
         }
-        let mut due = sent + traffic.options.latency.draw(&mut traffic.rng);
-        if traffic.options.loss.hits(&mut traffic.rng) {
+        let mut due = sent + traffic.options.latency.sample(&mut traffic.rng);
+        if traffic.options.loss.sample(&mut traffic.rng) {
             due += nanos(traffic.options.loss_delay);
         }
-        Passage { sent, due }
+        Transmission { sent, due }
     }
 
     /// Returns where to split a write of `bytes` bytes, if at all.
     pub(crate) fn split(&self, bytes: usize) -> Option<usize> {
         use rand::Rng as _;
         let traffic = &mut *self.traffic.lock();
-        if bytes < 2 || !traffic.options.split.hits(&mut traffic.rng) {
+        if bytes < 2 || !traffic.options.split.sample(&mut traffic.rng) {
             return None;
         }
         Some(1 + traffic.rng.next_u32() as usize % (bytes - 1))
     }
 
-    pub(crate) fn shortest_latency(&self) -> u64 {
-        self.traffic.lock().options.latency.shortest()
+    pub(crate) fn min_latency(&self) -> u64 {
+        self.traffic.lock().options.latency.minimum()
     }
 
     /// Returns the first moment after `now` at which TCP retransmits a packet that should have arrived at `since`.
-    pub(crate) fn next_retry(&self, since: u64, now: u64) -> u64 {
-        let longest = nanos(self.traffic.lock().options.longest_retry).max(1);
-        let mut pause = nanos(FIRST_RETRY).min(longest);
-        let mut retry = since + pause;
+    pub(crate) fn next_retransmission(&self, since: u64, now: u64) -> u64 {
+        let longest = nanos(self.traffic.lock().options.max_rto).max(1);
+        let mut rto = nanos(MIN_RTO).min(longest);
+        let mut retry = since + rto;
         while retry <= now {
-            pause = (pause * 2).min(longest);
+            rto = (rto * 2).min(longest);
             // Once the backoff has reached its cap, skip all missed intervals in one step.
-            let missed = if pause == longest { (now - retry) / pause } else { 0 };
-            retry += pause * (missed + 1);
+            let missed = if rto == longest { (now - retry) / rto } else { 0 };
+            retry += rto * (missed + 1);
         }
         retry
     }
@@ -161,7 +167,7 @@ impl LinkControl {
     /// Changes the options for packets sent from now on.
     pub fn set_options(&self, options: LinkOptions) {
         self.link.traffic.lock().options = options;
-        self.note(1);
+        self.record_change(1);
     }
 
     /// Returns the current options.
@@ -172,7 +178,7 @@ impl LinkControl {
     /// Sets the latency of future packets.
     pub fn set_latency(&self, latency: Latency) {
         self.link.traffic.lock().options.latency = latency;
-        self.note(2);
+        self.record_change(2);
     }
 
     /// Sets the bandwidth; `None` removes the limit.
@@ -181,60 +187,60 @@ impl LinkControl {
         traffic.options.bandwidth = bytes_per_second;
         traffic.busy_until = 0;
         drop(traffic);
-        self.note(3);
+        self.record_change(3);
     }
 
     /// Sets the probability that a packet is lost. TCP retransmits it, so it arrives late.
-    pub fn set_loss(&self, loss: Chance) {
+    pub fn set_loss(&self, loss: Probability) {
         self.link.traffic.lock().options.loss = loss;
-        self.note(4);
+        self.record_change(4);
     }
 
     /// Starts a one-way network partition, which lasts until [`LinkControl::heal`]. All packets are dropped, including
     /// those in flight: data stays queued at the sender, and connects hang.
-    pub fn sever(&self) {
-        self.link.severed.store(true, Ordering::Relaxed);
-        self.note(5);
+    pub fn start_network_partition(&self) {
+        self.link.in_network_partition.store(true, Ordering::Relaxed);
+        self.record_change(5);
     }
 
     /// Ends the network partition. Queued data arrives with TCP's next retransmission; see
-    /// [`LinkOptions::longest_retry`].
+    /// [`LinkOptions::max_rto`].
     pub fn heal(&self) {
-        if self.link.severed.swap(false, Ordering::Relaxed) {
-            self.note(6);
-            self.fabric.way_opened(&self.link);
+        if self.link.in_network_partition.swap(false, Ordering::Relaxed) {
+            self.record_change(6);
+            self.fabric.on_link_healed(&self.link);
         }
     }
 
     /// Holds packets in flight until [`LinkControl::release`].
     pub fn hold(&self) {
         self.link.held.store(true, Ordering::Relaxed);
-        self.note(7);
+        self.record_change(7);
     }
 
     /// Immediately delivers, in order, all held packets that are overdue.
     pub fn release(&self) {
         if self.link.held.swap(false, Ordering::Relaxed) {
-            self.note(8);
-            self.fabric.way_released(&self.link);
+            self.record_change(8);
+            self.fabric.on_link_released(&self.link);
         }
     }
 
     /// Injects a forged RST into every connection at the receiving end of this link. The sender only sees the reset
     /// after it next sends.
     pub fn reset(&self) {
-        self.note(9);
+        self.record_change(9);
         self.fabric.reset_over(&self.link);
     }
 
     /// Blackholes the connections that are currently open over this link, in both directions, like a NAT or load
     /// balancer that has dropped their state. New connections work.
-    pub fn forget_connections(&self) {
-        self.note(10);
-        self.fabric.forget_over(&self.link);
+    pub fn blackhole_connections(&self) {
+        self.record_change(10);
+        self.fabric.blackhole_over(&self.link);
     }
 
-    fn note(&self, change: u64) {
+    fn record_change(&self, change: u64) {
         let from = u64::from(self.link.from.id);
         let to = u64::from(self.link.to.id);
         self.fabric.trace.record_now(Event::LinkChanged, from, to, change);

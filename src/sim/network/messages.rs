@@ -54,7 +54,7 @@ impl Messages {
         Some(list.len() as u32 - 1)
     }
 
-    pub(crate) fn arrived(&self, index: u32, at: u64) {
+    pub(crate) fn on_arrival(&self, index: u32, at: u64) {
         // A message that was still in flight when the log was taken is no longer in it.
         let mut list = self.0.as_ref().map(Lock::lock);
         if let Some(message) = list.as_mut().and_then(|list| list.get_mut(index as usize)) {

@@ -9,14 +9,14 @@ use retrial_env::{Address, Env, Lock, Stream};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use crate::{
-    Chance, Digest, Latency, LinkControl, LinkOptions, MachineOptions, World, WorldOptions,
+    Digest, Latency, LinkControl, LinkOptions, MachineOptions, Probability, World, WorldOptions,
 };
 
 const MACHINES: [&str; 2] = ["client", "server"];
 
 #[derive(Clone, Debug)]
 enum Fault {
-    Sever(usize),
+    NetworkPartition(usize),
     Heal(usize),
     Hold(usize),
     Release(usize),
@@ -39,7 +39,7 @@ impl Fault {
 fn fault() -> impl Strategy<Value = Fault> {
     let which = 0..2usize;
     prop_oneof![
-        3 => which.clone().prop_map(Fault::Sever),
+        3 => which.clone().prop_map(Fault::NetworkPartition),
         3 => which.clone().prop_map(Fault::Heal),
         2 => which.clone().prop_map(Fault::Hold),
         2 => which.clone().prop_map(Fault::Release),
@@ -127,9 +127,9 @@ fn link(world: &World, from: usize) -> LinkControl {
     world.link(MACHINES[from], MACHINES[1 - from])
 }
 
-fn strike(world: &World, fault: &Fault, endings: &Endings) {
+fn inject(world: &World, fault: &Fault, endings: &Endings) {
     match fault {
-        Fault::Sever(from) => link(world, *from).sever(),
+        Fault::NetworkPartition(from) => link(world, *from).start_network_partition(),
         Fault::Heal(from) => link(world, *from).heal(),
         Fault::Hold(from) => link(world, *from).hold(),
         Fault::Release(from) => link(world, *from).release(),
@@ -149,9 +149,12 @@ fn strike(world: &World, fault: &Fault, endings: &Endings) {
 }
 
 /// Runs a world with these faults. Returns how connections ended, during the faults and after them, and the digest.
-fn weather(seed: u64, storm: &[(u64, Fault)]) -> (Vec<(usize, bool)>, Digest) {
-    let link =
-        LinkOptions { split: Chance::of(0.2), loss: Chance::of(0.01), ..LinkOptions::default() };
+fn run_with_faults(seed: u64, faults: &[(u64, Fault)]) -> (Vec<(usize, bool)>, Digest) {
+    let link = LinkOptions {
+        split: Probability::of(0.2),
+        loss: Probability::of(0.01),
+        ..LinkOptions::default()
+    };
     let result =
         World::run(seed, WorldOptions { link, ..WorldOptions::default() }, |world| async move {
             let endings = Endings::default();
@@ -159,9 +162,9 @@ fn weather(seed: u64, storm: &[(u64, Fault)]) -> (Vec<(usize, bool)>, Digest) {
                 world.add_machine(name, MachineOptions::default());
                 start(&world, machine, &endings);
             }
-            for (pause, fault) in storm {
+            for (pause, fault) in faults {
                 world.sleep(Duration::from_millis(*pause)).await;
-                strike(&world, fault, &endings);
+                inject(&world, fault, &endings);
             }
             world.heal_all();
             for link in world.links(MACHINES[0], MACHINES[1]) {
@@ -181,21 +184,21 @@ fn weather(seed: u64, storm: &[(u64, Fault)]) -> (Vec<(usize, bool)>, Digest) {
 }
 
 /// Checks the guarantees that hold under any faults.
-fn judge(seed: u64, storm: &[(u64, Fault)]) -> Result<(), TestCaseError> {
-    let (endings, digest) = weather(seed, storm);
+fn check(seed: u64, faults: &[(u64, Fault)]) -> Result<(), TestCaseError> {
+    let (endings, digest) = run_with_faults(seed, faults);
     for (bytes, clean) in &endings {
         // The kernel of a killed server ends the stream where the process stopped.
-        let killed = storm.iter().any(|(_, fault)| matches!(fault, Fault::Kill(1)));
+        let killed = faults.iter().any(|(_, fault)| matches!(fault, Fault::Kill(1)));
         prop_assert!(!clean || *bytes == LENGTH || killed, "{:?}", endings);
     }
     // A server that lost power only resets clients that send to it, so a client that only reads may wait forever.
     let half_open =
-        storm.iter().any(|(_, fault)| matches!(fault, Fault::PowerLoss(1) | Fault::Reset(_)));
+        faults.iter().any(|(_, fault)| matches!(fault, Fault::PowerLoss(1) | Fault::Reset(_)));
     prop_assert!(half_open || endings.last().is_some_and(|last| *last == (LENGTH, true)));
-    if storm.iter().all(|(_, fault)| fault.spares_connections()) {
+    if faults.iter().all(|(_, fault)| fault.spares_connections()) {
         prop_assert!(endings.iter().all(|ending| *ending == (LENGTH, true)));
     }
-    prop_assert_eq!(weather(seed, storm).1, digest);
+    prop_assert_eq!(run_with_faults(seed, faults).1, digest);
     Ok(())
 }
 
@@ -203,16 +206,16 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(60))]
 
     #[test]
-    fn bytes_arrive_in_order_or_not_at_all_through_any_storm(
+    fn bytes_arrive_in_order_or_not_at_all_under_any_faults(
         seed in 0..1_000_000u64,
-        storm in prop::collection::vec((0..1500u64, fault()), 1..30),
+        faults in prop::collection::vec((0..1500u64, fault()), 1..30),
     ) {
-        judge(seed, &storm)?;
+        check(seed, &faults)?;
     }
 }
 
 /// Regression test: data used to be delivered after a reset, so that a truncated stream appeared to end cleanly.
 #[test]
-fn a_stream_that_a_reset_cut_short_has_no_clean_end() {
-    judge(24_972, &[(1004, Fault::Hold(1)), (200, Fault::Reset(1))]).unwrap();
+fn a_reset_stream_has_no_clean_end_of_file() {
+    check(24_972, &[(1004, Fault::Hold(1)), (200, Fault::Reset(1))]).unwrap();
 }

@@ -71,7 +71,7 @@ impl AsyncWrite for SimStream {
     }
 
     fn poll_shutdown(self: Pin<&mut Self>, _context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Poll::Ready(self.connection.finish(self.side, &self.arrivals))
+        Poll::Ready(self.connection.shutdown(self.side, &self.arrivals))
     }
 }
 

@@ -8,7 +8,7 @@ use retrial_env::{Address, Env, Listener, Stream};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadBuf};
 
 use crate::tests::{boot, start, with_machines};
-use crate::{Chance, Ending, Latency, LinkOptions, World};
+use crate::{Latency, LinkOptions, Probability, Termination, World};
 
 const MS: Duration = Duration::from_millis(1);
 
@@ -80,7 +80,7 @@ fn a_connect_takes_one_round_trip_and_a_message_half() {
     with_seeds(|world, a, b| async move {
         set_latency(&world, Latency::Constant(10 * MS));
         let link = world.link("a", "b");
-        link.set_options(LinkOptions { split: Chance::NEVER, ..link.options() });
+        link.set_options(LinkOptions { split: Probability::NEVER, ..link.options() });
         let start = world.now();
         let (mut one, mut other) = pair(&a, &b).await;
         assert_eq!(world.now().since(start).as_millis(), 20);
@@ -97,8 +97,8 @@ fn bytes_stay_in_order_whatever_the_latency_and_reads_may_be_short() {
         let mut options = world.link("a", "b").options();
         let (min, mean, max) = (Duration::ZERO, 5 * MS, 200 * MS);
         options.latency = Latency::Exponential { min, mean, max };
-        options.split = Chance::of(0.5);
-        options.loss = Chance::of(0.1);
+        options.split = Probability::of(0.5);
+        options.loss = Probability::of(0.1);
         world.link("a", "b").set_options(options);
         let (mut one, mut other) = pair(&a, &b).await;
         let sent: Vec<u8> = (0..100_000u32).map(|i| (i >> 4) as u8).collect();
@@ -130,8 +130,8 @@ fn a_fast_packet_waits_behind_a_slow_one() {
         link.set_latency(Latency::Constant(MS));
         one.write_all(b"fast").await.unwrap();
         assert!(within(&world, 99 * MS, read(&mut other, 1)).await.is_none());
-        let heard = within(&world, 2 * MS, read(&mut other, 8)).await.expect("both are there");
-        assert_eq!(heard.unwrap(), b"slowfast");
+        let received = within(&world, 2 * MS, read(&mut other, 8)).await.expect("both are there");
+        assert_eq!(received.unwrap(), b"slowfast");
     });
 }
 
@@ -152,7 +152,7 @@ fn bandwidth_serialises_all_connections_of_a_link() {
 fn loss_is_a_delay() {
     with_seeds(|world, a, b| async move {
         let (mut one, mut other) = pair(&a, &b).await;
-        world.link("a", "b").set_loss(Chance::ALWAYS);
+        world.link("a", "b").set_loss(Probability::ALWAYS);
         one.write_all(b"x").await.unwrap();
         assert!(within(&world, 200 * MS, read(&mut other, 1)).await.is_none());
         assert!(within(&world, 2 * MS, read(&mut other, 1)).await.is_some());
@@ -160,11 +160,11 @@ fn loss_is_a_delay() {
 }
 
 #[test]
-fn a_severed_link_stalls_and_heals() {
+fn a_network_partition_stalls_data_until_it_heals() {
     with_seeds(|world, a, b| async move {
         let (mut one, mut other) = pair(&a, &b).await;
         one.write_all(b"before ").await.unwrap();
-        world.link("a", "b").sever();
+        world.link("a", "b").start_network_partition();
         one.write_all(b"during ").await.unwrap();
         // Bytes that were already sent do not arrive either.
         assert!(within(&world, 10_000 * MS, read(&mut other, 1)).await.is_none());
@@ -173,18 +173,18 @@ fn a_severed_link_stalls_and_heals() {
         assert_eq!(read(&mut one, 4).await.unwrap(), b"back");
         world.link("a", "b").heal();
         one.write_all(b"after").await.unwrap();
-        let heard = within(&world, 1001 * MS, read(&mut other, 19)).await;
-        assert_eq!(heard.expect("TCP repeats within a second").unwrap(), b"before during after");
+        let received = within(&world, 1001 * MS, read(&mut other, 19)).await;
+        assert_eq!(received.expect("TCP repeats within a second").unwrap(), b"before during after");
         assert!(within(&world, MS, one.write_all(b"!")).await.is_some());
         assert_eq!(read(&mut other, 1).await.unwrap(), b"!");
     });
 }
 
 #[test]
-fn a_severed_writer_waits_once_its_buffer_is_full() {
+fn a_writer_blocks_in_a_network_partition_once_its_buffer_is_full() {
     with_seeds(|world, a, b| async move {
         let (mut one, mut other) = pair(&a, &b).await;
-        world.link("a", "b").sever();
+        world.link("a", "b").start_network_partition();
         let written = fill(&mut one).await;
         assert_eq!(written, super::connection::CAPACITY);
         world.heal_all();
@@ -194,11 +194,11 @@ fn a_severed_writer_waits_once_its_buffer_is_full() {
 }
 
 #[test]
-fn a_connect_over_a_severed_way_hangs_until_the_heal() {
+fn a_connect_hangs_until_the_network_partition_heals() {
     with_seeds(|world, a, b| async move {
         for link in world.links("a", "b") {
             let mut listener = listen(&b).await;
-            link.sever();
+            link.start_network_partition();
             assert!(within(&world, 5000 * MS, connect(&a, "b")).await.is_none());
             let mut connecting = Box::pin(connect(&a, "b"));
             assert!(within(&world, 5000 * MS, &mut connecting).await.is_none());
@@ -219,8 +219,8 @@ fn held_packets_arrive_in_order_on_release() {
         }
         assert!(within(&world, 1000 * MS, read(&mut other, 1)).await.is_none());
         world.link("a", "b").release();
-        let heard = within(&world, MS / 10, read(&mut other, 20)).await.expect("there at once");
-        assert_eq!(heard.unwrap(), (0..20).collect::<Vec<u8>>());
+        let received = within(&world, MS / 10, read(&mut other, 20)).await.expect("there at once");
+        assert_eq!(received.unwrap(), (0..20).collect::<Vec<u8>>());
     });
 }
 
@@ -231,9 +231,9 @@ fn a_kill_reads_as_end_of_file_and_frees_the_port() {
         let _listener = listen_again(&b).await;
         other.write_all(b"last").await.unwrap();
         world.kill("b");
-        let mut heard = Vec::new();
-        one.read_to_end(&mut heard).await.unwrap();
-        assert_eq!(heard, b"last");
+        let mut received = Vec::new();
+        one.read_to_end(&mut received).await.unwrap();
+        assert_eq!(received, b"last");
         // The kernel is running, the process is not.
         one.write_all(b"hello?").await.unwrap();
         world.sleep(2 * MS).await;
@@ -282,13 +282,13 @@ fn a_process_that_exits_closes_its_sockets() {
         let mut stream = connect(&a, "b").await.unwrap();
         assert!(within(&world, 100 * MS, stream.read_u8()).await.is_none());
         ready.send(()).unwrap();
-        assert_eq!(world.ended("b").await, Ending::Exited);
+        assert_eq!(world.wait_for_exit("b").await, Termination::Exited);
         assert_eq!(stream.read(&mut [0; 1]).await.unwrap(), 0);
     });
 }
 
 #[test]
-fn a_peer_behind_a_severed_link_notices_a_kill_after_the_heal() {
+fn a_peer_notices_a_kill_after_the_network_partition_heals() {
     with_seeds(|world, a, b| async move {
         let (mut one, _other) = pair(&a, &b).await;
         world.isolate("b");
@@ -300,7 +300,7 @@ fn a_peer_behind_a_severed_link_notices_a_kill_after_the_heal() {
 }
 
 #[test]
-fn power_loss_leaves_peers_half_open_until_the_restarted_machine_answers() {
+fn power_loss_leaves_peers_half_open_until_the_restarted_machine_responds() {
     with_seeds(|world, a, b| async move {
         let (mut one, other) = pair(&a, &b).await;
         world.power_loss("b");
@@ -332,7 +332,7 @@ fn a_peer_that_sends_nothing_never_notices_a_power_loss() {
 fn a_power_loss_drops_unsent_bytes() {
     with_seeds(|world, a, b| async move {
         let (mut one, mut other) = pair(&a, &b).await;
-        world.link("a", "b").sever();
+        world.link("a", "b").start_network_partition();
         one.write_all(b"stalled").await.unwrap();
         world.sleep(10 * MS).await;
         one.write_all(b"on the way").await.unwrap();
@@ -385,7 +385,7 @@ fn bytes_before_a_reset_are_read_and_later_ones_are_not() {
 }
 
 #[test]
-fn an_end_alone_is_answered_where_the_connection_is_unknown() {
+fn a_fin_for_an_unknown_connection_triggers_a_reset() {
     with_seeds(|world, a, b| async move {
         let (mut one, _other) = pair(&a, &b).await;
         world.power_loss("b");
@@ -401,13 +401,13 @@ fn a_paused_machine_accepts_and_buffers_in_its_kernel() {
     with_seeds(|world, a, b| async move {
         world.kill("b");
         drop(b);
-        let (heard, result) = tokio::sync::oneshot::channel();
+        let (received, result) = tokio::sync::oneshot::channel();
         start(&world, "b", |env| async move {
             let mut listener = listen(&env).await;
             let (mut stream, _) = listener.accept().await.unwrap();
             let mut bytes = Vec::new();
             stream.read_to_end(&mut bytes).await.unwrap();
-            heard.send(bytes.len()).unwrap();
+            received.send(bytes.len()).unwrap();
         });
         world.sleep(MS).await;
         world.pause("b");
@@ -423,7 +423,7 @@ fn a_paused_machine_accepts_and_buffers_in_its_kernel() {
 }
 
 #[test]
-fn a_forgotten_connection_is_silent_for_good_and_a_new_one_works() {
+fn a_blackholed_connection_stays_silent_and_a_new_one_works() {
     with_seeds(|world, a, b| async move {
         let mut listener = listen(&b).await;
         let mut open = async || {
@@ -433,7 +433,7 @@ fn a_forgotten_connection_is_silent_for_good_and_a_new_one_works() {
         let (mut client, mut server) = open().await;
         client.write_all(b"before").await.unwrap();
         assert_eq!(read(&mut server, 6).await.unwrap(), b"before");
-        world.link("a", "b").forget_connections();
+        world.link("a", "b").blackhole_connections();
         client.write_all(b"lost").await.unwrap();
         server.write_all(b"lost").await.unwrap();
         world.links("a", "b").iter().for_each(super::LinkControl::heal);
@@ -447,7 +447,7 @@ fn a_forgotten_connection_is_silent_for_good_and_a_new_one_works() {
 }
 
 #[test]
-fn a_connect_given_up_leaves_no_connection_behind() {
+fn an_abandoned_connect_leaves_no_connection() {
     with_seeds(|world, a, b| async move {
         let mut listener = listen(&b).await;
         // The connect is dropped while packets are in flight, so the accepting side reads a reset.
@@ -455,7 +455,7 @@ fn a_connect_given_up_leaves_no_connection_behind() {
         let (mut stream, _) = listener.accept().await.unwrap();
         assert_eq!(read_error(&mut stream).await, ErrorKind::ConnectionReset);
         // The connect is dropped before a packet arrives, so nothing is accepted.
-        world.link("a", "b").sever();
+        world.link("a", "b").start_network_partition();
         assert!(within(&world, 100 * MS, connect(&a, "b")).await.is_none());
         world.link("a", "b").heal();
         assert!(within(&world, 5000 * MS, listener.accept()).await.is_none());

@@ -7,7 +7,7 @@ use proptest::{collection::vec, prelude::*};
 use retrial_checker::CoverageGoal::{self, *};
 use retrial_plan::{Guarantee, LoopStep, OnError, Plan};
 
-use super::corners::{CROWDED_TRANSACTIONS, UNCLEAN, UPKEEP_WITH_CRASHES};
+use super::edge_cases::{CROWDED_TRANSACTIONS, MAINTENANCE_WITH_CRASHES, UNCLEAN};
 use super::late::{FORGOTTEN_PRODUCER, LATE_BATCH, LATE_END, LATE_MEMBER, LATE_PRODUCER};
 use super::members::{
     BUSY_MEMBERS, COOPERATIVE_MEMBERS, DYING_MEMBERS, IDLE_MEMBERS, STORING_MEMBERS,
@@ -15,12 +15,12 @@ use super::members::{
 };
 use super::small_clusters::{Setting, plans};
 use super::snapshots::SNAPSHOTS;
-use super::storms::STORMS;
+use super::stress::STORMS;
 use super::{
-    actors::config, blank::set, delivery::DELIVERY, draw::Campaign, nemeses::Nemesis,
+    actors::config, blank::set, campaign::Campaign, delivery::DELIVERY, nemeses::Nemesis,
     pipelines::TRANSACTIONS,
 };
-use super::{groups::GROUPS, queues::QUEUES, replication::REPLICATION, upkeep::UPKEEP};
+use super::{groups::GROUPS, maintenance::MAINTENANCE, queues::QUEUES, replication::REPLICATION};
 
 /// An entry of the catalogue of bugs and hazards.
 #[derive(Clone, Copy)]
@@ -31,9 +31,9 @@ pub struct Entry {
     pub name: &'static str,
     pub campaign: &'static Campaign,
     /// Restores the bug.
-    pub past: fn(&mut Plan),
+    pub restore: fn(&mut Plan),
     /// The anomaly violates one of these guarantees.
-    pub breaks: &'static [Guarantee],
+    pub violates: &'static [Guarantee],
 }
 
 macro_rules! campaigns {
@@ -52,15 +52,15 @@ campaigns! {
     CRASHES "replication-small"
         "acknowledged records survive and replicas agree, under crashes, reassignments and network partitions"
         Setting::Crashes, None, MOVES;
-    CRASHES_DEAF "replication-isolated-follower"
+    CRASHES_ISOLATED "replication-isolated-follower"
         "acknowledged records survive and replicas agree, while a follower is cut off from the controller during leader changes"
-        Setting::Crashes, Some(Nemesis::DeafFollower), MOVES;
+        Setting::Crashes, Some(Nemesis::IsolatedFollower), MOVES;
     CRASHES_ELECTED "replication-elected"
         "acknowledged records survive and replicas agree, while new leaders crash before they respond to their followers"
         Setting::Crashes, Some(Nemesis::Elected), MOVES;
-    CRASHES_ISR_ANSWER "replication-isr-response"
+    CRASHES_ISR_RESPONSE "replication-isr-response"
         "acknowledged records survive and replicas agree, under crashes while an AlterPartition response is delayed"
-        Setting::Crashes, Some(Nemesis::IsrChangeAnswer), MOVES;
+        Setting::Crashes, Some(Nemesis::IsrChangeResponse), MOVES;
     CRASHES_ISR_REQUEST "replication-isr-request"
         "acknowledged records survive and replicas agree, when a follower loses its disk while an AlterPartition request is delayed"
         Setting::Links, Some(Nemesis::IsrChangeRequest), WIPED;
@@ -70,12 +70,12 @@ campaigns! {
     POWER_LOSS_OF_ALL "disks-all"
         "with an fsync per record, acknowledged records survive the power loss of all brokers"
         Setting::PowerLossOfAll, None, POWER;
-    BEYOND "disks-unsynced"
+    UNSYNCED "disks-unsynced"
         "replicas and controllers agree on what remains after all brokers lose power with nothing synced"
-        Setting::Beyond, None, POWER;
+        Setting::Unsynced, None, POWER;
     SYNCED_TRUNCATED "disks-truncated"
         "with an fsync per record, nothing is lost when a follower loses power just after truncating its log"
-        Setting::Synced, Some(Nemesis::Truncated), CUT_IN_THE_DARK;
+        Setting::Synced, Some(Nemesis::Truncated), TRUNCATION_AND_POWER;
     QUORUM "quorum"
         "no committed metadata is lost, under crashes and power losses"
         Setting::Quorum { voters: 3 }, None, CONTROLLERS;
@@ -91,10 +91,13 @@ campaigns! {
 }
 
 /// Coverage goals that some trial with these faults must reach.
-const MOVES: &[CoverageGoal] = &[LeaderMoved, IsrShrunk, IsrGrown, BrokerFenced, ReplicaTruncated];
-const POWER: &[CoverageGoal] = &[LeaderMoved, IsrShrunk, IsrGrown, PowerLost, RecoveryLostRecords];
-const WIPED: &[CoverageGoal] = &[LeaderMoved, IsrGrown, DiskWiped];
-const CUT_IN_THE_DARK: &[CoverageGoal] = &[LeaderMoved, IsrGrown, ReplicaTruncated, PowerLost];
+const MOVES: &[CoverageGoal] =
+    &[LeaderMoved, IsrShrunk, IsrExpanded, BrokerFenced, ReplicaTruncated];
+const POWER: &[CoverageGoal] =
+    &[LeaderMoved, IsrShrunk, IsrExpanded, PowerLost, RecoveryLostRecords];
+const WIPED: &[CoverageGoal] = &[LeaderMoved, IsrExpanded, DiskWiped];
+const TRUNCATION_AND_POWER: &[CoverageGoal] =
+    &[LeaderMoved, IsrExpanded, ReplicaTruncated, PowerLost];
 const CONTROLLERS: &[CoverageGoal] = &[ControllerMoved, LeaderMoved, PowerLost, BrokerFenced];
 const SENDS: &[CoverageGoal] = &[BatchRetried, RetryWasDuplicate, LeaderMoved];
 
@@ -147,23 +150,23 @@ macro_rules! entries {
             number: $number,
             name: $name,
             campaign: &$campaign,
-            past: $past,
-            breaks: $breaks,
+            restore: $past,
+            violates: $breaks,
         }),+]
     };
 }
 
 /// Returns the campaigns that a hunt runs by default. The others add one fault pattern to the plans of these.
-pub fn wide_campaigns() -> Vec<&'static Campaign> {
-    let calmer = [
+pub fn general_campaigns() -> Vec<&'static Campaign> {
+    let others = [
         &DELIVERY,
         &REPLICATION,
         &TRANSACTIONS,
-        &UPKEEP,
+        &MAINTENANCE,
         &GROUPS,
         &QUEUES,
         &CROWDED_TRANSACTIONS,
-        &UPKEEP_WITH_CRASHES,
+        &MAINTENANCE_WITH_CRASHES,
         &UNCLEAN,
         &SNAPSHOTS,
         &CRASHES,
@@ -171,13 +174,13 @@ pub fn wide_campaigns() -> Vec<&'static Campaign> {
         &QUORUM_5,
         &COOPERATIVE_MEMBERS,
     ];
-    [STORMS, &calmer].concat()
+    [STORMS, &others].concat()
 }
 
 /// Returns every campaign: the general ones, and then the others.
 pub fn campaigns() -> Vec<&'static Campaign> {
-    let mut all = wide_campaigns();
-    all.push(&BEYOND);
+    let mut all = general_campaigns();
+    all.push(&UNSYNCED);
     for entry in entries() {
         if all.iter().all(|known| known.name != entry.campaign.name) {
             all.push(entry.campaign);
@@ -195,11 +198,11 @@ pub fn entries() -> Vec<Entry> {
         "4" "hw-truncation-divergence" CRASHES, DIFFER, |plan| set(plan, "truncation", "high-watermark");
         "5" "fast-failover-divergence" CRASHES, DIFFER, |plan| set(plan, "truncation", "leader-epoch-kip101");
         "6" "zombie-follower-fetch" CRASHES, LOST_OR_DIFFER, zombie;
-        "6n" "zombie-follower-fetch" CRASHES_DEAF, LOST_OR_DIFFER, zombie;
+        "6n" "zombie-follower-fetch" CRASHES_ISOLATED, LOST_OR_DIFFER, zombie;
         "8" "isr-join-below-epoch-start" CRASHES, LOST, |plan| set(plan, "isr-join-gate", "high-watermark");
         "8n" "isr-join-below-epoch-start" CRASHES_ELECTED, LOST, |plan| set(plan, "isr-join-gate", "high-watermark");
         "9" "hw-ignores-pending-isr" CRASHES, LOST, |plan| set(plan, "high-watermark-over", "committed-isr");
-        "9n" "hw-ignores-pending-isr" CRASHES_ISR_ANSWER, LOST, |plan| set(plan, "high-watermark-over", "committed-isr");
+        "9n" "hw-ignores-pending-isr" CRASHES_ISR_RESPONSE, LOST, |plan| set(plan, "high-watermark-over", "committed-isr");
         "10" "diverging-fetch-advances-hw" CRASHES, LOST, |plan| set(plan, "diverging-fetch", "counts-as-progress");
         "12" "stale-broker-epoch-isr" CRASHES, LOST, |plan| set(plan, "alter-partition-broker-epoch", "off");
         "12n" "stale-broker-epoch-isr" CRASHES_ISR_REQUEST, LOST, |plan| set(plan, "alter-partition-broker-epoch", "off");

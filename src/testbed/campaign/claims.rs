@@ -30,13 +30,13 @@ pub(super) fn awaits_acks(producer: &ProducerPlan) -> bool {
 }
 
 /// True if a send results in at most one record, because the producer is idempotent or never retries.
-pub(super) fn never_doubles(producer: &ProducerPlan) -> bool {
+pub(super) fn never_duplicates(producer: &ProducerPlan) -> bool {
     !has(producer, "enable.idempotence", "false") || has(producer, "retries", "0")
 }
 
 /// True if no retry can come after records that were sent later.
 pub(super) fn keeps_order(producer: &ProducerPlan) -> bool {
-    never_doubles(producer) || has(producer, "max.in.flight.requests.per.connection", "1")
+    never_duplicates(producer) || has(producer, "max.in.flight.requests.per.connection", "1")
 }
 
 /// Returns the producers that write to the topic.
@@ -47,15 +47,15 @@ pub(super) fn writers<'a>(
     plan.producers.values().filter(move |producer| producer.topic == topic)
 }
 
-/// Returns the guarantees that the generated settings provide to clients and topics, except for the topics in `doomed`.
-pub(super) fn claims(plan: &Plan, doomed: &[&str]) -> Vec<Expectation> {
+/// Returns the guarantees that the generated settings provide to clients and topics, except for the topics in `deleted`.
+pub(super) fn claims(plan: &Plan, deleted: &[&str]) -> Vec<Expectation> {
     let mut claims = Vec::new();
-    for topic in plan.topics.keys().filter(|topic| !doomed.contains(&topic.as_str())) {
+    for topic in plan.topics.keys().filter(|topic| !deleted.contains(&topic.as_str())) {
         if writers(plan, topic).count() == 0 {
             continue;
         }
         claims.push((Guarantee::OffsetsAgree, topic));
-        if writers(plan, topic).all(never_doubles) {
+        if writers(plan, topic).all(never_duplicates) {
             claims.push((Guarantee::NoDuplicateAppend, topic));
         }
         if writers(plan, topic).all(keeps_order) {
@@ -82,7 +82,7 @@ pub(super) fn claims(plan: &Plan, doomed: &[&str]) -> Vec<Expectation> {
                 claims.push((Guarantee::LagDrains, name));
             }
             // A retry that is not recognised gets another offset, so that an upsert does not replace its effect.
-            let single = topics.iter().all(|topic| writers(plan, topic).all(never_doubles));
+            let single = topics.iter().all(|topic| writers(plan, topic).all(never_duplicates));
             match group.app.effect {
                 EffectKind::Upsert if single => claims.push((Guarantee::EffectExactlyOnce, name)),
                 EffectKind::Upsert => claims.push((Guarantee::EffectAtLeastOnce, name)),

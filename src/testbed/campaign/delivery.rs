@@ -11,7 +11,7 @@ use super::actors::{config, group, named_groups, named_producers, producer, topi
 use super::blank::{blank, cluster, topic};
 use super::faults::{Kinds, Targets, faults, kinds};
 use super::swarm::varied;
-use super::{claims::claims, draw::Campaign};
+use super::{campaign::Campaign, claims::claims};
 
 /// Clients with safe settings on brokers without replication.
 pub const DELIVERY: Campaign = Campaign {
@@ -22,7 +22,7 @@ pub const DELIVERY: Campaign = Campaign {
         CoverageGoal::MemberKilledBetweenProcessingAndCommit,
         CoverageGoal::RetryWasDuplicate,
         CoverageGoal::RecoveryCutTornTail,
-        CoverageGoal::RebalanceWithRecordsInHand,
+        CoverageGoal::RebalanceWithUnfinishedRecords,
         CoverageGoal::CommitRejected,
         CoverageGoal::CoordinatorReloaded,
         CoverageGoal::SendOutcomeUnknown,
@@ -95,7 +95,7 @@ fn assemble(
             first.start = Start::default();
         }
     }
-    let cluster = cluster(brokers, Controllers::usual(brokers), config);
+    let cluster = cluster(brokers, Controllers::default_for(brokers), config);
     let mut plan = Plan {
         topics: topics.into_iter().enumerate().map(|(i, topic)| (topic_name(i), topic)).collect(),
         producers: named_producers(producers),

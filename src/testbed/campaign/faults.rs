@@ -3,7 +3,7 @@
 use proptest::{collection::vec, prelude::*, strategy::Union};
 use retrial_plan::{Action, Link, Links, NodeRef, Span, Step};
 
-use super::steps::{Drawn, node, span, steps};
+use super::steps::{GeneratedAction, node, span, steps};
 
 /// The kinds of fault that a plan may have.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -64,7 +64,7 @@ fn links(targets: &Targets) -> impl Strategy<Value = Links> + Clone + use<> {
 /// Generates steps with faults of the allowed kinds before `until` milliseconds. Machines that crash restart after a
 /// while, or in the heal phase.
 pub(super) fn faults(kinds: Kinds, targets: &Targets, until: u64) -> BoxedStrategy<Vec<Step>> {
-    let mut choices: Vec<BoxedStrategy<Drawn>> = Vec::new();
+    let mut choices: Vec<BoxedStrategy<GeneratedAction>> = Vec::new();
     if kinds.broker_crashes {
         choices.push(node(targets.brokers.clone()).prop_map(crash).boxed());
     }
@@ -99,49 +99,49 @@ pub(super) fn faults(kinds: Kinds, targets: &Targets, until: u64) -> BoxedStrate
     vec(fault, 1..=8).prop_map(steps).boxed()
 }
 
-pub(super) fn crash(node: NodeRef) -> Drawn {
-    Drawn::away(Action::Crash { node: node.clone() }, node)
+pub(super) fn crash(node: NodeRef) -> GeneratedAction {
+    GeneratedAction::away(Action::Crash { node: node.clone() }, node)
 }
 
-pub(super) fn power_loss(node: NodeRef) -> Drawn {
-    Drawn::away(Action::PowerLoss { node: node.clone() }, node)
+pub(super) fn power_loss(node: NodeRef) -> GeneratedAction {
+    GeneratedAction::away(Action::PowerLoss { node: node.clone() }, node)
 }
 
-fn stall((node, lasts): (NodeRef, Span)) -> Drawn {
-    Drawn::Once(Action::Stall { node, lasts })
+fn stall((node, lasts): (NodeRef, Span)) -> GeneratedAction {
+    GeneratedAction::Once(Action::Stall { node, lasts })
 }
 
-fn skew((node, by_ms): (NodeRef, i64)) -> Drawn {
-    Drawn::Once(Action::Skew { node, by_ms })
+fn skew((node, by_ms): (NodeRef, i64)) -> GeneratedAction {
+    GeneratedAction::Once(Action::Skew { node, by_ms })
 }
 
 /// Fills a disk, so that the node halts at its next write. It starts again later, perhaps while the disk is still full.
-pub(super) fn full_disk((node, lasts): (NodeRef, Span)) -> Drawn {
-    Drawn::Down(Action::FullDisk { node, lasts: Some(lasts) })
+pub(super) fn full_disk((node, lasts): (NodeRef, Span)) -> GeneratedAction {
+    GeneratedAction::Down(Action::FullDisk { node, lasts: Some(lasts) })
 }
 
-pub(super) fn pause((node, lasts): (NodeRef, Span)) -> Drawn {
-    Drawn::Once(Action::Pause { node, lasts: Some(lasts) })
+pub(super) fn pause((node, lasts): (NodeRef, Span)) -> GeneratedAction {
+    GeneratedAction::Once(Action::Pause { node, lasts: Some(lasts) })
 }
 
-pub(super) fn slow_disk((node, by, lasts): (NodeRef, Span, Span)) -> Drawn {
-    Drawn::Once(Action::SlowDisk { node, by, lasts: Some(lasts) })
+pub(super) fn slow_disk((node, by, lasts): (NodeRef, Span, Span)) -> GeneratedAction {
+    GeneratedAction::Once(Action::SlowDisk { node, by, lasts: Some(lasts) })
 }
 
-pub(super) fn reset(links: Links) -> Drawn {
-    Drawn::Once(Action::Reset { links })
+pub(super) fn reset(links: Links) -> GeneratedAction {
+    GeneratedAction::Once(Action::Reset { links })
 }
 
-pub(super) fn sever((links, lasts): (Links, Span)) -> Drawn {
-    Drawn::Once(Action::NetworkPartition { links, lasts: Some(lasts) })
+pub(super) fn network_partition((links, lasts): (Links, Span)) -> GeneratedAction {
+    GeneratedAction::Once(Action::NetworkPartition { links, lasts: Some(lasts) })
 }
 
-pub(super) fn hold((links, lasts): (Links, Span)) -> Drawn {
-    Drawn::Once(Action::Hold { links, lasts: Some(lasts) })
+pub(super) fn hold((links, lasts): (Links, Span)) -> GeneratedAction {
+    GeneratedAction::Once(Action::Hold { links, lasts: Some(lasts) })
 }
 
-pub(super) fn delay((links, by, lasts): (Links, Span, Span)) -> Drawn {
-    Drawn::Once(Action::Delay { links, by, lasts: Some(lasts) })
+pub(super) fn delay((links, by, lasts): (Links, Span, Span)) -> GeneratedAction {
+    GeneratedAction::Once(Action::Delay { links, by, lasts: Some(lasts) })
 }
 
 /// Generates a network fault: a reset, or a temporary network partition, hold or delay, with `weights` in that order.
@@ -151,11 +151,11 @@ pub(super) fn on_links(
     weights: [u32; 4],
     slowest: u64,
     longest: u64,
-) -> BoxedStrategy<Drawn> {
+) -> BoxedStrategy<GeneratedAction> {
     let lasts = span(100..=longest);
     prop_oneof![
         weights[0] => links.clone().prop_map(reset),
-        weights[1] => (links.clone(), lasts.clone()).prop_map(sever),
+        weights[1] => (links.clone(), lasts.clone()).prop_map(network_partition),
         weights[2] => (links.clone(), lasts.clone()).prop_map(hold),
         weights[3] => (links, span(10..=slowest), lasts).prop_map(delay),
     ]

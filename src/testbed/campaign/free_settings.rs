@@ -13,21 +13,25 @@ use super::claims::writers;
 pub(super) struct Section {
     pub side: Side,
     /// True if the rows may be applied to the topic, producer or group of this name. The cluster's name is empty.
-    pub fits: fn(&Plan, &str) -> bool,
+    pub applies: fn(&Plan, &str) -> bool,
     pub rows: &'static [&'static str],
 }
 
 pub(super) const SECTIONS: &[Section] = &[
-    Section { side: Side::Broker, fits: |_, _| true, rows: QUORUM },
-    Section { side: Side::Broker, fits: |_, _| true, rows: CONNECTIONS },
-    Section { side: Side::Broker, fits: |_, _| true, rows: REPLICAS },
-    Section { side: Side::Broker, fits: |_, _| true, rows: LOGS },
-    Section { side: Side::Broker, fits: |plan, _| !plan.groups.is_empty(), rows: OFFSETS },
-    Section { side: Side::Broker, fits: |plan, _| plan.has_transactions(), rows: TRANSACTIONS },
-    Section { side: Side::Broker, fits: |plan, _| plan.share_groups().count() > 0, rows: SHARES },
+    Section { side: Side::Broker, applies: |_, _| true, rows: QUORUM },
+    Section { side: Side::Broker, applies: |_, _| true, rows: CONNECTIONS },
+    Section { side: Side::Broker, applies: |_, _| true, rows: REPLICAS },
+    Section { side: Side::Broker, applies: |_, _| true, rows: LOGS },
+    Section { side: Side::Broker, applies: |plan, _| !plan.groups.is_empty(), rows: OFFSETS },
+    Section { side: Side::Broker, applies: |plan, _| plan.has_transactions(), rows: TRANSACTIONS },
     Section {
         side: Side::Broker,
-        fits: |plan, _| plan.groups.values().any(|group| group.share.is_none()),
+        applies: |plan, _| plan.share_groups().count() > 0,
+        rows: SHARES,
+    },
+    Section {
+        side: Side::Broker,
+        applies: |plan, _| plan.groups.values().any(|group| group.share.is_none()),
         rows: &[
             "group.max.session.timeout.ms=6000",
             "group.max.size=5",
@@ -37,7 +41,7 @@ pub(super) const SECTIONS: &[Section] = &[
     // Each small write then takes the whole wait.
     Section {
         side: Side::Broker,
-        fits: |plan, _| {
+        applies: |plan, _| {
             !awaits_writes(plan) && !plan.cluster.config.contains_key("replica.fetch.wait.max.ms")
         },
         rows: &["replica.fetch.min.bytes=300 replica.fetch.wait.max.ms=200"],
@@ -45,12 +49,12 @@ pub(super) const SECTIONS: &[Section] = &[
     // With transaction version 2 a leader contacts the coordinator in any case.
     Section {
         side: Side::Broker,
-        fits: |plan, _| plan.has_transactions() && has_last_transaction_version(plan),
+        applies: |plan, _| plan.has_transactions() && has_last_transaction_version(plan),
         rows: &["transaction.partition.verification.enable=false"],
     },
     Section {
         side: Side::Broker,
-        fits: |plan, _| plan.cluster.config.contains_key("group.consumer.session.timeout.ms"),
+        applies: |plan, _| plan.cluster.config.contains_key("group.consumer.session.timeout.ms"),
         rows: &[
             "group.consumer.assignment.interval.ms=0|3000",
             "group.consumer.assignors=range,uniform",
@@ -60,21 +64,23 @@ pub(super) const SECTIONS: &[Section] = &[
     },
     Section {
         side: Side::Broker,
-        fits: |plan, _| has_step(plan, |it| matches!(it, Action::DeleteTopic { .. })),
+        applies: |plan, _| has_step(plan, |it| matches!(it, Action::DeleteTopic { .. })),
         rows: &["default.replication.factor=3 num.partitions=2|5", "delete.topic.enable=false"],
     },
     // A producer would wait for a topic that the operator fails to create again.
     Section {
         side: Side::Broker,
-        fits: |plan, _| plan.producers.values().all(|producer| !is_deleted(plan, &producer.topic)),
+        applies: |plan, _| {
+            plan.producers.values().all(|producer| !is_deleted(plan, &producer.topic))
+        },
         rows: &["auto.create.topics.enable=false"],
     },
     // A client that loses its only broker starts over without metadata, and then a group's leader joins again.
-    Section { side: Side::Broker, fits: |plan, _| plan.cluster.brokers >= 3, rows: IDLE },
+    Section { side: Side::Broker, applies: |plan, _| plan.cluster.brokers >= 3, rows: IDLE },
     // A clock that is minutes ahead makes offsets expire and records be rejected.
     Section {
         side: Side::Broker,
-        fits: |plan, _| has_true_clocks(plan),
+        applies: |plan, _| has_no_clock_skew(plan),
         rows: &[
             // A member may wait for five minutes for a coordinator that has lost power.
             "offsets.retention.minutes=6 offsets.retention.check.interval.ms=1000",
@@ -84,47 +90,51 @@ pub(super) const SECTIONS: &[Section] = &[
     },
     Section {
         side: Side::Broker,
-        fits: |plan, _| plan.topics.keys().all(|topic| has_split_batches(plan, topic)),
+        applies: |plan, _| plan.topics.keys().all(|topic| has_split_batches(plan, topic)),
         rows: &["message.max.bytes=3000"],
     },
-    Section { side: Side::Topic, fits: |_, _| true, rows: TOPICS },
+    Section { side: Side::Topic, applies: |_, _| true, rows: TOPICS },
     Section {
         side: Side::Topic,
-        fits: |plan, _| has_true_clocks(plan),
+        applies: |plan, _| has_no_clock_skew(plan),
         rows: &["message.timestamp.after.max.ms=0", "message.timestamp.before.max.ms=600000"],
     },
-    Section { side: Side::Topic, fits: has_split_batches, rows: &["max.message.bytes=400|1000"] },
     Section {
         side: Side::Topic,
-        fits: |plan, topic| plan.topics[topic].replication_factor == 3,
+        applies: has_split_batches,
+        rows: &["max.message.bytes=400|1000"],
+    },
+    Section {
+        side: Side::Topic,
+        applies: |plan, topic| plan.topics[topic].replication_factor == 3,
         rows: &["min.insync.replicas=3"],
     },
     Section {
         side: Side::Topic,
-        fits: |plan, _| !plan.cluster.config.contains_key("log.flush.interval.messages"),
+        applies: |plan, _| !plan.cluster.config.contains_key("log.flush.interval.messages"),
         rows: &["flush.messages=1|7"],
     },
     Section {
         side: Side::Topic,
-        fits: |plan, topic| plan.topics[topic].config.contains_key("cleanup.policy"),
+        applies: |plan, topic| plan.topics[topic].config.contains_key("cleanup.policy"),
         rows: &[
             "delete.retention.ms=0|1000",
             "max.compaction.lag.ms=1000",
             "min.compaction.lag.ms=1000",
         ],
     },
-    Section { side: Side::Topic, fits: loses_records, rows: &["retention.bytes=0|2000"] },
-    Section { side: Side::Producer, fits: |_, _| true, rows: CLIENTS },
-    Section { side: Side::Producer, fits: |_, _| true, rows: PRODUCERS },
+    Section { side: Side::Topic, applies: loses_records, rows: &["retention.bytes=0|2000"] },
+    Section { side: Side::Producer, applies: |_, _| true, rows: CLIENTS },
+    Section { side: Side::Producer, applies: |_, _| true, rows: PRODUCERS },
     Section {
         side: Side::Producer,
-        fits: |plan, _| !is_claimed(plan, Guarantee::KeyOrder),
+        applies: |plan, _| !is_claimed(plan, Guarantee::KeyOrder),
         rows: &["partitioner.ignore.keys=true"],
     },
     // With these a send may fail.
     Section {
         side: Side::Producer,
-        fits: |plan, _| !is_claimed(plan, Guarantee::WritesAccepted),
+        applies: |plan, _| !is_claimed(plan, Guarantee::WritesAccepted),
         rows: &[
             "buffer.memory=4096 batch.size=500",
             "max.block.ms=1000|5000",
@@ -136,16 +146,16 @@ pub(super) const SECTIONS: &[Section] = &[
     // later commit then fails in the same way.
     Section {
         side: Side::Producer,
-        fits: |plan, _| {
+        applies: |plan, _| {
             !is_claimed(plan, Guarantee::WritesAccepted) && has_last_transaction_version(plan)
         },
         rows: &["retries=1|10"],
     },
-    Section { side: Side::Consumer, fits: |_, _| true, rows: CLIENTS },
-    Section { side: Side::Consumer, fits: |_, _| true, rows: FETCHES },
+    Section { side: Side::Consumer, applies: |_, _| true, rows: CLIENTS },
+    Section { side: Side::Consumer, applies: |_, _| true, rows: FETCHES },
     Section {
         side: Side::Consumer,
-        fits: |plan, group| plan.groups[group].share.is_none(),
+        applies: |plan, group| plan.groups[group].share.is_none(),
         rows: &[
             "allow.auto.create.topics=false|true",
             "auto.commit.threshold=1|5",
@@ -157,18 +167,18 @@ pub(super) const SECTIONS: &[Section] = &[
     // A small fetch never has enough bytes, so each batch would take the whole wait.
     Section {
         side: Side::Consumer,
-        fits: |plan, group| plan.groups[group].config.keys().all(|it| !it.ends_with("bytes")),
+        applies: |plan, group| plan.groups[group].config.keys().all(|it| !it.ends_with("bytes")),
         rows: &["fetch.min.bytes=200|100000"],
     },
     // A loop does not repeat a commit that has timed out.
     Section {
         side: Side::Consumer,
-        fits: |plan, _| !is_claimed(plan, Guarantee::LagDrains),
+        applies: |plan, _| !is_claimed(plan, Guarantee::LagDrains),
         rows: &["default.api.timeout.ms=2000|10000"],
     },
     Section {
         side: Side::Group,
-        fits: |_, _| true,
+        applies: |_, _| true,
         rows: &[
             "share.assignment.interval.ms=0|2000",
             "share.heartbeat.interval.ms=1000|2000",
@@ -327,7 +337,7 @@ fn has_last_transaction_version(plan: &Plan) -> bool {
     plan.historical_bugs.changed().all(|(switch, _)| switch.key != "transaction-version")
 }
 
-fn has_true_clocks(plan: &Plan) -> bool {
+fn has_no_clock_skew(plan: &Plan) -> bool {
     !has_step(plan, |action| matches!(action, Action::Skew { .. }))
 }
 

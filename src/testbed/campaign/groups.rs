@@ -16,9 +16,9 @@ use super::actors::{config, named_producers, topic_name, up_to, writer};
 use super::blank::{blank, cluster, topic};
 use super::claims::{claims, except, holds};
 use super::faults::{on_links, pause};
-use super::steps::{Drawn, link, node, span, step, steps};
+use super::steps::{GeneratedAction, link, node, span, step, steps};
 use super::swarm::varied;
-use super::{draw::Campaign, pipelines};
+use super::{campaign::Campaign, pipelines};
 
 /// Groups of both protocols on three brokers.
 pub const GROUPS: Campaign = Campaign {
@@ -28,7 +28,7 @@ pub const GROUPS: Campaign = Campaign {
     must_reach: &[
         RebalanceWithinRebalance,
         CoordinatorLostInRebalance,
-        OldEpochRefused,
+        OldEpochRejected,
         StaticMemberFenced,
         RevocationAwaited,
         ProtocolsMixed,
@@ -105,8 +105,9 @@ impl Flavour {
         self.is_static && protocols.any(|protocol| matches!(protocol, Protocol::Classic(_)))
     }
 
-    fn survives(self, fault: &Drawn) -> bool {
-        !(self.may_miss_partitions() && matches!(fault, Drawn::Once(Action::AddPartitions { .. })))
+    fn survives(self, fault: &GeneratedAction) -> bool {
+        !(self.may_miss_partitions()
+            && matches!(fault, GeneratedAction::Once(Action::AddPartitions { .. })))
     }
 
     /// True if the group reads a topic that is created later. kafkajs looks for topics only when it starts.
@@ -189,8 +190,8 @@ pub(super) fn plans() -> impl Strategy<Value = Plan> {
 
 /// Generates groups that keep the classic protocol. Each library is as likely as any other.
 pub(super) fn classic_plans() -> impl Strategy<Value = Plan> {
-    let drawn = (select(ClientLibrary::ALL.to_vec()), any::<bool>(), any::<bool>());
-    plans_of(drawn.prop_map(|(client, is_cooperative, is_static)| {
+    let generated = (select(ClientLibrary::ALL.to_vec()), any::<bool>(), any::<bool>());
+    plans_of(generated.prop_map(|(client, is_cooperative, is_static)| {
         let assignor = match client {
             ClientLibrary::Java | ClientLibrary::Librdkafka if is_cooperative => {
                 "cooperative-sticky"
@@ -216,26 +217,27 @@ fn plans_of(flavours: impl Strategy<Value = Flavour>) -> impl Strategy<Value = P
         (faults, moments, any::<bool>(), moment()).prop_map(
             move |(faults, moments, has_twin, appears)| {
                 let mut plan = assemble(group.clone(), partitions);
-                let mut drawn = vec![once(
+                let mut generated = vec![once(
                     Span::from_millis(RESTART_MS),
                     deploy(&group.members[0], ConfigMap::new()),
                 )];
-                drawn.extend(faults.into_iter().filter(|(_, fault, _)| flavour.survives(fault)));
+                generated
+                    .extend(faults.into_iter().filter(|(_, fault, _)| flavour.survives(fault)));
                 if let Some(protocol) = flavour.deployed {
                     let rolled = group.members.iter().zip(&moments);
-                    drawn.extend(
+                    generated.extend(
                         rolled.map(|(member, at)| once(*at, deploy(member, protocol.settings()))),
                     );
                 }
                 if flavour.finds_topics() {
-                    drawn.push(once(appears, add_topic(&mut plan, appears)));
+                    generated.push(once(appears, add_topic(&mut plan, appears)));
                 }
-                plan.steps = steps(drawn);
+                plan.steps = steps(generated);
                 let has_twin = has_twin && flavour.is_static && !flavour.needs_supervisor();
                 if has_twin {
                     add_twin(&mut plan, moments[0]);
                 }
-                plan.expectations = promises(&plan, flavour, has_twin);
+                plan.expectations = guarantees_of(&plan, flavour, has_twin);
                 plan
             },
         )
@@ -246,8 +248,8 @@ fn moment() -> impl Strategy<Value = Span> {
     span(FAULTS_MS.0..=FAULTS_MS.1)
 }
 
-fn once(at: Span, action: Action) -> (Span, Drawn, Span) {
-    (at, Drawn::Once(action), Span::default())
+fn once(at: Span, action: Action) -> (Span, GeneratedAction, Span) {
+    (at, GeneratedAction::Once(action), Span::default())
 }
 
 fn deploy(member: &str, config: ConfigMap) -> Action {
@@ -270,7 +272,7 @@ fn assemble(group: GroupPlan, partitions: u32) -> Plan {
         groups: [(GROUP.to_owned(), group)].into(),
         ..blank(
             "a generated group",
-            cluster(3, Controllers::usual(3), settings),
+            cluster(3, Controllers::default_for(3), settings),
             LOAD_MS,
             LATENCY_MS,
         )
@@ -299,32 +301,37 @@ pub(super) fn await_topic(plan: &mut Plan, appears: Span) {
     if waits && group.pattern.is_none() && !is_static {
         group.topics.push(NEW_TOPIC.into());
         let create = add_topic(plan, appears);
-        plan.steps.extend(step("appears".into(), appears, Drawn::Once(create), Span::default()));
+        plan.steps.extend(step(
+            "appears".into(),
+            appears,
+            GeneratedAction::Once(create),
+            Span::default(),
+        ));
     }
 }
 
-fn fault(group: &GroupPlan, partitions: u32) -> impl Strategy<Value = Drawn> + use<> {
+fn fault(group: &GroupPlan, partitions: u32) -> impl Strategy<Value = GeneratedAction> + use<> {
     let member = node(group.members.clone());
     let coordinator = NodeRef::Coordinator(GROUP.into());
     let lasts = span(100..=LONGEST_MS);
     let moved = coordinator.clone();
-    let to_coordinator =
-        (member.clone(), 0..3u8).prop_map(move |(it, way)| link(it, moved.clone(), way));
+    let to_coordinator = (member.clone(), 0..3u8)
+        .prop_map(move |(it, direction)| link(it, moved.clone(), direction));
     let links = prop_oneof![3 => to_coordinator, 1 => member.clone().prop_map(Links::Of)];
     let grown = (1..=3u32).prop_map(move |more| Action::AddPartitions {
         topic: topic_name(0),
         partitions: partitions + more,
     });
     prop_oneof![
-        3 => member.clone().prop_map(Drawn::crash),
-        3 => member.clone().prop_map(|node| Drawn::Down(Action::Stop { node })),
+        3 => member.clone().prop_map(GeneratedAction::crash),
+        3 => member.clone().prop_map(|node| GeneratedAction::Down(Action::Stop { node })),
         3 => (member.clone(), lasts.clone()).prop_map(pause),
-        2 => (member, lasts.clone()).prop_map(|(node, lasts)| Drawn::Once(Action::Stall { node, lasts })),
+        2 => (member, lasts.clone()).prop_map(|(node, lasts)| GeneratedAction::Once(Action::Stall { node, lasts })),
         3 => on_links(links, [2, 2, 2, 1], 800, LONGEST_MS),
-        1 => Just(Drawn::crash(coordinator.clone())),
-        2 => Just(Drawn::Down(Action::Stop { node: coordinator.clone() })),
+        1 => Just(GeneratedAction::crash(coordinator.clone())),
+        2 => Just(GeneratedAction::Down(Action::Stop { node: coordinator.clone() })),
         1 => (Just(coordinator), lasts).prop_map(pause),
-        1 => grown.prop_map(Drawn::Once),
+        1 => grown.prop_map(GeneratedAction::Once),
     ]
 }
 
@@ -333,12 +340,12 @@ fn add_twin(plan: &mut Plan, at: Span) {
     let twin = format!("{GROUP}/twin");
     let group = &mut plan.groups[GROUP];
     let start = |actor: &String| Action::Start { actor: actor.clone() };
-    let mut drawn: Vec<_> =
+    let mut generated: Vec<_> =
         group.members.iter().map(|it| once(Span::default(), start(it))).collect();
     let second = Action::Stop { node: NodeRef::Name(twin.clone()) };
-    drawn.push((
+    generated.push((
         at,
-        Drawn::Twice { first: start(&twin), wait: None, second },
+        GeneratedAction::Twice { first: start(&twin), wait: None, second },
         Span::from_millis(2_000),
     ));
     group.start = Start::ByStep;
@@ -347,19 +354,19 @@ fn add_twin(plan: &mut Plan, at: Span) {
         .member_config
         .insert(twin, MemberPlan { config: config(&[("group.instance.id", "pod-1")]) });
     let numbered = (1..)
-        .zip(drawn)
+        .zip(generated)
         .map(|(number, (at, it, wait))| step(format!("start-{number}"), at, it, wait));
     plan.steps.extend(numbered.flatten());
 }
 
-fn promises(plan: &Plan, flavour: Flavour, has_twin: bool) -> Vec<Expectation> {
-    let mut promises = claims(plan, &[]);
-    promises.push(holds(Guarantee::ZombiesCannotCommit, GROUP));
+fn guarantees_of(plan: &Plan, flavour: Flavour, has_twin: bool) -> Vec<Expectation> {
+    let mut expected = claims(plan, &[]);
+    expected.push(holds(Guarantee::ZombiesCannotCommit, GROUP));
     if !flavour.protocol.is_eager() && !flavour.deployed.is_some_and(Protocol::is_eager) {
-        promises.push(holds(Guarantee::OnlyMovedPartitionsStop, GROUP));
+        expected.push(holds(Guarantee::OnlyMovedPartitionsStop, GROUP));
     }
     if flavour.is_static {
-        promises.push(holds(Guarantee::StaticMembersKeepPartitions, GROUP));
+        expected.push(holds(Guarantee::StaticMembersKeepPartitions, GROUP));
     }
     // A cooperative member keeps reading during a rebalance, and its commits fail then (`sendOffsetCommitRequest`). The
     // loop commits again only with the next records, and there may be none.
@@ -368,22 +375,22 @@ fn promises(plan: &Plan, flavour: Flavour, has_twin: bool) -> Vec<Expectation> {
         && flavour.protocol == Protocol::Classic("cooperative-sticky")
         && !flavour.needs_supervisor()
     {
-        promises.retain(|promise| *promise != holds(Guarantee::LagDrains, GROUP));
+        expected.retain(|expectation| *expectation != holds(Guarantee::LagDrains, GROUP));
     }
     // Members with the same instance id get the same partitions in the same generation.
-    promises.retain(|promise| !has_twin || *promise != holds(Guarantee::OneOwner, GROUP));
+    expected.retain(|expectation| !has_twin || *expectation != holds(Guarantee::OneOwner, GROUP));
     let mut protocols = flavour.deployed.into_iter().chain([flavour.protocol]);
     let is_cooperative = protocols.any(|it| it == Protocol::Classic("cooperative-sticky"));
     if flavour.is_static && is_cooperative {
         use Guarantee::{EffectAtLeastOnce, LagDrains, ProcessedAtLeastOnce};
         let known = [Exemption::StaticMemberSkippedRejoin];
-        except(&mut promises, &[ProcessedAtLeastOnce, EffectAtLeastOnce, LagDrains], &known);
+        except(&mut expected, &[ProcessedAtLeastOnce, EffectAtLeastOnce, LagDrains], &known);
     }
     if flavour.deployed.is_some() && is_cooperative {
         let guarantees = [Guarantee::OneOwner, Guarantee::ZombiesCannotCommit];
-        except(&mut promises, &guarantees, &[Exemption::UpgradeDuringRebalance]);
+        except(&mut expected, &guarantees, &[Exemption::UpgradeDuringRebalance]);
     }
-    promises
+    expected
 }
 
 /// Generates the plans of the `transactions` campaign, with KIP-848 in all groups.

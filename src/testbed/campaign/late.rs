@@ -9,9 +9,9 @@ use retrial_plan::{
 };
 
 use super::actors::{config, first_partition, topic_name, up_to};
-use super::nemeses::{after, step, way, when};
+use super::nemeses::{after, one_way, step, when};
 use super::pipelines::{self, PIPELINE, PRODUCER};
-use super::{blank::set, draw::Campaign, steps::span};
+use super::{blank::set, campaign::Campaign, steps::span};
 
 pub(super) const LATE_PRODUCER: Campaign = Campaign {
     name: "transactions-late-producer",
@@ -66,7 +66,7 @@ pub(super) enum Late {
 /// The process that takes over the producer's transactional id.
 const SUCCESSOR: &str = "shop-again";
 /// The length of a pause. The load continues for longer than this after the first acknowledgements.
-const STANDS_STILL: Span = Span::from_millis(9_000);
+const PAUSE: Span = Span::from_millis(9_000);
 /// The length of a delay that affects one request, but not its retry.
 const ONE_REQUEST: Span = Span::from_millis(100);
 /// Both requests of a batch are sent before this has passed, see [`Late::change`].
@@ -96,7 +96,7 @@ impl Late {
         producer.app = ProducerApp { records_per_transaction: 5, abort_every: None, ..app };
         let moment = when(EventName::Acked, PRODUCER, acked, None);
         let shop = NodeRef::Name(PRODUCER.to_owned());
-        let pause = Action::Pause { node: shop.clone(), lasts: Some(STANDS_STILL) };
+        let pause = Action::Pause { node: shop.clone(), lasts: Some(PAUSE) };
         match self {
             Late::Producer => {
                 // Its next record is the last of the transaction, and often the first in its partition.
@@ -128,7 +128,7 @@ impl Late {
                 producer.app.records_per_transaction = 2;
                 producer.app.abort_every = Some(2);
                 producer.every = up_to(2_000);
-                let links = way(shop, NodeRef::Coordinator(PRODUCER.to_owned()));
+                let links = one_way(shop, NodeRef::Coordinator(PRODUCER.to_owned()));
                 let ending = when(EventName::TransactionEnding, PRODUCER, acked, None);
                 let delay = Action::Delay { links, by: wait, lasts: Some(ONE_REQUEST) };
                 plan.steps.push(step("slow", ending, delay));
@@ -141,14 +141,13 @@ impl Late {
                 let its_producer = group.producer.as_mut().expect("it writes transactions");
                 its_producer.config.extend(config(&[("transaction.timeout.ms", "60000")]));
                 let sent = when(EventName::OffsetsSent, &member, acked, None);
-                let pause =
-                    Action::Pause { node: NodeRef::Name(member), lasts: Some(STANDS_STILL) };
+                let pause = Action::Pause { node: NodeRef::Name(member), lasts: Some(PAUSE) };
                 plan.steps.push(step("pause", sent, pause));
             }
             Late::Batch => {
                 let timeouts = [("request.timeout.ms", "1000"), ("delivery.timeout.ms", "2000")];
                 producer.config.extend(config(&timeouts));
-                let links = way(shop, NodeRef::Leader(first_partition()));
+                let links = one_way(shop, NodeRef::Leader(first_partition()));
                 let delay = Action::Delay { links, by: wait, lasts: Some(BOTH_REQUESTS) };
                 plan.steps.push(step("slow", moment, delay));
             }

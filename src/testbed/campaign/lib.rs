@@ -6,29 +6,30 @@
 //!
 //! | module | purpose |
 //! |---|---|
-//! | `draw` | the [`Campaign`] type |
+//! | `campaign` | the [`Campaign`] type |
 //! | `catalogue` | the list of all campaigns, and the historical bugs that they must find |
-//! | `delivery`, `replication`, `pipelines`, `groups`, `queues`, `upkeep` | one general campaign each |
-//! | `corners`, `snapshots` | other campaigns' plans, with settings that reach edge cases |
-//! | `storms`, `gusts` | the stress campaigns, and their fault patterns |
+//! | `delivery`, `replication`, `pipelines`, `groups`, `queues`, `maintenance` | one general campaign each |
+//! | `edge_cases`, `snapshots` | other campaigns' plans, with settings that reach edge cases |
+//! | `stress`, `fault_patterns` | the stress campaigns, and their fault patterns |
 //! | `small_clusters`, `members` | small, cheap plans for specific historical bugs |
 //! | `nemeses`, `late` | faults that are timed by events |
-//! | `swarm`, `free_settings`, `chores` | random settings and admin operations that are added to plans |
+//! | `swarm`, `free_settings`, `admin_operations` | random settings and admin operations that are added to plans |
 //! | `blank`, `actors`, `seekers`, `faults`, `steps`, `claims` | building blocks: clusters, clients, faults and expectations |
 
 mod actors;
+mod admin_operations;
 mod blank;
+mod campaign;
 mod catalogue;
-mod chores;
 mod claims;
-mod corners;
 mod delivery;
-mod draw;
+mod edge_cases;
+mod fault_patterns;
 mod faults;
 mod free_settings;
 mod groups;
-mod gusts;
 mod late;
+mod maintenance;
 mod members;
 mod nemeses;
 mod pipelines;
@@ -38,12 +39,11 @@ mod seekers;
 mod small_clusters;
 mod snapshots;
 mod steps;
-mod storms;
+mod stress;
 mod swarm;
-mod upkeep;
 
+pub use campaign::Campaign;
 pub use catalogue::*;
 pub use delivery::DELIVERY;
-pub use draw::Campaign;
 pub use queues::QUEUES;
 pub use replication::REPLICATION;

@@ -11,10 +11,10 @@ use retrial_plan::{
 
 use super::actors::{config, named_groups, named_producers, topic_name, up_to, writer};
 use super::blank::{blank, cluster, topic};
-use super::steps::{Drawn, links_between, node, span, steps};
+use super::steps::{GeneratedAction, links_between, node, span, steps};
 use super::{
+    campaign::Campaign,
     claims::holds,
-    draw::Campaign,
     faults::{delay, pause},
 };
 
@@ -52,7 +52,7 @@ pub const DYING_MEMBERS: Campaign = Campaign {
     strategy: || {
         with_faults(
             plan(10_000, 1, SAFE),
-            node(MEMBERS.into()).prop_map(Drawn::crash),
+            node(MEMBERS.into()).prop_map(GeneratedAction::crash),
             6_000,
             2_000,
         )
@@ -68,7 +68,7 @@ pub const BUSY_MEMBERS: Campaign = Campaign {
         let mut plan = plan(20_000, 1, SAFE);
         commit_automatically(&mut plan.groups[GROUP]);
         plan.groups[GROUP].app.process = up_to(600);
-        with_faults(plan, node(MEMBERS.into()).prop_map(Drawn::crash), 20_000, 2_000)
+        with_faults(plan, node(MEMBERS.into()).prop_map(GeneratedAction::crash), 20_000, 2_000)
     },
     must_reach: &[],
 };
@@ -87,7 +87,7 @@ pub const STORING_MEMBERS: Campaign = Campaign {
         group.config.insert("enable.auto.offset.store".into(), "false".into());
         plan.producers[0].records = 60;
         let stall = (node(MEMBERS.into()), span(1_000..=8_000))
-            .prop_map(|(node, lasts)| Drawn::Once(Action::Stall { node, lasts }));
+            .prop_map(|(node, lasts)| GeneratedAction::Once(Action::Stall { node, lasts }));
         with_faults(plan, prop_oneof![restarted(), stall], 10_000, 8_000)
     },
     must_reach: &[],
@@ -127,11 +127,17 @@ pub const TRUNCATED_MEMBERS: Campaign = Campaign {
         let paused = (node(MEMBERS.into()), span(1_000..=5_000)).prop_map(pause);
         let paused = vec((span(0..=20_000), paused, Just(Span::default())), 0..=4);
         let crashed = ["b1", "b2"].map(|broker| {
-            (span(0..=15_000), node(vec![broker]).prop_map(Drawn::crash), span(2_000..=10_000))
+            (
+                span(0..=15_000),
+                node(vec![broker]).prop_map(GeneratedAction::crash),
+                span(2_000..=10_000),
+            )
         });
-        let drawn =
+        let generated =
             (paused, crashed).prop_map(|(paused, crashed)| [paused, crashed.into()].concat());
-        drawn.prop_map(move |drawn| Plan { steps: steps(drawn), ..plan.clone() }).boxed()
+        generated
+            .prop_map(move |generated| Plan { steps: steps(generated), ..plan.clone() })
+            .boxed()
     },
     must_reach: &[LeaderMoved],
 };
@@ -180,17 +186,17 @@ fn commit_automatically(group: &mut GroupPlan) {
 
 /// Generates a graceful stop and later restart of a member. The first member is spared, because the heal phase does not
 /// restart closed members.
-fn restarted() -> impl Strategy<Value = Drawn> {
-    node(MEMBERS[1..].into()).prop_map(|node: NodeRef| Drawn::Down(Action::Stop { node }))
+fn restarted() -> impl Strategy<Value = GeneratedAction> {
+    node(MEMBERS[1..].into()).prop_map(|node: NodeRef| GeneratedAction::Down(Action::Stop { node }))
 }
 
 /// Adds up to eight faults before `until_ms`. A machine is down for at most `down_ms`.
 fn with_faults(
     plan: Plan,
-    fault: impl Strategy<Value = Drawn> + 'static,
+    fault: impl Strategy<Value = GeneratedAction> + 'static,
     until_ms: u64,
     down_ms: u64,
 ) -> BoxedStrategy<Plan> {
-    let drawn = vec((span(0..=until_ms), fault, span(50..=down_ms)), 1..=8);
-    drawn.prop_map(move |drawn| Plan { steps: steps(drawn), ..plan.clone() }).boxed()
+    let generated = vec((span(0..=until_ms), fault, span(50..=down_ms)), 1..=8);
+    generated.prop_map(move |generated| Plan { steps: steps(generated), ..plan.clone() }).boxed()
 }

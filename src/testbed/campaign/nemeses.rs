@@ -10,11 +10,11 @@ use super::{actors::first_partition, small_clusters::ORDERS, steps::span};
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Nemesis {
     /// A leader requests an ISR change. The response is held, so is the link to a follower, and the ISR crashes.
-    IsrChangeAnswer,
+    IsrChangeResponse,
     /// A leader's request to expand the ISR is held while the follower loses its disk, and then leaders pause.
     IsrChangeRequest,
     /// A follower is isolated from the controller while the leader changes back and forth.
-    DeafFollower,
+    IsolatedFollower,
     /// A leader is elected. Its responses to followers are delayed, and it crashes.
     Elected,
     /// A follower loses power after it truncated its log, and later leads a broker that was away for long.
@@ -27,14 +27,14 @@ impl Nemesis {
     pub(crate) fn steps(self) -> BoxedStrategy<Vec<Step>> {
         let waits = (span(0..=400), span(50..=1_500), 1..=4u64);
         match self {
-            Nemesis::IsrChangeAnswer => waits.prop_map(isr_change_answer).boxed(),
+            Nemesis::IsrChangeResponse => waits.prop_map(isr_change_response).boxed(),
             Nemesis::IsrChangeRequest => {
                 let waits = (span(500..=3_000), span(300..=1_100), 500..=1_150u64, 0..3usize);
                 waits.prop_map(isr_change_request).boxed()
             }
-            Nemesis::DeafFollower => {
-                (span(1_000..=3_000), span(150..=900), 0..3usize).prop_map(deaf_follower).boxed()
-            }
+            Nemesis::IsolatedFollower => (span(1_000..=3_000), span(150..=900), 0..3usize)
+                .prop_map(isolated_follower)
+                .boxed(),
             Nemesis::Elected => waits.prop_map(elected).boxed(),
             Nemesis::Truncated => {
                 let waits = (span(50..=400), span(500..=2_000), span(300..=700), span(0..=4));
@@ -56,7 +56,7 @@ pub(super) fn named(name: &str) -> NodeRef {
     NodeRef::Name(name.to_owned())
 }
 
-pub(super) fn way(from: NodeRef, to: NodeRef) -> Links {
+pub(super) fn one_way(from: NodeRef, to: NodeRef) -> Links {
     Links::Some(vec![Link { from, to, both_ways: false }])
 }
 
@@ -101,7 +101,7 @@ fn hold(links: Links, millis: u64) -> Action {
     Action::Hold { links, lasts: Some(Span::from_millis(millis)) }
 }
 
-fn sever_for(links: Links, lasts: Span) -> Action {
+fn network_partition_for(links: Links, lasts: Span) -> Action {
     Action::NetworkPartition { links, lasts: Some(lasts) }
 }
 
@@ -122,13 +122,13 @@ fn elect_preferred() -> Action {
     Action::Elect { partition: Some(first_partition()), election: ElectionType::Preferred }
 }
 
-fn isr_change_answer((wait, _, count): (Span, Span, u64)) -> Vec<Step> {
-    let asked = when(EventName::IsrChangeRequested, "orders-0", count, None);
+fn isr_change_response((wait, _, count): (Span, Span, u64)) -> Vec<Step> {
+    let requested = when(EventName::IsrChangeRequested, "orders-0", count, None);
     let crash = Action::Crash { node: NodeRef::Isr(first_partition()) };
     let back = Action::Restart { node: NodeRef::Step(id("kill")) };
-    let to_follower = way(leader(), NodeRef::Follower(first_partition()));
+    let to_follower = one_way(leader(), NodeRef::Follower(first_partition()));
     vec![
-        step("answer", asked, hold(way(named("c1"), leader()), 2_500)),
+        step("answer", requested, hold(one_way(named("c1"), leader()), 2_500)),
         step("follower", after("answer", NOW), hold(to_follower, 2_500)),
         step("kill", after("answer", wait), crash),
         step("back", after("kill", LATER), back),
@@ -137,55 +137,59 @@ fn isr_change_answer((wait, _, count): (Span, Span, u64)) -> Vec<Step> {
 
 /// Takes the victim out of the ISR, and isolates it from the controller. Before its session ends, it catches up. While
 /// the leader's request to add it again is held, it returns with an empty disk and a new session.
-fn isr_change_request((at, hears, held, victim): (Span, Span, u64, usize)) -> Vec<Step> {
+fn isr_change_request((at, propagation, held, victim): (Span, Span, u64, usize)) -> Vec<Step> {
     let victim = ["b1", "b2", "b3"][victim];
     let near = between(leader(), named(victim));
     let controller = between(named(victim), named("c1"));
     // Leaders pause and do not crash, because a broker that did not shut down cleanly is no longer eligible. If none
     // is, the last leader is elected whatever it lost (KIP-966).
-    let still = Action::Pause { node: leader(), lasts: Some(LATER) };
-    let asked = then(EventName::IsrChangeRequested, "near");
+    let pause_leader = Action::Pause { node: leader(), lasts: Some(LATER) };
+    let requested = then(EventName::IsrChangeRequested, "near");
     let elected = then(EventName::Elected, "still");
     let out = when(EventName::IsrShrunk, victim, 1, Some("cut"));
-    let told = when(EventName::Fenced, victim, 1, Some("again"));
+    let fenced = when(EventName::Fenced, victim, 1, Some("again"));
     let grown = when(EventName::IsrExpanded, victim, 1, Some("again"));
     vec![
         step("cut", Trigger::At(at), Action::NetworkPartition { links: near.clone(), lasts: None }),
         step("out", out, Action::NetworkPartition { links: controller.clone(), lasts: None }),
-        step("near", after("out", hears), Action::Heal { links: near }),
-        step("request", asked, hold(way(leader(), named("c1")), held)),
+        step("near", after("out", propagation), Action::Heal { links: near }),
+        step("request", requested, hold(one_way(leader(), named("c1")), held)),
         step("wiped", after("request", NOW), crash(victim)),
         step("wipe", after("wiped", SOON), Action::WipeDisk { node: named(victim) }),
         step("again", after("wipe", SOON), restart(victim)),
-        step("answers", after("again", NOW), hold(way(leader(), named(victim)), 3_000)),
-        step("told", told, Action::Heal { links: controller }),
-        step("still", grown, still.clone()),
-        step("still-2", elected, still),
+        step("answers", after("again", NOW), hold(one_way(leader(), named(victim)), 3_000)),
+        step("told", fenced, Action::Heal { links: controller }),
+        step("still", grown, pause_leader.clone()),
+        step("still-2", elected, pause_leader),
     ]
 }
 
 /// Waits `wait` between changes of the leader. The follower is the broker that never leads.
-fn deaf_follower((at, wait, first): (Span, Span, usize)) -> Vec<Step> {
-    let [one, two, deaf] = ORDERS[first];
-    let controller = between(named("c1"), named(deaf));
+fn isolated_follower((at, wait, first): (Span, Span, usize)) -> Vec<Step> {
+    let [one, two, isolated] = ORDERS[first];
+    let controller = between(named("c1"), named(isolated));
     vec![
-        step("one", Trigger::At(at), prefer([one, two, deaf])),
+        step("one", Trigger::At(at), prefer([one, two, isolated])),
         step("one-leads", after("one", MOVED), elect_preferred()),
-        step("deaf", after("one-leads", MOVED), sever_for(controller, Span::from_millis(4_000))),
-        step("slow", after("deaf", NOW), hold(way(named(one), named(two)), 300)),
-        step("two", after("deaf", wait), prefer([two, one, deaf])),
+        step(
+            "deaf",
+            after("one-leads", MOVED),
+            network_partition_for(controller, Span::from_millis(4_000)),
+        ),
+        step("slow", after("deaf", NOW), hold(one_way(named(one), named(two)), 300)),
+        step("two", after("deaf", wait), prefer([two, one, isolated])),
         step("two-leads", after("two", MOVED), elect_preferred()),
-        step("back", after("two-leads", wait), prefer([one, two, deaf])),
+        step("back", after("two-leads", wait), prefer([one, two, isolated])),
         step("one-again", after("back", MOVED), elect_preferred()),
     ]
 }
 
 fn elected((wait, lasts, count): (Span, Span, u64)) -> Vec<Step> {
     let elected = when(EventName::Elected, "orders-0", count, None);
-    let answers = way(leader(), NodeRef::Followers(first_partition()));
+    let responses = one_way(leader(), NodeRef::Followers(first_partition()));
     let back = Action::Restart { node: NodeRef::Step(id("kill")) };
     vec![
-        step("answers", elected, Action::Delay { links: answers, by: lasts, lasts: Some(LATER) }),
+        step("answers", elected, Action::Delay { links: responses, by: lasts, lasts: Some(LATER) }),
         step("kill", after("answers", wait), Action::Crash { node: leader() }),
         step("back", after("kill", LATER), back),
     ]
@@ -202,11 +206,11 @@ fn truncated((at, waits, first): (Span, (Span, Span, Span, Span), usize)) -> Vec
     vec![
         step("prefer", Trigger::At(at), prefer([one, two, three])),
         step("leads", after("prefer", MOVED), elect_preferred()),
-        step("alone", after("leads", MOVED), sever_for(followers, alone)),
+        step("alone", after("leads", MOVED), network_partition_for(followers, alone)),
         step("first", after("alone", alone), crash(one)),
         step("writes", then(EventName::Elected, "first"), Action::Note),
         step("prefer-3", after("writes", writes), prefer([three, two, one])),
-        step("alone-3", after("prefer-3", MOVED), sever_for(others, alone_2)),
+        step("alone-3", after("prefer-3", MOVED), network_partition_for(others, alone_2)),
         step("leads-3", after("alone-3", NOW), elect_preferred()),
         step("third", after("alone-3", alone_2), crash(three)),
         step("third-back", then(EventName::Elected, "third"), restart(three)),
@@ -225,12 +229,12 @@ fn links(pairs: &[(&str, &str)], both_ways: bool) -> Links {
     Links::Some(links.collect())
 }
 
-fn sever(pairs: &[(&str, &str)]) -> Action {
+fn network_partition(pairs: &[(&str, &str)]) -> Action {
     Action::NetworkPartition { links: links(pairs, true), lasts: None }
 }
 
 /// Creates a one-way network partition from the first to the second machine of each pair.
-fn mute(pairs: &[(&str, &str)]) -> Action {
+fn one_way_partition(pairs: &[(&str, &str)]) -> Action {
     Action::NetworkPartition { links: links(pairs, false), lasts: None }
 }
 
@@ -248,27 +252,31 @@ fn controller_elected(after: &str) -> Trigger {
 fn figure_8((first, waits): (usize, (Span, Span, Span, Span))) -> Vec<Step> {
     let names: Vec<_> = (0..5).map(|at| format!("c{}", (first + at) % 5 + 1)).collect();
     let [a, b, c, d, e] = [0, 1, 2, 3, 4].map(|at| names[at].as_str());
-    let (copies, soon, hears, votes) = waits;
+    let (copies, soon, propagation, votes) = waits;
     let topic =
         Action::CreateTopic { topic: "extra".into(), partitions: 1, replication_factor: Some(2) };
     let delay = Action::Delay { links: links(&[(b, a)], false), by: LAGS, lasts: None };
     vec![
-        step("star", Trigger::At(NOW), sever(&[(b, c), (b, d), (b, e), (c, d), (c, e), (d, e)])),
-        step("cut", Trigger::At(LED), sever(&[(a, c), (a, d), (a, e)])),
+        step(
+            "star",
+            Trigger::At(NOW),
+            network_partition(&[(b, c), (b, d), (b, e), (c, d), (c, e), (d, e)]),
+        ),
+        step("cut", Trigger::At(LED), network_partition(&[(a, c), (a, d), (a, e)])),
         step("topic", after("cut", SOON), topic),
         step("kill", after("topic", copies), crash(a)),
         step("second-may", after("kill", NOW), heal(&[(c, d), (c, e)])),
-        step("second", controller_elected("kill"), mute(&[(c, d), (c, e)])),
+        step("second", controller_elected("kill"), one_way_partition(&[(c, d), (c, e)])),
         step("kill-2", after("second", soon), crash(c)),
         step("still", after("kill-2", NOW), Action::Pause { node: named(b), lasts: None }),
         step("third-may", after("still", NOW), heal(&[(a, d), (a, e)])),
         step("back", after("still", NOW), restart(a)),
-        step("third", controller_elected("back"), sever(&[(a, e)])),
+        step("third", controller_elected("back"), network_partition(&[(a, e)])),
         step("slow", after("third", NOW), delay),
         step("moves", after("slow", soon), Action::Resume { node: named(b) }),
-        step("deaf", after("moves", hears), mute(&[(a, b)])),
+        step("deaf", after("moves", propagation), one_way_partition(&[(a, b)])),
         step("kill-3", after("deaf", votes), crash(a)),
-        step("apart", after("kill-3", NOW), sever(&[(c, d)])),
+        step("apart", after("kill-3", NOW), network_partition(&[(c, d)])),
         step("fourth-may", after("apart", NOW), heal(&[(c, b), (c, e)])),
         step("back-3", after("apart", NOW), restart(c)),
     ]

@@ -20,9 +20,9 @@ use super::actors::{config, topic_name, up_to, writer};
 use super::blank::{blank, topic};
 use super::blank::{cluster, set};
 use super::faults::{on_links, pause};
-use super::steps::{Drawn, link, node, span, steps};
+use super::steps::{GeneratedAction, link, node, span, steps};
 use super::swarm::varied;
-use super::{claims::holds, draw::Campaign};
+use super::{campaign::Campaign, claims::holds};
 
 /// A transactional producer, a pipeline that reads its records, and a group that reads its output.
 pub const TRANSACTIONS: Campaign = Campaign {
@@ -36,7 +36,7 @@ pub const TRANSACTIONS: Campaign = Campaign {
         CoverageGoal::TransactionTimedOut,
         CoverageGoal::TransactionTakenOver,
         CoverageGoal::TransactionCoordinatorMoved,
-        CoverageGoal::RebalanceWithRecordsInHand,
+        CoverageGoal::RebalanceWithUnfinishedRecords,
         CoverageGoal::LeaderMoved,
         CoverageGoal::RetryWasDuplicate,
         CoverageGoal::Paused,
@@ -78,8 +78,8 @@ fn kinds() -> impl Strategy<Value = Kinds> {
 
 pub(super) fn plans() -> impl Strategy<Value = Plan> {
     let partitions = (1..=3u32, 1..=3u32);
-    let drawn = (kinds(), partitions, select(vec!["1", "2"]), producer(), pipeline());
-    drawn.prop_flat_map(|(kinds, partitions, version, producer, pipeline)| {
+    let generated = (kinds(), partitions, select(vec!["1", "2"]), producer(), pipeline());
+    generated.prop_flat_map(|(kinds, partitions, version, producer, pipeline)| {
         let plan = assemble(partitions, version, producer, pipeline);
         let programs = programs(&plan);
         let steps = (deaths(&programs), faults(kinds, &programs));
@@ -275,12 +275,12 @@ fn server(programs: &[String]) -> impl Strategy<Value = NodeRef> + Clone + use<>
 fn faults(kinds: Kinds, programs: &[String]) -> BoxedStrategy<Vec<Step>> {
     let server = server(programs);
     let clients = node(programs.to_vec());
-    let mut choices: Vec<BoxedStrategy<Drawn>> = Vec::new();
+    let mut choices: Vec<BoxedStrategy<GeneratedAction>> = Vec::new();
     if kinds.crashes {
-        choices.push(server.clone().prop_map(Drawn::crash).boxed());
+        choices.push(server.clone().prop_map(GeneratedAction::crash).boxed());
     }
     if kinds.power {
-        choices.push(Just(Drawn::power_loss(NodeRef::Name("b2".into()))).boxed());
+        choices.push(Just(GeneratedAction::power_loss(NodeRef::Name("b2".into()))).boxed());
     }
     if kinds.pauses {
         let machine = prop_oneof![3 => clients.clone(), 1 => server.clone()];
@@ -291,7 +291,7 @@ fn faults(kinds: Kinds, programs: &[String]) -> BoxedStrategy<Vec<Step>> {
     }
     if kinds.moves {
         let elect = Action::Elect { partition: None, election: ElectionType::Preferred };
-        choices.push(Just(Drawn::Once(elect)).boxed());
+        choices.push(Just(GeneratedAction::Once(elect)).boxed());
         choices.push(moves().boxed());
     }
     if choices.is_empty() {
@@ -308,12 +308,12 @@ fn links(
     let from = prop_oneof![3 => clients, 1 => server.clone()];
     let ends = (from, server, 0..3u8)
         .prop_filter("a machine has no link to itself", |(from, to, _)| from != to);
-    ends.prop_map(|(from, to, way)| link(from, to, way))
+    ends.prop_map(|(from, to, direction)| link(from, to, direction))
 }
 
 /// Generates another preferred leader for a partition, and its election.
-fn moves() -> impl Strategy<Value = Drawn> + Clone {
+fn moves() -> impl Strategy<Value = GeneratedAction> + Clone {
     (0..2usize, select(&super::small_clusters::ORDERS[..])).prop_map(|(topic, order)| {
-        Drawn::moved(TopicPartition::new(topic_name(topic).as_str(), 0), order)
+        GeneratedAction::moved(TopicPartition::new(topic_name(topic).as_str(), 0), order)
     })
 }

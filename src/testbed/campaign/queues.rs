@@ -8,7 +8,7 @@ use super::actors::{config, named_groups, named_producers, producer, topic_name,
 use super::blank::{blank, cluster, topic};
 use super::faults::{Kinds, Targets, faults, kinds};
 use super::swarm::varied;
-use super::{claims::holds, draw::Campaign, steps::span};
+use super::{campaign::Campaign, claims::holds, steps::span};
 
 /// Share groups on three brokers with replication.
 pub const QUEUES: Campaign = Campaign {
@@ -16,11 +16,11 @@ pub const QUEUES: Campaign = Campaign {
     claim: "a share group processes every record, and a leader locks each record for one member at a time",
     strategy: || varied(plans()),
     must_reach: &[
-        CoverageGoal::MemberKilledWithRecordsInHand,
+        CoverageGoal::MemberKilledWithUnfinishedRecords,
         CoverageGoal::DeliveredTwice,
         CoverageGoal::LeaderMoved,
         CoverageGoal::LockExpired,
-        CoverageGoal::AcknowledgementRefused,
+        CoverageGoal::AcknowledgementRejected,
     ],
 };
 
@@ -108,6 +108,6 @@ fn assemble(partitions: u32, producers: Vec<ProducerPlan>, group: GroupPlan) -> 
         producers: named_producers(producers),
         expectations: groups.keys().flat_map(|name| claims.map(|it| holds(it, name))).collect(),
         groups,
-        ..blank("a generated plan", cluster(3, Controllers::usual(3), config), LOAD_MS, 4)
+        ..blank("a generated plan", cluster(3, Controllers::default_for(3), config), LOAD_MS, 4)
     }
 }

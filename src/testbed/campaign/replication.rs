@@ -33,10 +33,12 @@ use super::actors::{
 };
 use super::blank::{blank, topic};
 use super::blank::{cluster, set};
+use super::campaign::Campaign;
 use super::claims::{claims, holds};
-use super::draw::Campaign;
-use super::faults::{crash, delay, full_disk, hold, pause, power_loss, reset, sever, slow_disk};
-use super::steps::{Drawn, node, span, steps};
+use super::faults::{
+    crash, delay, full_disk, hold, network_partition, pause, power_loss, reset, slow_disk,
+};
+use super::steps::{GeneratedAction, node, span, steps};
 use super::swarm::varied;
 
 /// Three to five brokers under faults and operators.
@@ -48,7 +50,7 @@ pub const REPLICATION: Campaign = Campaign {
         CoverageGoal::LeaderMoved,
         CoverageGoal::Leaderless,
         CoverageGoal::IsrShrunk,
-        CoverageGoal::IsrGrown,
+        CoverageGoal::IsrExpanded,
         CoverageGoal::ReplicaTruncated,
         CoverageGoal::Diverged,
         CoverageGoal::ControllerMoved,
@@ -57,7 +59,7 @@ pub const REPLICATION: Campaign = Campaign {
         CoverageGoal::TopicDeleted,
         CoverageGoal::AddedPartitionAssigned,
         CoverageGoal::RetryWasDuplicate,
-        CoverageGoal::RebalanceWithRecordsInHand,
+        CoverageGoal::RebalanceWithUnfinishedRecords,
         CoverageGoal::PowerLost,
         CoverageGoal::DiskWiped,
         CoverageGoal::StorageFailed,
@@ -69,7 +71,7 @@ const LOAD_MS: u64 = 30_000;
 const LATENCY_MS: u64 = 4;
 const REPLICAS: usize = 3;
 /// The topic that operators delete; no guarantee is claimed for it.
-const DOOMED: &str = "doomed";
+const DELETED_TOPIC: &str = "doomed";
 
 /// The kinds of fault that a plan may have.
 #[derive(Clone, Copy, Debug)]
@@ -119,16 +121,16 @@ fn shape() -> impl Strategy<Value = Shape> {
     ]);
     // Kafka's default lag is so long that ISRs would hardly shrink in a trial.
     let lag = select(vec![2_000, 5_000, 30_000]);
-    let drawn = (3..=5u32, controllers, 1..=4u32, 1..=2u32, lag, kinds());
-    drawn.prop_map(|(brokers, controllers, partitions, min_isr, lag_ms, kinds)| {
+    let generated = (3..=5u32, controllers, 1..=4u32, 1..=2u32, lag, kinds());
+    generated.prop_map(|(brokers, controllers, partitions, min_isr, lag_ms, kinds)| {
         let min_isr = if kinds.losses { 2 } else { min_isr };
         Shape { brokers, controllers, partitions, min_isr, lag_ms, kinds }
     })
 }
 
 pub(super) fn plans() -> impl Strategy<Value = Plan> {
-    let drawn = (shape(), vec(producer(1, settings()), 1..=2), group(1));
-    drawn.prop_flat_map(|(shape, producers, group)| {
+    let generated = (shape(), vec(producer(1, settings()), 1..=2), group(1));
+    generated.prop_flat_map(|(shape, producers, group)| {
         let plan = assemble(&shape, producers, group);
         let steps = faults(&shape, &plan);
         steps.prop_map(move |steps| finds_new_partitions(Plan { steps, ..plan.clone() }))
@@ -166,7 +168,7 @@ fn assemble(shape: &Shape, producers: Vec<ProducerPlan>, group: GroupPlan) -> Pl
     ]);
     let mut topics = vec![(topic_name(0), topic(shape.partitions, REPLICAS as u32))];
     if shape.kinds.operators {
-        topics.push((DOOMED.into(), topic(1, REPLICAS as u32)));
+        topics.push((DELETED_TOPIC.into(), topic(1, REPLICAS as u32)));
     }
     let cluster = cluster(shape.brokers, shape.controllers, config);
     let mut plan = Plan {
@@ -176,7 +178,7 @@ fn assemble(shape: &Shape, producers: Vec<ProducerPlan>, group: GroupPlan) -> Pl
         ..blank("a generated cluster", cluster, LOAD_MS, LATENCY_MS)
     };
     set(&mut plan, "first-sequence-on-empty-state", "zero");
-    plan.expectations = claims(&plan, &[DOOMED]);
+    plan.expectations = claims(&plan, &[DELETED_TOPIC]);
     for guarantee in [Guarantee::ReplicasAgree, Guarantee::QuorumAgrees, Guarantee::ClusterHeals] {
         plan.expectations.push(holds(guarantee, "cluster"));
     }
@@ -195,7 +197,7 @@ fn machines(plan: &Plan) -> Vec<String> {
 /// Generates faults of the allowed kinds. Machines that are down start again after a while, or in the heal phase.
 fn faults(shape: &Shape, plan: &Plan) -> BoxedStrategy<Vec<Step>> {
     let machines = machines(plan);
-    let mut choices: Vec<BoxedStrategy<Drawn>> = Vec::new();
+    let mut choices: Vec<BoxedStrategy<GeneratedAction>> = Vec::new();
     let kinds = shape.kinds;
     let anyone = prop_oneof![
         4 => node(machines.clone()),
@@ -222,7 +224,7 @@ fn faults(shape: &Shape, plan: &Plan) -> BoxedStrategy<Vec<Step>> {
         choices.push((anyone, span(500..=8_000)).prop_map(full_disk).boxed());
     }
     if kinds.operators {
-        choices.push(operators(shape).prop_map(Drawn::Once).boxed());
+        choices.push(operators(shape).prop_map(GeneratedAction::Once).boxed());
     }
     let losses = match (kinds.losses, shape.controllers) {
         (false, _) => Just(Vec::new()).boxed(),
@@ -244,7 +246,7 @@ fn faults(shape: &Shape, plan: &Plan) -> BoxedStrategy<Vec<Step>> {
         .boxed()
 }
 
-type Fault = (Span, Drawn, Span);
+type Fault = (Span, GeneratedAction, Span);
 
 /// Generates up to three power losses of one machine.
 fn power_losses(machines: &[String]) -> impl Strategy<Value = Vec<Fault>> + use<> {
@@ -260,13 +262,13 @@ fn wipes(brokers: u32) -> impl Strategy<Value = Vec<Fault>> {
     (node((1..=brokers).map(|id| format!("b{id}")).collect()), times).prop_map(|(node, times)| {
         let times = times.into_iter();
         times
-            .map(|(at, down, wait)| (at, Drawn::Wiped { node: node.clone(), down }, wait))
+            .map(|(at, down, wait)| (at, GeneratedAction::Wiped { node: node.clone(), down }, wait))
             .collect()
     })
 }
 
-fn stop(node: NodeRef) -> Drawn {
-    Drawn::away(Action::Stop { node: node.clone() }, node)
+fn stop(node: NodeRef) -> GeneratedAction {
+    GeneratedAction::away(Action::Stop { node: node.clone() }, node)
 }
 
 /// Generates a rolling restart for every other plan: each machine in turn stops and starts again.
@@ -286,7 +288,7 @@ fn rolling_restart(machines: &[String]) -> impl Strategy<Value = Vec<Fault>> + u
 }
 
 /// Generates a fault between two machines, one way or both, or on all links of one.
-fn network(machines: &[String]) -> impl Strategy<Value = Drawn> + use<> {
+fn network(machines: &[String]) -> impl Strategy<Value = GeneratedAction> + use<> {
     let pair = Just(machines.to_vec())
         .prop_shuffle()
         .prop_map(|names| (NodeRef::Name(names[0].clone()), NodeRef::Name(names[1].clone())));
@@ -295,7 +297,7 @@ fn network(machines: &[String]) -> impl Strategy<Value = Drawn> + use<> {
     let links = prop_oneof![3 => one, 1 => node(machines.to_vec()).prop_map(Links::Of)];
     let lasts = span(100..=15_000);
     prop_oneof![
-        4 => (links.clone(), lasts.clone()).prop_map(sever),
+        4 => (links.clone(), lasts.clone()).prop_map(network_partition),
         1 => (links.clone(), lasts.clone()).prop_map(hold),
         2 => (links.clone(), span(10..=800), lasts).prop_map(delay),
         1 => links.prop_map(reset),
@@ -317,6 +319,6 @@ fn operators(shape: &Shape) -> impl Strategy<Value = Action> + use<> {
         1 => partition.prop_map(|partition| Action::CancelReassignment { partition }),
         2 => Just(Action::Elect { partition: None, election: ElectionType::Preferred }),
         1 => more.prop_map(|partitions| Action::AddPartitions { topic: topic_name(0), partitions }),
-        1 => Just(Action::DeleteTopic { topic: DOOMED.into() }),
+        1 => Just(Action::DeleteTopic { topic: DELETED_TOPIC.into() }),
     ]
 }

@@ -7,7 +7,7 @@ use proptest::{prelude::*, test_runner::TestRng};
 use retrial_plan::{Action, App, LoopStep, OnError, Plan, ReaderPlan, SeekTo, Span};
 
 use super::actors::{config, first_partition};
-use super::{gusts::one_of, nemeses::named, steps::at};
+use super::{fault_patterns::one_of, nemeses::named, steps::at};
 
 const NAME: &str = "dashboard";
 

@@ -1,6 +1,6 @@
 //! Generates small clusters under dense faults, so that a trial costs little and often hits rare windows.
 //!
-//! Batches are small, and followers fetch little at a time. Faults are within Kafka's fault model, except for `Beyond`:
+//! Batches are small, and followers fetch little at a time. Faults are within Kafka's fault model, except for `Unsynced`:
 //! - Any broker may crash at any time, also all of them; the page cache survives.
 //! - Brokers lose power at most once in a trial, and do not crash in that trial. So fewer replicas lose records than
 //!   `min.insync.replicas`, or each record is synced.
@@ -14,9 +14,9 @@ use retrial_plan::{
 
 use super::actors::{config, first_partition, topic_name, writer};
 use super::blank::{blank, cluster, topic};
-use super::claims::{awaits_acks, holds, keeps_order, never_doubles};
-use super::faults::{delay, hold, pause, reset, sever};
-use super::steps::{Drawn, links_between, node, span, step, steps};
+use super::claims::{awaits_acks, holds, keeps_order, never_duplicates};
+use super::faults::{delay, hold, network_partition, pause, reset};
+use super::steps::{GeneratedAction, links_between, node, span, step, steps};
 
 /// The faults of a generated trial.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -30,7 +30,7 @@ pub(super) enum Setting {
     /// As `Links`, and all brokers in sync lose power at once, with each record synced.
     PowerLossOfAll,
     /// As `PowerLossOfAll`, but nothing is synced, so that acknowledged records may be lost.
-    Beyond,
+    Unsynced,
     /// Controllers crash and lose power, and links between them fail.
     Quorum { voters: u32 },
     /// Every record is synced, logs have many segments and few records, and links fail now and then.
@@ -43,7 +43,7 @@ pub(super) enum Setting {
 
 impl Setting {
     fn cuts_power(self) -> bool {
-        matches!(self, Setting::OnePowerLoss | Setting::PowerLossOfAll | Setting::Beyond)
+        matches!(self, Setting::OnePowerLoss | Setting::PowerLossOfAll | Setting::Unsynced)
     }
 
     /// Milliseconds of load and faults before everything heals.
@@ -79,7 +79,7 @@ pub(super) fn plans(setting: Setting) -> BoxedStrategy<Plan> {
             }
             plan.steps = steps;
             plan.expectations = match setting {
-                Setting::Beyond => agreement(),
+                Setting::Unsynced => agreement(),
                 _ => claims(&plan),
             };
             plan
@@ -88,7 +88,7 @@ pub(super) fn plans(setting: Setting) -> BoxedStrategy<Plan> {
 }
 
 /// Timeouts with which five controllers can hold several elections within a trial.
-const HASTY: [(&str, &str); 3] = [
+const SHORT_ELECTIONS: [(&str, &str); 3] = [
     ("controller.quorum.fetch.timeout.ms", "500"),
     ("controller.quorum.election.timeout.ms", "300"),
     ("controller.quorum.election.backoff.max.ms", "200"),
@@ -126,7 +126,7 @@ fn cluster_settings(setting: Setting) -> BoxedStrategy<(ConfigMap, Vec<String>)>
                 ("offsets.topic.num.partitions", "1"),
             ]);
             let more: &[_] = match setting {
-                Setting::Quorum { voters: 5 } => &HASTY,
+                Setting::Quorum { voters: 5 } => &SHORT_ELECTIONS,
                 Setting::PowerLossOfAll => &[("log.flush.interval.messages", "1")],
                 Setting::Synced => &SYNCED,
                 _ => &[],
@@ -158,9 +158,10 @@ fn producer(setting: Setting) -> BoxedStrategy<ProducerPlan> {
         // flight, because a restarted broker recovers few of its batches: see scenario
         // 24-retry-duplicates-after-a-restart.
         Setting::Synced => {
-            let unheard = [("batch.size", "0"), ("enable.idempotence", "false"), ("acks", "0")];
+            let fire_and_forget =
+                [("batch.size", "0"), ("enable.idempotence", "false"), ("acks", "0")];
             let one = [("batch.size", "0"), ("max.in.flight.requests.per.connection", "1")];
-            vec![config(&unheard), config(&one)]
+            vec![config(&fire_and_forget), config(&one)]
         }
         _ => safe,
     };
@@ -199,28 +200,28 @@ fn faults(setting: Setting) -> BoxedStrategy<Vec<Step>> {
         Setting::Quorum { voters: 5 } | Setting::Synced => 0..=2,
         _ => 4..=14usize,
     };
-    let drawn = match setting {
+    let generated = match setting {
         Setting::Crashes => {
-            prop_oneof![6 => victim().prop_map(Drawn::crash), 18 => on_links()].boxed()
+            prop_oneof![6 => victim().prop_map(GeneratedAction::crash), 18 => on_links()].boxed()
         }
         // No broker crashes here, because after an unclean shutdown it is no longer eligible (KIP-966). If none is, the
         // last leader is elected whatever it lost.
         Setting::Links
         | Setting::OnePowerLoss
         | Setting::PowerLossOfAll
-        | Setting::Beyond
+        | Setting::Unsynced
         | Setting::Synced => on_links(),
         Setting::Quorum { voters } => on_controllers(voters),
         Setting::Producers => on_clients(),
         Setting::NewPartitions => on_new_partitions(),
     };
     let at = span(FIRST_FAULT_MS..=setting.load_ms());
-    let many = vec((at.clone(), drawn, span(100..=2_500)), count).prop_map(steps);
+    let many = vec((at.clone(), generated, span(100..=2_500)), count).prop_map(steps);
     match setting {
         Setting::OnePowerLoss => (many, at, node(BROKERS.to_vec()), span(100..=3_000))
             .prop_map(|(many, at, node, wait)| with_power_loss(many, at, node, wait))
             .boxed(),
-        Setting::PowerLossOfAll | Setting::Beyond => (many, at, span(100..=3_000))
+        Setting::PowerLossOfAll | Setting::Unsynced => (many, at, span(100..=3_000))
             .prop_map(|(many, at, wait)| {
                 with_power_loss(many, at, NodeRef::Isr(first_partition()), wait)
             })
@@ -230,7 +231,7 @@ fn faults(setting: Setting) -> BoxedStrategy<Vec<Step>> {
 }
 
 fn with_power_loss(mut steps: Vec<Step>, at: Span, node: NodeRef, wait: Span) -> Vec<Step> {
-    steps.extend(step("power".into(), at, Drawn::power_loss(node), wait));
+    steps.extend(step("power".into(), at, GeneratedAction::power_loss(node), wait));
     steps
 }
 
@@ -239,14 +240,14 @@ fn victim() -> impl Strategy<Value = NodeRef> + Clone {
 }
 
 /// Generates failing links, pauses of brokers, and changes of the leader.
-fn on_links() -> BoxedStrategy<Drawn> {
+fn on_links() -> BoxedStrategy<GeneratedAction> {
     let lasts = span(100..=3_000);
     prop_oneof![
         4 => (links_between(&BROKERS, &BROKERS), lasts.clone()).prop_map(hold),
         3 => (links_between(&BROKERS, &BROKERS), span(50..=900), lasts.clone()).prop_map(delay),
-        2 => (links_between(&BROKERS, &BROKERS), lasts.clone()).prop_map(sever),
+        2 => (links_between(&BROKERS, &BROKERS), lasts.clone()).prop_map(network_partition),
         2 => (links_between(&["c1"], &BROKERS), lasts.clone()).prop_map(hold),
-        2 => (links_between(&["c1"], &BROKERS), lasts.clone()).prop_map(sever),
+        2 => (links_between(&["c1"], &BROKERS), lasts.clone()).prop_map(network_partition),
         1 => (victim(), lasts).prop_map(pause),
         4 => moves(),
     ]
@@ -254,20 +255,20 @@ fn on_links() -> BoxedStrategy<Drawn> {
 }
 
 /// Generates another preferred leader, and its election.
-fn moves() -> impl Strategy<Value = Drawn> + Clone {
+fn moves() -> impl Strategy<Value = GeneratedAction> + Clone {
     let orders = [&ORDERS[..], &[["b2", "b1", "b3"]]].concat();
-    select(orders).prop_map(|order| Drawn::moved(first_partition(), order))
+    select(orders).prop_map(|order| GeneratedAction::moved(first_partition(), order))
 }
 
-fn on_controllers(voters: u32) -> BoxedStrategy<Drawn> {
+fn on_controllers(voters: u32) -> BoxedStrategy<GeneratedAction> {
     const NAMES: [&str; 5] = ["c1", "c2", "c3", "c4", "c5"];
     let names = &NAMES[..voters as usize];
     let victim = prop_oneof![1 => node(names.to_vec()), 2 => Just(NodeRef::Controller)];
     let lasts = span(100..=3_000);
     prop_oneof![
-        4 => victim.clone().prop_map(Drawn::crash),
-        4 => victim.clone().prop_map(Drawn::power_loss),
-        3 => (links_between(names, names), lasts.clone()).prop_map(sever),
+        4 => victim.clone().prop_map(GeneratedAction::crash),
+        4 => victim.clone().prop_map(GeneratedAction::power_loss),
+        3 => (links_between(names, names), lasts.clone()).prop_map(network_partition),
         2 => (links_between(names, names), lasts.clone()).prop_map(hold),
         1 => (victim, lasts).prop_map(pause),
         5 => moves(),
@@ -275,7 +276,7 @@ fn on_controllers(voters: u32) -> BoxedStrategy<Drawn> {
     .boxed()
 }
 
-fn on_clients() -> BoxedStrategy<Drawn> {
+fn on_clients() -> BoxedStrategy<GeneratedAction> {
     let lasts = span(20..=1_500);
     let links = links_between(&["shop"], &BROKERS);
     prop_oneof![
@@ -288,12 +289,12 @@ fn on_clients() -> BoxedStrategy<Drawn> {
 }
 
 /// Generates new partitions whose leader may learn of them later than a producer does.
-fn on_new_partitions() -> BoxedStrategy<Drawn> {
+fn on_new_partitions() -> BoxedStrategy<GeneratedAction> {
     let late = links_between(&["c1"], &BROKERS);
     let lasts = span(100..=2_500);
     prop_oneof![
         4 => (2..=24u32).prop_map(|partitions| {
-            Drawn::Once(Action::AddPartitions { topic: topic_name(0), partitions })
+            GeneratedAction::Once(Action::AddPartitions { topic: topic_name(0), partitions })
         }),
         4 => (late.clone(), span(20..=400), lasts.clone()).prop_map(delay),
         2 => (late, lasts).prop_map(hold),
@@ -328,7 +329,7 @@ fn claims(plan: &Plan) -> Vec<Expectation> {
         claims.push(holds(Guarantee::AckedRecordsSurvive, &topic_name(0)));
     }
     for (name, producer) in &plan.producers {
-        if never_doubles(producer) {
+        if never_duplicates(producer) {
             claims.push(holds(Guarantee::NoDuplicateAppend, name));
         }
         if keeps_order(producer) {

@@ -8,9 +8,9 @@ use retrial_checker::CoverageGoal::{ControllerMoved, PowerLost};
 use retrial_plan::{Action, End, Plan, Span, Start, Trigger};
 
 use super::small_clusters::{self, Setting};
-use super::steps::{Drawn, node, span, step};
+use super::steps::{GeneratedAction, node, span, step};
 use super::swarm::{values_of, varied};
-use super::{actors::config, blank::set, draw::Campaign};
+use super::{actors::config, blank::set, campaign::Campaign};
 
 /// The plans of `quorum`, a minute later, with a node that was away.
 pub const SNAPSHOTS: Campaign = Campaign {
@@ -38,7 +38,7 @@ fn plans() -> impl Strategy<Value = Plan> {
             plan.cluster.config.extend(settings);
             postpone(&mut plan);
             set(&mut plan, "first-sequence-on-empty-state", "zero");
-            let away = Drawn::Down(Action::Crash { node });
+            let away = GeneratedAction::Down(Action::Crash { node });
             plan.steps.extend(step("away".into(), gone, away, Span(back.0 - gone.0)));
             plan
         },

@@ -8,7 +8,7 @@ use retrial_types::TopicPartition;
 
 /// An action at a random time, optionally followed by a second one.
 #[derive(Clone, Debug)]
-pub(super) enum Drawn {
+pub(super) enum GeneratedAction {
     /// The action alone.
     Once(Action),
     /// The wait is random, unless it is given here.
@@ -19,28 +19,28 @@ pub(super) enum Drawn {
     Wiped { node: NodeRef, down: Span },
 }
 
-impl Drawn {
+impl GeneratedAction {
     /// Restarts `node` some time after `first`. A role is resolved only then.
-    pub(crate) fn away(first: Action, node: NodeRef) -> Drawn {
-        Drawn::Twice { first, wait: None, second: Action::Restart { node } }
+    pub(crate) fn away(first: Action, node: NodeRef) -> GeneratedAction {
+        GeneratedAction::Twice { first, wait: None, second: Action::Restart { node } }
     }
 
     /// Gives the partition another preferred leader, and elects it.
-    pub(crate) fn moved(partition: TopicPartition, order: [&str; 3]) -> Drawn {
+    pub(crate) fn moved(partition: TopicPartition, order: [&str; 3]) -> GeneratedAction {
         let replicas = order.map(str::to_owned).into();
-        Drawn::Twice {
+        GeneratedAction::Twice {
             first: Action::Reassign { partition: partition.clone(), replicas },
             wait: Some(Span::from_millis(150)),
             second: Action::Elect { partition: Some(partition), election: ElectionType::Preferred },
         }
     }
 
-    pub(crate) fn crash(node: NodeRef) -> Drawn {
-        Drawn::Down(Action::Crash { node })
+    pub(crate) fn crash(node: NodeRef) -> GeneratedAction {
+        GeneratedAction::Down(Action::Crash { node })
     }
 
-    pub(crate) fn power_loss(node: NodeRef) -> Drawn {
-        Drawn::Down(Action::PowerLoss { node })
+    pub(crate) fn power_loss(node: NodeRef) -> GeneratedAction {
+        GeneratedAction::Down(Action::PowerLoss { node })
     }
 }
 
@@ -62,38 +62,38 @@ pub(super) fn links_between(
 ) -> impl Strategy<Value = Links> + Clone {
     let pairs = from.iter().flat_map(|from| to.iter().map(move |to| (*from, *to)));
     let pairs: Vec<(&str, &str)> = pairs.filter(|(from, to)| from != to).collect();
-    (select(pairs), 0..3u8).prop_map(|((from, to), way)| {
-        link(NodeRef::Name(from.into()), NodeRef::Name(to.into()), way)
+    (select(pairs), 0..3u8).prop_map(|((from, to), direction)| {
+        link(NodeRef::Name(from.into()), NodeRef::Name(to.into()), direction)
     })
 }
 
-/// Returns the link between two machines: both directions if `way` is 0, only the reverse if 1, and only forward if 2.
-pub(super) fn link(from: NodeRef, to: NodeRef, way: u8) -> Links {
-    let (from, to) = if way == 1 { (to, from) } else { (from, to) };
-    Links::Some(vec![Link { from, to, both_ways: way == 0 }])
+/// Returns the link between two machines: both directions if `direction` is 0, only the reverse if 1, and only forward if 2.
+pub(super) fn link(from: NodeRef, to: NodeRef, direction: u8) -> Links {
+    let (from, to) = if direction == 1 { (to, from) } else { (from, to) };
+    Links::Some(vec![Link { from, to, both_ways: direction == 0 }])
 }
 
 /// Returns the steps of the generated actions: each at its time, and its second action after its wait.
-pub(super) fn steps(drawn: Vec<(Span, Drawn, Span)>) -> Vec<Step> {
+pub(super) fn steps(generated: Vec<(Span, GeneratedAction, Span)>) -> Vec<Step> {
     let mut steps = Vec::new();
-    for (index, (at, drawn, wait)) in drawn.into_iter().enumerate() {
-        steps.extend(step(format!("fault-{}", index + 1), at, drawn, wait));
+    for (index, (at, generated, wait)) in generated.into_iter().enumerate() {
+        steps.extend(step(format!("fault-{}", index + 1), at, generated, wait));
     }
     steps
 }
 
 /// Returns the steps of one generated action, with ids that begin with `name`.
-pub(super) fn step(name: String, at: Span, drawn: Drawn, wait: Span) -> Vec<Step> {
-    let (first, then) = match drawn {
-        Drawn::Once(action) => (action, vec![]),
-        Drawn::Twice { first, wait: given, second } => {
+pub(super) fn step(name: String, at: Span, generated: GeneratedAction, wait: Span) -> Vec<Step> {
+    let (first, then) = match generated {
+        GeneratedAction::Once(action) => (action, vec![]),
+        GeneratedAction::Twice { first, wait: given, second } => {
             (first, vec![(given.unwrap_or(wait), second)])
         }
-        Drawn::Down(action) => {
+        GeneratedAction::Down(action) => {
             let node = NodeRef::Step(name.clone());
             (action, vec![(wait, Action::Restart { node })])
         }
-        Drawn::Wiped { node, down } => {
+        GeneratedAction::Wiped { node, down } => {
             let wipe = Action::WipeDisk { node: node.clone() };
             let restart = Action::Restart { node: node.clone() };
             (Action::Stop { node }, vec![(down, wipe), (wait, restart)])

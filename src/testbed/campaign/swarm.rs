@@ -7,10 +7,10 @@ use retrial_config::{BrokerConfig, ConfigError, Settings, Side};
 use retrial_plan::{ConfigMap, Guarantee, Plan};
 
 use super::{
+    admin_operations,
     blank::set,
-    chores,
+    fault_patterns::one_of,
     free_settings::{SECTIONS, is_claimed},
-    gusts::one_of,
 };
 
 /// The probability of adding each row. Each plan picks one of these values.
@@ -31,7 +31,7 @@ pub(super) fn varied(plans: impl Strategy<Value = Plan> + 'static) -> BoxedStrat
         if chance > 0.0 {
             // Kafka's default leaves a gap if a producer's first batch is rejected, which is likely now (entry 28).
             set(&mut plan, "first-sequence-on-empty-state", "zero");
-            chores::add(&mut plan, &topics, &mut rng);
+            admin_operations::add(&mut plan, &topics, &mut rng);
         }
         plan
     });
@@ -59,7 +59,7 @@ pub(super) fn values_of(row: &str, rng: &mut TestRng) -> ConfigMap {
 fn add_settings(plan: &mut Plan, chance: f64, rng: &mut TestRng) {
     for section in SECTIONS {
         let mut names = names(plan, section.side);
-        names.retain(|name| (section.fits)(plan, name));
+        names.retain(|name| (section.applies)(plan, name));
         for name in names {
             for row in section.rows {
                 if rng.random_bool(chance) {
@@ -119,7 +119,7 @@ fn check(plan: &Plan, side: Side, name: &str) -> Result<(), Vec<ConfigError>> {
         Side::Broker | Side::Topic => {
             let broker = BrokerConfig::from_settings(&read(Side::Broker, &plan.cluster.config)?)?;
             plan.topics.values().try_for_each(|topic| {
-                broker.topic_defaults.over(&read(Side::Topic, &topic.config)?).map(drop)
+                broker.topic_defaults.with_overrides(&read(Side::Topic, &topic.config)?).map(drop)
             })
         }
         Side::Producer => match plan.producers.get(name) {

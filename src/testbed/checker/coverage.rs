@@ -11,7 +11,7 @@ use retrial_history::{
     ProgramEvent, RemovalReason, ReplicaChange, Settlement, TransactionChange, TransactionResult,
 };
 use retrial_invariants::METADATA;
-use retrial_model::{END, MachineState, Model, Seen, Transaction, withdrawal};
+use retrial_model::{END, MachineState, Model, SeenRecord, Transaction, withdrawal};
 use retrial_plan::named;
 use retrial_types::{SortedMap, SortedSet, TopicPartition, node_id};
 use serde::Serialize;
@@ -25,9 +25,9 @@ pub enum CoverageGoal {
     /// A member died with processed records that its last successful commit does not cover.
     MemberKilledBetweenProcessingAndCommit,
     /// A member died with records that it had received and not finished.
-    MemberKilledWithRecordsInHand,
+    MemberKilledWithUnfinishedRecords,
     /// A rebalance began, or partitions were taken away, while a member had unfinished records.
-    RebalanceWithRecordsInHand,
+    RebalanceWithUnfinishedRecords,
     /// A member continued to process a partition that it had lost.
     ProcessedAfterLosingThePartition,
     /// A record was delivered to its group twice.
@@ -47,7 +47,7 @@ pub enum CoverageGoal {
     /// A share group member's acquisition lock expired.
     LockExpired,
     /// A member of a share group could not acknowledge records.
-    AcknowledgementRefused,
+    AcknowledgementRejected,
     /// A producer retried a batch.
     BatchRetried,
     /// A retried batch was already in the log, and the broker recognised it.
@@ -81,7 +81,7 @@ pub enum CoverageGoal {
     /// The controller removed a replica from an ISR.
     IsrShrunk,
     /// The controller added a replica to an ISR.
-    IsrGrown,
+    IsrExpanded,
     /// A replica truncated records that its leader does not have.
     ReplicaTruncated,
     /// A leader reported to a follower where their logs diverge.
@@ -119,7 +119,7 @@ pub enum CoverageGoal {
     /// A coordinator loaded a group whose rebalance had not ended.
     CoordinatorLostInRebalance,
     /// The coordinator rejected a commit because of a stale generation or member epoch.
-    OldEpochRefused,
+    OldEpochRejected,
     /// A static member was fenced, because another member has its instance id.
     StaticMemberFenced,
     /// A KIP-848 group waited for a member to revoke a partition.
@@ -172,7 +172,7 @@ fn shown_by(model: &Model<'_>, event: &Event) -> &'static [CoverageGoal] {
             &[CommitOutcomeUnknown]
         }
         Client(ClientEvent::Acknowledged { outcome: Outcome::Failed { .. }, .. }) => {
-            &[AcknowledgementRefused]
+            &[AcknowledgementRejected]
         }
         Client(ClientEvent::PositionSet { why, .. }) if why.is_reset() => &[PositionReset],
         Client(ClientEvent::Error { name, .. }) if name.ends_with("InstanceIdException") => {
@@ -193,7 +193,7 @@ fn shown_by(model: &Model<'_>, event: &Event) -> &'static [CoverageGoal] {
         Replica { change: ReplicaChange::Diverged { .. }, .. } => &[Diverged],
         Partition { change: PartitionChange::Elected { leader: None, .. }, .. } => &[Leaderless],
         Partition { change: PartitionChange::IsrShrunk { .. }, .. } => &[IsrShrunk],
-        Partition { change: PartitionChange::IsrGrown { .. }, .. } => &[IsrGrown],
+        Partition { change: PartitionChange::IsrExpanded { .. }, .. } => &[IsrExpanded],
         Partition { change: PartitionChange::ReplicasChanged { .. }, .. } => &[ReplicasMoved],
         Cluster(ClusterEvent::BrokerFenced { .. }) => &[BrokerFenced],
         Cluster(ClusterEvent::TopicDeleted { .. }) => {
@@ -212,7 +212,7 @@ fn shown_by(model: &Model<'_>, event: &Event) -> &'static [CoverageGoal] {
             match reason {
                 DecisionReason::Timeout => &[TransactionTimedOut],
                 DecisionReason::Replaced => &[TransactionTakenOver],
-                DecisionReason::Asked => &[],
+                DecisionReason::Requested => &[],
             }
         }
         _ => &[],
@@ -240,7 +240,7 @@ fn shown_by_decision(
             }
         }
         GroupChange::CommitRejected { error, .. } => match &**error {
-            "IllegalGeneration" | "StaleMemberEpoch" => &[CommitRejected, OldEpochRefused],
+            "IllegalGeneration" | "StaleMemberEpoch" => &[CommitRejected, OldEpochRejected],
             _ => &[CommitRejected],
         },
         GroupChange::MemberLeft { reason: RemovalReason::SessionTimeout, .. } => &[SessionExpired],
@@ -250,14 +250,15 @@ fn shown_by_decision(
 }
 
 /// True if the member's last poll before the event had returned a record that it had not finished.
-fn has_in_hand(model: &Model<'_>, group: &str, member: &str, event: EventId) -> bool {
-    let polls = model.doings.get(member).map_or(&[][..], |it| &it.polls);
+fn has_unfinished_record(model: &Model<'_>, group: &str, member: &str, event: EventId) -> bool {
+    let polls = model.activity.get(member).map_or(&[][..], |it| &it.polls);
     let last = polls[..polls.partition_point(|poll| *poll < event)].last();
     let last =
         last.filter(|poll| model.stop_after(member, **poll).is_none_or(|stop| stop >= event));
     last.is_some_and(|poll| {
         model.history.event(*poll).kind.polled().iter().any(|it| {
-            let entry = model.ledgers.entry(group, &it.partition, it.offset, it.record.as_ref());
+            let entry =
+                model.consumption.entry(group, &it.partition, it.offset, it.record.as_ref());
             let mut ends = entry
                 .into_iter()
                 .flat_map(|it| &it.processed)
@@ -268,7 +269,7 @@ fn has_in_hand(model: &Model<'_>, group: &str, member: &str, event: EventId) -> 
 }
 
 /// True if a member processed the record and was killed before committing it, while it still owned the partition.
-fn is_killed_before_commit(model: &Model<'_>, group: &str, seen: Seen<'_>) -> bool {
+fn is_killed_before_commit(model: &Model<'_>, group: &str, seen: SeenRecord<'_>) -> bool {
     let commits = model.commits.get(&(group, seen.partition)).map_or(&[][..], Vec::as_slice);
     seen.entry.processed.iter().any(|done| {
         let member = &model.history.event(*done).node;
@@ -293,17 +294,17 @@ fn of_group(model: &Model<'_>, group: &str) -> [(CoverageGoal, bool); 8] {
         members.iter().flat_map(|it| model.stops(it).map(move |(stop, loss)| (it, stop, loss)));
     let mut kills = kills.filter(|(.., loss)| *loss != Loss::Nothing);
     let rebalances = log
-        .decisions
+        .coordinator_events
         .iter()
         .filter(|it| matches!(it.kind.group(), Some((_, GroupChange::RebalanceStarted { .. }))));
     let rebalances = rebalances.flat_map(|event| members.iter().map(|member| (member, event.id)));
     let revocations =
-        log.holdings.values().flatten().filter_map(|it| it.ended).filter(|it| !it.kind.is_stop());
+        log.ownerships.values().flatten().filter_map(|it| it.ended).filter(|it| !it.kind.is_stop());
     let mut disturbances = rebalances.chain(revocations.map(|event| (&event.node, event.id)));
-    let is_zombie = model.ledgers.seen_by(group).any(|seen| {
-        let holdings = log.holdings.get(seen.partition).map_or(&[][..], Vec::as_slice);
+    let is_zombie = model.consumption.seen_by(group).any(|seen| {
+        let ownerships = log.ownerships.get(seen.partition).map_or(&[][..], Vec::as_slice);
         seen.entry.processed.iter().any(|done| {
-            let last = holdings.iter().rfind(|it| {
+            let last = ownerships.iter().rfind(|it| {
                 it.began.id < *done && it.began.node == model.history.event(*done).node
             });
             last.and_then(|it| it.ended)
@@ -312,7 +313,7 @@ fn of_group(model: &Model<'_>, group: &str) -> [(CoverageGoal, bool); 8] {
     });
     // The first commit that each coordinator accepted.
     let mut firsts = SortedMap::new();
-    let is_reloaded = log.decisions.iter().any(|event| {
+    let is_reloaded = log.coordinator_events.iter().any(|event| {
         if let Some((_, GroupChange::OffsetsCommitted { .. })) = event.kind.group() {
             firsts.entry(&event.node).or_insert(event.id);
         }
@@ -322,26 +323,29 @@ fn of_group(model: &Model<'_>, group: &str) -> [(CoverageGoal, bool); 8] {
     let assigned: SortedSet<_> = log.joins.iter().flat_map(|join| join.partitions).collect();
     let has_added = assigned.iter().any(|partition| {
         let first = TopicPartition::new(partition.topic.as_str(), 0);
-        let created = model.incarnations.last(partition).created();
-        let first = model.incarnations.at(&first, created);
-        first.has(created)
+        let created = model.partitions.last(partition).created();
+        let first = model.partitions.at(&first, created);
+        first.existed_at(created)
             && model.history.event(first.created()).at < model.history.event(created).at
     });
     [
         (
-            MemberKilledWithRecordsInHand,
-            kills.any(|(member, kill, _)| has_in_hand(model, group, member, kill)),
+            MemberKilledWithUnfinishedRecords,
+            kills.any(|(member, kill, _)| has_unfinished_record(model, group, member, kill)),
         ),
         (
             MemberKilledBetweenProcessingAndCommit,
-            model.ledgers.seen_by(group).any(|it| is_killed_before_commit(model, group, it)),
+            model.consumption.seen_by(group).any(|it| is_killed_before_commit(model, group, it)),
         ),
         (
-            RebalanceWithRecordsInHand,
-            disturbances.any(|(member, event)| has_in_hand(model, group, member, event)),
+            RebalanceWithUnfinishedRecords,
+            disturbances.any(|(member, event)| has_unfinished_record(model, group, member, event)),
         ),
         (ProcessedAfterLosingThePartition, is_zombie),
-        (DeliveredTwice, model.ledgers.seen_by(group).any(|seen| seen.entry.delivered.len() > 1)),
+        (
+            DeliveredTwice,
+            model.consumption.seen_by(group).any(|seen| seen.entry.delivered.len() > 1),
+        ),
         (CoordinatorReloaded, is_reloaded),
         (AddedPartitionAssigned, has_added),
         (NewTopicAssigned, assigned.iter().any(|it| !setup.topics.contains_key(it.topic.as_str()))),
@@ -349,18 +353,15 @@ fn of_group(model: &Model<'_>, group: &str) -> [(CoverageGoal, bool); 8] {
 }
 
 fn of_partitions(model: &Model<'_>) -> [(CoverageGoal, bool); 2] {
-    let has_moved = model.incarnations.all().any(|(_, partition)| {
+    let has_moved = model.partitions.all().any(|(_, partition)| {
         let mut leaders =
             partition.leaders.changes().iter().filter_map(|(_, it)| it.leader.as_ref());
         leaders.next().is_some_and(|first| leaders.any(|leader| leader != first))
     });
     let has_lost = model.recoveries.iter().any(|(partition, recoveries)| {
         recoveries.iter().any(|(event, end)| {
-            let log = model
-                .incarnations
-                .at(partition, *event)
-                .logs
-                .get(&model.history.event(*event).node);
+            let log =
+                model.partitions.at(partition, *event).logs.get(&model.history.event(*event).node);
             log.is_some_and(|log| {
                 log.end.until(*event).iter().nth_back(1).is_some_and(|(_, before)| before > end)
             })
@@ -371,22 +372,25 @@ fn of_partitions(model: &Model<'_>) -> [(CoverageGoal, bool); 2] {
 
 fn of_transactions(model: &Model<'_>) -> [(CoverageGoal, bool); 4] {
     let all = &model.transactions.all;
-    let is_killed = |it: &&Transaction<'_>| matches!(model.history.event(it.over).kind.machine(), Some(MachineEvent::Stopped { loss }) if *loss != Loss::Nothing);
+    let is_killed = |it: &&Transaction<'_>| matches!(model.history.event(it.last_event).kind.machine(), Some(MachineEvent::Stopped { loss }) if *loss != Loss::Nothing);
     // The transaction that wrote to each partition last.
     let mut writers = SortedMap::new();
     let overlaps = model.acked.iter().any(|acked| {
         let Some(own) = model.transactions.of_record(acked.record) else { return false };
         writers.insert(acked.partition, own).is_some_and(|other: &Transaction<'_>| {
             other.node != own.node
-                && acked.event < other.commit_asked.unwrap_or(END).min(other.over)
+                && acked.event < other.commit_requested.unwrap_or(END).min(other.last_event)
         })
     });
     [
-        (KilledInTransaction, all.iter().filter(is_killed).any(|it| it.commit_asked.is_none())),
-        (KilledWhileCommitting, all.iter().filter(is_killed).any(|it| it.commit_asked.is_some())),
+        (KilledInTransaction, all.iter().filter(is_killed).any(|it| it.commit_requested.is_none())),
+        (
+            KilledWhileCommitting,
+            all.iter().filter(is_killed).any(|it| it.commit_requested.is_some()),
+        ),
         (
             TransactionAborted,
-            all.iter().any(|it| matches!(it.told, Some((_, TransactionResult::Abort)))),
+            all.iter().any(|it| matches!(it.confirmed_end, Some((_, TransactionResult::Abort)))),
         ),
         (TransactionsOverlapped, overlaps),
     ]

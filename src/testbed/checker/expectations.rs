@@ -1,21 +1,21 @@
 //! Checks a history against a plan's expectations, or against all guarantees.
 
 use retrial_history::History;
-use retrial_invariants::{Broken, Violation};
+use retrial_invariants::{BrokenInvariant, Violation};
 use retrial_model::Model;
 use retrial_plan::{
     Cause, Comparison, Expectation, ExpectedVerdict, Guarantee, Plan, RecordAt, Subject,
 };
 use retrial_types::SortedSet;
 
+use crate::checker::{CLUSTER, Checker};
 use crate::coverage::{CoverageGoal, reached};
 use crate::facts;
-use crate::judge::{CLUSTER, Judge};
 use crate::verdict::{Verdict, records_of};
 
 /// The result of one expectation.
 #[derive(Clone, PartialEq, Debug)]
-pub struct Judgement {
+pub struct ExpectationResult {
     /// Index in the plan's expectations.
     pub expectation: usize,
     /// True if the verdict, the records, the count and the cause are as expected. An unknown verdict never meets an
@@ -28,17 +28,17 @@ pub struct Judgement {
 }
 
 /// Returns one result for each expectation of the plan.
-pub fn judge(plan: &Plan, history: &History) -> Vec<Judgement> {
-    judge_all(plan, Model::of(history)).judgements
+pub fn check_expectations(plan: &Plan, history: &History) -> Vec<ExpectationResult> {
+    check_trial(plan, Model::of(history)).expectation_results
 }
 
 /// The results of all checks of a trial.
 #[derive(Default)]
-pub struct Judged {
+pub struct CheckResults {
     /// One per expectation of the plan.
-    pub judgements: Vec<Judgement>,
+    pub expectation_results: Vec<ExpectationResult>,
     /// The first invariant that was violated without an exemption.
-    pub broken: Option<Broken>,
+    pub broken: Option<BrokenInvariant>,
     /// What the trial was waiting for, if it stalled without an exemption.
     pub hangs: Option<String>,
     /// The coverage goals that the trial reached.
@@ -46,32 +46,32 @@ pub struct Judged {
 }
 
 /// Checks the plan's expectations, the invariants, and whether the trial hung.
-pub fn judge_all(plan: &Plan, model: Model<'_>) -> Judged {
-    let judge = Judge::with(model);
-    Judged {
-        judgements: expectations(plan, &judge),
-        broken: judge.invariants.broken(),
-        hangs: judge.invariants.hangs(&judge.model),
-        reached: reached(&judge.model),
+pub fn check_trial(plan: &Plan, model: Model<'_>) -> CheckResults {
+    let checker = Checker::with(model);
+    CheckResults {
+        expectation_results: expectations(plan, &checker),
+        broken: checker.invariants.first_broken(),
+        hangs: checker.invariants.hangs(&checker.model),
+        reached: reached(&checker.model),
     }
 }
 
 /// The verdict of a guarantee on a group, topic or producer, without an expectation.
 #[derive(Clone, PartialEq, Debug)]
 #[allow(missing_docs)]
-pub struct Finding {
+pub struct GuaranteeResult {
     pub guarantee: Guarantee,
     pub of: String,
     pub verdict: Verdict,
-    /// As in [`Judgement::actual`].
+    /// As in [`ExpectationResult::actual`].
     pub actual: String,
 }
 
 /// Returns the verdict of every guarantee on the plan's groups, readers, topics, producers and cluster, except where
 /// there was nothing to check.
-pub fn survey(plan: &Plan, history: &History) -> Vec<Finding> {
-    let judge = Judge::of(history);
-    let mut findings = Vec::new();
+pub fn check_all_guarantees(plan: &Plan, history: &History) -> Vec<GuaranteeResult> {
+    let checker = Checker::of(history);
+    let mut results = Vec::new();
     for guarantee in Guarantee::ALL.iter().copied() {
         // Each of these only combines or narrows others.
         use Guarantee::{EffectExactlyOnce, ProcessedExactlyOnce, SurvivingRecordsProcessed};
@@ -80,14 +80,14 @@ pub fn survey(plan: &Plan, history: &History) -> Vec<Finding> {
             continue;
         }
         for of in subjects_of(plan, guarantee) {
-            let verdict = judge.check(guarantee, &of);
+            let verdict = checker.check(guarantee, &of);
             if !matches!(verdict, Verdict::Unknown { is_open: false, .. }) {
                 let actual = verdict.describe();
-                findings.push(Finding { guarantee, of, verdict, actual });
+                results.push(GuaranteeResult { guarantee, of, verdict, actual });
             }
         }
     }
-    findings
+    results
 }
 
 /// Returns the names of the guarantee's possible subjects in this plan.
@@ -112,20 +112,20 @@ fn subjects_of(plan: &Plan, guarantee: Guarantee) -> Vec<String> {
     }
 }
 
-fn expectations(plan: &Plan, judge: &Judge<'_>) -> Vec<Judgement> {
+fn expectations(plan: &Plan, checker: &Checker<'_>) -> Vec<ExpectationResult> {
     let all = plan.expectations.iter().enumerate();
-    let judgements = all.map(|(number, expectation)| match expectation {
+    let results = all.map(|(number, expectation)| match expectation {
         Expectation::Guarantee {
             guarantee, of, verdict, records, count, causes, except, ..
         } => {
-            let seen = judge.check(*guarantee, of);
+            let seen = checker.check(*guarantee, of);
             let met = match (&seen, verdict) {
                 (Verdict::Holds { .. }, ExpectedVerdict::Holds) => true,
                 (Verdict::Violated { violations }, ExpectedVerdict::Holds) => {
                     violations.iter().all(|violation| {
                         except
                             .iter()
-                            .any(|it| judge.invariants.covers(&judge.model, *it, of, violation))
+                            .any(|it| checker.invariants.covers(&checker.model, *it, of, violation))
                     })
                 }
                 (Verdict::Violated { violations }, ExpectedVerdict::Violated) => {
@@ -136,20 +136,21 @@ fn expectations(plan: &Plan, judge: &Judge<'_>) -> Vec<Judgement> {
                 _ => false,
             };
             let actual = seen.describe();
-            Judgement { expectation: number, met, verdict: Some(seen), actual }
+            ExpectationResult { expectation: number, met, verdict: Some(seen), actual }
         }
         Expectation::Fact { fact, of, name, is, after, wait, .. } => {
-            let upto = after.as_deref().map(|step| facts::moment(plan, &judge.model, step, *wait));
+            let upto =
+                after.as_deref().map(|step| facts::moment(plan, &checker.model, step, *wait));
             let seen = match upto {
                 Some(None) => Err("the step did not fire".to_owned()),
-                upto => facts::measure(&judge.model, *fact, of, name.as_deref(), upto.flatten()),
+                upto => facts::measure(&checker.model, *fact, of, name.as_deref(), upto.flatten()),
             };
             let met = seen.as_ref().is_ok_and(|seen| compare(is, *seen));
             let actual = seen.map_or_else(|unknown| unknown, |seen| seen.to_string());
-            Judgement { expectation: number, met, verdict: None, actual }
+            ExpectationResult { expectation: number, met, verdict: None, actual }
         }
     });
-    judgements.collect()
+    results.collect()
 }
 
 /// True if the violations concern exactly the wanted records, or if none are given.

@@ -4,11 +4,11 @@ use retrial_history::{
     ClientEvent, Event, EventId, EventKind, GroupChange, LogChange, Outcome, ProgramEvent,
     TrialEvent,
 };
-use retrial_model::{Assignment, END, Incarnation, Model};
+use retrial_model::{Assignment, END, Model, PartitionTimeline};
 use retrial_plan::{FactKind, Plan, Span};
 use retrial_types::{Offset, SortedSet, TopicPartition, node_id};
 
-use crate::verdict::said_hidden;
+use crate::verdict::describe_hidden;
 
 /// Returns the last event up to `wait` after the step with this id fired.
 pub(super) fn moment(plan: &Plan, model: &Model<'_>, id: &str, wait: Span) -> Option<EventId> {
@@ -55,18 +55,19 @@ pub(super) fn measure(
     };
     let (actor, partition) = of.split_once(' ').map_or((of, None), |(actor, it)| (actor, Some(it)));
     if let (Processed | LongestStall, Some(hidden)) = (fact, model.hidden_work(actor)) {
-        return Err(said_hidden(model.group_of(actor).unwrap_or(actor), hidden));
+        return Err(describe_hidden(model.group_of(actor).unwrap_or(actor), hidden));
     }
     match fact {
         Partitions => moment.partitions(of),
         LogStart => Ok(moment.bounds(&partition_of(Some(of))?)?.0.0),
         LogEnd => Ok(moment.bounds(&partition_of(Some(of))?)?.1.0),
         Committed | Lag => moment.committed(fact, actor, &partition_of(partition)?),
-        LongestStall => standstill(moment.events, actor, partition),
-        Unowned | Overlap | Moves => moment.handovers(fact, actor, partition),
+        LongestStall => longest_stall(moment.events, actor, partition),
+        Unowned | Overlap | Moves => moment.ownership_changes(fact, actor, partition),
         Generation | IdleMembers | Owner | Owned => moment.of_assignment(fact, actor, partition),
         Records if moment.is_read_back => {
-            let logs = model.logs.iter().filter(|(partition, _)| Model::is_of(partition, of));
+            let logs =
+                model.logs.iter().filter(|(partition, _)| Model::matches_partition(partition, of));
             Ok(logs.map(|(_, log)| log.records.len() as i64).sum())
         }
         Records | Rebalances | Error | Acked | Delivered | Processed | Batches | Deduplicated
@@ -93,10 +94,10 @@ fn partition_of(text: Option<&str>) -> Result<TopicPartition, String> {
 impl Moment<'_> {
     /// Returns the number of partitions that the controller has created for the topic, or that it has in the plan.
     fn partitions(&self, topic: &str) -> Result<i64, String> {
-        let incarnations = &self.model.incarnations;
-        let mut all = incarnations.all().filter(|(it, _)| it.topic.as_str() == topic);
+        let timelines = &self.model.partitions;
+        let mut all = timelines.all().filter(|(it, _)| it.topic.as_str() == topic);
         if all.any(|(_, it)| it.assigned.at(self.at).is_some()) {
-            let existing = incarnations.existing(self.at).into_iter();
+            let existing = timelines.existing(self.at).into_iter();
             return Ok(existing.filter(|(it, _)| it.topic.as_str() == topic).count() as i64);
         }
         let planned =
@@ -105,8 +106,8 @@ impl Moment<'_> {
     }
 
     /// Counts the partitions for which this is true, without those of internal topics.
-    fn count_partitions(&self, counts: impl Fn(&Incarnation) -> bool) -> i64 {
-        let existing = self.model.incarnations.existing(self.at).into_iter();
+    fn count_partitions(&self, counts: impl Fn(&PartitionTimeline) -> bool) -> i64 {
+        let existing = self.model.partitions.existing(self.at).into_iter();
         existing.filter(|(id, it)| !id.topic.as_str().starts_with("__") && counts(it)).count()
             as i64
     }
@@ -119,7 +120,7 @@ impl Moment<'_> {
                 .map(|log| (log.start, log.end))
                 .ok_or(format!("the log of {partition} was not read back"));
         }
-        let log = self.model.incarnations.at(partition, self.at);
+        let log = self.model.partitions.at(partition, self.at);
         Ok((log.start_at(self.at), log.appended.at(self.at).copied().unwrap_or_default()))
     }
 
@@ -145,7 +146,8 @@ impl Moment<'_> {
     }
 
     fn elections(&self, of: &str) -> i64 {
-        let partitions = self.model.incarnations.all().filter(|(it, _)| Model::is_of(it, of));
+        let partitions =
+            self.model.partitions.all().filter(|(it, _)| Model::matches_partition(it, of));
         let changes = partitions.flat_map(|(_, it)| it.leaders.until(self.at).windows(2));
         changes
             .filter(|pair| pair[1].1.leader.is_some() && pair[1].1.leader != pair[0].1.leader)
@@ -154,7 +156,7 @@ impl Moment<'_> {
 
     /// Returns what the controller last decided for a partition, or its leader's high watermark.
     fn of_partition(&self, fact: FactKind, id: &TopicPartition) -> Result<i64, String> {
-        let partition = self.model.incarnations.at(id, self.at);
+        let partition = self.model.partitions.at(id, self.at);
         let elected = partition
             .leaders
             .at(self.at)
@@ -211,19 +213,26 @@ impl Moment<'_> {
     }
 
     /// Measures `unowned`, `overlap` or `moves` of a group, or of one of its partitions.
-    fn handovers(&self, fact: FactKind, group: &str, only: Option<&str>) -> Result<i64, String> {
-        let mut all = self.model.group(group).holdings.until(self.at);
-        all.retain(|partition, _| only.is_none_or(|only| Model::is_of(partition, only)));
+    fn ownership_changes(
+        &self,
+        fact: FactKind,
+        group: &str,
+        only: Option<&str>,
+    ) -> Result<i64, String> {
+        let mut all = self.model.group(group).ownerships.until(self.at);
+        all.retain(|partition, _| {
+            only.is_none_or(|only| Model::matches_partition(partition, only))
+        });
         let Some(last) = self.events.last().filter(|_| !all.is_empty()) else {
             return Err(format!("no member got a partition of {group}"));
         };
         let mut moves = 0;
         let mut unowned = 0;
         let mut overlap = 0;
-        for holdings in all.values() {
+        for ownerships in all.values() {
             // The latest end of an ownership so far.
             let mut until = 0;
-            for [earlier, later] in holdings.windows(2).map(|pair| [pair[0], pair[1]]) {
+            for [earlier, later] in ownerships.windows(2).map(|pair| [pair[0], pair[1]]) {
                 until = earlier.ended.unwrap_or(last).at.max(until);
                 moves += u64::from(earlier.began.node != later.began.node);
                 unowned = later.began.at.saturating_sub(until).max(unowned);
@@ -249,7 +258,7 @@ fn counted(event: &Event, fact: FactKind, of: &str, name: Option<&str>) -> u64 {
             return records.len() as u64;
         }
         (FactKind::Records, Log { partition, change: LogChange::Appended { records, .. } })
-            if Model::is_of(partition, of) =>
+            if Model::matches_partition(partition, of) =>
         {
             return u64::from(*records);
         }
@@ -263,7 +272,7 @@ fn counted(event: &Event, fact: FactKind, of: &str, name: Option<&str>) -> u64 {
         | (FactKind::SentToFollower, Client(ClientEvent::ReadsFrom { .. })) => of_node,
         (FactKind::Batches, Log { partition, change: LogChange::Appended { .. } })
         | (FactKind::Deduplicated, Log { partition, change: LogChange::Deduplicated { .. } }) => {
-            Model::is_of(partition, of)
+            Model::matches_partition(partition, of)
         }
         (FactKind::Retries, Client(ClientEvent::BatchRetried { error, .. })) => {
             of_node && name.is_none_or(|name| *error.name == *name)
@@ -274,11 +283,11 @@ fn counted(event: &Event, fact: FactKind, of: &str, name: Option<&str>) -> u64 {
 }
 
 /// Returns the longest time between two records that a group or member processed, in milliseconds.
-fn standstill(events: &[Event], actor: &str, only: Option<&str>) -> Result<i64, String> {
+fn longest_stall(events: &[Event], actor: &str, only: Option<&str>) -> Result<i64, String> {
     let own = events.iter().filter(|event| is_actor(&event.node, actor));
     let processed = own.filter(|event| {
         matches!(event.kind.program(), Some(ProgramEvent::Processed { partition, .. })
-            if only.is_none_or(|only| Model::is_of(partition, only)))
+            if only.is_none_or(|only| Model::matches_partition(partition, only)))
     });
     let times: Vec<u64> = processed.map(|event| event.at).collect();
     let longest = times.windows(2).map(|pair| pair[1] - pair[0]).max();

@@ -2,7 +2,7 @@
 //!
 //! | module | purpose |
 //! |---|---|
-//! | `judge` | the verdict of one guarantee: `retrial-guarantees` decides it, and `retrial-diagnosis` names the causes |
+//! | `checker` | the verdict of one guarantee: `retrial-guarantees` decides it, and `retrial-diagnosis` names the causes |
 //! | `verdict`, `faults` | the basis of a verdict: items checked, exemptions used, faults survived |
 //! | `expectations`, `facts` | a plan's `[[expect]]` tables, and the check of all guarantees |
 //! | `coverage` | the coverage goals that a trial reached |
@@ -10,19 +10,22 @@
 //!
 //! The checker shares no code with the system under test, and sees nothing but the history.
 
+mod checker;
 mod coverage;
 mod expectations;
 mod facts;
 mod faults;
-mod judge;
 #[cfg(test)]
 mod tests;
 mod trial;
 mod verdict;
 
+pub use checker::Checker;
 pub use coverage::CoverageGoal;
-pub use expectations::{Finding, Judged, Judgement, judge, judge_all, survey};
-pub use judge::Judge;
-pub use retrial_invariants::{Broken, Evidence, Invariant, Violation};
+pub use expectations::{
+    CheckResults, ExpectationResult, GuaranteeResult, check_all_guarantees, check_expectations,
+    check_trial,
+};
+pub use retrial_invariants::{BrokenInvariant, Evidence, Invariant, Violation};
 pub use trial::{Trial, TrialEnd, UnfiredStep};
 pub use verdict::Verdict;

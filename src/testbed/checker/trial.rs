@@ -4,9 +4,9 @@ use std::{sync::Arc, time::Duration};
 
 use retrial_history::History;
 use retrial_plan::Plan;
-use retrial_types::{Decisions, SortedSet};
+use retrial_types::{CoveragePoints, SortedSet};
 
-use crate::{Broken, CoverageGoal, Judgement};
+use crate::{BrokenInvariant, CoverageGoal, ExpectationResult};
 
 /// One run of a plan with one seed: its history, and the results of its checks.
 #[derive(Clone, PartialEq, Debug)]
@@ -18,7 +18,7 @@ pub struct Trial {
     pub seed: u64,
     pub history: History,
     /// One per expectation of the plan, in order.
-    pub judgements: Vec<Judgement>,
+    pub expectation_results: Vec<ExpectationResult>,
     /// Steps that never fired, so that their fault was not tested.
     pub unfired: Vec<UnfiredStep>,
     /// Digest of the simulation's packets, disk syncs, and machine starts and stops. 0 if it crashed.
@@ -27,7 +27,7 @@ pub struct Trial {
     /// The number of requests and responses written to the simulated network.
     pub messages: u64,
     /// The coverage points that were hit in the code of the brokers and clients.
-    pub decisions: Decisions,
+    pub coverage_points: CoveragePoints,
     /// The coverage goals that the trial reached.
     pub reached: SortedSet<CoverageGoal>,
     pub end: TrialEnd,
@@ -44,7 +44,7 @@ pub enum TrialEnd {
     /// A node's code panicked: a bug.
     Crashed { node: String, message: String },
     /// An invariant was violated, which is also a bug. The trial's expectations are then ignored.
-    Broken(Broken),
+    Broken(BrokenInvariant),
     /// A real program or the scenario is set up wrongly, so the trial tested nothing. `what` ends with the remedy, and
     /// `output` has the program's last lines from both of its streams.
     SetupFailed { client: String, what: String, output: Vec<String> },
@@ -69,6 +69,6 @@ impl Trial {
     pub fn passed(&self) -> bool {
         self.end == TrialEnd::Finished
             && self.unfired.is_empty()
-            && self.judgements.iter().all(|judgement| judgement.met)
+            && self.expectation_results.iter().all(|result| result.met)
     }
 }

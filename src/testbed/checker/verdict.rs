@@ -5,7 +5,7 @@ use std::sync::Arc;
 use retrial_guarantees::Unknown;
 use retrial_history::{ProgramEvent, TrialEvent};
 use retrial_invariants::{Violation, ranges};
-use retrial_model::{HiddenWork, NoEnd};
+use retrial_model::{HiddenWork, MissingFinalState};
 use retrial_plan::{Cause, Exemption, Guarantee, RecordAt};
 use retrial_types::{SortedMap, SortedSet};
 
@@ -57,7 +57,7 @@ impl Verdict {
             Verdict::Holds { examined, unit, under, excluded, caveat } => {
                 let plural = if *examined == 1 { "" } else { "s" };
                 let basis = format!("holds: {examined} {unit}{plural} checked {under}");
-                let parts = [basis].into_iter().chain(said_excluded(excluded));
+                let parts = [basis].into_iter().chain(describe_excluded(excluded));
                 parts.chain(caveat.map(str::to_owned)).collect::<Vec<_>>().join("; ")
             }
             Verdict::Unknown { reason, .. } => format!("unknown: {reason}"),
@@ -89,7 +89,7 @@ pub(crate) fn records_of(violations: &[Violation]) -> SortedSet<&RecordAt> {
 }
 
 /// Returns `8 excluded (superseded-by-compaction)` for each exemption.
-fn said_excluded(excluded: &SortedMap<Exemption, u64>) -> impl Iterator<Item = String> {
+fn describe_excluded(excluded: &SortedMap<Exemption, u64>) -> impl Iterator<Item = String> {
     excluded.iter().map(|(exemption, count)| format!("{count} excluded ({exemption})"))
 }
 
@@ -158,7 +158,7 @@ pub(crate) fn unknown(
         Unknown::AllExcluded => {
             format!(
                 "nothing is left to check: {}",
-                said_excluded(excluded).collect::<Vec<_>>().join(", ")
+                describe_excluded(excluded).collect::<Vec<_>>().join(", ")
             )
         }
         Unknown::NotApplicable
@@ -174,16 +174,16 @@ pub(crate) fn unknown(
         Unknown::RebalanceNotShown => {
             "a member is outside the group, and Apache Kafka does not show whether it is rebalancing".to_owned()
         }
-        Unknown::NoEnd(NoEnd::Limit(what)) => {
+        Unknown::NoEnd(MissingFinalState::Limit(what)) => {
             format!("the trial did not finish: {what}. Raise `run.limit`")
         }
-        Unknown::NoEnd(NoEnd::Crashed) => "the trial crashed".to_owned(),
-        Unknown::NoEnd(NoEnd::NotReadBack) => "the logs were not read back".to_owned(),
+        Unknown::NoEnd(MissingFinalState::Crashed) => "the trial crashed".to_owned(),
+        Unknown::NoEnd(MissingFinalState::NotReadBack) => "the logs were not read back".to_owned(),
         Unknown::Leaderless(partition) => format!(
             "{partition} could not be read at the end: no replica may lead it without an unclean election"
         ),
-        Unknown::HiddenWork(hidden) => said_hidden(of, hidden),
-        Unknown::Uncertain(event) => said_hidden(of, HiddenWork::Uncertain(event)),
+        Unknown::HiddenWork(hidden) => describe_hidden(of, hidden),
+        Unknown::Uncertain(event) => describe_hidden(of, HiddenWork::Uncertain(event)),
         Unknown::CutOff(event) | Unknown::SetupFailed(event) => match event.kind.trial() {
             Some(TrialEvent::CutOff { client, what, key }) => {
                 format!("the trial stopped waiting for {client}: {what}. Raise `{key}`")
@@ -198,7 +198,7 @@ pub(crate) fn unknown(
 }
 
 /// Explains why the history does not show which records a group processed.
-pub(crate) fn said_hidden(group: &str, hidden: HiddenWork<'_>) -> String {
+pub(crate) fn describe_hidden(group: &str, hidden: HiddenWork<'_>) -> String {
     match hidden {
         HiddenWork::NoEffect => {
             format!(

@@ -2,7 +2,7 @@
 
 use crate::catalog::Catalog;
 use crate::pattern::Mention;
-use crate::rule::Doubt;
+use crate::rule::Unattributable;
 
 pub(crate) const UNIQUE_ID: &str = "Put {uuid} into the record's value and into the effect";
 
@@ -25,31 +25,32 @@ pub(crate) fn explain_shared_id(
 /// Explains why an effect cannot be attributed. The result completes a sentence whose subject is the effect.
 pub(crate) fn explain(
     catalog: &Catalog,
-    doubt: Doubt,
+    uncertainty: Unattributable,
     id: Option<&str>,
     mention: &Mention,
 ) -> String {
-    if let Some(why) = explain_shared_id(catalog, id, mention).filter(|_| doubt == Doubt::NoRecord)
+    if let Some(why) =
+        explain_shared_id(catalog, id, mention).filter(|_| uncertainty == Unattributable::NoRecord)
     {
         return why;
     }
-    match doubt {
-        Doubt::Recurring => format!(
+    match uncertainty {
+        Unattributable::Recurring => format!(
             "has the id of one record several times, for parts of its work or as a repetition. {ONE_EFFECT}; for a \
              list of ids write {{records}}"
         ),
-        Doubt::NoRecord if catalog.has_shared_code(mention) => {
+        Unattributable::NoRecord if catalog.has_shared_code(mention) => {
             format!("fits several records. {UNIQUE_ID}")
         }
-        Doubt::NoRecord if id.is_some() => format!(
+        Unattributable::NoRecord if id.is_some() => format!(
             "has no id of a record that the program received from its `topics` in the field that `id` names. \
              {UNIQUE_ID}, or correct `id`"
         ),
-        Doubt::NoRecord => format!(
+        Unattributable::NoRecord => format!(
             "has no id of a record that the program received from its `topics`. {UNIQUE_ID}, or name the id's field \
              with the key `id`"
         ),
-        Doubt::Ambiguous => format!(
+        Unattributable::Ambiguous => format!(
             "can be read in several ways. Single out the id with {{*}} in the pattern or with the key `id`; for a list \
              of ids write {{records}}. If records have the same id: {}",
             UNIQUE_ID.to_lowercase()

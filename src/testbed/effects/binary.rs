@@ -1,10 +1,10 @@
 //! Finds the strings and numbers in a binary value without its schema.
 
 /// The shortest text without a length prefix that counts as a string. Shorter ones are common in random bytes.
-const SHORTEST_RUN: usize = 4;
+const MIN_RUN_LENGTH: usize = 4;
 
 /// The magic byte and the schema id of the Schema Registry's framing.
-const FRAME: usize = 5;
+const FRAME_HEADER_BYTES: usize = 5;
 
 /// True unless the bytes are UTF-8 text without unusual control characters.
 pub(crate) fn is_binary(bytes: &[u8]) -> bool {
@@ -36,7 +36,7 @@ pub(crate) fn strings(bytes: &[u8]) -> Vec<(&'static str, &str)> {
     let mut start = 0;
     for run in bytes.split(|byte| !is_printable(*byte)) {
         // A byte of a long string may be mistaken for a prefix, so a run is skipped only if it begins with a prefix.
-        if run.len() >= SHORTEST_RUN && !is_covered[start..start + 2].contains(&true) {
+        if run.len() >= MIN_RUN_LENGTH && !is_covered[start..start + 2].contains(&true) {
             found.extend(printable(run).map(|text| ("run", text)));
         }
         start += run.len() + 1;
@@ -60,7 +60,7 @@ pub(crate) fn integers(bytes: &[u8]) -> Vec<(String, i64)> {
             .collect();
     }
     let first = bytes
-        .get(FRAME..)
+        .get(FRAME_HEADER_BYTES..)
         .filter(|_| bytes.starts_with(&[0]))
         .and_then(|mut rest| varint(&mut rest));
     first
@@ -72,8 +72,11 @@ pub(crate) fn integers(bytes: &[u8]) -> Vec<(String, i64)> {
 /// Returns the integers at the top level of a Protobuf message with their field numbers; `None` for other bytes.
 fn protobuf_numbers(bytes: &[u8]) -> Option<Vec<(u64, u64)>> {
     // The framing ends with the index of the message in its schema, which is 0 for the first.
-    let mut rest =
-        if bytes.starts_with(&[0]) { bytes.get(FRAME..)?.strip_prefix(&[0])? } else { bytes };
+    let mut rest = if bytes.starts_with(&[0]) {
+        bytes.get(FRAME_HEADER_BYTES..)?.strip_prefix(&[0])?
+    } else {
+        bytes
+    };
     let mut numbers = Vec::new();
     while !rest.is_empty() {
         let tag = varint(&mut rest).filter(|tag| tag >> 3 != 0)?;

@@ -9,7 +9,7 @@ use crate::pattern::Mention;
 use crate::words::{KEY, Kind, Word, binary_numbers, name, words};
 
 /// The id of a record in a catalog. Redeliveries, resent records and copies in retry topics share the id.
-pub(crate) type Work = usize;
+pub(crate) type WorkId = usize;
 
 /// One field of the records of one topic.
 pub(crate) struct Field {
@@ -17,7 +17,7 @@ pub(crate) struct Field {
     path: Vec<String>,
     /// The number of records that have this field, and the latest of them.
     records: usize,
-    last: Option<Work>,
+    last: Option<WorkId>,
     /// Whether a code occurs in this field of two records, and the first other word that does. They are tracked
     /// separately so that two malformed records do not disqualify a field of ids.
     repeats_code: bool,
@@ -82,7 +82,7 @@ impl Topic {
 #[derive(Clone, Copy)]
 pub(crate) struct Entry {
     pub field: usize,
-    pub work: Work,
+    pub work: WorkId,
 }
 
 #[derive(Default)]
@@ -91,14 +91,14 @@ pub(crate) struct Catalog {
     pub topics: Vec<Topic>,
     pub fields: Vec<Field>,
     by_word: HashMap<String, Vec<Entry>>,
-    by_value: HashMap<Bytes, BTreeSet<Work>>,
+    by_value: HashMap<Bytes, BTreeSet<WorkId>>,
     /// The key and the value of each record.
     contents: Vec<[Bytes; 2]>,
 }
 
 impl Catalog {
     /// Adds a record that the catalog does not have yet.
-    pub fn add(&mut self, topic: &Arc<str>, key: &[u8], value: &[u8]) -> Work {
+    pub fn add(&mut self, topic: &Arc<str>, key: &[u8], value: &[u8]) -> WorkId {
         let work = self.contents.len();
         // Copying avoids keeping the whole fetch response alive.
         let value = Bytes::copy_from_slice(value);
@@ -127,11 +127,11 @@ impl Catalog {
     }
 
     /// Registers the value of a record or of one of its copies.
-    pub fn add_value(&mut self, value: &Bytes, work: Work) {
+    pub fn add_value(&mut self, value: &Bytes, work: WorkId) {
         self.by_value.entry(value.slice_ref(value.trim_ascii())).or_default().insert(work);
     }
 
-    pub fn words_of(&self, work: Work) -> Vec<Word> {
+    pub fn words_of(&self, work: WorkId) -> Vec<Word> {
         let [key, value] = &self.contents[work];
         [
             words(key, Some(KEY)),
@@ -143,7 +143,7 @@ impl Catalog {
     }
 
     /// True if the text is in the record's key or value.
-    pub fn contains(&self, work: Work, text: &str) -> bool {
+    pub fn contains(&self, work: WorkId, text: &str) -> bool {
         self.contents[work].iter().any(|content| String::from_utf8_lossy(content).contains(text))
     }
 
@@ -168,7 +168,7 @@ impl Catalog {
 
     /// True if two effects of a record differ in a plain word or in one of the record's codes, as line items do.
     /// Numbers and other codes are ignored, because timestamps, counters and UUIDs may differ between attempts.
-    pub fn are_different_parts(&self, work: Work, one: &[Word], other: &[Word]) -> bool {
+    pub fn are_different_parts(&self, work: WorkId, one: &[Word], other: &[Word]) -> bool {
         let [one, other] = [one, other].map(|words| {
             let lasting = words.iter().filter(|word| match word.kind {
                 Kind::Plain => true,
@@ -185,7 +185,7 @@ impl Catalog {
     }
 
     /// Returns the record with this value, if there is exactly one.
-    pub fn with_value(&self, value: &[u8]) -> Option<Work> {
+    pub fn with_value(&self, value: &[u8]) -> Option<WorkId> {
         self.by_value.get(value.trim_ascii()).filter(|all| all.len() == 1)?.first().copied()
     }
 

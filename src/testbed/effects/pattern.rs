@@ -43,7 +43,7 @@ pub(crate) struct Place {
 
 impl Place {
     /// Parses `orders-0@17`.
-    pub fn read(word: &str) -> Option<Place> {
+    pub fn parse(word: &str) -> Option<Place> {
         let (partition, offset) = word.split_once('@')?;
         let (topic, partition) = partition.rsplit_once('-')?;
         Some(Place {
@@ -80,9 +80,10 @@ impl Mention {
         let texts: Vec<_> =
             texts.filter(|text| !is_binary(text.as_bytes()) && !text.contains("\\x")).collect();
         let text = texts.join(" ");
-        let is_between = |letter: char| {
-            depth = (depth + usize::from(letter == '{')).saturating_sub(usize::from(letter == '}'));
-            depth > 0 || !(letter.is_alphanumeric() || is_joiner(letter))
+        let is_between = |character: char| {
+            depth = (depth + usize::from(character == '{'))
+                .saturating_sub(usize::from(character == '}'));
+            depth > 0 || !(character.is_alphanumeric() || is_joiner(character))
         };
         let words = text.split(is_between).map(|word| word.trim_matches(is_joiner));
         words
@@ -129,7 +130,7 @@ impl Pattern {
         let mut names = Vec::new();
         let mut length = 0;
         let mut rest = text;
-        while let Some(letter) = rest.chars().next() {
+        while let Some(character) = rest.chars().next() {
             let placeholder = PLACEHOLDERS.iter().find_map(|(name, meaning)| {
                 Some((*name, meaning, rest.strip_prefix(&format!("{{{name}}}"))?))
             });
@@ -141,9 +142,9 @@ impl Pattern {
                 names.push((name, after.trim_start().starts_with(char::is_lowercase)));
                 rest = after;
             } else {
-                expression += &regex::escape(letter.encode_utf8(&mut [0; 4]));
+                expression += &regex::escape(character.encode_utf8(&mut [0; 4]));
                 length += 1;
-                rest = &rest[letter.len_utf8()..];
+                rest = &rest[character.len_utf8()..];
             }
         }
         Ok(Pattern {
@@ -156,7 +157,7 @@ impl Pattern {
     }
 
     /// Returns the text of the placeholders if the whole text matches.
-    pub fn read(&self, text: &str) -> Option<Mention> {
+    pub fn capture(&self, text: &str) -> Option<Mention> {
         let found = self.whole.captures(text)?;
         let mut mention = Mention::default();
         let mut topic = None;
@@ -186,7 +187,7 @@ impl Pattern {
 
     /// True if an unterminated line could be the start of a match: it matches, or it ends just before the first
     /// placeholder.
-    pub fn may_go_on(&self, line: &str) -> bool {
+    pub fn may_continue(&self, line: &str) -> bool {
         line == self.start.trim_end() || self.whole.is_match(line)
     }
 

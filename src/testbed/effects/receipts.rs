@@ -9,9 +9,9 @@ use retrial_history::{Delivery, NodeName};
 use retrial_types::Offset;
 use rustc_hash::FxHashMap as HashMap;
 
-use crate::catalog::Work;
+use crate::catalog::WorkId;
 use crate::pattern::{Mention, Place};
-use crate::rule::Doubt;
+use crate::rule::Unattributable;
 
 /// One run of a program on a machine.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -27,7 +27,7 @@ struct Receipt {
     delivery: Delivery,
     start: u32,
     /// The effects observed since that delivery.
-    shown: BTreeSet<usize>,
+    observed: BTreeSet<usize>,
     is_forwarded: bool,
 }
 
@@ -41,8 +41,8 @@ struct Held {
 
 #[derive(Default)]
 struct OfMachine {
-    by_work: HashMap<Work, Held>,
-    by_offset: HashMap<Offset, Vec<(Work, Delivery)>>,
+    by_work: HashMap<WorkId, Held>,
+    by_offset: HashMap<Offset, Vec<(WorkId, Delivery)>>,
 }
 
 #[derive(Default)]
@@ -57,7 +57,7 @@ impl Receipts {
         self.time
     }
 
-    pub fn add(&mut self, by: &Process, work: Work, delivery: &Delivery) {
+    pub fn add(&mut self, by: &Process, work: WorkId, delivery: &Delivery) {
         self.time += 1;
         let machine = self.machines.entry(by.machine.clone()).or_default();
         let held = machine.by_work.entry(work).or_insert(Held {
@@ -70,7 +70,7 @@ impl Receipts {
         held.receipts.push(Receipt {
             delivery: delivery.clone(),
             start: by.start,
-            shown: BTreeSet::new(),
+            observed: BTreeSet::new(),
             is_forwarded: false,
         });
         // After a truncation the offset holds a different record.
@@ -81,45 +81,45 @@ impl Receipts {
 
     /// True if the machine had received the record by that time. An earlier process counts, since it may have stored
     /// the record.
-    pub fn had(&self, machine: &NodeName, work: Work, time: usize) -> bool {
+    pub fn had(&self, machine: &NodeName, work: WorkId, time: usize) -> bool {
         self.held(machine, work).is_some_and(|held| held.since <= time)
     }
 
     /// Returns how often the machine has received the record.
-    pub fn times(&self, by: &Process, work: Work) -> usize {
+    pub fn times(&self, by: &Process, work: WorkId) -> usize {
         self.held(&by.machine, work).map_or(0, |held| held.times)
     }
 
     /// Returns the deliveries of a record, in the order in which further effects are attributed to them.
-    pub fn next_of(&self, by: &Process, work: Work, effect: Option<usize>) -> Vec<Delivery> {
+    pub fn next_of(&self, by: &Process, work: WorkId, effect: Option<usize>) -> Vec<Delivery> {
         let receipts = self.held(&by.machine, work).into_iter().flat_map(|held| &held.receipts);
         let (open, done): (Vec<&Receipt>, Vec<&Receipt>) = receipts.partition(|it| {
             it.start == by.start
                 && !it.is_forwarded
-                && effect.is_none_or(|effect| !it.shown.contains(&effect))
+                && effect.is_none_or(|effect| !it.observed.contains(&effect))
         });
         open.into_iter().chain(done.into_iter().rev()).map(|it| it.delivery.clone()).collect()
     }
 
     /// Records that an effect was observed for this delivery.
-    pub fn show(&mut self, by: &Process, work: Work, of: &Delivery, effect: usize) {
+    pub fn mark_observed(&mut self, by: &Process, work: WorkId, of: &Delivery, effect: usize) {
         let held = self.machines.get_mut(&by.machine).and_then(|it| it.by_work.get_mut(&work));
         for receipt in held.into_iter().flat_map(|held| &mut held.receipts) {
             if receipt.delivery == *of {
-                receipt.shown.insert(effect);
+                receipt.observed.insert(effect);
             }
         }
     }
 
     /// Records that this delivery was forwarded, so the work continues with the copy.
-    pub fn pass_on(&mut self, work: Work, of: &Delivery) {
+    pub fn mark_forwarded(&mut self, work: WorkId, of: &Delivery) {
         let held = self.machines.values_mut().filter_map(|it| it.by_work.get_mut(&work));
         for receipt in held.flat_map(|held| &mut held.receipts) {
             receipt.is_forwarded |= receipt.delivery == *of;
         }
     }
 
-    pub fn work_of(&self, by: &Process, of: &Delivery) -> Option<Work> {
+    pub fn work_of(&self, by: &Process, of: &Delivery) -> Option<WorkId> {
         self.at(by, of.offset).find(|(_, delivery)| delivery == of).map(|(work, _)| *work)
     }
 
@@ -128,21 +128,23 @@ impl Receipts {
         &self,
         by: &Process,
         mention: &Mention,
-    ) -> Result<Vec<(Work, Delivery)>, Doubt> {
+    ) -> Result<Vec<(WorkId, Delivery)>, Unattributable> {
         if let Some(place) = &mention.place {
             let found: Vec<_> = self.at_place(by, place).collect();
             // An offset without a partition may need the rest of the line to be unambiguous.
             return match found.len() {
-                0 => Err(Doubt::NoRecord),
+                0 => Err(Unattributable::NoRecord),
                 1 => Ok(found),
-                _ if mention.texts.is_empty() && mention.key.is_empty() => Err(Doubt::Ambiguous),
+                _ if mention.texts.is_empty() && mention.key.is_empty() => {
+                    Err(Unattributable::Ambiguous)
+                }
                 _ => Ok(Vec::new()),
             };
         }
         let mut found = Vec::new();
         let mut columns = BTreeSet::new();
         for word in mention.words() {
-            let one = Place::read(&word.text).and_then(|place| self.at_place(by, &place).next());
+            let one = Place::parse(&word.text).and_then(|place| self.at_place(by, &place).next());
             columns.extend(one.is_some().then(|| word.column()));
             found.extend(one);
         }
@@ -151,26 +153,26 @@ impl Receipts {
             work == other_work && one.partition != other.partition
         });
         if found.len() > 1 && columns.len() > 1 && !mention.is_list {
-            Err(Doubt::Ambiguous)
+            Err(Unattributable::Ambiguous)
         } else {
             Ok(found)
         }
     }
 
-    fn at_place(&self, by: &Process, place: &Place) -> impl Iterator<Item = (Work, Delivery)> {
+    fn at_place(&self, by: &Process, place: &Place) -> impl Iterator<Item = (WorkId, Delivery)> {
         self.at(by, place.offset)
-            .filter(|(_, Delivery { partition, .. }): &&(Work, Delivery)| {
+            .filter(|(_, Delivery { partition, .. }): &&(WorkId, Delivery)| {
                 place.topic.as_ref().is_none_or(|topic| topic == partition.topic.as_str())
                     && place.partition.is_none_or(|number| number == partition.partition)
             })
             .cloned()
     }
 
-    fn held(&self, machine: &NodeName, work: Work) -> Option<&Held> {
+    fn held(&self, machine: &NodeName, work: WorkId) -> Option<&Held> {
         self.machines.get(machine)?.by_work.get(&work)
     }
 
-    fn at(&self, by: &Process, offset: Offset) -> impl Iterator<Item = &(Work, Delivery)> {
+    fn at(&self, by: &Process, offset: Offset) -> impl Iterator<Item = &(WorkId, Delivery)> {
         self.machines
             .get(&by.machine)
             .and_then(|it| it.by_offset.get(&offset))

@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::catalog::{Catalog, Work};
+use crate::catalog::{Catalog, WorkId};
 use crate::pattern::Mention;
 use crate::rule::Named;
 use crate::words::{Kind, Word, name};
@@ -49,7 +49,7 @@ pub(crate) fn rival(
     })
 }
 
-fn works(named: &Named) -> BTreeSet<Work> {
+fn works(named: &Named) -> BTreeSet<WorkId> {
     named.iter().map(|it| it.work).collect()
 }
 

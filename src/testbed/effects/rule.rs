@@ -8,16 +8,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::catalog::{Catalog, Entry, Topic, Work};
+use crate::catalog::{Catalog, Entry, Topic, WorkId};
 use crate::pattern::Mention;
 use crate::words::{Kind, Word, is_joiner, kind, name, words};
 
 /// The most parts of a compound word that are searched for an id.
-const MOST_PARTS: usize = 16;
+const MAX_PARTS: usize = 16;
 
 /// Why an effect cannot be attributed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Doubt {
+pub(crate) enum Unattributable {
     /// It contains no id of a received record.
     NoRecord,
     /// It has several interpretations.
@@ -32,7 +32,7 @@ pub(crate) type Named = Vec<Naming>;
 /// One record that an effect identifies.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Naming {
-    pub work: Work,
+    pub work: WorkId,
     pub times: usize,
     /// True if the batch is known to contain the record that many times. Otherwise an id may recur for another reason,
     /// as in the line items of an order.
@@ -40,13 +40,13 @@ pub(crate) struct Naming {
 }
 
 impl Naming {
-    fn once(work: Work) -> Named {
+    fn once(work: WorkId) -> Named {
         vec![Naming { work, times: 1, is_repeated: false }]
     }
 }
 
 /// How often an effect mentions each record.
-type Counts = BTreeMap<Work, usize>;
+type Counts = BTreeMap<WorkId, usize>;
 
 /// The records that one column of an effect identifies.
 struct Batch {
@@ -76,11 +76,11 @@ pub(crate) struct Lookup<'c> {
     /// The scenario's name for the field with the id.
     pub id: Option<&'c str>,
     /// True for the records that the machine had received at the time of the effect.
-    pub is_received: &'c dyn Fn(Work) -> bool,
+    pub is_received: &'c dyn Fn(WorkId) -> bool,
 }
 
 impl Lookup<'_> {
-    pub fn named(&self, mention: &Mention) -> Result<Named, Doubt> {
+    pub fn named(&self, mention: &Mention) -> Result<Named, Unattributable> {
         let all = mention.words();
         let is_array = !all.is_empty() && all.iter().all(|it| it.is_in_list && it.path.is_empty());
         let is_list = mention.is_list || is_array;
@@ -94,7 +94,7 @@ impl Lookup<'_> {
             if words.iter().any(is_id) {
                 words.retain(is_id);
             } else if self.catalog.topics.iter().all(|topic| topic.fields_named(id).is_empty()) {
-                return Err(Doubt::NoRecord);
+                return Err(Unattributable::NoRecord);
             }
         }
         let hits: Vec<Hit<'_>> = words.iter().flat_map(|word| self.hits(word, is_list)).collect();
@@ -112,8 +112,8 @@ impl Lookup<'_> {
             return Ok(Naming::once(work));
         }
         match by_id {
-            Err(Doubt::NoRecord) => match by(Evidence::OtherField) {
-                Err(Doubt::NoRecord) => self.alone(&words),
+            Err(Unattributable::NoRecord) => match by(Evidence::OtherField) {
+                Err(Unattributable::NoRecord) => self.alone(&words),
                 other => other,
             },
             other => other,
@@ -144,7 +144,7 @@ impl Lookup<'_> {
         if word.kind != Kind::Code || self.entries(&word.text).next().is_some() {
             return vec![word.clone()];
         }
-        let joints = word.text.match_indices(is_joiner).map(|(at, _)| at).take(MOST_PARTS);
+        let joints = word.text.match_indices(is_joiner).map(|(at, _)| at).take(MAX_PARTS);
         let ends: Vec<usize> = joints.chain([word.text.len()]).collect();
         let starts = [0].into_iter().chain(ends.iter().map(|end| end + 1));
         let parts =
@@ -216,12 +216,12 @@ impl Lookup<'_> {
 
     /// Returns the records on which the hits agree. A batch is several words with the same label that match the same
     /// field.
-    fn agreed(&self, hits: &[&Hit<'_>], words: &[Word]) -> Result<Batch, Doubt> {
-        let mut by_word: BTreeMap<(&str, &[String]), Work> = BTreeMap::new();
+    fn agreed(&self, hits: &[&Hit<'_>], words: &[Word]) -> Result<Batch, Unattributable> {
+        let mut by_word: BTreeMap<(&str, &[String]), WorkId> = BTreeMap::new();
         let mut readings: BTreeMap<(Vec<String>, usize), Counts> = BTreeMap::new();
         for Hit { word, entry, .. } in hits {
             if *by_word.entry((&word.text, &word.path)).or_insert(entry.work) != entry.work {
-                return Err(Doubt::Ambiguous);
+                return Err(Unattributable::Ambiguous);
             }
             *readings
                 .entry((word.column(), entry.field))
@@ -230,7 +230,7 @@ impl Lookup<'_> {
                 .or_default() += 1;
         }
         let largest = readings.iter().max_by_key(|(_, named)| named.len());
-        let ((name, field), _) = largest.ok_or(Doubt::NoRecord)?;
+        let ((name, field), _) = largest.ok_or(Unattributable::NoRecord)?;
         // A batch may have records of several topics.
         let topic = |field: &usize| self.catalog.fields[*field].topic;
         let batch = readings.iter().filter(|((other_name, other), _)| {
@@ -256,19 +256,23 @@ impl Lookup<'_> {
                 if is_stray
                     || (is_nameless && entry.is_some_and(|it| !named.contains_key(&it.work)))
                 {
-                    return Err(Doubt::Ambiguous);
+                    return Err(Unattributable::Ambiguous);
                 }
             }
         }
         if readings.values().flat_map(Counts::keys).any(|work| !named.contains_key(work)) {
-            return Err(Doubt::Ambiguous);
+            return Err(Unattributable::Ambiguous);
         }
         Ok(Batch { column: name.clone(), fields, counts: named })
     }
 
     /// Returns the words of a batch by record, each with its position.
-    fn ids<'w>(&self, batch: &Batch, words: &'w [Word]) -> BTreeMap<Work, Vec<(usize, &'w Word)>> {
-        let mut ids: BTreeMap<Work, Vec<_>> = BTreeMap::new();
+    fn ids<'w>(
+        &self,
+        batch: &Batch,
+        words: &'w [Word],
+    ) -> BTreeMap<WorkId, Vec<(usize, &'w Word)>> {
+        let mut ids: BTreeMap<WorkId, Vec<_>> = BTreeMap::new();
         for (at, word) in words.iter().enumerate().filter(|(_, it)| it.column() == batch.column) {
             if let Some(entry) =
                 self.entries(&word.text).find(|it| batch.fields.contains(&it.field))
@@ -302,7 +306,7 @@ impl Lookup<'_> {
     /// Interprets an effect that contains a record's id several times.
     fn recurring(
         &self,
-        work: Work,
+        work: WorkId,
         times: usize,
         ids: &[&Word],
         all: &[Word],
@@ -334,7 +338,7 @@ impl Lookup<'_> {
 
     /// Returns the record that an unlabelled number or plain word identifies, if the record also contains all other
     /// words.
-    fn alone(&self, words: &[Word]) -> Result<Named, Doubt> {
+    fn alone(&self, words: &[Word]) -> Result<Named, Unattributable> {
         let mut works = BTreeSet::new();
         for word in words.iter().filter(|word| word.path.is_empty()) {
             for entry in self
@@ -352,12 +356,12 @@ impl Lookup<'_> {
                 }
             }
         }
-        let work = works.pop_first().ok_or(Doubt::NoRecord)?;
+        let work = works.pop_first().ok_or(Unattributable::NoRecord)?;
         let own = if words.len() > 1 { self.catalog.words_of(work) } else { words.to_vec() };
         if !works.is_empty()
             || !words.iter().all(|word: &Word| own.iter().any(|it| it.text == word.text))
         {
-            return Err(Doubt::Ambiguous);
+            return Err(Unattributable::Ambiguous);
         }
         Ok(Naming::once(work))
     }

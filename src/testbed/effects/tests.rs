@@ -1,7 +1,7 @@
 //! Tests attribution by feeding a tracker records and effects as a trial would.
 
 use retrial_history::{Delivery, ProgramEvent, RecordId};
-use retrial_plan::{EffectPlan, TextTemplate, Visible};
+use retrial_plan::{EffectPlan, Observable, TextTemplate};
 use retrial_types::{Offset, TopicPartition};
 
 use crate::{Call, Process, Tracker};
@@ -9,16 +9,16 @@ use crate::{Call, Process, Tracker};
 const UNKNOWN: &str = "unknown";
 const ORDER: &str = r#"{"id": {i}, "quantity": 2, "version": 1}"#;
 
-fn effect(visible: Visible) -> EffectPlan {
-    EffectPlan { visible, id: None, is_alternative: false }
+fn effect(visible: Observable) -> EffectPlan {
+    EffectPlan { observable: visible, id: None, is_alternative: false }
 }
 
 fn line(pattern: &str) -> EffectPlan {
-    effect(Visible::Line(pattern.to_owned()))
+    effect(Observable::Line(pattern.to_owned()))
 }
 
 fn topic(name: &str) -> EffectPlan {
-    effect(Visible::Topic(name.to_owned()))
+    effect(Observable::Topic(name.to_owned()))
 }
 
 fn member(number: u32) -> Process {
@@ -74,7 +74,7 @@ impl Group {
     }
 
     fn receive(&mut self, number: u64, key: &str, value: &[u8]) {
-        self.0.received(
+        self.0.on_receive(
             &member(1),
             &at("orders", number, id("shop", number)),
             key.as_bytes(),
@@ -83,11 +83,11 @@ impl Group {
     }
 
     fn print(&mut self, line: &str) -> String {
-        short(self.0.printed(&member(1), line))
+        short(self.0.on_line(&member(1), line))
     }
 
     fn send(&mut self, by: u32, number: u64, topic: &str, key: &str, value: &str) -> String {
-        short(self.0.sent(
+        short(self.0.on_send(
             &member(by),
             &id("billing", number),
             topic,
@@ -270,14 +270,14 @@ fn ids_are_found_in_binary_values() {
         (1..6).for_each(|number| group.receive(number.into(), "", &encode(number)));
         assert_eq!(group.print(&format!("charged {text}")), "3", "{text}");
         assert_eq!(
-            short(group.0.sent(&member(1), &id("billing", 0), "copies", b"", &encode(4))),
+            short(group.0.on_send(&member(1), &id("billing", 0), "copies", b"", &encode(4))),
             "4"
         );
     }
 }
 
 #[test]
-fn an_id_that_a_later_record_shares_is_doubted_in_the_end() {
+fn an_id_that_a_later_record_shares_is_uncertain_in_the_end() {
     for (text, in_the_end) in [("customer-0", UNKNOWN), ("order-0 for customer-0", "")] {
         let mut group = Group::new(&[line("charged {record}")], &["orders"]);
         group.receive(0, "customer-0", b"order-0");
@@ -302,7 +302,7 @@ fn the_numbers_of_customers_do_not_count_for_orders() {
 fn a_record_that_is_twice_in_the_log_is_one_record() {
     let mut group = Group::with(&[line("charged {record}")], "", "order-{i}");
     let resent = RecordId { attempt: 2, ..id("shop", 3) };
-    group.0.received(&member(1), &at("orders", 13, resent), b"", b"order-3");
+    group.0.on_receive(&member(1), &at("orders", 13, resent), b"", b"order-3");
     assert_eq!([0; 3].map(|_| group.print("charged order-3")), ["3", "13", "13"]);
     group.receive(3, "", b"order-3");
     assert_eq!(group.print("charged order-3"), "3");
@@ -312,12 +312,12 @@ fn a_record_that_is_twice_in_the_log_is_one_record() {
 #[test]
 fn an_effect_names_only_records_of_its_machine_and_its_topics() {
     let mut group = Group::with(&[line("charged {record}")], "", ORDER);
-    group.0.received(&member(1), &at("customers", 0, id("crm", 0)), b"", br#"{"id": 3}"#);
+    group.0.on_receive(&member(1), &at("customers", 0, id("crm", 0)), b"", br#"{"id": 3}"#);
     assert_eq!(group.print("charged 3"), "3");
-    assert_eq!(short(group.0.printed(&member(2), "charged 3")), UNKNOWN);
+    assert_eq!(short(group.0.on_line(&member(2), "charged 3")), UNKNOWN);
     let mut group = Group::new(&[line("charged {record}")], &["orders", "refunds"]);
     group.receive(0, "", br#"{"id": 3}"#);
-    group.0.received(
+    group.0.on_receive(
         &member(1),
         &at("refunds", 0, id("desk", 0)),
         b"",
@@ -347,7 +347,7 @@ fn a_pattern_matches_the_whole_line() {
 }
 
 #[test]
-fn a_line_with_other_words_than_the_rest_may_be_no_success() {
+fn a_line_with_other_words_than_the_rest_may_not_be_a_success() {
     let mut group = Group::with(&[line("charged {record}")], "", "order-{i}");
     assert_eq!(group.print("charged order-1 for 5 EUR"), "1");
     assert_eq!(group.print("charged order-2 for 7 EUR"), "2");
@@ -366,15 +366,15 @@ fn a_line_counts_for_the_longest_pattern_that_it_matches() {
         "",
         "order-{i}",
     );
-    let events = group.0.printed(&member(1), "charged order-1 too late");
+    let events = group.0.on_line(&member(1), "charged order-1 too late");
     assert!(matches!(events[..], [_, ProgramEvent::Observed { effect: 0, .. }]), "{events:?}");
 }
 
 #[test]
 fn a_torn_line_is_not_attributed() {
     let group = || Group::with(&[line("charged {record}")], "", "order-{i}");
-    assert_eq!(short(group().0.cut_off("charged order-1")), UNKNOWN);
-    assert_eq!(short(group().0.cut_off("waiting")), "");
+    assert_eq!(short(group().0.on_unterminated_line("charged order-1")), UNKNOWN);
+    assert_eq!(short(group().0.on_unterminated_line("waiting")), "");
     assert_eq!(group().print("charged charged order-1"), UNKNOWN);
 }
 
@@ -382,7 +382,7 @@ fn a_torn_line_is_not_attributed() {
 fn a_call_counts_if_its_whole_path_matches_and_it_is_accepted() {
     let calls = ["POST http://pay/charges", "PUT http://pay/orders/{record}/paid"];
     let mut group =
-        Group::with(&calls.map(|call| effect(Visible::Call(call.to_owned()))), "", ORDER);
+        Group::with(&calls.map(|call| effect(Observable::Call(call.to_owned()))), "", ORDER);
     let call = |line, body: &'static str| Call {
         service: "pay",
         line,
@@ -397,10 +397,10 @@ fn a_call_counts_if_its_whole_path_matches_and_it_is_accepted() {
         ("GET /charges", "3", ""),
         ("PUT /orders/5/paid", r#"{"id": 6}"#, "5"),
     ] {
-        assert_eq!(short(group.0.called(&member(1), call(line, body))), named, "{line}");
+        assert_eq!(short(group.0.on_call(&member(1), call(line, body))), named, "{line}");
     }
     assert_eq!(
-        short(group.0.rejected(&member(1), call("POST /charges", "7"), 503)),
+        short(group.0.on_rejected_call(&member(1), call("POST /charges", "7"), 503)),
         "7: POST /charges got 503"
     );
     assert_eq!(group.finish(), "");
@@ -423,7 +423,7 @@ fn a_record_is_processed_when_it_has_all_required_effects_or_an_alternative() {
         "dead order-2",
     ];
     let completes = lines.map(|line| {
-        matches!(group.0.printed(&member(1), line).last(), Some(ProgramEvent::Processed { .. }))
+        matches!(group.0.on_line(&member(1), line).last(), Some(ProgramEvent::Processed { .. }))
     });
     assert_eq!(completes, [false, false, true, true, false, true]);
 }
@@ -435,7 +435,7 @@ fn a_record_stays_the_same_work_through_retry_topics() {
     let copy = r#"{"attempt": 1, "payload": "order-3"}"#;
     assert_eq!(group.send(1, 0, "retry", "", copy), "3>billing#0");
     assert_eq!(
-        short(group.0.received(
+        short(group.0.on_receive(
             &member(2),
             &at("retry", 0, id("billing", 0)),
             b"",
@@ -446,7 +446,7 @@ fn a_record_stays_the_same_work_through_retry_topics() {
     // The scenario does not list this topic, so only its consumer shows that it is a retry topic.
     assert_eq!(group.send(2, 1, "later", "", copy), "");
     let received =
-        group.0.received(&member(1), &at("later", 0, id("billing", 1)), b"", copy.as_bytes());
+        group.0.on_receive(&member(1), &at("later", 0, id("billing", 1)), b"", copy.as_bytes());
     assert_eq!(short(received), "retry0>billing#1");
     assert_eq!(group.print("charged order-3"), "later0");
     assert_eq!(group.send(1, 2, "later", "", "order-2"), "2>billing#2");
@@ -464,7 +464,7 @@ fn reason(events: impl IntoIterator<Item = ProgramEvent>) -> String {
 }
 
 #[test]
-fn a_second_field_that_may_be_the_id_is_doubted_until_the_scenario_names_one() {
+fn a_second_field_that_may_be_the_id_is_uncertain_until_the_scenario_names_one() {
     let run = |id: Option<&str>, value: &str, others: [u64; 6]| {
         let effects = [EffectPlan { id: id.map(str::to_owned), ..topic("out") }];
         let mut group = Group::with(&effects, "", value);
@@ -565,11 +565,11 @@ fn records_that_share_an_id_are_named_as_the_reason() {
         let mut group = Group::with(&effects, "", ORDER);
         let mut events = Vec::new();
         if is_late {
-            events = group.0.printed(&member(1), "charged 1");
+            events = group.0.on_line(&member(1), "charged 1");
         }
         group.receive(13, "", br#"{"id": 4, "at": 99}"#);
         if !is_late {
-            events = group.0.printed(&member(1), "charged 1");
+            events = group.0.on_line(&member(1), "charged 1");
         }
         events.extend(group.0.finish().into_iter().map(|(_, event)| event));
         let reason = reason(events);

@@ -4,21 +4,21 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use bytes::Bytes;
 use retrial_history::{Delivery, NodeName, ProgramEvent, RecordId, Uncertainty};
-use retrial_plan::{EffectPlan, ServiceCall, Visible};
+use retrial_plan::{EffectPlan, Observable, ServiceCall};
 use retrial_types::TopicPartition;
 use rustc_hash::FxHashMap as HashMap;
 
 use crate::advice::{ONE_EFFECT, UNIQUE_ID, explain, explain_shared_id};
-use crate::catalog::{Catalog, Work};
+use crate::catalog::{Catalog, WorkId};
 use crate::pattern::{Mention, Pattern, url_decoded};
 use crate::receipts::{Process, Receipts};
 use crate::rivals::{Instance, rival};
-use crate::rule::{Doubt, Lookup, Named, Naming};
+use crate::rule::{Lookup, Named, Naming, Unattributable};
 use crate::wildcards::{Skipped, Wording};
 use crate::words::name;
 
 /// The most characters of an effect that a message quotes.
-const QUOTED: usize = 120;
+const MAX_QUOTED_CHARS: usize = 120;
 
 /// An HTTP request to a simulated service.
 #[derive(Clone, Copy, Debug)]
@@ -51,7 +51,7 @@ struct Effect {
     wording: Option<(Vec<Wording>, String)>,
     /// For each record, the last occurrence that identified only it: the machine, its receipt count at the time, and
     /// the text.
-    latest: HashMap<Work, (NodeName, usize, Mention)>,
+    latest: HashMap<WorkId, (NodeName, usize, Mention)>,
     /// The first line or call that matched only in part.
     near_miss: Option<(NodeName, String)>,
 }
@@ -72,7 +72,7 @@ impl From<&RecordId> for Identity {
 /// A record that the group has sent.
 struct Output {
     /// The received records that it identifies.
-    of: Vec<(Work, Delivery)>,
+    of: Vec<(WorkId, Delivery)>,
     /// True if it is an effect, which ends the work instead of forwarding it.
     is_effect: bool,
     /// True until its `Forwarded` events have been returned.
@@ -98,16 +98,16 @@ pub struct Tracker {
     topics: Vec<String>,
     effects: Vec<Effect>,
     catalog: Catalog,
-    works: HashMap<Identity, Work>,
+    works: HashMap<Identity, WorkId>,
     receipts: Receipts,
     outputs: HashMap<RecordId, Output>,
     /// The topics from which a member has received a copy.
     retry_topics: BTreeSet<String>,
     /// How often each effect was observed for each record.
-    counts: HashMap<Work, Vec<usize>>,
+    counts: HashMap<WorkId, Vec<usize>>,
     attributions: Vec<Attribution>,
     /// The effects that have already been reported as uncertain; `None` for copies.
-    doubted: BTreeSet<Option<usize>>,
+    reported: BTreeSet<Option<usize>>,
 }
 
 impl Tracker {
@@ -126,12 +126,12 @@ impl Tracker {
             retry_topics: BTreeSet::new(),
             counts: HashMap::default(),
             attributions: Vec::new(),
-            doubted: BTreeSet::new(),
+            reported: BTreeSet::new(),
         })
     }
 
     /// Handles a record that a process has received.
-    pub fn received(
+    pub fn on_receive(
         &mut self,
         by: &Process,
         delivery: &Delivery,
@@ -161,11 +161,11 @@ impl Tracker {
         if !output.is_effect {
             self.retry_topics.insert(topic.to_string());
         }
-        delivery.record.as_ref().map(|copy| self.forwarded(copy)).unwrap_or_default()
+        delivery.record.as_ref().map(|copy| self.report_forwarded(copy)).unwrap_or_default()
     }
 
     /// Handles a record that a process has sent.
-    pub fn sent(
+    pub fn on_send(
         &mut self,
         by: &Process,
         record: &RecordId,
@@ -196,19 +196,19 @@ impl Tracker {
                 let output = Output { of, is_effect: false, is_pending: true, attribution };
                 self.outputs.insert(record.clone(), output);
                 if is_read || self.retry_topics.contains(topic) {
-                    self.forwarded(record)
+                    self.report_forwarded(record)
                 } else {
                     Vec::new()
                 }
             }
             // A program with one topic may be producing its own input.
-            Err(Doubt::NoRecord) if self.topics.len() == 1 => Vec::new(),
-            Err(doubt) if is_read => {
+            Err(Unattributable::NoRecord) if self.topics.len() == 1 => Vec::new(),
+            Err(uncertainty) if is_read => {
                 let what =
                     format!("the record `{}` that the program sent to {topic}", quoted(&mention));
-                self.doubt(
+                self.report_uncertain(
                     None,
-                    format!("{what} {}", explain(&self.catalog, doubt, None, &mention)),
+                    format!("{what} {}", explain(&self.catalog, uncertainty, None, &mention)),
                 )
             }
             Err(_) => Vec::new(),
@@ -216,23 +216,23 @@ impl Tracker {
     }
 
     /// Handles a complete line that a process has printed.
-    pub fn printed(&mut self, by: &Process, line: &str) -> Vec<ProgramEvent> {
+    pub fn on_line(&mut self, by: &Process, line: &str) -> Vec<ProgramEvent> {
         let line = line.trim();
         let patterns =
             self.effects.iter().enumerate().filter_map(|(number, it)| Some((number, it.line()?)));
-        let matches =
-            patterns.filter_map(|(number, pattern)| Some((number, pattern, pattern.read(line)?)));
+        let matches = patterns
+            .filter_map(|(number, pattern)| Some((number, pattern, pattern.capture(line)?)));
         let Some((effect, pattern, mention)) = matches.max_by_key(|(_, pattern, _)| pattern.length)
         else {
             let partly = self
                 .effects
                 .iter_mut()
                 .filter(|it| it.line().is_some_and(|it| it.matches_part(line)));
-            partly.for_each(|effect| effect.missed(by, line));
+            partly.for_each(|effect| effect.record_near_miss(by, line));
             return Vec::new();
         };
         if pattern.begins_twice(line) {
-            return self.torn(effect, line);
+            return self.report_torn(effect, line);
         }
         let skipped = mention.skipped.clone();
         let mut events = self.observe(by, effect, mention, None);
@@ -241,22 +241,29 @@ impl Tracker {
     }
 
     /// Handles a line that was left unterminated because the process was killed or the trial ended.
-    pub fn cut_off(&mut self, line: &str) -> Vec<ProgramEvent> {
+    pub fn on_unterminated_line(&mut self, line: &str) -> Vec<ProgramEvent> {
         self.effects
             .iter()
-            .position(|effect: &Effect| effect.line().is_some_and(|it| it.may_go_on(line.trim())))
-            .map(|effect| self.torn(effect, line))
+            .position(|effect: &Effect| {
+                effect.line().is_some_and(|it| it.may_continue(line.trim()))
+            })
+            .map(|effect| self.report_torn(effect, line))
             .unwrap_or_default()
     }
 
     /// Handles a call that a service has executed.
-    pub fn called(&mut self, by: &Process, call: Call<'_>) -> Vec<ProgramEvent> {
+    pub fn on_call(&mut self, by: &Process, call: Call<'_>) -> Vec<ProgramEvent> {
         let matches = self.match_call(by, call).into_iter();
         matches.flat_map(|(effect, mention)| self.observe(by, effect, mention, None)).collect()
     }
 
     /// Handles a call that a service has rejected with this HTTP status.
-    pub fn rejected(&mut self, by: &Process, call: Call<'_>, status: u16) -> Vec<ProgramEvent> {
+    pub fn on_rejected_call(
+        &mut self,
+        by: &Process,
+        call: Call<'_>,
+        status: u16,
+    ) -> Vec<ProgramEvent> {
         let error: Arc<str> = format!("{} got {status}", call.line).into();
         let mut events = Vec::new();
         for (effect, mention) in self.match_call(by, call) {
@@ -271,16 +278,16 @@ impl Tracker {
     /// Returns the `Uncertain` events that can be detected only once all records and effects are known, each with its
     /// machine.
     pub fn finish(&mut self) -> Vec<(NodeName, ProgramEvent)> {
-        let mut doubts: Vec<(Option<usize>, NodeName, String)> = Vec::new();
+        let mut uncertainties: Vec<(Option<usize>, NodeName, String)> = Vec::new();
         for (number, effect) in self.effects.iter().enumerate() {
             if let Some((machine, text)) = effect.near_miss.clone().filter(|_| !effect.has_matched)
             {
                 let reason = format!(
                     "nothing matches the effect {} whole, and `{text}` matches in part. If that is the effect, write {{*}} \
                      for the rest of it",
-                    effect.plan.visible
+                    effect.plan.observable
                 );
-                doubts.push((Some(number), machine, reason));
+                uncertainties.push((Some(number), machine, reason));
             }
         }
         let changed = self.attributions.iter().filter(|it| {
@@ -292,17 +299,18 @@ impl Tracker {
         for it in changed.chain(repeating) {
             let why = explain_shared_id(&self.catalog, self.id(it.effect), &it.mention)
                 .unwrap_or_else(|| format!("fits several records of the group. {UNIQUE_ID}"));
-            doubts.push((
+            uncertainties.push((
                 it.effect,
                 it.machine.clone(),
                 format!("`{}` {why}", quoted(&it.mention)),
             ));
         }
         for effect in 0..self.effects.len() {
-            doubts.extend(self.rival_id(effect).map(|(machine, why)| (Some(effect), machine, why)));
+            uncertainties
+                .extend(self.rival_id(effect).map(|(machine, why)| (Some(effect), machine, why)));
         }
-        let events = doubts.into_iter().filter_map(|(effect, machine, reason)| {
-            Some((machine, self.doubt(effect, reason).pop()?))
+        let events = uncertainties.into_iter().filter_map(|(effect, machine, reason)| {
+            Some((machine, self.report_uncertain(effect, reason).pop()?))
         });
         events.collect()
     }
@@ -323,7 +331,7 @@ impl Tracker {
             "`{}` in the effect {} names another record if `{field}` is the record's id, and each value of `{field}` is \
              the id of a received record. Add id = \"{field}\" to the effect, or name the field that has the id instead",
             quoted(&all[first].mention),
-            self.effects[effect].plan.visible
+            self.effects[effect].plan.observable
         );
         Some((all[first].machine.clone(), reason))
     }
@@ -349,9 +357,9 @@ impl Tracker {
             if of.service != call.service || of.method != method {
                 continue;
             }
-            let Some(mut mention) = pattern.read(path.trim_end_matches('/')) else {
+            let Some(mut mention) = pattern.capture(path.trim_end_matches('/')) else {
                 if pattern.matches_part(path) {
-                    effect.missed(by, call.line);
+                    effect.record_near_miss(by, call.line);
                 }
                 continue;
             };
@@ -382,7 +390,7 @@ impl Tracker {
         time: usize,
         id: Option<&str>,
         mention: &Mention,
-    ) -> Result<Named, Doubt> {
+    ) -> Result<Named, Unattributable> {
         let is_received = |work| self.receipts.had(machine, work, time);
         Lookup { catalog: &self.catalog, id, is_received: &is_received }.named(mention)
     }
@@ -393,11 +401,11 @@ impl Tracker {
         by: &Process,
         effect: Option<usize>,
         mention: &Mention,
-    ) -> Result<Identified, Doubt> {
+    ) -> Result<Identified, Unattributable> {
         if mention.has_range()
             && !mention.texts.iter().any(|text: &Vec<u8>| self.catalog.with_value(text).is_some())
         {
-            return Err(Doubt::Ambiguous);
+            return Err(Unattributable::Ambiguous);
         }
         let placed = self.receipts.at_places(by, mention)?;
         let time = self.receipts.time();
@@ -406,14 +414,14 @@ impl Tracker {
             // The offset may belong to another record: `order-3, committed orders-0@4`.
             let mut others = named.iter().flatten().map(|it| &it.work);
             let agrees = others.all(|work| placed.iter().any(|(placed, _)| placed == work));
-            return if agrees { Ok((placed, None)) } else { Err(Doubt::Ambiguous) };
+            return if agrees { Ok((placed, None)) } else { Err(Unattributable::Ambiguous) };
         }
         let named = named?;
         let mut of = Vec::new();
         for Naming { work, times, is_repeated } in &named {
             let deliveries = self.receipts.next_of(by, *work, effect);
             if *times > self.receipts.times(by, *work) && !is_repeated {
-                return Err(Doubt::Recurring);
+                return Err(Unattributable::Recurring);
             }
             of.extend(
                 deliveries.into_iter().cycle().take(*times).map(|delivery| (*work, delivery)),
@@ -440,14 +448,14 @@ impl Tracker {
         let (named, attribution) = match self.identify(by, Some(effect), &mention) {
             Ok(identified) => identified,
             Err(_) if mention.is_empty_batch() => return Vec::new(),
-            Err(doubt) => {
-                let visible = &self.effects[effect].plan.visible;
+            Err(uncertainty) => {
+                let visible = &self.effects[effect].plan.observable;
                 let reason = format!(
                     "`{}` in the effect {visible} {}",
                     quoted(&mention),
-                    explain(&self.catalog, doubt, self.id(Some(effect)), &mention)
+                    explain(&self.catalog, uncertainty, self.id(Some(effect)), &mention)
                 );
-                return self.doubt(Some(effect), reason);
+                return self.report_uncertain(Some(effect), reason);
             }
         };
         self.attributions.extend(attribution);
@@ -456,7 +464,7 @@ impl Tracker {
             events.extend(self.compare_parts(by, effect, work, mention));
         }
         for (work, of) in named {
-            self.receipts.show(by, work, &of, effect);
+            self.receipts.mark_observed(by, work, &of, effect);
             let Delivery { partition, offset, record } = of.clone();
             events.push(ProgramEvent::Processing {
                 partition: partition.clone(),
@@ -464,7 +472,7 @@ impl Tracker {
                 record: record.clone(),
             });
             events.push(ProgramEvent::Observed { effect, of, output: output.cloned() });
-            if self.completes(work, effect) {
+            if self.count_effect(work, effect) {
                 events.push(ProgramEvent::Processed { partition, offset, record });
             }
         }
@@ -477,7 +485,7 @@ impl Tracker {
         &mut self,
         effect: usize,
         mention: &Mention,
-        named: &[(Work, Delivery)],
+        named: &[(WorkId, Delivery)],
     ) -> Vec<ProgramEvent> {
         if self.effects[effect].line().is_none() || mention.is_list {
             return Vec::new();
@@ -493,9 +501,9 @@ impl Tracker {
             "`{first}` and `{}` in the effect {} have different words, so one may not mean that the work is done. Write \
              the words of a success into the pattern, and {{*}} for those that do not matter",
             quoted(mention),
-            plan.visible
+            plan.observable
         );
-        self.doubt(Some(effect), reason)
+        self.report_uncertain(Some(effect), reason)
     }
 
     /// Reports a line as uncertain if `{*}` may hide a failure. `events` are those of the line.
@@ -518,7 +526,7 @@ impl Tracker {
             works.flat_map(|work| self.catalog.words_of(work)).map(|word| word.text).collect();
         let wording: Vec<_> =
             skipped.iter().map(|it| Wording::new(it, |word| data.contains(word))).collect();
-        let line: String = line.chars().take(QUOTED).collect();
+        let line: String = line.chars().take(MAX_QUOTED_CHARS).collect();
         let Effect { plan, wording: first, .. } = &mut self.effects[effect];
         let (usual, first) = first.get_or_insert_with(|| (wording.clone(), line.clone()));
         let lines = if wording.iter().any(Wording::negates) {
@@ -531,9 +539,9 @@ impl Tracker {
         let reason = format!(
             "{lines} may not mean that the work is done, but {{*}} in the effect {} matches these words too. Write the \
              words of a success into the pattern, such as its log level",
-            plan.visible
+            plan.observable
         );
-        self.doubt(Some(effect), reason)
+        self.report_uncertain(Some(effect), reason)
     }
 
     /// Reports a second effect for one delivery as uncertain if it may be another part of the work rather than a
@@ -542,7 +550,7 @@ impl Tracker {
         &mut self,
         by: &Process,
         effect: usize,
-        work: Work,
+        work: WorkId,
         mention: Mention,
     ) -> Vec<ProgramEvent> {
         let times = self.receipts.times(by, work);
@@ -559,13 +567,13 @@ impl Tracker {
              repetition. {ONE_EFFECT}",
             quoted(&earlier),
             quoted(&mention),
-            plan.visible
+            plan.observable
         );
-        self.doubt(Some(effect), reason)
+        self.report_uncertain(Some(effect), reason)
     }
 
     /// Counts an effect. Returns true if it is an alternative, or if it completes another full set of required effects.
-    fn completes(&mut self, work: Work, effect: usize) -> bool {
+    fn count_effect(&mut self, work: WorkId, effect: usize) -> bool {
         let counts = self.counts.entry(work).or_insert_with(|| vec![0; self.effects.len()]);
         counts[effect] += 1;
         let mut required =
@@ -575,46 +583,46 @@ impl Tracker {
     }
 
     /// Returns the `Forwarded` events for a sent record, unless they have been returned before.
-    fn forwarded(&mut self, copy: &RecordId) -> Vec<ProgramEvent> {
+    fn report_forwarded(&mut self, copy: &RecordId) -> Vec<ProgramEvent> {
         let output = self.outputs.get_mut(copy).filter(|output| output.is_pending);
         let Some(output) = output else { return Vec::new() };
         output.is_pending = false;
         self.attributions.extend(output.attribution.take());
         let mut events = Vec::new();
         for (work, of) in &output.of {
-            self.receipts.pass_on(*work, of);
+            self.receipts.mark_forwarded(*work, of);
             events.push(ProgramEvent::Forwarded { of: of.clone(), copy: copy.clone() });
         }
         events
     }
 
-    fn torn(&mut self, effect: usize, line: &str) -> Vec<ProgramEvent> {
-        let line: String = line.chars().take(QUOTED).collect();
+    fn report_torn(&mut self, effect: usize, line: &str) -> Vec<ProgramEvent> {
+        let line: String = line.chars().take(MAX_QUOTED_CHARS).collect();
         let reason = format!(
             "the line `{line}` is torn, so it may name another record. Print each line with one write"
         );
-        self.doubt(Some(effect), reason)
+        self.report_uncertain(Some(effect), reason)
     }
 
     /// Returns an `Uncertain` event, but only the first time for each effect.
-    fn doubt(&mut self, effect: Option<usize>, reason: String) -> Vec<ProgramEvent> {
+    fn report_uncertain(&mut self, effect: Option<usize>, reason: String) -> Vec<ProgramEvent> {
         let reason = format!("{reason}. See `retrial explain effect`").into();
         let event = ProgramEvent::Uncertain { about: Uncertainty::Effects, reason };
-        self.doubted.insert(effect).then_some(event).into_iter().collect()
+        self.reported.insert(effect).then_some(event).into_iter().collect()
     }
 }
 
 /// The records that an effect identifies, and the lookup if it was by content.
-type Identified = (Vec<(Work, Delivery)>, Option<Attribution>);
+type Identified = (Vec<(WorkId, Delivery)>, Option<Attribution>);
 
 impl Effect {
     fn new(plan: &EffectPlan) -> Result<Self, String> {
-        let source = match &plan.visible {
-            Visible::Line(line) => {
+        let source = match &plan.observable {
+            Observable::Line(line) => {
                 Source::Line(Pattern::of_line(line).map_err(|error| error.to_string())?)
             }
-            Visible::Topic(topic) => Source::Topic(topic.clone()),
-            Visible::Call(call) => {
+            Observable::Topic(topic) => Source::Topic(topic.clone()),
+            Observable::Call(call) => {
                 let call: ServiceCall = call.parse()?;
                 let path = Pattern::of_path(&call.path).map_err(|error| error.to_string())?;
                 Source::Call(call, path)
@@ -637,9 +645,10 @@ impl Effect {
         if let Source::Line(pattern) = &self.source { Some(pattern) } else { None }
     }
 
-    fn missed(&mut self, by: &Process, text: &str) {
-        self.near_miss
-            .get_or_insert_with(|| (by.machine.clone(), text.chars().take(QUOTED).collect()));
+    fn record_near_miss(&mut self, by: &Process, text: &str) {
+        self.near_miss.get_or_insert_with(|| {
+            (by.machine.clone(), text.chars().take(MAX_QUOTED_CHARS).collect())
+        });
     }
 }
 
@@ -651,7 +660,7 @@ fn quoted(mention: &Mention) -> String {
     texts
         .join(" ")
         .chars()
-        .take(QUOTED)
-        .map(|letter| if letter.is_control() { '.' } else { letter })
+        .take(MAX_QUOTED_CHARS)
+        .map(|character| if character.is_control() { '.' } else { character })
         .collect()
 }

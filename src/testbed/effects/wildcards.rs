@@ -41,11 +41,11 @@ impl Wording {
         let has_failure = FAILURES.iter().any(|word| words.contains(*word));
         words.retain(|word| NEGATIONS.contains(&word.as_str()));
         let mut depth = 0_usize;
-        let outside = skipped.text.split(|letter: char| {
-            depth += usize::from("[(".contains(letter));
+        let outside = skipped.text.split(|character: char| {
+            depth += usize::from("[(".contains(character));
             let is_inside = depth > 0;
-            depth = depth.saturating_sub(usize::from("])".contains(letter)));
-            is_inside || letter.is_whitespace()
+            depth = depth.saturating_sub(usize::from("])".contains(character)));
+            is_inside || character.is_whitespace()
         });
         let last = skipped.text.split_whitespace().next_back().filter(|word| {
             skipped.is_before_word && word.chars().all(char::is_alphabetic) && !is_data(word)

@@ -15,7 +15,7 @@ pub(crate) const KEY: &str = "key";
 const UUID_LENGTH: usize = 36;
 
 /// The deepest nesting that is followed. It bounds the work for text with unbalanced brackets.
-const DEEPEST: usize = 32;
+const MAX_DEPTH: usize = 32;
 
 /// How likely a word is to equal an id by chance.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -66,7 +66,7 @@ impl Word {
     /// Returns the word with `#` in place of counters and random parts: `order-#`.
     pub fn shape(&self) -> String {
         let parts = self.text.split(is_joiner).map(|part| {
-            let stem = part.trim_end_matches(|letter: char| letter.is_ascii_digit());
+            let stem = part.trim_end_matches(|character: char| character.is_ascii_digit());
             if !stem.chars().all(char::is_alphabetic)
                 || part.chars().all(|it| it.is_ascii_hexdigit())
             {
@@ -83,21 +83,24 @@ impl Word {
 
 /// Normalises a field name by dropping case and separators, so that `order_id` equals `orderId`.
 pub(crate) fn name(text: &str) -> String {
-    text.chars().filter(|letter| letter.is_alphanumeric()).flat_map(char::to_lowercase).collect()
+    text.chars()
+        .filter(|character| character.is_alphanumeric())
+        .flat_map(char::to_lowercase)
+        .collect()
 }
 
 /// True for the characters that join the parts of one word.
-pub(crate) fn is_joiner(letter: char) -> bool {
-    matches!(letter, '-' | '_' | '.')
+pub(crate) fn is_joiner(character: char) -> bool {
+    matches!(character, '-' | '_' | '.')
 }
 
 pub(crate) fn kind(text: &str) -> Kind {
     if is_uuid(text) {
         Kind::Code
-    } else if !text.contains(|letter: char| letter.is_ascii_digit()) {
+    } else if !text.contains(|character: char| character.is_ascii_digit()) {
         Kind::Plain
     } else if !text.starts_with(['T', 'Z'])
-        && text.chars().all(|letter| letter.is_ascii_digit() || "-.:TZ".contains(letter))
+        && text.chars().all(|character| character.is_ascii_digit() || "-.:TZ".contains(character))
     {
         Kind::Number
     } else {
@@ -110,13 +113,13 @@ pub(crate) fn words(bytes: &[u8], field: Option<&str>) -> Vec<Word> {
     let path: Vec<String> = field.map(str::to_owned).into_iter().collect();
     let bytes = unescape(bytes);
     if !is_binary(&bytes) {
-        return read(&String::from_utf8_lossy(&bytes), path);
+        return parse(&String::from_utf8_lossy(&bytes), path);
     }
     let below = |name: &str| [&path[..], &[name.to_owned()]].concat();
     let mut all = Vec::new();
     for (encoding, text) in strings(&bytes) {
         // These strings have no field names, so their words are distinguished by shape.
-        let words = read(text, below(encoding)).into_iter();
+        let words = parse(text, below(encoding)).into_iter();
         all.extend(words.map(|word| Word {
             is_first: word.is_first && word.path.len() > path.len() + 1,
             ..word
@@ -130,7 +133,7 @@ pub(crate) fn binary_numbers(bytes: &[u8], field: Option<&str>) -> Vec<Word> {
     let numbers = if is_binary(bytes) { integers(bytes) } else { Vec::new() };
     let words = numbers.into_iter().flat_map(|(name, number)| {
         let path = field.into_iter().chain((!name.is_empty()).then_some(&*name));
-        read(&number.to_string(), path.map(str::to_owned).collect())
+        parse(&number.to_string(), path.map(str::to_owned).collect())
     });
     words.collect()
 }
@@ -165,7 +168,7 @@ fn unescape(bytes: &[u8]) -> Vec<u8> {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Token<'t> {
     Word(&'t str),
-    Sign(char),
+    Punctuation(char),
 }
 
 fn is_uuid(text: &str) -> bool {
@@ -184,7 +187,7 @@ fn tokens(mut text: &str) -> Vec<Token<'_>> {
         if length > 0 {
             all.push(Token::Word(&text[..length]));
         } else if "[]{},;&:=\"'".contains(first) {
-            all.push(Token::Sign(first));
+            all.push(Token::Punctuation(first));
         }
         // A joiner after a word, as before a UUID, is not a minus sign.
         let rest = &text[length.max(first.len_utf8())..];
@@ -200,20 +203,20 @@ fn word_length(text: &str) -> usize {
         return UUID_LENGTH;
     }
     let mut length = 0;
-    for (at, letter) in text.char_indices() {
+    for (at, character) in text.char_indices() {
         let before_digit = || text[at + 1..].starts_with(|next: char| next.is_ascii_digit());
-        let goes_on = match letter {
+        let continues = match character {
             _ if starts_uuid(at) => false,
             '-' if at == 0 => before_digit(),
             ':' | '@' => text[..at].ends_with(|last: char| last.is_ascii_digit()) && before_digit(),
-            _ if is_joiner(letter) => at > 0 && at == length,
-            _ => letter.is_alphanumeric(),
+            _ if is_joiner(character) => at > 0 && at == length,
+            _ => character.is_alphanumeric(),
         };
-        if !goes_on {
+        if !continues {
             break;
         }
-        if letter.is_alphanumeric() {
-            length = at + letter.len_utf8();
+        if character.is_alphanumeric() {
+            length = at + character.len_utf8();
         }
     }
     length
@@ -229,12 +232,12 @@ struct Scope {
 
 /// Returns true if the word just read is the name of a field, and then skips to its value.
 fn takes_separator<'t>(tokens: &mut Peekable<impl Iterator<Item = Token<'t>>>, word: &str) -> bool {
-    let is_quoted = tokens.next_if(|next| matches!(next, Token::Sign('"' | '\''))).is_some();
+    let is_quoted = tokens.next_if(|next| matches!(next, Token::Punctuation('"' | '\''))).is_some();
     (is_quoted || kind(word) == Kind::Plain)
-        && tokens.next_if(|next| matches!(next, Token::Sign(':' | '='))).is_some()
+        && tokens.next_if(|next| matches!(next, Token::Punctuation(':' | '='))).is_some()
 }
 
-fn read(text: &str, path: Vec<String>) -> Vec<Word> {
+fn parse(text: &str, path: Vec<String>) -> Vec<Word> {
     let mut scope = Scope { path, is_list: false, is_object: false, element: None };
     let mut outer: Vec<Scope> = Vec::new();
     let mut run = Run::default();
@@ -248,23 +251,23 @@ fn read(text: &str, path: Vec<String>) -> Vec<Word> {
                 run = Run { field: Some(name(text)), ..Run::default() };
             }
             Token::Word(text) => all.push(run.next(text, &scope)),
-            Token::Sign('"' | '\'' | ':' | '=') => {}
+            Token::Punctuation('"' | '\'' | ':' | '=') => {}
             // A list without brackets keeps its label: `orders: order-1, order-2`.
-            Token::Sign(',') => {
+            Token::Punctuation(',') => {
                 run.has_word &= run.field.is_some();
                 run.plain = None;
                 if scope.is_list && outer.last().is_some_and(|it| it.element.is_none()) {
                     scope.element = Some(all.len());
                 }
             }
-            Token::Sign(sign) => {
-                if matches!(sign, '[' | '{') && outer.len() < DEEPEST {
-                    let is_list = sign == '[';
+            Token::Punctuation(punctuation) => {
+                if matches!(punctuation, '[' | '{') && outer.len() < MAX_DEPTH {
+                    let is_list = punctuation == '[';
                     let element = scope.element.or(is_list.then_some(all.len()));
                     let inner =
                         Scope { path: run.path(&scope), is_list, is_object: !is_list, element };
                     outer.push(std::mem::replace(&mut scope, inner));
-                } else if matches!(sign, ']' | '}')
+                } else if matches!(punctuation, ']' | '}')
                     && let Some(enclosing) = outer.pop()
                 {
                     scope = enclosing;

@@ -3,7 +3,9 @@
 #![allow(missing_docs, reason = "the doc comment of each type describes its fields")]
 
 use retrial_history::{Delivery, Event, EventId, Failure, RecordId};
-use retrial_model::{Acked, Commit, Entry, Hold, Holding, Join, OffsetWrite, Seen, Transaction};
+use retrial_model::{
+    Acked, Commit, Entry, Join, OffsetWrite, Ownership, RecordLock, SeenRecord, Transaction,
+};
 use retrial_types::{Offset, TopicPartition};
 
 /// The location of a record: its partition and offset.
@@ -84,13 +86,13 @@ anomalies! {
     /// A required record was not completed. `effect` is the index of the first effect that is missing.
     Unprocessed { record: Required<'a>, measure: Measure, effect: usize }
     /// The record at one offset was completed twice, by these two events.
-    Repeated { record: Seen<'a>, measure: Measure, done: [EventId; 2] }
+    Repeated { record: SeenRecord<'a>, measure: Measure, done: [EventId; 2] }
     /// One piece of work was completed from two copies. Each copy comes with the event that completed it.
-    CopyRepeated { measure: Measure, copies: [(Seen<'a>, EventId); 2] }
+    CopyRepeated { measure: Measure, copies: [(SeenRecord<'a>, EventId); 2] }
     /// A commit covers these offsets, whose records were not finished.
     CommitAhead { partition: &'a TopicPartition, commit: Commit<'a>, offsets: Vec<Offset> }
     /// A record was first completed after a later record. Each comes with the event that completed it.
-    DoneOutOfOrder { late: (Seen<'a>, EventId), overtaking: (Seen<'a>, EventId) }
+    DoneOutOfOrder { late: (SeenRecord<'a>, EventId), overtaking: (SeenRecord<'a>, EventId) }
     /// A poll returned a record after one that was sent later.
     DeliveredOutOfOrder { poll: &'a Event, late: Logged<'a>, overtaking: Logged<'a> }
     /// A poll returned a record below the consumer's position. `position` includes the event that set it.
@@ -120,7 +122,7 @@ anomalies! {
     /// A commit succeeded although another member had joined with the partition before it was sent.
     ZombieCommit { partition: &'a TopicPartition, winner: &'a Event, sent: EventId, accepted: &'a Event }
     /// A member revoked a partition that was still assigned to it, and then got it back.
-    NeedlessStop { partition: &'a TopicPartition, revoked: &'a Event, next: Holding<'a> }
+    NeedlessRevocation { partition: &'a TopicPartition, revoked: &'a Event, next: Ownership<'a> }
     /// A static member had a different assignment after an undisturbed restart.
     StaticRebalance { before: &'a Event, stop: &'a Event, after: &'a Event }
     /// An acknowledged record is not at its offset in the final log.
@@ -132,7 +134,7 @@ anomalies! {
     /// A record was appended after one that was sent later.
     AppendedOutOfOrder { late: Logged<'a>, overtaking: Logged<'a> }
     /// An idempotent producer's record is in no log, although a later record was acknowledged before its send failed.
-    SequenceGap { missing: &'a RecordId, sent: EventId, given_up: EventId, later: &'a Acked<'a> }
+    SequenceGap { missing: &'a RecordId, sent: EventId, failed_at: EventId, later: &'a Acked<'a> }
     /// The records of a key are in two partitions.
     KeySplit { key: &'a str, home: Logged<'a>, other: Logged<'a> }
     /// The send failed at this event.
@@ -140,7 +142,7 @@ anomalies! {
     /// The program ended at this event while the record was still buffered in its client.
     NeverSent { record: &'a RecordId, sent: EventId, end: &'a Event }
     /// A transaction with these records was aborted, although its program had not requested that.
-    AbortedUnasked { transaction: &'a Transaction<'a>, records: Vec<&'a RecordId> }
+    AbortedUnrequested { transaction: &'a Transaction<'a>, records: Vec<&'a RecordId> }
     /// The last `initTransactions()` of a producer failed.
     NotStarted { event: &'a Event, error: &'a Failure }
     /// A transaction was committed although the send of one of its records had failed, at this event.
@@ -149,9 +151,9 @@ anomalies! {
     /// visible.
     Torn { transaction: &'a Transaction<'a>, missing: Vec<Place<'a>> }
     /// These records are visible, although their transaction was not committed.
-    AbortedCounts { transaction: &'a Transaction<'a>, counted: Vec<Place<'a>> }
+    AbortedButVisible { transaction: &'a Transaction<'a>, counted: Vec<Place<'a>> }
     /// A poll returned a record of a transaction that was not committed at that time.
-    DirtyRead { poll: &'a Event, record: &'a Delivery, transaction: &'a Transaction<'a>, state: Dirty }
+    DirtyRead { poll: &'a Event, record: &'a Delivery, transaction: &'a Transaction<'a>, state: DirtyState }
     /// A record of a transaction follows a record of a later transaction with the same `transactional.id`.
     TransactionOvertaken { late: (&'a Transaction<'a>, Place<'a>), overtaking: (&'a Transaction<'a>, Offset) }
     /// No marker follows the batch of this producer.
@@ -161,14 +163,14 @@ anomalies! {
     /// These transactions depend on each other in a cycle: by reads (G1c), or else by writes (G0).
     Cycle { transactions: Vec<&'a Transaction<'a>>, by_reads: bool }
     /// A leader locked a record that was still locked, or more often than the limit allows.
-    LockedTwice { place: Place<'a>, earlier: Option<&'a Hold<'a>>, hold: &'a Hold<'a> }
+    LockedTwice { place: Place<'a>, earlier: Option<&'a RecordLock<'a>>, hold: &'a RecordLock<'a> }
     /// A record was locked again after this event had confirmed its acknowledgement.
-    Redelivered { place: Place<'a>, confirmed: &'a Event, hold: &'a Hold<'a> }
+    Redelivered { place: Place<'a>, confirmed: &'a Event, hold: &'a RecordLock<'a> }
 }
 
 /// The state of the transaction in a dirty read.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Dirty {
+pub enum DirtyState {
     Aborted,
     /// No marker ever ended it.
     NeverEnded,

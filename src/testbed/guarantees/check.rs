@@ -1,7 +1,7 @@
 //! The result of checking one guarantee.
 
 use retrial_history::Event;
-use retrial_model::{HiddenWork, Model, NoEnd};
+use retrial_model::{HiddenWork, MissingFinalState, Model};
 use retrial_plan::Exemption;
 use retrial_types::{SortedMap, TopicPartition};
 
@@ -23,7 +23,7 @@ pub enum Unknown<'a> {
     /// Apache Kafka does not show whether a classic group is rebalancing.
     RebalanceNotShown,
     /// The history lacks the final logs and offsets.
-    NoEnd(NoEnd<'a>),
+    NoEnd(MissingFinalState<'a>),
     /// This partition had no leader at the end, so its log was not read.
     Leaderless(&'a TopicPartition),
     /// The history does not show which records a real program processed.
@@ -82,7 +82,9 @@ impl<'a> Check<'a> {
 
     /// Runs a check that needs the final logs and offsets. The result is unknown if the history lacks them.
     pub(crate) fn at_end(model: &Model<'a>, check: impl FnOnce() -> Self) -> Self {
-        model.no_end().map_or_else(check, |reason| Check::unknown(Unknown::NoEnd(reason)))
+        model
+            .missing_final_state()
+            .map_or_else(check, |reason| Check::unknown(Unknown::NoEnd(reason)))
     }
 
     /// Counts an item as examined and returns it, or counts the exemption that excludes it.

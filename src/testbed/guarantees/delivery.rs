@@ -7,7 +7,7 @@
 use std::cell::LazyCell;
 
 use retrial_history::{EventId, RecordId};
-use retrial_model::{Entry, Model, Seen};
+use retrial_model::{Entry, Model, SeenRecord};
 use retrial_plan::{EffectKind, Exemption};
 
 use crate::anomalies::{CommitAhead, CopyRepeated, Measure, Repeated, Survival, Unprocessed};
@@ -64,7 +64,7 @@ fn all_done<'a>(
     requires_lost: bool,
 ) -> Check<'a> {
     let shown_by = if is_program(model, group) { Measure::Effects } else { measure };
-    let works = LazyCell::new(|| model.ledgers.works(group));
+    let works = LazyCell::new(|| model.consumption.works(group));
     let mut check = Check::default();
     let mut missing = Vec::new();
     for record in required::records(model, group) {
@@ -74,11 +74,12 @@ fn all_done<'a>(
         });
         let Some(record) = check.examine(record) else { continue };
         let acked = record.acked;
-        let own = model.ledgers.entry(group, acked.partition, acked.offset, Some(acked.record));
+        let own = model.consumption.entry(group, acked.partition, acked.offset, Some(acked.record));
         if own.is_some_and(|it| model.missing_effect(group, shown_by.of(it)).is_none()) {
             continue;
         }
-        let copies = works.get(&model.ledgers.work_of(group, acked.record)).into_iter().flatten();
+        let copies =
+            works.get(&model.consumption.work_of(group, acked.record)).into_iter().flatten();
         let all: Vec<_> = copies.flat_map(|copy| shown_by.of(copy.entry)).copied().collect();
         let effect = model.missing_effect(group, &all);
         missing.extend(effect.map(|effect| Unprocessed { record, measure, effect }));
@@ -111,7 +112,7 @@ pub(crate) fn at_most_once<'a>(
     }
     let mut check = Check::default();
     let mut repeated = Vec::new();
-    for record in model.ledgers.seen_by(group) {
+    for record in model.consumption.seen_by(group) {
         let events = measure.of(record.entry);
         check.checked += u64::from(!events.is_empty());
         let twice = match measure {
@@ -131,7 +132,7 @@ pub(crate) fn at_most_once<'a>(
         repeated.extend(twice.map(|done| Repeated { record, measure, done }));
     }
     let mut works: Vec<_> =
-        model.ledgers.works(group).into_values().filter(|it| it.len() > 1).collect();
+        model.consumption.works(group).into_values().filter(|it| it.len() > 1).collect();
     works.sort_by_key(|copies| (copies[0].partition, copies[0].offset));
     let copied = works.iter().flat_map(|copies| {
         (1..copies.len()).filter_map(|later| {
@@ -151,13 +152,13 @@ fn both_done<'a>(
     model: &Model<'_>,
     group: &str,
     measure: Measure,
-    [one, other]: [Seen<'a>; 2],
+    [one, other]: [SeenRecord<'a>; 2],
 ) -> Option<CopyRepeated<'a>> {
     let [first, second] = [one, other].map(|copy| measure.of(copy.entry));
     let is_forwarded = [one, other]
         .iter()
         .filter_map(|it| it.entry.record.as_ref())
-        .any(|id| model.ledgers.original(group, id) != id);
+        .any(|id| model.consumption.original(group, id) != id);
     let mut pairs = first.iter().flat_map(|a| second.iter().map(move |b| [*a, *b]));
     let [a, b] = match measure {
         Measure::Processing => pairs.next().filter(|_| is_forwarded)?,
@@ -181,27 +182,27 @@ fn both_done<'a>(
 ///
 /// *Does not check* whether the record is completed later, or records that are no longer in the log.
 pub(crate) fn no_commit_passes_unprocessed<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
-    let works = LazyCell::new(|| model.ledgers.works(group));
+    let works = LazyCell::new(|| model.consumption.works(group));
     Check::at_end(model, || {
         let mut check = Check::default();
         let mut ahead = Vec::new();
         for (_, partition) in model.commits.keys().filter(|(name, _)| *name == group) {
             let Some(log) = model.logs.get(partition) else { continue };
-            let incarnation = model.incarnations.last(partition);
-            let mut from = model.first_position(group, partition, incarnation).unwrap_or_default();
-            for commit in model.commits_in(group, partition, incarnation) {
+            let timeline = model.partitions.last(partition);
+            let mut from = model.first_position(group, partition, timeline).unwrap_or_default();
+            for commit in model.commits_in(group, partition, timeline) {
                 check.checked += u64::from(commit.upto > from);
                 let mut offsets = Vec::new();
                 for record in log.between(from, commit.upto) {
                     let Some(id) = record.id.as_ref() else { continue };
-                    let own = model.ledgers.entry(group, partition, record.offset, Some(id));
+                    let own = model.consumption.entry(group, partition, record.offset, Some(id));
                     if !model.may_read(group, partition, record.offset)
                         || own.is_some_and(|own| is_finished(model, group, own, commit.event))
                     {
                         continue;
                     }
                     let mut copies =
-                        works.get(&model.ledgers.work_of(group, id)).into_iter().flatten();
+                        works.get(&model.consumption.work_of(group, id)).into_iter().flatten();
                     if model.sent(id).is_some_and(|sent| sent >= commit.event) {
                         check.exclude(Exemption::OffsetReused);
                     } else if !copies
@@ -236,6 +237,6 @@ fn is_finished(model: &Model<'_>, group: &str, entry: &Entry, commit: EventId) -
 }
 
 fn is_forwarded_before(model: &Model<'_>, group: &str, output: &RecordId, commit: EventId) -> bool {
-    model.ledgers.original(group, output) != output
+    model.consumption.original(group, output) != output
         && model.ack_of(output).is_some_and(|acked| acked.event < commit)
 }

@@ -49,7 +49,7 @@ fn function_of(guarantee: Guarantee) -> Option<Function> {
         EffectsInKeyOrder => work_order::effects_in_key_order,
         ProcessedInOrder => work_order::processed_in_order,
         TopicOrder => work_order::topic_order,
-        MonotonicPolls => reads::monotone_polls,
+        MonotonicPolls => reads::monotonic_polls,
         NoSkip => reads::no_skip,
         OffsetsAgree => reads::offsets_agree,
         CommittedReadsStable => reads::committed_reads_stable,
@@ -57,7 +57,7 @@ fn function_of(guarantee: Guarantee) -> Option<Function> {
         LagDrains => progress::lag_drains,
         GroupSettles => progress::group_settles,
         OneOwner => ownership::one_owner,
-        ZombiesCannotCommit => ownership::losers_cannot_commit,
+        ZombiesCannotCommit => ownership::zombies_cannot_commit,
         OnlyMovedPartitionsStop => ownership::only_moved_partitions_stop,
         StaticMembersKeepPartitions => ownership::static_members_keep_partitions,
         AckedRecordsSurvive => logs::acked_records_survive,
@@ -72,7 +72,7 @@ fn function_of(guarantee: Guarantee) -> Option<Function> {
         LastStableOffsetAdvances => transactions::last_stable_offset_advances,
         NoReadCycle => |model, _| transactions::no_read_cycle(model),
         NoWriteCycle => |model, _| transactions::no_write_cycle(model),
-        OneLockHolder => shares::one_holder,
+        OneLockHolder => shares::one_lock_holder,
         AcknowledgedIsFinal => shares::acknowledged_is_final,
         ReplicasAgree | QuorumAgrees | ClusterHeals | ProtocolConformance => return None,
     })
@@ -100,7 +100,7 @@ fn precondition<'a>(model: &'a Model<'a>, guarantee: Guarantee, of: &str) -> Opt
             let mut writers = producers.filter(|producer| model.writes_to(producer, of));
             writers.find_map(|it| model.uncertainty(it, Uncertainty::Sends)).map(Unknown::Uncertain)
         }
-        _ if guarantee.is_about_work() => model.hidden_work(of).map(Unknown::HiddenWork),
+        _ if guarantee.depends_on_processing() => model.hidden_work(of).map(Unknown::HiddenWork),
         _ => None,
     }
 }
@@ -117,7 +117,7 @@ pub fn last_work(model: &Model<'_>, guarantee: Guarantee, of: &str) -> Option<Ev
             let mut ends = model.send_ends.iter();
             ends.rfind(|end| model.writes_to(&end.node, of)).map(|end| end.id)
         }
-        _ if guarantee.is_about_work() => model.group(of).last_work,
+        _ if guarantee.depends_on_processing() => model.group(of).last_work,
         _ => None,
     }
 }

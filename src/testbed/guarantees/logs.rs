@@ -11,7 +11,7 @@ use crate::anomalies::{LostWrite, SequenceGap};
 use crate::check::Check;
 
 fn concerns(of: &str, id: &RecordId, partition: &TopicPartition) -> bool {
-    is_part_of(&id.producer, of) || Model::is_of(partition, of)
+    is_part_of(&id.producer, of) || Model::matches_partition(partition, of)
 }
 
 /// Returns the subject's records in the final logs, each with its key.
@@ -62,7 +62,7 @@ pub(crate) fn is_lost(model: &Model<'_>, acked: &Acked<'_>) -> Result<bool, Exem
     if model.is_leaderless(acked.partition) {
         return Ok(model.wipes(acked.partition, acked.event).is_some());
     }
-    let is_deleted = model.incarnations.at(acked.partition, acked.event).is_deleted();
+    let is_deleted = model.partitions.at(acked.partition, acked.event).is_deleted();
     if is_deleted || model.logs.get(acked.partition).is_none_or(|log| acked.offset < log.start) {
         Err(Exemption::DeletedByPolicy)
     } else if model.is_in_log(acked) {
@@ -96,8 +96,8 @@ pub(crate) fn no_duplicate_append<'a>(model: &'a Model<'a>, of: &'a str) -> Chec
             let retried =
                 Some(*attempts.entry(id).or_insert(again)).filter(|it| it.place != again.place);
             let counted = model
-                .fates
-                .counts(partition, offset)
+                .transaction_outcomes
+                .is_visible(partition, offset)
                 .then(|| *committed.entry((&id.producer, id.number)).or_insert(again));
             let subject = match (retried, counted.filter(|it| it.place != again.place)) {
                 (None, Some(_)) if !model.is_program(&id.producer) => {
@@ -135,8 +135,8 @@ fn in_send_order<'a>(model: &'a Model<'a>, of: &'a str, by_key: bool) -> Check<'
             continue;
         }
         check.checked += 1;
-        let line = (partition, &*id.producer, key.filter(|_| by_key));
-        let (last, overtaking) = latest.entry(line).or_insert((sent, record));
+        let stream = (partition, &*id.producer, key.filter(|_| by_key));
+        let (last, overtaking) = latest.entry(stream).or_insert((sent, record));
         if sent < *last {
             late.push(AppendedOutOfOrder { late: record, overtaking: *overtaking });
         } else {
@@ -155,26 +155,26 @@ fn sequence_gaps<'a>(model: &'a Model<'a>, of: &'a str) -> Vec<SequenceGap<'a>> 
         }
         _ => None,
     });
-    let gaps = failed.filter_map(|(missing, partition, given_up)| {
+    let gaps = failed.filter_map(|(missing, partition, failed_at)| {
         let producer = &missing.producer;
-        let is_judged = concerns(of, missing, partition)
+        let is_checked = concerns(of, missing, partition)
             && model.history.setup.producers.get(producer)?.idempotent
             && !model.is_program(producer)
-            && model.logs.get(partition)?.is_whole()
+            && model.logs.get(partition)?.is_complete()
             && !model.is_logged(missing);
-        let sent = model.sent(missing).filter(|_| is_judged)?;
+        let sent = model.sent(missing).filter(|_| is_checked)?;
         let mut between = model
             .acked
             .iter()
             .skip_while(|it| it.event < sent)
-            .take_while(|it| it.event < given_up);
+            .take_while(|it| it.event < failed_at);
         let later = between.find(|it| {
             it.record.producer == *producer
                 && it.partition == partition
                 && model.sent(it.record) > Some(sent)
                 && model.is_in_log(it)
         })?;
-        Some(SequenceGap { missing, sent, given_up, later })
+        Some(SequenceGap { missing, sent, failed_at, later })
     });
     gaps.collect()
 }

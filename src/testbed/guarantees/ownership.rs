@@ -1,12 +1,12 @@
 //! Guarantees about partition ownership in a group, and about rebalances.
 
-use retrial_history::{ClientEvent, Event, EventId, GroupChange, OffsetReach, Outcome};
+use retrial_history::{ClientEvent, Event, EventId, GroupChange, Outcome, PartitionOffset};
 use retrial_history::{RemovalReason, TrialEvent};
-use retrial_model::{Assignment, CommitCall, Holding, Join, Model};
+use retrial_model::{Assignment, CommitCall, Join, Model, Ownership};
 use retrial_plan::Exemption;
 use retrial_types::{SortedMap, TopicPartition};
 
-use crate::anomalies::{AssignedTwice, NeedlessStop, OwnedTwice, RevokedLate};
+use crate::anomalies::{AssignedTwice, NeedlessRevocation, OwnedTwice, RevokedLate};
 use crate::anomalies::{StaticRebalance, ZombieCommit};
 use crate::check::Check;
 
@@ -24,7 +24,7 @@ pub(crate) fn one_owner<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
     let log = model.group(group);
     let mut check = Check::default();
     let mut assigned = Vec::new();
-    for decision in log.decisions.iter().copied() {
+    for decision in log.coordinator_events.iter().copied() {
         let (owners, revoking) = match decision.kind.group() {
             Some((_, GroupChange::Generation { owners, .. })) => (owners, &[][..]),
             Some((_, GroupChange::Reconciling { owners, revoking, .. })) => (owners, &revoking[..]),
@@ -82,10 +82,12 @@ fn late_revocations<'a>(
         return Vec::new();
     };
     let log = model.group(group);
-    let holdings =
-        log.holdings.iter().flat_map(|(partition, all)| all.iter().map(move |it| (*partition, it)));
-    let late = holdings.filter_map(|(partition, holding)| {
-        let revoked = holding.ended.filter(|it| is_revocation(it))?;
+    let ownerships = log
+        .ownerships
+        .iter()
+        .flat_map(|(partition, all)| all.iter().map(move |it| (*partition, it)));
+    let late = ownerships.filter_map(|(partition, ownership)| {
+        let revoked = ownership.ended.filter(|it| is_revocation(it))?;
         let (assigned, assignment) =
             assignments(model, group, revoked.id).iter().rfind(|(_, it)| it.is_complete)?;
         let (_, owner) = assignment
@@ -118,7 +120,7 @@ fn late_revocations<'a>(
 /// later generation has joined with that partition.
 ///
 /// *Examines* every commit that returned. *Excludes* `empty-group`. *Does not check* offsets in transactions.
-pub(crate) fn losers_cannot_commit<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
+pub(crate) fn zombies_cannot_commit<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
     let mut check = Check::default();
     let mut zombies = Vec::new();
     for call in &model.group(group).commit_calls {
@@ -151,12 +153,13 @@ fn lost_partition<'a>(
     let before = &log.joins[..log.joins.partition_point(|it| it.event.id < call.invoked)];
     let (own, later) =
         before[before.iter().rposition(|it| it.event.node == *call.member)?..].split_first()?;
-    call.offsets.iter().find_map(|OffsetReach { partition, .. }| {
+    call.offsets.iter().find_map(|PartitionOffset { partition, .. }| {
         let winner = later
             .iter()
             .find(|it| it.generation > own.generation && it.partitions.contains(partition))?;
-        let mut holdings = log.holdings.get(partition)?.iter();
-        let is_held = holdings.any(|it| it.began.node == *call.member && it.includes(call.invoked));
+        let mut ownerships = log.ownerships.get(partition)?.iter();
+        let is_held =
+            ownerships.any(|it| it.began.node == *call.member && it.includes(call.invoked));
         is_held.then_some((partition, own.event.id, winner.event))
     })
 }
@@ -170,21 +173,21 @@ fn lost_partition<'a>(
 pub(crate) fn only_moved_partitions_stop<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
     let mut check = Check::default();
     let mut needless = Vec::new();
-    for (partition, holdings) in model.group(group).holdings.iter() {
-        for pair in holdings.windows(2) {
+    for (partition, ownerships) in model.group(group).ownerships.iter() {
+        for pair in ownerships.windows(2) {
             check.checked += 1;
-            needless.extend(needless_stop(model, group, partition, [pair[0], pair[1]]));
+            needless.extend(needless_revocation(model, group, partition, [pair[0], pair[1]]));
         }
     }
     check.with(needless)
 }
 
-fn needless_stop<'a>(
+fn needless_revocation<'a>(
     model: &'a Model<'a>,
     group: &str,
     partition: &'a TopicPartition,
-    [earlier, next]: [Holding<'a>; 2],
-) -> Option<NeedlessStop<'a>> {
+    [earlier, next]: [Ownership<'a>; 2],
+) -> Option<NeedlessRevocation<'a>> {
     let revoked = earlier.ended.filter(|it| it.node == next.began.node && is_revocation(it))?;
     let between = revoked.id..next.began.id;
     let mut withdrawals =
@@ -194,7 +197,7 @@ fn needless_stop<'a>(
     let (_, assignment) = assignments(model, group, revoked.id).last()?;
     let is_own =
         assignment.owners.iter().any(|(it, owner)| it == partition && *owner == revoked.node);
-    (is_own && !has_left).then_some(NeedlessStop { partition, revoked, next })
+    (is_own && !has_left).then_some(NeedlessRevocation { partition, revoked, next })
 }
 
 /// `static-members-keep-partitions`: a static member that restarts within its session timeout gets the same generation
@@ -254,14 +257,15 @@ fn is_disturbed(
             if deploys.contains(&event.id) && setup.groups[group].reconfigured_by.contains(step))
     });
     let mut partitions =
-        model.incarnations.all().filter(|(it, _)| model.topics_of(group).contains(&it.topic.0));
+        model.partitions.all().filter(|(it, _)| model.topics_of(group).contains(&it.topic.0));
     let has_other_topics = partitions.any(|(_, it)| {
         it.assigned.now().is_some() && window.contains(&it.created())
             || it.deleted_before(window.end).is_some_and(|deleted| window.contains(&deleted))
     });
     // The time at which the coordinator last handled this restart.
     let mut own = None;
-    let mut decisions = model.group(group).decisions.iter().filter(|it| window.contains(&it.id));
+    let mut decisions =
+        model.group(group).coordinator_events.iter().filter(|it| window.contains(&it.id));
     let has_changed = decisions.any(|event| match model.decided(event, group) {
         Some(GroupChange::MemberJoined { client, .. })
             if *client == stop.node && event.id > stop.id =>

@@ -53,9 +53,9 @@ fn missed_commit<'a>(
     (partition, offset): (&'a TopicPartition, Offset),
     why: PositionReason,
 ) -> Result<Option<CommitLost<'a>>, Exemption> {
-    let asked = model.joined_or_started(group, &position.node, position.id);
+    let requested = model.joined_or_started(group, &position.node, position.id);
     let mut errors =
-        model.group(group).errors.iter().filter(|it| (asked..position.id).contains(&it.id));
+        model.group(group).errors.iter().filter(|it| (requested..position.id).contains(&it.id));
     if why == PositionReason::Seek {
         return Err(Exemption::ApplicationSeek);
     }
@@ -67,14 +67,14 @@ fn missed_commit<'a>(
     let mut current: Vec<(EventId, Offset)> = Vec::new();
     for commit in model.accepted_commits(group, partition, position.id).rev() {
         current.push(commit);
-        if commit.0 <= asked {
+        if commit.0 <= requested {
             break;
         }
     }
     let Some((accepted, last)) = current.first().copied() else { return Ok(None) };
     let is_right = match why {
         PositionReason::Committed => current.iter().any(|(_, upto)| *upto == offset),
-        _ => current.iter().all(|(event, _)| *event > asked),
+        _ => current.iter().all(|(event, _)| *event > requested),
     };
     if is_right {
         return Ok(None);
@@ -101,7 +101,8 @@ pub(crate) fn lost_final_commits<'a>(
     let mut lost = Vec::new();
     for ((group, partition), (end, offset)) in &model.final_commits {
         let last = model.accepted_commits(group, partition, *end).next_back();
-        let wrong = last.filter(|(_, last)| Model::is_of(partition, of) && *offset != Some(*last));
+        let wrong = last
+            .filter(|(_, last)| Model::matches_partition(partition, of) && *offset != Some(*last));
         let Some((accepted, last)) = wrong else { continue };
         if offset.is_some_and(|it| model.may_be_committed_last(group, (partition, it), *end)) {
             check.exclude(Exemption::CommitInDoubt);
@@ -142,9 +143,10 @@ pub(crate) fn lag_drains<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> 
 /// True if a real program has received records, and has neither joined its group nor committed anything.
 fn reads_alone(model: &Model<'_>, group: &str) -> bool {
     use GroupChange::{MemberJoined, OffsetsCommitted};
-    let mut decisions = model.group(group).decisions.iter().filter_map(|event| event.kind.group());
+    let mut decisions =
+        model.group(group).coordinator_events.iter().filter_map(|event| event.kind.group());
     model.history.setup.groups.get(group).is_some_and(|group| group.program)
-        && model.ledgers.group(group).is_some()
+        && model.consumption.group(group).is_some()
         && !decisions
             .any(|(_, change)| matches!(change, MemberJoined { .. } | OffsetsCommitted { .. }))
 }
@@ -155,7 +157,7 @@ fn reached(model: &Model<'_>, group: &str, partition: &TopicPartition) -> Option
     }
     model.last_commit(group, partition).or_else(|| {
         let start =
-            model.positions_in(group, partition, model.incarnations.last(partition)).last()?;
+            model.positions_in(group, partition, model.partitions.last(partition)).last()?;
         match start.kind.client()? {
             ClientEvent::PositionSet { offset, .. } => Some(*offset),
             _ => None,
@@ -169,7 +171,7 @@ fn reached(model: &Model<'_>, group: &str, partition: &TopicPartition) -> Option
 pub(crate) fn group_settles<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
     let mut check = Check::default();
     let Some((event, state)) = model.final_states.get(group).copied() else {
-        return check.or_unknown(model.no_end().map(Unknown::NoEnd));
+        return check.or_unknown(model.missing_final_state().map(Unknown::NoEnd));
     };
     check.checked = 1;
     match state {

@@ -32,7 +32,7 @@ fn reads<'a>(model: &'a Model<'a>, group: &'a str) -> impl Iterator<Item = Read<
 ///
 /// *Examines* every delivered record against its consumer's position. *Does not check* where a position starts:
 /// `positions-follow-commits` does.
-pub(crate) fn monotone_polls<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
+pub(crate) fn monotonic_polls<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
     let mut check = Check::default();
     let mut rewound = Vec::new();
     for (poll, record, position) in reads(model, group) {
@@ -77,13 +77,13 @@ pub(crate) fn no_skip<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
         for record in required::records(model, group).flatten() {
             let Acked { partition, offset, record: id, event } = *record.acked;
             if record.survival == Survival::Lost
-                || model.ledgers.entry(group, partition, offset, Some(id)).is_some()
+                || model.consumption.entry(group, partition, offset, Some(id)).is_some()
                 || in_gaps.contains(&(partition, offset))
             {
                 continue;
             }
-            let incarnation = model.incarnations.at(partition, event);
-            let mut positions = model.positions_in(group, partition, incarnation);
+            let timeline = model.partitions.at(partition, event);
+            let mut positions = model.positions_in(group, partition, timeline);
             match positions.find_map(|it| Some((it, starts_after(it, offset)?))) {
                 Some((_, PositionReason::Seek)) => check.exclude(Exemption::ApplicationSeek),
                 Some((position, _)) => passed.push(StartedPast { record, position }),
@@ -121,14 +121,15 @@ pub(crate) fn offsets_agree<'a>(model: &'a Model<'a>, of: &'a str) -> Check<'a> 
             records.filter_map(|it| Some((log.event, (*partition, it.offset), it.id.as_ref()?))),
         );
     }
-    sightings
-        .retain(|(_, (partition, offset), _)| Model::is_of(partition, of) && *offset >= Offset(0));
+    sightings.retain(|(_, (partition, offset), _)| {
+        Model::matches_partition(partition, of) && *offset >= Offset(0)
+    });
     sightings.sort_by_key(|(event, ..)| *event);
     let mut firsts = HashMap::default();
     let mut reused = Vec::new();
     for (event, place, id) in sightings {
-        let since = model.there_since(id, event);
-        let created = model.incarnations.at(place.0, since).created();
+        let since = model.present_since(id, event);
+        let created = model.partitions.at(place.0, since).created();
         let first = *firsts.entry((place, created)).or_insert((id, since));
         reused.extend((first.0 != id).then_some(OffsetReused {
             place,
@@ -154,11 +155,11 @@ pub(crate) fn committed_reads_stable<'a>(model: &'a Model<'a>, group: &'a str) -
         let mut vanished = Vec::new();
         for (poll, Delivery { partition, offset, .. }, id) in model.delivered_to(group) {
             let place = (partition, *offset);
-            let incarnation = model.incarnations.at(partition, model.there_since(id, poll.id));
+            let timeline = model.partitions.at(partition, model.present_since(id, poll.id));
             let log = model
                 .logs
                 .get(partition)
-                .filter(|log| *offset >= log.start && !incarnation.is_deleted());
+                .filter(|log| *offset >= log.start && !timeline.is_deleted());
             let there = log.and_then(|log| log.at(*offset)?.id.as_ref());
             let read = Acked { record: id, partition, offset: *offset, event: poll.id };
             let kept = match log {

@@ -1,6 +1,6 @@
 //! Defines which records a group must process.
 
-use retrial_history::{Fate, TransactionResult};
+use retrial_history::{TransactionOutcome, TransactionResult};
 use retrial_model::{Acked, Model, has_old_value, tombstone_removal};
 use retrial_plan::Exemption;
 use retrial_types::Offset;
@@ -30,16 +30,16 @@ pub(crate) fn records<'a>(
 
 fn survival(model: &Model<'_>, group: &str, acked: &Acked<'_>) -> Result<Survival, Exemption> {
     let Acked { record, partition, offset, event } = *acked;
-    let incarnation = model.incarnations.at(partition, event);
+    let timeline = model.partitions.at(partition, event);
     if offset < Offset(0) {
         return Err(Exemption::AcksZero);
     }
     if model.history.setup.groups[group].reader
-        && model.first_position(group, partition, incarnation).is_none_or(|first| offset < first)
+        && model.first_position(group, partition, timeline).is_none_or(|first| offset < first)
     {
         return Err(Exemption::OutsideAssignment);
     }
-    if model.ledgers.original(group, record) != record {
+    if model.consumption.original(group, record) != record {
         return Err(Exemption::CopyInRetryTopic);
     }
     if model.is_superseded(acked) {
@@ -55,8 +55,8 @@ fn survival(model: &Model<'_>, group: &str, acked: &Acked<'_>) -> Result<Surviva
         let is_needed = has_old_value(model, group, acked);
         return is_needed.then_some(Survival::Deleted(removal)).ok_or(Exemption::TombstoneExpired);
     }
-    match incarnation.deletion_of(offset) {
-        Some(deletion) => match model.beginning(group, partition, incarnation) {
+    match timeline.deletion_of(offset) {
+        Some(deletion) => match model.log_start_at_first_position(group, partition, timeline) {
             Some(began) if offset >= began => Ok(Survival::Deleted(deletion)),
             _ => Err(Exemption::DeletedBeforeStart),
         },
@@ -67,13 +67,17 @@ fn survival(model: &Model<'_>, group: &str, acked: &Acked<'_>) -> Result<Surviva
 
 /// A transactional record is required if it is committed in the log, or if the producer's commit succeeded.
 fn of_logged(model: &Model<'_>, acked: &Acked<'_>) -> Result<Survival, Exemption> {
-    let fate = match model.fates.of_record(acked.partition, acked.offset) {
-        None | Some(Fate::Committed) => return Ok(Survival::InLog),
-        Some(fate) => fate,
+    let outcome = match model.transaction_outcomes.of_record(acked.partition, acked.offset) {
+        None | Some(TransactionOutcome::Committed) => return Ok(Survival::InLog),
+        Some(outcome) => outcome,
     };
-    match model.transactions.of_record(acked.record).and_then(|it| it.told) {
-        Some((_, TransactionResult::Commit)) if fate == Fate::Aborted => Ok(Survival::Lost),
-        Some((told, TransactionResult::Commit)) if told < model.read_back => Ok(Survival::InLog),
+    match model.transactions.of_record(acked.record).and_then(|it| it.confirmed_end) {
+        Some((_, TransactionResult::Commit)) if outcome == TransactionOutcome::Aborted => {
+            Ok(Survival::Lost)
+        }
+        Some((confirmed, TransactionResult::Commit)) if confirmed < model.read_back => {
+            Ok(Survival::InLog)
+        }
         _ => Err(Exemption::UncommittedTransaction),
     }
 }

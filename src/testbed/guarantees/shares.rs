@@ -10,17 +10,17 @@ use crate::check::{Check, Unknown};
 ///
 /// *Examines* every lock of every record. *Does not check* locks of different leaders against each other: locks are not
 /// durable, so a new leader knows none of its predecessor's.
-pub(crate) fn one_holder<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
+pub(crate) fn one_lock_holder<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
     let Some(share) = model.shares.get(group) else {
         return Check::unknown(Unknown::NotApplicable);
     };
     let mut check = Check::default();
     let mut twice = Vec::new();
-    for (place, holds) in &share.holds {
+    for (place, locks) in &share.locks {
         check.checked += 1;
-        for (number, hold) in holds.iter().enumerate() {
+        for (number, hold) in locks.iter().enumerate() {
             let load = hold.load.map(|it| it.id);
-            let earlier = holds[..number].iter().rfind(|it| it.load.map(|it| it.id) == load);
+            let earlier = locks[..number].iter().rfind(|it| it.load.map(|it| it.id) == load);
             if earlier.is_some_and(|it| it.end.is_none()) || hold.delivery > share.limit {
                 twice.push(LockedTwice { place: *place, earlier, hold });
             }
@@ -46,7 +46,7 @@ pub(crate) fn acknowledged_is_final<'a>(model: &'a Model<'a>, group: &'a str) ->
         };
         check.checked += 1;
         let later =
-            share.holds_of(place.0, place.1).iter().find(|it| it.acquired.id > confirmed.id);
+            share.locks_of(place.0, place.1).iter().find(|it| it.acquired.id > confirmed.id);
         redelivered.extend(later.map(|hold| Redelivered { place: *place, confirmed, hold }));
     }
     check.with(redelivered)

@@ -3,13 +3,15 @@
 //!
 //! A record is *visible* if a `read_committed` consumer would receive it from the final log.
 
-use retrial_history::{EventId, Fate, RecordId};
-use retrial_model::{Model, Promise, Transaction, is_part_of};
+use retrial_history::{EventId, RecordId, TransactionOutcome};
+use retrial_model::{Model, ReportedOutcome, Transaction, is_part_of};
 use retrial_plan::Exemption;
 use retrial_types::{Offset, SortedMap, SortedSet};
 use rustc_hash::{FxHashMap as HashMap, FxHashSet as HashSet};
 
-use crate::anomalies::{AbortedCounts, CommittedWithFailure, Cycle, Dirty, DirtyRead, Hanging};
+use crate::anomalies::{
+    AbortedButVisible, CommittedWithFailure, Cycle, DirtyRead, DirtyState, Hanging,
+};
 use crate::anomalies::{Place, StuckStableOffset, Torn, TransactionOvertaken};
 use crate::check::Check;
 
@@ -29,33 +31,32 @@ pub(crate) fn transactions_atomic<'a>(model: &'a Model<'a>, of: &'a str) -> Chec
         let mut torn = Vec::new();
         let mut aborted = Vec::new();
         for transaction in model.transactions.all.iter().filter(|it| concerns(model, it, of)) {
-            let mut counted = Vec::new();
+            let mut visible = Vec::new();
             let mut missing = Vec::new();
             for record in &transaction.sent {
                 let places = model.transactions.places(record);
-                match places
-                    .iter()
-                    .find(|(partition, offset)| model.fates.counts(partition, *offset))
-                {
-                    Some(place) => counted.push(*place),
+                match places.iter().find(|(partition, offset)| {
+                    model.transaction_outcomes.is_visible(partition, *offset)
+                }) {
+                    Some(place) => visible.push(*place),
                     None => missing.extend(
                         places.first().copied().or_else(|| lost(model, record, &mut check)),
                     ),
                 }
             }
-            let failed = transaction.sent.iter().find_map(|record| given_up(model, record));
-            check.checked += u64::from(!counted.is_empty() || !missing.is_empty());
-            match (transaction.promise(), failed) {
-                (Promise::Committed, Some(failed)) => {
+            let failed = transaction.sent.iter().find_map(|record| send_failure(model, record));
+            check.checked += u64::from(!visible.is_empty() || !missing.is_empty());
+            match (transaction.reported_outcome(), failed) {
+                (ReportedOutcome::Committed, Some(failed)) => {
                     incomplete.push(CommittedWithFailure { transaction, failed })
                 }
-                (Promise::Aborted, _) if !counted.is_empty() => {
-                    aborted.push(AbortedCounts { transaction, counted })
+                (ReportedOutcome::Aborted, _) if !visible.is_empty() => {
+                    aborted.push(AbortedButVisible { transaction, counted: visible })
                 }
-                (Promise::Committed, _) if !missing.is_empty() => {
+                (ReportedOutcome::Committed, _) if !missing.is_empty() => {
                     torn.push(Torn { transaction, missing })
                 }
-                (Promise::Unknown, _) if !missing.is_empty() && !counted.is_empty() => {
+                (ReportedOutcome::Unknown, _) if !missing.is_empty() && !visible.is_empty() => {
                     torn.push(Torn { transaction, missing })
                 }
                 _ => {}
@@ -69,13 +70,13 @@ fn concerns(model: &Model<'_>, transaction: &Transaction<'_>, of: &str) -> bool 
     let mut places = transaction.sent.iter().flat_map(|record| model.transactions.places(record));
     is_part_of(transaction.node, of)
         || model.works_for(transaction.node, of)
-        || places.any(|(partition, _)| Model::is_of(partition, of))
+        || places.any(|(partition, _)| Model::matches_partition(partition, of))
 }
 
 /// Returns the event at which the send failed. For a real program this counts only if the record is in no log.
-fn given_up(model: &Model<'_>, record: &RecordId) -> Option<EventId> {
+fn send_failure(model: &Model<'_>, record: &RecordId) -> Option<EventId> {
     model
-        .given_up(record)
+        .send_failure(record)
         .filter(|_| !model.is_program(&record.producer) || !model.is_logged(record))
 }
 
@@ -101,12 +102,18 @@ pub(crate) fn read_committed<'a>(model: &'a Model<'a>, group: &'a str) -> Check<
             let place = (&record.partition, record.offset);
             // A truncated record has no transaction outcome.
             let is_there = model.transactions.places(id).contains(&place);
-            let state = match model.fates.of_record(place.0, place.1).filter(|_| is_there) {
-                Some(Fate::Aborted) => Dirty::Aborted,
-                Some(Fate::Open) => Dirty::NeverEnded,
-                _ if transaction.promise() == Promise::Aborted => Dirty::Aborted,
-                _ if transaction.commit_asked.is_none_or(|asked| poll.id < asked) => {
-                    Dirty::StillOpen
+            let state = match model
+                .transaction_outcomes
+                .of_record(place.0, place.1)
+                .filter(|_| is_there)
+            {
+                Some(TransactionOutcome::Aborted) => DirtyState::Aborted,
+                Some(TransactionOutcome::Open) => DirtyState::NeverEnded,
+                _ if transaction.reported_outcome() == ReportedOutcome::Aborted => {
+                    DirtyState::Aborted
+                }
+                _ if transaction.commit_requested.is_none_or(|requested| poll.id < requested) => {
+                    DirtyState::StillOpen
                 }
                 _ => continue,
             };
@@ -129,7 +136,8 @@ pub(crate) fn transactions_in_order<'a>(model: &'a Model<'a>, of: &'a str) -> Ch
     Check::at_end(model, || {
         let mut check = Check::default();
         let mut late = Vec::new();
-        for (partition, log) in model.logs.iter().filter(|(it, _)| Model::is_of(it, of)) {
+        for (partition, log) in model.logs.iter().filter(|(it, _)| Model::matches_partition(it, of))
+        {
             let mut latest: HashMap<&str, (&Transaction<'_>, Offset)> = HashMap::default();
             for record in log.records {
                 let Some(own) = record.id.as_ref().and_then(|id| model.transactions.of_record(id))
@@ -155,7 +163,7 @@ pub(crate) fn transactions_in_order<'a>(model: &'a Model<'a>, of: &'a str) -> Ch
 /// Excludes an open transaction that its program was still using while the logs were read back.
 fn unless_ongoing<'a>(model: &Model<'_>, place: Place<'a>) -> Result<Place<'a>, Exemption> {
     let is_ongoing = model.logs.get(place.0).is_some_and(|log| place.1 >= log.end)
-        || model.transaction_at(place.0, place.1).is_some_and(|it| it.over > model.read_back);
+        || model.transaction_at(place.0, place.1).is_some_and(|it| it.last_event > model.read_back);
     if is_ongoing { Err(Exemption::AfterReadBack) } else { Ok(place) }
 }
 
@@ -166,10 +174,10 @@ pub(crate) fn no_hanging_transaction<'a>(model: &'a Model<'a>, of: &'a str) -> C
     Check::at_end(model, || {
         let mut check = Check::default();
         let mut hanging = Vec::new();
-        for partition in model.last_stable.keys().filter(|it| Model::is_of(it, of)) {
-            for (batch, fate) in model.fates.batches(partition) {
-                let open =
-                    (*fate == Fate::Open).then(|| unless_ongoing(model, (partition, batch.base)));
+        for partition in model.last_stable.keys().filter(|it| Model::matches_partition(it, of)) {
+            for (batch, outcome) in model.transaction_outcomes.batches(partition) {
+                let open = (*outcome == TransactionOutcome::Open)
+                    .then(|| unless_ongoing(model, (partition, batch.base)));
                 let open = check.examine(open.transpose()).flatten();
                 hanging.extend(open.map(|place| Hanging { place, producer: batch.producer_id }));
             }
@@ -186,10 +194,12 @@ pub(crate) fn last_stable_offset_advances<'a>(model: &'a Model<'a>, of: &'a str)
         let mut check = Check::default();
         let mut stuck = Vec::new();
         for (partition, (_, stable)) in
-            model.last_stable.iter().filter(|(it, _)| Model::is_of(it, of))
+            model.last_stable.iter().filter(|(it, _)| Model::matches_partition(it, of))
         {
-            let log =
-                model.logs.get(partition).filter(|_| !model.fates.batches(partition).is_empty());
+            let log = model
+                .logs
+                .get(partition)
+                .filter(|_| !model.transaction_outcomes.batches(partition).is_empty());
             let Some(log) = log else { continue };
             let open = (*stable < log.end).then(|| unless_ongoing(model, (partition, *stable)));
             stuck.extend(
@@ -226,9 +236,12 @@ pub(crate) fn no_write_cycle<'a>(model: &'a Model<'a>) -> Check<'a> {
     Check::at_end(model, || {
         let mut graph = Graph::new();
         for (partition, log) in &model.logs {
-            let counted = log.records.iter().filter(|it| model.fates.counts(partition, it.offset));
+            let visible = log
+                .records
+                .iter()
+                .filter(|it| model.transaction_outcomes.is_visible(partition, it.offset));
             let mut last = None;
-            for writer in counted.filter_map(|it| model.transactions.writer_of(it.id.as_ref()?)) {
+            for writer in visible.filter_map(|it| model.transactions.writer_of(it.id.as_ref()?)) {
                 if let Some(before) = last.replace(writer).filter(|before| *before != writer) {
                     graph.entry(before).or_default().insert(writer);
                 }

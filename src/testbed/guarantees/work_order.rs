@@ -1,18 +1,18 @@
 //! Guarantees about the order in which a group receives and completes records.
 
 use retrial_history::EventId;
-use retrial_model::{Model, Seen};
+use retrial_model::{Model, SeenRecord};
 use retrial_plan::{EffectKind, Exemption};
 use rustc_hash::{FxHashMap as HashMap, FxHashSet as HashSet};
 
 use crate::anomalies::{DeliveredOutOfOrder, DoneOutOfOrder, Logged};
 use crate::check::Check;
 
-/// The first completion of a record. Completions with the same partition and `line` must be in offset order.
+/// The first completion of a record. Completions with the same partition and `stream` must be in offset order.
 struct Done<'a> {
-    record: Seen<'a>,
+    record: SeenRecord<'a>,
     event: EventId,
-    line: (Option<&'a str>, usize),
+    stream: (Option<&'a str>, usize),
 }
 
 /// `effects-in-key-order`: the effects of the records of each key happen in offset order.
@@ -28,9 +28,9 @@ pub(crate) fn effects_in_key_order<'a>(model: &'a Model<'a>, group: &'a str) -> 
     let has_effects =
         model.history.setup.groups.get(group).is_some_and(|it| it.effect != EffectKind::None);
     let mut all = Vec::new();
-    for copies in model.ledgers.works(group).into_values() {
+    for copies in model.consumption.works(group).into_values() {
         let mut originals = copies.iter().filter_map(|it| Some((*it, it.entry.record.as_ref()?)));
-        let original = originals.find(|(_, id)| model.ledgers.original(group, id) == *id);
+        let original = originals.find(|(_, id)| model.consumption.original(group, id) == *id);
         let Some((record, id)) = original else { continue };
         let Some(key) = model.key_of(id) else { continue };
         let entries = copies.iter().map(|copy| copy.entry);
@@ -44,7 +44,7 @@ pub(crate) fn effects_in_key_order<'a>(model: &'a Model<'a>, group: &'a str) -> 
         all.extend(events.into_iter().map(|(kind, event)| Done {
             record,
             event,
-            line: (Some(key), kind),
+            stream: (Some(key), kind),
         }));
     }
     in_order(model, all)
@@ -55,8 +55,8 @@ pub(crate) fn effects_in_key_order<'a>(model: &'a Model<'a>, group: &'a str) -> 
 /// *Examines* the first time that a handler finished the record at each offset. *Excludes* `lost-by-kafka`. *Does not
 /// check* repetitions.
 pub(crate) fn processed_in_order<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
-    let all = model.ledgers.seen_by(group).filter_map(|record| {
-        Some(Done { record, event: *record.entry.processed.first()?, line: (None, 0) })
+    let all = model.consumption.seen_by(group).filter_map(|record| {
+        Some(Done { record, event: *record.entry.processed.first()?, stream: (None, 0) })
     });
     in_order(model, all.collect())
 }
@@ -66,17 +66,18 @@ fn in_order<'a>(model: &'a Model<'a>, mut all: Vec<Done<'a>>) -> Check<'a> {
     let mut check = Check::default();
     let mut furthest = HashMap::default();
     let mut late = Vec::new();
-    for Done { record, event, line } in all {
+    for Done { record, event, stream } in all {
         let read = record.entry.delivered.first().copied().unwrap_or(event);
-        let incarnation = model.incarnations.at(record.partition, read);
-        let log = model.logs.get(record.partition).filter(|_| !incarnation.is_deleted());
+        let timeline = model.partitions.at(record.partition, read);
+        let log = model.logs.get(record.partition).filter(|_| !timeline.is_deleted());
         if log.is_some_and(|log| log.has_replaced(record.offset, record.entry.record.as_ref())) {
             check.exclude(Exemption::LostByKafka);
             continue;
         }
         check.checked += 1;
-        let line = (record.partition, incarnation.created(), line);
-        let overtaking: &mut (Seen<'_>, EventId) = furthest.entry(line).or_insert((record, event));
+        let stream = (record.partition, timeline.created(), stream);
+        let overtaking: &mut (SeenRecord<'_>, EventId) =
+            furthest.entry(stream).or_insert((record, event));
         if overtaking.0.offset > record.offset {
             late.push(DoneOutOfOrder { late: (record, event), overtaking: *overtaking });
         } else {

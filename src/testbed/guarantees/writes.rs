@@ -1,11 +1,11 @@
 //! The guarantee that Kafka accepts a producer's records.
 
 use retrial_history::{Event, Outcome, ProgramEvent, RecordId};
-use retrial_model::{Model, Promise, Transaction, machine_of};
+use retrial_model::{Model, ReportedOutcome, Transaction, machine_of};
 use retrial_plan::Exemption;
 use retrial_types::SortedSet;
 
-use crate::anomalies::{AbortedUnasked, NeverSent, NotStarted, SendFailed};
+use crate::anomalies::{AbortedUnrequested, NeverSent, NotStarted, SendFailed};
 use crate::check::{Check, Unknown};
 
 /// `writes-accepted`: every send is acknowledged, and every transaction whose commit the program requests is committed.
@@ -50,13 +50,13 @@ fn add_producer<'a>(model: &'a Model<'a>, producer: &'a str, mut check: Check<'a
         .all
         .iter()
         .filter(|it| **it.node == *producer && model.group_of(machine_of(producer)).is_none());
-    let aborted = own.filter(|it| is_aborted_unasked(model, it)).filter_map(|transaction| {
+    let aborted = own.filter(|it| is_aborted_unrequested(model, it)).filter_map(|transaction| {
         let mut records = transaction.sent.clone();
         records.retain(|record| {
             let again = RecordId { attempt: record.attempt + 1, ..(*record).clone() };
             model.sent(&again).is_none() && failed.iter().all(|it| it.record != *record)
         });
-        (!records.is_empty()).then_some(AbortedUnasked { transaction, records })
+        (!records.is_empty()).then_some(AbortedUnrequested { transaction, records })
     });
     let aborted = aborted.collect();
     let left = never_sent(model, producer, &mut check);
@@ -75,15 +75,16 @@ fn events_of<'a>(model: &'a Model<'a>, producer: &str) -> &'a [&'a Event] {
 
 /// True if none of the transaction's records is visible, although the program requested the commit or died before it
 /// could.
-fn is_aborted_unasked(model: &Model<'_>, transaction: &Transaction<'_>) -> bool {
-    let has_died =
-        transaction.told.is_none() && model.history.event(transaction.over).kind.is_stop();
+fn is_aborted_unrequested(model: &Model<'_>, transaction: &Transaction<'_>) -> bool {
+    let has_died = transaction.confirmed_end.is_none()
+        && model.history.event(transaction.last_event).kind.is_stop();
     let mut places =
         transaction.sent.iter().flat_map(|it| model.transactions.places(it)).peekable();
-    (transaction.commit_asked.is_some() || has_died)
-        && transaction.promise() != Promise::Committed
-        && (transaction.promise() == Promise::Aborted || places.peek().is_some())
-        && !places.any(|(partition, offset)| model.fates.counts(partition, *offset))
+    (transaction.commit_requested.is_some() || has_died)
+        && transaction.reported_outcome() != ReportedOutcome::Committed
+        && (transaction.reported_outcome() == ReportedOutcome::Aborted || places.peek().is_some())
+        && !places
+            .any(|(partition, offset)| model.transaction_outcomes.is_visible(partition, *offset))
 }
 
 fn not_started<'a>(model: &'a Model<'a>, producer: &str) -> Option<NotStarted<'a>> {
@@ -111,7 +112,7 @@ fn never_sent<'a>(
             && !model.is_logged(record)
             && model.transactions.of_record(record).is_none()
     });
-    if left.is_empty() || model.no_end().is_some() {
+    if left.is_empty() || model.missing_final_state().is_some() {
         return Vec::new();
     }
     left.sort_unstable();

@@ -13,25 +13,25 @@ use super::History;
 const CHUNK: usize = 4 << 10;
 
 /// A hasher that encodes integers as fixed-width little-endian, so that the result is the same on every platform.
-struct Portable {
+struct PortableHasher {
     hash: Xxh3,
-    gathered: Vec<u8>,
+    buffer: Vec<u8>,
 }
 
-impl Portable {
+impl PortableHasher {
     fn digest(mut self) -> u128 {
-        self.hash.update(&self.gathered);
+        self.hash.update(&self.buffer);
         self.hash.digest128()
     }
 }
 
-impl Hasher for Portable {
+impl Hasher for PortableHasher {
     fn write(&mut self, bytes: &[u8]) {
-        if self.gathered.len() + bytes.len() > CHUNK {
-            self.hash.update(&self.gathered);
-            self.gathered.clear();
+        if self.buffer.len() + bytes.len() > CHUNK {
+            self.hash.update(&self.buffer);
+            self.buffer.clear();
         }
-        self.gathered.extend_from_slice(bytes);
+        self.buffer.extend_from_slice(bytes);
     }
 
     fn write_u16(&mut self, number: u16) {
@@ -60,7 +60,7 @@ impl Hasher for Portable {
 
     fn finish(&self) -> u64 {
         let mut hash = self.hash.clone();
-        hash.update(&self.gathered);
+        hash.update(&self.buffer);
         hash.digest()
     }
 }
@@ -68,7 +68,7 @@ impl Hasher for Portable {
 impl History {
     /// Returns the digest of all events. `seed` mixes in whatever the history does not contain.
     pub fn digest(&self, seed: u128) -> u128 {
-        let mut hasher = Portable { hash: Xxh3::new(), gathered: Vec::with_capacity(CHUNK) };
+        let mut hasher = PortableHasher { hash: Xxh3::new(), buffer: Vec::with_capacity(CHUNK) };
         seed.hash(&mut hasher);
         self.events.hash(&mut hasher);
         hasher.digest()

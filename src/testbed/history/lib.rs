@@ -33,16 +33,16 @@ pub use end::{FinalEvent, TransactionalBatch};
 pub use event::{Event, EventId, EventKind};
 pub use fault::FaultKind;
 pub use message::Message;
-pub use program::{Delivery, NO_ANSWER, PROGRAM_FAILED, ProgramEvent, Uncertainty};
+pub use program::{Delivery, NO_RESPONSE, PROGRAM_FAILED, ProgramEvent, Uncertainty};
 pub use record::{LoggedRecord, RecordId};
 pub use recorder::{History, Recorder, Watcher};
 pub use retrial_events::{
     BatchAt, BrokerEvent, ClientEvent, ClusterEvent, CommitKind, DecisionReason, ElectionKind,
     Failure, GroupChange, KnownProducer, LeaveReason, LoadedOffsets, LogChange, NodeName,
-    OUT_OF_RANGE, OffsetReach, Outcome, PartitionChange, PositionReason, RemovalReason,
+    OUT_OF_RANGE, Outcome, PartitionChange, PartitionOffset, PositionReason, RemovalReason,
     ReplicaChange, Settlement, SharedRecords, TransactionChange, TransactionPart,
 };
 pub use retrial_types::TransactionResult;
 pub use setup::{EffectSetup, GroupSetup, ProducerSetup, Setup, TopicSetup};
-pub use transactions::{Fate, Fates, decided};
+pub use transactions::{TransactionOutcome, TransactionOutcomes, with_outcomes};
 pub use trial::{Loss, MachineEvent, Phase, TrialEvent};

@@ -14,7 +14,7 @@ pub struct Message {
     pub to: NodeName,
     /// The name of the Kafka API, such as `Fetch`. A response has the name of its request.
     pub api: Arc<str>,
-    pub is_answer: bool,
+    pub is_response: bool,
     /// The virtual time at which it was sent, in nanoseconds.
     pub sent: u64,
     /// The virtual time at which it arrived, in nanoseconds; `None` if it never arrived in full.

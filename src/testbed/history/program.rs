@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use retrial_events::{NodeName, OffsetReach, Outcome};
+use retrial_events::{NodeName, Outcome, PartitionOffset};
 use retrial_types::{Offset, TopicPartition, TransactionResult};
 use serde::Serialize;
 
@@ -12,7 +12,7 @@ use super::RecordId;
 pub const PROGRAM_FAILED: &str = "ProgramFailed";
 
 /// The name of the error that is recorded when a program's call to a service gets no response.
-pub const NO_ANSWER: &str = "NoAnswer";
+pub const NO_RESPONSE: &str = "NoAnswer";
 
 /// A record as a poll returned it.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
@@ -81,7 +81,7 @@ pub enum ProgramEvent {
     /// transaction.
     TransactionBegun,
     /// `sendOffsetsToTransaction()` returned.
-    OffsetsSent { offsets: Vec<OffsetReach>, outcome: Outcome },
+    OffsetsSent { offsets: Vec<PartitionOffset>, outcome: Outcome },
     /// The program called `commitTransaction()` or `abortTransaction()`.
     TransactionEnding { result: TransactionResult },
     /// `commitTransaction()` or `abortTransaction()` returned.

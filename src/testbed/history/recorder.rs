@@ -44,16 +44,16 @@ impl History {
 /// Observes events as they are recorded. The nemesis uses this to trigger its steps.
 pub trait Watcher: Send + Sync {
     /// Called for every event while the history is locked, so it must be quick and must not record.
-    fn note(&self, _: &Event) {}
+    fn observe(&self, _: &Event) {}
 
-    /// True if the event should be passed to [`Watcher::hear`]. Also called while the history is locked.
+    /// True if the event should be passed to [`Watcher::on_event`]. Also called while the history is locked.
     fn wants(&self, _: &Event) -> bool {
         false
     }
 
     /// Handles a wanted event before anything else happens. It may record events, which watchers receive after the
     /// current one.
-    fn hear(&self, _: &Event) {}
+    fn on_event(&self, _: &Event) {}
 }
 
 /// Handle to the history being written; cheap to clone.
@@ -69,13 +69,13 @@ struct Inner {
     last: Vec<(NodeName, EventId)>,
     watchers: Vec<Arc<dyn Watcher>>,
     /// Wanted events that have not been delivered yet, each with the index of its watcher.
-    untold: VecDeque<(usize, EventId)>,
-    telling: bool,
+    undelivered: VecDeque<(usize, EventId)>,
+    is_notifying: bool,
 }
 
 impl Inner {
     /// Makes the event the machine's latest, and returns the previous one.
-    fn follow(&mut self, node: &NodeName, id: EventId) -> Option<EventId> {
+    fn replace_last(&mut self, node: &NodeName, id: EventId) -> Option<EventId> {
         // Most events of a machine share one allocation for its name, so a pointer comparison usually suffices.
         let shared = self.last.iter().position(|(name, _)| Arc::ptr_eq(name, node));
         let known = shared.or_else(|| self.last.iter().position(|(name, _)| name == node));
@@ -120,35 +120,35 @@ impl Recorder {
         let mut inner = self.inner.lock();
         let id =
             EventId(u32::try_from(inner.history.events.len()).expect("fewer than 2^32 events"));
-        let previous = inner.follow(node, id);
+        let previous = inner.replace_last(node, id);
         let event = Event { id, at, node: node.clone(), cause: cause.or(previous), kind };
         for watcher in 0..inner.watchers.len() {
-            inner.watchers[watcher].note(&event);
+            inner.watchers[watcher].observe(&event);
             if inner.watchers[watcher].wants(&event) {
-                inner.untold.push_back((watcher, id));
+                inner.undelivered.push_back((watcher, id));
             }
         }
         inner.history.events.push(event);
-        if !inner.untold.is_empty() && !inner.telling {
-            inner.telling = true;
+        if !inner.undelivered.is_empty() && !inner.is_notifying {
+            inner.is_notifying = true;
             drop(inner);
-            self.tell();
+            self.notify_watchers();
         }
         id
     }
 
     /// Passes events to the watchers, with the history unlocked so that they may record.
-    fn tell(&self) {
+    fn notify_watchers(&self) {
         loop {
             let mut inner = self.inner.lock();
-            let Some((watcher, id)) = inner.untold.pop_front() else {
-                inner.telling = false;
+            let Some((watcher, id)) = inner.undelivered.pop_front() else {
+                inner.is_notifying = false;
                 return;
             };
             let watcher = Arc::clone(&inner.watchers[watcher]);
             let event = inner.history.event(id).clone();
             drop(inner);
-            watcher.hear(&event);
+            watcher.on_event(&event);
         }
     }
 
@@ -157,9 +157,9 @@ impl Recorder {
         self.inner.lock().last.iter().find(|(name, _)| **name == *node).map(|(_, last)| *last)
     }
 
-    /// Calls `look` with the history so far. The history is locked meanwhile, so `look` must not record.
-    pub fn with<T>(&self, look: impl FnOnce(&History) -> T) -> T {
-        look(&self.inner.lock().history)
+    /// Calls `read` with the history so far. The history is locked meanwhile, so `read` must not record.
+    pub fn with<T>(&self, read: impl FnOnce(&History) -> T) -> T {
+        read(&self.inner.lock().history)
     }
 
     /// Returns the history and removes the watchers; events recorded later are lost.
@@ -178,7 +178,7 @@ mod tests {
     /// A watcher that reacts to every pause with a stop, and keeps the events that it receives.
     struct Stopper {
         recorder: Recorder,
-        heard: Lock<Vec<String>>,
+        received: Lock<Vec<String>>,
     }
 
     impl Watcher for Stopper {
@@ -186,8 +186,8 @@ mod tests {
             !matches!(event.kind.machine(), Some(MachineEvent::Resumed))
         }
 
-        fn hear(&self, event: &Event) {
-            self.heard.lock().push(format!("{} {:?}", event.id, event.kind));
+        fn on_event(&self, event: &Event) {
+            self.received.lock().push(format!("{} {:?}", event.id, event.kind));
             if event.kind.machine() == Some(&MachineEvent::Paused) {
                 let stop = MachineEvent::Stopped { loss: Loss::Power };
                 self.recorder.record(event.at, &event.node, Some(event.id), stop);
@@ -196,15 +196,15 @@ mod tests {
     }
 
     #[test]
-    fn a_watcher_hears_the_events_it_causes_after_the_one_it_answers() {
+    fn a_watcher_receives_the_events_it_causes_after_the_current_one() {
         let recorder = Recorder::new(Setup::default());
-        let stopper = Arc::new(Stopper { recorder: recorder.clone(), heard: Lock::default() });
+        let stopper = Arc::new(Stopper { recorder: recorder.clone(), received: Lock::default() });
         recorder.watch(stopper.clone());
         let b1 = "b1".into();
         recorder.record(1, &b1, None, MachineEvent::Resumed);
         recorder.record(2, &b1, None, MachineEvent::Paused);
-        let heard = ["e1 Machine(Paused)", "e2 Machine(Stopped { loss: Power })"];
-        assert_eq!(*stopper.heard.lock(), heard);
+        let received = ["e1 Machine(Paused)", "e2 Machine(Stopped { loss: Power })"];
+        assert_eq!(*stopper.received.lock(), received);
         let history = recorder.finish();
         let causes: Vec<_> = history.causes(history.events[2].id).map(|event| event.id.0).collect();
         assert_eq!(causes, [1, 0]);

@@ -27,7 +27,7 @@ pub struct Setup {
     /// The producers that are real programs.
     pub programs: Vec<Arc<str>>,
     /// The names of the historical bugs that are enabled.
-    pub behaviours: Vec<Arc<str>>,
+    pub historical_bugs: Vec<Arc<str>>,
     /// Machines that vote in the metadata quorum.
     pub voters: Vec<Arc<str>>,
     /// `min.insync.replicas` of topics that the plan does not name.
@@ -45,7 +45,7 @@ pub struct TopicSetup {
     /// True if `flush.messages` is 1 throughout the trial.
     pub syncs_each_append: bool,
     /// How long compaction keeps a tombstone; `None` if a step may change that.
-    pub tombstones_stay: Option<Duration>,
+    pub tombstone_retention: Option<Duration>,
     /// How long a record must be retained; `None` if it may be deleted earlier or is never deleted.
     pub retention: Option<Duration>,
     /// The highest offset up to which an operator deletes records; `None` if records may also be deleted in other ways.

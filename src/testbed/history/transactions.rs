@@ -8,7 +8,7 @@ use super::{FinalEvent, History, TransactionResult, TransactionalBatch};
 /// The final outcome of a transaction in one partition.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[allow(missing_docs)]
-pub enum Fate {
+pub enum TransactionOutcome {
     Committed,
     Aborted,
     /// No marker has ended it.
@@ -17,35 +17,41 @@ pub enum Fate {
 
 /// The outcomes of all transactional records, by partition.
 #[derive(Clone, Debug, Default)]
-pub struct Fates<'a>(HashMap<&'a TopicPartition, Vec<(TransactionalBatch, Fate)>>);
+pub struct TransactionOutcomes<'a>(
+    HashMap<&'a TopicPartition, Vec<(TransactionalBatch, TransactionOutcome)>>,
+);
 
-impl<'a> Fates<'a> {
+impl<'a> TransactionOutcomes<'a> {
     /// Derives the outcomes from the logs that were read back at the end of the trial.
     pub fn of(history: &'a History) -> Self {
         let last = history.events.iter().filter_map(|event| match event.kind.final_event() {
             Some(FinalEvent::Transactions { partition, batches, .. }) => {
-                Some((partition, decided(batches)))
+                Some((partition, with_outcomes(batches)))
             }
             _ => None,
         });
-        Fates(last.collect())
+        TransactionOutcomes(last.collect())
     }
 
     /// Returns the outcome of a record's transaction; `None` if the record is not transactional.
-    pub fn of_record(&self, partition: &TopicPartition, offset: Offset) -> Option<Fate> {
+    pub fn of_record(
+        &self,
+        partition: &TopicPartition,
+        offset: Offset,
+    ) -> Option<TransactionOutcome> {
         // Most trials have no transactions.
         if self.0.is_empty() {
             return None;
         }
         let batches = self.0.get(partition)?;
         let after = batches.partition_point(|(batch, _)| batch.base <= offset);
-        let (batch, fate) = batches.get(after.checked_sub(1)?)?;
-        (offset <= batch.last && batch.marker.is_none()).then_some(*fate)
+        let (batch, outcome) = batches.get(after.checked_sub(1)?)?;
+        (offset <= batch.last && batch.marker.is_none()).then_some(*outcome)
     }
 
     /// True if the record is visible to consumers with `read_committed`.
-    pub fn counts(&self, partition: &TopicPartition, offset: Offset) -> bool {
-        matches!(self.of_record(partition, offset), None | Some(Fate::Committed))
+    pub fn is_visible(&self, partition: &TopicPartition, offset: Offset) -> bool {
+        matches!(self.of_record(partition, offset), None | Some(TransactionOutcome::Committed))
     }
 
     /// Returns the number of transaction markers in the log. Consumers never receive them.
@@ -62,25 +68,30 @@ impl<'a> Fates<'a> {
     }
 
     /// Returns the partition's transactional batches, each with its outcome. A marker has the outcome that it records.
-    pub fn batches(&self, partition: &TopicPartition) -> &[(TransactionalBatch, Fate)] {
+    pub fn batches(
+        &self,
+        partition: &TopicPartition,
+    ) -> &[(TransactionalBatch, TransactionOutcome)] {
         self.0.get(partition).map_or(&[], |batches| batches)
     }
 }
 
 /// Returns each batch with the result of its producer's next marker.
-pub fn decided(batches: &[TransactionalBatch]) -> Vec<(TransactionalBatch, Fate)> {
-    let mut next: HashMap<i64, Fate> = HashMap::default();
+pub fn with_outcomes(
+    batches: &[TransactionalBatch],
+) -> Vec<(TransactionalBatch, TransactionOutcome)> {
+    let mut next: HashMap<i64, TransactionOutcome> = HashMap::default();
     let mut decided = Vec::with_capacity(batches.len());
     for batch in batches.iter().rev() {
-        let fate = match batch.marker {
-            Some(TransactionResult::Commit) => Fate::Committed,
-            Some(TransactionResult::Abort) => Fate::Aborted,
-            None => next.get(&batch.producer_id).copied().unwrap_or(Fate::Open),
+        let outcome = match batch.marker {
+            Some(TransactionResult::Commit) => TransactionOutcome::Committed,
+            Some(TransactionResult::Abort) => TransactionOutcome::Aborted,
+            None => next.get(&batch.producer_id).copied().unwrap_or(TransactionOutcome::Open),
         };
         if batch.marker.is_some() {
-            next.insert(batch.producer_id, fate);
+            next.insert(batch.producer_id, outcome);
         }
-        decided.push((*batch, fate));
+        decided.push((*batch, outcome));
     }
     decided.reverse();
     decided
@@ -118,12 +129,20 @@ mod tests {
         let kind = FinalEvent::Transactions { partition: partition.clone(), batches, last_stable };
         recorder.record(0, &"trial".into(), None, kind);
         let history = recorder.finish();
-        let fates = Fates::of(&history);
-        let fate = |offset| fates.of_record(&partition, Offset(offset));
-        assert_eq!((fate(0), fate(1)), (Some(Fate::Aborted), Some(Fate::Aborted)));
-        assert_eq!((fate(2), fate(5)), (Some(Fate::Committed), Some(Fate::Committed)));
-        assert_eq!((fate(7), fate(3)), (Some(Fate::Open), None));
-        assert_eq!((fate(4), fates.markers(&partition)), (None, 3));
-        assert!(fates.counts(&partition, Offset(3)) && !fates.counts(&partition, Offset(7)));
+        let fates = TransactionOutcomes::of(&history);
+        let outcome = |offset| fates.of_record(&partition, Offset(offset));
+        assert_eq!(
+            (outcome(0), outcome(1)),
+            (Some(TransactionOutcome::Aborted), Some(TransactionOutcome::Aborted))
+        );
+        assert_eq!(
+            (outcome(2), outcome(5)),
+            (Some(TransactionOutcome::Committed), Some(TransactionOutcome::Committed))
+        );
+        assert_eq!((outcome(7), outcome(3)), (Some(TransactionOutcome::Open), None));
+        assert_eq!((outcome(4), fates.markers(&partition)), (None, 3));
+        assert!(
+            fates.is_visible(&partition, Offset(3)) && !fates.is_visible(&partition, Offset(7))
+        );
     }
 }

@@ -26,7 +26,7 @@ pub enum TrialEvent {
     /// A step of the plan fired; `step` is its index there.
     Step { step: usize, say: Option<Arc<str>> },
     /// The trial stalled with `what` pending, and then proceeded to its remaining phases.
-    StoodStill { what: Arc<str> },
+    Stalled { what: Arc<str> },
     /// The trial was cut off: it reached the plan's limit, or its logs could not be read back.
     NoProgress { what: Arc<str> },
     /// The trial stopped waiting for a client that could still have acted. `what` says what was pending, and `key`

@@ -2,9 +2,9 @@
 
 use std::{fmt, time::Duration};
 
-use retrial_checker::{Evidence, Trial, TrialEnd, Verdict, survey};
+use retrial_checker::{Evidence, Trial, TrialEnd, Verdict, check_all_guarantees};
 use retrial_plan::{Cause, Expectation, Guarantee};
-use retrial_report::{Look, Signs, as_expected, difference, expectations};
+use retrial_report::{Charset, Layout, as_expected, difference, expectations};
 use serde::{Deserialize, Serialize};
 
 /// One in this many seeds runs twice, to check determinism.
@@ -61,7 +61,7 @@ pub struct Find {
     /// A sentence: `shop#11 was acked at orders-0@11 and is not in the log`.
     pub what: String,
     /// The evidence as a timeline, one event per line.
-    pub story: Vec<String>,
+    pub timeline: Vec<String>,
     /// The virtual time of the last event in the evidence, or else of the end of the trial.
     pub at: Duration,
 }
@@ -72,12 +72,12 @@ impl Find {
             anomaly,
             of: String::new(),
             what: what.to_owned(),
-            story: Vec::new(),
+            timeline: Vec::new(),
             at: trial.virtual_time,
         };
         for link in why {
             find.at = Duration::from_nanos(trial.history.event(link.event).at);
-            find.story.push(format!("{:8.3}s  {}", find.at.as_secs_f64(), link.says));
+            find.timeline.push(format!("{:8.3}s  {}", find.at.as_secs_f64(), link.says));
         }
         find
     }
@@ -87,10 +87,10 @@ impl Find {
         if as_expected(trial) {
             return None;
         }
-        let text = expectations(trial, &Look::new(Look::DEFAULT_WIDTH, Signs::Unicode));
+        let text = expectations(trial, &Layout::new(Layout::DEFAULT_WIDTH, Charset::Unicode));
         let text = anstream::adapter::strip_str(&text).to_string();
         let find = Find::new(trial, Anomaly::Unmet, "the file expects something else", &[]);
-        Some(Find { story: text.lines().map(str::to_owned).collect(), ..find })
+        Some(Find { timeline: text.lines().map(str::to_owned).collect(), ..find })
     }
 
     /// Runs one seed in `TWICE_EVERY` a second time, with `again`. Returns a find if the two runs differ.
@@ -106,7 +106,7 @@ impl Find {
 impl fmt::Display for Find {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}: {}", self.anomaly, self.what)?;
-        self.story.iter().try_for_each(|line| write!(f, "\n{line}"))
+        self.timeline.iter().try_for_each(|line| write!(f, "\n{line}"))
     }
 }
 
@@ -121,17 +121,17 @@ pub fn unexpected(trial: &Trial) -> Vec<Find> {
         return finds;
     }
     if trial.plan.expectations.is_empty() {
-        for finding in survey(&trial.plan, &trial.history) {
+        for finding in check_all_guarantees(&trial.plan, &trial.history) {
             add_violations(trial, finding.guarantee, &finding.of, &finding.verdict, &mut finds);
         }
     }
     add_judged(trial, false, &mut finds);
     // The same holds for violations and stalls after a protocol violation by a broker or a client.
-    let mistake = finds
+    let violation = finds
         .iter()
         .find(|it| matches!(it.anomaly, Anomaly::Violated(Guarantee::ProtocolConformance, _)));
-    if let Some(mistake) = mistake {
-        return vec![mistake.clone()];
+    if let Some(violation) = violation {
+        return vec![violation.clone()];
     }
     finds
 }
@@ -151,7 +151,7 @@ fn of_end(trial: &Trial) -> Option<Find> {
         }
         TrialEnd::SetupFailed { client, what, output } => {
             let find = Find::new(trial, Anomaly::SetupFailed, &format!("{client}: {what}"), &[]);
-            Find { story: output.clone(), ..find }
+            Find { timeline: output.clone(), ..find }
         }
         TrialEnd::Crashed { message, .. } => {
             Find::new(trial, Anomaly::Crash(without_numbers(message)), message, &[])
@@ -164,12 +164,12 @@ fn of_end(trial: &Trial) -> Option<Find> {
 }
 
 pub(crate) fn without_numbers(text: &str) -> String {
-    text.replace(|sign: char| sign.is_ascii_digit(), "")
+    text.replace(|character: char| character.is_ascii_digit(), "")
 }
 
 /// Adds the violations of the expectations that were met, or of those that were not.
 fn add_judged(trial: &Trial, met: bool, finds: &mut Vec<Find>) {
-    for judgement in trial.judgements.iter().filter(|judgement| judgement.met == met) {
+    for judgement in trial.expectation_results.iter().filter(|judgement| judgement.met == met) {
         let expectation = &trial.plan.expectations[judgement.expectation];
         if let Expectation::Guarantee { guarantee, of, .. } = expectation
             && let Some(verdict) = &judgement.verdict

@@ -6,29 +6,29 @@
 //! | module | contents |
 //! |---|---|
 //! | `anomaly` | extracts the anomalies from a trial |
-//! | `ground` | the search space: the plans of a campaign or of a scenario file |
+//! | `search_space` | the search space: the plans of a campaign or of a scenario file |
 //! | `search` | runs seeds on several threads, guided by coverage |
 //! | `onto_events` | varies a plan by moving a fault onto an event of its first run |
 //! | `rare` | selects the plans with rare coverage, which are varied further |
 //! | `summary` | the results, in a form that can be resumed and merged |
-//! | `shrink`, `smaller` | try smaller plans, and keep those with the same anomaly |
-//! | `futures` | finds the time after which the anomaly is almost inevitable |
+//! | `shrink`, `reductions` | try smaller plans, and keep those with the same anomaly |
+//! | `forks` | finds the time after which the anomaly is almost inevitable |
 
 mod anomaly;
-mod futures;
-mod ground;
+mod forks;
 mod onto_events;
 mod rare;
+mod reductions;
 mod search;
+mod search_space;
 mod shrink;
-mod smaller;
 mod summary;
 #[cfg(test)]
 mod tests;
 
 pub use anomaly::{Anomaly, Find, finds};
-pub use futures::{Curve, futures};
-pub use ground::Ground;
+pub use forks::{Curve, bisect_forks};
 pub use search::{Hunt, Shard};
+pub use search_space::SearchSpace;
 pub use shrink::{Shrunk, shrink};
 pub use summary::{FoundAnomaly, Summary};

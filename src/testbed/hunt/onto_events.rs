@@ -10,7 +10,7 @@ use retrial_plan::{Action, NodeRef, Plan, Step, Target, Trigger};
 use retrial_trial::{Occurrence, occurrences};
 use retrial_types::{SortedMap, node_id};
 
-use crate::ground::is_valid;
+use crate::search_space::is_valid;
 
 /// How many events are tried until the resulting plan is valid.
 const ATTEMPTS: usize = 5;

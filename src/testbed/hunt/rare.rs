@@ -14,23 +14,23 @@ pub(crate) const WINDOW: u64 = 64;
 /// A state is rare if at most this many plans of a window reached it.
 const RARE: usize = 2;
 /// The most plans of a window that are kept.
-const MOST_KEPT: usize = 3;
+const MAX_KEPT: usize = 3;
 
 /// The states and coverage points that a trial reached.
 pub(crate) type States = SortedSet<String>;
 
 /// The coverage of recent plans, by search space and position in the window.
 #[derive(Default)]
-pub(crate) struct Memory(Lock<BTreeMap<(String, u64), (u64, States)>>);
+pub(crate) struct CoverageCache(Lock<BTreeMap<(String, u64), (u64, States)>>);
 
-impl Memory {
-    pub(crate) fn note(&self, ground: &str, seed: u64, states: States) {
-        self.0.lock().insert((ground.to_owned(), seed % WINDOW), (seed, states));
+impl CoverageCache {
+    pub(crate) fn insert(&self, space: &str, seed: u64, states: States) {
+        self.0.lock().insert((space.to_owned(), seed % WINDOW), (seed, states));
     }
 
-    pub(crate) fn recall(&self, ground: &str, seed: u64) -> Option<States> {
+    pub(crate) fn get(&self, space: &str, seed: u64) -> Option<States> {
         let known = self.0.lock();
-        let (of, states) = known.get(&(ground.to_owned(), seed % WINDOW))?;
+        let (of, states) = known.get(&(space.to_owned(), seed % WINDOW))?;
         (*of == seed).then(|| states.clone())
     }
 }
@@ -49,7 +49,7 @@ pub(crate) fn rarest(window: &[(u64, States)]) -> Vec<(u64, States)> {
     }
     counts.retain(|_, count| *count <= RARE);
     let mut kept = Vec::new();
-    while kept.len() < MOST_KEPT && !counts.is_empty() {
+    while kept.len() < MAX_KEPT && !counts.is_empty() {
         let of_seeds = window.iter().map(|(seed, states)| {
             let rare: States =
                 states.iter().filter(|it| counts.contains_key(it)).cloned().collect();
@@ -80,12 +80,12 @@ mod tests {
     }
 
     #[test]
-    fn the_memory_has_one_window() {
-        let memory = Memory::default();
-        memory.note("groups", 3, states("a"));
-        memory.note("groups", 3 + WINDOW, states("b"));
-        assert_eq!(memory.recall("groups", 3), None);
-        assert_eq!(memory.recall("groups", 3 + WINDOW), Some(states("b")));
-        assert_eq!(memory.recall("queues", 3 + WINDOW), None);
+    fn the_cache_holds_one_window() {
+        let cache = CoverageCache::default();
+        cache.insert("groups", 3, states("a"));
+        cache.insert("groups", 3 + WINDOW, states("b"));
+        assert_eq!(cache.get("groups", 3), None);
+        assert_eq!(cache.get("groups", 3 + WINDOW), Some(states("b")));
+        assert_eq!(cache.get("queues", 3 + WINDOW), None);
     }
 }

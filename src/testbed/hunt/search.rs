@@ -19,13 +19,13 @@ use retrial_plan::{Expectation, Plan};
 use retrial_trial::run_trial;
 
 use crate::anomaly::{unexpected, without_numbers};
-use crate::rare::{Memory, States, rarest, window_before};
-use crate::{Find, FoundAnomaly, Ground, Summary, onto_events::onto_event};
+use crate::rare::{CoverageCache, States, rarest, window_before};
+use crate::{Find, FoundAnomaly, SearchSpace, Summary, onto_events::onto_event};
 
 /// A variation with new coverage earns another one, up to this multiple of the requested number.
-const MOST_EARNED: u32 = 3;
+const MAX_VARIATION_FACTOR: u32 = 3;
 /// A plan with rare coverage gets this multiple of the requested number as extra variations.
-const OF_A_RARE_PLAN: u32 = 8;
+const RARE_PLAN_FACTOR: u32 = 8;
 
 /// One machine's share of the seeds: those that equal `index` modulo `count`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -56,7 +56,7 @@ impl fmt::Display for Shard {
 /// The seeds and plans to search.
 pub struct Hunt {
     /// The search spaces, of which there is at least one. Each seed runs on each of them.
-    pub grounds: Vec<Ground>,
+    pub spaces: Vec<SearchSpace>,
     /// The seeds of all shards together.
     pub seeds: RangeInclusive<u64>,
     /// The shard that runs here.
@@ -76,8 +76,12 @@ impl Examined {
     fn run(plan: &Arc<Plan>, seed: u64) -> Examined {
         let trial = run_trial(plan, None, seed);
         let states = trial.reached.iter().map(|state| state.to_string());
-        let decisions = trial.decisions.0.iter().map(|name| (*name).to_owned());
-        Examined { states: states.chain(decisions).collect(), finds: unexpected(&trial), trial }
+        let coverage_points = trial.coverage_points.0.iter().map(|name| (*name).to_owned());
+        Examined {
+            states: states.chain(coverage_points).collect(),
+            finds: unexpected(&trial),
+            trial,
+        }
     }
 
     /// Returns the coverage for which the plan may be selected. None if it has a find, which its own seed reports.
@@ -131,29 +135,33 @@ impl Hunt {
     ) -> Result<(), String> {
         let waiting = BTreeMap::new();
         let queue = Lock::new(Queue { begun: done, done, waiting, ending: None, report });
-        let memory = Memory::default();
+        let cache = CoverageCache::default();
         thread::scope(|scope| {
             for _ in 0..threads {
-                scope.spawn(|| self.work(&queue, &memory));
+                scope.spawn(|| self.work(&queue, &cache));
             }
         });
         queue.into_inner().ending.unwrap_or(Ok(()))
     }
 
-    fn work(&self, queue: &Lock<Queue<impl FnMut(Summary) -> ControlFlow<()>>>, memory: &Memory) {
+    fn work(
+        &self,
+        queue: &Lock<Queue<impl FnMut(Summary) -> ControlFlow<()>>>,
+        cache: &CoverageCache,
+    ) {
         loop {
             let Some(number) = queue.lock().take() else { return };
-            let Some((ground, seed)) = self.seed(number) else { return };
+            let Some((space, seed)) = self.seed(number) else { return };
             let run = AssertUnwindSafe(|| {
-                if let Some(obstacle) = ground.obstacle(seed) {
+                if let Some(obstacle) = space.obstacle(seed) {
                     let left_out = [(obstacle.why, 1)].into();
                     return Ok(Summary { seeds: 1, left_out, ..Summary::default() });
                 }
-                self.trials(ground, seed, memory).map(|trials| sum(ground, seed, &trials))
+                self.trials(space, seed, cache).map(|trials| sum(space, seed, &trials))
             });
             // Without a result for this seed, later seeds would wait forever.
             let result = catch_unwind(run).unwrap_or_else(|_| {
-                Err(format!("Retrial itself panicked in seed {seed} of {}", ground.name))
+                Err(format!("Retrial itself panicked in seed {seed} of {}", space.name))
             });
             queue.lock().add(number, result);
         }
@@ -165,25 +173,30 @@ impl Hunt {
     }
 
     /// Returns the seed with this index, counted from 0 across all search spaces; `None` past the end.
-    fn seed(&self, number: u64) -> Option<(&Ground, u64)> {
+    fn seed(&self, number: u64) -> Option<(&SearchSpace, u64)> {
         let Shard { index, count } = self.shard;
-        let grounds = self.grounds.len() as u64;
+        let spaces = self.spaces.len() as u64;
         let start = *self.seeds.start();
         let rest = start % count;
         let first =
             start.checked_add(if index < rest { count - rest + index } else { index - rest })?;
-        let seed = first.checked_add((number / grounds).checked_mul(count)?)?;
-        self.seeds.contains(&seed).then(|| (&self.grounds[(number % grounds) as usize], seed))
+        let seed = first.checked_add((number / spaces).checked_mul(count)?)?;
+        self.seeds.contains(&seed).then(|| (&self.spaces[(number % spaces) as usize], seed))
     }
 
     /// Runs a seed's plan and its variations until one finds an anomaly. A variation with new coverage becomes the base
     /// of further variations, and earns an extra one.
-    fn trials(&self, ground: &Ground, seed: u64, memory: &Memory) -> Result<Vec<Examined>, String> {
-        let mut trials = vec![Examined::run(&ground.plan(seed)?, seed)];
-        if !ground.is_drawn() || self.variations == 0 {
+    fn trials(
+        &self,
+        space: &SearchSpace,
+        seed: u64,
+        cache: &CoverageCache,
+    ) -> Result<Vec<Examined>, String> {
+        let mut trials = vec![Examined::run(&space.plan(seed)?, seed)];
+        if !space.is_generated() || self.variations == 0 {
             return Ok(trials);
         }
-        memory.note(&ground.name, seed, trials[0].worth_keeping());
+        cache.insert(&space.name, seed, trials[0].worth_keeping());
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let mut base = 0;
         let mut states = trials[0].states.clone();
@@ -197,12 +210,12 @@ impl Hunt {
             states.extend(varied.states.iter().cloned());
             if states.len() > known {
                 base = trials.len();
-                variations = (variations + 1).min(MOST_EARNED * self.variations);
+                variations = (variations + 1).min(MAX_VARIATION_FACTOR * self.variations);
             }
             trials.push(varied);
         }
         if let Some(window) = window_before(seed) {
-            self.vary_the_rarest(ground, window, memory, &mut trials)?;
+            self.vary_the_rarest(space, window, cache, &mut trials)?;
         }
         Ok(trials)
     }
@@ -211,9 +224,9 @@ impl Hunt {
     /// coverage is varied further.
     fn vary_the_rarest(
         &self,
-        ground: &Ground,
+        space: &SearchSpace,
         window: RangeInclusive<u64>,
-        memory: &Memory,
+        cache: &CoverageCache,
         trials: &mut Vec<Examined>,
     ) -> Result<(), String> {
         if trials.last().is_some_and(|last| !last.finds.is_empty()) {
@@ -224,16 +237,16 @@ impl Hunt {
         rng.set_stream(1);
         let mut reached = Vec::new();
         for seed in window {
-            let states = match memory.recall(&ground.name, seed) {
+            let states = match cache.get(&space.name, seed) {
                 Some(states) => states,
-                None => Examined::run(&ground.plan(seed)?, seed).worth_keeping(),
+                None => Examined::run(&space.plan(seed)?, seed).worth_keeping(),
             };
             reached.push((seed, states));
         }
         for (seed, rare) in rarest(&reached) {
-            let first = run_trial(&ground.plan(seed)?, None, seed);
+            let first = run_trial(&space.plan(seed)?, None, seed);
             let mut base = first.clone();
-            for _ in 0..OF_A_RARE_PLAN * self.variations {
+            for _ in 0..RARE_PLAN_FACTOR * self.variations {
                 // Eventually a plan has no movable fault left.
                 let plan = onto_event(&base, &mut rng).or_else(|| onto_event(&first, &mut rng));
                 let Some(plan) = plan else { break };
@@ -253,40 +266,40 @@ impl Hunt {
 
     /// Reruns the trial that produced this find; `None` if none of the seed's trials reproduces it.
     pub fn repeat(&self, found: &FoundAnomaly) -> Option<Trial> {
-        let ground = self.grounds.iter().find(|ground| ground.name == found.ground)?;
+        let space = self.spaces.iter().find(|space| space.name == found.space)?;
         let Examined { trial, finds, .. } =
-            self.trials(ground, *found.seeds.first()?, &Memory::default()).ok()?.pop()?;
+            self.trials(space, *found.seeds.first()?, &CoverageCache::default()).ok()?.pop()?;
         finds.iter().any(|find| find.anomaly == found.find.anomaly).then_some(trial)
     }
 }
 
 /// Summarises the trials of one seed, of which only the last can have a find.
-fn sum(ground: &Ground, seed: u64, trials: &[Examined]) -> Summary {
+fn sum(space: &SearchSpace, seed: u64, trials: &[Examined]) -> Summary {
     let mut summary = Summary { seeds: 1, trials: trials.len() as u64, ..Summary::default() };
     for Examined { trial, states, .. } in trials {
         summary.simulated += trial.virtual_time;
         for state in states {
-            let by_ground = summary.reached.entry(state.clone()).or_default();
-            *by_ground.entry(ground.name.clone()).or_default() += 1;
+            let by_space = summary.reached.entry(state.clone()).or_default();
+            *by_space.entry(space.name.clone()).or_default() += 1;
         }
     }
     // Only the original plan counts: a moved fault may leave an expectation with nothing to check.
     count_verdicts(&trials[0].trial, &mut summary);
     let Examined { trial: last, finds, .. } = trials.last().expect("a seed has a trial");
     let mut finds = finds.clone();
-    if finds.is_empty() && !ground.is_drawn() {
+    if finds.is_empty() && !space.is_generated() {
         finds.extend(Find::of_unmet(last));
     }
     finds.extend(Find::of_repetition(last, || run_trial(&last.plan, None, last.seed)));
     for find in finds {
-        let found = FoundAnomaly { ground: ground.name.clone(), count: 1, seeds: vec![seed], find };
+        let found = FoundAnomaly { space: space.name.clone(), count: 1, seeds: vec![seed], find };
         summary.merge(Summary { found: vec![found], ..Summary::default() });
     }
     summary
 }
 
 fn count_verdicts(trial: &Trial, summary: &mut Summary) {
-    for judgement in &trial.judgements {
+    for judgement in &trial.expectation_results {
         let expectation = &trial.plan.expectations[judgement.expectation];
         let Expectation::Guarantee { guarantee, .. } = expectation else { continue };
         match &judgement.verdict {

@@ -10,12 +10,12 @@ use retrial_trial::{Job, sweep};
 
 use crate::{
     Anomaly, Find, finds,
-    ground::is_valid,
-    smaller::{WAYS, Way, onto_events},
+    reductions::{REDUCTIONS, Reduction, onto_events},
+    search_space::is_valid,
 };
 
 /// The budget of trials for one find.
-const MOST_TRIALS: usize = 500;
+const MAX_TRIALS: usize = 500;
 
 /// The number of seeds tried per plan in the last round. A smaller plan has different timing, so it may need another
 /// seed to show the anomaly.
@@ -39,9 +39,9 @@ pub fn shrink(trial: Trial, find: Find, threads: usize, progress: impl FnMut(&Sh
     let mut search = Search { best: Shrunk { trial, find, trials: 0 }, threads, progress };
     let focused = focused(&search.best);
     search.keep_first(vec![focused], 1);
-    while search.round(&WAYS, 1) {}
+    while search.round(&REDUCTIONS, 1) {}
     search.round(&[onto_events], 1);
-    while search.round(&WAYS, SEEDS) {}
+    while search.round(&REDUCTIONS, SEEDS) {}
     search.best
 }
 
@@ -83,13 +83,13 @@ struct Search<F> {
 
 impl<F: FnMut(&Shrunk)> Search<F> {
     /// Applies each reduction until it stops succeeding, trying `seeds` seeds per plan. True if the plan changed.
-    fn round(&mut self, ways: &[Way], seeds: u64) -> bool {
+    fn round(&mut self, reductions: &[Reduction], seeds: u64) -> bool {
         let mut has_changed = false;
-        for way in ways {
+        for reduction in reductions {
             // Candidates before the last success have already failed, so they are skipped until the next round.
             let mut failed = 0;
             loop {
-                let plans = way(&self.best.trial).into_iter().skip(failed).collect();
+                let plans = reduction(&self.best.trial).into_iter().skip(failed).collect();
                 let Some(kept) = self.keep_first(plans, seeds) else { break };
                 failed += kept;
                 has_changed = true;
@@ -112,7 +112,7 @@ impl<F: FnMut(&Shrunk)> Search<F> {
                 }
             }
         }
-        jobs.truncate(MOST_TRIALS - self.best.trials);
+        jobs.truncate(MAX_TRIALS - self.best.trials);
         let Some((at, trial, find)) = self.first_showing(&jobs) else {
             self.best.trials += jobs.len();
             return None;

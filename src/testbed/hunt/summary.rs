@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::{Anomaly, Find};
 
 /// The most seeds that are listed for one anomaly.
-const MOST_SEEDS: usize = 20;
+const MAX_SEEDS: usize = 20;
 
 /// The aggregated results of a set of seeds.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
@@ -36,7 +36,7 @@ pub struct Summary {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct FoundAnomaly {
     /// The name of the search space.
-    pub ground: String,
+    pub space: String,
     /// How many seeds show it.
     pub count: u64,
     /// The smallest of them.
@@ -81,7 +81,7 @@ fn add<K: Ord>(counts: &mut BTreeMap<K, u64>, more: BTreeMap<K, u64>) {
 
 impl FoundAnomaly {
     fn key(&self) -> (&Anomaly, &str) {
-        (&self.find.anomaly, &self.ground)
+        (&self.find.anomaly, &self.space)
     }
 
     fn merge(&mut self, other: FoundAnomaly) {
@@ -91,6 +91,6 @@ impl FoundAnomaly {
         self.count += other.count;
         self.seeds.extend(other.seeds);
         self.seeds.sort_unstable();
-        self.seeds.truncate(MOST_SEEDS);
+        self.seeds.truncate(MAX_SEEDS);
     }
 }

@@ -8,7 +8,7 @@ use retrial_checker::{Trial, TrialEnd};
 use retrial_history::TrialEvent;
 use retrial_plan::{Cause, Guarantee, Part, Plan, Trigger};
 use retrial_scenario::Scenario;
-use retrial_trial::{Fork, Job, occurrences, run_future, run_trial};
+use retrial_trial::{Fork, Job, occurrences, run_fork, run_trial};
 
 use crate::anomaly::{TWICE_EVERY, unexpected};
 use crate::{onto_events::onto_event, *};
@@ -82,8 +82,8 @@ fn sum_of(hunt: &Hunt, done: u64, threads: usize) -> Summary {
 }
 
 fn hunt_of(shard: &str) -> Hunt {
-    let grounds = ["acks1-failover", "24"].map(|name| Ground::named(name, &[]).unwrap());
-    Hunt { grounds: grounds.into(), seeds: 4..=14, shard: shard.parse().unwrap(), variations: 1 }
+    let spaces = ["acks1-failover", "24"].map(|name| SearchSpace::named(name, &[]).unwrap());
+    Hunt { spaces: spaces.into(), seeds: 4..=14, shard: shard.parse().unwrap(), variations: 1 }
 }
 
 #[test]
@@ -99,7 +99,7 @@ fn a_hunt_has_the_same_finds_in_any_split() {
 }
 
 #[test]
-fn a_stopped_hunt_goes_on_behind_its_last_seed() {
+fn a_stopped_hunt_resumes_after_its_last_seed() {
     let hunt = hunt_of("1/2");
     let mut sum = Summary::default();
     let stop_at_three = |of_seed| {
@@ -125,7 +125,7 @@ fn some_seeds_run_twice_and_a_second_run_that_differs_is_a_find() {
 }
 
 #[test]
-fn a_standstill_is_a_find_and_a_crash_hides_the_violations_after_it() {
+fn a_stall_is_a_find_and_a_crash_hides_the_violations_after_it() {
     let trial = failing().0.run();
     let anomalies = |end| {
         let finds = unexpected(&Trial { end, ..trial.clone() });
@@ -139,8 +139,8 @@ fn a_standstill_is_a_find_and_a_crash_hides_the_violations_after_it() {
 
 #[test]
 fn a_variation_that_reaches_something_new_earns_another() {
-    let grounds = vec![Ground::named("replication-small", &[]).unwrap()];
-    let hunt = Hunt { grounds, seeds: 0..=9, shard: "0/1".parse().unwrap(), variations: 1 };
+    let spaces = vec![SearchSpace::named("replication-small", &[]).unwrap()];
+    let hunt = Hunt { spaces, seeds: 0..=9, shard: "0/1".parse().unwrap(), variations: 1 };
     let sum = sum_of(&hunt, 0, 2);
     assert!((21..=40).contains(&sum.trials), "{}", sum.trials);
     assert!(sum.reached.keys().any(|name| name.starts_with("leader: ")), "{:?}", sum.reached);
@@ -150,8 +150,8 @@ fn a_variation_that_reaches_something_new_earns_another() {
 #[ignore = "long campaign"]
 fn the_last_seed_of_a_window_varies_its_rarest_plans_in_any_split() {
     let hunt = |seeds, shard: &str| {
-        let grounds = vec![Ground::named("producers", &[]).unwrap()];
-        Hunt { grounds, seeds, shard: shard.parse().unwrap(), variations: 1 }
+        let spaces = vec![SearchSpace::named("producers", &[]).unwrap()];
+        Hunt { spaces, seeds, shard: shard.parse().unwrap(), variations: 1 }
     };
     let last = sum_of(&hunt(63..=63, "0/1"), 0, 1);
     assert!(last.trials > 8, "{}", last.trials);
@@ -188,7 +188,7 @@ fn a_find_keeps_its_cause_and_loses_the_rest() {
 }
 
 #[test]
-fn a_moved_fault_strikes_at_its_event() {
+fn a_moved_fault_is_injected_at_its_event() {
     let first = run_trial(&plan_of(NOISY), None, 1);
     let mut fired = 0;
     for seed in 0..8 {
@@ -208,21 +208,21 @@ fn a_moved_fault_strikes_at_its_event() {
 }
 
 #[test]
-fn a_future_has_the_same_past() {
+fn a_fork_has_the_same_past() {
     let plan = plan_of(NOISY);
     let at = Duration::from_secs(5);
     let trial = run_trial(&plan, None, 1).history.events;
-    let future = run_future(&plan, 1, Fork { at, number: 1 }).history.events;
+    let future = run_fork(&plan, 1, Fork { at, number: 1 }).history.events;
     let parts = trial.iter().zip(&future).find(|(one, other)| one != other).unwrap();
     let parts = Duration::from_nanos(parts.0.at.min(parts.1.at));
     assert!((at..at + Duration::from_millis(500)).contains(&parts), "{parts:?}");
 }
 
 #[test]
-fn the_point_of_no_return_is_behind_the_last_moment_with_hope() {
+fn the_point_of_no_return_follows_the_last_avoidable_point() {
     let curve = |failed: &[u64]| {
         let points = failed.iter().zip(0..).map(|(failed, at)| (Duration::from_secs(at), *failed));
-        Curve { futures: 10, points: points.collect() }
+        Curve { forks: 10, points: points.collect() }
     };
     assert_eq!(curve(&[1, 6, 2, 5, 10]).no_return(), 3);
     assert_eq!(curve(&[9, 10]).no_return(), 0);
@@ -230,27 +230,27 @@ fn the_point_of_no_return_is_behind_the_last_moment_with_hope() {
 }
 
 #[test]
-fn all_futures_from_the_anomaly_on_have_it() {
+fn all_forks_after_the_anomaly_show_it() {
     let (job, find) = failing();
-    let curve = futures(&job, &find, 3, 2, |_, _| {});
+    let curve = bisect_forks(&job, &find, 3, 2, |_, _| {});
     assert_eq!(curve.points.last(), Some(&(find.at, 3)));
 }
 
 #[test]
-fn drawn_plans_are_fitted_to_apache_kafka_or_counted() {
+fn generated_plans_are_fitted_to_apache_kafka_or_counted() {
     let release = Some("4.4.0".to_owned());
-    let ground = Ground::named("stress-classic-groups", &[]).unwrap();
+    let space = SearchSpace::named("stress-classic-groups", &[]).unwrap();
     let seed = (0..20).find(|seed| {
-        let obstacles = ground.plan(*seed).unwrap().obstacles();
+        let obstacles = space.plan(*seed).unwrap().obstacles();
         !obstacles.is_empty() && obstacles.iter().all(|it| matches!(it.part, Part::Step(_)))
     });
-    let fitted = ground.on(release.clone()).plan(seed.unwrap()).unwrap();
+    let fitted = space.on(release.clone()).plan(seed.unwrap()).unwrap();
     assert_eq!(fitted.obstacles(), []);
-    assert!(!fitted.has_past_brokers() && crate::ground::is_valid(&fitted));
+    assert!(!fitted.has_broker_bugs() && crate::search_space::is_valid(&fitted));
 
     let small = ["cluster.config.offsets.topic.segment.bytes=4096".to_owned()];
-    let grounds = vec![Ground::named("producers", &small).unwrap().on(release)];
-    let hunt = Hunt { grounds, seeds: 0..=2, shard: Shard { index: 0, count: 1 }, variations: 1 };
+    let spaces = vec![SearchSpace::named("producers", &small).unwrap().on(release)];
+    let hunt = Hunt { spaces, seeds: 0..=2, shard: Shard { index: 0, count: 1 }, variations: 1 };
     let mut summary = Summary::default();
     let ran = hunt.run(0, 1, |of_seed| {
         summary.merge(of_seed);

@@ -23,7 +23,7 @@ pub struct Invariants<'a> {
 /// An invariant of the replicas that was violated without an exemption. This is a bug in the broker, or in the testbed.
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[allow(missing_docs)]
-pub struct Broken {
+pub struct BrokenInvariant {
     pub invariant: Invariant,
     pub what: Arc<str>,
     /// The chain of events that shows it, oldest first.
@@ -53,10 +53,10 @@ impl<'a> Invariants<'a> {
     }
 
     /// Returns the first violation among the replicas that has no exemption.
-    pub fn broken(&self) -> Option<Broken> {
+    pub fn first_broken(&self) -> Option<BrokenInvariant> {
         let mut all = self.replicas.violations().iter().filter(|it| it.exemption.is_none());
         let InvariantViolation { invariant, violation, .. } = all.next()?;
-        Some(Broken {
+        Some(BrokenInvariant {
             invariant: *invariant,
             what: Arc::clone(&violation.what),
             why: violation.why.clone(),
@@ -66,9 +66,7 @@ impl<'a> Invariants<'a> {
 
     /// Returns what the trial was waiting for when it stalled, if a simulated client had work left and no exemption.
     pub fn hangs(&self, model: &Model<'_>) -> Option<String> {
-        let TrialEvent::StoodStill { what } =
-            model.history.event(model.stood_still?).kind.trial()?
-        else {
+        let TrialEvent::Stalled { what } = model.history.event(model.stalled?).kind.trial()? else {
             return None;
         };
         self.checked(model).hangs.iter().any(|it| it.exemption.is_none()).then(|| what.to_string())
@@ -79,10 +77,10 @@ impl<'a> Invariants<'a> {
         let protocol = self.checked(model);
         // If the trial did not stall, its final state is left to the guarantees, and these violations serve only as
         // root causes.
-        let at_end = protocol.at_end.iter().filter(|_| model.stood_still.is_some());
-        let findings = protocol.in_events.iter().chain(at_end);
-        let first = findings.clone().filter(|it| it.exemption.is_none()).min_by_key(|it| it.at);
-        let used = findings.chain(&protocol.hangs).filter_map(|it| it.exemption);
+        let at_end = protocol.at_end.iter().filter(|_| model.stalled.is_some());
+        let violations = protocol.in_events.iter().chain(at_end);
+        let first = violations.clone().filter(|it| it.exemption.is_none()).min_by_key(|it| it.at);
+        let used = violations.chain(&protocol.hangs).filter_map(|it| it.exemption);
         let mut exempted = SortedMap::new();
         for exemption in used.chain(self.replicas.exempted()).chain(protocol.skipped.clone()) {
             *exempted.entry(exemption).or_default() += 1;
@@ -100,9 +98,9 @@ impl<'a> Invariants<'a> {
         violation: &Violation,
     ) -> Option<&Violation> {
         let protocol = self.checked(model);
-        let findings = protocol.in_events.iter().chain(&protocol.at_end);
-        let related = findings.filter(|finding| finding.explains(model, of, violation));
-        related.min_by_key(|finding| finding.at).map(|finding| &finding.violation)
+        let violations = protocol.in_events.iter().chain(&protocol.at_end);
+        let related = violations.filter(|found| found.explains(model, of, violation));
+        related.min_by_key(|found| found.at).map(|found| &found.violation)
     }
 
     /// True if the scope of the exemption includes this violation of a guarantee of `of`.

@@ -26,9 +26,9 @@ mod tests;
 mod violation;
 
 pub use exemptions::{may_forget_producer, stale_commit, unassigned};
-pub use invariants::{Broken, Invariants};
-pub use protocol::{above_high_watermark, deleted_too_early, refused_marker};
+pub use invariants::{BrokenInvariant, Invariants};
+pub use protocol::{above_high_watermark, deleted_too_early, rejected_marker};
 pub use replicas::{
     Invariant, InvariantViolation, LostByElection, METADATA, Replicas, lost_by_election,
 };
-pub use violation::{Breaches, Evidence, Reason, Violation, at, ranges};
+pub use violation::{Evidence, GroupedViolations, Reason, Violation, at, ranges};

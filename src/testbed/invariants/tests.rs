@@ -100,7 +100,8 @@ fn check(history: &str) -> (Option<String>, Vec<String>) {
     let model = Model::of(&history);
     let invariants = Invariants::of(&history);
     let report = invariants.protocol(&model);
-    let violation = invariants.broken().map(|it| it.what).or(report.violation.map(|it| it.what));
+    let violation =
+        invariants.first_broken().map(|it| it.what).or(report.violation.map(|it| it.what));
     let violation = violation.map(|what| what.to_string()).or_else(|| invariants.hangs(&model));
     (violation, report.exempted.keys().map(Exemption::to_string).collect())
 }

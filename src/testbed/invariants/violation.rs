@@ -93,13 +93,13 @@ pub fn at(partition: &TopicPartition, offset: Offset) -> RecordAt {
 }
 
 /// Violations grouped by a common key. The first of a group supplies the evidence; the others add their records.
-pub struct Breaches<K>(SortedMap<K, (Violation, u64)>);
+pub struct GroupedViolations<K>(SortedMap<K, (Violation, u64)>);
 
-impl<K: Ord> Breaches<K> {
+impl<K: Ord> GroupedViolations<K> {
     /// Returns an empty collection.
     #[expect(clippy::new_without_default)]
     pub fn new() -> Self {
-        Breaches(SortedMap::new())
+        GroupedViolations(SortedMap::new())
     }
 
     /// Adds a record to the violation of this key, which `make` returns if it is the first.

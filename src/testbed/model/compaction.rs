@@ -25,7 +25,7 @@ fn is_cleaned_abort(model: &Model<'_>, acked: &Acked<'_>) -> bool {
 pub fn tombstone_removal(model: &Model<'_>, acked: &Acked<'_>) -> Option<EventId> {
     let setup = &model.history.setup;
     let is_tombstone = setup.producers.get(&acked.record.producer)?.tombstones;
-    let stays = setup.topics.get(&acked.partition.topic.0)?.tombstones_stay?;
+    let stays = setup.topics.get(&acked.partition.topic.0)?.tombstone_retention?;
     if !is_tombstone {
         return None;
     }
@@ -49,7 +49,7 @@ pub fn has_old_value(model: &Model<'_>, group: &str, tombstone: &Acked<'_>) -> b
             && acked.offset < tombstone.offset
             && model.key_of(acked.record) == Some(key)
             && model
-                .ledgers
+                .consumption
                 .entry(group, acked.partition, acked.offset, Some(acked.record))
                 .is_some_and(|entry| !entry.processed.is_empty())
     })

@@ -1,9 +1,9 @@
 //! Fills the model's tables in one pass over a history.
 
 use retrial_history::{
-    ClientEvent, CommitKind, Delivery, Event, EventId, EventKind, Fates, FaultKind, FinalEvent,
-    GroupChange, History, LogChange, LoggedRecord, Loss, MachineEvent, OffsetReach, Outcome, Phase,
-    ProgramEvent, RecordId, TrialEvent,
+    ClientEvent, CommitKind, Delivery, Event, EventId, EventKind, FaultKind, FinalEvent,
+    GroupChange, History, LogChange, LoggedRecord, Loss, MachineEvent, Outcome, PartitionOffset,
+    Phase, ProgramEvent, RecordId, TransactionOutcomes, TrialEvent,
 };
 use retrial_plan::EffectKind;
 use retrial_types::{Offset, SortedMap, TopicPartition, node_id};
@@ -11,7 +11,7 @@ use rustc_hash::FxHashMap as HashMap;
 
 use crate::records::{Acked, FinalLog};
 use crate::timelines::{END, Timelines};
-use crate::{groups::Commit, ledger::Output, model::Model};
+use crate::{consumption::Output, groups::Commit, model::Model};
 use crate::{shares::ShareGroup, transactions::Transactions};
 
 impl<'a> Model<'a> {
@@ -52,14 +52,14 @@ impl<'a> Model<'a> {
             late: HashMap::default(),
             last_of_key: HashMap::default(),
             transactions: Transactions::of(history),
-            ledgers: Default::default(),
+            consumption: Default::default(),
             group_of: members.collect(),
             group_logs: SortedMap::new(),
             no_group: Default::default(),
-            tenures: Default::default(),
+            effective_ownerships: Default::default(),
             positions: SortedMap::new(),
             commits: SortedMap::new(),
-            doings: HashMap::default(),
+            activity: HashMap::default(),
             handed_off: HashMap::default(),
             failed: HashMap::default(),
             shares: shares.collect(),
@@ -72,14 +72,14 @@ impl<'a> Model<'a> {
             cleanings: Vec::new(),
             damages: Vec::new(),
             logs: SortedMap::new(),
-            fates: Fates::of(history),
+            transaction_outcomes: TransactionOutcomes::of(history),
             last_stable: SortedMap::new(),
             final_commits: SortedMap::new(),
             final_states: SortedMap::new(),
             leaderless: Vec::new(),
             read_back: END,
-            cut_short: None,
-            stood_still: None,
+            aborted_by: None,
+            stalled: None,
             cut_offs: Vec::new(),
             setup_failure: None,
         }
@@ -131,8 +131,8 @@ impl<'a> Model<'a> {
         match change {
             TrialEvent::Phase { phase: Phase::Check } => self.read_back = event.id,
             TrialEvent::Step { .. } => self.steps.push(event),
-            TrialEvent::StoodStill { .. } => self.stood_still = Some(event.id),
-            TrialEvent::NoProgress { .. } => _ = self.cut_short.get_or_insert(event),
+            TrialEvent::Stalled { .. } => self.stalled = Some(event.id),
+            TrialEvent::NoProgress { .. } => _ = self.aborted_by.get_or_insert(event),
             TrialEvent::CutOff { .. } => self.cut_offs.push(event),
             TrialEvent::SetupFailed { .. } => _ = self.setup_failure.get_or_insert(event),
             _ => {}
@@ -158,7 +158,7 @@ impl<'a> Model<'a> {
     fn apply_to_group(&mut self, event: &'a Event, group: &'a str, change: &'a GroupChange) {
         self.group_logs.entry(group).or_default().apply_decision(event, change);
         if !self.is_stale(event.id) {
-            self.tenures.take(event, group);
+            self.effective_ownerships.apply(event, group);
         }
         match change {
             GroupChange::ShareLoaded { partition, .. } => {
@@ -177,10 +177,10 @@ impl<'a> Model<'a> {
     fn apply_final(&mut self, event: &'a Event, state: &'a FinalEvent) {
         match state {
             FinalEvent::Log { partition, start, end, records } => {
-                let markers = self.fates.markers(partition);
+                let markers = self.transaction_outcomes.markers(partition);
                 let log = FinalLog { start: *start, end: *end, records, event: event.id, markers };
                 self.logs.insert(partition, log);
-                self.take_keys(partition, records, event.id);
+                self.track_final_keys(partition, records, event.id);
             }
             FinalEvent::Transactions { partition, last_stable, .. } => {
                 self.last_stable.insert(partition, (event.id, *last_stable));
@@ -209,7 +209,7 @@ impl<'a> Model<'a> {
                     && !self.is_late(event, record, partition, *offset)
                 {
                     let acked = Acked { record, partition, offset: *offset, event: event.id };
-                    self.take_key(&acked);
+                    self.track_acked_key(&acked);
                     self.acked.push(acked);
                 }
             }
@@ -224,7 +224,7 @@ impl<'a> Model<'a> {
                 self.faults.push(event);
             }
             EventKind::Machine(MachineEvent::Crashed { .. }) => {
-                _ = self.cut_short.get_or_insert(event)
+                _ = self.aborted_by.get_or_insert(event)
             }
             _ => {}
         }
@@ -232,8 +232,8 @@ impl<'a> Model<'a> {
 
     fn apply_to_member(&mut self, event: &'a Event, group: &'a str) {
         self.group_logs.entry(group).or_default().apply(event);
-        self.ledgers.apply(group, event);
-        self.tenures.take(event, group);
+        self.consumption.apply(group, event);
+        self.effective_ownerships.apply(event, group);
         if let Some(share) = self.shares.get_mut(group) {
             share.apply(event);
         }
@@ -243,7 +243,7 @@ impl<'a> Model<'a> {
                 self.positions.entry((group, partition)).or_default().push(event);
             }
             Some(ClientEvent::CommitInvoked { kind, .. }) => {
-                self.doings.entry(node).or_default().committing = Some(*kind);
+                self.activity.entry(node).or_default().committing = Some(*kind);
             }
             Some(ClientEvent::CommitEnded { outcome: Outcome::Ok, offsets, .. }) => {
                 self.add_commit(event, group, node, offsets);
@@ -252,13 +252,13 @@ impl<'a> Model<'a> {
         }
         match event.kind.program() {
             Some(ProgramEvent::Polled { .. }) => {
-                self.doings.entry(node).or_default().polls.push(event.id)
+                self.activity.entry(node).or_default().polls.push(event.id)
             }
             Some(ProgramEvent::Processing { .. }) => {
-                self.doings.entry(node).or_default().begun.push(event.id)
+                self.activity.entry(node).or_default().begun.push(event.id)
             }
             Some(ProgramEvent::ProcessingFailed { partition, offset, .. }) => {
-                self.doings.entry(node).or_default().failures.push(event.id);
+                self.activity.entry(node).or_default().failures.push(event.id);
                 self.failed.insert((group, partition, *offset), event.id);
             }
             Some(ProgramEvent::HandedOff { partition, offset }) => {
@@ -273,11 +273,11 @@ impl<'a> Model<'a> {
         event: &'a Event,
         group: &'a str,
         member: &'a str,
-        offsets: &'a [OffsetReach],
+        offsets: &'a [PartitionOffset],
     ) {
         let closing =
-            self.doings.get(member).and_then(|it| it.committing) == Some(CommitKind::Close);
-        for OffsetReach { partition, offset } in offsets {
+            self.activity.get(member).and_then(|it| it.committing) == Some(CommitKind::Close);
+        for PartitionOffset { partition, offset } in offsets {
             let commits = self.commits.entry((group, partition)).or_default();
             // Auto-commit repeats an offset when nothing is left to do.
             if commits.last().is_none_or(|last| last.upto != *offset) {
@@ -318,7 +318,10 @@ impl<'a> Model<'a> {
         }
         let mut copies: HashMap<&RecordId, usize> = HashMap::default();
         for (partition, log) in &self.logs {
-            let counted = log.records.iter().filter(|it| self.fates.counts(partition, it.offset));
+            let counted = log
+                .records
+                .iter()
+                .filter(|it| self.transaction_outcomes.is_visible(partition, it.offset));
             for record in counted.filter_map(|it| it.id.as_ref()) {
                 *copies.entry(record).or_default() += 1;
             }
@@ -333,7 +336,7 @@ impl<'a> Model<'a> {
             }
         }
         for output in outputs {
-            self.ledgers.add_output(output, copies.get(output.record).copied().unwrap_or(0));
+            self.consumption.add_output(output, copies.get(output.record).copied().unwrap_or(0));
         }
     }
 
@@ -345,29 +348,29 @@ impl<'a> Model<'a> {
         partition: &TopicPartition,
         offset: Offset,
     ) -> bool {
-        let incarnation = self.incarnations.at(partition, event.id);
-        let created = incarnation.created();
-        let is_late = self.incarnations.is_again(partition, incarnation)
+        let timeline = self.partitions.at(partition, event.id);
+        let created = timeline.created();
+        let is_late = self.partitions.is_recreated(partition, timeline)
             && self.sent.get(record).is_some_and(|sent| *sent < created)
-            && incarnation.appended.until(event.id).iter().all(|(_, end)| offset >= *end);
+            && timeline.appended.until(event.id).iter().all(|(_, end)| offset >= *end);
         if is_late {
             self.late.insert(record, EventId(created.0 - 1));
         }
         is_late
     }
 
-    fn take_key(&mut self, acked: &Acked<'a>) {
+    fn track_acked_key(&mut self, acked: &Acked<'a>) {
         // An aborted record replaces nothing.
         if self.is_compacted(acked.partition)
             && !self.transactions.may_be_aborted(acked.record)
             && let Some(key) = self.key_of(acked.record)
         {
-            self.note_key(acked.partition, key, acked.offset, acked.event);
+            self.track_key(acked.partition, key, acked.offset, acked.event);
         }
     }
 
     /// Tracks the keys of a final log, which may contain records that were never acknowledged.
-    fn take_keys(
+    fn track_final_keys(
         &mut self,
         partition: &'a TopicPartition,
         records: &'a [LoggedRecord],
@@ -377,15 +380,17 @@ impl<'a> Model<'a> {
             return;
         }
         for record in records {
-            if let Some(key) =
-                record.key.as_deref().filter(|_| self.fates.counts(partition, record.offset))
+            if let Some(key) = record
+                .key
+                .as_deref()
+                .filter(|_| self.transaction_outcomes.is_visible(partition, record.offset))
             {
-                self.note_key(partition, key, record.offset, event);
+                self.track_key(partition, key, record.offset, event);
             }
         }
     }
 
-    fn note_key(
+    fn track_key(
         &mut self,
         partition: &'a TopicPartition,
         key: &'a str,
@@ -394,7 +399,7 @@ impl<'a> Model<'a> {
     ) {
         let last = self.last_of_key.entry((partition, key)).or_default();
         // A recreated topic starts at offset 0.
-        let is_other = !self.timelines.incarnations.at(partition, event).has(last.0);
+        let is_other = !self.timelines.partitions.at(partition, event).existed_at(last.0);
         if is_other || last.1 <= offset {
             *last = (event, offset);
         }

@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use retrial_history::{
-    ClientEvent, CommitKind, Event, EventId, GroupChange, NodeName, OffsetReach, Outcome,
+    ClientEvent, CommitKind, Event, EventId, GroupChange, NodeName, Outcome, PartitionOffset,
     ProgramEvent,
 };
 use retrial_types::{Offset, SortedMap, SortedSet, TopicPartition};
 
-use crate::holdings::Holdings;
+use crate::ownership::Ownerships;
 
 /// An offset commit that took effect.
 #[derive(Clone, Copy, Debug)]
@@ -24,7 +24,7 @@ pub struct Commit<'a> {
 
 /// What one consumer's program did, in event order.
 #[derive(Clone, Debug, Default)]
-pub struct Doings {
+pub struct Activity {
     /// Polls that returned.
     pub polls: Vec<EventId>,
     /// The times that the handler started a record.
@@ -55,7 +55,7 @@ pub struct Join<'a> {
 pub struct CommitCall<'a> {
     pub member: &'a NodeName,
     pub invoked: EventId,
-    pub offsets: &'a [OffsetReach],
+    pub offsets: &'a [PartitionOffset],
     /// `None` if the member stopped before the response, or still waits for it.
     pub ended: Option<(EventId, &'a Outcome)>,
 }
@@ -74,7 +74,7 @@ pub struct OffsetWrite<'a> {
 #[derive(Default)]
 pub struct GroupLog<'a> {
     /// The events of its coordinators, including those that had been replaced.
-    pub decisions: Vec<&'a Event>,
+    pub coordinator_events: Vec<&'a Event>,
     /// The assignments that its members received.
     pub joins: Vec<Join<'a>>,
     /// The times that a member left, or stopped its heartbeats.
@@ -88,7 +88,7 @@ pub struct GroupLog<'a> {
     /// The offsets that its coordinators accepted from clients.
     pub offset_writes: Vec<OffsetWrite<'a>>,
     /// The partitions that its members believed they owned.
-    pub holdings: Holdings<'a>,
+    pub ownerships: Ownerships<'a>,
     /// The last time that a member received a record, finished one, or committed a new offset.
     pub last_work: Option<EventId>,
     /// Indexes into `commit_calls` of the commits without a response.
@@ -102,7 +102,7 @@ pub struct GroupLog<'a> {
 impl<'a> GroupLog<'a> {
     /// Applies an event of a coordinator.
     pub(crate) fn apply_decision(&mut self, event: &'a Event, change: &'a GroupChange) {
-        self.decisions.push(event);
+        self.coordinator_events.push(event);
         let client = match change {
             GroupChange::Loaded { members, .. }
             | GroupChange::Generation { members, .. }
@@ -125,7 +125,7 @@ impl<'a> GroupLog<'a> {
 
     /// Applies an event of a member.
     pub(crate) fn apply(&mut self, event: &'a Event) {
-        self.holdings.apply(event);
+        self.ownerships.apply(event);
         let member = &event.node;
         match event.kind.program() {
             Some(ProgramEvent::Polled { records }) => {

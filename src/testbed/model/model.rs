@@ -2,13 +2,17 @@
 
 use std::{cell::OnceCell, ops::Deref};
 
-use retrial_history::{Event, EventId, Fates, FaultKind, History, NodeName, RecordId};
+use retrial_history::{
+    Event, EventId, FaultKind, History, NodeName, RecordId, TransactionOutcomes,
+};
 use retrial_types::{Offset, SortedMap, SortedSet, TopicPartition};
 use rustc_hash::{FxHashMap as HashMap, FxHashSet as HashSet};
 
-use crate::groups::{Commit, Doings, GroupLog};
+use crate::groups::{Activity, Commit, GroupLog};
 use crate::records::{Acked, FinalLog};
-use crate::{ledger::Ledgers, shares::ShareGroup, tenures::Tenures};
+use crate::{
+    consumption::Consumption, effective_ownership::EffectiveOwnerships, shares::ShareGroup,
+};
 use crate::{timelines::Timelines, transactions::Transactions};
 
 /// In nanoseconds. The runner waits at least this long for a stalled trial before it moves on.
@@ -45,18 +49,18 @@ pub struct Model<'a> {
     pub transactions: Transactions<'a>,
 
     /// Deliveries, processing and effects of each record.
-    pub ledgers: Ledgers<'a>,
+    pub consumption: Consumption<'a>,
     pub(crate) group_of: SortedMap<&'a str, &'a str>,
     pub(crate) group_logs: SortedMap<&'a str, GroupLog<'a>>,
     pub(crate) no_group: GroupLog<'a>,
     /// The intervals in which each member effectively owned a partition.
-    pub tenures: Tenures<'a>,
+    pub effective_ownerships: EffectiveOwnerships<'a>,
     /// Positions set by the members of a group.
     pub positions: ByGroup<'a, Vec<&'a Event>>,
     /// Commits of a group: as its coordinator accepted them, and as its members got the response.
     pub commits: ByGroup<'a, Vec<Commit<'a>>>,
     /// The activity of each consumer, by machine.
-    pub doings: HashMap<&'a str, Doings>,
+    pub activity: HashMap<&'a str, Activity>,
     /// The first time that a record was given to a worker, by group.
     pub handed_off: HashMap<(&'a str, &'a TopicPartition, Offset), EventId>,
     /// The last time that the handler failed on a record, by group.
@@ -85,7 +89,7 @@ pub struct Model<'a> {
     /// Their records. Few checks need the set, so it is filled on first use.
     pub(crate) logged: OnceCell<HashSet<RecordId>>,
     /// How transactions ended in these logs.
-    pub fates: Fates<'a>,
+    pub transaction_outcomes: TransactionOutcomes<'a>,
     /// The final last stable offset of each log with transactions, and the event that reports it.
     pub last_stable: SortedMap<&'a TopicPartition, (EventId, Offset)>,
     /// The final committed offsets.
@@ -97,9 +101,9 @@ pub struct Model<'a> {
     /// The event at which reading back the logs began. In a stalled trial, programs are still active at that point.
     pub read_back: EventId,
     /// The limit or bug that ended the trial early.
-    pub cut_short: Option<&'a Event>,
+    pub aborted_by: Option<&'a Event>,
     /// The last time that the trial stalled.
-    pub stood_still: Option<EventId>,
+    pub stalled: Option<EventId>,
     pub(crate) cut_offs: Vec<&'a Event>,
     /// The first setup failure.
     pub setup_failure: Option<&'a Event>,

@@ -35,7 +35,7 @@ impl<'a> FinalLog<'a> {
     }
 
     /// True if the log starts at offset 0 and has no gaps.
-    pub fn is_whole(&self) -> bool {
+    pub fn is_complete(&self) -> bool {
         self.start == Offset(0) && self.records.len() as i64 + self.markers == self.end.0
     }
 

@@ -7,7 +7,7 @@ use rustc_hash::FxHashMap as HashMap;
 /// One delivery of a record.
 #[derive(Clone, Copy)]
 #[allow(missing_docs)]
-pub struct Hold<'a> {
+pub struct RecordLock<'a> {
     pub acquired: &'a Event,
     pub client: &'a str,
     pub delivery: i16,
@@ -15,11 +15,11 @@ pub struct Hold<'a> {
     pub load: Option<&'a Event>,
     /// How the lock ended at that leader.
     pub end: Option<(&'a Event, Settlement)>,
-    pub is_given_up: bool,
+    pub is_archived: bool,
 }
 
 /// An acknowledgement as its member saw it.
-pub type Told<'a> = (&'a Event, Settlement, &'a Outcome);
+pub type ShareAcknowledgement<'a> = (&'a Event, Settlement, &'a Outcome);
 
 /// The deliveries of a share group.
 #[derive(Default)]
@@ -27,9 +27,9 @@ pub struct ShareGroup<'a> {
     /// `share.delivery.count.limit`.
     pub limit: i16,
     /// The deliveries of each record, in order.
-    pub holds: HashMap<(&'a TopicPartition, Offset), Vec<Hold<'a>>>,
+    pub locks: HashMap<(&'a TopicPartition, Offset), Vec<RecordLock<'a>>>,
     /// For each record, the members' acknowledgements that accept or reject it and did not fail.
-    pub finals: HashMap<(&'a TopicPartition, Offset), Vec<Told<'a>>>,
+    pub finals: HashMap<(&'a TopicPartition, Offset), Vec<ShareAcknowledgement<'a>>>,
     /// The highest start offset of each share partition.
     pub starts: SortedMap<&'a TopicPartition, Offset>,
     /// The last time that each leader loaded the share partition's state.
@@ -45,7 +45,7 @@ impl<'a> ShareGroup<'a> {
     pub(crate) fn apply(&mut self, event: &'a Event) {
         if let Some(ClientEvent::Acknowledged { partition, offsets, how, outcome }) =
             event.kind.client()
-            && !how.gives_back()
+            && !how.releases()
             && !matches!(outcome, Outcome::Failed { .. })
         {
             for offset in offsets {
@@ -68,19 +68,25 @@ impl<'a> ShareGroup<'a> {
             GroupChange::Acquired { client, records } => {
                 let load = self.loads.get(&(&records.partition, &event.node)).copied();
                 let delivery = records.delivery;
-                let hold =
-                    Hold { acquired: event, client, delivery, load, end: None, is_given_up: false };
+                let lock = RecordLock {
+                    acquired: event,
+                    client,
+                    delivery,
+                    load,
+                    end: None,
+                    is_archived: false,
+                };
                 for offset in records.offsets() {
-                    self.holds.entry((&records.partition, Offset(offset))).or_default().push(hold);
+                    self.locks.entry((&records.partition, Offset(offset))).or_default().push(lock);
                 }
             }
-            GroupChange::Settled { records, how, is_given_up, .. } => {
+            GroupChange::Settled { records, how, is_archived, .. } => {
                 for offset in records.offsets() {
-                    let holds = self.holds.entry((&records.partition, Offset(offset))).or_default();
-                    if let Some(hold) = holds.iter_mut().rfind(|it| it.acquired.node == event.node)
+                    let locks = self.locks.entry((&records.partition, Offset(offset))).or_default();
+                    if let Some(lock) = locks.iter_mut().rfind(|it| it.acquired.node == event.node)
                     {
-                        hold.end = Some((event, *how));
-                        hold.is_given_up = *is_given_up;
+                        lock.end = Some((event, *how));
+                        lock.is_archived = *is_archived;
                     }
                 }
             }
@@ -89,7 +95,11 @@ impl<'a> ShareGroup<'a> {
     }
 
     /// Returns the deliveries of a record, in order.
-    pub fn holds_of<'s>(&'s self, partition: &'s TopicPartition, offset: Offset) -> &'s [Hold<'a>] {
-        self.holds.get(&(partition, offset)).map_or(&[], Vec::as_slice)
+    pub fn locks_of<'s>(
+        &'s self,
+        partition: &'s TopicPartition,
+        offset: Offset,
+    ) -> &'s [RecordLock<'a>] {
+        self.locks.get(&(partition, offset)).map_or(&[], Vec::as_slice)
     }
 }

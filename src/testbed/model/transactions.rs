@@ -1,9 +1,9 @@
 //! The transactions of a history, as the programs ran them.
 
 use retrial_history::{
-    BatchAt, ClientEvent, Delivery, Event, EventId, EventKind, Fates, FinalEvent, GroupChange,
-    History, LogChange, MachineEvent, NodeName, OffsetReach, Outcome, ProgramEvent, RecordId,
-    TransactionPart, TransactionResult,
+    BatchAt, ClientEvent, Delivery, Event, EventId, EventKind, FinalEvent, GroupChange, History,
+    LogChange, MachineEvent, NodeName, Outcome, PartitionOffset, ProgramEvent, RecordId,
+    TransactionOutcomes, TransactionPart, TransactionResult,
 };
 use retrial_types::{Offset, TopicPartition};
 use rustc_hash::FxHashMap as HashMap;
@@ -26,18 +26,18 @@ pub struct Transaction<'a> {
     pub received: Vec<&'a Delivery>,
     pub sent: Vec<&'a RecordId>,
     /// Offsets that are committed with it.
-    pub offsets: Vec<&'a OffsetReach>,
+    pub offsets: Vec<&'a PartitionOffset>,
     /// The first call to commit it.
-    pub commit_asked: Option<EventId>,
+    pub commit_requested: Option<EventId>,
     /// The event at which a commit or abort returned successfully.
-    pub told: Option<(EventId, TransactionResult)>,
+    pub confirmed_end: Option<(EventId, TransactionResult)>,
     /// The last event of the process that belongs to it. No batch of the transaction may be appended after that.
-    pub over: EventId,
+    pub last_event: EventId,
 }
 
 /// The outcome of a transaction, as its program knows it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Promise {
+pub enum ReportedOutcome {
     /// The commit succeeded.
     Committed,
     /// The abort succeeded, or the program never requested a commit.
@@ -48,11 +48,11 @@ pub enum Promise {
 
 impl Transaction<'_> {
     /// Returns its outcome, as its program knows it.
-    pub fn promise(&self) -> Promise {
-        match (self.told, self.commit_asked) {
-            (Some((_, TransactionResult::Commit)), _) => Promise::Committed,
-            (Some((_, TransactionResult::Abort)), _) | (None, None) => Promise::Aborted,
-            (None, Some(_)) => Promise::Unknown,
+    pub fn reported_outcome(&self) -> ReportedOutcome {
+        match (self.confirmed_end, self.commit_requested) {
+            (Some((_, TransactionResult::Commit)), _) => ReportedOutcome::Committed,
+            (Some((_, TransactionResult::Abort)), _) | (None, None) => ReportedOutcome::Aborted,
+            (None, Some(_)) => ReportedOutcome::Unknown,
         }
     }
 
@@ -171,7 +171,7 @@ impl<'a> Transactions<'a> {
                         }
                     }
                 }
-                _ => transactions.take(event, processes.entry(&event.node).or_default()),
+                _ => transactions.apply(event, processes.entry(&event.node).or_default()),
             }
         }
         transactions
@@ -179,10 +179,10 @@ impl<'a> Transactions<'a> {
 
     /// True if the record is in a transaction whose commit was not confirmed to its program.
     pub fn may_be_aborted(&self, record: &RecordId) -> bool {
-        self.of_record(record).is_some_and(|it| it.promise() != Promise::Committed)
+        self.of_record(record).is_some_and(|it| it.reported_outcome() != ReportedOutcome::Committed)
     }
 
-    fn take(&mut self, event: &'a Event, process: &mut Process<'a>) {
+    fn apply(&mut self, event: &'a Event, process: &mut Process<'a>) {
         let open = process.open;
         match event.kind.program() {
             Some(ProgramEvent::TransactionsInitialised {
@@ -207,9 +207,9 @@ impl<'a> Transactions<'a> {
                     received: std::mem::take(&mut process.received),
                     sent: Vec::new(),
                     offsets: Vec::new(),
-                    commit_asked: None,
-                    told: None,
-                    over: event.id,
+                    commit_requested: None,
+                    confirmed_end: None,
+                    last_event: event.id,
                 });
             }
             _ => {}
@@ -231,10 +231,10 @@ impl<'a> Transactions<'a> {
             EventKind::Program(ProgramEvent::TransactionEnding {
                 result: TransactionResult::Commit,
             }) => {
-                transaction.commit_asked.get_or_insert(event.id);
+                transaction.commit_requested.get_or_insert(event.id);
             }
             EventKind::Program(ProgramEvent::TransactionEnded { result, outcome: Outcome::Ok }) => {
-                transaction.told = Some((event.id, *result));
+                transaction.confirmed_end = Some((event.id, *result));
                 process.open = None;
             }
             EventKind::Program(ProgramEvent::SendEnded { .. })
@@ -243,7 +243,7 @@ impl<'a> Transactions<'a> {
             | EventKind::Machine(MachineEvent::Stopped { .. }) => {}
             _ => return,
         }
-        transaction.over = event.id;
+        transaction.last_event = event.id;
     }
 
     /// Returns the transaction in which the record was sent.
@@ -262,13 +262,17 @@ impl<'a> Transactions<'a> {
     }
 
     /// True if the transaction is committed: as reported to its program or, if that is unknown, as the logs show.
-    pub fn is_committed(&self, transaction: &Transaction<'_>, fates: &Fates<'_>) -> bool {
-        match transaction.promise() {
-            Promise::Committed => true,
-            Promise::Aborted => false,
-            Promise::Unknown => {
+    pub fn is_committed(
+        &self,
+        transaction: &Transaction<'_>,
+        outcomes: &TransactionOutcomes<'_>,
+    ) -> bool {
+        match transaction.reported_outcome() {
+            ReportedOutcome::Committed => true,
+            ReportedOutcome::Aborted => false,
+            ReportedOutcome::Unknown => {
                 let mut places = transaction.sent.iter().flat_map(|record| self.places(record));
-                places.any(|(partition, offset)| fates.counts(partition, *offset))
+                places.any(|(partition, offset)| outcomes.is_visible(partition, *offset))
             }
         }
     }
@@ -300,7 +304,7 @@ impl<'a> Transactions<'a> {
         let of_node = self.of_node.get(node)?;
         let after = of_node.partition_point(|index| self.all[*index].begun <= event);
         let last = &self.all[of_node[after.checked_sub(1)?]];
-        last.told.is_none_or(|(end, _)| event <= end).then_some(last)
+        last.confirmed_end.is_none_or(|(end, _)| event <= end).then_some(last)
     }
 
     /// Returns the last event at which a leader appended the record at this offset.
@@ -318,12 +322,12 @@ impl<'a> Transactions<'a> {
     /// Returns the marker that aborted the record in the log, regardless of the outcome reported to its program.
     pub fn abort_of(&self, acked: &Acked<'_>) -> Option<Append> {
         self.of_record(acked.record)?;
-        let marker = self.marker_behind(acked.partition, acked.offset)?;
+        let marker = self.marker_after(acked.partition, acked.offset)?;
         (marker.marker() == Some(TransactionResult::Abort)).then_some(marker)
     }
 
     /// Returns the first marker of the record's producer after the record.
-    pub fn marker_behind(&self, partition: &TopicPartition, offset: Offset) -> Option<Append> {
+    pub fn marker_after(&self, partition: &TopicPartition, offset: Offset) -> Option<Append> {
         let log = self.uncompacted(partition);
         let (own, later) = log[log.partition_point(|it| it.batch.last < offset)..].split_first()?;
         later.iter().copied().find(|it| it.producer == own.producer && it.marker().is_some())

@@ -9,8 +9,8 @@ use serde::{Deserialize, Serialize, Serializer};
 
 use crate::named;
 
+use super::file_format::{FileValue, file_value};
 use super::settings::{consumer_settings, settings, topic_settings};
-use super::written::{Written, written};
 use super::{ConfigMap, SeekTo, Span, Step};
 
 /// A machine, identified by name (`b1`, `c1`, `shop`, `billing/2`) or by the role it has when the step fires.
@@ -101,7 +101,7 @@ impl FromStr for NodeRef {
     }
 }
 
-impl Written for NodeRef {
+impl FileValue for NodeRef {
     const EXPECTED: &'static str = "a machine in quotes, like \"b1\" or \"leader:orders-0\"";
 
     fn from_text(text: &str) -> Result<Self, String> {
@@ -109,7 +109,7 @@ impl Written for NodeRef {
     }
 }
 
-written!(NodeRef as text);
+file_value!(NodeRef as text);
 
 /// A network link between two machines, in one or both directions: `b1 -> b2`, `b1 <-> b2`.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -127,7 +127,7 @@ impl fmt::Display for Link {
     }
 }
 
-impl Written for Link {
+impl FileValue for Link {
     const EXPECTED: &'static str = "a link in quotes, like \"b1 -> b2\" or \"shop <-> b1\"";
 
     fn from_text(text: &str) -> Result<Self, String> {
@@ -144,7 +144,7 @@ impl Written for Link {
     }
 }
 
-written!(Link as text);
+file_value!(Link as text);
 
 /// A set of links: `links = ["b1 <-> b2"]`, `links = "all"`, or all links of one machine: `node = "b1"`.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -155,7 +155,7 @@ pub enum Links {
     All,
 }
 
-impl Written for Links {
+impl FileValue for Links {
     const EXPECTED: &'static str = "a list of links, \"all\", or a machine";
 
     fn from_text(text: &str) -> Result<Self, String> {
@@ -171,7 +171,7 @@ impl Written for Links {
     }
 }
 
-written!(Links, schemars::json_schema!({ "type": ["string", "array"] }));
+file_value!(Links, schemars::json_schema!({ "type": ["string", "array"] }));
 
 impl fmt::Display for Links {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

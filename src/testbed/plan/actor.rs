@@ -9,10 +9,10 @@ use serde::de::{MapAccess, value::MapAccessDeserializer};
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_128_with_seed;
 
+use super::file_format::{FileValue, file_value};
 use super::settings::{
     consumer_settings, group_settings, member_settings, producer_settings, settings, some_settings,
 };
-use super::written::{Written, written};
 use super::{
     ClientLibrary, Command, ConfigMap, Effects, Environment, EventName, RecordAt, Span, SpanRange,
     expect::records, trigger::one,
@@ -39,7 +39,7 @@ impl TextTemplate {
             let (inside, _) = after.split_once('}')?;
             let is_word = inside
                 .chars()
-                .all(|letter| letter.is_ascii_alphanumeric() || "_%.-".contains(letter));
+                .all(|character| character.is_ascii_alphanumeric() || "_%.-".contains(character));
             let is_placeholder = is_word && !inside.is_empty();
             (is_placeholder && number(inside, 0).is_none()).then_some(inside)
         })
@@ -77,8 +77,8 @@ impl TextTemplate {
 }
 
 /// Splits at the first occurrence of an ASCII character. On short strings this takes half the time of `split_once`.
-fn split(text: &str, letter: u8) -> Option<(&str, &str)> {
-    let at = text.as_bytes().iter().position(|byte| *byte == letter)?;
+fn split(text: &str, character: u8) -> Option<(&str, &str)> {
+    let at = text.as_bytes().iter().position(|byte| *byte == character)?;
     Some((&text[..at], &text[at + 1..]))
 }
 
@@ -117,7 +117,7 @@ struct StartWhen {
     count: u64,
 }
 
-impl Written for Start {
+impl FileValue for Start {
     const EXPECTED: &'static str =
         "a time like \"500ms\", \"by-step\", or { when = \"done\", of = \"shop\" }";
 
@@ -132,7 +132,7 @@ impl Written for Start {
     }
 }
 
-written!(Start, schemars::json_schema!({ "type": ["string", "object"] }));
+file_value!(Start, schemars::json_schema!({ "type": ["string", "object"] }));
 
 impl Serialize for Start {
     fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
@@ -390,7 +390,7 @@ pub struct ReaderPlan {
     /// The starting position: "beginning", "end", an offset, a time since the start of the trial such as "90s", or a
     /// table of these by partition.
     #[serde(default)]
-    #[schemars(schema_with = "anything")]
+    #[schemars(schema_with = "any_value")]
     pub seek: IndexMap<TopicPartition, SeekTo>,
     /// The group.id under which it commits offsets.
     pub group_id: Option<String>,
@@ -421,7 +421,7 @@ pub enum SeekTo {
     Time(Span),
 }
 
-impl Written for SeekTo {
+impl FileValue for SeekTo {
     const EXPECTED: &'static str = "an offset, \"beginning\", \"end\", or a time like \"90s\"";
 
     fn from_text(text: &str) -> Result<Self, String> {
@@ -440,7 +440,7 @@ impl Written for SeekTo {
     }
 }
 
-written!(SeekTo, schemars::json_schema!({ "type": ["integer", "string"] }));
+file_value!(SeekTo, schemars::json_schema!({ "type": ["integer", "string"] }));
 
 impl fmt::Display for SeekTo {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -526,7 +526,7 @@ pub enum CommitEvery {
     Time(Span),
 }
 
-impl Written for CommitEvery {
+impl FileValue for CommitEvery {
     const EXPECTED: &'static str = "a number of records, or a time like \"5s\"";
 
     fn from_text(text: &str) -> Result<Self, String> {
@@ -538,7 +538,7 @@ impl Written for CommitEvery {
     }
 }
 
-written!(CommitEvery, schemars::json_schema!({ "type": ["integer", "string"] }));
+file_value!(CommitEvery, schemars::json_schema!({ "type": ["integer", "string"] }));
 
 impl Serialize for CommitEvery {
     fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
@@ -648,7 +648,7 @@ pub enum OnError {
     Reject,
 }
 
-fn anything(_: &mut SchemaGenerator) -> Schema {
+fn any_value(_: &mut SchemaGenerator) -> Schema {
     json_schema!({})
 }
 
@@ -666,7 +666,7 @@ mod tests {
     use super::TextTemplate;
 
     #[test]
-    fn a_template_knows_the_record_number_and_its_remainder() {
+    fn a_template_renders_the_record_number_and_its_remainder() {
         let text = |template: &str| TextTemplate(template.into()).render(9);
         assert_eq!(text("user-{i%4}-{i}"), "user-1-9");
         assert_eq!(text("{\"id\": {i}}"), "{\"id\": 9}");

@@ -2,8 +2,8 @@
 
 use std::fmt;
 
-use retrial_behaviour::Behaviour;
-use retrial_config::SMALLEST_SEGMENT;
+use retrial_config::MIN_SEGMENT_BYTES;
+use retrial_historical_bugs::HistoricalBugs;
 
 use crate::{EventName, GroupPlan, Plan, Start, Trigger};
 
@@ -11,9 +11,9 @@ use crate::{EventName, GroupPlan, Plan, Start, Trigger};
 /// topics the minimum can be bypassed.
 const SEGMENTS: [(&str, i64); 4] = [
     ("metadata.log.segment.bytes", 8 << 20),
-    ("offsets.topic.segment.bytes", SMALLEST_SEGMENT),
-    ("transaction.state.log.segment.bytes", SMALLEST_SEGMENT),
-    ("share.coordinator.state.topic.segment.bytes", SMALLEST_SEGMENT),
+    ("offsets.topic.segment.bytes", MIN_SEGMENT_BYTES),
+    ("transaction.state.log.segment.bytes", MIN_SEGMENT_BYTES),
+    ("share.coordinator.state.topic.segment.bytes", MIN_SEGMENT_BYTES),
 ];
 
 /// A part of a plan that cannot run on Apache Kafka.
@@ -49,9 +49,9 @@ impl fmt::Display for Obstacle {
 impl Plan {
     /// True if the plan enables a historical bug in the brokers, which is impossible with a real release. Client-side
     /// bugs work against any broker, and `transaction-version` is a regular Kafka feature flag.
-    pub fn has_past_brokers(&self) -> bool {
-        let Behaviour { producer, consumer, transactions, .. } = self.historical_bugs;
-        let mut present = Behaviour { producer, consumer, ..Behaviour::default() };
+    pub fn has_broker_bugs(&self) -> bool {
+        let HistoricalBugs { producer, consumer, transactions, .. } = self.historical_bugs;
+        let mut present = HistoricalBugs { producer, consumer, ..HistoricalBugs::default() };
         present.transactions.transaction_version = transactions.transaction_version;
         self.historical_bugs != present
     }
@@ -71,12 +71,12 @@ impl Plan {
         let readers = self.readers.iter().map(|(name, it)| ("readers", name, &it.start));
         for (table, name, start) in producers.chain(groups).chain(readers) {
             let Start::When { event, of, .. } = start else { continue };
-            let why = self.why_unseen(*event, Some(of));
+            let why = self.why_unobservable(*event, Some(of));
             all.extend(why.map(|why| Obstacle { part: Part::Start(table, name.clone()), why }));
         }
         for (index, step) in self.steps.iter().enumerate() {
             let Trigger::When { event, of, .. } = &step.trigger else { continue };
-            let why = self.why_unseen(*event, of.as_deref());
+            let why = self.why_unobservable(*event, of.as_deref());
             all.extend(why.map(|why| Obstacle { part: Part::Step(index), why }));
         }
         all
@@ -84,7 +84,7 @@ impl Plan {
 
     /// Returns why an event cannot be observed on Apache Kafka, or `None` if it can be inferred from what the broker
     /// writes, syncs or sends. This is the complete list of unobservable events.
-    fn why_unseen(&self, event: EventName, of: Option<&str>) -> Option<String> {
+    fn why_unobservable(&self, event: EventName, of: Option<&str>) -> Option<String> {
         use EventName::*;
         let named = of.and_then(|of| self.groups.get(of));
         let mut groups =

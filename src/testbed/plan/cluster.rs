@@ -5,8 +5,8 @@ use schemars::JsonSchema;
 use serde::de::{MapAccess, value::MapAccessDeserializer};
 use serde::{Deserialize, Serialize};
 
+use super::file_format::{FileValue, file_value};
 use super::settings::{broker_settings, settings, topic_settings};
-use super::written::{Written, written};
 use super::{Action, ConfigMap, Plan};
 
 /// The brokers and controllers.
@@ -44,7 +44,7 @@ impl Controllers {
     pub const COUNTS: [u32; 3] = [1, 3, 5];
 
     /// Returns the default: the largest combined quorum that fits the brokers. `retrial serve` uses the same rule.
-    pub fn usual(brokers: u32) -> Self {
+    pub fn default_for(brokers: u32) -> Self {
         Controllers::Combined(match brokers {
             0..3 => 1,
             3..5 => 3,
@@ -74,7 +74,7 @@ struct Dedicated {
     dedicated: u32,
 }
 
-impl Written for Controllers {
+impl FileValue for Controllers {
     const EXPECTED: &'static str = "1, 3 or 5, or { dedicated = 3 }";
 
     fn from_number(number: i64) -> Option<Self> {
@@ -87,7 +87,7 @@ impl Written for Controllers {
     }
 }
 
-written!(Controllers, schemars::json_schema!({ "type": ["integer", "object"] }));
+file_value!(Controllers, schemars::json_schema!({ "type": ["integer", "object"] }));
 
 impl Serialize for Controllers {
     fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
@@ -135,7 +135,7 @@ mod tests {
     use super::Controllers;
 
     #[test]
-    fn names_lead_back_to_their_nodes() {
+    fn node_names_round_trip() {
         let voters = |controllers: Controllers| {
             let names: Vec<_> = controllers.names().collect();
             assert!(controllers.ids().eq(names.iter().map(|name| node_id(name).unwrap())));

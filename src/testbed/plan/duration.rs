@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize, de::MapAccess, de::value::MapAccessDeseriali
 
 use crate::named;
 
-use super::written::{Written, written};
+use super::file_format::{FileValue, file_value};
 
 /// A duration that is parsed and printed with a unit, at nanosecond resolution.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
@@ -70,7 +70,7 @@ fn nanos(text: &str) -> Option<f64> {
     Some(number.parse::<f64>().ok()? * *size as f64)
 }
 
-impl Written for Span {
+impl FileValue for Span {
     const EXPECTED: &'static str = "a number and a unit in quotes, like \"20ms\"";
 
     fn from_text(text: &str) -> Result<Self, String> {
@@ -78,7 +78,7 @@ impl Written for Span {
     }
 }
 
-written!(Span as text);
+file_value!(Span as text);
 
 /// The probability distribution over a range of durations.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug, Serialize, Deserialize, JsonSchema)]
@@ -141,7 +141,7 @@ struct Shaped {
     shape: SpanShape,
 }
 
-impl Written for SpanRange {
+impl FileValue for SpanRange {
     const EXPECTED: &'static str = "a number and a unit in quotes, like \"20ms\" or \"1ms..4ms\"";
 
     fn from_text(text: &str) -> Result<Self, String> {
@@ -157,7 +157,7 @@ impl Written for SpanRange {
     }
 }
 
-written!(SpanRange, schemars::json_schema!({ "type": ["string", "object"] }));
+file_value!(SpanRange, schemars::json_schema!({ "type": ["string", "object"] }));
 
 impl Serialize for SpanRange {
     fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {

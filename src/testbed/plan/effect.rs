@@ -7,7 +7,7 @@ use serde::de::value::{MapAccessDeserializer, SeqAccessDeserializer};
 use serde::de::{MapAccess, SeqAccess};
 use serde::{Deserialize, Serialize};
 
-use crate::written::{Written, written};
+use crate::file_format::{FileValue, file_value};
 
 /// The effects of a group, written as one table or a list of tables.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
@@ -27,7 +27,7 @@ impl Deref for Effects {
     }
 }
 
-impl Written for Effects {
+impl FileValue for Effects {
     const EXPECTED: &'static str =
         "a table like { line = \"charged {record}\" }, or a list of them";
 
@@ -40,7 +40,7 @@ impl Written for Effects {
     }
 }
 
-written!(Effects, {
+file_value!(Effects, {
     let one = schemars::schema_for!(Keys).get("properties").cloned();
     let one = schemars::json_schema!({ "properties": one, "additionalProperties": false });
     schemars::json_schema!({ "type": ["object", "array"], "items": one, "allOf": [one] })
@@ -60,7 +60,7 @@ impl Serialize for Effects {
 #[serde(try_from = "Keys", into = "Keys")]
 pub struct EffectPlan {
     /// Where the effect can be observed.
-    pub visible: Visible,
+    pub observable: Observable,
     /// The name of the field that contains the record's id.
     pub id: Option<String>,
     /// If true, this effect alone completes a record, instead of the required effects.
@@ -69,7 +69,7 @@ pub struct EffectPlan {
 
 /// Where an effect can be observed.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Visible {
+pub enum Observable {
     /// A printed line that matches this pattern.
     Line(String),
     /// A record produced to this topic.
@@ -98,53 +98,53 @@ impl TryFrom<Keys> for EffectPlan {
     type Error = &'static str;
 
     fn try_from(keys: Keys) -> Result<Self, Self::Error> {
-        let visible = match (keys.line, keys.topic, keys.call) {
-            (Some(line), None, None) => Visible::Line(line),
-            (None, Some(topic), None) => Visible::Topic(topic),
-            (None, None, Some(call)) => Visible::Call(call),
+        let observable = match (keys.line, keys.topic, keys.call) {
+            (Some(line), None, None) => Observable::Line(line),
+            (None, Some(topic), None) => Observable::Topic(topic),
+            (None, None, Some(call)) => Observable::Call(call),
             _ => {
                 return Err(
                     "an effect needs exactly one of `line`, `topic` and `call`; write several effects as a list of tables",
                 );
             }
         };
-        Ok(EffectPlan { visible, id: keys.id, is_alternative: keys.alternative })
+        Ok(EffectPlan { observable, id: keys.id, is_alternative: keys.alternative })
     }
 }
 
 impl From<EffectPlan> for Keys {
     fn from(effect: EffectPlan) -> Keys {
         let keys = Keys { id: effect.id, alternative: effect.is_alternative, ..Keys::default() };
-        match effect.visible {
-            Visible::Line(line) => Keys { line: Some(line), ..keys },
-            Visible::Topic(topic) => Keys { topic: Some(topic), ..keys },
-            Visible::Call(call) => Keys { call: Some(call), ..keys },
+        match effect.observable {
+            Observable::Line(line) => Keys { line: Some(line), ..keys },
+            Observable::Topic(topic) => Keys { topic: Some(topic), ..keys },
+            Observable::Call(call) => Keys { call: Some(call), ..keys },
         }
     }
 }
 
-impl fmt::Display for Visible {
+impl fmt::Display for Observable {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Visible::Line(line) => write!(f, "line \"{line}\""),
-            Visible::Topic(topic) => write!(f, "topic \"{topic}\""),
-            Visible::Call(call) => write!(f, "call \"{call}\""),
+            Observable::Line(line) => write!(f, "line \"{line}\""),
+            Observable::Topic(topic) => write!(f, "topic \"{topic}\""),
+            Observable::Call(call) => write!(f, "call \"{call}\""),
         }
     }
 }
 
-impl Visible {
+impl Observable {
     /// Returns why this specification could never identify a record, or `None` if it is valid.
     pub fn problem(&self) -> Option<String> {
         match self {
-            Visible::Line(line) => {
+            Observable::Line(line) => {
                 let names = ["{record}", "{records}", "{key}", "{value}", "{offset}"];
                 (!names.iter().any(|name| line.contains(name))).then(|| {
                     format!("`{line}` does not identify a record: add {{record}} or {{key}} to it")
                 })
             }
-            Visible::Topic(_) => None,
-            Visible::Call(call) => ServiceCall::from_str(call).err(),
+            Observable::Topic(_) => None,
+            Observable::Call(call) => ServiceCall::from_str(call).err(),
         }
     }
 }

@@ -8,8 +8,8 @@ use serde::{Deserialize, Deserializer, Serialize};
 
 use crate::named;
 
-use super::written::{Written, read, written};
-use super::{Cause, Exemption, Guarantee, Span, whole::is_default};
+use super::file_format::{FileValue, file_value, read};
+use super::{Cause, Exemption, Guarantee, Span, top_level::is_default};
 
 /// The coordinates of a record: `orders-0@2`.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
@@ -43,7 +43,7 @@ impl FromStr for RecordAt {
     }
 }
 
-impl Written for RecordAt {
+impl FileValue for RecordAt {
     const EXPECTED: &'static str = "a record in quotes, like \"orders-0@2\"";
 
     fn from_text(text: &str) -> Result<Self, String> {
@@ -51,7 +51,7 @@ impl Written for RecordAt {
     }
 }
 
-written!(RecordAt as text);
+file_value!(RecordAt as text);
 
 /// One record or an inclusive range of them: `orders-0@2..4`.
 struct Range(Vec<RecordAt>);
@@ -59,7 +59,7 @@ struct Range(Vec<RecordAt>);
 /// The maximum length of a range, which is expanded into a list.
 const LONGEST_RANGE: i64 = 10_000;
 
-impl Written for Range {
+impl FileValue for Range {
     const EXPECTED: &'static str = RecordAt::EXPECTED;
 
     fn from_text(text: &str) -> Result<Self, String> {
@@ -135,7 +135,7 @@ fn rate(text: &str) -> Option<f64> {
     share.parse().ok().filter(|share| (0.0..=1.0).contains(share))
 }
 
-impl Written for Tolerance {
+impl FileValue for Tolerance {
     const EXPECTED: &'static str = "a string, like \"some-seed\"";
 
     fn from_text(text: &str) -> Result<Self, String> {
@@ -151,7 +151,7 @@ impl Written for Tolerance {
     }
 }
 
-written!(Tolerance as text);
+file_value!(Tolerance as text);
 
 /// A condition on a number: `"= 10"`, `">= 1"`, `"< 30s"`. A bare value means equality.
 #[derive(Clone, PartialEq, Debug)]
@@ -176,22 +176,24 @@ impl fmt::Display for Comparison {
     }
 }
 
-impl Written for Comparison {
+impl FileValue for Comparison {
     const EXPECTED: &'static str = "a comparison in quotes, like \">= 1\"";
 
     fn from_text(written: &str) -> Result<Self, String> {
         let text = written.trim();
         // Two-character operators come first, because the others are their prefixes.
         type Make = fn(i64) -> Comparison;
-        let signs: [(&str, Make); 5] = [
+        let operators: [(&str, Make); 5] = [
             (">=", Comparison::AtLeast),
             ("<=", Comparison::AtMost),
             (">", Comparison::MoreThan),
             ("<", Comparison::LessThan),
             ("=", Comparison::Equal),
         ];
-        let sign = signs.iter().find_map(|(sign, make)| Some((*make, text.strip_prefix(sign)?)));
-        let (make, number) = sign.unwrap_or((Comparison::Equal, text));
+        let operator = operators
+            .iter()
+            .find_map(|(operator, make)| Some((*make, text.strip_prefix(operator)?)));
+        let (make, number) = operator.unwrap_or((Comparison::Equal, text));
         let number = number.trim();
         if let Ok(number) = number.parse() {
             return Ok(make(number));
@@ -211,7 +213,7 @@ impl Written for Comparison {
     }
 }
 
-written!(Comparison as number_or_text);
+file_value!(Comparison as number_or_text);
 
 /// A quantity that is measured at the end of the trial, or when a step fires.
 #[derive(

@@ -26,7 +26,7 @@ pub enum Subject {
 
 impl Subject {
     /// Returns a noun phrase for messages: `a broker`.
-    pub fn word(self) -> &'static str {
+    pub fn noun(self) -> &'static str {
         match self {
             Subject::Broker => "a broker",
             Subject::Controller => "a controller",
@@ -167,7 +167,7 @@ named!(Guarantee);
 impl Guarantee {
     /// True if checking it requires knowing which records a group processed. A real program reveals that only through
     /// its effects.
-    pub fn is_about_work(self) -> bool {
+    pub fn depends_on_processing(self) -> bool {
         use Guarantee::*;
         matches!(self, ProcessedAtMostOnce | ProcessedAtLeastOnce | ProcessedExactlyOnce)
             || matches!(self, EffectAtMostOnce | EffectAtLeastOnce | EffectExactlyOnce)

@@ -9,15 +9,15 @@
 //!
 //! | Module | Contents |
 //! |---|---|
-//! | `whole` | [`Plan`], its run and network options, and [`Step`] |
+//! | `top_level` | [`Plan`], its run and network options, and [`Step`] |
 //! | `cluster`, `placement` | brokers, controllers and topics; the default replica assignment |
 //! | `actor`, `clients` | producers, groups and readers; their typed client configurations |
 //! | `program`, `effect`, `service` | real programs, their observable effects, and the HTTP services they call |
 //! | `trigger`, `action`, `chaos` | when a step fires, what it does, and random faults |
 //! | `expect`, `guarantee`, `cause`, `exemption` | expectations, and the vocabulary of verdicts |
-//! | `times` | time limits derived from a plan |
+//! | `time_limits` | time limits derived from a plan |
 //! | `apache` | the parts of a plan that cannot run on Apache Kafka |
-//! | `duration`, `settings`, `written` | serde support for durations, `config` tables and values with several forms |
+//! | `duration`, `settings`, `file_format` | serde support for durations, `config` tables and values with several forms |
 
 mod action;
 mod actor;
@@ -30,15 +30,15 @@ mod duration;
 mod effect;
 mod exemption;
 mod expect;
+mod file_format;
 mod guarantee;
 mod placement;
 mod program;
 mod service;
 mod settings;
-mod times;
+mod time_limits;
+mod top_level;
 mod trigger;
-mod whole;
-mod written;
 
 use indexmap::IndexMap;
 
@@ -53,7 +53,7 @@ pub use cause::{BugIn, Cause};
 pub use chaos::{ChaosFault, ChaosPlan};
 pub use cluster::{ClusterPlan, Controllers, TopicPlan};
 pub use duration::{Span, SpanRange, SpanShape};
-pub use effect::{EffectPlan, Effects, ServiceCall, Visible};
+pub use effect::{EffectPlan, Effects, Observable, ServiceCall};
 pub use exemption::Exemption;
 pub use expect::{Comparison, Expectation, ExpectedVerdict, FactKind, RecordAt, Tolerance};
 pub use guarantee::{Guarantee, Subject};
@@ -61,8 +61,8 @@ pub use placement::replicas_of_topics;
 pub use program::{Command, Environment};
 pub use retrial_config::ClientLibrary;
 pub use service::{RealServer, ServicePlan};
+pub use top_level::{End, NetworkPlan, Plan, RunPlan, Step};
 pub use trigger::{EventName, Trigger};
-pub use whole::{End, NetworkPlan, Plan, RunPlan, Step};
 
 /// Settings by Kafka's property names, with their values as strings.
 pub type ConfigMap = IndexMap<String, String>;

@@ -9,7 +9,7 @@ use super::Plan;
 /// A topic without explicit `replicas` is assigned round-robin: each topic, and each partition within it, starts one
 /// broker further on. If racks are configured, consecutive brokers are in different racks where possible.
 pub fn replicas_of_topics(plan: &Plan) -> Vec<Vec<Vec<BrokerId>>> {
-    let order = by_turns(plan.cluster.brokers.max(1), &plan.cluster.racks);
+    let order = rack_alternating_order(plan.cluster.brokers.max(1), &plan.cluster.racks);
     let mut topics = Vec::new();
     for (index, topic) in plan.topics.values().enumerate() {
         if let Some(replicas) = &topic.replicas {
@@ -27,7 +27,7 @@ pub fn replicas_of_topics(plan: &Plan) -> Vec<Vec<Vec<BrokerId>>> {
 }
 
 /// Returns the brokers in rack-alternating order, or by id if there are no racks.
-fn by_turns(brokers: u32, racks: &[String]) -> Vec<BrokerId> {
+fn rack_alternating_order(brokers: u32, racks: &[String]) -> Vec<BrokerId> {
     let mut places: SortedMap<&str, usize> = SortedMap::new();
     let mut order: Vec<(usize, i32)> = Vec::new();
     for id in 1..=brokers as i32 {

@@ -69,8 +69,8 @@ impl From<RealServer> for String {
     }
 }
 
-fn is_zero(share: &f64) -> bool {
-    *share == 0.0
+fn is_zero(fraction: &f64) -> bool {
+    *fraction == 0.0
 }
 
 impl Default for ServicePlan {

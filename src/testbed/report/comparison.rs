@@ -3,7 +3,7 @@
 //! Timing differs between the two, so different records may be affected. Verdicts and their causes must agree, and each
 //! expected fact must be met on both or on neither.
 
-use retrial_checker::{Trial, TrialEnd, Verdict, survey};
+use retrial_checker::{Trial, TrialEnd, Verdict, check_all_guarantees};
 use retrial_plan::{Expectation, Guarantee};
 use retrial_types::{SortedMap, SortedSet};
 use serde::Serialize;
@@ -29,16 +29,16 @@ pub enum Scope {
 }
 
 /// A result of one trial.
-struct Shown {
+struct Compared {
     /// The part that must be the same in both.
     kind: String,
     /// The full text, for display.
     text: String,
 }
 
-impl Shown {
-    fn plain(text: &str) -> Shown {
-        Shown { kind: text.to_owned(), text: text.to_owned() }
+impl Compared {
+    fn plain(text: &str) -> Compared {
+        Compared { kind: text.to_owned(), text: text.to_owned() }
     }
 }
 
@@ -47,7 +47,7 @@ pub fn disagreements(here: &Trial, apache: &Trial, scope: Scope) -> Vec<Disagree
     let here = results(here, scope);
     let apache = results(apache, scope);
     let subjects: SortedSet<&String> = here.keys().chain(apache.keys()).collect();
-    let nothing = Shown::plain("not checked");
+    let nothing = Compared::plain("not checked");
     let mut found = Vec::new();
     for about in subjects {
         let here = here.get(about).unwrap_or(&nothing);
@@ -63,7 +63,7 @@ pub fn disagreements(here: &Trial, apache: &Trial, scope: Scope) -> Vec<Disagree
     found
 }
 
-fn results(trial: &Trial, scope: Scope) -> SortedMap<String, Shown> {
+fn results(trial: &Trial, scope: Scope) -> SortedMap<String, Compared> {
     let mut results = match scope {
         Scope::Everything => everything(trial),
         Scope::Claims => claims(trial),
@@ -78,52 +78,53 @@ fn is_compared(guarantee: Guarantee, verdict: &Verdict) -> bool {
     guarantee != Guarantee::ProtocolConformance || matches!(verdict, Verdict::Violated { .. })
 }
 
-fn claims(trial: &Trial) -> SortedMap<String, Shown> {
+fn claims(trial: &Trial) -> SortedMap<String, Compared> {
     let mut results = SortedMap::new();
-    for judgement in &trial.judgements {
+    for judgement in &trial.expectation_results {
         let claim = &trial.plan.expectations[judgement.expectation];
         if let Expectation::Guarantee { guarantee, of, .. } = claim
             && let Some(verdict) = &judgement.verdict
             && is_compared(*guarantee, verdict)
         {
-            let shown = Shown { kind: kind_of(verdict), text: judgement.actual.clone() };
+            let shown = Compared { kind: kind_of(verdict), text: judgement.actual.clone() };
             results.insert(format!("{guarantee} of {of}"), shown);
         }
     }
     results
 }
 
-fn everything(trial: &Trial) -> SortedMap<String, Shown> {
+fn everything(trial: &Trial) -> SortedMap<String, Compared> {
     let mut results = SortedMap::new();
     for step in 0..trial.plan.steps.len() {
         let has_fired = trial.unfired.iter().all(|unfired| unfired.step != step);
-        let shown = Shown::plain(if has_fired { "fired" } else { "never fired" });
+        let shown = Compared::plain(if has_fired { "fired" } else { "never fired" });
         results.insert(format!("step {}", step + 1), shown);
     }
-    let findings = survey(&trial.plan, &trial.history).into_iter();
+    let findings = check_all_guarantees(&trial.plan, &trial.history).into_iter();
     for finding in findings.filter(|it| is_compared(it.guarantee, &it.verdict)) {
-        let shown = Shown { kind: kind_of(&finding.verdict), text: finding.actual };
+        let shown = Compared { kind: kind_of(&finding.verdict), text: finding.actual };
         results.insert(format!("{} of {}", finding.guarantee, finding.of), shown);
     }
-    for judgement in &trial.judgements {
+    for judgement in &trial.expectation_results {
         let number = judgement.expectation;
         if let Expectation::Fact { fact, of, is, .. } = &trial.plan.expectations[number] {
-            let shown = Shown { kind: judgement.met.to_string(), text: judgement.actual.clone() };
+            let shown =
+                Compared { kind: judgement.met.to_string(), text: judgement.actual.clone() };
             results.insert(format!("expectation {}: {fact} of {of} {is}", number + 1), shown);
         }
     }
     results
 }
 
-fn end(end: &TrialEnd) -> Shown {
+fn end(end: &TrialEnd) -> Compared {
     let (kind, what) = match end {
-        TrialEnd::Finished => return Shown::plain("finished"),
+        TrialEnd::Finished => return Compared::plain("finished"),
         TrialEnd::NoProgress { what } => ("no progress", what.to_string()),
         TrialEnd::SetupFailed { what, .. } => ("a set-up error", what.to_string()),
         TrialEnd::Crashed { message, .. } => ("a crash", message.to_string()),
         TrialEnd::Broken(broken) => ("a violated invariant", broken.what.to_string()),
     };
-    Shown { kind: kind.to_owned(), text: format!("{kind}: {what}") }
+    Compared { kind: kind.to_owned(), text: format!("{kind}: {what}") }
 }
 
 fn kind_of(verdict: &Verdict) -> String {
@@ -159,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn another_verdict_and_another_end_are_told() {
+    fn another_verdict_and_another_end_are_reported() {
         let mut other = lesson();
         other.end = TrialEnd::NoProgress { what: "nobody reads".into() };
         for event in &mut other.history.events {

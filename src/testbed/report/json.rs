@@ -7,13 +7,13 @@
 
 use std::collections::BTreeMap;
 
-use retrial_checker::{Judgement, Trial, TrialEnd, Verdict, Violation};
+use retrial_checker::{ExpectationResult, Trial, TrialEnd, Verdict, Violation};
 use retrial_history::TrialEvent;
 use schemars::{JsonSchema, schema_for};
 use serde::Serialize;
 
-use super::survey::{Entry, Report};
-use super::{Origin, advice::bug, as_expected, engine, finding, printed, words};
+use super::selection::{Report, ReportedVerdict};
+use super::{Origin, advice::bug, as_expected, engine, printed, summarise, text};
 
 /// Version of the format.
 const VERSION: u32 = 1;
@@ -176,7 +176,7 @@ pub fn run_lines(report: &Report, origin: &Origin) -> String {
     for event in &trial.history.events {
         if let Some(TrialEvent::Step { step, .. }) = event.kind.trial() {
             lines.push(What::StepFired {
-                step: words::step_name(&plan.steps[*step], *step),
+                step: text::step_name(&plan.steps[*step], *step),
                 event: event.id.0,
                 at: event.at,
                 action: plan.steps[*step].action.to_string(),
@@ -184,11 +184,11 @@ pub fn run_lines(report: &Report, origin: &Origin) -> String {
         }
     }
     lines.extend(report.entries.iter().map(|entry| verdict(trial, entry)));
-    for judgement in &trial.judgements {
+    for judgement in &trial.expectation_results {
         lines.push(expectation(trial, judgement));
     }
     let unfired = trial.unfired.iter().map(|unfired| {
-        let name = words::step_name(&plan.steps[unfired.step], unfired.step);
+        let name = text::step_name(&plan.steps[unfired.step], unfired.step);
         format!("{name}: {}", unfired.progress)
     });
     if let TrialEnd::SetupFailed { client, what, output } = &trial.end {
@@ -196,7 +196,7 @@ pub fn run_lines(report: &Report, origin: &Origin) -> String {
     }
     lines.push(What::RunFinished {
         passed: as_expected(trial),
-        finding: finding(report).join(" "),
+        finding: summarise(report).join(" "),
         variant,
         seed: trial.seed,
         end: super::verdicts::end(trial).unwrap_or_else(|| "finished".to_owned()),
@@ -234,27 +234,27 @@ fn line(what: What) -> String {
     text
 }
 
-fn verdict<'a>(trial: &'a Trial, entry: &'a Entry) -> What<'a> {
-    let judgement = entry.judgement(trial);
+fn verdict<'a>(trial: &'a Trial, entry: &'a ReportedVerdict) -> What<'a> {
+    let judgement = entry.expectation_result(trial);
     What::Verdict {
         guarantee: entry.guarantee.to_string(),
         of: &entry.of,
         actual: &entry.actual,
         result: result(trial, &entry.verdict),
-        expected: judgement.map(|it| words::expected(&trial.plan.expectations[it.expectation])),
+        expected: judgement.map(|it| text::expected(&trial.plan.expectations[it.expectation])),
         met: judgement.map(|it| it.met),
         prominent: entry.is_prominent(),
     }
 }
 
-fn expectation<'a>(trial: &'a Trial, judgement: &'a Judgement) -> What<'a> {
+fn expectation<'a>(trial: &'a Trial, judgement: &'a ExpectationResult) -> What<'a> {
     let expectation = &trial.plan.expectations[judgement.expectation];
-    let (subject, of) = words::subject(expectation);
+    let (subject, of) = text::subject(expectation);
     What::Expectation {
         index: judgement.expectation,
         subject,
         of,
-        expected: words::expected(expectation),
+        expected: text::expected(expectation),
         actual: &judgement.actual,
         met: judgement.met,
         result: judgement.verdict.as_ref().map(|it| result(trial, it)).unwrap_or_default(),

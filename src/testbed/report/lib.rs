@@ -5,65 +5,65 @@
 //!
 //! | module | contents |
 //! |---|---|
-//! | `survey` | [`Report`]: selects and orders the verdicts that every output format shows |
+//! | `selection` | [`Report`]: selects and orders the verdicts that every output format shows |
 //! | `page` | the terminal report of one trial, assembled from the next four |
-//! | `story` | the timeline: a table of events by machine |
-//! | `ledger` | each partition's final log, and what each group did with its records |
-//! | `finding` | the result in a sentence or two |
+//! | `timeline` | the timeline: a table of events by machine |
+//! | `log_table` | each partition's final log, and what each group did with its records |
+//! | `summary` | the result in a sentence or two |
 //! | `verdicts`, `advice` | verdicts and expectations, with evidence, cause and remedy |
 //! | `tally`, `reasons`, `sweep` | results over many seeds, grouped by cause |
 //! | `json` | the same results as JSON lines |
-//! | `records` | what happened to each record; the input of `ledger` and `picture` |
+//! | `records` | what happened to each record; the input of `log_table` and `picture` |
 //! | `picture`, `moment` | the state of the cluster after each event; one such state in the terminal |
 //! | `trace`, `sentence` | trace files; a one-line description of any event |
-//! | `repeat`, `parting`, `comparison` | differences from a repetition, from another run, and from Apache Kafka |
+//! | `repeat`, `diff`, `comparison` | differences from a repetition, from another run, and from Apache Kafka |
 //! | `logs` | the output of real programs |
 //! | `origin` | the command that reproduces a trial |
-//! | `look`, `words` | width, colours and wrapping; formatting of times, offsets and counts |
+//! | `layout`, `text` | width, colours and wrapping; formatting of times, offsets and counts |
 
 mod advice;
 mod comparison;
-mod finding;
+mod diff;
 mod json;
-mod ledger;
+mod layout;
+mod log_table;
 mod logs;
-mod look;
 mod moment;
 mod origin;
 mod page;
-mod parting;
 mod picture;
 mod reasons;
 mod records;
 mod repeat;
+mod selection;
 mod sentence;
-mod story;
-mod survey;
+mod summary;
 mod sweep;
 mod tally;
+mod text;
+mod timeline;
 mod trace;
 mod verdicts;
-mod words;
 
 pub use comparison::{Disagreement, Scope, disagreements};
-pub use finding::finding;
+pub use diff::diff_trials;
 pub use json::{finished_line, lines_schema, printed_lines, run_lines};
-pub(crate) use ledger::ledgers;
+pub use layout::{Charset, Layout, fit};
+pub(crate) use log_table::log_tables;
 pub use logs::{logs, printed};
-pub use look::{Look, Signs, fit};
 pub use moment::{Moment, moment};
 pub(crate) use origin::engine;
 pub use origin::{BASE, Origin, RELEASE, quoted};
 pub use page::{closing, takeaway, trial_page};
-pub use parting::parting;
 pub use picture::{Cell, Change, Picture, Row, Table, picture};
 pub use repeat::difference;
+pub use selection::Report;
 pub use sentence::sentence;
-pub(crate) use story::story;
-pub use story::{Line, story_lines};
-pub use survey::Report;
+pub use summary::summarise;
 pub use sweep::{failure_details, failure_message, sweep_holds, sweep_line, sweep_summary};
 pub use tally::{Failure, Tally};
+pub(crate) use timeline::timeline;
+pub use timeline::{Line, timeline_lines};
 pub use trace::{read_trace, write_trace};
 pub use verdicts::{as_expected, expectations, variant_line};
 

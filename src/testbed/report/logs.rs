@@ -3,8 +3,8 @@
 use retrial_checker::Trial;
 use retrial_history::{Event, ProgramEvent};
 
-use super::look::{Tone, pad, width_of};
-use super::{BASE, words};
+use super::layout::{Tone, pad, width_of};
+use super::{BASE, text};
 
 /// Returns each printed line with its event, in order.
 pub fn printed(trial: &Trial) -> impl Iterator<Item = (&Event, &str)> {
@@ -23,7 +23,7 @@ pub fn logs(trial: &Trial) -> String {
         return out + "    No program printed anything.\n\n";
     };
     for (event, line) in printed(trial) {
-        let origin = format!("{:>10}  {}", words::time(event.at), pad(&event.node, width));
+        let origin = format!("{:>10}  {}", text::time(event.at), pad(&event.node, width));
         // Control characters could move the cursor, and overwrite other lines of the report.
         let line = anstream::adapter::strip_str(&line.replace('\r', " ")).to_string();
         out.push_str(&format!("{}  {line}\n", Tone::Dim.paint(&origin)));

@@ -6,9 +6,9 @@ use retrial_history::{Event, EventId};
 use retrial_model::Timelines;
 use retrial_plan::Span;
 
-use super::look::{Tone, pad, width_of, wrap};
+use super::layout::{Tone, pad, width_of, wrap};
 use super::picture::{Cell, Row, Table, picture};
-use super::{Look, Report, sentence::sentence, story, words};
+use super::{Layout, Report, sentence::sentence, text, timeline};
 
 /// A moment of a trial.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -36,14 +36,14 @@ impl FromStr for Moment {
 impl fmt::Display for Moment {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Moment::At(nanos) => f.write_str(&words::time(*nanos)),
+            Moment::At(nanos) => f.write_str(&text::time(*nanos)),
             Moment::After(id) => id.fmt(f),
         }
     }
 }
 
 /// Renders the timeline up to the moment, and the state of the cluster then. Fails if the trial has no event there.
-pub fn moment(report: &Report, moment: Moment, look: &Look) -> Result<String, String> {
+pub fn moment(report: &Report, moment: Moment, layout: &Layout) -> Result<String, String> {
     let trial = &report.trial;
     let events = &trial.history.events;
     let upto = match moment {
@@ -52,43 +52,43 @@ pub fn moment(report: &Report, moment: Moment, look: &Look) -> Result<String, St
     };
     let last = events.get(..upto).and_then(<[Event]>::last).ok_or_else(|| {
         let last = events.len().saturating_sub(1);
-        let end = words::time(events.last().map_or(0, |event| event.at));
+        let end = text::time(events.last().map_or(0, |event| event.at));
         format!("the trial has no event at {moment}: it has e0 to e{last}, and ends at {end}")
     })?;
     // Verdicts are dropped, because their evidence may lie after the moment.
     let mut before = Report { trial: trial.clone(), entries: Vec::new() };
     before.trial.history.events.truncate(upto);
-    let mut out = story(&before, look);
-    let time = words::time(last.at);
+    let mut out = timeline(&before, layout);
+    let time = text::time(last.at);
     let head = format!("At {time}, after {}: {} {}", last.id, last.node, sentence(&last.kind));
     out.push('\n');
-    for line in wrap(&head, look.width) {
+    for line in wrap(&head, layout.width) {
         out.push_str(&format!("{}\n", Tone::Strong.paint(&line)));
     }
     out.push('\n');
-    machines(&Timelines::of(&before.trial.history), look, &mut out);
+    machines(&Timelines::of(&before.trial.history), layout, &mut out);
     let picture = picture(report, usize::MAX);
     for (index, table) in picture.tables.iter().enumerate() {
         let rows = picture.after(last.id, index);
         if rows.iter().any(|row| !row.note.is_empty() || !row.cells.is_empty()) {
-            draw(table, &rows, look, &mut out);
+            draw(table, &rows, layout, &mut out);
         }
     }
-    Ok(look.finish(out))
+    Ok(layout.finish(out))
 }
 
 /// Writes the latest state of each machine.
-fn machines(timelines: &Timelines, look: &Look, out: &mut String) {
+fn machines(timelines: &Timelines, layout: &Layout, out: &mut String) {
     let machines = timelines.machines.iter().filter(|(node, _)| ***node != *"trial");
-    let machines = machines.filter_map(|(node, states)| Some((node, words::state(*states.now()?))));
+    let machines = machines.filter_map(|(node, states)| Some((node, text::state(*states.now()?))));
     let machines: Vec<String> = machines.map(|(node, state)| format!("{node} {state}")).collect();
-    for line in wrap(&machines.join(", "), look.width.saturating_sub(4)) {
+    for line in wrap(&machines.join(", "), layout.width.saturating_sub(4)) {
         out.push_str(&format!("    {line}\n"));
     }
 }
 
 /// Writes one table, with the same symbols as the tables at the end of a report.
-fn draw(table: &Table, rows: &[Row], look: &Look, out: &mut String) {
+fn draw(table: &Table, rows: &[Row], layout: &Layout, out: &mut String) {
     let head = format!("{}  {}", Tone::Strong.paint(&table.name), rows[0].note);
     out.push_str(&format!("\n    {}\n", head.trim_end()));
     let names = table.rows.iter().map(|row| match row.what {
@@ -100,9 +100,9 @@ fn draw(table: &Table, rows: &[Row], look: &Look, out: &mut String) {
     let numbers = table.columns.iter().flatten().map(|number| number.to_string().len());
     let texts = table.rows.iter().flat_map(|row| &row.texts).map(|text| width_of(text));
     let cell = numbers.chain(texts).max().unwrap_or(1) + 1;
-    let room = (look.width.saturating_sub(6 + label) / cell).max(4);
+    let space = (layout.width.saturating_sub(6 + label) / cell).max(4);
     let columns: Vec<usize> = (0..table.columns.len()).collect();
-    for piece in columns.chunks(room) {
+    for piece in columns.chunks(space) {
         let mut text = format!("      {}", pad("offset", label));
         for &at in piece {
             let number = table.columns[at].map_or("…".to_owned(), |number| number.to_string());
@@ -112,16 +112,16 @@ fn draw(table: &Table, rows: &[Row], look: &Look, out: &mut String) {
         for ((name, row), head) in names.iter().zip(&rows[1..]).zip(&table.rows) {
             let mut text = format!("      {}", pad(name, label));
             for &at in piece {
-                let sign = match row.cells.get(at) {
+                let symbol = match row.cells.get(at) {
                     Some(Some(Cell::Name | Cell::Late)) => head.texts[at].clone(),
-                    Some(Some(cell)) => cell.sign(),
+                    Some(Some(cell)) => cell.symbol(),
                     _ => " ".to_owned(),
                 };
-                text.push_str(&format!("{sign:>cell$}"));
+                text.push_str(&format!("{symbol:>cell$}"));
             }
             let used = width_of(&text) + 2 + width_of(&row.note);
             let is_last = piece.last() == columns.last();
-            let note = match (row.note.is_empty() || !is_last, used <= look.width) {
+            let note = match (row.note.is_empty() || !is_last, used <= layout.width) {
                 (true, _) => String::new(),
                 (false, true) => format!("  {}", row.note),
                 (false, false) => format!("\n{:1$}{2}", "", 6 + label, row.note),
@@ -129,20 +129,20 @@ fn draw(table: &Table, rows: &[Row], look: &Look, out: &mut String) {
             out.push_str(&format!("{text}{note}\n"));
         }
     }
-    legend(rows, look, out);
+    legend(rows, layout, out);
 }
 
 /// Writes a legend for the symbols that are not self-explanatory.
-fn legend(rows: &[Row], look: &Look, out: &mut String) {
-    let mut told: Vec<String> = Vec::new();
+fn legend(rows: &[Row], layout: &Layout, out: &mut String) {
+    let mut entries: Vec<String> = Vec::new();
     for cell in rows.iter().flat_map(|row| &row.cells).flatten() {
-        let text = format!("{} {}", cell.sign(), cell.meaning());
+        let text = format!("{} {}", cell.symbol(), cell.meaning());
         let is_number = matches!(cell, Cell::Times(_) | Cell::Late);
-        if !cell.meaning().is_empty() && !is_number && !told.contains(&text) {
-            told.push(text);
+        if !cell.meaning().is_empty() && !is_number && !entries.contains(&text) {
+            entries.push(text);
         }
     }
-    for line in wrap(&told.join("; "), look.width.saturating_sub(6)) {
+    for line in wrap(&entries.join("; "), layout.width.saturating_sub(6)) {
         if !line.is_empty() {
             out.push_str(&format!("      {}\n", Tone::Dim.paint(&line)));
         }

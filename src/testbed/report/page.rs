@@ -5,29 +5,34 @@ use std::time::Duration;
 use retrial_checker::Trial;
 use retrial_plan::Tolerance;
 
-use super::look::{Tone, wrap};
-use super::{Look, Origin, Report, as_expected, engine, ledgers, story, verdicts, words};
-use super::{repeat::unrepeatable, survey::tolerance};
+use super::layout::{Tone, wrap};
+use super::{Layout, Origin, Report, as_expected, engine, log_tables, text, timeline, verdicts};
+use super::{repeat::unrepeatable, selection::tolerance};
 
 /// Renders the report of one trial, without the closing lines. `variants` is the number of other variants; `about` is
 /// the description of the scenario or of the variant.
-pub fn trial_page(report: &Report, variants: usize, about: Option<&str>, look: &Look) -> String {
-    let mut out = look.finish(head(&report.trial, variants, look));
+pub fn trial_page(
+    report: &Report,
+    variants: usize,
+    about: Option<&str>,
+    layout: &Layout,
+) -> String {
+    let mut out = layout.finish(head(&report.trial, variants, layout));
     if let Some(about) = about {
         out.push('\n');
-        for line in wrap(about, look.width.saturating_sub(8).min(88)) {
-            out.push_str(&look.finish(format!("    {line}\n")));
+        for line in wrap(about, layout.width.saturating_sub(8).min(88)) {
+            out.push_str(&layout.finish(format!("    {line}\n")));
         }
     }
     out.push('\n');
-    out.push_str(&story(report, look));
+    out.push_str(&timeline(report, layout));
     out.push('\n');
-    out.push_str(&ledgers(report, look));
-    out.push_str(&verdicts::verdicts(report, look));
+    out.push_str(&log_tables(report, layout));
+    out.push_str(&verdicts::verdicts(report, layout));
     out
 }
 
-fn head(trial: &Trial, variants: usize, look: &Look) -> String {
+fn head(trial: &Trial, variants: usize, layout: &Layout) -> String {
     let plan = &trial.plan;
     let mut out = String::new();
     // The title describes the outcome of the base scenario, which may not hold for a variant.
@@ -35,45 +40,45 @@ fn head(trial: &Trial, variants: usize, look: &Look) -> String {
         Some(variant) => format!("Variant {variant} of \"{}\"", plan.title),
         None => plan.title.clone(),
     };
-    for line in wrap(&title, look.width) {
+    for line in wrap(&title, layout.width) {
         out.push_str(&format!("{}\n", Tone::Strong.paint(&line)));
     }
     let mut parts = vec![
         format!("kafka {} profile", plan.kafka),
         format!("seed {}", trial.seed),
-        words::count(plan.cluster.brokers as usize, "broker"),
-        words::count(plan.topics.len(), "topic"),
+        text::count(plan.cluster.brokers as usize, "broker"),
+        text::count(plan.topics.len(), "topic"),
     ];
     if !plan.groups.is_empty() {
-        parts.push(words::count(plan.groups.len(), "group"));
+        parts.push(text::count(plan.groups.len(), "group"));
     }
     if !plan.readers.is_empty() {
-        parts.push(words::count(plan.readers.len(), "reader"));
+        parts.push(text::count(plan.readers.len(), "reader"));
     }
     let mut variant = format!("variant {}", trial.variant.as_deref().unwrap_or(super::BASE));
     if variants > 0 {
         variant.push_str(&format!(" (+{variants})"));
     }
     parts.push(variant);
-    for line in wrap(&parts.join(", "), look.width.saturating_sub(4)) {
+    for line in wrap(&parts.join(", "), layout.width.saturating_sub(4)) {
         out.push_str(&format!("    {line}\n"));
     }
     out
 }
 
 /// Renders a lesson's takeaway, which follows the last run.
-pub fn takeaway(text: &str, look: &Look) -> String {
-    let lines = wrap(text, look.width.saturating_sub(4).min(88));
-    look.finish(format!("\n    {}\n", lines.join("\n    ")))
+pub fn takeaway(text: &str, layout: &Layout) -> String {
+    let lines = wrap(text, layout.width.saturating_sub(4).min(88));
+    layout.finish(format!("\n    {}\n", lines.join("\n    ")))
 }
 
 /// Returns `7 of 7 expectations met, 3 runs, 27.4 s of virtual time in 31 ms`, and the command that reproduces the run.
-pub fn closing(trials: &[&Trial], origin: &Origin, wall: Duration, look: &Look) -> String {
+pub fn closing(trials: &[&Trial], origin: &Origin, wall: Duration, layout: &Layout) -> String {
     let mut met = 0;
     let mut all = 0;
     let mut optional = 0;
     for trial in trials {
-        for judgement in &trial.judgements {
+        for judgement in &trial.expectation_results {
             let expectation = &trial.plan.expectations[judgement.expectation];
             all += 1;
             met += usize::from(judgement.met);
@@ -91,11 +96,11 @@ pub fn closing(trials: &[&Trial], origin: &Origin, wall: Duration, look: &Look) 
         text.push_str(&format!(" ({optional} not required on every seed)"));
     }
     let tone = if good { Tone::Good } else { Tone::Bad };
-    let runs = words::count(trials.len(), "run");
-    let [virtual_time, wall] = [virtual_time, wall].map(words::length);
+    let runs = text::count(trials.len(), "run");
+    let [virtual_time, wall] = [virtual_time, wall].map(text::length);
     let text = format!("{text}, {runs}, {virtual_time} of virtual time in {wall}");
     let mut out = "\n".to_owned();
-    for (index, line) in wrap(&text, look.width).iter().enumerate() {
+    for (index, line) in wrap(&text, layout.width).iter().enumerate() {
         // Only the result, up to the first comma, is coloured.
         let (result, rest) = line.split_at(line.find(',').filter(|_| index == 0).unwrap_or(0));
         out.push_str(&format!("{}{rest}\n", tone.paint(result)));
@@ -119,5 +124,5 @@ pub fn closing(trials: &[&Trial], origin: &Origin, wall: Duration, look: &Look) 
             }
         }
     }
-    look.finish(out)
+    layout.finish(out)
 }

@@ -1,15 +1,15 @@
 //! Groups the seeds of a sweep by result: violations by cause, unknown verdicts by reason, and guarantees that hold.
 
 use indexmap::IndexMap;
-use retrial_checker::{Judgement, Trial, TrialEnd, Verdict, Violation};
+use retrial_checker::{ExpectationResult, Trial, TrialEnd, Verdict, Violation};
 use retrial_types::{SortedMap, SortedSet};
 
-use super::survey::{Entry, Report, names, unmet};
-use super::{advice::advice, verdicts, words};
+use super::selection::{Report, ReportedVerdict, names, unmet};
+use super::{advice::advice, text, verdicts};
 
 /// The severity of a reason; the most severe sorts first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub(super) enum Gravity {
+pub(super) enum Severity {
     /// Simulated code panicked, an invariant was violated, or the set-up failed.
     Bug,
     NoProgress,
@@ -24,7 +24,7 @@ pub(super) enum Gravity {
 
 /// The trials that share a reason.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub(super) struct Seen {
+pub(super) struct SeedGroup {
     /// `acked-records-survive shop (unclean-election)`
     pub reason: String,
     /// The result of the smallest seed, if it adds detail to the reason.
@@ -37,58 +37,58 @@ pub(super) struct Seen {
 /// Reasons by severity and text. Digits are removed from the key, because seeds that fail for the same reason differ in
 /// times and offsets.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub(super) struct Reasons(SortedMap<(Gravity, String), Seen>);
+pub(super) struct Reasons(SortedMap<(Severity, String), SeedGroup>);
 
 impl Reasons {
     /// Adds a failed trial with all of its reasons.
     pub(crate) fn add(&mut self, trial: &Trial) {
         let seed = trial.seed;
-        let gravity = match &trial.end {
-            TrialEnd::NoProgress { .. } => Gravity::NoProgress,
-            _ => Gravity::Bug,
+        let severity = match &trial.end {
+            TrialEnd::NoProgress { .. } => Severity::NoProgress,
+            _ => Severity::Bug,
         };
         if let Some(end) = verdicts::end(trial) {
             let output = match &trial.end {
                 TrialEnd::SetupFailed { output, .. } => output.join(" / "),
                 _ => String::new(),
             };
-            self.see(gravity, end, seed, output);
+            self.add_seed(severity, end, seed, output);
         }
         for judgement in unmet(trial) {
             self.add_judgement(trial, judgement);
         }
         for unfired in &trial.unfired {
-            let step = words::step_name(&trial.plan.steps[unfired.step], unfired.step);
+            let step = text::step_name(&trial.plan.steps[unfired.step], unfired.step);
             let name = format!("step {step} never fired");
-            self.see(Gravity::Unexpected, name, seed, unfired.progress.clone());
+            self.add_seed(Severity::Unexpected, name, seed, unfired.progress.clone());
         }
     }
 
-    fn add_judgement(&mut self, trial: &Trial, judgement: &Judgement) {
-        let (what, of) = words::subject(&trial.plan.expectations[judgement.expectation]);
+    fn add_judgement(&mut self, trial: &Trial, judgement: &ExpectationResult) {
+        let (what, of) = text::subject(&trial.plan.expectations[judgement.expectation]);
         let outcome = verdicts::outcome(trial, judgement);
         if let Some(Verdict::Violated { violations }) = &judgement.verdict {
             self.add_violations(&format!("{what} {of}"), violations, trial, &outcome);
         } else if trial.end == TrialEnd::Finished {
             // If the trial ended early, that is the reason, and it has been recorded.
-            self.see(Gravity::Unexpected, format!("{what} {of}"), trial.seed, outcome);
+            self.add_seed(Severity::Unexpected, format!("{what} {of}"), trial.seed, outcome);
         }
     }
 
     /// Adds the verdicts of a trial. The violations that fail it are left to [`Reasons::add`].
     pub(crate) fn add_verdicts(&mut self, report: &Report) {
         let trial = &report.trial;
-        let mut unknown: IndexMap<&str, Vec<&Entry>> = IndexMap::new();
+        let mut unknown: IndexMap<&str, Vec<&ReportedVerdict>> = IndexMap::new();
         for entry in report.entries.iter().filter(|entry| entry.is_prominent()) {
             let what = format!("{} {}", entry.guarantee, entry.of);
-            let judgement = entry.judgement(trial);
+            let judgement = entry.expectation_result(trial);
             let mark = if judgement.is_some_and(|it| it.met) { " [expected]" } else { "" };
             match &entry.verdict {
                 Verdict::Unknown { .. } => unknown.entry(&entry.actual).or_default().push(entry),
                 Verdict::Holds { .. } => {
                     let name = format!("{what} holds{mark}");
-                    self.keep(
-                        (Gravity::Holds, name.clone()),
+                    self.insert(
+                        (Severity::Holds, name.clone()),
                         trial.seed,
                         name,
                         entry.actual.clone(),
@@ -104,8 +104,8 @@ impl Reasons {
             let name = format!("unknown: {}", names(entries));
             // Quoted lines differ from seed to seed.
             let unquoted: String = reason.split('`').step_by(2).collect();
-            let key = (Gravity::Unknown, format!("{name} {}", without_digits(&unquoted)));
-            self.keep(key, trial.seed, name, reason.to_owned());
+            let key = (Severity::Unknown, format!("{name} {}", without_digits(&unquoted)));
+            self.insert(key, trial.seed, name, reason.to_owned());
         }
     }
 
@@ -114,25 +114,25 @@ impl Reasons {
         for (cause, same) in verdicts::by_cause(violations) {
             let name = format!("{what} ({cause})");
             let seen =
-                self.keep((Gravity::Violated, name.clone()), trial.seed, name, says.to_owned());
+                self.insert((Severity::Violated, name.clone()), trial.seed, name, says.to_owned());
             if seen.seed() == trial.seed {
                 seen.advice = Some(advice(trial, same[0]));
             }
         }
     }
 
-    fn see(&mut self, gravity: Gravity, reason: String, seed: u64, first: String) {
-        self.keep((gravity, without_digits(&reason)), seed, reason, first);
+    fn add_seed(&mut self, severity: Severity, reason: String, seed: u64, first: String) {
+        self.insert((severity, without_digits(&reason)), seed, reason, first);
     }
 
     /// Adds the seed under this key, and keeps the texts of the smallest seed.
-    fn keep(
+    fn insert(
         &mut self,
-        key: (Gravity, String),
+        key: (Severity, String),
         seed: u64,
         reason: String,
         first: String,
-    ) -> &mut Seen {
+    ) -> &mut SeedGroup {
         let seen = self.0.entry(key).or_default();
         if seen.seeds.first().is_none_or(|first| seed < *first) {
             seen.reason = reason;
@@ -143,10 +143,10 @@ impl Reasons {
     }
 
     /// Returns the reasons: the worst first, and of equal ones the most frequent.
-    pub(crate) fn worst_first(&self) -> Vec<(Gravity, &Seen)> {
+    pub(crate) fn worst_first(&self) -> Vec<(Severity, &SeedGroup)> {
         let mut all: Vec<_> = self.0.iter().collect();
-        all.sort_by_key(|((gravity, _), seen)| (*gravity, std::cmp::Reverse(seen.seeds.len())));
-        all.into_iter().map(|((gravity, _), seen)| (*gravity, seen)).collect()
+        all.sort_by_key(|((severity, _), seen)| (*severity, std::cmp::Reverse(seen.seeds.len())));
+        all.into_iter().map(|((severity, _), seen)| (*severity, seen)).collect()
     }
 }
 
@@ -154,7 +154,7 @@ fn without_digits(text: &str) -> String {
     text.replace(|letter: char| letter.is_ascii_digit(), "")
 }
 
-impl Seen {
+impl SeedGroup {
     /// Returns the smallest seed.
     pub(crate) fn seed(&self) -> u64 {
         self.seeds.first().copied().unwrap_or_default()
@@ -177,7 +177,7 @@ impl Seen {
         let runs: Vec<String> = runs.collect();
         match self.seeds.len() {
             1 => format!("seed {}", runs[0]),
-            count => format!("{} seeds: {}", words::thousands(count), runs.join(", ")),
+            count => format!("{} seeds: {}", text::thousands(count), runs.join(", ")),
         }
     }
 }

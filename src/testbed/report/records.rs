@@ -2,14 +2,14 @@
 
 use retrial_guarantees::lost_records;
 use retrial_history::{
-    ClientEvent, EventId, Fate, GroupSetup, LoggedRecord, NodeName, PositionReason,
+    ClientEvent, EventId, GroupSetup, LoggedRecord, NodeName, PositionReason, TransactionOutcome,
     TransactionResult,
 };
-use retrial_model::{END, FinalLog, Model, Seen};
+use retrial_model::{END, FinalLog, Model, SeenRecord};
 use retrial_plan::{EffectKind, Guarantee};
 use retrial_types::{Offset, SortedMap, SortedSet, TopicPartition};
 
-use super::survey::{Entry, Report};
+use super::selection::{Report, ReportedVerdict};
 
 /// Events by the offset of their record, each list in order.
 pub(super) type Times = SortedMap<Offset, Vec<EventId>>;
@@ -52,7 +52,7 @@ pub(super) struct Reader<'a> {
     /// The first offset that the group was expected to read.
     pub began: Offset,
     /// The records that it was expected to process.
-    pub owed: SortedSet<Offset>,
+    pub expected: SortedSet<Offset>,
     /// False if it may have done more than the history shows, or if the trial stopped waiting for it.
     pub is_certain: bool,
     pub delivered: Times,
@@ -63,7 +63,7 @@ pub(super) struct Reader<'a> {
 
 /// Returns the partitions of user topics in the order of the scenario file, which usually follows the flow of data.
 pub(super) fn partitions<'a>(report: &Report, model: &Model<'a>) -> Vec<Records<'a>> {
-    let all = model.incarnations.all().map(|(partition, _)| partition);
+    let all = model.partitions.all().map(|(partition, _)| partition);
     let all: SortedSet<&TopicPartition> = all.chain(model.logs.keys().copied()).collect();
     let own = all.into_iter().filter(|partition| !partition.topic.as_str().starts_with("__"));
     let mut lost = lost_records(model);
@@ -75,10 +75,10 @@ pub(super) fn partitions<'a>(report: &Report, model: &Model<'a>) -> Vec<Records<
         let forwarded = forwarded(model, group);
         for records in all.iter_mut().filter(|it| setup.topics.contains(&it.partition.topic.0)) {
             let mut reader = Reader::new(model, (group, setup), records, &forwarded);
-            reader.owed = named(report, &records.partition, |entry| entry.of == **group);
+            reader.expected = named(report, &records.partition, |entry| entry.of == **group);
             let logged = records.logged().iter().map(|record| record.offset);
-            let owed: Vec<Offset> = logged.filter(|it| records.is_for(&reader, *it)).collect();
-            reader.owed.extend(owed);
+            let expected: Vec<Offset> = logged.filter(|it| records.is_for(&reader, *it)).collect();
+            reader.expected.extend(expected);
             records.readers.push(reader);
         }
     }
@@ -89,7 +89,7 @@ pub(super) fn partitions<'a>(report: &Report, model: &Model<'a>) -> Vec<Records<
 pub(super) fn named(
     report: &Report,
     partition: &TopicPartition,
-    counts: impl Fn(&Entry) -> bool,
+    counts: impl Fn(&ReportedVerdict) -> bool,
 ) -> SortedSet<Offset> {
     let violations = report.violations().filter(|(entry, _)| counts(entry));
     let records = violations.flat_map(|(_, violation)| &violation.records);
@@ -106,7 +106,7 @@ impl<'a> Records<'a> {
         let log = model.logs.get(partition).copied();
         let mut end = log.map_or(0, |log| log.end.0);
         let mut nodes: Vec<NodeName> = Vec::new();
-        for (_, incarnation) in model.incarnations.all().filter(|(it, _)| *it == partition) {
+        for (_, incarnation) in model.partitions.all().filter(|(it, _)| *it == partition) {
             let ends = incarnation.logs.values().flat_map(|log| log.end.changes());
             end = ends.fold(end, |end, (_, offset)| end.max(offset.0));
             for node in incarnation.assigned.changes().iter().flat_map(|(_, nodes)| nodes) {
@@ -179,7 +179,7 @@ fn transactions(
     model: &Model<'_>,
     partition: &TopicPartition,
 ) -> SortedMap<Offset, (Transaction, Offset)> {
-    let batches = model.fates.batches(partition);
+    let batches = model.transaction_outcomes.batches(partition);
     let mut found = SortedMap::new();
     for (index, (batch, fate)) in batches.iter().enumerate() {
         let mut markers =
@@ -187,8 +187,8 @@ fn transactions(
         let marker = markers.find(|it| it.producer_id == batch.producer_id).map(|it| it.base);
         let kind = match (batch.marker, fate) {
             (Some(result), _) => Transaction::Marker(result),
-            (None, Fate::Committed) => Transaction::Committed,
-            (None, Fate::Aborted | Fate::Open) => Transaction::Aborted,
+            (None, TransactionOutcome::Committed) => Transaction::Committed,
+            (None, TransactionOutcome::Aborted | TransactionOutcome::Open) => Transaction::Aborted,
         };
         for offset in batch.base.0..=batch.last.0 {
             found.insert(Offset(offset), (kind, marker.unwrap_or(Offset(i64::MAX))));
@@ -213,13 +213,13 @@ fn late(records: &[LoggedRecord]) -> SortedSet<Offset> {
 }
 
 /// For each offset of a record that went through a retry topic: everything that the group did with it and its copies.
-type Forwarded<'m> = SortedMap<(&'m TopicPartition, Offset), Vec<Seen<'m>>>;
+type Forwarded<'m> = SortedMap<(&'m TopicPartition, Offset), Vec<SeenRecord<'m>>>;
 
 fn forwarded<'m>(model: &'m Model<'_>, group: &str) -> Forwarded<'m> {
     let mut places = SortedMap::new();
-    for work in model.ledgers.works(group).into_values() {
+    for work in model.consumption.works(group).into_values() {
         let mut records = work.iter().filter_map(|seen| seen.entry.record.as_ref());
-        if records.any(|record| model.ledgers.original(group, record) != record) {
+        if records.any(|record| model.consumption.original(group, record) != record) {
             places.extend(work.iter().map(|seen| ((seen.partition, seen.offset), work.clone())));
         }
     }
@@ -235,7 +235,7 @@ impl<'a> Reader<'a> {
     ) -> Self {
         let partition = &records.partition;
         let [mut delivered, mut processed, mut effects] = [(); 3].map(|()| Times::new());
-        let entries = model.ledgers.group(group).and_then(|group| group.get(partition));
+        let entries = model.consumption.group(group).and_then(|group| group.get(partition));
         for (offset, here) in entries.into_iter().flatten() {
             // After a truncation an offset may have held several records. Use the one in the final log, or else the
             // last one.
@@ -260,7 +260,7 @@ impl<'a> Reader<'a> {
             group,
             setup,
             began: beginning(model, group, setup, partition),
-            owed: SortedSet::new(),
+            expected: SortedSet::new(),
             is_certain: model.hidden_work(group).is_none() && model.cut_off(group).is_none(),
             delivered,
             processed,
@@ -325,6 +325,6 @@ pub(super) fn passed(
     record: Offset,
 ) -> EventId {
     let skip = positions(model, group, of).find(|(_, offset, _)| *offset > record);
-    let expiry = model.incarnations.last(of).expiry_of(record);
+    let expiry = model.partitions.last(of).expiry_of(record);
     skip.map_or(END, |(event, ..)| event).min(expiry.unwrap_or(END))
 }

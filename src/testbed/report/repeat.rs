@@ -27,8 +27,8 @@ pub fn difference(first: &Trial, again: &Trial) -> Option<String> {
         format!("{one} events, then {two}, with a common prefix")
     } else if digest != repeated {
         "the same history, but not the same packets, syncs or machine restarts".to_owned()
-    } else if (&first.end, &first.judgements, &first.unfired)
-        != (&again.end, &again.judgements, &again.unfired)
+    } else if (&first.end, &first.expectation_results, &first.unfired)
+        != (&again.end, &again.expectation_results, &again.unfired)
     {
         "the same history, but different verdicts".to_owned()
     } else {
@@ -57,7 +57,7 @@ mod tests {
     use crate::tests::lesson;
 
     /// Returns the reported difference when `change` simulates nondeterminism in the repetition.
-    fn told(change: impl Fn(&mut Trial)) -> Option<String> {
+    fn reported(change: impl Fn(&mut Trial)) -> Option<String> {
         let first = lesson();
         let mut again = first.clone();
         change(&mut again);
@@ -66,24 +66,24 @@ mod tests {
 
     #[test]
     fn the_same_trial_twice_is_no_difference() {
-        assert_eq!(told(|_| {}), None);
+        assert_eq!(reported(|_| {}), None);
     }
 
     #[test]
     fn a_difference_is_seen_wherever_it_lies() {
-        let is_told = |change: &dyn Fn(&mut Trial), part: &str| {
-            let told = told(change).unwrap_or_else(|| panic!("not seen: {part}"));
-            assert!(told.contains(part), "{told}");
+        let is_reported = |change: &dyn Fn(&mut Trial), part: &str| {
+            let reported = reported(change).unwrap_or_else(|| panic!("not seen: {part}"));
+            assert!(reported.contains(part), "{reported}");
         };
-        is_told(&|trial| trial.world += 1, ": the same history, but not");
-        is_told(&|trial| trial.history.events[3].at += 1, "e3 was ");
-        is_told(
+        is_reported(&|trial| trial.world += 1, ": the same history, but not");
+        is_reported(&|trial| trial.history.events[3].at += 1, "e3 was ");
+        is_reported(
             &|trial| trial.history.events[3].kind = MachineEvent::Paused.into(),
             " paused` at ",
         );
-        is_told(&|trial| trial.history.events.truncate(5), "events, then 5");
-        is_told(&|trial| trial.judgements[0].met = false, "but different verdicts");
-        is_told(
+        is_reported(&|trial| trial.history.events.truncate(5), "events, then 5");
+        is_reported(&|trial| trial.expectation_results[0].met = false, "but different verdicts");
+        is_reported(
             &|trial| trial.end = TrialEnd::NoProgress { what: String::new() },
             "different verdicts",
         );

@@ -4,12 +4,12 @@ use std::fmt::{Debug, Display};
 
 use retrial_history::{
     BrokerEvent, ClientEvent, ClusterEvent, Delivery, ElectionKind, EventKind, FinalEvent,
-    GroupChange, LogChange, MachineEvent, NodeName, OffsetReach, Outcome, PartitionChange,
+    GroupChange, LogChange, MachineEvent, NodeName, Outcome, PartitionChange, PartitionOffset,
     ProgramEvent, ReplicaChange, TransactionChange, TrialEvent,
 };
 use retrial_types::TopicPartition;
 
-use super::words::{self, Naming, Places, count, partitions};
+use super::text::{self, Naming, Places, count, partitions};
 
 /// Generates `sentence` from one table per event family. The first row whose pattern matches supplies the text.
 macro_rules! sentences {
@@ -31,7 +31,7 @@ sentences! {
     EventKind::Trial(event), event: TrialEvent {
         Phase { phase } "phase {}", lower(phase);
         Step { step } "step {} fires", step + 1;
-        StoodStill { what } "stalled: {what}";
+        Stalled { what } "stalled: {what}";
         NoProgress { what } "no progress: {what}";
         CutOff { client, what } "stops waiting for {client}: {what}";
         SetupFailed { client, what } "set-up error of {client}: {what}";
@@ -74,8 +74,8 @@ sentences! {
         Follows { epoch } "has no leader to follow in {partition}, epoch {epoch}";
         HighWatermark { offset } "high watermark of {partition} is {offset}";
         Diverged { leader, epoch, end } "{partition} diverges from {leader}'s, where epoch {epoch} ends at {end}";
-        IsrChangeAsked { joining, leaving } "requests an ISR change of {partition}: {}", changes(joining, leaving);
-        IsrChangeRefused "the ISR change of {partition} is rejected";
+        IsrChangeRequested { joining, leaving } "requests an ISR change of {partition}: {}", changes(joining, leaving);
+        IsrChangeRejected "the ISR change of {partition} is rejected";
         IsrConfirmed { isr, partition_epoch } "knows the ISR of {partition}: {} (epoch {partition_epoch})", set(isr);
     }
     EventKind::Partition { partition, change }, change: PartitionChange {
@@ -83,7 +83,7 @@ sentences! {
         Elected { leader, epoch, how: ElectionKind::Unclean } "{} is elected for {partition}, epoch {epoch}, uncleanly", who(leader);
         Elected { leader, epoch } "{} is elected for {partition}, epoch {epoch}", who(leader);
         IsrShrunk { isr, was } "ISR of {partition} shrinks from {} to {}", set(was), set(isr);
-        IsrGrown { isr, was } "ISR of {partition} expands from {} to {}", set(was), set(isr);
+        IsrExpanded { isr, was } "ISR of {partition} expands from {} to {}", set(was), set(isr);
         ReplicasChanged { replicas } "{partition} is assigned to {}", set(replicas);
     }
     EventKind::Cluster(event), event: ClusterEvent {
@@ -106,7 +106,7 @@ sentences! {
         OffsetsRemoved { partitions: removed } "deletes the offsets of {group}: {}", partitions(removed);
         ShareLoaded { partition, start, why } "serves {group} from {partition}@{start} ({why})";
         Acquired { client, records } "locks {records} for {client}, delivery {}", records.delivery;
-        Settled { client, records, how, is_given_up: true } "archives {records} after {client}: {how}";
+        Settled { client, records, how, is_archived: true } "archives {records} after {client}: {how}";
         Settled { client, records, how } "unlocks {records} of {client}: {how}";
         ShareAdvanced { partition, start } "{group} has finished {partition} up to {start}";
         CommitRejected { client, error } "{group} commit by {client} rejected: {error}";
@@ -116,7 +116,7 @@ sentences! {
         Begun { producer } "{transactional_id} begins a transaction in epoch {}", producer.epoch;
         PartitionsAdded { partitions: added } "the transaction of {transactional_id} has {}", partitions(added);
         Decided { result, reason } "the transaction of {transactional_id} is {result}: {reason}";
-        MarkerRefused { partition, error } "{partition} rejects the marker of {transactional_id}: {error}";
+        MarkerRejected { partition, error } "{partition} rejects the marker of {transactional_id}: {error}";
         MarkerWritten { partition } "{partition} has the marker of {transactional_id}";
         Completed { result } "the transaction of {transactional_id} is {result} in all partitions";
         Fenced { producer } "rejects {transactional_id} in the stale epoch {}", producer.epoch;
@@ -134,7 +134,7 @@ sentences! {
         CommitInvoked { offsets } "commits {}", reach(offsets);
         CommitEnded { outcome, offsets } "commit {}: {}", reach(offsets), ended(outcome);
         Error { name, message } "{name}: {message}";
-        Acknowledged { partition, offsets, how, outcome } "acknowledges {} as {how}: {}", words::offsets(partition, offsets), ended(outcome);
+        Acknowledged { partition, offsets, how, outcome } "acknowledges {} as {how}: {}", text::offsets(partition, offsets), ended(outcome);
         ReadsFrom { partition, broker } "reads {partition} from {broker}";
     }
     EventKind::Program(event), event: ProgramEvent {
@@ -208,8 +208,8 @@ fn changes(joining: &[NodeName], leaving: &[NodeName]) -> String {
     joined(joining.chain(leaving.iter().map(|name| format!("-{name}"))), " ")
 }
 
-fn reach(offsets: &[OffsetReach]) -> String {
-    words::reach(offsets, Naming::Full)
+fn reach(offsets: &[PartitionOffset]) -> String {
+    text::reach(offsets, Naming::Full)
 }
 
 fn places(records: &[Delivery]) -> String {

@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use super::look::{Tone, wrap};
-use super::reasons::{Gravity, Seen};
-use super::{Look, Origin, Tally, words};
+use super::layout::{Tone, wrap};
+use super::reasons::{SeedGroup, Severity};
+use super::{Layout, Origin, Tally, text};
 
 /// Returns `PASS [ 200/200   0.4s] 12-commit-before-processing  commit-after`, and below it the guarantees that
 /// were violated or unknown on any seed.
-pub fn sweep_line(tally: &Tally, look: &Look) -> String {
+pub fn sweep_line(tally: &Tally, layout: &Layout) -> String {
     let word = match tally.passed() {
         true if tally.expects_nothing() => Tone::Dim.paint("DONE"),
         true => Tone::Good.paint("PASS"),
@@ -18,54 +18,54 @@ pub fn sweep_line(tally: &Tally, look: &Look) -> String {
     let seconds = tally.wall.as_secs_f64();
     let mut out = format!("        {word} [{passed:>9} {seconds:>6.1}s] {}\n", title(tally));
     for (rate, _, enough) in tally.rates() {
-        let sign = if enough { Tone::Good.paint("✓") } else { Tone::Bad.paint("✗") };
-        point(&sign, &rate, look, &mut out);
+        let symbol = if enough { Tone::Good.paint("✓") } else { Tone::Bad.paint("✗") };
+        point(&symbol, &rate, layout, &mut out);
     }
-    let mut findings = tally.findings();
-    findings.retain(|(gravity, _)| *gravity != Gravity::Holds);
+    let mut findings = tally.verdicts();
+    findings.retain(|(severity, _)| *severity != Severity::Holds);
     if tally.expects_nothing() {
         let result = if findings.is_empty() { "No guarantee was violated or unknown." } else { "" };
-        point(" ", &format!("The scenario has no expectations. {result}"), look, &mut out);
+        point(" ", &format!("The scenario has no expectations. {result}"), layout, &mut out);
     }
     // The expectations alone decide whether a seed passes.
-    let sign =
-        if tally.expects_nothing() { Tone::Bad.paint("✗") } else { Tone::Doubt.paint("!") };
-    list(&findings, &sign, look, &mut out);
-    look.finish(out)
+    let symbol =
+        if tally.expects_nothing() { Tone::Bad.paint("✗") } else { Tone::Warning.paint("!") };
+    list(&findings, &symbol, layout, &mut out);
+    layout.finish(out)
 }
 
 /// Lists the delivery guarantees and the expected guarantees that held, each with its seeds and what was checked.
-pub fn sweep_holds(tally: &Tally, look: &Look) -> String {
-    let mut findings = tally.findings();
-    findings.retain(|(gravity, _)| *gravity == Gravity::Holds);
+pub fn sweep_holds(tally: &Tally, layout: &Layout) -> String {
+    let mut findings = tally.verdicts();
+    findings.retain(|(severity, _)| *severity == Severity::Holds);
     let mut out = String::new();
-    list(&findings, "", look, &mut out);
-    look.finish(out)
+    list(&findings, "", layout, &mut out);
+    layout.finish(out)
 }
 
 /// Writes a wrapped list item, with a symbol before its first line.
-fn point(sign: &str, text: &str, look: &Look, out: &mut String) {
-    for (index, line) in wrap(text, look.width.saturating_sub(15)).iter().enumerate() {
-        let sign = if index == 0 { sign } else { " " };
-        out.push_str(&format!("             {sign} {line}\n"));
+fn point(symbol: &str, text: &str, layout: &Layout, out: &mut String) {
+    for (index, line) in wrap(text, layout.width.saturating_sub(15)).iter().enumerate() {
+        let symbol = if index == 0 { symbol } else { " " };
+        out.push_str(&format!("             {symbol} {line}\n"));
     }
 }
 
 /// Writes reasons, each with all its seeds and the result of the first one. `bad` is the symbol for a failure.
-fn list(reasons: &[(Gravity, &Seen)], bad: &str, look: &Look, out: &mut String) {
-    for (index, (gravity, seen)) in reasons.iter().enumerate() {
-        let sign = match gravity {
-            Gravity::Holds => Tone::Good.paint("✓"),
-            Gravity::Unknown => Tone::Doubt.paint("?"),
+fn list(reasons: &[(Severity, &SeedGroup)], bad: &str, layout: &Layout, out: &mut String) {
+    for (index, (severity, seen)) in reasons.iter().enumerate() {
+        let symbol = match severity {
+            Severity::Holds => Tone::Good.paint("✓"),
+            Severity::Unknown => Tone::Warning.paint("?"),
             _ => bad.to_owned(),
         };
-        point(&sign, &format!("{}: {}", seen.reason, seen.list()), look, out);
+        point(&symbol, &format!("{}: {}", seen.reason, seen.list()), layout, out);
         let first =
             (!seen.first.is_empty()).then(|| format!("seed {}: {}", seen.seed(), seen.first));
         let is_new = reasons[..index].iter().all(|(_, earlier)| earlier.advice != seen.advice);
         let advice = seen.advice.as_ref().filter(|_| is_new).map(|advice| format!("→ {advice}"));
         for text in first.into_iter().chain(advice) {
-            for line in wrap(&text, look.width.saturating_sub(19)) {
+            for line in wrap(&text, layout.width.saturating_sub(19)) {
                 out.push_str(&format!("{:19}{line}\n", ""));
             }
         }
@@ -76,7 +76,7 @@ fn list(reasons: &[(Gravity, &Seen)], bad: &str, look: &Look, out: &mut String) 
 pub fn sweep_summary<'a>(
     tallies: impl Iterator<Item = (&'a Tally, &'a Origin)> + Clone,
     wall: Duration,
-    look: &Look,
+    layout: &Layout,
 ) -> String {
     let runs: usize = tallies.clone().map(|(tally, _)| tally.runs).sum();
     let mut passed = 0;
@@ -95,18 +95,18 @@ pub fn sweep_summary<'a>(
     };
     let unknown = match tallies.clone().map(|(tally, _)| tally.unknown).sum() {
         0 => String::new(),
-        count => format!("; {}", words::count(count, "unknown verdict")),
+        count => format!("; {}", text::count(count, "unknown verdict")),
     };
     let speed = runs as f64 / wall.as_secs_f64().max(0.001);
     let mut out = format!(
         "     Summary {} in {:.1}s ({speed:.0}/s): {passed} passed, {failed} failed{unjudged}{unknown}\n",
-        words::count(runs, "run"),
+        text::count(runs, "run"),
         wall.as_secs_f64(),
     );
     for (tally, origin) in tallies.filter(|(tally, _)| !tally.passed()) {
-        failed_tally(tally, origin, look, &mut out);
+        failed_tally(tally, origin, layout, &mut out);
     }
-    look.finish(out)
+    layout.finish(out)
 }
 
 /// Returns the most severe reason why a tally failed, on one line; empty if it passed.
@@ -120,7 +120,7 @@ pub fn failure_message(tally: &Tally) -> String {
 }
 
 /// Returns the part of [`sweep_summary`] about one failed tally: its reasons, and the commands that reproduce them.
-pub fn failure_details(tally: &Tally, origin: &Origin, look: &Look) -> String {
+pub fn failure_details(tally: &Tally, origin: &Origin, look: &Layout) -> String {
     let mut out = String::new();
     failed_tally(tally, origin, look, &mut out);
     look.finish(out)
@@ -133,7 +133,7 @@ fn title(tally: &Tally) -> String {
     }
 }
 
-fn failed_tally(tally: &Tally, origin: &Origin, look: &Look, out: &mut String) {
+fn failed_tally(tally: &Tally, origin: &Origin, layout: &Layout, out: &mut String) {
     let reasons = tally.reasons();
     let mut seeds: Vec<u64> = reasons.first().map(|(_, seen)| seen.seed()).into_iter().collect();
     let count = match tally.failed {
@@ -141,7 +141,7 @@ fn failed_tally(tally: &Tally, origin: &Origin, look: &Look, out: &mut String) {
         failed => format!(": {failed} of {} seeds", tally.runs),
     };
     out.push_str(&format!("        {} {}{count}\n", Tone::Bad.paint("FAIL"), title(tally)));
-    list(&reasons, &Tone::Bad.paint("✗"), look, out);
+    list(&reasons, &Tone::Bad.paint("✗"), layout, out);
     for (rate, unmet, _) in tally.rates().into_iter().filter(|(_, _, enough)| !enough) {
         out.push_str(&format!("             ✗ {rate}\n"));
         if !unmet.is_empty() {

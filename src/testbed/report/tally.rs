@@ -8,9 +8,9 @@ use retrial_checker::{Trial, TrialEnd};
 use retrial_plan::{Plan, Tolerance};
 use retrial_types::SortedMap;
 
-use super::reasons::{Gravity, Reasons, Seen};
-use super::survey::{Report, tolerance, unmet};
-use super::{as_expected, verdicts, words};
+use super::reasons::{Reasons, SeedGroup, Severity};
+use super::selection::{Report, tolerance, unmet};
+use super::{as_expected, text, verdicts};
 
 /// A trial that failed, and the reasons.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -99,7 +99,7 @@ impl Tally {
             TrialEnd::SetupFailed { .. } => self.misconfigured += 1,
             TrialEnd::Crashed { .. } | TrialEnd::Broken(_) => self.crashed += 1,
         }
-        for judgement in &trial.judgements {
+        for judgement in &trial.expectation_results {
             let count = self.counts.entry(judgement.expectation).or_default();
             if judgement.met {
                 count.met += 1;
@@ -130,17 +130,17 @@ impl Tally {
     }
 
     /// Returns the reasons why seeds failed, the worst first, each with its seeds.
-    pub(super) fn reasons(&self) -> Vec<(Gravity, &Seen)> {
+    pub(super) fn reasons(&self) -> Vec<(Severity, &SeedGroup)> {
         self.reasons.worst_first()
     }
 
     /// Returns the verdicts, each with its seeds: violations, unknowns, and those that hold.
-    pub(super) fn findings(&self) -> Vec<(Gravity, &Seen)> {
+    pub(super) fn verdicts(&self) -> Vec<(Severity, &SeedGroup)> {
         self.found.worst_first()
     }
 
     /// Records that the same seed gave two digests. The smallest such seed is kept.
-    pub fn differs(&mut self, seed: u64, first: &str, second: &str) {
+    pub fn record_difference(&mut self, seed: u64, first: &str, second: &str) {
         if self.difference.as_ref().is_none_or(|kept| seed < kept.seed) {
             let digests = (first.to_owned(), second.to_owned());
             self.difference = Some(Difference { seed, digests });
@@ -160,10 +160,10 @@ impl Tally {
                     (format!("rate >= {rate}"), count.met as f64 >= rate * self.runs as f64)
                 }
             };
-            let (what, of) = words::subject(expectation);
+            let (what, of) = text::subject(expectation);
             let share = count.met as f64 / self.runs.max(1) as f64;
             let seen =
-                format!("{} on {} of {} seeds", words::expected(expectation), count.met, self.runs);
+                format!("{} on {} of {} seeds", text::expected(expectation), count.met, self.runs);
             let text = format!("{what} {of}: {seen}, rate {share:.2} (needed: {needed})");
             let unmet = count.unmet.as_ref().filter(|_| !enough);
             let unmet =
@@ -185,7 +185,7 @@ impl Tally {
 fn failure(trial: &Trial) -> Failure {
     let mut lines = Vec::new();
     for judgement in unmet(trial) {
-        let (what, of) = words::subject(&trial.plan.expectations[judgement.expectation]);
+        let (what, of) = text::subject(&trial.plan.expectations[judgement.expectation]);
         lines.push(format!("✗ {what}  {of}   {}", verdicts::outcome(trial, judgement)));
     }
     lines.extend(verdicts::other_failures(trial).map(|reason| format!("✗ {reason}")));

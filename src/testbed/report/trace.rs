@@ -12,7 +12,7 @@ use retrial_plan::Plan;
 use retrial_scenario::{Scenario, to_toml};
 use serde::{Deserialize, Serialize, de::IgnoredAny};
 
-use super::{Origin, engine, sentence::sentence, words};
+use super::{Origin, engine, sentence::sentence, text};
 
 /// Version of the format.
 const VERSION: u32 = 1;
@@ -90,7 +90,7 @@ pub fn write_trace(trial: &Trial, origin: &Origin) -> String {
 fn line(event: &Event) -> String {
     let line = Line {
         e: event.id.0,
-        time: words::time(event.at),
+        time: text::time(event.at),
         node: &event.node,
         says: sentence(&event.kind),
         cause: event.cause.map(|cause| cause.0),
@@ -114,7 +114,10 @@ pub fn read_trace(bytes: &[u8]) -> Result<Vec<Recording>, BadTrace> {
         let line = index + 1;
         let mut recording: Recording = serde_json::from_str(text).map_err(|error| BadTrace {
             line,
-            what: format!("not the header of a trace written by `run --trace`: {}", told(&error)),
+            what: format!(
+                "not the header of a trace written by `run --trace`: {}",
+                without_line(&error)
+            ),
         })?;
         if recording.version != VERSION {
             let version = recording.version;
@@ -130,7 +133,7 @@ pub fn read_trace(bytes: &[u8]) -> Result<Vec<Recording>, BadTrace> {
         for (index, event) in lines.by_ref().take(recording.events) {
             serde_json::from_str::<IgnoredAny>(event).map_err(|error| BadTrace {
                 line: index + 1,
-                what: format!("not an event: {}", told(&error)),
+                what: format!("not an event: {}", without_line(&error)),
             })?;
             recording.lines.push(event.to_owned());
         }
@@ -149,12 +152,12 @@ pub fn read_trace(bytes: &[u8]) -> Result<Vec<Recording>, BadTrace> {
 }
 
 /// Returns the error without its line number, which is reported separately.
-fn told(error: &serde_json::Error) -> String {
-    let told = error.to_string();
+fn without_line(error: &serde_json::Error) -> String {
+    let message = error.to_string();
     let place = format!(" at line {} column {}", error.line(), error.column());
-    match told.strip_suffix(&place) {
+    match message.strip_suffix(&place) {
         Some(what) => format!("{what} at column {}", error.column()),
-        None => told,
+        None => message,
     }
 }
 

@@ -1,13 +1,15 @@
 //! Reports verdicts and expectations in the terminal, and each violation with its cause, evidence and remedy.
 
 use indexmap::IndexMap;
-use retrial_checker::{Broken, Evidence, Judgement, Trial, TrialEnd, Verdict, Violation};
+use retrial_checker::{
+    BrokenInvariant, Evidence, ExpectationResult, Trial, TrialEnd, Verdict, Violation,
+};
 use retrial_history::History;
 use retrial_plan::{Cause, Expectation, ExpectedVerdict, Tolerance};
 
-use super::look::{Tone, pad, width_of, wrap};
-use super::survey::{Entry, Report, entries, names, tolerance, unmet};
-use super::{Look, advice::advice, finding, words};
+use super::layout::{Tone, pad, width_of, wrap};
+use super::selection::{Report, ReportedVerdict, entries, names, tolerance, unmet};
+use super::{Layout, advice::advice, summarise, text};
 
 /// The maximum number of events shown from one chain of evidence.
 const LINKS: usize = 12;
@@ -18,44 +20,48 @@ pub fn as_expected(trial: &Trial) -> bool {
 }
 
 /// Renders the summary sentence and the verdicts of a trial with their evidence. The text ends with a newline.
-pub(super) fn verdicts(report: &Report, look: &Look) -> String {
-    let finding = Tone::Strong.paint(&below(&finding(report).join(" "), 4, look));
-    format!("    {finding}\n\n{}", list(&report.trial, &report.entries, look))
+pub(super) fn verdicts(report: &Report, layout: &Layout) -> String {
+    let finding = Tone::Strong.paint(&hanging(&summarise(report).join(" "), 4, layout));
+    format!("    {finding}\n\n{}", list(&report.trial, &report.entries, layout))
 }
 
 /// Renders only the verdicts that the scenario has expectations for, without checking other guarantees.
-pub fn expectations(trial: &Trial, look: &Look) -> String {
-    list(trial, &entries(trial, &[]), look)
+pub fn expectations(trial: &Trial, layout: &Layout) -> String {
+    list(trial, &entries(trial, &[]), layout)
 }
 
-fn list(trial: &Trial, entries: &[Entry], look: &Look) -> String {
-    let (prominent, rest): (Vec<&Entry>, Vec<&Entry>) =
+fn list(trial: &Trial, entries: &[ReportedVerdict], layout: &Layout) -> String {
+    let (prominent, rest): (Vec<&ReportedVerdict>, Vec<&ReportedVerdict>) =
         entries.iter().partition(|entry| entry.is_prominent());
     let subjects = prominent.iter().map(|entry| (entry.guarantee.to_string(), entry.of.clone()));
-    let subjects = subjects.chain(trial.plan.expectations.iter().map(words::subject));
+    let subjects = subjects.chain(trial.plan.expectations.iter().map(text::subject));
     let widths = subjects.fold((0, 0), |(what, of), subject| {
         (what.max(width_of(&subject.0)), of.max(width_of(&subject.1)))
     });
-    let mut list = List { trial, look, widths, explained: Vec::new(), out: String::new() };
+    let mut list = List { trial, layout, widths, explained: Vec::new(), out: String::new() };
     for (index, entry) in prominent.iter().enumerate() {
-        if let Some(judgement) = entry.judgement(trial) {
-            list.expected(judgement);
+        if let Some(judgement) = entry.expectation_result(trial) {
+            list.write_expected(judgement);
             continue;
         }
         // Unknowns with the same reason share its text.
         if !prominent[..index].iter().any(|it| shares_reason(trial, entry, it)) {
-            list.surveyed(entry);
+            list.write_unexpected(entry);
             let same = prominent[index + 1..].iter().filter(|it| shares_reason(trial, entry, it));
             let same = names(same.copied());
             if !same.is_empty() {
                 list.point(
-                    &Tone::Doubt.paint("?"),
+                    &Tone::Warning.paint("?"),
                     &format!("unknown for the same reason: {same}"),
                 );
             }
         }
     }
-    trial.judgements.iter().filter(|it| it.verdict.is_none()).for_each(|fact| list.expected(fact));
+    trial
+        .expectation_results
+        .iter()
+        .filter(|it| it.verdict.is_none())
+        .for_each(|fact| list.write_expected(fact));
     if !rest.is_empty() {
         list.point(&Tone::Good.paint("✓"), &format!("also holds: {}", names(rest)));
     }
@@ -69,20 +75,20 @@ fn list(trial: &Trial, entries: &[Entry], look: &Look) -> String {
         output.iter().for_each(|line| list.out.push_str(&format!("        {line}\n")));
     }
     if let TrialEnd::Broken(broken) = &trial.end {
-        chain(&broken.why, &trial.history, look, &mut list.out);
+        chain(&broken.why, &trial.history, layout, &mut list.out);
     }
-    look.finish(list.out)
+    layout.finish(list.out)
 }
 
 /// True if both verdicts are unknown for one reason, and the other has no expectation.
-fn shares_reason(trial: &Trial, entry: &Entry, other: &Entry) -> bool {
-    entry.is_unknown() && other.actual == entry.actual && other.judgement(trial).is_none()
+fn shares_reason(trial: &Trial, entry: &ReportedVerdict, other: &ReportedVerdict) -> bool {
+    entry.is_unknown() && other.actual == entry.actual && other.expectation_result(trial).is_none()
 }
 
 /// The verdict list under construction.
 struct List<'a> {
     trial: &'a Trial,
-    look: &'a Look,
+    layout: &'a Layout,
     /// The widths of the columns for the guarantee and its subject.
     widths: (usize, usize),
     /// The violations whose evidence was shown.
@@ -96,13 +102,13 @@ impl<'a> List<'a> {
     }
 
     /// Writes a verdict or a fact that the scenario has an expectation for.
-    fn expected(&mut self, judgement: &'a Judgement) {
+    fn write_expected(&mut self, judgement: &'a ExpectationResult) {
         let expectation = &self.trial.plan.expectations[judgement.expectation];
         let mut text = outcome(self.trial, judgement);
         if judgement.met && matches!(judgement.verdict, Some(Verdict::Holds { .. })) {
             text.push_str(" [expected]");
         }
-        self.headline(&sign(judgement, expectation), &words::subject(expectation), &text);
+        self.headline(&symbol(judgement, expectation), &text::subject(expectation), &text);
         if let Some(Verdict::Violated { violations }) = &judgement.verdict {
             for (cause, same) in by_cause(violations) {
                 if !judgement.met || self.explained.iter().all(|it| it.why != same[0].why) {
@@ -111,24 +117,26 @@ impl<'a> List<'a> {
             }
         }
         if let Some(say) = say(expectation).filter(|_| judgement.met) {
-            self.out.push_str(&format!("        {}\n", below(say, 8, self.look)));
+            self.out.push_str(&format!("        {}\n", hanging(say, 8, self.layout)));
         }
     }
 
     /// Writes a verdict without an expectation. Evidence is omitted for a cause that has already been shown.
-    fn surveyed(&mut self, entry: &'a Entry) {
+    fn write_unexpected(&mut self, entry: &'a ReportedVerdict) {
         let mut text = without_end(self.trial, &entry.actual);
-        let sign = match entry.verdict {
+        let symbol = match entry.verdict {
             Verdict::Holds { .. } => Tone::Good.paint("✓"),
-            Verdict::Unknown { .. } => Tone::Doubt.paint("?"),
-            Verdict::Violated { .. } if self.trial.judgements.is_empty() => Tone::Bad.paint("✗"),
+            Verdict::Unknown { .. } => Tone::Warning.paint("?"),
+            Verdict::Violated { .. } if self.trial.expectation_results.is_empty() => {
+                Tone::Bad.paint("✗")
+            }
             // The expectations alone decide whether the run passes.
             Verdict::Violated { .. } => {
                 text.push_str(" [no expectation]");
-                Tone::Doubt.paint("!")
+                Tone::Warning.paint("!")
             }
         };
-        self.headline(&sign, &(entry.guarantee.to_string(), entry.of.clone()), &text);
+        self.headline(&symbol, &(entry.guarantee.to_string(), entry.of.clone()), &text);
         for (cause, same) in by_cause(entry.violations()) {
             if !self.is_explained(cause) {
                 self.evidence(cause, &same, true);
@@ -136,20 +144,23 @@ impl<'a> List<'a> {
         }
     }
 
-    fn point(&mut self, sign: &str, text: &str) {
-        self.out.push_str(&format!("    {sign} {}\n", below(text, 6, self.look)));
+    fn point(&mut self, symbol: &str, text: &str) {
+        self.out.push_str(&format!("    {symbol} {}\n", hanging(text, 6, self.layout)));
     }
 
     /// Writes `✓ processed-at-least-once  billing  violated, as expected: orders-0@2`.
-    fn headline(&mut self, sign: &str, (what, of): &(String, String), text: &str) {
+    fn headline(&mut self, symbol: &str, (what, of): &(String, String), text: &str) {
         let head = format!("{}  {}", pad(what, self.widths.0), pad(of, self.widths.1));
         // The result follows the subject if there is room, and goes on the next line otherwise.
         let indent = 6 + width_of(&head) + 2;
-        if indent + 30 <= self.look.width {
-            self.out.push_str(&format!("    {sign} {head}  {}\n", below(text, indent, self.look)));
+        if indent + 30 <= self.layout.width {
+            self.out.push_str(&format!(
+                "    {symbol} {head}  {}\n",
+                hanging(text, indent, self.layout)
+            ));
         } else {
-            self.point(sign, &format!("{what} {of}"));
-            self.out.push_str(&format!("        {}\n", below(text, 8, self.look)));
+            self.point(symbol, &format!("{what} {of}"));
+            self.out.push_str(&format!("        {}\n", hanging(text, 8, self.layout)));
         }
     }
 
@@ -157,24 +168,24 @@ impl<'a> List<'a> {
     fn evidence(&mut self, cause: Cause, same: &[&'a Violation], met: bool) {
         let is_new = !self.is_explained(cause);
         self.explained.push(same[0]);
-        let List { trial, look, out, .. } = self;
-        let because = below(&format!("because {cause}"), 8, look).replacen(' ', "  ", 1);
-        let because = if met { because } else { Tone::Doubt.paint(&because) };
+        let List { trial, layout, out, .. } = self;
+        let because = hanging(&format!("because {cause}"), 8, layout).replacen(' ', "  ", 1);
+        let because = if met { because } else { Tone::Warning.paint(&because) };
         out.push_str(&format!("        {because}\n"));
         let violation = same[0];
         if !met || violation.why.is_empty() {
             let what = format!("{}: {}", violation.anomaly, violation.what);
-            out.push_str(&format!("         {}\n", below(&what, 9, look)));
+            out.push_str(&format!("         {}\n", hanging(&what, 9, layout)));
         }
-        chain(&violation.why, &trial.history, look, out);
+        chain(&violation.why, &trial.history, layout, out);
         if same.len() > 1 {
             out.push_str(&format!(
                 "         and {} more like it\n",
-                words::thousands(same.len() - 1)
+                text::thousands(same.len() - 1)
             ));
         }
         if is_new {
-            let advice = below(&advice(trial, violation), 10, look);
+            let advice = hanging(&advice(trial, violation), 10, layout);
             out.push_str(&format!("        {} {advice}\n", Tone::Accent.paint("→")));
         }
     }
@@ -182,33 +193,35 @@ impl<'a> List<'a> {
 
 /// Summarises a variant: its name padded to `width` columns, a symbol per expectation, the violated and unknown
 /// guarantees, and its description. A variant that failed also shows all evidence.
-pub fn variant_line(report: &Report, say: Option<&str>, width: usize, look: &Look) -> String {
+pub fn variant_line(report: &Report, say: Option<&str>, width: usize, layout: &Layout) -> String {
     let trial = &report.trial;
     let id = trial.variant.as_deref().unwrap_or("base");
-    let signs =
-        trial.judgements.iter().map(|it| sign(it, &trial.plan.expectations[it.expectation]));
-    let signs = signs.collect::<Vec<_>>().join(" ");
+    let symbols = trial
+        .expectation_results
+        .iter()
+        .map(|it| symbol(it, &trial.plan.expectations[it.expectation]));
+    let symbols = symbols.collect::<Vec<_>>().join(" ");
     let notes = if as_expected(trial) { not_holding(report) } else { Vec::new() };
-    let mut out = format!("    variant {}  {signs}", Tone::Strong.paint(&pad(id, width)));
-    let indent = 4 + 8 + width.max(width_of(id)) + 2 + trial.judgements.len() * 2 + 1;
-    if indent + 30 <= look.width {
-        let notes: Vec<String> = notes.iter().map(|note| below(note, indent, look)).collect();
-        out.push_str(if signs.is_empty() { " " } else { "  " });
+    let mut out = format!("    variant {}  {symbols}", Tone::Strong.paint(&pad(id, width)));
+    let indent = 4 + 8 + width.max(width_of(id)) + 2 + trial.expectation_results.len() * 2 + 1;
+    if indent + 30 <= layout.width {
+        let notes: Vec<String> = notes.iter().map(|note| hanging(note, indent, layout)).collect();
+        out.push_str(if symbols.is_empty() { " " } else { "  " });
         out.push_str(&notes.join(&format!("\n{:indent$}", "")));
     } else {
-        let id = below(&format!("variant {id}"), 8, look);
-        out = format!("    {}\n        {signs}", Tone::Strong.paint(&id));
+        let id = hanging(&format!("variant {id}"), 8, layout);
+        out = format!("    {}\n        {symbols}", Tone::Strong.paint(&id));
         for text in &notes {
-            out.push_str(&format!("\n        {}", below(text, 8, look)));
+            out.push_str(&format!("\n        {}", hanging(text, 8, layout)));
         }
     }
     let mut out = format!("{}\n", out.trim_end());
-    for line in say.into_iter().flat_map(|say| wrap(say, look.width.saturating_sub(12).min(88))) {
+    for line in say.into_iter().flat_map(|say| wrap(say, layout.width.saturating_sub(12).min(88))) {
         out.push_str(&format!("        {line}\n"));
     }
-    let mut out = look.finish(out);
+    let mut out = layout.finish(out);
     if !as_expected(trial) {
-        out.push_str(&verdicts(report, look));
+        out.push_str(&verdicts(report, layout));
     }
     out
 }
@@ -218,8 +231,9 @@ pub fn variant_line(report: &Report, say: Option<&str>, width: usize, look: &Loo
 fn not_holding(report: &Report) -> Vec<String> {
     let Report { trial, entries } = report;
     let violated = entries.iter().filter(|entry| !entry.violations().is_empty());
-    let (full, named): (Vec<&Entry>, Vec<&Entry>) =
-        violated.partition(|it| trial.judgements.is_empty() || it.judgement(trial).is_some());
+    let (full, named): (Vec<&ReportedVerdict>, Vec<&ReportedVerdict>) = violated.partition(|it| {
+        trial.expectation_results.is_empty() || it.expectation_result(trial).is_some()
+    });
     let mut notes: Vec<String> =
         full.iter().map(|it| format!("{} {} {}", it.guarantee, it.of, it.actual)).collect();
     let unknown = names(entries.iter().filter(|entry| entry.is_unknown()));
@@ -237,24 +251,24 @@ fn say(expectation: &Expectation) -> Option<&str> {
     }
 }
 
-fn sign(judgement: &Judgement, expectation: &Expectation) -> String {
+fn symbol(judgement: &ExpectationResult, expectation: &Expectation) -> String {
     match (&judgement.verdict, judgement.met) {
         // A violation is never shown in green, even if the scenario expects it.
-        (Some(Verdict::Violated { .. }), true) => Tone::Doubt.paint("✓"),
+        (Some(Verdict::Violated { .. }), true) => Tone::Warning.paint("✓"),
         (_, true) => Tone::Good.paint("✓"),
-        (Some(Verdict::Unknown { .. }), false) => Tone::Doubt.paint("?"),
+        (Some(Verdict::Unknown { .. }), false) => Tone::Warning.paint("?"),
         (_, false) if tolerance(expectation) != Tolerance::EverySeed => Tone::Dim.paint("·"),
         (_, false) => Tone::Bad.paint("✗"),
     }
 }
 
 /// Wraps a text, indenting every line but the first.
-fn below(text: &str, indent: usize, look: &Look) -> String {
-    wrap(text, look.width.saturating_sub(indent).min(88)).join(&format!("\n{:indent$}", ""))
+fn hanging(text: &str, indent: usize, layout: &Layout) -> String {
+    wrap(text, layout.width.saturating_sub(indent).min(88)).join(&format!("\n{:indent$}", ""))
 }
 
 /// Describes the actual result in relation to the expected one.
-pub(super) fn outcome(trial: &Trial, judgement: &Judgement) -> String {
+pub(super) fn outcome(trial: &Trial, judgement: &ExpectationResult) -> String {
     let expectation = &trial.plan.expectations[judgement.expectation];
     let actual: &str = &without_end(trial, &judgement.actual);
     match (expectation, judgement.met) {
@@ -271,7 +285,7 @@ pub(super) fn outcome(trial: &Trial, judgement: &Judgement) -> String {
         },
         (_, false) => {
             let mut text =
-                format!("expected {}, {}", words::expected(expectation), but(expectation, actual));
+                format!("expected {}, {}", text::expected(expectation), but(expectation, actual));
             if tolerance(expectation) != Tolerance::EverySeed {
                 text.push_str(" (not required on every seed)");
             }
@@ -306,20 +320,20 @@ pub(super) fn by_cause(violations: &[Violation]) -> IndexMap<Cause, Vec<&Violati
 }
 
 /// Writes a chain of evidence as a numbered list, with event ids on the right.
-fn chain(why: &[Evidence], history: &History, look: &Look, out: &mut String) {
-    let room = look.width.saturating_sub(30).min(72);
+fn chain(why: &[Evidence], history: &History, layout: &Layout, out: &mut String) {
+    let space = layout.width.saturating_sub(30).min(72);
     for (number, link) in (1..).zip(why.iter().take(LINKS)) {
         let event = history.event(link.event);
-        if room < 30 {
-            let time = words::time(event.at);
-            let says = below(&link.says, 12, look);
+        if space < 30 {
+            let time = text::time(event.at);
+            let says = hanging(&link.says, 12, layout);
             out.push_str(&format!("        {number:2}  {time}  {}\n{:12}{says}\n", event.id, ""));
             continue;
         }
-        let lines = wrap(&link.says, room);
-        let head = format!("        {number:2}  {:>8}  ", words::time(event.at));
+        let lines = wrap(&link.says, space);
+        let head = format!("        {number:2}  {:>8}  ", text::time(event.at));
         let id = Tone::Dim.paint(&event.id.to_string());
-        out.push_str(&format!("{head}{}  {id}\n", pad(&lines[0], room.min(60))));
+        out.push_str(&format!("{head}{}  {id}\n", pad(&lines[0], space.min(60))));
         for line in &lines[1..] {
             out.push_str(&format!("{:22}{line}\n", ""));
         }
@@ -332,7 +346,7 @@ fn chain(why: &[Evidence], history: &History, look: &Look, out: &mut String) {
 /// Returns other reasons why a trial fails: steps that never fired, an early end.
 pub(super) fn other_failures(trial: &Trial) -> impl Iterator<Item = String> {
     let unfired = trial.unfired.iter().map(|unfired| {
-        let step = words::step_name(&trial.plan.steps[unfired.step], unfired.step);
+        let step = text::step_name(&trial.plan.steps[unfired.step], unfired.step);
         format!("step {step} never fired: {}", unfired.progress)
     });
     unfired.chain(end(trial))
@@ -347,7 +361,7 @@ pub(super) fn end(trial: &Trial) -> Option<String> {
             Some(format!("set-up error of {client}: {what}"))
         }
         TrialEnd::Crashed { node, message } => Some(format!("BUG: {node} panicked: {message}")),
-        TrialEnd::Broken(Broken { invariant, what, more, .. }) => {
+        TrialEnd::Broken(BrokenInvariant { invariant, what, more, .. }) => {
             let more = if *more > 0 { format!(" (and {more} more)") } else { String::new() };
             Some(format!("BUG: invariant {invariant} was violated: {what}{more}"))
         }

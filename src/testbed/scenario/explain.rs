@@ -2,17 +2,17 @@
 //! event or error.
 
 use indexmap::IndexMap;
-use retrial_behaviour::{Switch, switches};
 use retrial_config::{Kind, Row, Side, Support, rows};
+use retrial_historical_bugs::{Switch, switches};
 use retrial_plan::{Action, BugIn, Cause, ClientLibrary, Exemption, Guarantee};
 use schemars::schema_for;
 use serde_json::Value;
 
-use super::renamed::{NameKind, RENAMED};
-use super::schema;
-use super::words::{
+use super::glossary::{
     CALLS, CONCEPTS, ERRORS, Examples, Explanation, NAME, PROGRAM_ERRORS, Path, Word, keys, nearest,
 };
+use super::renamed::{NameKind, RENAMED};
+use super::schema;
 
 const CAUSE: &str = "a cause of a violation";
 
@@ -100,14 +100,14 @@ pub(crate) fn meanings<'a>(
     } else if name.starts_with("listener.name.") && words.len() > 3 {
         // A per-listener setting. For SASL, a mechanism name precedes the setting too.
         words.drain(..3);
-        if !all.iter().any(|one| one.answers_to(&words)) {
+        if !all.iter().any(|one| one.matches(&words)) {
             words.remove(0);
         }
     } else if matches!(words.as_slice(), [.., table, _] if table == "env") {
         // An environment variable can have any name.
         words.pop();
     }
-    all.iter().filter(move |one| one.answers_to(&words))
+    all.iter().filter(move |one| one.matches(&words))
 }
 
 /// Lists every name that can be explained, grouped by kind and wrapped at `width` columns.
@@ -144,7 +144,7 @@ pub fn explanations() -> Vec<Explanation> {
         }
     }
     all.extend(exemptions());
-    all.extend(switches().iter().map(behaviour));
+    all.extend(switches().iter().map(historical_bug));
     all.extend(words(CONCEPTS, "a term of Kafka"));
     all.extend(words(CALLS, "a call of Kafka's clients"));
     all.extend(words(ERRORS, "an error, as its client names it"));
@@ -161,7 +161,7 @@ fn value(word: &Value, kind: &str, example: &str) -> Explanation {
     let meaning = word["description"].as_str().unwrap_or_default().replace('\n', " ");
     let mut details = Vec::new();
     if let Some(guarantee) = Guarantee::ALL.iter().find(|one| one.to_string() == name) {
-        let subjects: Vec<&str> = guarantee.subjects().iter().map(|one| one.word()).collect();
+        let subjects: Vec<&str> = guarantee.subjects().iter().map(|one| one.noun()).collect();
         details.push(("of", subjects.join(", ")));
     }
     if let Some(cause) = Cause::ALL.iter().find(|one| kind == CAUSE && one.to_string() == name) {
@@ -293,31 +293,38 @@ fn text(text: &str) -> Option<toml::Value> {
 /// Builds the entries of settings that a client library names differently from Kafka.
 fn own_names(side: Side) -> impl Iterator<Item = Explanation> {
     ClientLibrary::ALL.into_iter().flat_map(move |library| {
-        let own = library.own_names(side).iter().filter(|own| own.name != own.kafkas);
+        let own = library.aliases(side).iter().filter(|own| own.name != own.kafka_name);
         let kind = format!("a {side} setting of {}", library.name());
         own.map(move |own| {
             Explanation::new(
                 own.name,
                 &kind,
-                &format!("This library's name for Kafka's `{}`.", own.kafkas),
+                &format!("This library's name for Kafka's `{}`.", own.kafka_name),
             )
         })
     })
 }
 
-fn behaviour(switch: &'static Switch) -> Explanation {
+fn historical_bug(switch: &'static Switch) -> Explanation {
     let mut details = Vec::new();
     for choice in switch.choices {
         let present = if *choice == *switch.default() { ", the default" } else { "" };
         let text = format!("{}{present}. {}", choice.versions, choice.effect);
         details.push((choice.name, text));
     }
-    let past = switch.choices.iter().find(|choice| **choice != *switch.default());
-    details.extend(past.map(|past| ("example", format!("{} = {:?}", switch.key, past.name))));
+    let historical = switch.choices.iter().find(|choice| **choice != *switch.default());
+    details.extend(
+        historical.map(|historical| ("example", format!("{} = {:?}", switch.key, historical.name))),
+    );
     let kind = "a key of [historical-bugs]";
     let choices = switch.choices.iter().map(|choice| choice.name.to_owned()).collect();
     let paths = vec![Path::below(&["historical-bugs"], switch.key)];
-    Explanation { details, choices, paths, ..Explanation::new(switch.key, kind, switch.meaning) }
+    Explanation {
+        details,
+        choices,
+        paths,
+        ..Explanation::new(switch.key, kind, switch.description)
+    }
 }
 
 fn kind(kind: Kind) -> String {
@@ -341,7 +348,7 @@ fn kind(kind: Kind) -> String {
 #[cfg(test)]
 mod tests {
     use super::{Cause, Exemption, Explanation, explain, explanations, vocabulary};
-    use crate::{Scenario, words::EXAMPLES};
+    use crate::{Scenario, glossary::EXAMPLES};
 
     #[test]
     fn a_setting_is_explained_with_its_type_default_and_an_example() {
@@ -360,7 +367,7 @@ mod tests {
     }
 
     #[test]
-    fn a_key_is_explained_from_any_table_on() {
+    fn a_key_is_found_with_or_without_its_tables() {
         let text = explain("app.loop").unwrap();
         assert!(text.starts_with("app.loop: a key of [groups.NAME] and [readers.NAME]"), "{text}");
         assert!(text.contains("default  [\"poll\", \"process\"]"), "{text}");
@@ -372,7 +379,7 @@ mod tests {
 
     /// Loading the file ensures that every example is valid.
     #[test]
-    fn every_key_has_an_example_in_a_file_without_mistakes() {
+    fn every_key_has_a_valid_example() {
         let loaded = Scenario::load("examples", "examples.scenario.toml", EXAMPLES, &[]);
         loaded.unwrap_or_else(|problems| panic!("{problems}"));
         let is_key = |one: &Explanation| {
@@ -387,7 +394,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_with_several_meanings_tells_them_all() {
+    fn all_meanings_of_a_name_are_shown() {
         let text = explain("lying-disk").unwrap();
         assert!(text.contains("a cause") && text.contains("an action"), "{text}");
     }
@@ -421,7 +428,7 @@ mod tests {
     }
 
     #[test]
-    fn a_behaviour_is_explained_with_all_its_choices() {
+    fn a_historical_bug_is_explained_with_all_its_values() {
         let text = explain("quorum-flush").unwrap();
         assert!(text.starts_with("quorum-flush: a key of [historical-bugs]"), "{text}");
         assert!(text.contains("since 2.8, the default. "), "{text}");
@@ -429,7 +436,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unknown_name_is_answered_with_near_ones() {
+    fn an_unknown_name_gets_suggestions() {
         assert_eq!(explain("enable.auto.comit").unwrap_err()[0], "enable.auto.commit");
         assert_eq!(explain("proccesed-at-most-once").unwrap_err()[0], "processed-at-most-once");
         assert_eq!(explain("qqqqqqqq").unwrap_err(), [""; 0]);

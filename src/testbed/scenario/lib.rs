@@ -7,7 +7,7 @@
 //! | `tree` | parses the TOML, keeping the span of every key and value |
 //! | `renamed` | replaces deprecated spellings and collects a [`Warning`] for each |
 //! | `variants` | merges `[variant.set]` and `--set` into the tree |
-//! | `shape` | expands shorthand and fills in defaults |
+//! | `shorthand` | expands shorthand and fills in defaults |
 //! | `read` | deserialises the tree into a [`Plan`](retrial_plan::Plan) |
 //! | `check` | validates ranges, references and Kafka configurations |
 //!
@@ -16,40 +16,40 @@
 //! | Module | Contents |
 //! |---|---|
 //! | `load`, `stages` | drive the stages above |
-//! | `form` | the keys that are not part of the plan: metadata and variants |
+//! | `metadata` | the keys that are not part of the plan: metadata and variants |
 //! | `problem` | errors with their spans, rendered like those of rustc |
 //! | `print` | writes a plan as TOML |
 //! | `schema` | the JSON Schema, derived from the plan's types and doc comments |
-//! | `explain`, `words` | the entries of `retrial explain` and of the generated reference |
+//! | `explain`, `glossary` | the entries of `retrial explain` and of the generated reference |
 //! | `changes` | lists and compares settings for `retrial play` |
 
 mod changes;
 mod check;
 mod explain;
-mod form;
+mod glossary;
 mod load;
+mod metadata;
 mod print;
 mod problem;
 mod read;
 mod renamed;
 mod schema;
-mod shape;
+mod shorthand;
 mod stages;
 mod tree;
 mod variants;
-mod words;
 
 #[cfg(test)]
 mod tests;
 
 pub use changes::{Setting, changed_settings, settings_of};
 pub use explain::{explain, explanations, vocabulary};
-pub use form::{Game, Prediction};
+pub use glossary::{Explanation, nearest};
 pub use load::Scenario;
+pub use metadata::{Game, Prediction};
 pub use print::to_toml;
 #[cfg(test)]
 pub(crate) use problem::Finding;
 pub use problem::Problems;
 pub use renamed::{NameKind, RENAMED, Renamed, Warning};
 pub use schema::schema;
-pub use words::{Explanation, nearest};

@@ -4,7 +4,7 @@ use std::{ops::RangeInclusive, path::Path, sync::Arc};
 
 use retrial_plan::Plan;
 
-use super::form::{Game, Prediction, VERSION};
+use super::metadata::{Game, Prediction, VERSION};
 use super::problem::{Findings, Place, Problems, Source};
 use super::renamed::{Uses, Warning};
 use super::stages::plan;
@@ -108,16 +108,16 @@ fn load(name: &str, sources: &mut [Source]) -> Result<Scenario, Findings> {
     for tree in sets.iter_mut().chain([&mut root]) {
         deprecated.respell(tree);
     }
-    variants::lay_checked(&mut root, &sets, &mut found);
+    variants::merge_checked(&mut root, &sets, &mut found);
     let base = plan(root.clone(), name, &mut found);
     let mut variants = variants::all(&root, &sets, name, &mut found);
     let Some((mut plan, about)) = base.filter(|_| found.problems.is_empty()) else {
         return Err(found);
     };
-    let folder = folder(&sources[0].shown);
+    let directory = directory(&sources[0].shown);
     let plans = variants.iter_mut().map(|variant| Arc::make_mut(&mut variant.plan));
     for plan in plans.chain([&mut plan]).filter(|plan| plan.has_programs()) {
-        plan.folder.clone_from(&folder);
+        plan.folder.clone_from(&directory);
     }
     let seed = plan.run.seed;
     Ok(Scenario {
@@ -137,9 +137,9 @@ fn load(name: &str, sources: &mut [Source]) -> Result<Scenario, Findings> {
 }
 
 /// Returns the directory of a scenario file, which contains its programs.
-fn folder(file: &str) -> String {
-    let folder = Path::new(file).parent().filter(|folder| !folder.as_os_str().is_empty());
-    folder.unwrap_or(Path::new(".")).to_string_lossy().into_owned()
+fn directory(file: &str) -> String {
+    let directory = Path::new(file).parent().filter(|directory| !directory.as_os_str().is_empty());
+    directory.unwrap_or(Path::new(".")).to_string_lossy().into_owned()
 }
 
 /// Checks the format version. Loading stops on a mismatch, because keys may mean something else in another version.
@@ -156,7 +156,7 @@ fn has_known_version(root: &Table, start: Place, found: &mut Findings) -> bool {
                 format!("this build reads version {VERSION} of the format, not {version}");
             found.add(node.place, message);
         }
-        other => found.wrong_kind(node.place, "the format's version, 1", other),
+        other => found.wrong_type(node.place, "the format's version, 1", other),
     }
     false
 }

@@ -4,8 +4,8 @@ use retrial_plan::Plan;
 use toml::{Table, Value};
 
 use super::check::programs::{OF_APP, OF_GROUPS, OF_PRODUCERS};
-use super::shape::{fold, short_name};
-use super::{form::VERSION, tree::NAMED};
+use super::shorthand::{fold, short_name};
+use super::{metadata::VERSION, tree::NAMED};
 
 /// Keys whose tables get a header of their own. All other tables are written inline.
 const SECTIONS: [&str; 4] = ["app", "config", "member", "historical-bugs"];
@@ -158,7 +158,7 @@ fn in_line(value: &Value) -> String {
 
 fn bare(name: &str) -> String {
     let is_bare =
-        name.chars().all(|letter| letter.is_ascii_alphanumeric() || "-_".contains(letter));
+        name.chars().all(|character| character.is_ascii_alphanumeric() || "-_".contains(character));
     match is_bare && !name.is_empty() {
         true => name.to_owned(),
         false => Value::String(name.to_owned()).to_string(),

@@ -13,7 +13,7 @@ use serde::{Deserializer, forward_to_deserialize_any};
 
 use super::problem::{Findings, Place};
 use super::tree::{Entry, Node, Table, Value};
-use super::{form::ABOUT, words::did_you_mean};
+use super::{glossary::did_you_mean, metadata::ABOUT};
 
 /// Deserialises a table. If a required key is missing, reports that and returns `None`.
 ///
@@ -23,7 +23,7 @@ pub(crate) fn read<T: DeserializeOwned>(
     header: Place,
     found: &mut Findings,
 ) -> Option<T> {
-    let mut lost: SortedSet<(Place, String)> = SortedSet::new();
+    let mut removed: SortedSet<(Place, String)> = SortedSet::new();
     loop {
         let value = Value::Table(std::mem::take(root));
         let read = T::deserialize(Reader { value: &value, place: header, header });
@@ -31,22 +31,22 @@ pub(crate) fn read<T: DeserializeOwned>(
             unreachable!("the value was just built from a table")
         };
         *root = table;
-        let mut mistake = match read {
+        let mut error = match read {
             Ok(read) => return Some(read),
-            Err(mistake) => mistake,
+            Err(error) => error,
         };
-        mistake.path.reverse();
-        let place = mistake.place.unwrap_or(header);
+        error.path.reverse();
+        let place = error.place.unwrap_or(header);
         // Do not report a value as missing if it was removed after an earlier error.
-        let known = match &mistake.what {
-            What::Lacks(key) => lost.contains(&(place, (*key).to_owned())),
-            What::Nothing => lost.iter().any(|(table, _)| *table == place),
+        let known = match &error.what {
+            ErrorKind::MissingKey(key) => removed.contains(&(place, (*key).to_owned())),
+            ErrorKind::EmptyTable => removed.iter().any(|(table, _)| *table == place),
             _ => false,
         };
         if !known {
-            mistake.report(place, found);
+            error.report(place, found);
         }
-        lost.insert(remove(root, header, &mistake.path)?);
+        removed.insert(remove(root, header, &error.path)?);
     }
 }
 
@@ -87,27 +87,27 @@ fn remove_in(node: &mut Node, header: Place, path: &[Part]) -> Option<(Place, St
 }
 
 #[derive(Debug)]
-enum What {
+enum ErrorKind {
     /// A complete message.
-    Says(String),
+    Custom(String),
     /// A value of the wrong type, such as a string where a number is expected.
-    WrongKind { wanted: String, got: &'static str },
+    WrongType { wanted: String, got: &'static str },
     /// A required key is missing.
-    Lacks(&'static str),
+    MissingKey(&'static str),
     /// A key that the table does not accept.
     UnknownKey { key: String, known: &'static [&'static str] },
     /// A string that is not a variant of the enum.
-    UnknownWord { word: String, kind: String, known: &'static [&'static str] },
+    UnknownVariant { word: String, kind: String, known: &'static [&'static str] },
     /// A value that is out of range, with the reason.
     OutOfRange(String),
     /// An empty table where an enum value is expected.
-    Nothing,
+    EmptyTable,
 }
 
 /// A deserialisation error with its location.
 #[derive(Debug)]
-struct Mistake {
-    what: What,
+struct ReadError {
+    what: ErrorKind,
     place: Option<Place>,
     /// Innermost segment first, until `read` reverses it.
     path: Vec<Part>,
@@ -117,9 +117,9 @@ struct Mistake {
 const OF_STEPS: &[&str] =
     &["id", "at", "when", "of", "record", "count", "after", "wait", "do", "say"];
 
-impl Mistake {
-    fn new(what: What) -> Self {
-        Mistake { what, place: None, path: Vec::new() }
+impl ReadError {
+    fn new(what: ErrorKind) -> Self {
+        ReadError { what, place: None, path: Vec::new() }
     }
 
     /// Adds an outer segment to the path. The innermost segment determines the span.
@@ -135,19 +135,19 @@ impl Mistake {
             Part::Index(_) => None,
         });
         match &self.what {
-            What::Says(message) => found.add(place, message),
-            What::Nothing => found.add(place, "expected a string, found a table"),
+            ErrorKind::Custom(message) => found.add(place, message),
+            ErrorKind::EmptyTable => found.add(place, "expected a string, found a table"),
             // A type's description of what it expects may end in an example, which becomes the help.
-            What::WrongKind { wanted, got } => match wanted.split_once(", like ") {
+            ErrorKind::WrongType { wanted, got } => match wanted.split_once(", like ") {
                 Some((wanted, example)) => found
                     .add(place, format!("expected {wanted}, found {got}"))
                     .help(format!("write it like {example}")),
                 None => found.add(place, format!("expected {wanted}, found {got}")),
             },
-            What::OutOfRange(message) => {
+            ErrorKind::OutOfRange(message) => {
                 found.add(place, format!("`{}` cannot be {message}", last.unwrap_or_default()))
             }
-            What::Lacks(key) => {
+            ErrorKind::MissingKey(key) => {
                 let table = table_name(&self.path);
                 let owner = if table.is_empty() { "a scenario" } else { &table };
                 let links = "write links = [\"b1 <-> b2\"], links = \"all\", or node = \"b1\" for all links of b1";
@@ -155,11 +155,11 @@ impl Mistake {
                 problem.help = (*key == "links").then(|| links.to_owned());
                 problem
             }
-            What::UnknownWord { word, kind, known } => {
+            ErrorKind::UnknownVariant { word, kind, known } => {
                 let message = format!("unknown {kind} `{word}`");
                 found.add(place, message).help(suggest(word, known))
             }
-            What::UnknownKey { key, known } => {
+            ErrorKind::UnknownKey { key, known } => {
                 let table = table_name(&self.path[..self.path.len() - 1]);
                 let owner = if table.is_empty() {
                     "at the top level".into()
@@ -199,17 +199,17 @@ fn table_name(path: &[Part]) -> String {
     if names.is_empty() { String::new() } else { format!("[{}]", names.join(".")) }
 }
 
-impl fmt::Display for Mistake {
+impl fmt::Display for ReadError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{:?}", self.what)
     }
 }
 
-impl std::error::Error for Mistake {}
+impl std::error::Error for ReadError {}
 
-impl Error for Mistake {
+impl Error for ReadError {
     fn custom<T: fmt::Display>(message: T) -> Self {
-        Mistake::new(What::Says(message.to_string()))
+        ReadError::new(ErrorKind::Custom(message.to_string()))
     }
 
     fn invalid_type(got: Unexpected<'_>, wanted: &dyn Expected) -> Self {
@@ -231,35 +231,39 @@ impl Error for Mistake {
             table if table.starts_with("struct ") || table == "a map" => "a table",
             other => other,
         };
-        Mistake::new(What::WrongKind { wanted: wanted.to_owned(), got })
+        ReadError::new(ErrorKind::WrongType { wanted: wanted.to_owned(), got })
     }
 
     fn invalid_value(got: Unexpected<'_>, wanted: &dyn Expected) -> Self {
         match got {
             Unexpected::Signed(number) if number < 0 => {
-                Mistake::new(What::OutOfRange(format!("{number}: it must not be negative")))
+                ReadError::new(ErrorKind::OutOfRange(format!("{number}: it must not be negative")))
             }
             Unexpected::Signed(number) => {
-                Mistake::new(What::OutOfRange(format!("{number}: it is too large")))
+                ReadError::new(ErrorKind::OutOfRange(format!("{number}: it is too large")))
             }
-            other => Mistake::custom(format!("expected {wanted}, found {other}")),
+            other => ReadError::custom(format!("expected {wanted}, found {other}")),
         }
     }
 
     fn unknown_variant(word: &str, known: &'static [&'static str]) -> Self {
-        Mistake::new(What::UnknownWord { word: word.to_owned(), kind: "value".into(), known })
+        ReadError::new(ErrorKind::UnknownVariant {
+            word: word.to_owned(),
+            kind: "value".into(),
+            known,
+        })
     }
 
     fn unknown_field(key: &str, known: &'static [&'static str]) -> Self {
-        Mistake::new(What::UnknownKey { key: key.to_owned(), known })
+        ReadError::new(ErrorKind::UnknownKey { key: key.to_owned(), known })
     }
 
     fn missing_field(key: &'static str) -> Self {
-        Mistake::new(What::Lacks(key))
+        ReadError::new(ErrorKind::MissingKey(key))
     }
 
     fn duplicate_field(key: &'static str) -> Self {
-        Mistake::custom(format!("`{key}` is given twice, under different spellings"))
+        ReadError::custom(format!("`{key}` is given twice, under different spellings"))
     }
 }
 
@@ -283,30 +287,30 @@ impl<'t> Reader<'t> {
 }
 
 impl<'de> Deserializer<'de> for Reader<'_> {
-    type Error = Mistake;
+    type Error = ReadError;
 
-    fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Mistake> {
+    fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, ReadError> {
         let read = match self.value {
             Value::Text(text) => visitor.visit_str(text),
             Value::Integer(number) => visitor.visit_i64(*number),
             Value::Float(number) => visitor.visit_f64(*number),
             Value::Boolean(value) => visitor.visit_bool(*value),
-            Value::Other(written) => Err(Mistake::new(What::OutOfRange(format!(
+            Value::Other(written) => Err(ReadError::new(ErrorKind::OutOfRange(format!(
                 "{written}: dates, non-finite numbers and integers beyond 64 bits are not supported"
             )))),
             Value::List(list) => visitor.visit_seq(Elements { list, next: 0 }),
             Value::Table(table) => {
-                visitor.visit_map(self.entries(table)).map_err(|mistake| Mistake {
+                visitor.visit_map(self.entries(table)).map_err(|error| ReadError {
                     // A missing key is reported at the table's header.
-                    place: mistake.place.or(Some(self.header)),
-                    ..mistake
+                    place: error.place.or(Some(self.header)),
+                    ..error
                 })
             }
         };
-        read.map_err(|mistake| Mistake { place: mistake.place.or(Some(self.place)), ..mistake })
+        read.map_err(|error| ReadError { place: error.place.or(Some(self.place)), ..error })
     }
 
-    fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Mistake> {
+    fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, ReadError> {
         visitor.visit_some(self)
     }
 
@@ -314,7 +318,7 @@ impl<'de> Deserializer<'de> for Reader<'_> {
         self,
         _: &'static str,
         visitor: V,
-    ) -> Result<V::Value, Mistake> {
+    ) -> Result<V::Value, ReadError> {
         visitor.visit_newtype_struct(self)
     }
 
@@ -323,7 +327,7 @@ impl<'de> Deserializer<'de> for Reader<'_> {
         name: &'static str,
         variants: &'static [&'static str],
         visitor: V,
-    ) -> Result<V::Value, Mistake> {
+    ) -> Result<V::Value, ReadError> {
         let (word, content, place) = match self.value {
             Value::Text(word) => (word, None, self.place),
             Value::Table(table) if table.entries.len() == 1 => {
@@ -331,17 +335,21 @@ impl<'de> Deserializer<'de> for Reader<'_> {
                 (&entry.key, Some(Reader::of(entry)), entry.key_place)
             }
             Value::Table(table) if table.entries.is_empty() => {
-                return Err(Mistake { place: Some(self.header), ..Mistake::new(What::Nothing) });
+                return Err(ReadError {
+                    place: Some(self.header),
+                    ..ReadError::new(ErrorKind::EmptyTable)
+                });
             }
             _ => {
                 let got = self.value.kind();
-                let what = What::WrongKind { wanted: "a string".to_owned(), got };
-                return Err(Mistake { place: Some(self.place), ..Mistake::new(what) });
+                let what = ErrorKind::WrongType { wanted: "a string".to_owned(), got };
+                return Err(ReadError { place: Some(self.place), ..ReadError::new(what) });
             }
         };
         if !variants.contains(&word.as_str()) {
-            let what = What::UnknownWord { word: word.clone(), kind: kind(name), known: variants };
-            return Err(Mistake { place: Some(place), ..Mistake::new(what) });
+            let what =
+                ErrorKind::UnknownVariant { word: word.clone(), kind: kind(name), known: variants };
+            return Err(ReadError { place: Some(place), ..ReadError::new(what) });
         }
         visitor.visit_enum(Variant { word, content })
     }
@@ -373,24 +381,23 @@ struct Entries<'t> {
 }
 
 impl<'de> MapAccess<'de> for Entries<'_> {
-    type Error = Mistake;
+    type Error = ReadError;
 
     fn next_key_seed<K: DeserializeSeed<'de>>(
         &mut self,
         seed: K,
-    ) -> Result<Option<K::Value>, Mistake> {
+    ) -> Result<Option<K::Value>, ReadError> {
         self.next = self.entries.next();
         let Some(entry) = self.next else { return Ok(None) };
-        let key: StrDeserializer<'_, Mistake> = entry.key.as_str().into_deserializer();
+        let key: StrDeserializer<'_, ReadError> = entry.key.as_str().into_deserializer();
         let key = seed.deserialize(key);
-        key.map(Some)
-            .map_err(|mistake| mistake.within(Part::Key(entry.key.clone()), entry.key_place))
+        key.map(Some).map_err(|error| error.within(Part::Key(entry.key.clone()), entry.key_place))
     }
 
-    fn next_value_seed<V: DeserializeSeed<'de>>(&mut self, seed: V) -> Result<V::Value, Mistake> {
+    fn next_value_seed<V: DeserializeSeed<'de>>(&mut self, seed: V) -> Result<V::Value, ReadError> {
         let entry = self.next.expect("serde asks for the key first");
         let read = seed.deserialize(Reader::of(entry));
-        read.map_err(|mistake| mistake.within(Part::Key(entry.key.clone()), entry.node.place))
+        read.map_err(|error| error.within(Part::Key(entry.key.clone()), entry.node.place))
     }
 }
 
@@ -401,17 +408,17 @@ struct Elements<'t> {
 }
 
 impl<'de> SeqAccess<'de> for Elements<'_> {
-    type Error = Mistake;
+    type Error = ReadError;
 
     fn next_element_seed<T: DeserializeSeed<'de>>(
         &mut self,
         seed: T,
-    ) -> Result<Option<T::Value>, Mistake> {
+    ) -> Result<Option<T::Value>, ReadError> {
         let Some(Node { value, place }) = self.list.get(self.next) else { return Ok(None) };
         let index = self.next;
         self.next += 1;
         let read = seed.deserialize(Reader { value, place: *place, header: *place });
-        read.map(Some).map_err(|mistake| mistake.within(Part::Index(index), *place))
+        read.map(Some).map_err(|error| error.within(Part::Index(index), *place))
     }
 }
 
@@ -422,14 +429,14 @@ struct Variant<'t> {
 }
 
 impl<'de, 't> EnumAccess<'de> for Variant<'t> {
-    type Error = Mistake;
+    type Error = ReadError;
     type Variant = Content<'t>;
 
     fn variant_seed<V: DeserializeSeed<'de>>(
         self,
         seed: V,
-    ) -> Result<(V::Value, Content<'t>), Mistake> {
-        let word: StrDeserializer<'_, Mistake> = self.word.into_deserializer();
+    ) -> Result<(V::Value, Content<'t>), ReadError> {
+        let word: StrDeserializer<'_, ReadError> = self.word.into_deserializer();
         Ok((seed.deserialize(word)?, Content { word: self.word, reader: self.content }))
     }
 }
@@ -440,39 +447,42 @@ struct Content<'t> {
 }
 
 impl Content<'_> {
-    fn read<T>(self, read: impl FnOnce(Reader<'_>) -> Result<T, Mistake>) -> Result<T, Mistake> {
+    fn read<T>(
+        self,
+        read: impl FnOnce(Reader<'_>) -> Result<T, ReadError>,
+    ) -> Result<T, ReadError> {
         let Some(reader) = self.reader else {
-            return Err(Mistake::custom(format!("`{}` requires further keys", self.word)));
+            return Err(ReadError::custom(format!("`{}` requires further keys", self.word)));
         };
         let place = reader.header;
-        read(reader).map_err(|mistake| mistake.within(Part::Key(self.word.to_owned()), place))
+        read(reader).map_err(|error| error.within(Part::Key(self.word.to_owned()), place))
     }
 }
 
 impl<'de> VariantAccess<'de> for Content<'_> {
-    type Error = Mistake;
+    type Error = ReadError;
 
-    fn unit_variant(self) -> Result<(), Mistake> {
+    fn unit_variant(self) -> Result<(), ReadError> {
         match self.reader {
             None => Ok(()),
             Some(_) => self.read(|reader| match reader.value {
                 Value::Table(table) => match table.entries.first() {
                     None => Ok(()),
                     Some(Entry { key, key_place, .. }) => {
-                        let unknown = Mistake::unknown_field(key, &[]);
+                        let unknown = ReadError::unknown_field(key, &[]);
                         Err(unknown.within(Part::Key(key.clone()), *key_place))
                     }
                 },
-                _ => Err(Mistake::custom("expected no value here")),
+                _ => Err(ReadError::custom("expected no value here")),
             }),
         }
     }
 
-    fn newtype_variant_seed<T: DeserializeSeed<'de>>(self, seed: T) -> Result<T::Value, Mistake> {
+    fn newtype_variant_seed<T: DeserializeSeed<'de>>(self, seed: T) -> Result<T::Value, ReadError> {
         self.read(|reader| seed.deserialize(reader))
     }
 
-    fn tuple_variant<V: Visitor<'de>>(self, _: usize, visitor: V) -> Result<V::Value, Mistake> {
+    fn tuple_variant<V: Visitor<'de>>(self, _: usize, visitor: V) -> Result<V::Value, ReadError> {
         self.read(|reader| reader.deserialize_any(visitor))
     }
 
@@ -480,7 +490,7 @@ impl<'de> VariantAccess<'de> for Content<'_> {
         self,
         _: &'static [&'static str],
         visitor: V,
-    ) -> Result<V::Value, Mistake> {
+    ) -> Result<V::Value, ReadError> {
         self.read(|reader| reader.deserialize_any(visitor))
     }
 }

@@ -7,7 +7,7 @@ use retrial_plan::{ClientLibrary, Plan};
 use schemars::schema_for;
 use serde_json::{Map, Value, json};
 
-use super::form::{About, VariantForm};
+use super::metadata::{About, VariantForm};
 
 /// Defaults that the derived schema lacks, because `shape` fills them in or serialisation omits them: type, key and
 /// JSON value.
@@ -91,13 +91,13 @@ fn flatten_steps(definitions: &mut Value) {
     let sides = [Side::Topic, Side::Consumer]
         .map(|side| json!({ "$ref": format!("#/$defs/{side} settings") }));
     objects["config"] = json!({ "anyOf": sides, "description": objects["config"]["description"] });
-    for moment in variants(&definitions["Trigger"]) {
-        for (name, fields) in moment["properties"].as_object().into_iter().flatten() {
+    for trigger in variants(&definitions["Trigger"]) {
+        for (name, fields) in trigger["properties"].as_object().into_iter().flatten() {
             match fields["properties"].as_object() {
                 Some(fields) => objects.extend(fields.clone()),
                 None => {
                     let mut field = fields.clone();
-                    field["description"] = moment["description"].clone();
+                    field["description"] = trigger["description"].clone();
                     objects.insert(name.clone(), field);
                 }
             }
@@ -194,11 +194,11 @@ fn settings(side: Side) -> Value {
         insert(&mut root, row.name, leaf);
     }
     for library in ClientLibrary::ALL {
-        for own in library.own_names(side).iter().filter(|own| own.name != own.kafkas) {
+        for own in library.aliases(side).iter().filter(|own| own.name != own.kafka_name) {
             // A name such as `max.in.flight` is already a table here if it is a prefix of one of Kafka's names.
             let begins = format!("{}.", own.name);
             if !rows(side).iter().any(|row| row.name.starts_with(&begins)) {
-                let meaning = format!("The name of `{}` in {}.", own.kafkas, library.name());
+                let meaning = format!("The name of `{}` in {}.", own.kafka_name, library.name());
                 insert(&mut root, own.name, json!({ "description": meaning }));
             }
         }

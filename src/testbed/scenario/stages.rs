@@ -3,17 +3,17 @@
 use retrial_plan::Plan;
 
 use super::check::{self, Names};
-use super::form::{About, Prediction};
+use super::metadata::{About, Prediction};
 use super::problem::{Findings, Place};
-use super::{read::read, shape, tree::Table};
+use super::{read::read, shorthand, tree::Table};
 
 /// Builds a plan from a tree and reports its errors. The result is meaningful only if there were none.
 pub(super) fn plan(mut root: Table, name: &str, found: &mut Findings) -> Option<(Plan, About)> {
     let names = Names::of(&root);
-    check::behaviour(&mut root, found);
-    shape::cluster(&mut root);
+    check::historical_bugs(&mut root, found);
+    shorthand::cluster(&mut root);
     let cluster = check::cluster_settings(&root, found);
-    let mut about = shape::expand(&mut root, cluster.1.as_ref(), found);
+    let mut about = shorthand::expand(&mut root, cluster.1.as_ref(), found);
     let about: Option<About> = read(&mut about, Place::default(), found);
     let plan: Plan = read(&mut root, Place::default(), found)?;
     check::plan(&plan, &root, &names, &cluster, found);

@@ -38,7 +38,7 @@ impl Value {
 }
 
 impl Findings {
-    pub(super) fn wrong_kind(&mut self, place: Place, wanted: &str, got: &Value) {
+    pub(super) fn wrong_type(&mut self, place: Place, wanted: &str, got: &Value) {
         self.add(place, format!("expected {wanted}, found {}", got.kind()));
     }
 }
@@ -148,7 +148,7 @@ impl Table {
     }
 
     /// Merges another table into this one. The other table's values take precedence.
-    pub(super) fn lay(&mut self, over: &Table) {
+    pub(super) fn merge(&mut self, over: &Table) {
         for entry in &over.entries {
             let Some(own) = self.entries.iter_mut().find(|own| own.key == entry.key) else {
                 self.entries.push(entry.clone());
@@ -157,7 +157,7 @@ impl Table {
             match (&mut own.node.value, &entry.node.value) {
                 // An effect is replaced rather than merged, because its only key determines its kind.
                 (Value::Table(own), Value::Table(over)) if !own.is_effect(&entry.key) => {
-                    own.lay(over)
+                    own.merge(over)
                 }
                 _ => *own = entry.clone(),
             }

@@ -7,7 +7,7 @@ use retrial_types::SortedMap;
 
 use super::problem::{Findings, Place};
 use super::tree::{Entry, NAMED, Node, Table, Value};
-use super::{form::VariantForm, read::read, stages, words::did_you_mean};
+use super::{glossary::did_you_mean, metadata::VariantForm, read::read, stages};
 
 /// The top-level keys that variants and `--set` can change. The others apply to the scenario as a whole.
 const SECTIONS: [&str; 10] = [
@@ -32,17 +32,17 @@ pub struct Variant {
 }
 
 /// Merges overrides into the root, and reports those that do not apply to it.
-pub(super) fn lay_checked(root: &mut Table, overs: &[Table], found: &mut Findings) {
-    for over in overs {
-        let fitting = fitting(root, over, found);
-        root.lay(&fitting);
+pub(super) fn merge_checked(root: &mut Table, overrides: &[Table], found: &mut Findings) {
+    for over in overrides {
+        let applicable = applicable(root, over, found);
+        root.merge(&applicable);
     }
 }
 
 /// Returns the part of an override that applies to the root, and reports the rest.
-fn fitting(root: &Table, over: &Table, found: &mut Findings) -> Table {
-    let mut fitting = over.clone();
-    fitting.entries.retain_mut(|entry| {
+fn applicable(root: &Table, over: &Table, found: &mut Findings) -> Table {
+    let mut applicable = over.clone();
+    applicable.entries.retain_mut(|entry| {
         let key = entry.key.as_str();
         if !SECTIONS.contains(&key) {
             let message = format!("`{key}` cannot be changed");
@@ -67,7 +67,7 @@ fn fitting(root: &Table, over: &Table, found: &mut Findings) -> Table {
         }
         true
     });
-    fitting
+    applicable
 }
 
 fn exists(root: &Table, section: &str, named: &Entry, found: &mut Findings) -> bool {
@@ -118,14 +118,14 @@ pub(super) fn all(root: &Table, sets: &[Table], name: &str, found: &mut Findings
     let mut variants = Vec::new();
     if let Some(entry) = root.get("variant").filter(|_| root.list("variant").is_empty()) {
         let wanted = "a list of tables, each under [[variant]]";
-        found.wrong_kind(entry.place(), wanted, &entry.node.value);
+        found.wrong_type(entry.place(), wanted, &entry.node.value);
     }
     for node in root.list("variant") {
         match &node.value {
             Value::Table(table) => {
                 variants.extend(one(root, sets, name, table, node.place, &mut ids, found));
             }
-            other => found.wrong_kind(node.place, "a table", other),
+            other => found.wrong_type(node.place, "a table", other),
         }
     }
     variants
@@ -156,19 +156,21 @@ fn one(
     unset(&mut tree, table.list("unset"), found);
     match table.get("set").map(|entry| &entry.node) {
         Some(Node { value: Value::Table(set), .. }) => {
-            lay_checked(&mut tree, std::slice::from_ref(set), found);
+            merge_checked(&mut tree, std::slice::from_ref(set), found);
         }
-        Some(other) => found.wrong_kind(other.place, "a table of changes", &other.value),
+        Some(other) => found.wrong_type(other.place, "a table of changes", &other.value),
         None => {}
     }
     match table.get("add").map(|entry| &entry.node) {
-        Some(Node { value: Value::Table(new), .. }) => tree.lay(&unknown_names(&tree, new, found)),
-        Some(other) => found.wrong_kind(other.place, "a table of additions", &other.value),
+        Some(Node { value: Value::Table(new), .. }) => {
+            tree.merge(&unknown_names(&tree, new, found))
+        }
+        Some(other) => found.wrong_type(other.place, "a table of additions", &other.value),
         None => {}
     }
     // `--set` takes precedence over the variant. Its errors were already reported for the base.
-    lay_checked(&mut tree, sets, &mut Findings::default());
-    leave_out(&mut tree, table.list("without"), found);
+    merge_checked(&mut tree, sets, &mut Findings::default());
+    remove_steps(&mut tree, table.list("without"), found);
     let says = table.table("step-say").map(|says| says.entries.as_slice()).unwrap_or_default();
     reword(&mut tree, says, found);
     append(&mut tree, "step", table.get("step"));
@@ -241,7 +243,7 @@ fn remove(table: &mut Table, name: &str) -> bool {
 }
 
 /// Removes the base's steps with these ids.
-fn leave_out(tree: &mut Table, without: &[Node], found: &mut Findings) {
+fn remove_steps(tree: &mut Table, without: &[Node], found: &mut Findings) {
     let Some(steps) = tree.list_mut("step") else { return };
     for node in without {
         let Value::Text(id) = &node.value else { continue };

@@ -38,10 +38,10 @@ use retrial_types::TopicPartition;
 use super::script::{Script, offset, partition, range};
 
 fn names(word: &str) -> Vec<NodeName> {
-    word.split(',').filter_map(somebody).collect()
+    word.split(',').filter_map(optional_node).collect()
 }
 
-fn somebody(word: &str) -> Option<NodeName> {
+fn optional_node(word: &str) -> Option<NodeName> {
     (word != "nobody").then(|| word.into())
 }
 
@@ -89,7 +89,7 @@ impl Script {
             }
             "elects" => {
                 self.epochs = (self.epochs.0 + 1, self.epochs.1 + 1);
-                let leader = somebody(words[0]);
+                let leader = optional_node(words[0]);
                 let how = match (&leader, words.get(1)) {
                     (None, _) => ElectionKind::Leaderless,
                     (Some(_), Some(_)) => ElectionKind::Unclean,
@@ -110,16 +110,16 @@ impl Script {
                 {
                     let joining =
                         isr.iter().filter(|member| !was.contains(member)).cloned().collect();
-                    let asked = ReplicaChange::IsrChangeAsked {
+                    let requested = ReplicaChange::IsrChangeRequested {
                         joining,
                         leaving: Vec::new(),
                         partition_epoch: self.epochs.1,
                     };
-                    self.event(leader, asked.of(of.clone()));
+                    self.event(leader, requested.of(of.clone()));
                 }
                 let change = match verb {
                     "shrinks" => PartitionChange::IsrShrunk { isr, was, partition_epoch },
-                    _ => PartitionChange::IsrGrown { isr, was, partition_epoch },
+                    _ => PartitionChange::IsrExpanded { isr, was, partition_epoch },
                 };
                 self.event(node, change.of(of));
             }
@@ -142,7 +142,10 @@ impl Script {
             }
             "resumes-with" => {
                 let epoch = words[1].parse().unwrap();
-                self.event(node, BrokerEvent::ElectionRead { epoch, chosen: somebody(words[0]) })
+                self.event(
+                    node,
+                    BrokerEvent::ElectionRead { epoch, chosen: optional_node(words[0]) },
+                )
             }
             "applies" => self.event(node, BrokerEvent::MetadataApplied { upto: offset(words[0]) }),
             "boots" => self.event(node, MachineEvent::Started { incarnation: 2 }),
@@ -157,9 +160,9 @@ impl Script {
         } else if let Some(change) = change_of_log(verb, words) {
             self.event(node, change.of(of));
         } else if matches!(verb, "writes" | "copies") {
-            let is_taken = verb == "writes" && of.topic.as_str() != "__cluster_metadata";
+            let is_appended = verb == "writes" && of.topic.as_str() != "__cluster_metadata";
             for batch in batches(words) {
-                self.event(node, came(batch, is_taken).of(of.clone()));
+                self.event(node, log_change(batch, is_appended).of(of.clone()));
             }
         } else {
             return false;
@@ -177,19 +180,19 @@ fn change_of_replica(verb: &str, words: &[&str]) -> Option<ReplicaChange> {
         }
         "follows" => {
             let epoch = words[1].parse().unwrap();
-            ReplicaChange::Follows { topic_id, leader: somebody(words[0]), epoch }
+            ReplicaChange::Follows { topic_id, leader: optional_node(words[0]), epoch }
         }
         "shows" => ReplicaChange::HighWatermark { offset: offset(words[0]) },
         "confirms" => ReplicaChange::IsrConfirmed {
             isr: names(words[0]),
             partition_epoch: words[1].parse().unwrap(),
         },
-        "asks-without" => ReplicaChange::IsrChangeAsked {
+        "asks-without" => ReplicaChange::IsrChangeRequested {
             joining: Vec::new(),
             leaving: names(words[0]),
             partition_epoch: words.get(1).map_or(0, |epoch| epoch.parse().unwrap()),
         },
-        "is-denied" => ReplicaChange::IsrChangeRefused,
+        "is-denied" => ReplicaChange::IsrChangeRejected,
         "parts" => {
             let (leader, end) = words[0].split_once('@').unwrap();
             ReplicaChange::Diverged { leader: leader.into(), epoch: 0, end: offset(end) }
@@ -218,9 +221,9 @@ fn change_of_log(verb: &str, words: &[&str]) -> Option<LogChange> {
 }
 
 /// Returns the log change for a batch that was appended from a producer, or replicated from a leader.
-fn came(batch: BatchAt, is_taken: bool) -> LogChange {
+fn log_change(batch: BatchAt, is_appended: bool) -> LogChange {
     let BatchAt { base, epoch, checksum, .. } = batch;
-    match is_taken {
+    match is_appended {
         true => LogChange::Appended {
             base_offset: base,
             records: 1,

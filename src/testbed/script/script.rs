@@ -20,7 +20,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use retrial_history::{
     BrokerEvent, ClientEvent, CommitKind, Delivery, EventId, EventKind, Failure, FaultKind,
     FinalEvent, GroupChange, GroupSetup, History, LoadedOffsets, LogChange, LoggedRecord, Loss,
-    MachineEvent, NodeName, OffsetReach, Outcome, PROGRAM_FAILED, ProducerSetup, ProgramEvent,
+    MachineEvent, NodeName, Outcome, PROGRAM_FAILED, PartitionOffset, ProducerSetup, ProgramEvent,
     RecordId, Recorder, RemovalReason, Setup, TopicSetup, TrialEvent,
 };
 use retrial_types::{Offset, Timestamp, TopicPartition};
@@ -54,7 +54,7 @@ pub fn history_of(text: &str) -> History {
         isr: Vec::new(),
         keys: [("compacts-orders", u64::MAX), ("has-keys", 2)]
             .into_iter()
-            .find(|it| says(text, it.0))
+            .find(|it| has_flag(text, it.0))
             .map(|it| it.1),
     };
     for line in text.lines() {
@@ -67,7 +67,7 @@ pub fn history_of(text: &str) -> History {
         match words[0] {
             "log" => script.final_log(&words[1..]),
             "stuck" => script.trial(TrialEvent::NoProgress { what: words[1..].join(" ").into() }),
-            "still" => script.trial(TrialEvent::StoodStill { what: words[1..].join(" ").into() }),
+            "still" => script.trial(TrialEvent::Stalled { what: words[1..].join(" ").into() }),
             "wait" => script.at += words[1].parse::<u64>().unwrap() * 1_000_000,
             "step" => script.step(words[1], &words[2..]),
             "panic" => script.trial(MachineEvent::Crashed { message: "bug".into() }),
@@ -79,12 +79,12 @@ pub fn history_of(text: &str) -> History {
 }
 
 /// True if the word is a line of its own.
-fn says(text: &str, wanted: &str) -> bool {
+fn has_flag(text: &str, wanted: &str) -> bool {
     text.lines().any(|line| line.trim() == wanted)
 }
 
 fn setup(text: &str) -> Setup {
-    let effect = match (says(text, "upserts"), says(text, "produces")) {
+    let effect = match (has_flag(text, "upserts"), has_flag(text, "produces")) {
         (true, _) => "upsert",
         (_, true) => "produce",
         _ => "append",
@@ -92,7 +92,7 @@ fn setup(text: &str) -> Setup {
     let producer = ProducerSetup {
         topic: "orders".into(),
         idempotent: true,
-        acks: if says(text, "acks-1") { "1" } else { "all" }.into(),
+        acks: if has_flag(text, "acks-1") { "1" } else { "all" }.into(),
         tombstones: false,
     };
     let eraser = ProducerSetup { tombstones: true, ..producer.clone() };
@@ -100,34 +100,37 @@ fn setup(text: &str) -> Setup {
     let orders = TopicSetup {
         partitions: 2,
         min_insync_replicas: 2,
-        compacted: says(text, "compacts-orders"),
-        syncs_each_append: says(text, "syncs-each-append"),
-        tombstones_stay: Some(Duration::from_secs(60)),
-        retention: says(text, "keeps-a-minute").then_some(Duration::from_secs(60)),
-        deleted_before: says(text, "deletes-before-1").then_some(Offset(1)),
+        compacted: has_flag(text, "compacts-orders"),
+        syncs_each_append: has_flag(text, "syncs-each-append"),
+        tombstone_retention: Some(Duration::from_secs(60)),
+        retention: has_flag(text, "keeps-a-minute").then_some(Duration::from_secs(60)),
+        deleted_before: has_flag(text, "deletes-before-1").then_some(Offset(1)),
     };
     let refunds = TopicSetup { partitions: 1, ..orders.clone() };
     let members: Vec<Arc<str>> = vec!["billing/1".into(), "billing/2".into()];
     let statics = members.iter().filter_map(|member| {
-        let shared = says(text, "shares-an-instance-id").then(|| "pod".into());
-        let id = shared.or_else(|| says(text, "is-static").then(|| Arc::clone(member)))?;
+        let shared = has_flag(text, "shares-an-instance-id").then(|| "pod".into());
+        let id = shared.or_else(|| has_flag(text, "is-static").then(|| Arc::clone(member)))?;
         Some((Arc::clone(member), id))
     });
     let billing = GroupSetup {
-        effects: crate::programs::effects(says(text, "has-effects"), says(text, "is-a-program")),
+        effects: crate::programs::effects(
+            has_flag(text, "has-effects"),
+            has_flag(text, "is-a-program"),
+        ),
         topics: vec!["orders".into()],
         instance_ids: statics.collect(),
         members,
         effect: serde_json::from_value(effect.into()).unwrap(),
-        program: says(text, "is-a-program") || says(text, "hides-its-work"),
-        shows_work: !says(text, "hides-its-work"),
-        reader: says(text, "is-a-reader"),
-        deleted_by: says(text, "is-deleted-by-step-0").then_some(0).into_iter().collect(),
+        program: has_flag(text, "is-a-program") || has_flag(text, "hides-its-work"),
+        shows_work: !has_flag(text, "hides-its-work"),
+        reader: has_flag(text, "is-a-reader"),
+        deleted_by: has_flag(text, "is-deleted-by-step-0").then_some(0).into_iter().collect(),
         reconfigured_by: Vec::new(),
-        read_committed: says(text, "reads-committed"),
-        matches_once: says(text, "matches-once"),
-        is_eager: says(text, "is-eager"),
-        delivery_limit: says(text, "is-a-share-group").then_some(2),
+        read_committed: has_flag(text, "reads-committed"),
+        matches_once: has_flag(text, "matches-once"),
+        is_eager: has_flag(text, "is-eager"),
+        delivery_limit: has_flag(text, "is-a-share-group").then_some(2),
     };
     Setup {
         topics: [("orders".into(), orders), ("refunds".into(), refunds)].into(),
@@ -136,13 +139,13 @@ fn setup(text: &str) -> Setup {
         voters: vec!["b1".into(), "b2".into(), "b3".into()],
         min_insync_replicas: 1,
         producer_id_expiration: Duration::from_secs(60),
-        apache_kafka: says(text, "on-apache-kafka"),
-        behaviours: text
+        apache_kafka: has_flag(text, "on-apache-kafka"),
+        historical_bugs: text
             .lines()
             .filter_map(|it| Some(it.trim().strip_prefix("with-")?.into()))
             .collect(),
-        longest_session: Duration::from_secs(if says(text, "has-sessions") { 45 } else { 0 }),
-        programs: Vec::from_iter(says(text, "shop-is-a-program").then(|| "shop".into())),
+        longest_session: Duration::from_secs(if has_flag(text, "has-sessions") { 45 } else { 0 }),
+        programs: Vec::from_iter(has_flag(text, "shop-is-a-program").then(|| "shop".into())),
         ..Setup::default()
     }
 }
@@ -190,18 +193,18 @@ fn partitions(words: &[&str]) -> Vec<TopicPartition> {
 }
 
 /// Returns the partitions of words such as `billing/1=orders-0`, each with its member.
-fn holders(words: &[&str], sign: char) -> Vec<(TopicPartition, Arc<str>)> {
-    let pairs = words.iter().filter_map(|word| word.split_once(sign));
+fn owners(words: &[&str], separator: char) -> Vec<(TopicPartition, Arc<str>)> {
+    let pairs = words.iter().filter_map(|word| word.split_once(separator));
     let pairs = pairs.filter(|(_, owned)| !owned.is_empty());
     pairs.map(|(member, owned)| (partition(owned), member.into())).collect()
 }
 
-pub(crate) fn reach(word: &str) -> OffsetReach {
+pub(crate) fn reach(word: &str) -> PartitionOffset {
     let (partition, at) = place(word);
-    OffsetReach { partition, offset: offset(at) }
+    PartitionOffset { partition, offset: offset(at) }
 }
 
-pub(crate) fn reaches(words: &[&str]) -> Vec<OffsetReach> {
+pub(crate) fn reaches(words: &[&str]) -> Vec<PartitionOffset> {
     words.iter().copied().map(reach).collect()
 }
 
@@ -326,11 +329,11 @@ impl Script {
                 self.event(node, MachineEvent::Fault { fault, what });
             }
             "recovers" => {
-                let OffsetReach { partition, offset: end } = reach(words[0]);
+                let PartitionOffset { partition, offset: end } = reach(words[0]);
                 self.event(node, LogChange::Recovered { end, cut_bytes: 1 }.of(partition));
             }
             "appends" => {
-                let OffsetReach { partition, offset } = reach(words[0]);
+                let PartitionOffset { partition, offset } = reach(words[0]);
                 let appended = LogChange::Appended {
                     base_offset: offset,
                     records: 1,
@@ -422,7 +425,7 @@ impl Script {
                 GroupChange::Generation {
                     generation: words[0].parse().unwrap(),
                     members: pairs.map(|(member, _)| member.into()).collect(),
-                    owners: holders(words, '='),
+                    owners: owners(words, '='),
                 }
             }
             // `reconciles 3 billing/1=orders-0 billing/2~orders-1`: the second member must revoke its partition
@@ -432,8 +435,8 @@ impl Script {
                     .iter()
                     .filter_map(|it| Some(it.split_once(['=', '~'])?.0.into()))
                     .collect(),
-                owners: holders(words, '='),
-                revoking: holders(words, '~'),
+                owners: owners(words, '='),
+                revoking: owners(words, '~'),
                 is_mixed: words.contains(&"mixed"),
             },
             "loads" if words.is_empty() => {
@@ -494,7 +497,7 @@ impl Script {
                 self.event(node, ClientEvent::Joined { generation, partitions });
             }
             "starts" => {
-                let OffsetReach { partition, offset } = reach(words[0]);
+                let PartitionOffset { partition, offset } = reach(words[0]);
                 let why = serde_json::from_value(words[1].into()).unwrap();
                 self.event(node, ClientEvent::PositionSet { partition, offset, why });
             }
@@ -597,7 +600,7 @@ impl Script {
         let group = "billing".into();
         self.trial(match words[0] {
             "committed" => {
-                let OffsetReach { partition, offset } = reach(words[1]);
+                let PartitionOffset { partition, offset } = reach(words[1]);
                 FinalEvent::Committed { group, partition, offset: Some(offset) }
             }
             _ => FinalEvent::Group { group, state: words[1].into() },

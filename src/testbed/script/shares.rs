@@ -36,7 +36,7 @@ impl Script {
                 client: words[1].into(),
                 records: records(words.get(3).map_or(2, |delivery| delivery.parse().unwrap())),
                 how: settlement(words[2]),
-                is_given_up: verb == "archives",
+                is_archived: verb == "archives",
             },
             "advances" => GroupChange::ShareAdvanced { partition, start: offset(at) },
             "is-told" => {

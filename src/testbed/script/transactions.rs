@@ -90,7 +90,7 @@ impl Script {
                 result: result(words[1]),
                 reason: serde_json::from_value(words[2].into()).unwrap(),
             },
-            "lacks-marker" => TransactionChange::MarkerRefused {
+            "lacks-marker" => TransactionChange::MarkerRejected {
                 partition: partition(words[1]),
                 error: words[2].into(),
             },

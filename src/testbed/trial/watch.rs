@@ -10,7 +10,7 @@ use retrial_types::{SortedMap, TopicName, TopicPartition};
 
 /// A condition on events: it is true at the `count`-th match.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct Watch {
+pub(crate) struct EventMatcher {
     pub event: EventName,
     /// A machine (`billing/1`), an actor (`billing`), a topic or a partition; any if `None`.
     pub of: Option<String>,
@@ -19,14 +19,14 @@ pub(crate) struct Watch {
     seen: u64,
 }
 
-impl Watch {
+impl EventMatcher {
     pub(crate) fn new(
         event: EventName,
         of: Option<String>,
         record: Option<RecordAt>,
         count: u64,
     ) -> Self {
-        Watch { event, of, record, count, seen: 0 }
+        EventMatcher { event, of, record, count, seen: 0 }
     }
 
     /// True if the event is of the kind that is waited for.
@@ -35,7 +35,7 @@ impl Watch {
     }
 
     /// Counts the event if it matches. True on the match that completes the count.
-    pub(crate) fn hears(&mut self, event: &Event) -> bool {
+    pub(crate) fn on_event(&mut self, event: &Event) -> bool {
         if name_of(&event.kind) != Some(self.event)
             || !self.of.as_deref().is_none_or(|of| concerns(event, of))
             || !self.record.as_ref().is_none_or(|record| touches(&event.kind, record))
@@ -88,7 +88,7 @@ pub fn occurrences(history: &History) -> Vec<Occurrence> {
         let Some(name) = name_of(&event.kind) else { continue };
         let of = match &event.kind {
             EventKind::Partition { partition, .. } => partition.to_string(),
-            EventKind::Cluster(decision) => subject_of(decision).to_owned(),
+            EventKind::Cluster(change) => subject_of(change).to_owned(),
             _ => event.node.to_string(),
         };
         let count = counts.entry((name, of.clone())).or_default();
@@ -112,9 +112,9 @@ pub(crate) fn name_of(kind: &EventKind) -> Option<EventName> {
         EventKind::Machine(MachineEvent::Started { .. }) => Some(EventName::Started),
         EventKind::Log { partition, change } => name_of_log(partition, change),
         EventKind::Replica { partition, change } => name_of_replica(partition, change),
-        EventKind::Partition { change, .. } => name_of_decision(change),
+        EventKind::Partition { change, .. } => name_of_partition_change(change),
         EventKind::Broker(event) => name_of_broker(event),
-        EventKind::Cluster(decision) => Some(name_of_cluster(decision)),
+        EventKind::Cluster(change) => Some(name_of_cluster(change)),
         EventKind::Group { change, .. } => name_of_group(change),
         EventKind::Transaction { change, .. } => name_of_transaction(change),
         EventKind::Client(event) => name_of_client(event),
@@ -132,8 +132,8 @@ fn name_of_broker(event: &BrokerEvent) -> Option<EventName> {
     })
 }
 
-fn name_of_cluster(decision: &ClusterEvent) -> EventName {
-    match decision {
+fn name_of_cluster(change: &ClusterEvent) -> EventName {
+    match change {
         ClusterEvent::TopicDeleted { .. } => EventName::TopicDeleted,
         ClusterEvent::BrokerRegistered { .. } => EventName::Registered,
         ClusterEvent::BrokerFenced { .. } => EventName::Fenced,
@@ -142,8 +142,8 @@ fn name_of_cluster(decision: &ClusterEvent) -> EventName {
 }
 
 /// Returns the topic or broker that a metadata change concerns.
-fn subject_of(decision: &ClusterEvent) -> &str {
-    match decision {
+fn subject_of(change: &ClusterEvent) -> &str {
+    match change {
         ClusterEvent::TopicDeleted { topic } => topic,
         ClusterEvent::BrokerRegistered { broker, .. }
         | ClusterEvent::BrokerFenced { broker }
@@ -172,7 +172,7 @@ fn name_of_group(change: &GroupChange) -> Option<EventName> {
 fn name_of_transaction(change: &TransactionChange) -> Option<EventName> {
     match change {
         TransactionChange::Decided { .. } => Some(EventName::TransactionDecided),
-        TransactionChange::MarkerRefused { .. } => Some(EventName::MarkerRejected),
+        TransactionChange::MarkerRejected { .. } => Some(EventName::MarkerRejected),
         _ => None,
     }
 }
@@ -206,21 +206,21 @@ fn name_of_replica(partition: &TopicPartition, change: &ReplicaChange) -> Option
         ReplicaChange::Follows { .. } => EventName::Follows,
         ReplicaChange::HighWatermark { .. } => EventName::HighWatermarkMoved,
         ReplicaChange::Diverged { .. } => EventName::Diverged,
-        ReplicaChange::IsrChangeAsked { .. } => EventName::IsrChangeRequested,
-        ReplicaChange::IsrChangeRefused | ReplicaChange::IsrConfirmed { .. } => {
+        ReplicaChange::IsrChangeRequested { .. } => EventName::IsrChangeRequested,
+        ReplicaChange::IsrChangeRejected | ReplicaChange::IsrConfirmed { .. } => {
             EventName::IsrChangeCompleted
         }
     })
 }
 
-fn name_of_decision(change: &PartitionChange) -> Option<EventName> {
+fn name_of_partition_change(change: &PartitionChange) -> Option<EventName> {
     Some(match change {
         // The same leader in a new epoch is not an election.
         PartitionChange::Elected { leader, was, .. } if leader.is_some() && leader != was => {
             EventName::Elected
         }
         PartitionChange::IsrShrunk { .. } => EventName::IsrShrunk,
-        PartitionChange::IsrGrown { .. } => EventName::IsrExpanded,
+        PartitionChange::IsrExpanded { .. } => EventName::IsrExpanded,
         PartitionChange::Elected { leader: None, .. } => EventName::Leaderless,
         PartitionChange::Elected { .. } => return None,
         PartitionChange::Created { .. } => EventName::Created,
@@ -277,7 +277,7 @@ fn concerns(event: &Event, of: &str) -> bool {
         || match &event.kind {
             // Any broker may report a metadata change, so the reporting broker is irrelevant.
             EventKind::Partition { change, .. } => brokers_of(change).any(|broker| **broker == *of),
-            EventKind::Cluster(decision) => subject_of(decision) == of,
+            EventKind::Cluster(change) => subject_of(change) == of,
             EventKind::Group { group, .. } => is_on || **group == *of,
             EventKind::Program(ProgramEvent::Sent { topic, .. }) => is_on || **topic == *of,
             _ => is_on,
@@ -289,7 +289,7 @@ fn brokers_of(change: &PartitionChange) -> impl Iterator<Item = &NodeName> {
     let (these, without): (&[NodeName], &[NodeName]) = match change {
         PartitionChange::Elected { leader, .. } => (leader.as_slice(), &[]),
         PartitionChange::IsrShrunk { isr, was, .. } => (was, isr),
-        PartitionChange::IsrGrown { isr, was, .. } => (isr, was),
+        PartitionChange::IsrExpanded { isr, was, .. } => (isr, was),
         PartitionChange::Created { .. } | PartitionChange::ReplicasChanged { .. } => (&[], &[]),
     };
     these.iter().filter(|broker| !without.contains(broker))

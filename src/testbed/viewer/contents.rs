@@ -17,17 +17,18 @@ pub struct Entry<'a> {
 pub fn contents(entries: &[Entry], beside: &[Link], language: Option<&Catalogue>) -> String {
     let mut items = String::new();
     for entry in entries {
-        let takeaway = entry.takeaway.map(|text| format!("<br>{}", said(text, language)));
+        let takeaway =
+            entry.takeaway.map(|text| format!("<br>{}", translate_escaped(text, language)));
         let file = escaped(entry.file);
-        let title = said(entry.title, language);
+        let title = translate_escaped(entry.title, language);
         let takeaway = takeaway.unwrap_or_default();
         items.push_str(&format!("<li><a href=\"{file}\"><b>{title}</b></a>{takeaway}</li>\n"));
     }
     format!(
         include_str!("page/contents.html"),
         lang = language.map_or("en", |language| language.code),
-        title = said("Kafka's delivery guarantees, demonstrated", language),
-        about = said(
+        title = translate_escaped("Kafka's delivery guarantees, demonstrated", language),
+        about = translate_escaped(
             "Each lesson is a recording of a simulated Kafka cluster. Change a setting with \
              `retrial play`, and see what happens.",
             language
@@ -39,6 +40,6 @@ pub fn contents(entries: &[Entry], beside: &[Link], language: Option<&Catalogue>
 }
 
 /// Translates the text and escapes it for HTML.
-fn said(text: &str, language: Option<&Catalogue>) -> String {
-    escaped(&language.map_or(text.to_owned(), |language| language.say(text)))
+fn translate_escaped(text: &str, language: Option<&Catalogue>) -> String {
+    escaped(&language.map_or(text.to_owned(), |language| language.translate(text)))
 }

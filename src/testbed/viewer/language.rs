@@ -35,7 +35,7 @@ pub struct Catalogue {
 struct Pattern {
     /// The literal texts around the placeholders; one more than there are placeholders.
     pieces: Vec<String>,
-    said: String,
+    translated: String,
 }
 
 #[derive(Deserialize)]
@@ -70,13 +70,13 @@ impl Catalogue {
             missing: RefCell::default(),
         };
         let outer = around.len();
-        for (text, said) in around.into_iter().chain(sentences) {
-            let said = said.as_str().unwrap_or_default().to_owned();
+        for (text, translated) in around.into_iter().chain(sentences) {
+            let translated = translated.as_str().unwrap_or_default().to_owned();
             let pieces: Vec<String> = text.split("{}").map(str::to_owned).collect();
             if pieces.len() == 1 {
-                catalogue.whole.insert(text, said);
+                catalogue.whole.insert(text, translated);
             } else {
-                catalogue.patterns.push(Pattern { pieces, said });
+                catalogue.patterns.push(Pattern { pieces, translated });
             }
         }
         catalogue.patterns[outer..]
@@ -98,22 +98,22 @@ impl Catalogue {
     }
 
     /// Translates the text, or returns it unchanged.
-    pub(super) fn say(&self, text: &str) -> String {
+    pub(super) fn translate(&self, text: &str) -> String {
         let text = plain(text);
-        let said = self.find(&text).or_else(|| self.list(&text));
-        let is_missing = match &said {
-            Some(said) => said.split(' ').any(|word| ENGLISH.contains(&word)),
+        let translated = self.find(&text).or_else(|| self.list(&text));
+        let is_missing = match &translated {
+            Some(translated) => translated.split(' ').any(|word| ENGLISH.contains(&word)),
             None => !is_name(&text),
         };
         if is_missing {
             self.missing.borrow_mut().insert(text.clone());
         }
-        said.unwrap_or(text)
+        translated.unwrap_or(text)
     }
 
     fn find(&self, text: &str) -> Option<String> {
-        if let Some(said) = self.whole.get(text) {
-            return Some(said.clone());
+        if let Some(translated) = self.whole.get(text) {
+            return Some(translated.clone());
         }
         // A single word is a name, which no pattern should match.
         if !text.contains(' ') {
@@ -126,9 +126,9 @@ impl Catalogue {
             if !text.starts_with(first.as_str()) || !text.ends_with(last.as_str()) {
                 return None;
             }
-            let places = fit(&pattern.pieces, text)?;
-            let places: Vec<String> = places.into_iter().map(|place| self.part(place)).collect();
-            Some(fill(&pattern.said, &places))
+            let values = match_pattern(&pattern.pieces, text)?;
+            let values: Vec<String> = values.into_iter().map(|place| self.part(place)).collect();
+            Some(fill(&pattern.translated, &values))
         })
     }
 
@@ -144,8 +144,8 @@ impl Catalogue {
 
     /// Translates the text of a placeholder, which may be a list or a name that needs no translation.
     fn part(&self, text: &str) -> String {
-        if let Some(said) = self.find(text) {
-            return said;
+        if let Some(translated) = self.find(text) {
+            return translated;
         }
         let parts = text.split(", ").map(|part| self.find(part).unwrap_or_else(|| part.to_owned()));
         parts.collect::<Vec<_>>().join(", ")
@@ -164,7 +164,7 @@ fn plain(text: &str) -> String {
 
 /// Matches the text against a pattern, and returns the texts of its placeholders. A placeholder never matches an empty
 /// text.
-fn fit<'t>(pieces: &[String], text: &'t str) -> Option<Vec<&'t str>> {
+fn match_pattern<'t>(pieces: &[String], text: &'t str) -> Option<Vec<&'t str>> {
     let (first, rest) = pieces.split_first()?;
     let text = text.strip_prefix(first.as_str())?;
     let Some(next) = rest.first() else { return text.is_empty().then(Vec::new) };
@@ -175,9 +175,9 @@ fn fit<'t>(pieces: &[String], text: &'t str) -> Option<Vec<&'t str>> {
     let mut from = text.chars().next().map_or(1, char::len_utf8);
     while let Some(at) = text.get(from..).and_then(|later| later.find(next.as_str())) {
         let (place, after) = text.split_at(from + at);
-        if let Some(mut places) = fit(rest, after) {
-            places.insert(0, place);
-            return Some(places);
+        if let Some(mut values) = match_pattern(rest, after) {
+            values.insert(0, place);
+            return Some(values);
         }
         from += at + 1;
         while !text.is_char_boundary(from) {
@@ -188,7 +188,7 @@ fn fit<'t>(pieces: &[String], text: &'t str) -> Option<Vec<&'t str>> {
 }
 
 /// Fills the placeholders of a translation: `{}` is the next value, `{1}` the second.
-fn fill(pattern: &str, places: &[String]) -> String {
+fn fill(pattern: &str, values: &[String]) -> String {
     let mut out = String::new();
     let mut rest = pattern;
     let mut next = 0;
@@ -200,7 +200,7 @@ fn fill(pattern: &str, places: &[String]) -> String {
             continue;
         };
         let place = if number.is_empty() { Some(next) } else { number.parse().ok() };
-        match place.and_then(|place| places.get(place)) {
+        match place.and_then(|place| values.get(place)) {
             Some(place) => out.push_str(place),
             None => out.push_str(&format!("{{{number}}}")),
         }
@@ -218,7 +218,7 @@ mod tests {
     #[test]
     fn a_sentence_is_translated_by_its_longest_pattern() {
         let catalogue = Catalogue::chinese();
-        let says = |text| catalogue.say(text);
+        let says = |text| catalogue.translate(text);
         assert_eq!(says("polls orders-0@0..4"), "poll 得到 orders-0@0..4");
         assert_eq!(says("polls nothing"), "poll 没有得到消息");
         let elected = says("b2 is elected for orders-0, epoch 1");
@@ -240,12 +240,12 @@ mod tests {
     #[test]
     fn an_unknown_text_stays_and_is_noted() {
         let mut catalogue = Catalogue::chinese();
-        assert_eq!(catalogue.say("never heard of"), "never heard of");
+        assert_eq!(catalogue.translate("never heard of"), "never heard of");
         assert_eq!(catalogue.missing(), ["never heard of"]);
         catalogue
             .add("[[text]]\nen = \"\"\"\nnever\nheard of {b1}\"\"\"\nzh = \"闻所未闻 {b1}\"")
             .unwrap();
-        assert_eq!(catalogue.say("never heard of {b1}"), "闻所未闻 {b1}");
+        assert_eq!(catalogue.translate("never heard of {b1}"), "闻所未闻 {b1}");
         assert!(catalogue.add("[[text]]").is_err());
     }
 }

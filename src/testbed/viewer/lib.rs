@@ -34,4 +34,4 @@ mod run;
 pub use contents::{Entry, contents};
 pub use language::Catalogue;
 pub use page::{Link, Page, Question, editor, game_page};
-pub use run::Shown;
+pub use run::PageRun;

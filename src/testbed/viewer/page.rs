@@ -3,7 +3,7 @@
 use retrial_report::Origin;
 use serde_json::{Value, json};
 
-use super::run::Shown;
+use super::run::PageRun;
 use super::{language::Catalogue, run};
 
 /// The JavaScript modules, under the names by which they import each other.
@@ -51,23 +51,23 @@ pub struct Question<'a> {
 #[allow(missing_docs)]
 pub struct Link<'a> {
     pub text: &'a str,
-    pub address: &'a str,
+    pub href: &'a str,
     /// True if the last scene offers this link as the next page.
     pub is_next: bool,
 }
 
 impl Page<'_> {
     /// Returns the page as an HTML file. The first trial is shown first.
-    pub fn html(&self, trials: &[Shown]) -> String {
+    pub fn html(&self, trials: &[PageRun]) -> String {
         let runs: Vec<String> = trials.iter().map(|shown| self.run(shown)).collect();
-        let title = self.say(self.title);
+        let title = self.translate(self.title);
         let head = json!({
             "title": title,
-            "summary": self.summary.map(|text| self.say(text)),
-            "takeaway": self.takeaway.map(|text| self.say(text)),
+            "summary": self.summary.map(|text| self.translate(text)),
+            "takeaway": self.takeaway.map(|text| self.translate(text)),
             "predict": self.question.map(|question| json!({
-                "ask": self.say(question.ask),
-                "options": question.options.iter().map(|text| self.say(text)).collect::<Vec<_>>(),
+                "ask": self.translate(question.ask),
+                "options": question.options.iter().map(|text| self.translate(text)).collect::<Vec<_>>(),
                 "answer": question.answer,
             })),
             "game": self.is_game,
@@ -75,18 +75,20 @@ impl Page<'_> {
         });
         let data = format!("{{\"runs\":[{}],{}", runs.join(","), &head.to_string()[1..]);
         let code = self.language.map_or("en", |language| language.code);
-        let said: Vec<String> = self.links.iter().map(|link| self.say(link.text)).collect();
-        let said = self.links.iter().zip(&said).map(|(link, text)| Link { text, ..*link });
-        let top = links(&said.collect::<Vec<_>>());
+        let translated: Vec<String> =
+            self.links.iter().map(|link| self.translate(link.text)).collect();
+        let translated =
+            self.links.iter().zip(&translated).map(|(link, text)| Link { text, ..*link });
+        let top = links(&translated.collect::<Vec<_>>());
         document(code, &title, &top, &data, include_str!("libraries/d3.min.js"), &MODULES)
     }
 
-    fn say(&self, text: &str) -> String {
-        self.language.map_or_else(|| text.to_owned(), |language| language.say(text))
+    fn translate(&self, text: &str) -> String {
+        self.language.map_or_else(|| text.to_owned(), |language| language.translate(text))
     }
 
-    fn run(&self, shown: &Shown) -> String {
-        run::data(shown, self.origin, &|text| self.say(text)).to_string()
+    fn run(&self, shown: &PageRun) -> String {
+        run::data(shown, self.origin, &|text| self.translate(text)).to_string()
     }
 }
 
@@ -141,8 +143,8 @@ pub(super) fn links(links: &[Link]) -> String {
     let mut row = String::new();
     for link in links {
         let next = if link.is_next { " rel=\"next\"" } else { "" };
-        let address = escaped(link.address);
-        row.push_str(&format!("<a href=\"{address}\"{next}>{}</a>\n", escaped(link.text)));
+        let href = escaped(link.href);
+        row.push_str(&format!("<a href=\"{href}\"{next}>{}</a>\n", escaped(link.text)));
     }
     format!("<p class=\"links\">\n{row}</p>\n")
 }

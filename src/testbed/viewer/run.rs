@@ -3,8 +3,8 @@
 use retrial_checker::Trial;
 use retrial_history::{Event, FaultKind, Loss, MachineEvent, Message, NodeName, Phase, TrialEvent};
 use retrial_report::{
-    Cell, Change, Origin, Picture, Report, finding, picture, printed, run_lines, sentence,
-    story_lines,
+    Cell, Change, Origin, Picture, Report, picture, printed, run_lines, sentence, summarise,
+    timeline_lines,
 };
 use serde_json::{Value, json};
 
@@ -16,35 +16,39 @@ const TRIAL: &str = "trial";
 /// One trial of a page.
 #[derive(Clone, Debug)]
 #[allow(missing_docs)]
-pub struct Shown<'a> {
+pub struct PageRun<'a> {
     pub report: &'a Report,
     /// The description of the trial's variant.
     pub about: Option<&'a str>,
     pub messages: &'a [Message],
 }
 
-/// Returns the data of one run as JSON. `say` translates a text.
-pub(super) fn data(shown: &Shown, origin: &Origin, say: &dyn Fn(&str) -> String) -> Value {
-    let Shown { report, about, messages } = *shown;
+/// Returns the data of one run as JSON. `translate` translates a text.
+pub(super) fn data(shown: &PageRun, origin: &Origin, translate: &dyn Fn(&str) -> String) -> Value {
+    let PageRun { report, about, messages } = *shown;
     let trial = &report.trial;
     let history = &trial.history;
     let lanes = lanes(trial);
     let picture = picture(report, TABLES);
-    let scenes: Vec<Value> =
-        picture.scenes.iter().map(|scene| json!([scene.event, say(&scene.says)])).collect();
-    let story = story_lines(trial).into_iter().map(|line| {
+    let scenes: Vec<Value> = picture
+        .scenes
+        .iter()
+        .map(|scene| json!([scene.event, translate(&scene.caption)]))
+        .collect();
+    let timeline = timeline_lines(trial).into_iter().map(|line| {
         json!([
             line.event,
             line.at,
             line.until,
             lane(&lanes, &line.node),
-            say(&line.word),
-            say(&line.text),
+            translate(&line.word),
+            translate(&line.text),
             line.is_bad
         ])
     });
     let events = history.events.iter();
-    let events = events.map(|it| json!([it.at, lane(&lanes, &it.node), say(&sentence(&it.kind))]));
+    let events =
+        events.map(|it| json!([it.at, lane(&lanes, &it.node), translate(&sentence(&it.kind))]));
     let messages = messages.iter().filter_map(|message| {
         let from = lane(&lanes, &message.from)?;
         let to = lane(&lanes, &message.to)?;
@@ -53,39 +57,39 @@ pub(super) fn data(shown: &Shown, origin: &Origin, say: &dyn Fn(&str) -> String)
     let lines = run_lines(report, origin);
     let lines = lines.lines().map(|line| serde_json::from_str(line).expect("the lines are JSON"));
     let mut lines: Vec<Value> = lines.collect();
-    lines.iter_mut().for_each(|line| translate(line, say));
+    lines.iter_mut().for_each(|line| translate_json(line, translate));
     json!({
-        "about": about.map(say),
-        "finding": finding(report).iter().map(|sentence| say(sentence)).collect::<Vec<_>>(),
+        "about": about.map(translate),
+        "finding": summarise(report).iter().map(|sentence| translate(sentence)).collect::<Vec<_>>(),
         "lines": lines,
         "printed": printed(trial).map(|(event, line)| json!([event.id, line])).collect::<Vec<_>>(),
         "lanes": lanes,
         "end": history.events.last().map_or(0, |event| event.at),
-        "story": story.collect::<Vec<_>>(),
+        "story": timeline.collect::<Vec<_>>(),
         "events": events.collect::<Vec<_>>(),
         "messages": messages.collect::<Vec<_>>(),
-        "troubles": troubles(trial).iter().map(|it| it.data(&lanes)).collect::<Vec<_>>(),
-        "meanings": meanings(&picture, say),
-        "leftOut": picture.left_out,
-        "tables": tables(&picture, say),
-        "changes": picture.changes.iter().map(|change| self::change(change, say)).collect::<Vec<_>>(),
+        "troubles": fault_spans(trial).iter().map(|it| it.data(&lanes)).collect::<Vec<_>>(),
+        "meanings": meanings(&picture, translate),
+        "leftOut": picture.omitted,
+        "tables": tables(&picture, translate),
+        "changes": picture.changes.iter().map(|change| self::change(change, translate)).collect::<Vec<_>>(),
         "scenes": scenes,
         "opens": picture.opens,
     })
 }
 
 /// The keys in a run's JSON lines whose values are prose.
-const SAID: [&str; 7] = ["says", "what", "action", "actual", "expected", "bug", "remedy"];
+const PROSE_KEYS: [&str; 7] = ["says", "what", "action", "actual", "expected", "bug", "remedy"];
 
 /// Translates the prose in a JSON value, recursively.
-fn translate(value: &mut Value, say: &dyn Fn(&str) -> String) {
+fn translate_json(value: &mut Value, translate: &dyn Fn(&str) -> String) {
     match value {
-        Value::Array(list) => list.iter_mut().for_each(|one| translate(one, say)),
+        Value::Array(list) => list.iter_mut().for_each(|one| translate_json(one, translate)),
         Value::Object(table) => {
             for (key, value) in table {
                 match value {
-                    Value::String(text) if SAID.contains(&&**key) => *text = say(text),
-                    value => translate(value, say),
+                    Value::String(text) if PROSE_KEYS.contains(&&**key) => *text = translate(text),
+                    value => translate_json(value, translate),
                 }
             }
         }
@@ -120,21 +124,23 @@ fn is_numbered(name: &str, letter: char) -> bool {
 }
 
 /// Returns the legend: the meaning of each cell letter that occurs.
-fn meanings(picture: &Picture, say: &dyn Fn(&str) -> String) -> Value {
+fn meanings(picture: &Picture, translate: &dyn Fn(&str) -> String) -> Value {
     let rows = picture.changes.iter().flat_map(|change| &change.now.cells);
     let mut found = serde_json::Map::new();
     for cell in rows.flatten().filter(|cell| !cell.meaning().is_empty()) {
         let letter = cell.letter().to_string();
-        found.entry(letter).or_insert_with(|| json!(say(cell.meaning())));
+        found.entry(letter).or_insert_with(|| json!(translate(cell.meaning())));
     }
     Value::Object(found)
 }
 
-fn tables(picture: &Picture, say: &dyn Fn(&str) -> String) -> Vec<Value> {
+fn tables(picture: &Picture, translate: &dyn Fn(&str) -> String) -> Vec<Value> {
     let mut tables = Vec::new();
     for table in &picture.tables {
-        let rows =
-            table.rows.iter().map(|row| json!([row.name, say(row.what), row.what, row.texts]));
+        let rows = table
+            .rows
+            .iter()
+            .map(|row| json!([row.name, translate(row.what), row.what, row.texts]));
         tables.push(json!({
             "name": table.name,
             "columns": table.columns,
@@ -144,14 +150,14 @@ fn tables(picture: &Picture, say: &dyn Fn(&str) -> String) -> Vec<Value> {
     tables
 }
 
-fn change(change: &Change, say: &dyn Fn(&str) -> String) -> Value {
+fn change(change: &Change, translate: &dyn Fn(&str) -> String) -> Value {
     let Change { event, table, row, now } = change;
     let cells: String = now.cells.iter().map(|cell| cell.map_or('~', Cell::letter)).collect();
-    json!([event, table, row, cells, say(&now.note), now.is_up, now.committed])
+    json!([event, table, row, cells, translate(&now.note), now.is_up, now.committed])
 }
 
 /// An interval in which a machine was down or paused, or another fault was active.
-struct Trouble {
+struct FaultSpan {
     /// `None` if the fault affects no single machine.
     node: Option<NodeName>,
     kind: &'static str,
@@ -161,10 +167,10 @@ struct Trouble {
     until: u64,
 }
 
-impl Trouble {
+impl FaultSpan {
     /// Returns an interval that begins at the event.
     fn new(event: &Event, kind: &'static str, what: &str) -> Self {
-        Trouble {
+        FaultSpan {
             node: (*event.node != *TRIAL).then(|| event.node.clone()),
             kind,
             what: what.to_owned(),
@@ -186,45 +192,45 @@ impl Trouble {
 
 /// Moves the intervals that end at `at` from `open` to `over`.
 fn end(
-    open: &mut Vec<Trouble>,
-    over: &mut Vec<Trouble>,
+    open: &mut Vec<FaultSpan>,
+    over: &mut Vec<FaultSpan>,
     at: u64,
-    is_over: impl Fn(&Trouble) -> bool,
+    is_over: impl Fn(&FaultSpan) -> bool,
 ) {
-    for mut trouble in open.extract_if(.., |trouble| is_over(trouble)) {
-        trouble.until = at;
-        over.push(trouble);
+    for mut span in open.extract_if(.., |span| is_over(span)) {
+        span.until = at;
+        over.push(span);
     }
 }
 
-fn troubles(trial: &Trial) -> Vec<Trouble> {
-    let mut over: Vec<Trouble> = Vec::new();
-    let mut open: Vec<Trouble> = Vec::new();
+fn fault_spans(trial: &Trial) -> Vec<FaultSpan> {
+    let mut over: Vec<FaultSpan> = Vec::new();
+    let mut open: Vec<FaultSpan> = Vec::new();
     for event in &trial.history.events {
         match event.kind.machine() {
             Some(MachineEvent::Started { .. } | MachineEvent::Resumed) => {
-                end(&mut open, &mut over, event.at, |trouble| trouble.is_of(&event.node));
+                end(&mut open, &mut over, event.at, |span| span.is_of(&event.node));
             }
             Some(MachineEvent::Stopped { loss }) if *loss != Loss::Nothing => {
-                end(&mut open, &mut over, event.at, |trouble| trouble.is_of(&event.node));
-                open.push(Trouble::new(event, "down", ""));
+                end(&mut open, &mut over, event.at, |span| span.is_of(&event.node));
+                open.push(FaultSpan::new(event, "down", ""));
             }
-            Some(MachineEvent::Paused) => open.push(Trouble::new(event, "paused", "")),
+            Some(MachineEvent::Paused) => open.push(FaultSpan::new(event, "paused", "")),
             Some(MachineEvent::Fault { fault, what }) => {
                 let is_moment = matches!(
                     fault,
                     FaultKind::Reset | FaultKind::WipedDisk | FaultKind::MovedClock
                 );
                 let list = if is_moment { &mut over } else { &mut open };
-                list.push(Trouble::new(event, "fault", what));
+                list.push(FaultSpan::new(event, "fault", what));
             }
             Some(MachineEvent::Healed { what }) => {
-                end(&mut open, &mut over, event.at, |trouble| *trouble.what == **what);
+                end(&mut open, &mut over, event.at, |span| *span.what == **what);
             }
             _ => {}
         }
         if let Some(TrialEvent::Phase { phase: Phase::Heal }) = event.kind.trial() {
-            end(&mut open, &mut over, event.at, |trouble| trouble.kind == "fault");
+            end(&mut open, &mut over, event.at, |span| span.kind == "fault");
         }
     }
     let last = trial.history.events.last().map_or(0, |event| event.at);

@@ -26,7 +26,7 @@ pub(crate) struct Fetch {
 }
 
 impl Wire {
-    pub(crate) fn fetch(&mut self, origin: &Origin, request: &FetchRequest) -> Fetch {
+    pub(crate) fn on_fetch_request(&mut self, origin: &Origin, request: &FetchRequest) -> Fetch {
         let mut session = self.sessions.remove(&origin.connection).unwrap_or_default();
         if request.session_epoch <= 0 {
             session.clear();
@@ -48,9 +48,9 @@ impl Wire {
         for (partition, offset) in &session {
             let Some(of) = self.attribute(origin, partition, *offset) else { continue };
             if of.is_assigned {
-                self.fetches_from(origin.connection, of, partition, *offset);
+                self.on_fetch_offset(origin.connection, of, partition, *offset);
                 if reads_committed {
-                    self.written.note_read_committed(&self.readers[of.reader].node);
+                    self.written.record_read_committed(&self.readers[of.reader].node);
                 }
             }
             partitions.insert(partition.clone(), (*offset, of));
@@ -60,7 +60,7 @@ impl Wire {
     }
 
     /// Records a position change if a fetch does not continue after the last records received.
-    fn fetches_from(
+    fn on_fetch_offset(
         &mut self,
         connection: u64,
         of: Attribution,
@@ -70,7 +70,7 @@ impl Wire {
         let shows_work = self.shows_work(of.reader, at);
         let reader = &mut self.readers[of.reader];
         reader.fetch_connections.insert(connection);
-        let before = reader.cursor(at).fetches_on(connection, offset);
+        let before = reader.cursor(at).on_fetch(connection, offset);
         let is_alone = !of.is_shared
             && before.is_none_or(|it| it == connection || !reader.fetch_connections.contains(&it));
         if reader.cursor(at).is_at(offset) {
@@ -81,12 +81,17 @@ impl Wire {
                 reader.move_to(at, late.from, shows_work, is_alone);
             }
             let records = reader.cursor(at).receive(late);
-            return reader.polled(records);
+            return reader.on_poll(records);
         }
         reader.move_to(at, offset, shows_work, is_alone);
     }
 
-    pub(crate) fn fetched(&mut self, origin: &Origin, fetch: &Fetch, response: FetchResponse) {
+    pub(crate) fn on_fetch_response(
+        &mut self,
+        origin: &Origin,
+        fetch: &Fetch,
+        response: FetchResponse,
+    ) {
         let mut polls: SortedMap<usize, Vec<Delivery>> =
             fetch.partitions.values().map(|(_, of)| (of.reader, Vec::new())).collect();
         for topic in response.responses {
@@ -99,12 +104,12 @@ impl Wire {
                 let cursor = reader.cursor(&partition);
                 if data.diverging_epoch.end_offset >= 0 {
                     let end = Offset(data.diverging_epoch.end_offset);
-                    cursor.looked_up(end, PositionReason::LogTruncated);
+                    cursor.record_lookup(end, PositionReason::LogTruncated);
                 }
                 if data.error_code == ResponseError::OffsetOutOfRange.code() && cursor.is_at(from) {
-                    cursor.was_out_of_range();
+                    cursor.on_out_of_range();
                     let message = format!("position {from} of {partition}").into();
-                    reader.tell(ClientEvent::Error { name: OUT_OF_RANGE.into(), message });
+                    reader.emit(ClientEvent::Error { name: OUT_OF_RANGE.into(), message });
                 }
                 if data.error_code != 0 {
                     continue;
@@ -126,7 +131,7 @@ impl Wire {
             }
         }
         for (reader, records) in polls {
-            self.readers[reader].polled(records);
+            self.readers[reader].on_poll(records);
         }
     }
 

@@ -22,7 +22,7 @@ use retrial_history::{Delivery, PositionReason};
 use retrial_types::Offset;
 
 /// The number of looked-up offsets that are kept. Programs that monitor their lag look up offsets constantly.
-const MOST_LOOKUPS: usize = 8;
+const MAX_LOOKUPS: usize = 8;
 
 #[derive(Default)]
 pub(crate) struct Cursor {
@@ -49,7 +49,7 @@ pub(crate) struct Cursor {
 #[derive(Default)]
 struct Hints {
     /// True if it has fetched the committed offset.
-    has_asked: bool,
+    has_fetched_commit: bool,
     /// The offset in that response. The consumer may commit another one before it fetches records.
     committed: Option<Offset>,
     /// The offsets that it has looked up, each with the reason that a move to it would get.
@@ -128,28 +128,28 @@ impl Cursor {
         self.hints.lookups.iter().rfind(|(found, _)| *found == offset).map(|(_, why)| *why)
     }
 
-    pub(crate) fn looked_up(&mut self, offset: Offset, why: PositionReason) {
+    pub(crate) fn record_lookup(&mut self, offset: Offset, why: PositionReason) {
         let lookups = &mut self.hints.lookups;
         lookups.retain(|known| *known != (offset, why));
-        if lookups.len() == MOST_LOOKUPS {
+        if lookups.len() == MAX_LOOKUPS {
             lookups.remove(0);
         }
         lookups.push((offset, why));
     }
 
-    pub(crate) fn learnt_commit(&mut self, offset: Option<Offset>) {
+    pub(crate) fn on_commit_fetched(&mut self, offset: Option<Offset>) {
         self.committed = offset;
-        self.hints.has_asked = true;
+        self.hints.has_fetched_commit = true;
         self.hints.committed = offset;
     }
 
-    pub(crate) fn has_committed(&mut self, offset: Offset) {
+    pub(crate) fn on_commit(&mut self, offset: Offset) {
         self.committed = Some(offset);
         self.own_commit = self.own_commit.max(Some(offset));
     }
 
     /// Records the connection of a fetch, and returns that of the previous fetch.
-    pub(crate) fn fetches_on(&mut self, connection: u64, offset: Offset) -> Option<u64> {
+    pub(crate) fn on_fetch(&mut self, connection: u64, offset: Offset) -> Option<u64> {
         let before = self.connection.replace(connection);
         if before != Some(connection) && self.is_at(offset) {
             self.starts.insert(offset);
@@ -157,7 +157,7 @@ impl Cursor {
         before
     }
 
-    pub(crate) fn was_out_of_range(&mut self) {
+    pub(crate) fn on_out_of_range(&mut self) {
         self.hints.is_out_of_range = true;
     }
 
@@ -193,17 +193,18 @@ impl Cursor {
     }
 
     fn why_begun(&self, offset: Offset, context: Context) -> Move {
-        let has_asked = self.hints.has_asked;
+        let has_fetched_commit = self.hints.has_fetched_commit;
         if self.is_committed(offset) {
             return Move::For(PositionReason::Committed);
         }
-        let resets = if has_asked { !self.has_usable_commit() } else { !context.is_member };
+        let resets =
+            if has_fetched_commit { !self.has_usable_commit() } else { !context.is_member };
         if let Some(why) = self.lookup(offset).filter(|_| resets) {
             return Move::For(why);
         }
         let has_fetched = self.committed <= Some(offset) && Some(offset) <= self.reached;
         let skips_nothing = self.committed.is_none() && offset == Offset(0);
-        if !has_asked || has_fetched || skips_nothing {
+        if !has_fetched_commit || has_fetched || skips_nothing {
             return Move::For(PositionReason::Seek);
         }
         Move::Uncertain
@@ -225,7 +226,7 @@ impl Cursor {
         if let Some(why) = lookup.filter(|why| !why.is_reset() || self.hints.is_out_of_range) {
             return Move::For(why);
         }
-        if self.hints.has_asked && self.is_committed(offset) {
+        if self.hints.has_fetched_commit && self.is_committed(offset) {
             return Move::For(PositionReason::Seek);
         }
         let is_back = offset < position.after_records;

@@ -3,7 +3,7 @@
 use bytes::{Buf, Bytes, BytesMut};
 
 /// A longer frame cannot be Kafka's (the default of `socket.request.max.bytes`).
-const LONGEST: usize = 100 << 20;
+const MAX_FRAME_BYTES: usize = 100 << 20;
 
 /// Reassembles the frames of one direction of a connection.
 #[derive(Debug, Default)]
@@ -24,7 +24,8 @@ impl Frames {
     /// Removes and returns the next complete frame, without its length prefix.
     pub fn take(&mut self) -> Option<Bytes> {
         let length = i32::from_be_bytes(*self.buffer.first_chunk()?);
-        let Some(length) = usize::try_from(length).ok().filter(|length| *length <= LONGEST) else {
+        let Some(length) = usize::try_from(length).ok().filter(|length| *length <= MAX_FRAME_BYTES)
+        else {
             self.is_foreign = true;
             self.buffer.clear();
             return None;

@@ -77,13 +77,13 @@ pub(crate) struct Identities {
 }
 
 impl Identities {
-    pub(crate) fn sent(&mut self, transmission: Transmission) {
+    pub(crate) fn on_send(&mut self, transmission: Transmission) {
         self.unplaced.entry(transmission.content).or_default().push_back(transmission);
     }
 
     /// Records the offset from a Produce response. It holds a different record if the leader mistook this one for a
     /// duplicate.
-    pub(crate) fn acknowledged(&mut self, transmission: &Transmission, offset: Offset) {
+    pub(crate) fn on_acknowledgement(&mut self, transmission: &Transmission, offset: Offset) {
         if let Some(unplaced) = self.unplaced.get_mut(&transmission.content)
             && let Some(index) = unplaced.iter().position(|it| it == transmission)
         {
@@ -153,7 +153,7 @@ mod tests {
         let content = Stored::from(&record(0, value, timestamp)).content();
         let sent =
             Transmission { id: id.parse().unwrap(), content, timestamp: Timestamp(timestamp) };
-        log.sent(sent.clone());
+        log.on_send(sent.clone());
         sent
     }
 
@@ -181,7 +181,7 @@ mod tests {
         let log = &mut Identities::default();
         send(log, "app#0", "a", 5);
         let dropped = send(log, "app#1", "b", 5);
-        log.acknowledged(&dropped, Offset(0));
+        log.on_acknowledgement(&dropped, Offset(0));
         assert_eq!(read(log, 0, "a", 5), "app#0");
     }
 
@@ -190,7 +190,7 @@ mod tests {
         let log = &mut Identities::default();
         send(log, "app#0", "a", 5);
         let retry = send(log, "app#0", "a", 5);
-        log.acknowledged(&retry, Offset(0));
+        log.on_acknowledgement(&retry, Offset(0));
         send(log, "app#1", "a", 5);
         assert_eq!([read(log, 1, "a", 5), read(log, 0, "a", 5)], ["app#1", "app#0"]);
     }

@@ -13,7 +13,7 @@ use retrial_types::{SortedSet, TopicPartition};
 
 use crate::readers::Reader;
 use crate::reconciling::Reconciling;
-use crate::wire::{About, Origin, Wire};
+use crate::wire::{Origin, RequestContext, Wire};
 
 /// The protocol type of consumers. Kafka Connect and Schema Registry have groups of other types.
 const CONSUMER: &str = "consumer";
@@ -41,14 +41,14 @@ pub(crate) struct MemberAt {
 
 impl Reader {
     /// Revokes all of a member's partitions except `kept`.
-    pub(crate) fn keep(&mut self, member: usize, kept: &SortedSet<TopicPartition>) {
-        let partitions = self.take_away(member, kept);
+    pub(crate) fn revoke_all_but(&mut self, member: usize, kept: &SortedSet<TopicPartition>) {
+        let partitions = self.remove_all_but(member, kept);
         if !partitions.is_empty() {
-            self.tell(ClientEvent::Revoked { partitions });
+            self.emit(ClientEvent::Revoked { partitions });
         }
     }
 
-    fn take_away(
+    fn remove_all_but(
         &mut self,
         member: usize,
         kept: &SortedSet<TopicPartition>,
@@ -78,13 +78,13 @@ impl Reader {
         self.members[member].assigned.extend(given);
         let current = self.members.iter().filter(|it| it.generation == Some(generation));
         let all: SortedSet<_> = current.flat_map(|it| it.assigned.iter().cloned()).collect();
-        self.tell(ClientEvent::Joined { generation, partitions: all.into_iter().collect() });
+        self.emit(ClientEvent::Joined { generation, partitions: all.into_iter().collect() });
     }
 
     fn lose_all_but(&mut self, member: usize, kept: &SortedSet<TopicPartition>) {
-        let partitions = self.take_away(member, kept);
+        let partitions = self.remove_all_but(member, kept);
         if !partitions.is_empty() {
-            self.tell(ClientEvent::Lost { partitions });
+            self.emit(ClientEvent::Lost { partitions });
         }
     }
 
@@ -97,10 +97,10 @@ impl Reader {
 
     /// Removes a member from the group. The event is reported only for the process's last member.
     pub(crate) fn withdraw(&mut self, member: usize, event: ClientEvent) {
-        self.keep(member, &SortedSet::new());
+        self.revoke_all_but(member, &SortedSet::new());
         let was_member = self.members[member].generation.take().is_some();
         if was_member && self.members.iter().all(|it| it.generation.is_none()) {
-            self.tell(event);
+            self.emit(event);
         }
     }
 }
@@ -126,8 +126,8 @@ impl Wire {
     ) -> MemberAt {
         let reader = self.reader(origin, group);
         let Reader { node, members, group_connections, .. } = &self.readers[reader];
-        self.written.note_member(node, session, instance.map(StrBytes::as_str));
-        self.note_group(reader);
+        self.written.record_member(node, session, instance.map(StrBytes::as_str));
+        self.record_group(reader);
         let alike = (0..members.len()).filter(|it| members[*it].client == origin.client);
         let known = (self.member(group, id).map(|at| at.member))
             .or_else(|| alike.clone().find(|it| members[*it].connection == origin.connection))
@@ -146,7 +146,11 @@ impl Wire {
     }
 
     /// Handles a JoinGroup request. A rejoining member has revoked the partitions that it does not list as owned.
-    pub(crate) fn join(&mut self, origin: &Origin, request: &JoinGroupRequest) -> Option<About> {
+    pub(crate) fn on_join_group_request(
+        &mut self,
+        origin: &Origin,
+        request: &JoinGroupRequest,
+    ) -> Option<RequestContext> {
         if *request.protocol_type != *CONSUMER {
             return None;
         }
@@ -162,17 +166,22 @@ impl Wire {
                 owned.insert(TopicPartition::new(topic.topic.as_str(), *partition));
             }
         }
-        self.readers[at.reader].keep(at.member, &owned);
-        Some(About::Join(at))
+        self.readers[at.reader].revoke_all_but(at.member, &owned);
+        Some(RequestContext::Join(at))
     }
 
-    pub(crate) fn joined(&mut self, at: MemberAt, response: JoinGroupResponse) {
+    pub(crate) fn on_join_group_response(&mut self, at: MemberAt, response: JoinGroupResponse) {
         if !response.member_id.is_empty() {
             self.readers[at.reader].members[at.member].id = response.member_id;
         }
     }
 
-    pub(crate) fn synced(&mut self, at: MemberAt, generation: i32, response: SyncGroupResponse) {
+    pub(crate) fn on_sync_group_response(
+        &mut self,
+        at: MemberAt,
+        generation: i32,
+        response: SyncGroupResponse,
+    ) {
         if response.error_code != 0 {
             return;
         }
@@ -185,12 +194,17 @@ impl Wire {
             }
         }
         let reader = &mut self.readers[at.reader];
-        reader.keep(at.member, &partitions);
+        reader.revoke_all_but(at.member, &partitions);
         reader.assign(at.member, generation, partitions);
     }
 
     /// Handles a Heartbeat response. A member that the coordinator no longer knows has lost its partitions.
-    pub(crate) fn beat(&mut self, at: MemberAt, generation: i32, response: &HeartbeatResponse) {
+    pub(crate) fn on_heartbeat_response(
+        &mut self,
+        at: MemberAt,
+        generation: i32,
+        response: &HeartbeatResponse,
+    ) {
         use ResponseError::{FencedInstanceId, IllegalGeneration, UnknownMemberId};
         let reader = &mut self.readers[at.reader];
         // Clients ignore the response if they have joined again since the request.
@@ -202,7 +216,7 @@ impl Wire {
         }
     }
 
-    pub(crate) fn leave(&mut self, request: &LeaveGroupRequest) {
+    pub(crate) fn on_leave_group_request(&mut self, request: &LeaveGroupRequest) {
         let first = request.members.first();
         let id = first.map_or(&request.member_id, |member| &member.member_id);
         let Some(at) = self.member(&request.group_id, id) else { return };

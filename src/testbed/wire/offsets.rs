@@ -4,11 +4,11 @@ use kafka_protocol::messages::{
     ListOffsetsRequest, ListOffsetsResponse, OffsetCommitRequest, OffsetCommitResponse,
     OffsetFetchRequest, OffsetFetchResponse, OffsetForLeaderEpochResponse,
 };
-use retrial_history::{ClientEvent, CommitKind, OffsetReach, Outcome, PositionReason};
+use retrial_history::{ClientEvent, CommitKind, Outcome, PartitionOffset, PositionReason};
 use retrial_protocol::{ResponseError, later_versions::topic_id};
 use retrial_types::{Offset, TopicPartition};
 
-use crate::wire::{About, Origin, Wire, outcome};
+use crate::wire::{Origin, RequestContext, Wire, outcome};
 
 /// The special timestamps that select the end and the start of a log (`ListOffsetsRequest`).
 const LATEST: i64 = -1;
@@ -19,7 +19,7 @@ pub(crate) struct Commit {
     reader: usize,
     /// The member that commits, and its generation at that time.
     member: Option<(usize, Option<i32>)>,
-    offsets: Vec<OffsetReach>,
+    offsets: Vec<PartitionOffset>,
 }
 
 /// A ListOffsets lookup, with the reason that a move to its result would get.
@@ -29,7 +29,11 @@ pub(crate) struct Lookup {
 }
 
 impl Wire {
-    pub(crate) fn commit(&mut self, origin: &Origin, request: &OffsetCommitRequest) -> About {
+    pub(crate) fn on_offset_commit_request(
+        &mut self,
+        origin: &Origin,
+        request: &OffsetCommitRequest,
+    ) -> RequestContext {
         let mut offsets = Vec::new();
         for topic in &request.topics {
             let id = if topic.name.is_empty() {
@@ -40,14 +44,14 @@ impl Wire {
             for one in &topic.partitions {
                 let partition = self.topics.partition(&topic.name, id, one.partition_index);
                 let offset = Offset(one.committed_offset);
-                offsets.extend(partition.map(|partition| OffsetReach { partition, offset }));
+                offsets.extend(partition.map(|partition| PartitionOffset { partition, offset }));
             }
         }
         let index = self.reader(origin, &request.group_id);
         let member = self.member(&request.group_id, &request.member_id);
         let reader = &mut self.readers[index];
         // A client may commit the result of a reset before it fetches from there.
-        for OffsetReach { partition, offset } in &offsets {
+        for PartitionOffset { partition, offset } in &offsets {
             let cursor = reader.cursor(partition);
             if !cursor.has_position()
                 && cursor.lookup(*offset).is_some()
@@ -57,17 +61,21 @@ impl Wire {
             }
         }
         reader
-            .tell(ClientEvent::CommitInvoked { kind: CommitKind::Sync, offsets: offsets.clone() });
+            .emit(ClientEvent::CommitInvoked { kind: CommitKind::Sync, offsets: offsets.clone() });
         let member = member.map(|at| (at.member, reader.members[at.member].generation));
-        About::Commit(Commit { reader: index, member, offsets })
+        RequestContext::Commit(Commit { reader: index, member, offsets })
     }
 
-    pub(crate) fn committed(&mut self, commit: Commit, response: &OffsetCommitResponse) {
+    pub(crate) fn on_offset_commit_response(
+        &mut self,
+        commit: Commit,
+        response: &OffsetCommitResponse,
+    ) {
         use ResponseError::{FencedInstanceId, UnknownMemberId};
         let partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
         let code = partitions.map(|one| one.error_code).find(|code| *code != 0).unwrap_or(0);
         let Commit { reader, member, .. } = commit;
-        self.commit_ended(commit, outcome(code));
+        self.end_commit(commit, outcome(code));
         let reader = &mut self.readers[reader];
         if let Some(code @ (UnknownMemberId | FencedInstanceId)) =
             ResponseError::try_from_code(code)
@@ -78,16 +86,16 @@ impl Wire {
         }
     }
 
-    pub(crate) fn commit_ended(&mut self, commit: Commit, outcome: Outcome) {
+    pub(crate) fn end_commit(&mut self, commit: Commit, outcome: Outcome) {
         let Commit { reader, offsets, .. } = commit;
         let reader = &mut self.readers[reader];
         if outcome == Outcome::Ok {
-            offsets.iter().for_each(|it| reader.cursor(&it.partition).has_committed(it.offset));
+            offsets.iter().for_each(|it| reader.cursor(&it.partition).on_commit(it.offset));
         }
-        reader.tell(ClientEvent::CommitEnded { kind: CommitKind::Sync, outcome, offsets });
+        reader.emit(ClientEvent::CommitEnded { kind: CommitKind::Sync, outcome, offsets });
     }
 
-    pub(crate) fn committed_offsets(
+    pub(crate) fn on_offset_fetch_response(
         &mut self,
         origin: &Origin,
         request: &OffsetFetchRequest,
@@ -113,7 +121,7 @@ impl Wire {
             let reader = self.reader(origin, group);
             // -1 means that there is no committed offset.
             let offset = (offset >= 0).then_some(Offset(offset));
-            self.readers[reader].cursor(&partition).learnt_commit(offset);
+            self.readers[reader].cursor(&partition).on_commit_fetched(offset);
         }
     }
 
@@ -133,17 +141,17 @@ impl Wire {
         lookups
     }
 
-    pub(crate) fn offsets(
+    pub(crate) fn on_list_offsets_response(
         &mut self,
         origin: &Origin,
-        asked: &[Lookup],
+        lookups: &[Lookup],
         response: &ListOffsetsResponse,
     ) {
         for topic in &response.topics {
             for one in topic.partitions.iter().filter(|one| one.error_code == 0) {
                 let partition = TopicPartition::new(topic.name.as_str(), one.partition_index);
-                if let Some(lookup) = asked.iter().find(|lookup| lookup.partition == partition) {
-                    self.looked_up(origin, &partition, Offset(one.offset), lookup.why);
+                if let Some(lookup) = lookups.iter().find(|lookup| lookup.partition == partition) {
+                    self.record_lookup(origin, &partition, Offset(one.offset), lookup.why);
                 }
             }
         }
@@ -151,18 +159,22 @@ impl Wire {
 
     /// Handles an OffsetForLeaderEpoch response. After a truncation, a consumer rewinds to the end of its epoch
     /// (KIP-320).
-    pub(crate) fn epoch_ends(&mut self, origin: &Origin, response: &OffsetForLeaderEpochResponse) {
+    pub(crate) fn on_epoch_end_response(
+        &mut self,
+        origin: &Origin,
+        response: &OffsetForLeaderEpochResponse,
+    ) {
         for topic in &response.topics {
             for one in topic.partitions.iter().filter(|one| one.error_code == 0) {
                 let partition = TopicPartition::new(topic.topic.as_str(), one.partition);
                 let end = Offset(one.end_offset);
-                self.looked_up(origin, &partition, end, PositionReason::LogTruncated);
+                self.record_lookup(origin, &partition, end, PositionReason::LogTruncated);
             }
         }
     }
 
     /// These requests name no group, so the offset is recorded for every reader that may have sent one.
-    fn looked_up(
+    fn record_lookup(
         &mut self,
         origin: &Origin,
         of: &TopicPartition,
@@ -172,7 +184,7 @@ impl Wire {
         let has_no_group = self.has_no_group();
         for (index, reader) in self.readers.iter_mut().enumerate() {
             if reader.has(&origin.client, of) || (index == 0 && has_no_group) {
-                reader.cursor(of).looked_up(offset, why);
+                reader.cursor(of).record_lookup(offset, why);
             }
         }
     }

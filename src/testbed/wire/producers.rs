@@ -30,7 +30,7 @@ pub(crate) enum Kind {
 }
 
 impl Producer {
-    pub(crate) fn disconnected(&mut self, connection: u64) {
+    pub(crate) fn on_disconnect(&mut self, connection: u64) {
         self.connections.retain(|open| *open != connection);
     }
 

@@ -12,8 +12,8 @@ use retrial_protocol::batch::{Batch, Batches, Record};
 use retrial_types::{Offset, TopicPartition};
 
 use crate::identity::{Stored, Transmission};
-use crate::sends::{Numbered, Outgoing, Relation, Scope};
-use crate::wire::{About, Origin, Wire, failure};
+use crate::sends::{Outgoing, Relation, Scope, Sequenced};
+use crate::wire::{Origin, RequestContext, Wire, failure};
 
 /// A batch in flight.
 pub(crate) struct Sending {
@@ -29,7 +29,11 @@ struct InFlight {
 }
 
 impl Wire {
-    pub(crate) fn produce(&mut self, origin: &Origin, request: &ProduceRequest) -> Option<About> {
+    pub(crate) fn on_produce_request(
+        &mut self,
+        origin: &Origin,
+        request: &ProduceRequest,
+    ) -> Option<RequestContext> {
         let mut sendings = Vec::new();
         for topic in &request.topic_data {
             for data in &topic.partition_data {
@@ -41,7 +45,7 @@ impl Wire {
             }
         }
         if request.acks != 0 {
-            return Some(About::Produce(sendings));
+            return Some(RequestContext::Produce(sendings));
         }
         // With acks=0 there is no response, and the client considers the records sent.
         for sending in &sendings {
@@ -77,10 +81,11 @@ impl Wire {
                 partition: partition.clone(),
                 content: Stored::from(&record).content(),
                 timestamp: record.timestamp,
-                numbered: session.map(|session| Numbered { session, sequence: record.sequence.0 }),
+                sequenced: session
+                    .map(|session| Sequenced { session, sequence: record.sequence.0 }),
                 keeps_batches: origin.keeps_batches,
             };
-            let send = match self.sends.numbered(&outgoing) {
+            let send = match self.sends.sequenced(&outgoing) {
                 Some(send) => send,
                 None => self.send_of(origin, &outgoing, &record),
             };
@@ -97,8 +102,8 @@ impl Wire {
             }
             let Outgoing { content, timestamp, .. } = outgoing;
             let transmission = Transmission { id: attempt.id.clone(), content, timestamp };
-            self.written.sent(partition, transmission.clone());
-            self.sends.transmitted(send, outgoing, self.now());
+            self.written.on_send(partition, transmission.clone());
+            self.sends.mark_transmitted(send, outgoing, self.now());
             records.push(InFlight { send, count, transmission });
         }
         self.events.extend(retried);
@@ -109,7 +114,7 @@ impl Wire {
             idempotent: session.is_some(),
             acks: acks.into(),
         };
-        self.written.note_producer(&self.producers[producer].node, setup);
+        self.written.record_producer(&self.producers[producer].node, setup);
         Some(Sending { partition: partition.clone(), records })
     }
 
@@ -133,7 +138,7 @@ impl Wire {
                 first - 1
             );
             let about = Uncertainty::Drops;
-            self.tell(&node, ProgramEvent::Uncertain { about, reason: reason.into() });
+            self.emit(&node, ProgramEvent::Uncertain { about, reason: reason.into() });
         }
     }
 
@@ -159,41 +164,41 @@ impl Wire {
                  headers, and set `unique = true` for the program"
             );
             let about = Uncertainty::Sends;
-            self.tell(&node, ProgramEvent::Uncertain { about, reason: reason.into() });
+            self.emit(&node, ProgramEvent::Uncertain { about, reason: reason.into() });
         }
         let id = match relation {
             Relation::Retry(send) => return send,
             Relation::Resend(send) => {
                 // A request that is still in flight may yet be acknowledged.
                 if self.sends.all[send].failed.is_some() {
-                    self.give_up(send);
+                    self.abandon(send);
                 }
                 let earlier = &self.sends.all[send].id;
                 RecordId { attempt: earlier.attempt + 1, ..earlier.clone() }
             }
-            Relation::New => self.written.next(&node),
+            Relation::New => self.written.next_record_id(&node),
         };
         let key = record.key.as_deref().and_then(|key| str::from_utf8(key).ok()).map(Into::into);
         let sent = ProgramEvent::Sent { record: id.clone(), topic: Arc::clone(topic), key };
-        self.tell(&id.producer, sent);
+        self.emit(&id.producer, sent);
         self.seen.sent.insert(id.clone(), record.into());
         self.sends.add(id, scope, outgoing.clone(), now)
     }
 
-    pub(crate) fn produced(&mut self, sendings: &[Sending], response: &ProduceResponse) {
+    pub(crate) fn on_produce_response(&mut self, sendings: &[Sending], response: &ProduceResponse) {
         for topic in &response.responses {
             for result in &topic.partition_responses {
                 let partition = self.topics.partition(&topic.name, topic.topic_id, result.index);
                 for sending in sendings {
                     if Some(&sending.partition) == partition.as_ref() {
-                        self.answered(sending, result);
+                        self.on_partition_response(sending, result);
                     }
                 }
             }
         }
     }
 
-    fn answered(&mut self, sending: &Sending, result: &PartitionProduceResponse) {
+    fn on_partition_response(&mut self, sending: &Sending, result: &PartitionProduceResponse) {
         use ResponseError::{
             DuplicateSequenceNumber, InvalidProducerEpoch, MessageTooLarge,
             OutOfOrderSequenceNumber, UnknownProducerId,
@@ -216,9 +221,9 @@ impl Wire {
         for InFlight { send, .. } in &sending.records {
             if self.sends.all[*send].transmissions > 1 {
                 // An earlier transmission may be in the log.
-                self.give_up(*send);
-            } else if self.sends.give_up(*send) {
-                self.send_ended(*send, Outcome::Failed { error: error.clone() }, Offset(-1));
+                self.abandon(*send);
+            } else if self.sends.abandon(*send) {
+                self.end_send(*send, Outcome::Failed { error: error.clone() }, Offset(-1));
             }
         }
     }
@@ -227,7 +232,7 @@ impl Wire {
     pub(crate) fn fail(&mut self, sending: &Sending, error: &Failure) {
         for InFlight { send, count, .. } in &sending.records {
             if self.sends.all[*send].transmissions == *count {
-                self.sends.failed(*send, error.clone(), self.now());
+                self.sends.mark_failed(*send, error.clone(), self.now());
             }
         }
     }
@@ -238,37 +243,37 @@ impl Wire {
         for (index, InFlight { send, transmission, .. }) in (0..).zip(&sending.records) {
             let offset = base.filter(|base| base.0 >= 0).map(|base| base + index);
             if let Some(offset) = offset {
-                self.written.acknowledged(&sending.partition, transmission, offset);
+                self.written.on_acknowledgement(&sending.partition, transmission, offset);
             }
-            if !self.sends.acknowledged(*send, now) {
+            if !self.sends.mark_acknowledged(*send, now) {
                 continue;
             }
             self.sends.all[*send].last.partition = sending.partition.clone();
             if std::mem::take(&mut is_first) {
-                self.sends.passed_by(*send, now).into_iter().for_each(|it| self.give_up(it));
+                self.sends.superseded_by(*send, now).into_iter().for_each(|it| self.abandon(it));
             }
-            self.send_ended(*send, Outcome::Ok, offset.unwrap_or(Offset(-1)));
+            self.end_send(*send, Outcome::Ok, offset.unwrap_or(Offset(-1)));
         }
     }
 
     /// Ends the open sends of one producer, or of all.
-    pub(crate) fn give_up_all(&mut self, producer: Option<usize>) {
+    pub(crate) fn abandon_all(&mut self, producer: Option<usize>) {
         let open = self.sends.open();
         let open = open.filter(|(_, it)| producer.is_none_or(|only| it.last.producer == only));
         for send in open.map(|(send, _)| send).collect::<Vec<_>>() {
-            self.give_up(send);
+            self.abandon(send);
         }
     }
 
     /// Ends a send with an unknown outcome.
-    fn give_up(&mut self, send: usize) {
-        if self.sends.give_up(send) {
+    fn abandon(&mut self, send: usize) {
+        if self.sends.abandon(send) {
             let error = last_error(self.sends.all[send].failed.as_ref());
-            self.send_ended(send, Outcome::Unknown { error }, Offset(-1));
+            self.end_send(send, Outcome::Unknown { error }, Offset(-1));
         }
     }
 
-    fn send_ended(&mut self, send: usize, outcome: Outcome, offset: Offset) {
+    fn end_send(&mut self, send: usize, outcome: Outcome, offset: Offset) {
         let attempt = &self.sends.all[send];
         let partition = Some(attempt.last.partition.clone());
         let ended =

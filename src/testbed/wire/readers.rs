@@ -51,7 +51,7 @@ impl Reader {
         Reader { node, group, ..Reader::default() }
     }
 
-    pub(crate) fn tell(&mut self, event: impl Into<EventKind>) {
+    pub(crate) fn emit(&mut self, event: impl Into<EventKind>) {
         self.events.push(event.into());
     }
 
@@ -102,14 +102,20 @@ impl Reader {
             Move::For(why) => why,
             Move::Unjustified if is_alone => return,
             Move::Unjustified | Move::Uncertain => {
-                self.doubt(partition, offset, context, is_alone);
+                self.report_uncertain(partition, offset, context, is_alone);
                 PositionReason::Seek
             }
         };
-        self.tell(ClientEvent::PositionSet { partition: partition.clone(), offset, why });
+        self.emit(ClientEvent::PositionSet { partition: partition.clone(), offset, why });
     }
 
-    fn doubt(&mut self, at: &TopicPartition, offset: Offset, context: Context, is_alone: bool) {
+    fn report_uncertain(
+        &mut self,
+        at: &TopicPartition,
+        offset: Offset,
+        context: Context,
+        is_alone: bool,
+    ) {
         if std::mem::replace(&mut self.is_uncertain, true) {
             return;
         }
@@ -125,13 +131,13 @@ impl Reader {
             "{node} went on from {at}@{offset}, and its requests do not show whether the program \
              called seek(). {remedy}"
         );
-        self.tell(ProgramEvent::Uncertain { about: Uncertainty::Positions, reason: reason.into() });
+        self.emit(ProgramEvent::Uncertain { about: Uncertainty::Positions, reason: reason.into() });
     }
 
     /// Records a poll. An empty one is an event only if it follows one with records.
-    pub(crate) fn polled(&mut self, records: Vec<Delivery>) {
+    pub(crate) fn on_poll(&mut self, records: Vec<Delivery>) {
         if std::mem::replace(&mut self.is_busy, !records.is_empty()) || self.is_busy {
-            self.tell(ProgramEvent::Polled { records });
+            self.emit(ProgramEvent::Polled { records });
         }
     }
 }
@@ -176,15 +182,15 @@ impl Wire {
     }
 
     /// Records that the program uses a reader's group.
-    pub(crate) fn note_group(&self, reader: usize) {
+    pub(crate) fn record_group(&self, reader: usize) {
         let Reader { node, group: Some(group), cursors, .. } = &self.readers[reader] else {
             return;
         };
         if let Some(expected) = &self.readers[0].group {
-            self.written.note_group(expected, group);
+            self.written.record_group(expected, group);
         }
         if reader > 0 {
-            self.written.note_further(group, node, cursors.keys().map(|it| &it.topic.0));
+            self.written.record_extra_group(group, node, cursors.keys().map(|it| &it.topic.0));
         }
     }
 
@@ -201,7 +207,7 @@ impl Wire {
     }
 
     /// Marks a record as processed: all of its effects have been observed.
-    pub fn processed(&mut self, partition: &TopicPartition, offset: Offset) {
+    pub fn on_processed(&mut self, partition: &TopicPartition, offset: Offset) {
         let cursors = self.readers.iter_mut().filter_map(|it| it.cursors.get_mut(partition));
         cursors.for_each(|cursor| cursor.finish(offset));
     }

@@ -16,11 +16,11 @@ use retrial_types::{SortedSet, TopicPartition};
 use crate::membership::MemberAt;
 use crate::readers::Reader;
 use crate::topics::Topics;
-use crate::wire::{About, Origin, Wire};
+use crate::wire::{Origin, RequestContext, Wire};
 
 /// The member epochs that mean "join" and "static member leaves temporarily".
 const JOINING: i32 = 0;
-const AWAY: i32 = -2;
+const STATIC_LEAVE: i32 = -2;
 
 /// The default of `group.consumer.session.timeout.ms`. No message says how long the session is.
 const SESSION: Duration = Duration::from_secs(45);
@@ -30,22 +30,22 @@ pub(crate) struct Reconciling {
     /// The epoch of the last response; [`JOINING`] outside of the group.
     epoch: i32,
     /// The last assignment. The client may not know the names of its topics yet.
-    given: Vec<TopicPartitions>,
+    assignment: Vec<TopicPartitions>,
 }
 
 impl Reconciling {
-    fn given(&self, topics: &Topics) -> SortedSet<TopicPartition> {
-        topics.named(self.given.iter().map(|it| (it.topic_id, &it.partitions)))
+    fn assignment(&self, topics: &Topics) -> SortedSet<TopicPartition> {
+        topics.named(self.assignment.iter().map(|it| (it.topic_id, &it.partitions)))
     }
 }
 
 impl Reader {
     /// Records a member's new epoch or assignment. A heartbeat names topics by id, so this waits until their names are known.
-    pub(crate) fn take_given(&mut self, member: usize, topics: &Topics) {
+    pub(crate) fn apply_assignment(&mut self, member: usize, topics: &Topics) {
         let known = &self.members[member];
         let epoch = known.reconciling.epoch;
-        let given = known.reconciling.given(topics);
-        let count: usize = known.reconciling.given.iter().map(|it| it.partitions.len()).sum();
+        let given = known.reconciling.assignment(topics);
+        let count: usize = known.reconciling.assignment.iter().map(|it| it.partitions.len()).sum();
         let is_new_epoch = known.generation != Some(epoch) && given.len() == count;
         let has_more = given.iter().any(|partition| !known.assigned.contains(partition));
         if epoch > JOINING && (is_new_epoch || has_more) {
@@ -57,11 +57,11 @@ impl Reader {
 impl Wire {
     /// Handles a ConsumerGroupHeartbeat request. Returns `None` if the member leaves, since the response is then
     /// irrelevant.
-    pub(crate) fn consumer_heartbeat(
+    pub(crate) fn on_consumer_heartbeat_request(
         &mut self,
         origin: &Origin,
         request: &ConsumerGroupHeartbeatRequest,
-    ) -> Option<About> {
+    ) -> Option<RequestContext> {
         let ConsumerGroupHeartbeatRequest { group_id, member_id, member_epoch, .. } = request;
         let at = match *member_epoch {
             JOINING => {
@@ -75,26 +75,30 @@ impl Wire {
                 let mut kept =
                     self.topics.named(owned.iter().map(|it| (it.topic_id, &it.partitions)));
                 // The client may not have taken over all of its new partitions yet.
-                kept.extend(reader.members[at.member].reconciling.given(&self.topics));
-                reader.keep(at.member, &kept);
+                kept.extend(reader.members[at.member].reconciling.assignment(&self.topics));
+                reader.revoke_all_but(at.member, &kept);
             }
-            return Some(About::ConsumerHeartbeat(at));
+            return Some(RequestContext::ConsumerHeartbeat(at));
         }
         reader.members[at.member].reconciling = Reconciling::default();
         let reason = LeaveReason::Closed;
         match *member_epoch {
             JOINING => {
-                reader.keep(at.member, &SortedSet::new());
+                reader.revoke_all_but(at.member, &SortedSet::new());
                 reader.members[at.member].generation = None;
-                return Some(About::ConsumerHeartbeat(at));
+                return Some(RequestContext::ConsumerHeartbeat(at));
             }
-            AWAY => reader.withdraw(at.member, ClientEvent::WentSilent { reason }),
+            STATIC_LEAVE => reader.withdraw(at.member, ClientEvent::WentSilent { reason }),
             _ => reader.withdraw(at.member, ClientEvent::LeftGroup { reason }),
         }
         None
     }
 
-    pub(crate) fn consumer_beat(&mut self, at: MemberAt, response: ConsumerGroupHeartbeatResponse) {
+    pub(crate) fn on_consumer_heartbeat_response(
+        &mut self,
+        at: MemberAt,
+        response: ConsumerGroupHeartbeatResponse,
+    ) {
         use ResponseError::{FencedInstanceId, FencedMemberEpoch, UnknownMemberId};
         let reader = &mut self.readers[at.reader];
         let member = &mut reader.members[at.member];
@@ -110,9 +114,9 @@ impl Wire {
                 }
                 member.reconciling.epoch = response.member_epoch;
                 if let Some(assignment) = response.assignment {
-                    member.reconciling.given = assignment.topic_partitions;
+                    member.reconciling.assignment = assignment.topic_partitions;
                 }
-                reader.take_given(at.member, &self.topics);
+                reader.apply_assignment(at.member, &self.topics);
             }
         }
     }

@@ -21,11 +21,11 @@ use crate::identity::Content;
 const SLOW: Duration = Duration::from_secs(1);
 
 /// No client delays a retry this long while it sends later records to the same partition.
-const LONGEST_BACKOFF: Duration = Duration::from_secs(60);
+const MAX_BACKOFF: Duration = Duration::from_secs(60);
 
 /// The producer id, the epoch and the sequence number of a record.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub(crate) struct Numbered {
+pub(crate) struct Sequenced {
     pub session: (i64, i16),
     pub sequence: i32,
 }
@@ -38,7 +38,7 @@ pub(crate) struct Outgoing {
     pub partition: TopicPartition,
     pub content: Content,
     pub timestamp: Timestamp,
-    pub numbered: Option<Numbered>,
+    pub sequenced: Option<Sequenced>,
     /// True if its client is known to retry batches unchanged. Other clients may reassign the timestamps, order and
     /// partitions of their records.
     pub keeps_batches: bool,
@@ -77,7 +77,7 @@ pub(crate) struct Attempt {
 enum Status {
     Open,
     Acknowledged { after: Duration },
-    GivenUp,
+    Abandoned,
 }
 
 /// The sends that have the same content.
@@ -105,7 +105,7 @@ pub(crate) enum Relation {
 pub(crate) struct Sends {
     pub all: Vec<Attempt>,
     open: BTreeSet<usize>,
-    by_number: HashMap<(TopicPartition, Numbered, Content), usize>,
+    by_number: HashMap<(TopicPartition, Sequenced, Content), usize>,
     by_content: HashMap<(Scope, TopicName, Content), usize>,
     equals: Vec<Equals>,
     /// True if the program never sends two different records with equal content.
@@ -114,7 +114,7 @@ pub(crate) struct Sends {
 
 impl Outgoing {
     fn session(&self) -> Option<(i64, i16)> {
-        self.numbered.map(|numbered| numbered.session)
+        self.sequenced.map(|sequenced| sequenced.session)
     }
 }
 
@@ -133,7 +133,7 @@ impl Attempt {
             && (self.transmissions > 1 || self.is_slow(now))
             && now - self.began >= SLOW
             && next.keeps_batches
-            && next.numbered.is_none()
+            && next.sequenced.is_none()
             && next.timestamp == self.last.timestamp
     }
 
@@ -144,19 +144,19 @@ impl Attempt {
     }
 
     /// True if the client can no longer be retrying this send, because it has moved on to a later one.
-    fn is_passed_by(&self, later: &Outgoing, now: Duration) -> bool {
-        match self.last.numbered.zip(later.numbered).filter(|_| later.keeps_batches) {
+    fn is_superseded_by(&self, later: &Outgoing, now: Duration) -> bool {
+        match self.last.sequenced.zip(later.sequenced).filter(|_| later.keeps_batches) {
             Some((own, later)) => own.session != later.session || own.sequence >= later.sequence,
-            None => !self.is_in_flight && now - self.touched >= LONGEST_BACKOFF,
+            None => !self.is_in_flight && now - self.touched >= MAX_BACKOFF,
         }
     }
 }
 
 impl Sends {
     /// Returns the send with this sequence number and content.
-    pub(crate) fn numbered(&self, record: &Outgoing) -> Option<usize> {
-        let key = (record.partition.clone(), record.numbered?, record.content);
-        self.by_number.get(&key).copied().filter(|it| self.all[*it].status != Status::GivenUp)
+    pub(crate) fn sequenced(&self, record: &Outgoing) -> Option<usize> {
+        let key = (record.partition.clone(), record.sequenced?, record.content);
+        self.by_number.get(&key).copied().filter(|it| self.all[*it].status != Status::Abandoned)
     }
 
     /// Compares a record with the sends of equal content. Also returns true if the result is a guess.
@@ -187,7 +187,7 @@ impl Sends {
                 && (record.keeps_batches || last.session() != record.session());
             // Nothing has happened yet that would make a client retry.
             let is_too_soon = failed.is_none() && now - *began < SLOW;
-            if is_other_call || is_too_soon || *status == Status::GivenUp {
+            if is_other_call || is_too_soon || *status == Status::Abandoned {
                 Relation::Resend(index)
             } else {
                 Relation::Retry(index)
@@ -234,9 +234,9 @@ impl Sends {
         index
     }
 
-    pub(crate) fn transmitted(&mut self, index: usize, record: Outgoing, now: Duration) {
-        if let Some(numbered) = record.numbered {
-            self.by_number.insert((record.partition.clone(), numbered, record.content), index);
+    pub(crate) fn mark_transmitted(&mut self, index: usize, record: Outgoing, now: Duration) {
+        if let Some(sequenced) = record.sequenced {
+            self.by_number.insert((record.partition.clone(), sequenced, record.content), index);
         }
         let attempt = &mut self.all[index];
         attempt.last = record;
@@ -248,7 +248,7 @@ impl Sends {
     }
 
     /// Records that the send's last transmission failed. The client may still retry.
-    pub(crate) fn failed(&mut self, index: usize, error: Failure, now: Duration) {
+    pub(crate) fn mark_failed(&mut self, index: usize, error: Failure, now: Duration) {
         let attempt = &mut self.all[index];
         attempt.failed = Some(error);
         attempt.is_in_flight = false;
@@ -259,7 +259,7 @@ impl Sends {
     }
 
     /// Ends a send with success. Returns false if it had ended before.
-    pub(crate) fn acknowledged(&mut self, index: usize, now: Duration) -> bool {
+    pub(crate) fn mark_acknowledged(&mut self, index: usize, now: Duration) -> bool {
         let attempt = &mut self.all[index];
         if !self.open.remove(&index) {
             return false;
@@ -270,11 +270,11 @@ impl Sends {
     }
 
     /// Ends a send without success. Returns false if it had ended before.
-    pub(crate) fn give_up(&mut self, index: usize) -> bool {
+    pub(crate) fn abandon(&mut self, index: usize) -> bool {
         let was_open = self.open.remove(&index);
         let attempt = &mut self.all[index];
         if was_open {
-            attempt.status = Status::GivenUp;
+            attempt.status = Status::Abandoned;
             if !attempt.is_resent {
                 self.equals[attempt.equals].failed.insert(index);
             }
@@ -287,13 +287,13 @@ impl Sends {
     }
 
     /// Returns the open sends that the client must have abandoned, given that this later one was acknowledged.
-    pub(crate) fn passed_by(&self, index: usize, now: Duration) -> Vec<usize> {
+    pub(crate) fn superseded_by(&self, index: usize, now: Duration) -> Vec<usize> {
         let later = &self.all[index].last;
         let earlier = self.open.range(..index).copied().filter(|it| {
             let attempt = &self.all[*it];
             attempt.last.producer == later.producer
                 && attempt.last.partition == later.partition
-                && attempt.is_passed_by(later, now)
+                && attempt.is_superseded_by(later, now)
         });
         earlier.collect()
     }

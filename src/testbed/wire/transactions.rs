@@ -6,11 +6,11 @@ use kafka_protocol::messages::{
     EndTxnRequest, EndTxnResponse, InitProducerIdRequest, InitProducerIdResponse,
     TxnOffsetCommitRequest, TxnOffsetCommitResponse,
 };
-use retrial_history::{EventKind, OffsetReach, Outcome, ProgramEvent, TransactionResult};
+use retrial_history::{EventKind, Outcome, PartitionOffset, ProgramEvent, TransactionResult};
 use retrial_types::{Offset, TopicPartition};
 
 use crate::cursor::Cursor;
-use crate::wire::{About, Origin, Wire, outcome};
+use crate::wire::{Origin, RequestContext, Wire, outcome};
 
 impl Wire {
     /// Handles a request that belongs to a transaction. `beginTransaction()` sends nothing, so the first request
@@ -19,30 +19,30 @@ impl Wire {
         if self.producers[producer].transaction.is_none() {
             self.transactions += 1;
             self.producers[producer].transaction = Some(self.transactions);
-            self.tell_of_producer(producer, ProgramEvent::TransactionBegun);
+            self.emit_for_producer(producer, ProgramEvent::TransactionBegun);
         }
     }
 
     /// Returns the index of the producer with this transactional id, whose transaction is open from now on.
-    pub(crate) fn in_transaction(&mut self, origin: &Origin, id: &str) -> usize {
+    pub(crate) fn join_transaction(&mut self, origin: &Origin, id: &str) -> usize {
         let producer = self.transactional_producer(origin, id);
         self.begin_transaction(producer);
         producer
     }
 
-    pub(crate) fn producer_id(
+    pub(crate) fn on_init_producer_id_request(
         &mut self,
         origin: &Origin,
         request: &InitProducerIdRequest,
-    ) -> Option<About> {
+    ) -> Option<RequestContext> {
         let id = request.transactional_id.as_ref().filter(|id| !id.is_empty())?;
-        self.written.note_transactions();
+        self.written.record_transactions();
         let producer = self.transactional_producer(origin, id);
-        Some(About::ProducerId(producer, id.as_str().into()))
+        Some(RequestContext::ProducerId(producer, id.as_str().into()))
     }
 
     /// A new epoch aborts the producer's open transaction.
-    pub(crate) fn got_producer_id(
+    pub(crate) fn on_init_producer_id_response(
         &mut self,
         producer: usize,
         transactional_id: Arc<str>,
@@ -50,42 +50,46 @@ impl Wire {
     ) {
         let outcome = outcome(response.error_code);
         if outcome == Outcome::Ok && self.producers[producer].transaction.take().is_some() {
-            self.give_up_all(Some(producer));
+            self.abandon_all(Some(producer));
             self.undo_work();
         }
         let event = ProgramEvent::TransactionsInitialised { transactional_id, outcome };
-        self.tell_of_producer(producer, event);
+        self.emit_for_producer(producer, event);
     }
 
-    pub(crate) fn transaction_offsets(
+    pub(crate) fn on_txn_offset_commit_request(
         &mut self,
         origin: &Origin,
         request: &TxnOffsetCommitRequest,
-    ) -> About {
-        let producer = self.in_transaction(origin, &request.transactional_id);
+    ) -> RequestContext {
+        let producer = self.join_transaction(origin, &request.transactional_id);
         let mut offsets = Vec::new();
         for topic in &request.topics {
             for one in &topic.partitions {
                 let partition = TopicPartition::new(topic.name.as_str(), one.partition_index);
-                offsets.push(OffsetReach { partition, offset: Offset(one.committed_offset) });
+                offsets.push(PartitionOffset { partition, offset: Offset(one.committed_offset) });
             }
         }
-        About::TransactionOffsets(producer, offsets)
+        RequestContext::TransactionOffsets(producer, offsets)
     }
 
-    pub(crate) fn transaction_offsets_sent(
+    pub(crate) fn on_txn_offset_commit_response(
         &mut self,
         producer: usize,
-        offsets: Vec<OffsetReach>,
+        offsets: Vec<PartitionOffset>,
         response: &TxnOffsetCommitResponse,
     ) {
         let partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
         let code = partitions.map(|partition| partition.error_code).find(|code| *code != 0);
         let outcome = outcome(code.unwrap_or(0));
-        self.tell_of_producer(producer, ProgramEvent::OffsetsSent { offsets, outcome });
+        self.emit_for_producer(producer, ProgramEvent::OffsetsSent { offsets, outcome });
     }
 
-    pub(crate) fn end_transaction(&mut self, origin: &Origin, request: &EndTxnRequest) -> About {
+    pub(crate) fn on_end_txn_request(
+        &mut self,
+        origin: &Origin,
+        request: &EndTxnRequest,
+    ) -> RequestContext {
         let producer = self.transactional_producer(origin, &request.transactional_id);
         let result = if request.committed {
             TransactionResult::Commit
@@ -93,11 +97,11 @@ impl Wire {
             self.undo_work();
             TransactionResult::Abort
         };
-        self.tell_of_producer(producer, ProgramEvent::TransactionEnding { result });
-        About::TransactionEnd(producer, result)
+        self.emit_for_producer(producer, ProgramEvent::TransactionEnding { result });
+        RequestContext::TransactionEnd(producer, result)
     }
 
-    pub(crate) fn transaction_ended(
+    pub(crate) fn on_end_txn_response(
         &mut self,
         producer: usize,
         result: TransactionResult,
@@ -105,10 +109,10 @@ impl Wire {
     ) {
         let outcome = outcome(response.error_code);
         if outcome == Outcome::Ok {
-            self.give_up_all(Some(producer));
+            self.abandon_all(Some(producer));
             self.producers[producer].transaction = None;
         }
-        self.tell_of_producer(producer, ProgramEvent::TransactionEnded { result, outcome });
+        self.emit_for_producer(producer, ProgramEvent::TransactionEnded { result, outcome });
     }
 
     /// An abort undoes the transaction's work, which justifies a rewind by the process's consumers.
@@ -117,7 +121,7 @@ impl Wire {
         cursors.for_each(Cursor::undo_work);
     }
 
-    pub(crate) fn tell_of_producer(&mut self, producer: usize, event: impl Into<EventKind>) {
+    pub(crate) fn emit_for_producer(&mut self, producer: usize, event: impl Into<EventKind>) {
         self.events.push((Arc::clone(&self.producers[producer].node), event.into()));
     }
 }

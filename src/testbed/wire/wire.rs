@@ -10,7 +10,7 @@ use kafka_protocol::messages::{
 use kafka_protocol::protocol::HeaderVersion;
 use retrial_env::Address;
 use retrial_history::{
-    ClientEvent, EventKind, Failure, NodeName, OffsetReach, Outcome, ProgramEvent,
+    ClientEvent, EventKind, Failure, NodeName, Outcome, PartitionOffset, ProgramEvent,
     TransactionResult,
 };
 use retrial_protocol::message::{RequestHead, decode_request, decode_response};
@@ -58,7 +58,7 @@ struct Connection {
     requests: Frames,
     responses: Frames,
     /// Requests without a response, by their correlation id.
-    waiting: BTreeMap<i32, Asked>,
+    waiting: BTreeMap<i32, PendingRequest>,
 }
 
 /// The sender of a request.
@@ -70,15 +70,15 @@ pub(crate) struct Origin {
     pub keeps_batches: bool,
 }
 
-struct Asked {
+struct PendingRequest {
     origin: Origin,
     version: i16,
-    about: About,
+    context: RequestContext,
 }
 
 /// The context of a request that its response does not repeat. A `usize` is the index of a producer, and an `i32` is a
 /// generation.
-pub(crate) enum About {
+pub(crate) enum RequestContext {
     Metadata,
     CreateTopics(CreateTopicsRequest),
     Produce(Vec<Sending>),
@@ -92,19 +92,19 @@ pub(crate) enum About {
     Offsets(Vec<Lookup>),
     EpochEnds,
     ProducerId(usize, Arc<str>),
-    TransactionOffsets(usize, Vec<OffsetReach>),
+    TransactionOffsets(usize, Vec<PartitionOffset>),
     TransactionEnd(usize, TransactionResult),
 }
 
 /// An undecoded response. A malformed one is ignored here, since the client reports that itself.
-pub(crate) struct Answer {
+pub(crate) struct EncodedResponse {
     frame: Bytes,
     correlation: i32,
     version: i16,
 }
 
-impl Answer {
-    pub(crate) fn read<M: Codec + HeaderVersion>(self) -> Option<M> {
+impl EncodedResponse {
+    pub(crate) fn decode<M: Codec + HeaderVersion>(self) -> Option<M> {
         decode_response(self.frame, self.correlation, self.version).ok()
     }
 }
@@ -117,7 +117,7 @@ impl Wire {
         written: Arc<Written>,
         clock: impl Fn() -> Duration + Send + 'static,
     ) -> Self {
-        written.note_program();
+        written.record_program();
         Wire {
             readers: vec![Reader::new(Arc::clone(&machine), None)],
             machine,
@@ -137,7 +137,7 @@ impl Wire {
         }
     }
 
-    /// Sets the group that the scenario declares for the program. `has_effects` is true if [`Wire::processed`] will be
+    /// Sets the group that the scenario declares for the program. `has_effects` is true if [`Wire::on_processed`] will be
     /// called.
     pub fn expect_group(&mut self, group: Option<Arc<str>>, has_effects: bool) {
         self.readers[0].group = group;
@@ -150,52 +150,55 @@ impl Wire {
     }
 
     /// Records the broker address of a new connection.
-    pub fn connected(&mut self, connection: u64, to: &Address) {
+    pub fn on_connect(&mut self, connection: u64, to: &Address) {
         self.connections.entry(connection).or_default().broker = Some(to.clone());
     }
 
     /// Decodes bytes that the program sent, and returns the events that they imply.
-    pub fn sent(&mut self, connection: u64, bytes: &[u8]) -> Vec<(NodeName, EventKind)> {
+    pub fn on_send(&mut self, connection: u64, bytes: &[u8]) -> Vec<(NodeName, EventKind)> {
         self.connections.entry(connection).or_default().requests.add(bytes);
         while let Some(frame) =
             self.connections.get_mut(&connection).and_then(|it| it.requests.take())
         {
-            self.request(connection, frame);
+            self.on_request(connection, frame);
             self.collect();
         }
         std::mem::take(&mut self.events)
     }
 
     /// Decodes bytes that the program received, and returns the events that they imply.
-    pub fn received(&mut self, connection: u64, bytes: &[u8]) -> Vec<(NodeName, EventKind)> {
+    pub fn on_receive(&mut self, connection: u64, bytes: &[u8]) -> Vec<(NodeName, EventKind)> {
         self.connections.entry(connection).or_default().responses.add(bytes);
         while let Some(frame) =
             self.connections.get_mut(&connection).and_then(|it| it.responses.take())
         {
-            self.response(connection, frame);
+            self.on_response(connection, frame);
             self.collect();
         }
         std::mem::take(&mut self.events)
     }
 
     /// Handles a closed or broken connection. Its requests in flight have an unknown outcome.
-    pub fn closed(&mut self, connection: u64) -> Vec<(NodeName, EventKind)> {
+    pub fn on_disconnect(&mut self, connection: u64) -> Vec<(NodeName, EventKind)> {
         let Some(closed) = self.connections.remove(&connection) else { return Vec::new() };
         self.sessions.remove(&connection);
-        self.producers.iter_mut().for_each(|producer| producer.disconnected(connection));
+        self.producers.iter_mut().for_each(|producer| producer.on_disconnect(connection));
         for reader in &mut self.readers {
             reader.group_connections.remove(&connection);
             reader.fetch_connections.remove(&connection);
         }
-        for asked in closed.waiting.into_values() {
+        for pending in closed.waiting.into_values() {
             let outcome = Outcome::Unknown { error: "DisconnectException".into() };
-            match asked.about {
-                About::Produce(sendings) => {
+            match pending.context {
+                RequestContext::Produce(sendings) => {
                     sendings.iter().for_each(|it| self.fail(it, &"NetworkException".into()));
                 }
-                About::Commit(commit) => self.commit_ended(commit, outcome),
-                About::TransactionOffsets(producer, offsets) => {
-                    self.tell_of_producer(producer, ProgramEvent::OffsetsSent { offsets, outcome });
+                RequestContext::Commit(commit) => self.end_commit(commit, outcome),
+                RequestContext::TransactionOffsets(producer, offsets) => {
+                    self.emit_for_producer(
+                        producer,
+                        ProgramEvent::OffsetsSent { offsets, outcome },
+                    );
                 }
                 _ => {}
             }
@@ -210,8 +213,8 @@ impl Wire {
     }
 
     /// Handles a graceful exit of the program, and returns the events that end its outstanding sends.
-    pub fn ended(&mut self) -> Vec<(NodeName, EventKind)> {
-        self.give_up_all(None);
+    pub fn on_exit(&mut self) -> Vec<(NodeName, EventKind)> {
+        self.abandon_all(None);
         std::mem::take(&mut self.events)
     }
 
@@ -223,7 +226,7 @@ impl Wire {
         self.connections.get(&connection)?.broker.as_ref()
     }
 
-    pub(crate) fn tell(&mut self, node: &NodeName, event: impl Into<EventKind>) {
+    pub(crate) fn emit(&mut self, node: &NodeName, event: impl Into<EventKind>) {
         self.events.push((Arc::clone(node), event.into()));
     }
 
@@ -234,14 +237,14 @@ impl Wire {
                 if let Some(ClientEvent::Joined { .. } | ClientEvent::PositionSet { .. }) =
                     event.client()
                 {
-                    self.note_group(reader);
+                    self.record_group(reader);
                 }
                 self.events.push((Arc::clone(&self.readers[reader].node), event));
             }
         }
     }
 
-    fn request(&mut self, connection: u64, mut frame: Bytes) -> Option<()> {
+    fn on_request(&mut self, connection: u64, mut frame: Bytes) -> Option<()> {
         let head = RequestHead::take(&mut frame).ok()?;
         let key = ApiKey::try_from(head.api_key).ok()?;
         let origin = Origin {
@@ -249,14 +252,20 @@ impl Wire {
             client: head.client_id.as_deref().unwrap_or_default().into(),
             keeps_batches: self.connections.get(&connection)?.keeps_batches,
         };
-        let about = self.about(&origin, key, frame, head.version)?;
-        let asked = Asked { origin, version: head.version, about };
-        self.connections.get_mut(&connection)?.waiting.insert(head.correlation_id, asked);
+        let context = self.decode_context(&origin, key, frame, head.version)?;
+        let pending = PendingRequest { origin, version: head.version, context };
+        self.connections.get_mut(&connection)?.waiting.insert(head.correlation_id, pending);
         Some(())
     }
 
     /// Handles a request. Returns `None` if there will be no response, or if the response is irrelevant.
-    fn about(&mut self, origin: &Origin, key: ApiKey, body: Bytes, version: i16) -> Option<About> {
+    fn decode_context(
+        &mut self,
+        origin: &Origin,
+        key: ApiKey,
+        body: Bytes,
+        version: i16,
+    ) -> Option<RequestContext> {
         match key {
             ApiKey::ApiVersions => {
                 // Sarama re-encodes its records for a retry. So does kafkajs, which sends no software name.
@@ -266,86 +275,115 @@ impl Wire {
                 None
             }
             ApiKey::SaslHandshake => {
-                self.written.note_sasl(&self.machine);
+                self.written.record_sasl(&self.machine);
                 None
             }
-            ApiKey::Metadata => Some(About::Metadata),
-            ApiKey::CreateTopics => Some(About::CreateTopics(read(body, version)?)),
-            ApiKey::Produce => self.produce(origin, &read(body, version)?),
-            ApiKey::Fetch => Some(About::Fetch(self.fetch(origin, &read(body, version)?))),
-            ApiKey::JoinGroup => self.join(origin, &read(body, version)?),
+            ApiKey::Metadata => Some(RequestContext::Metadata),
+            ApiKey::CreateTopics => Some(RequestContext::CreateTopics(read(body, version)?)),
+            ApiKey::Produce => self.on_produce_request(origin, &read(body, version)?),
+            ApiKey::Fetch => {
+                Some(RequestContext::Fetch(self.on_fetch_request(origin, &read(body, version)?)))
+            }
+            ApiKey::JoinGroup => self.on_join_group_request(origin, &read(body, version)?),
             ApiKey::SyncGroup => {
                 let request: SyncGroupRequest = read(body, version)?;
                 let member = self.member(&request.group_id, &request.member_id)?;
-                Some(About::Sync(member, request.generation_id))
+                Some(RequestContext::Sync(member, request.generation_id))
             }
             ApiKey::Heartbeat => {
                 let request: HeartbeatRequest = read(body, version)?;
                 let member = self.member(&request.group_id, &request.member_id)?;
-                Some(About::Heartbeat(member, request.generation_id))
+                Some(RequestContext::Heartbeat(member, request.generation_id))
             }
             ApiKey::ConsumerGroupHeartbeat => {
-                self.consumer_heartbeat(origin, &read(body, version)?)
+                self.on_consumer_heartbeat_request(origin, &read(body, version)?)
             }
             ApiKey::LeaveGroup => {
-                self.leave(&read(body, version)?);
+                self.on_leave_group_request(&read(body, version)?);
                 None
             }
-            ApiKey::OffsetCommit => Some(self.commit(origin, &read(body, version)?)),
-            ApiKey::OffsetFetch => Some(About::Committed(read(body, version)?)),
-            ApiKey::ListOffsets => Some(About::Offsets(Wire::list_offsets(&read(body, version)?))),
-            ApiKey::OffsetForLeaderEpoch => Some(About::EpochEnds),
-            ApiKey::InitProducerId => self.producer_id(origin, &read(body, version)?),
+            ApiKey::OffsetCommit => {
+                Some(self.on_offset_commit_request(origin, &read(body, version)?))
+            }
+            ApiKey::OffsetFetch => Some(RequestContext::Committed(read(body, version)?)),
+            ApiKey::ListOffsets => {
+                Some(RequestContext::Offsets(Wire::list_offsets(&read(body, version)?)))
+            }
+            ApiKey::OffsetForLeaderEpoch => Some(RequestContext::EpochEnds),
+            ApiKey::InitProducerId => {
+                self.on_init_producer_id_request(origin, &read(body, version)?)
+            }
             ApiKey::AddPartitionsToTxn => {
                 let request: AddPartitionsToTxnRequest = read(body, version)?;
-                self.in_transaction(origin, &request.v3_and_below_transactional_id);
+                self.join_transaction(origin, &request.v3_and_below_transactional_id);
                 None
             }
             ApiKey::AddOffsetsToTxn => {
                 let request: AddOffsetsToTxnRequest = read(body, version)?;
-                self.in_transaction(origin, &request.transactional_id);
+                self.join_transaction(origin, &request.transactional_id);
                 None
             }
             ApiKey::TxnOffsetCommit => {
-                Some(self.transaction_offsets(origin, &read(body, version)?))
+                Some(self.on_txn_offset_commit_request(origin, &read(body, version)?))
             }
-            ApiKey::EndTxn => Some(self.end_transaction(origin, &read(body, version)?)),
+            ApiKey::EndTxn => Some(self.on_end_txn_request(origin, &read(body, version)?)),
             _ => None,
         }
     }
 
     /// Handles a response, and ignores a malformed one.
-    fn response(&mut self, connection: u64, frame: Bytes) -> Option<()> {
+    fn on_response(&mut self, connection: u64, frame: Bytes) -> Option<()> {
         let correlation = i32::from_be_bytes(*frame.first_chunk()?);
-        let asked = self.connections.get_mut(&connection)?.waiting.remove(&correlation)?;
-        let answer = Answer { frame, correlation, version: asked.version };
-        let origin = &asked.origin;
-        match asked.about {
-            About::Metadata => {
-                let response = answer.read()?;
+        let pending = self.connections.get_mut(&connection)?.waiting.remove(&correlation)?;
+        let encoded = EncodedResponse { frame, correlation, version: pending.version };
+        let origin = &pending.origin;
+        match pending.context {
+            RequestContext::Metadata => {
+                let response = encoded.decode()?;
                 self.topics.learn(&response);
-                self.written.note_metadata(&self.machine, &response);
+                self.written.record_metadata(&self.machine, &response);
                 for reader in &mut self.readers {
-                    (0..reader.members.len()).for_each(|it| reader.take_given(it, &self.topics));
+                    (0..reader.members.len())
+                        .for_each(|it| reader.apply_assignment(it, &self.topics));
                 }
             }
-            About::CreateTopics(request) => self.written.note_topics(&request, &answer.read()?),
-            About::Produce(sendings) => self.produced(&sendings, &answer.read()?),
-            About::Fetch(fetch) => self.fetched(origin, &fetch, answer.read()?),
-            About::Join(member) => self.joined(member, answer.read()?),
-            About::Sync(member, generation) => self.synced(member, generation, answer.read()?),
-            About::Heartbeat(member, generation) => self.beat(member, generation, &answer.read()?),
-            About::ConsumerHeartbeat(member) => self.consumer_beat(member, answer.read()?),
-            About::Commit(commit) => self.committed(commit, &answer.read()?),
-            About::Committed(request) => self.committed_offsets(origin, &request, &answer.read()?),
-            About::Offsets(lookups) => self.offsets(origin, &lookups, &answer.read()?),
-            About::EpochEnds => self.epoch_ends(origin, &answer.read()?),
-            About::ProducerId(producer, id) => self.got_producer_id(producer, id, &answer.read()?),
-            About::TransactionOffsets(producer, offsets) => {
-                self.transaction_offsets_sent(producer, offsets, &answer.read()?);
+            RequestContext::CreateTopics(request) => {
+                self.written.record_topics(&request, &encoded.decode()?)
             }
-            About::TransactionEnd(producer, result) => {
-                self.transaction_ended(producer, result, &answer.read()?);
+            RequestContext::Produce(sendings) => {
+                self.on_produce_response(&sendings, &encoded.decode()?)
+            }
+            RequestContext::Fetch(fetch) => {
+                self.on_fetch_response(origin, &fetch, encoded.decode()?)
+            }
+            RequestContext::Join(member) => self.on_join_group_response(member, encoded.decode()?),
+            RequestContext::Sync(member, generation) => {
+                self.on_sync_group_response(member, generation, encoded.decode()?)
+            }
+            RequestContext::Heartbeat(member, generation) => {
+                self.on_heartbeat_response(member, generation, &encoded.decode()?)
+            }
+            RequestContext::ConsumerHeartbeat(member) => {
+                self.on_consumer_heartbeat_response(member, encoded.decode()?)
+            }
+            RequestContext::Commit(commit) => {
+                self.on_offset_commit_response(commit, &encoded.decode()?)
+            }
+            RequestContext::Committed(request) => {
+                self.on_offset_fetch_response(origin, &request, &encoded.decode()?)
+            }
+            RequestContext::Offsets(lookups) => {
+                self.on_list_offsets_response(origin, &lookups, &encoded.decode()?)
+            }
+            RequestContext::EpochEnds => self.on_epoch_end_response(origin, &encoded.decode()?),
+            RequestContext::ProducerId(producer, id) => {
+                self.on_init_producer_id_response(producer, id, &encoded.decode()?)
+            }
+            RequestContext::TransactionOffsets(producer, offsets) => {
+                self.on_txn_offset_commit_response(producer, offsets, &encoded.decode()?);
+            }
+            RequestContext::TransactionEnd(producer, result) => {
+                self.on_end_txn_response(producer, result, &encoded.decode()?);
             }
         }
         Some(())

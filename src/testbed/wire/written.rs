@@ -36,7 +36,7 @@ struct Known {
     /// The groups that the programs of each of the scenario's groups have used.
     used_groups: SortedMap<Arc<str>, SortedSet<Arc<str>>>,
     /// The groups that programs use in addition to the one that the scenario declares.
-    further_groups: SortedMap<Arc<str>, FurtherGroup>,
+    extra_groups: SortedMap<Arc<str>, ExtraGroup>,
     /// The topics that programs have created.
     topics: SortedMap<Arc<str>, CreatedTopic>,
     /// Each machine that has received metadata, with the topics that were reported as unknown.
@@ -46,7 +46,7 @@ struct Known {
 }
 
 #[derive(Debug, Default)]
-struct FurtherGroup {
+struct ExtraGroup {
     members: SortedSet<Arc<str>>,
     topics: SortedSet<Arc<str>>,
 }
@@ -58,7 +58,7 @@ struct CreatedTopic {
     compacted: bool,
 }
 
-impl FurtherGroup {
+impl ExtraGroup {
     /// Describes the group without its members.
     fn setup(&self) -> GroupSetup {
         GroupSetup {
@@ -82,7 +82,7 @@ impl FurtherGroup {
 
 impl Written {
     /// Returns the identity of a machine's next record.
-    pub(crate) fn next(&self, machine: &Arc<str>) -> RecordId {
+    pub(crate) fn next_record_id(&self, machine: &Arc<str>) -> RecordId {
         let mut known = self.0.lock();
         let count = known.counts.entry(Arc::clone(machine)).or_default();
         let number = *count;
@@ -91,18 +91,18 @@ impl Written {
     }
 
     /// Records a producer's settings. It counts as writing tombstones if it has never sent a value.
-    pub(crate) fn note_producer(&self, machine: &Arc<str>, mut setup: ProducerSetup) {
+    pub(crate) fn record_producer(&self, machine: &Arc<str>, mut setup: ProducerSetup) {
         let mut known = self.0.lock();
         let before = known.producers.get(machine);
         setup.tombstones &= before.is_none_or(|before| before.tombstones);
         known.producers.insert(Arc::clone(machine), setup);
     }
 
-    pub(crate) fn note_read_committed(&self, machine: &Arc<str>) {
+    pub(crate) fn record_read_committed(&self, machine: &Arc<str>) {
         self.0.lock().read_committed.insert(Arc::clone(machine));
     }
 
-    pub(crate) fn note_member(&self, node: &Arc<str>, session: Duration, instance: Option<&str>) {
+    pub(crate) fn record_member(&self, node: &Arc<str>, session: Duration, instance: Option<&str>) {
         let mut known = self.0.lock();
         known.longest_session = known.longest_session.max(session);
         known.instance_ids.extend(instance.map(|id| (Arc::clone(node), id.into())));
@@ -113,7 +113,7 @@ impl Written {
         self.0.lock().longest_session
     }
 
-    pub(crate) fn note_group(&self, expected: &Arc<str>, used: &Arc<str>) {
+    pub(crate) fn record_group(&self, expected: &Arc<str>, used: &Arc<str>) {
         let mut known = self.0.lock();
         let groups = known.used_groups.entry(Arc::clone(expected)).or_default();
         groups.insert(Arc::clone(used));
@@ -127,7 +127,7 @@ impl Written {
         used.first().cloned()
     }
 
-    pub(crate) fn note_metadata(&self, machine: &Arc<str>, response: &MetadataResponse) {
+    pub(crate) fn record_metadata(&self, machine: &Arc<str>, response: &MetadataResponse) {
         let code = ResponseError::UnknownTopicOrPartition.code();
         let unknown = response.topics.iter().filter(|topic| topic.error_code == code);
         let names = unknown.filter_map(|topic| Some(topic.name.as_ref()?.to_string()));
@@ -145,7 +145,7 @@ impl Written {
         self.0.lock().unknown_topics.get(machine).into_iter().flatten().cloned().collect()
     }
 
-    pub(crate) fn note_sasl(&self, machine: &Arc<str>) {
+    pub(crate) fn record_sasl(&self, machine: &Arc<str>) {
         self.0.lock().with_sasl.insert(Arc::clone(machine));
     }
 
@@ -154,28 +154,28 @@ impl Written {
         self.0.lock().with_sasl.contains(machine)
     }
 
-    pub(crate) fn note_further<'a>(
+    pub(crate) fn record_extra_group<'a>(
         &self,
         group: &Arc<str>,
         member: &Arc<str>,
         topics: impl Iterator<Item = &'a Arc<str>>,
     ) {
         let mut known = self.0.lock();
-        let group = known.further_groups.entry(Arc::clone(group)).or_default();
+        let group = known.extra_groups.entry(Arc::clone(group)).or_default();
         group.members.insert(Arc::clone(member));
         group.topics.extend(topics.cloned());
     }
 
     /// Returns the groups that programs use in addition to the declared one, each with its topics.
-    pub fn further_groups(&self) -> Vec<(String, Vec<String>)> {
+    pub fn extra_groups(&self) -> Vec<(String, Vec<String>)> {
         let known = self.0.lock();
-        let groups = known.further_groups.iter().map(|(name, group)| {
+        let groups = known.extra_groups.iter().map(|(name, group)| {
             (name.to_string(), group.topics.iter().map(ToString::to_string).collect())
         });
         groups.collect()
     }
 
-    pub(crate) fn note_topics(
+    pub(crate) fn record_topics(
         &self,
         request: &CreateTopicsRequest,
         response: &CreateTopicsResponse,
@@ -213,12 +213,12 @@ impl Written {
                 min_insync_replicas: topic.min_insync_replicas.unwrap_or(setup.min_insync_replicas),
                 compacted: topic.compacted,
                 syncs_each_append: false,
-                tombstones_stay: None,
+                tombstone_retention: None,
                 retention: None,
                 deleted_before: None,
             });
         }
-        for (name, further) in &known.further_groups {
+        for (name, further) in &known.extra_groups {
             let group = setup.groups.entry(Arc::clone(name)).or_insert_with(|| further.setup());
             group.members.extend(further.members.iter().cloned());
             // These members have no declared effects.
@@ -234,11 +234,11 @@ impl Written {
         }
     }
 
-    pub(crate) fn note_program(&self) {
+    pub(crate) fn record_program(&self) {
         self.0.lock().has_programs = true;
     }
 
-    pub(crate) fn note_transactions(&self) {
+    pub(crate) fn record_transactions(&self) {
         self.0.lock().has_transactions = true;
     }
 
@@ -252,12 +252,17 @@ impl Written {
         self.0.lock().read_committed.contains(node)
     }
 
-    pub(crate) fn sent(&self, partition: &TopicPartition, transmission: Transmission) {
-        self.0.lock().partitions.entry(partition.clone()).or_default().sent(transmission);
+    pub(crate) fn on_send(&self, partition: &TopicPartition, transmission: Transmission) {
+        self.0.lock().partitions.entry(partition.clone()).or_default().on_send(transmission);
     }
 
-    pub(crate) fn acknowledged(&self, partition: &TopicPartition, sent: &Transmission, at: Offset) {
-        self.0.lock().partitions.entry(partition.clone()).or_default().acknowledged(sent, at);
+    pub(crate) fn on_acknowledgement(
+        &self,
+        partition: &TopicPartition,
+        sent: &Transmission,
+        at: Offset,
+    ) {
+        self.0.lock().partitions.entry(partition.clone()).or_default().on_acknowledgement(sent, at);
     }
 
     /// Returns the identity of a record that was read from a log, whether a real or a simulated client wrote it.

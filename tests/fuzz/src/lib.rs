@@ -2,9 +2,9 @@
 
 #[path = "../../hostile/bodies.rs"]
 pub mod bodies;
-#[path = "../../hostile/ground.rs"]
-pub mod ground;
-#[path = "../../hostile/honest.rs"]
-pub mod honest;
-#[path = "../../hostile/stranger.rs"]
-pub mod stranger;
+#[path = "../../hostile/fixture.rs"]
+pub mod fixture;
+#[path = "../../hostile/untrusted.rs"]
+pub mod untrusted;
+#[path = "../../hostile/well_behaved.rs"]
+pub mod well_behaved;

@@ -17,9 +17,9 @@ fn api_versions_of(client_software_name: &'static str) -> ApiVersionsRequest {
 pub fn api_versions(session: &mut Session<'_>) {
     let ask = api_versions_of("oracle");
     for version in 0..=2 {
-        session.until(version, &ApiVersionsRequest::default(), |answer| answer.error_code == 0);
+        session.until(version, &ApiVersionsRequest::default(), |response| response.error_code == 0);
     }
-    let offer = session.quietly(5, &ask);
+    let offer = session.call_unrecorded(5, &ask);
     session.about("APIs on offer");
     let mut features = Vec::new();
     for it in &offer.supported_features {
@@ -38,7 +38,7 @@ pub fn api_versions(session: &mut Session<'_>) {
     features.iter().for_each(|feature| session.note(feature));
     session.about("errors");
     for version in [3, 4] {
-        session.ask(version, &api_versions_of("a b"));
+        session.call(version, &api_versions_of("a b"));
     }
     let head = [0, 18, 0, 5, 0, 0, 0, 1, 0, 1, b'a', 0, 2, b'a', 2, b'1'];
     for (what, rest) in [
@@ -55,15 +55,16 @@ pub fn api_versions(session: &mut Session<'_>) {
 }
 
 pub fn describe_cluster(session: &mut Session<'_>) {
-    session.ask_all(&DescribeClusterRequest::default());
-    session
-        .ask_all(&message!(DescribeClusterRequest { include_cluster_authorized_operations: true }));
+    session.call_all_versions(&DescribeClusterRequest::default());
+    session.call_all_versions(&message!(DescribeClusterRequest {
+        include_cluster_authorized_operations: true
+    }));
     for endpoint_type in [2, 3] {
-        session.ask_all(&message!(DescribeClusterRequest { endpoint_type }));
+        session.call_all_versions(&message!(DescribeClusterRequest { endpoint_type }));
     }
-    session.ask_all(&message!(DescribeClusterRequest { include_fenced_brokers: true }));
+    session.call_all_versions(&message!(DescribeClusterRequest { include_fenced_brokers: true }));
     session.about("a broker that does not exist");
-    session.ask_all(&message!(UnregisterBrokerRequest { broker_id: 77 }));
+    session.call_all_versions(&message!(UnregisterBrokerRequest { broker_id: 77 }));
 }
 
 pub fn metadata(session: &mut Session<'_>) {
@@ -71,25 +72,25 @@ pub fn metadata(session: &mut Session<'_>) {
     session.about("a topic, one that does not exist, and one that cannot");
     let topics = ["metadata", "metadata-none", "a topic?", "..", ""]
         .map(|name| message!(MetadataRequestTopic { name }));
-    session.ask_all(&message!(MetadataRequest { topics }));
+    session.call_all_versions(&message!(MetadataRequest { topics }));
     let internal = message!(MetadataRequestTopic { name: "__consumer_offsets" });
-    session.ask_all(&message!(MetadataRequest { topics: [internal] }));
+    session.call_all_versions(&message!(MetadataRequest { topics: [internal] }));
     session.about("no topics");
-    session.ask_all(&message!(MetadataRequest { topics: vec![] }));
+    session.call_all_versions(&message!(MetadataRequest { topics: vec![] }));
     session.about("by id");
     let topics = [id, Uuid::from_u128(7)].map(|id| message!(MetadataRequestTopic { topic_id: id }));
-    session.ask_all(&message!(MetadataRequest { topics: topics.to_vec() }));
+    session.call_all_versions(&message!(MetadataRequest { topics: topics.to_vec() }));
     session.about("by id and name");
     let both = message!(MetadataRequestTopic { topic_id: id, name: "metadata" });
-    session.ask_all(&message!(MetadataRequest { topics: [both] }));
+    session.call_all_versions(&message!(MetadataRequest { topics: [both] }));
     session.about("operations");
     let topic = message!(MetadataRequestTopic { name: "metadata" });
-    session.ask_all(&message!(MetadataRequest {
+    session.call_all_versions(&message!(MetadataRequest {
         topics: [topic],
         include_topic_authorized_operations: true,
         allow_auto_topic_creation: false
     }));
-    session.ask_all(&message!(MetadataRequest {
+    session.call_all_versions(&message!(MetadataRequest {
         topics: vec![],
         include_cluster_authorized_operations: true
     }));
@@ -103,9 +104,9 @@ pub fn describe_quorum(session: &mut Session<'_>) {
         message!(DescribeQuorumRequest { topics: [topic] })
     };
     for (topic, partition) in [("__cluster_metadata", 0), ("__cluster_metadata", 1), ("none", 0)] {
-        session.ask_all(&ask(topic, partition));
+        session.call_all_versions(&ask(topic, partition));
     }
-    session.ask_all(&DescribeQuorumRequest::default());
+    session.call_all_versions(&DescribeQuorumRequest::default());
 }
 
 /// Malformed frames. Each either closes the connection or leaves it usable.
@@ -170,7 +171,10 @@ pub fn update_features(session: &mut Session<'_>) {
     let mut update = |feature: &'static str, max_version_level, upgrade_type| {
         let feature_updates =
             [message!(FeatureUpdateKey { feature, max_version_level, upgrade_type })];
-        session.ask_all(&message!(UpdateFeaturesRequest { feature_updates, validate_only: true }));
+        session.call_all_versions(&message!(UpdateFeaturesRequest {
+            feature_updates,
+            validate_only: true
+        }));
     };
     update("metadata.version", 1, 1);
     update("metadata.version", 7, 1);
@@ -183,9 +187,11 @@ pub fn update_features(session: &mut Session<'_>) {
     update("transaction.version", -1, 1);
     update("none", 1, 1);
     update("", 1, 1);
-    session.ask_all(&UpdateFeaturesRequest::default());
+    session.call_all_versions(&UpdateFeaturesRequest::default());
     let twice = ["transaction.version"; 2]
         .map(|feature| message!(FeatureUpdateKey { feature, max_version_level: 2 }));
-    session
-        .ask_all(&message!(UpdateFeaturesRequest { feature_updates: twice, validate_only: true }));
+    session.call_all_versions(&message!(UpdateFeaturesRequest {
+        feature_updates: twice,
+        validate_only: true
+    }));
 }

@@ -33,15 +33,15 @@ pub fn describe_configs(session: &mut Session<'_>) {
     };
     let some = &["retention.ms", "cleanup.policy", "no.such.setting"][..];
     let mut synonyms = ask(TOPIC, "configured", Some(some));
-    session.ask_all(&synonyms);
+    session.call_all_versions(&synonyms);
     synonyms.include_synonyms = true;
-    session.ask_all(&synonyms);
+    session.call_all_versions(&synonyms);
     synonyms.include_documentation = true;
-    session.ask(4, &synonyms);
+    session.call(4, &synonyms);
     let of_broker = ["log.retention.ms", "num.io.threads", "advertised.listeners"];
-    session.ask(4, &ask(BROKER, "1", Some(&of_broker)));
+    session.call(4, &ask(BROKER, "1", Some(&of_broker)));
     session.about("all names of a topic");
-    let all = session.quietly(4, &ask(TOPIC, "configured", None));
+    let all = session.call_unrecorded(4, &ask(TOPIC, "configured", None));
     let mut configs = all.results[0].configs.clone();
     configs.sort_by_key(|config| config.name.to_string());
     for config in &configs {
@@ -58,12 +58,12 @@ pub fn describe_configs(session: &mut Session<'_>) {
         (3, "a"),
         (99, "a"),
     ] {
-        session.ask_all(&ask(resource_type, name, Some(&[])));
+        session.call_all_versions(&ask(resource_type, name, Some(&[])));
     }
     session.about("resources with settings");
-    session.ask(0, &ListConfigResourcesRequest::default());
+    session.call(0, &ListConfigResourcesRequest::default());
     for types in [vec![8], vec![99], vec![4, 16, 32]] {
-        session.ask_all(&message!(ListConfigResourcesRequest { resource_types: types }));
+        session.call_all_versions(&message!(ListConfigResourcesRequest { resource_types: types }));
     }
 }
 
@@ -92,7 +92,9 @@ pub fn alter_configs(session: &mut Session<'_>) {
             let configs =
                 [message!(AlterableConfig { name, value: value.clone(), config_operation })];
             let resource = message!(AlterConfigsResource { resource_type, resource_name, configs });
-            session.ask_all(&message!(IncrementalAlterConfigsRequest { resources: [resource] }));
+            session.call_all_versions(&message!(IncrementalAlterConfigsRequest {
+                resources: [resource]
+            }));
         }
     }
     session.about("all at once");
@@ -100,6 +102,6 @@ pub fn alter_configs(session: &mut Session<'_>) {
         use whole::{AlterConfigsResource, AlterableConfig};
         let configs = [message!(AlterableConfig { name, value: value.map(StrBytes::from) })];
         let resource = message!(AlterConfigsResource { resource_type, resource_name, configs });
-        session.ask_all(&message!(AlterConfigsRequest { resources: [resource] }));
+        session.call_all_versions(&message!(AlterConfigsRequest { resources: [resource] }));
     }
 }

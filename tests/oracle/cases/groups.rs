@@ -13,13 +13,13 @@ use crate::oracle::{message::message, session::Session};
 pub fn find_coordinator(session: &mut Session<'_>) {
     for key_type in [0, 1, 2, 3] {
         let find = message!(FindCoordinatorRequest { key: "a", key_type });
-        session.ask_all(&find);
+        session.call_all_versions(&find);
         let find = message!(FindCoordinatorRequest { coordinator_keys: ["a", ""], key_type });
-        session.ask_all(&find);
+        session.call_all_versions(&find);
     }
-    session.ask_all(&FindCoordinatorRequest::default());
+    session.call_all_versions(&FindCoordinatorRequest::default());
     session.about("no group is there yet");
-    session.ask_all(&ListGroupsRequest::default());
+    session.call_all_versions(&ListGroupsRequest::default());
 }
 
 fn protocol(name: &'static str) -> JoinGroupRequestProtocol {
@@ -58,15 +58,15 @@ pub fn heartbeat(
 
 /// Joins as the only member, without sending SyncGroup. Not shown in the transcript.
 pub fn half_joined(session: &mut Session<'_>, group: &'static str) -> StrBytes {
-    let member = session.quietly(9, &join(group, &StrBytes::default())).member_id;
-    session.until(9, &join(group, &member), |answer| answer.error_code == 0);
+    let member = session.call_unrecorded(9, &join(group, &StrBytes::default())).member_id;
+    session.until(9, &join(group, &member), |response| response.error_code == 0);
     member
 }
 
 /// Joins as the only member, which the transcript does not show.
 pub fn member_of(session: &mut Session<'_>, group: &'static str) -> StrBytes {
     let member = half_joined(session, group);
-    session.until(5, &with_protocol(sync(group, 1, &member)), |answer| answer.error_code == 0);
+    session.until(5, &with_protocol(sync(group, 1, &member)), |response| response.error_code == 0);
     member
 }
 
@@ -74,21 +74,21 @@ pub fn join_group(session: &mut Session<'_>) {
     let nobody = StrBytes::default();
     session.about("alone, in each version");
     for version in 2..=9 {
-        let mut joined = session.ask(version, &join("alone", &nobody));
+        let mut joined = session.call(version, &join("alone", &nobody));
         if version >= 4 {
-            joined = session.ask(version, &join("alone", &joined.member_id));
+            joined = session.call(version, &join("alone", &joined.member_id));
         }
         let member = joined.member_id;
         let sync = sync("alone", joined.generation_id, &member);
-        session.ask(version.min(5), &if version >= 5 { with_protocol(sync) } else { sync });
-        session.ask(version.min(4), &heartbeat("alone", joined.generation_id, &member));
+        session.call(version.min(5), &if version >= 5 { with_protocol(sync) } else { sync });
+        session.call(version.min(4), &heartbeat("alone", joined.generation_id, &member));
         let leave = message!(LeaveGroupRequest { group_id: "alone", member_id: member.clone() });
         let identity = message!(MemberIdentity { member_id: member });
         let leave_many = message!(LeaveGroupRequest { group_id: "alone", members: [identity] });
         if version < 5 {
-            session.ask(version - 2, &leave);
+            session.call(version - 2, &leave);
         } else {
-            session.ask((version - 2).min(5), &leave_many);
+            session.call((version - 2).min(5), &leave_many);
         }
     }
     errors(session);
@@ -98,50 +98,51 @@ pub fn join_group(session: &mut Session<'_>) {
 fn errors(session: &mut Session<'_>) {
     let nobody = StrBytes::default();
     session.about("requests that no group takes");
-    session.ask_all(&join("", &nobody));
+    session.call_all_versions(&join("", &nobody));
     for timeout in [1, 100_000_000] {
-        session.ask(9, &join("odd", &nobody).with_session_timeout_ms(timeout));
+        session.call(9, &join("odd", &nobody).with_session_timeout_ms(timeout));
     }
-    session.ask(3, &join("odd", &nobody).with_protocols(vec![]));
-    session.ask(3, &join("odd", &nobody).with_protocol_type(StrBytes::default()));
-    session.ask_all(&join("odd", &"unknown".into()));
-    session.ask_all(&sync("odd", 1, &"unknown".into()));
-    session.ask_all(&heartbeat("odd", 1, &"unknown".into()));
-    session.ask_all(&heartbeat("", 1, &"unknown".into()));
-    session.ask_all(&message!(LeaveGroupRequest { group_id: "odd", member_id: "unknown" }));
+    session.call(3, &join("odd", &nobody).with_protocols(vec![]));
+    session.call(3, &join("odd", &nobody).with_protocol_type(StrBytes::default()));
+    session.call_all_versions(&join("odd", &"unknown".into()));
+    session.call_all_versions(&sync("odd", 1, &"unknown".into()));
+    session.call_all_versions(&heartbeat("odd", 1, &"unknown".into()));
+    session.call_all_versions(&heartbeat("", 1, &"unknown".into()));
+    session
+        .call_all_versions(&message!(LeaveGroupRequest { group_id: "odd", member_id: "unknown" }));
     let unknown = message!(MemberIdentity { member_id: "unknown" });
-    session.ask_all(&message!(LeaveGroupRequest { group_id: "odd", members: [unknown] }));
+    session.call_all_versions(&message!(LeaveGroupRequest { group_id: "odd", members: [unknown] }));
     session.about("a member in a wrong generation, and with other protocols");
     let member = member_of(session, "judged");
-    session.ask_all(&heartbeat("judged", 7, &member));
-    session.ask_all(&heartbeat("judged", 1, &"unknown".into()));
-    session.ask_all(&sync("judged", 7, &member));
-    session.ask(5, &sync("judged", 1, &member).with_protocol_type(Some("connect".into())));
-    session.ask(9, &join("judged", &nobody).with_protocol_type("connect".into()));
-    session.ask(9, &join("judged", &nobody).with_protocols(vec![protocol("sticky")]));
+    session.call_all_versions(&heartbeat("judged", 7, &member));
+    session.call_all_versions(&heartbeat("judged", 1, &"unknown".into()));
+    session.call_all_versions(&sync("judged", 7, &member));
+    session.call(5, &sync("judged", 1, &member).with_protocol_type(Some("connect".into())));
+    session.call(9, &join("judged", &nobody).with_protocol_type("connect".into()));
+    session.call(9, &join("judged", &nobody).with_protocols(vec![protocol("sticky")]));
 }
 
 fn two_members(session: &mut Session<'_>) {
     session.about("a second member");
     let nobody = StrBytes::default();
     let first = member_of(session, "shared");
-    let second = session.ask(9, &join("shared", &nobody)).member_id;
+    let second = session.call(9, &join("shared", &nobody)).member_id;
     let mut other = join("shared", &second);
     other.protocols[0].metadata = "of the second".into();
     let joining = session.send(1, 9, other);
-    session.until(4, &heartbeat("shared", 1, &first), |answer| answer.error_code != 0);
-    session.ask(4, &heartbeat("shared", 1, &first));
-    session.ask(5, &sync("shared", 1, &first));
-    session.ask(9, &join("shared", &first));
+    session.until(4, &heartbeat("shared", 1, &first), |response| response.error_code != 0);
+    session.call(4, &heartbeat("shared", 1, &first));
+    session.call(5, &sync("shared", 1, &first));
+    session.call(9, &join("shared", &first));
     session.receive(joining);
     let waiting = session.send(1, 4, sync("shared", 2, &second).with_assignments(vec![]));
-    session.ask(4, &sync("shared", 2, &first));
+    session.call(4, &sync("shared", 2, &first));
     session.receive(waiting);
     session.about("the first one leaves");
     let leaving = message!(MemberIdentity { member_id: first, reason: "done" });
-    session.ask(5, &message!(LeaveGroupRequest { group_id: "shared", members: [leaving] }));
-    session.ask(4, &heartbeat("shared", 2, &second));
-    session.ask(9, &join("shared", &second));
+    session.call(5, &message!(LeaveGroupRequest { group_id: "shared", members: [leaving] }));
+    session.call(4, &heartbeat("shared", 2, &second));
+    session.call(9, &join("shared", &second));
 }
 
 pub fn static_members(session: &mut Session<'_>) {
@@ -150,32 +151,32 @@ pub fn static_members(session: &mut Session<'_>) {
     let named = |member: &StrBytes| join("static", member).with_group_instance_id(one.clone());
     let sync = |member: &StrBytes| sync("static", 1, member).with_group_instance_id(one.clone());
     session.about("a static member, and its next process");
-    let first = session.ask(9, &named(&nobody)).member_id;
-    session.ask(4, &sync(&first));
-    let second = session.ask(9, &named(&nobody)).member_id;
+    let first = session.call(9, &named(&nobody)).member_id;
+    session.call(4, &sync(&first));
+    let second = session.call(9, &named(&nobody)).member_id;
     session.about("the previous process");
-    session.ask(9, &named(&first));
-    session.ask(4, &sync(&first));
-    session.ask_all(&heartbeat("static", 1, &first).with_group_instance_id(one.clone()));
-    session.ask_all(&heartbeat("static", 1, &first));
+    session.call(9, &named(&first));
+    session.call(4, &sync(&first));
+    session.call_all_versions(&heartbeat("static", 1, &first).with_group_instance_id(one.clone()));
+    session.call_all_versions(&heartbeat("static", 1, &first));
     session.about("the next process");
-    session.ask_all(&heartbeat("static", 1, &second).with_group_instance_id(one.clone()));
+    session.call_all_versions(&heartbeat("static", 1, &second).with_group_instance_id(one.clone()));
     session.about("its offsets");
     session.topic("static", 1, &[]);
     for member in [&first, &second] {
         let mut commit = commit_of("static", "static", 0, 1);
         (commit.member_id, commit.generation_id_or_member_epoch) = (member.clone(), 1);
-        session.ask(8, &commit.with_group_instance_id(one.clone()));
+        session.call(8, &commit.with_group_instance_id(one.clone()));
     }
     session.about("another one by the same id, and one that is unknown");
-    session.ask(4, &heartbeat("static", 1, &second).with_group_instance_id(Some("two".into())));
+    session.call(4, &heartbeat("static", 1, &second).with_group_instance_id(Some("two".into())));
     let both = [("one", first.clone()), ("two", second.clone())].map(|(instance, member)| {
         message!(MemberIdentity { group_instance_id: instance, member_id: member })
     });
-    session.ask(5, &message!(LeaveGroupRequest { group_id: "static", members: both }));
+    session.call(5, &message!(LeaveGroupRequest { group_id: "static", members: both }));
     session.about("an operator removes it");
     for instance in ["two", "one"] {
         let identity = message!(MemberIdentity { group_instance_id: instance });
-        session.ask(5, &message!(LeaveGroupRequest { group_id: "static", members: [identity] }));
+        session.call(5, &message!(LeaveGroupRequest { group_id: "static", members: [identity] }));
     }
 }

@@ -25,9 +25,9 @@ use kafka_protocol::messages::{
     *,
 };
 
+use super::acls::{acl, filters};
 use super::configs::set;
 use super::records::{plain, produce_to};
-use super::rights::{acl, filters};
 use crate::oracle::{message::message, session::Session};
 
 pub fn logins(session: &mut Session<'_>) {
@@ -37,11 +37,11 @@ pub fn logins(session: &mut Session<'_>) {
         message!(SaslAuthenticateRequest { auth_bytes: Bytes::from_static(text.as_bytes()) })
     };
     session.about("without a login");
-    session.ask(12, &MetadataRequest::default());
-    session.ask(1, &password("\0alice\0wonderland"));
+    session.call(12, &MetadataRequest::default());
+    session.call(1, &password("\0alice\0wonderland"));
     session.about("mechanisms");
     for mechanism in ["SCRAM-SHA-256", "GSSAPI", ""] {
-        session.ask(1, &handshake(mechanism));
+        session.call(1, &handshake(mechanism));
     }
     session.about("wrong passwords");
     for wrong in [
@@ -52,42 +52,42 @@ pub fn logins(session: &mut Session<'_>) {
         "alice",
         "bob\0alice\0wonderland",
     ] {
-        session.ask(1, &handshake("PLAIN"));
-        session.ask(2, &password(wrong));
+        session.call(1, &handshake("PLAIN"));
+        session.call(2, &password(wrong));
     }
     session.about("the right one, in each version");
     for version in 0..=2 {
         session.log_in(None);
-        session.ask(1, &handshake("PLAIN"));
-        session.ask(version, &password("\0alice\0wonderland"));
-        session.quietly(0, &ApiVersionsRequest::default());
+        session.call(1, &handshake("PLAIN"));
+        session.call(version, &password("\0alice\0wonderland"));
+        session.call_unrecorded(0, &ApiVersionsRequest::default());
     }
     session.about("after the login");
-    session.ask(1, &password("\0alice\0wonderland"));
-    session.ask(1, &handshake("PLAIN"));
+    session.call(1, &password("\0alice\0wonderland"));
+    session.call(1, &handshake("PLAIN"));
 }
 
 /// Each API in its newest version, or the newest one with names of topics.
-pub fn rights(session: &mut Session<'_>) {
+pub fn acls(session: &mut Session<'_>) {
     let id = session.topic("secret", 1, &[]);
     session.log_in(Some(("alice", "wonderland")));
     session.about("records");
-    session.ask(12, &produce_to("secret", id, 0, plain(&["a"])));
-    session.ask(13, &produce_to("secret", id, 0, plain(&["a"])));
+    session.call(12, &produce_to("secret", id, 0, plain(&["a"])));
+    session.call(13, &produce_to("secret", id, 0, plain(&["a"])));
     let partitions = [FetchPartition::default()];
     let topic = message!(FetchTopic { topic: "secret", topic_id: id, partitions });
     let fetch = message!(FetchRequest { replica_id: -1, topics: [topic] });
-    session.ask(12, &fetch);
-    session.ask(17, &fetch);
+    session.call(12, &fetch);
+    session.call(17, &fetch);
     let partitions = [ListOffsetsPartition::default()];
     let topic = message!(ListOffsetsTopic { name: "secret", partitions });
-    session.ask(9, &message!(ListOffsetsRequest { topics: [topic] }));
+    session.call(9, &message!(ListOffsetsRequest { topics: [topic] }));
     let partition = OffsetForLeaderPartition::default();
     let topic = message!(OffsetForLeaderTopic { topic: "secret", partitions: [partition] });
-    session.ask(4, &message!(OffsetForLeaderEpochRequest { topics: [topic] }));
+    session.call(4, &message!(OffsetForLeaderEpochRequest { topics: [topic] }));
     let partitions = [DeleteRecordsPartition::default()];
     let topic = message!(DeleteRecordsTopic { name: "secret", partitions });
-    session.ask(2, &message!(DeleteRecordsRequest { topics: [topic] }));
+    session.call(2, &message!(DeleteRecordsRequest { topics: [topic] }));
     topics(session, id);
     groups(session);
     transactions(session);
@@ -98,108 +98,110 @@ fn topics(session: &mut Session<'_>, id: uuid::Uuid) {
     session.about("topics");
     let names = ["secret", "secret-none"];
     let topics = names.map(|name| message!(MetadataRequestTopic { name }));
-    session.ask(12, &message!(MetadataRequest { topics }));
+    session.call(12, &message!(MetadataRequest { topics }));
     let topics = [message!(MetadataRequestTopic { topic_id: id })];
-    session.ask(12, &message!(MetadataRequest { topics }));
-    session.ask(12, &message!(MetadataRequest { topics: None }));
+    session.call(12, &message!(MetadataRequest { topics }));
+    session.call(12, &message!(MetadataRequest { topics: None }));
     let topics = names.map(|name| message!(TopicRequest { name }));
     session
-        .ask(0, &message!(DescribeTopicPartitionsRequest { topics, response_partition_limit: 9 }));
+        .call(0, &message!(DescribeTopicPartitionsRequest { topics, response_partition_limit: 9 }));
     let topics = names
         .map(|name| message!(CreatableTopic { name, num_partitions: 1, replication_factor: 1 }));
-    session.ask(7, &message!(CreateTopicsRequest { topics, timeout_ms: 10_000 }));
+    session.call(7, &message!(CreateTopicsRequest { topics, timeout_ms: 10_000 }));
     let mut topics = names.map(|name| message!(DeleteTopicState { name })).to_vec();
     topics.push(message!(DeleteTopicState { topic_id: id }));
-    session.ask(6, &message!(DeleteTopicsRequest { topics, timeout_ms: 10_000 }));
+    session.call(6, &message!(DeleteTopicsRequest { topics, timeout_ms: 10_000 }));
     let topics = names.map(|name| message!(CreatePartitionsTopic { name, count: 2 }));
-    session.ask(3, &message!(CreatePartitionsRequest { topics, timeout_ms: 10_000 }));
+    session.call(3, &message!(CreatePartitionsRequest { topics, timeout_ms: 10_000 }));
 }
 
-pub fn rights_to_settings(session: &mut Session<'_>) {
+pub fn acls_to_settings(session: &mut Session<'_>) {
     session.topic("secret-too", 1, &[]);
     session.log_in(Some(("alice", "wonderland")));
     for (kind, name) in [(2, "secret-too"), (4, "1"), (4, "")] {
         let resource =
             message!(DescribeConfigsResource { resource_type: kind, resource_name: name });
-        session.ask(4, &message!(DescribeConfigsRequest { resources: [resource] }));
-        session.ask(1, &set(kind, name, ("retention.ms", "1")));
+        session.call(4, &message!(DescribeConfigsRequest { resources: [resource] }));
+        session.call(1, &set(kind, name, ("retention.ms", "1")));
     }
 }
 
 fn groups(session: &mut Session<'_>) {
     session.about("groups");
-    session.ask(6, &message!(FindCoordinatorRequest { coordinator_keys: ["private"] }));
-    session.ask(3, &message!(FindCoordinatorRequest { key: "private" }));
-    session.ask(9, &message!(JoinGroupRequest { group_id: "private" }));
+    session.call(6, &message!(FindCoordinatorRequest { coordinator_keys: ["private"] }));
+    session.call(3, &message!(FindCoordinatorRequest { key: "private" }));
+    session.call(9, &message!(JoinGroupRequest { group_id: "private" }));
     let (protocol_type, protocol_name) = ("consumer", "range");
     session
-        .ask(5, &message!(SyncGroupRequest { group_id: "private", protocol_type, protocol_name }));
-    session.ask(4, &message!(HeartbeatRequest { group_id: "private" }));
-    session.ask(5, &message!(LeaveGroupRequest { group_id: "private" }));
+        .call(5, &message!(SyncGroupRequest { group_id: "private", protocol_type, protocol_name }));
+    session.call(4, &message!(HeartbeatRequest { group_id: "private" }));
+    session.call(5, &message!(LeaveGroupRequest { group_id: "private" }));
     let partitions = [OffsetCommitRequestPartition::default()];
     let topic = message!(OffsetCommitRequestTopic { name: "secret", partitions });
-    session.ask(9, &message!(OffsetCommitRequest { group_id: "private", topics: [topic] }));
+    session.call(9, &message!(OffsetCommitRequest { group_id: "private", topics: [topic] }));
     let group = message!(OffsetFetchRequestGroup { group_id: "private", topics: None });
-    session.ask(9, &message!(OffsetFetchRequest { groups: [group] }));
-    session.ask(6, &message!(DescribeGroupsRequest { groups: ["private"] }));
-    session.ask(5, &ListGroupsRequest::default());
-    session.ask(2, &message!(DeleteGroupsRequest { groups_names: ["private"] }));
+    session.call(9, &message!(OffsetFetchRequest { groups: [group] }));
+    session.call(6, &message!(DescribeGroupsRequest { groups: ["private"] }));
+    session.call(5, &ListGroupsRequest::default());
+    session.call(2, &message!(DeleteGroupsRequest { groups_names: ["private"] }));
     let partitions = [OffsetDeleteRequestPartition::default()];
     let topic = message!(OffsetDeleteRequestTopic { name: "secret", partitions });
-    session.ask(0, &message!(OffsetDeleteRequest { group_id: "private", topics: [topic] }));
+    session.call(0, &message!(OffsetDeleteRequest { group_id: "private", topics: [topic] }));
 }
 
 fn transactions(session: &mut Session<'_>) {
     session.about("transactions");
     let (transactional_id, group_id) = ("private", "private");
     session
-        .ask(6, &message!(FindCoordinatorRequest { coordinator_keys: ["private"], key_type: 1 }));
+        .call(6, &message!(FindCoordinatorRequest { coordinator_keys: ["private"], key_type: 1 }));
     let init = message!(InitProducerIdRequest { transactional_id, transaction_timeout_ms: 1 });
-    session.ask(5, &init);
-    session.ask(5, &message!(InitProducerIdRequest { transactional_id: None }));
+    session.call(5, &init);
+    session.call(5, &message!(InitProducerIdRequest { transactional_id: None }));
     let topic = message!(AddPartitionsToTxnTopic { name: "secret", partitions: [0] });
     let add = message!(AddPartitionsToTxnRequest { v3_and_below_transactional_id: "private" });
-    session.ask(3, &add.with_v3_and_below_topics(vec![topic]));
-    session.ask(4, &message!(AddOffsetsToTxnRequest { transactional_id, group_id }));
-    session.ask(5, &message!(EndTxnRequest { transactional_id }));
+    session.call(3, &add.with_v3_and_below_topics(vec![topic]));
+    session.call(4, &message!(AddOffsetsToTxnRequest { transactional_id, group_id }));
+    session.call(5, &message!(EndTxnRequest { transactional_id }));
     let partitions = [TxnOffsetCommitRequestPartition::default()];
     let topics = [message!(TxnOffsetCommitRequestTopic { name: "secret", partitions })];
-    session.ask(5, &message!(TxnOffsetCommitRequest { transactional_id, group_id, topics }));
+    session.call(5, &message!(TxnOffsetCommitRequest { transactional_id, group_id, topics }));
     let topic = message!(WritableTxnMarkerTopic { name: "secret", partition_indexes: [0] });
     let marker = message!(WritableTxnMarker { topics: [topic] });
-    session.ask(1, &message!(WriteTxnMarkersRequest { markers: [marker] }));
-    session.ask(0, &message!(DescribeTransactionsRequest { transactional_ids: ["private"] }));
-    session.ask(2, &ListTransactionsRequest::default());
+    session.call(1, &message!(WriteTxnMarkersRequest { markers: [marker] }));
+    session.call(0, &message!(DescribeTransactionsRequest { transactional_ids: ["private"] }));
+    session.call(2, &ListTransactionsRequest::default());
     let topic = message!(ProducersOf { name: "secret", partition_indexes: [0] });
-    session.ask(0, &message!(DescribeProducersRequest { topics: [topic] }));
+    session.call(0, &message!(DescribeProducersRequest { topics: [topic] }));
 }
 
 fn cluster(session: &mut Session<'_>) {
     session.about("the cluster");
     session
-        .ask(2, &message!(DescribeClusterRequest { include_cluster_authorized_operations: true }));
-    session.ask(2, &DescribeQuorumRequest::default());
+        .call(2, &message!(DescribeClusterRequest { include_cluster_authorized_operations: true }));
+    session.call(2, &DescribeQuorumRequest::default());
     let update =
         message!(FeatureUpdateKey { feature: "transaction.version", max_version_level: 1 });
-    session.ask(2, &message!(UpdateFeaturesRequest { feature_updates: [update] }));
-    session.ask(0, &message!(UnregisterBrokerRequest { broker_id: 7 }));
-    session.ask(2, &message!(ElectLeadersRequest { topic_partitions: None }));
-    session.ask(1, &AlterPartitionReassignmentsRequest::default());
-    session.ask(0, &message!(ListPartitionReassignmentsRequest { topics: None }));
-    session.ask(4, &message!(DescribeLogDirsRequest { topics: None }));
+    session.call(2, &message!(UpdateFeaturesRequest { feature_updates: [update] }));
+    session.call(0, &message!(UnregisterBrokerRequest { broker_id: 7 }));
+    session.call(2, &message!(ElectLeadersRequest { topic_partitions: None }));
+    session.call(1, &AlterPartitionReassignmentsRequest::default());
+    session.call(0, &message!(ListPartitionReassignmentsRequest { topics: None }));
+    session.call(4, &message!(DescribeLogDirsRequest { topics: None }));
     let topic = message!(AlterReplicaLogDirTopic { name: "secret", partitions: [0] });
     let directory = message!(AlterReplicaLogDir { path: "/nowhere", topics: [topic] });
-    session.ask(2, &message!(AlterReplicaLogDirsRequest { dirs: [directory] }));
-    session.ask(1, &ListConfigResourcesRequest::default());
+    session.call(2, &message!(AlterReplicaLogDirsRequest { dirs: [directory] }));
+    session.call(1, &ListConfigResourcesRequest::default());
     session.about("users");
     let (describe, delete) = filters((1, None, 1, 1, 1));
-    session.ask(3, &describe);
-    session
-        .ask(3, &message!(CreateAclsRequest { creations: [acl(2, "secret", 3, "User:alice", 2)] }));
-    session.ask(3, &delete);
+    session.call(3, &describe);
+    session.call(
+        3,
+        &message!(CreateAclsRequest { creations: [acl(2, "secret", 3, "User:alice", 2)] }),
+    );
+    session.call(3, &delete);
     // Apache Kafka never responds if `users` is null.
-    session.ask(0, &message!(DescribeUserScramCredentialsRequest { users: vec![] }));
+    session.call(0, &message!(DescribeUserScramCredentialsRequest { users: vec![] }));
     let deletion = message!(ScramCredentialDeletion { name: "alice", mechanism: 1 });
-    session.ask(0, &message!(AlterUserScramCredentialsRequest { deletions: [deletion] }));
-    session.ask(1, &DescribeClientQuotasRequest::default());
+    session.call(0, &message!(AlterUserScramCredentialsRequest { deletions: [deletion] }));
+    session.call(1, &DescribeClientQuotasRequest::default());
 }

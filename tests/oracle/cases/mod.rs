@@ -1,5 +1,6 @@
 //! The cases: functions that send requests and assert nothing. Only their transcripts are compared.
 
+mod acls;
 mod cluster;
 mod configs;
 mod consumer_groups;
@@ -8,7 +9,6 @@ mod logins;
 mod mixed_groups;
 mod offsets;
 mod records;
-mod rights;
 mod share_groups;
 mod storage;
 mod topics;
@@ -66,8 +66,8 @@ const LOGINS: Group = Group {
     setup: USERS,
     cases: &[
         ("logins", logins::logins),
-        ("rights", logins::rights),
-        ("rights_to_settings", logins::rights_to_settings),
+        ("rights", logins::acls),
+        ("rights_to_settings", logins::acls_to_settings),
     ],
 };
 
@@ -138,10 +138,10 @@ pub const GROUPS: &[Group] = &[
             ("log_dirs", storage::log_dirs),
             ("describe_configs", configs::describe_configs),
             ("alter_configs", configs::alter_configs),
-            ("acls", rights::acls),
-            ("scram", rights::scram),
-            ("quotas", rights::quotas),
-            ("sasl_without_a_login", rights::sasl),
+            ("acls", acls::acls),
+            ("scram", acls::scram),
+            ("quotas", acls::quotas),
+            ("sasl_without_a_login", acls::sasl),
             ("mixed_groups", mixed_groups::mixed_groups),
         ],
     },

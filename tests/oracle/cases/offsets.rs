@@ -40,20 +40,20 @@ pub fn commit(session: &mut Session<'_>) {
         commit
     };
     session.about("without members");
-    session.ask_all(&by_id(commit_of("simple", "committed", 0, 5)));
-    session.ask(10, &by_id(commit_of("simple", "", 7, 5)));
+    session.call_all_versions(&by_id(commit_of("simple", "committed", 0, 5)));
+    session.call(10, &by_id(commit_of("simple", "", 7, 5)));
     for (topic, partition, offset) in
         [("committed", 7, 5), ("committed-none", 0, 5), ("committed", 1, -1), ("committed", 1, -5)]
     {
-        session.ask_all(&commit_of("simple", topic, partition, offset));
+        session.call_all_versions(&commit_of("simple", topic, partition, offset));
     }
-    session.ask_all(&commit_of("", "committed", 0, 5));
+    session.call_all_versions(&commit_of("", "committed", 0, 5));
     let mut long = commit_of("simple", "committed", 1, 5);
     long.topics[0].partitions[0].committed_metadata = Some(owned(&"x".repeat(5000)));
-    session.quietly(9, &long);
+    session.call_unrecorded(9, &long);
     let mut null = commit_of("simple", "committed", 1, 6);
     null.topics[0].partitions[0].committed_metadata = None;
-    session.ask_all(&null);
+    session.call_all_versions(&null);
     session.about("generations and members");
     let member = member_of(session, "strict");
     let by = |member: StrBytes, generation| {
@@ -68,9 +68,11 @@ pub fn commit(session: &mut Session<'_>) {
         by(StrBytes::default(), -1),
         by(StrBytes::default(), 1),
     ] {
-        session.ask_all(&commit);
+        session.call_all_versions(&commit);
     }
-    session.ask_all(&by("unknown".into(), 3).with_group_id(StrBytes::from("nowhere").into()));
+    session.call_all_versions(
+        &by("unknown".into(), 3).with_group_id(StrBytes::from("nowhere").into()),
+    );
     fetch(session, id);
     delete(session);
 }
@@ -82,10 +84,10 @@ fn fetch(session: &mut Session<'_>, id: Uuid) {
     };
     for group_id in ["simple", "unknown", ""] {
         let topics = [topic("committed"), topic("committed-none")];
-        session.ask_all(&message!(OffsetFetchRequest { group_id, topics }));
+        session.call_all_versions(&message!(OffsetFetchRequest { group_id, topics }));
     }
     for version in [2, 7] {
-        session.ask(version, &message!(OffsetFetchRequest { group_id: "simple", topics: None }));
+        session.call(version, &message!(OffsetFetchRequest { group_id: "simple", topics: None }));
     }
     session.about("offsets of several groups");
     let topic = message!(OffsetFetchRequestTopics {
@@ -99,16 +101,17 @@ fn fetch(session: &mut Session<'_>, id: Uuid) {
     });
     let group =
         message!(OffsetFetchRequestGroup { group_id: "simple", topics: [topic.clone(), unknown] });
-    session.ask(10, &message!(OffsetFetchRequest { groups: [group] }));
+    session.call(10, &message!(OffsetFetchRequest { groups: [group] }));
     let groups = ["simple", "strict", "unknown", ""].map(|group| {
         message!(OffsetFetchRequestGroup { group_id: group, topics: [topic.clone()] })
     });
-    session.ask_all(&message!(OffsetFetchRequest { groups }));
+    session.call_all_versions(&message!(OffsetFetchRequest { groups }));
     let all = message!(OffsetFetchRequestGroup { group_id: "simple", topics: None });
-    session.ask_all(&message!(OffsetFetchRequest { groups: [all], require_stable: true }));
+    session
+        .call_all_versions(&message!(OffsetFetchRequest { groups: [all], require_stable: true }));
     let mut member = message!(OffsetFetchRequestGroup { group_id: "strict", member_epoch: 7 });
     member.member_id = Some("unknown".into());
-    session.ask(9, &message!(OffsetFetchRequest { groups: [member] }));
+    session.call(9, &message!(OffsetFetchRequest { groups: [member] }));
 }
 
 fn delete(session: &mut Session<'_>) {
@@ -123,31 +126,33 @@ fn delete(session: &mut Session<'_>) {
     ] {
         let partition = message!(OffsetDeleteRequestPartition { partition_index: partition });
         let topic = message!(OffsetDeleteRequestTopic { name: topic, partitions: [partition] });
-        session.ask_all(&message!(OffsetDeleteRequest { group_id: group, topics: [topic] }));
+        session
+            .call_all_versions(&message!(OffsetDeleteRequest { group_id: group, topics: [topic] }));
     }
 }
 
 pub fn groups(session: &mut Session<'_>) {
     session.topic("grouped", 1, &[]);
     member_of(session, "busy");
-    session.quietly(8, &commit_of("idle", "grouped", 0, 5));
+    session.call_unrecorded(8, &commit_of("idle", "grouped", 0, 5));
     session.about("groups in detail");
     let groups = ["busy", "idle", "unknown", ""];
-    session.ask_all(&message!(DescribeGroupsRequest { groups }));
-    session.ask_all(&message!(DescribeGroupsRequest {
+    session.call_all_versions(&message!(DescribeGroupsRequest { groups }));
+    session.call_all_versions(&message!(DescribeGroupsRequest {
         groups: ["idle"],
         include_authorized_operations: true
     }));
     session.about("a group between two generations");
     let joining = half_joined(session, "joining");
-    session.ask_all(&message!(DescribeGroupsRequest { groups: ["joining"] }));
-    session.ask(3, &message!(DeleteGroupsRequest { groups_names: ["joining"] }));
+    session.call_all_versions(&message!(DescribeGroupsRequest { groups: ["joining"] }));
+    session.call(3, &message!(DeleteGroupsRequest { groups_names: ["joining"] }));
     let mut commit = commit_of("joining", "grouped", 0, 5);
     (commit.member_id, commit.generation_id_or_member_epoch) = (joining, 1);
-    session.ask(8, &commit);
+    session.call(8, &commit);
     session.about("all groups, by state and type");
     for states in [["Stable"], ["stable"], ["none"]] {
-        let listed = session.quietly(4, &message!(ListGroupsRequest { states_filter: states }));
+        let listed =
+            session.call_unrecorded(4, &message!(ListGroupsRequest { states_filter: states }));
         // Groups of other cases are also there.
         let mut own = listed.groups;
         own.retain(|group| ["busy", "idle"].contains(&group.group_id.as_str()));
@@ -155,10 +160,10 @@ pub fn groups(session: &mut Session<'_>) {
         session.note(&format!("{states:?}: {} {own:?}", listed.error_code));
     }
     for types in [["none"], ["share"]] {
-        session.ask_all(&message!(ListGroupsRequest { types_filter: types }));
+        session.call_all_versions(&message!(ListGroupsRequest { types_filter: types }));
     }
-    session.ask_all(&message!(ListGroupsRequest { states_filter: ["Dead"] }));
+    session.call_all_versions(&message!(ListGroupsRequest { states_filter: ["Dead"] }));
     session.about("deletion");
-    session.ask_all(&message!(DeleteGroupsRequest { groups_names: groups }));
-    session.ask_all(&message!(DescribeGroupsRequest { groups: ["idle"] }));
+    session.call_all_versions(&message!(DeleteGroupsRequest { groups_names: groups }));
+    session.call_all_versions(&message!(DescribeGroupsRequest { groups: ["idle"] }));
 }

@@ -60,15 +60,15 @@ pub fn at(offset: i64) -> FetchPartition {
 pub fn produce(session: &mut Session<'_>) {
     let id = session.topic("produced", 1, &[]);
     session.about("in each version");
-    session.ask_all(&produce_to("produced", id, 0, plain(&["a", "b"])));
+    session.call_all_versions(&produce_to("produced", id, 0, plain(&["a", "b"])));
     session.about("partitions and topics that do not exist");
-    session.ask_all(&produce_to("produced", id, 7, plain(&["a"])));
-    session.ask_all(&produce_to("produced-none", Uuid::from_u128(7), 0, plain(&["a"])));
-    session.ask(12, &produce_to("no topic", Uuid::nil(), 0, plain(&["a"])));
-    session.ask(13, &produce_to("", Uuid::nil(), 0, plain(&["a"])));
+    session.call_all_versions(&produce_to("produced", id, 7, plain(&["a"])));
+    session.call_all_versions(&produce_to("produced-none", Uuid::from_u128(7), 0, plain(&["a"])));
+    session.call(12, &produce_to("no topic", Uuid::nil(), 0, plain(&["a"])));
+    session.call(13, &produce_to("", Uuid::nil(), 0, plain(&["a"])));
     session.about("acks");
     for acks in [1, 2, -2] {
-        session.ask(9, &produce_to("produced", id, 0, plain(&["a"])).with_acks(acks));
+        session.call(9, &produce_to("produced", id, 0, plain(&["a"])).with_acks(acks));
     }
     let mut silent = produce_to("produced", id, 0, plain(&["without an answer"])).with_acks(0);
     session.send(0, 9, silent.clone());
@@ -78,25 +78,25 @@ pub fn produce(session: &mut Session<'_>) {
     session.receive(sent);
     session.about("internal topics");
     for topic in ["__consumer_offsets", "__cluster_metadata"] {
-        session.ask(9, &produce_to(topic, Uuid::nil(), 0, plain(&["a"])));
+        session.call(9, &produce_to(topic, Uuid::nil(), 0, plain(&["a"])));
     }
     session.about("no batch, an empty one, and two");
     // Apache Kafka never responds to a request whose records are null.
-    session.ask(9, &produce_to("produced", id, 0, Bytes::new()));
+    session.call(9, &produce_to("produced", id, 0, Bytes::new()));
     let two = [plain(&["a"]), plain(&["b"])].concat();
-    session.ask(9, &produce_to("produced", id, 0, two.into()));
+    session.call(9, &produce_to("produced", id, 0, two.into()));
     let mut damaged = plain(&["a"]).to_vec();
     *damaged.last_mut().unwrap() ^= 1;
-    session.ask(9, &produce_to("produced", id, 0, damaged.into()));
+    session.call(9, &produce_to("produced", id, 0, damaged.into()));
     let control = BatchOptions { control: true, ..BatchOptions::default() };
     session
-        .ask(9, &produce_to("produced", id, 0, batch(Compression::None, None, &["a"], &control)));
+        .call(9, &produce_to("produced", id, 0, batch(Compression::None, None, &["a"], &control)));
     session.about("settings of the topic");
     let id = session.topic("small", 1, &[("max.message.bytes", "100")]);
-    session.ask(9, &produce_to("small", id, 0, plain(&["a", &"x".repeat(100)])));
+    session.call(9, &produce_to("small", id, 0, plain(&["a", &"x".repeat(100)])));
     let id = session.topic("keyed", 1, &[("cleanup.policy", "compact")]);
     let unkeyed = batch(Compression::None, None, &["a", "b"], &BatchOptions::default());
-    session.ask(9, &produce_to("keyed", id, 0, unkeyed));
+    session.call(9, &produce_to("keyed", id, 0, unkeyed));
     let id = session.topic("on-time", 1, &[("message.timestamp.before.max.ms", "1000")]);
     let late = produce_to("on-time", id, 0, plain(&["a", "b"]));
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_millis();
@@ -104,12 +104,12 @@ pub fn produce(session: &mut Session<'_>) {
     future.append(Timestamp(i64::try_from(now).unwrap() + 7_200_000), None, Some(b"a"), &[]);
     let future = future.build(&BatchOptions::default());
     for (what, request) in [("late", late), ("early", produce_to("produced", id, 0, future))] {
-        let answer = session.quietly(9, &request);
-        let answer = &answer.responses[0].partition_responses[0];
+        let response = session.call_unrecorded(9, &request);
+        let response = &response.responses[0].partition_responses[0];
         // The error messages contain the current time.
         let records: Vec<_> =
-            answer.record_errors.iter().map(|record| record.batch_index).collect();
-        session.note(&format!("{what}: {} for {records:?}", answer.error_code));
+            response.record_errors.iter().map(|record| record.batch_index).collect();
+        session.note(&format!("{what}: {} for {records:?}", response.error_code));
     }
     session.disk("produced-0");
 }
@@ -143,9 +143,9 @@ pub fn broken_batches(session: &mut Session<'_>) {
         let sum = crc32c::crc32c(&batch[21..]).to_be_bytes();
         batch[17..21].copy_from_slice(&sum);
         let request = produce_to("broken", id, 0, batch.into());
-        let answer = session.quietly(9, &request);
-        let answer = &answer.responses[0].partition_responses[0];
-        let code = session.names.replace("error_code", &answer.error_code.to_string());
+        let response = session.call_unrecorded(9, &request);
+        let response = &response.responses[0].partition_responses[0];
+        let code = session.names.replace("error_code", &response.error_code.to_string());
         session.note(&format!("{what}: {code}"));
     }
     session.disk("broken-0");
@@ -154,8 +154,8 @@ pub fn broken_batches(session: &mut Session<'_>) {
 pub fn idempotence(session: &mut Session<'_>) {
     let id = session.topic("idempotent", 1, &[]);
     let init = message!(InitProducerIdRequest { transactional_id: None });
-    session.ask_all(&init);
-    let producer = session.quietly(4, &init);
+    session.call_all_versions(&init);
+    let producer = session.call_unrecorded(4, &init);
     let mut send = |what: &str, producer: i64, epoch, sequence, count: usize| {
         session.about(what);
         let options = BatchOptions {
@@ -165,7 +165,7 @@ pub fn idempotence(session: &mut Session<'_>) {
             ..BatchOptions::default()
         };
         let records = batch(Compression::None, Some("k"), &vec!["a"; count], &options);
-        session.ask(9, &produce_to("idempotent", id, 0, records));
+        session.call(9, &produce_to("idempotent", id, 0, records));
     };
     let own = producer.producer_id.0;
     send("first", own, 0, 0, 2);
@@ -185,42 +185,46 @@ pub fn idempotence(session: &mut Session<'_>) {
 
 pub fn fetch(session: &mut Session<'_>) {
     let id = session.topic("fetched", 1, &[]);
-    session.quietly(9, &produce_to("fetched", id, 0, plain(&["a", "b"])));
-    session.quietly(9, &produce_to("fetched", id, 0, plain(&["c"])));
+    session.call_unrecorded(9, &produce_to("fetched", id, 0, plain(&["a", "b"])));
+    session.call_unrecorded(9, &produce_to("fetched", id, 0, plain(&["c"])));
     session.about("from offset 1, in each version");
-    session.ask_all(&fetch_from("fetched", id, at(1)));
+    session.call_all_versions(&fetch_from("fetched", id, at(1)));
     session.about("offsets outside of the log");
     for offset in [3, 4, -1] {
-        session.ask_all(&fetch_from("fetched", id, at(offset)));
+        session.call_all_versions(&fetch_from("fetched", id, at(offset)));
     }
     session.about("partitions and topics that do not exist");
-    session.ask_all(&fetch_from("fetched", id, at(0).with_partition(7)));
-    session.ask_all(&fetch_from("fetched-none", Uuid::from_u128(7), at(0)));
+    session.call_all_versions(&fetch_from("fetched", id, at(0).with_partition(7)));
+    session.call_all_versions(&fetch_from("fetched-none", Uuid::from_u128(7), at(0)));
     session.about("leader epochs");
     for epoch in [0, 5] {
-        session.ask_all(&fetch_from("fetched", id, at(0).with_current_leader_epoch(epoch)));
+        session.call_all_versions(&fetch_from(
+            "fetched",
+            id,
+            at(0).with_current_leader_epoch(epoch),
+        ));
     }
     for diverging in [0, 4] {
-        session.ask(12, &fetch_from("fetched", id, at(3).with_last_fetched_epoch(diverging)));
+        session.call(12, &fetch_from("fetched", id, at(3).with_last_fetched_epoch(diverging)));
     }
     session.about("several partitions, of which one does not fit");
     let other = session.topic("fetched-too", 1, &[]);
-    session.quietly(9, &produce_to("fetched-too", other, 0, plain(&["d"])));
+    session.call_unrecorded(9, &produce_to("fetched-too", other, 0, plain(&["d"])));
     let mut both = fetch_from("fetched", id, at(0));
     both.topics.extend(fetch_from("fetched-too", other, at(0)).topics);
-    session.ask(12, &both.with_max_bytes(100));
+    session.call(12, &both.with_max_bytes(100));
     session.about("few bytes");
     let few = fetch_from("fetched", id, at(0).with_partition_max_bytes(1));
-    session.ask(12, &few);
-    session.ask(12, &few.with_max_bytes(0));
+    session.call(12, &few);
+    session.call(12, &few.with_max_bytes(0));
     session.about("read committed");
-    session.ask(12, &fetch_from("fetched", id, at(0)).with_isolation_level(1));
+    session.call(12, &fetch_from("fetched", id, at(0)).with_isolation_level(1));
 }
 
 /// A client pretends to be a replica.
 pub fn fetch_as_a_follower(session: &mut Session<'_>) {
     let id = session.topic("followed", 1, &[]);
-    session.ask(12, &fetch_from("followed", id, at(0)).with_replica_id(7.into()));
+    session.call(12, &fetch_from("followed", id, at(0)).with_replica_id(7.into()));
 }
 
 pub fn fetch_sessions(session: &mut Session<'_>) {
@@ -236,26 +240,27 @@ pub fn fetch_sessions(session: &mut Session<'_>) {
     let both = vec![topic("watched", id), topic("watched-too", other)];
     for version in [7, 13, 17] {
         session.about("a new session, and what changed");
-        let opened = session.ask(version, &fetch(0, 0, both.clone())).session_id;
-        session.ask(version, &fetch(opened, 1, vec![]));
-        session.quietly(9, &produce_to("watched", id, 0, plain(&["a"])));
-        session.ask(version, &fetch(opened, 2, vec![]));
+        let opened = session.call(version, &fetch(0, 0, both.clone())).session_id;
+        session.call(version, &fetch(opened, 1, vec![]));
+        session.call_unrecorded(9, &produce_to("watched", id, 0, plain(&["a"])));
+        session.call(version, &fetch(opened, 2, vec![]));
         session.about("the same epoch again, one too high, and a wrong id");
-        session.ask(version, &fetch(opened, 2, vec![]));
-        session.ask(version, &fetch(opened, 9, vec![]));
-        session.ask(version, &fetch(opened.wrapping_add(1), 3, vec![]));
+        session.call(version, &fetch(opened, 2, vec![]));
+        session.call(version, &fetch(opened, 9, vec![]));
+        session.call(version, &fetch(opened.wrapping_add(1), 3, vec![]));
         session.about("without one topic, and closed");
         let forgotten =
             message!(ForgottenTopic { topic: "watched", topic_id: id, partitions: [0] });
-        session.ask(version, &fetch(opened, 3, vec![]).with_forgotten_topics_data(vec![forgotten]));
-        session.ask(version, &fetch(opened, -1, vec![]));
-        session.ask(version, &fetch(opened, 4, vec![]));
+        session
+            .call(version, &fetch(opened, 3, vec![]).with_forgotten_topics_data(vec![forgotten]));
+        session.call(version, &fetch(opened, -1, vec![]));
+        session.call(version, &fetch(opened, 4, vec![]));
     }
 }
 
 pub fn list_offsets(session: &mut Session<'_>) {
     let id = session.topic("listed", 1, &[]);
-    session.quietly(9, &produce_to("listed", id, 0, plain(&["a", "b", "c"])));
+    session.call_unrecorded(9, &produce_to("listed", id, 0, plain(&["a", "b", "c"])));
     let ask = |name: &'static str, partition_index, timestamp, current_leader_epoch| {
         let partition =
             message!(ListOffsetsPartition { partition_index, timestamp, current_leader_epoch });
@@ -264,22 +269,22 @@ pub fn list_offsets(session: &mut Session<'_>) {
     };
     session.about("first, last, largest timestamp, local, tiered, and what does not exist");
     for timestamp in (-7..=-1).rev() {
-        session.ask_all(&ask("listed", 0, timestamp, -1));
+        session.call_all_versions(&ask("listed", 0, timestamp, -1));
     }
     session.about("by timestamp");
     for timestamp in [0, TIME + 1, TIME + 9] {
-        session.ask_all(&ask("listed", 0, timestamp, -1));
+        session.call_all_versions(&ask("listed", 0, timestamp, -1));
     }
     session.about("leader epochs, partitions and topics");
-    session.ask_all(&ask("listed", 0, -1, 0));
-    session.ask_all(&ask("listed", 0, -1, 5));
-    session.ask_all(&ask("listed", 7, -1, -1));
-    session.ask_all(&ask("listed-none", 0, -1, -1));
+    session.call_all_versions(&ask("listed", 0, -1, 0));
+    session.call_all_versions(&ask("listed", 0, -1, 5));
+    session.call_all_versions(&ask("listed", 7, -1, -1));
+    session.call_all_versions(&ask("listed-none", 0, -1, -1));
     let mut twice = ask("listed", 0, -1, -1);
     let again = twice.topics[0].partitions[0].clone();
     twice.topics[0].partitions.push(again);
-    session.ask(7, &twice);
-    session.ask_all(&ask("listed", 0, -1, -1).with_isolation_level(1));
+    session.call(7, &twice);
+    session.call_all_versions(&ask("listed", 0, -1, -1).with_isolation_level(1));
     session.about("ends of leader epochs");
     let epoch = |topic: &'static str, partition, current_leader_epoch, leader_epoch| {
         let partition =
@@ -287,17 +292,17 @@ pub fn list_offsets(session: &mut Session<'_>) {
         let topic = message!(OffsetForLeaderTopic { topic, partitions: [partition] });
         message!(OffsetForLeaderEpochRequest { replica_id: -1, topics: [topic] })
     };
-    session.ask_all(&epoch("listed", 0, -1, 0));
-    session.ask_all(&epoch("listed", 0, 0, 5));
-    session.ask_all(&epoch("listed", 0, 5, 0));
-    session.ask_all(&epoch("listed", 0, -1, -1));
-    session.ask_all(&epoch("listed", 7, -1, 0));
-    session.ask_all(&epoch("listed-none", 0, -1, 0));
+    session.call_all_versions(&epoch("listed", 0, -1, 0));
+    session.call_all_versions(&epoch("listed", 0, 0, 5));
+    session.call_all_versions(&epoch("listed", 0, 5, 0));
+    session.call_all_versions(&epoch("listed", 0, -1, -1));
+    session.call_all_versions(&epoch("listed", 7, -1, 0));
+    session.call_all_versions(&epoch("listed-none", 0, -1, 0));
 }
 
 pub fn delete_records(session: &mut Session<'_>) {
     let id = session.topic("trimmed", 1, &[]);
-    session.quietly(9, &produce_to("trimmed", id, 0, plain(&["a", "b", "c"])));
+    session.call_unrecorded(9, &produce_to("trimmed", id, 0, plain(&["a", "b", "c"])));
     let ask = |topic: &'static str, partition_index, offset| {
         let partition = message!(DeleteRecordsPartition { partition_index, offset });
         let topic = message!(DeleteRecordsTopic { name: topic, partitions: [partition] });
@@ -313,10 +318,10 @@ pub fn delete_records(session: &mut Session<'_>) {
         ("trimmed-none", 0, 0),
         ("__consumer_offsets", 0, 0),
     ] {
-        session.ask_all(&ask(topic, partition, offset));
+        session.call_all_versions(&ask(topic, partition, offset));
     }
-    session.ask_all(&fetch_from("trimmed", id, at(0)));
+    session.call_all_versions(&fetch_from("trimmed", id, at(0)));
     session.about("a compacted topic");
     session.topic("trimmed-never", 1, &[("cleanup.policy", "compact")]);
-    session.ask(2, &ask("trimmed-never", 0, 0));
+    session.call(2, &ask("trimmed-never", 0, 0));
 }

@@ -54,8 +54,8 @@ fn join(
 
 /// Joins until the group has the state of all partitions, which the transcript does not show. Returns the member's epoch.
 fn settle(session: &mut Session<'_>, request: &ShareGroupHeartbeatRequest) -> i32 {
-    let has_partitions = |answer: &ShareGroupHeartbeatResponse| {
-        answer.assignment.as_ref().is_some_and(|it| !it.topic_partitions.is_empty())
+    let has_partitions = |response: &ShareGroupHeartbeatResponse| {
+        response.assignment.as_ref().is_some_and(|it| !it.topic_partitions.is_empty())
     };
     session.until(1, request, has_partitions).member_epoch
 }
@@ -67,8 +67,9 @@ fn configure(
     settings: &[(&'static str, &'static str)],
 ) {
     for setting in settings {
-        session
-            .until(1, &set(GROUP, group, *setting), |answer| answer.responses[0].error_code == 0);
+        session.until(1, &set(GROUP, group, *setting), |response| {
+            response.responses[0].error_code == 0
+        });
     }
 }
 
@@ -79,8 +80,8 @@ fn offsets_of(group_id: &'static str) -> DescribeShareGroupOffsetsRequest {
 }
 
 fn show_offsets(session: &mut Session<'_>, group: &'static str) {
-    let answer = session.ask(1, &offsets_of(group));
-    for data in answer.groups[0].topics.iter().flat_map(|topic| &topic.partitions) {
+    let response = session.call(1, &offsets_of(group));
+    for data in response.groups[0].topics.iter().flat_map(|topic| &topic.partitions) {
         session.note(&format!("  lag {:?}", LAG.get(&data.unknown_tagged_fields)));
     }
 }
@@ -88,31 +89,31 @@ fn show_offsets(session: &mut Session<'_>, group: &'static str) {
 pub fn members(session: &mut Session<'_>) {
     session.topic("shared", 2, &[]);
     session.about("heartbeats that no group takes");
-    session.ask(1, &join("", "one", "shared"));
-    session.ask(1, &join("odd", "", "shared"));
-    session.ask(1, &join("odd", "one", "shared").with_rack_id(Some("".into())));
+    session.call(1, &join("", "one", "shared"));
+    session.call(1, &join("odd", "", "shared"));
+    session.call(1, &join("odd", "one", "shared").with_rack_id(Some("".into())));
     for epoch in [0, 1, -1, -2] {
-        session.ask(1, &beat("odd", "one", epoch));
+        session.call(1, &beat("odd", "one", epoch));
     }
-    session.ask(1, &message!(ShareGroupDescribeRequest { group_ids: ["odd", ""] }));
+    session.call(1, &message!(ShareGroupDescribeRequest { group_ids: ["odd", ""] }));
     session.about("a member gets partitions when they have a state");
-    session.ask(1, &join("queue", "one", "shared"));
+    session.call(1, &join("queue", "one", "shared"));
     let epoch = settle(session, &join("queue", "one", "shared"));
     for (member, epoch) in
         [("one", epoch), ("one", epoch + 5), ("one", 1), ("other", epoch), ("other", -1)]
     {
-        session.ask(1, &beat("queue", member, epoch));
+        session.call(1, &beat("queue", member, epoch));
     }
     let describe = message!(ShareGroupDescribeRequest {
         group_ids: ["queue"],
         include_authorized_operations: true
     });
-    session.ask(1, &describe);
+    session.call(1, &describe);
     session.about("requests for other kinds of groups");
-    session.ask(5, &ListGroupsRequest::default());
-    session.ask(6, &message!(DescribeGroupsRequest { groups: ["queue"] }));
-    session.ask(1, &message!(ConsumerGroupDescribeRequest { group_ids: ["queue"] }));
-    session.ask(9, &commit_of("queue", "shared", 0, 5));
+    session.call(5, &ListGroupsRequest::default());
+    session.call(6, &message!(DescribeGroupsRequest { groups: ["queue"] }));
+    session.call(1, &message!(ConsumerGroupDescribeRequest { group_ids: ["queue"] }));
+    session.call(9, &commit_of("queue", "shared", 0, 5));
     let protocols = [message!(JoinGroupRequestProtocol { name: "range" })];
     let classic = message!(JoinGroupRequest {
         group_id: "queue",
@@ -120,10 +121,10 @@ pub fn members(session: &mut Session<'_>) {
         protocol_type: "consumer",
         protocols
     });
-    session.ask(9, &classic);
-    session.ask(9, &commit_of("plain", "shared", 0, 5));
-    session.ask(1, &join("plain", "one", "shared"));
-    session.ask(1, &message!(ShareGroupDescribeRequest { group_ids: ["plain"] }));
+    session.call(9, &classic);
+    session.call(9, &commit_of("plain", "shared", 0, 5));
+    session.call(1, &join("plain", "one", "shared"));
+    session.call(1, &message!(ShareGroupDescribeRequest { group_ids: ["plain"] }));
     operators(session);
     session.about("settings of a group");
     for setting in [
@@ -133,7 +134,7 @@ pub fn members(session: &mut Session<'_>) {
         ("share.auto.offset.reset", "none"),
         ("share.auto.offset.reset", "by_duration:PT1H"),
     ] {
-        session.ask(1, &set(GROUP, "odd", setting));
+        session.call(1, &set(GROUP, "odd", setting));
     }
 }
 
@@ -148,24 +149,24 @@ fn operators(session: &mut Session<'_>) {
     let forget = message!(DeleteShareGroupOffsetsRequest { group_id: "queue", topics });
     let delete = message!(DeleteGroupsRequest { groups_names: ["queue"] });
     session.about("operators cannot change a group with members");
-    session.ask(0, &alter);
-    session.ask(0, &forget);
-    session.ask(2, &delete);
+    session.call(0, &alter);
+    session.call(0, &forget);
+    session.call(2, &delete);
     session.about("an empty group");
-    session.ask(1, &beat("queue", "one", -1));
-    session.ask(0, &alter);
-    session.ask(0, &offsets_of("queue"));
+    session.call(1, &beat("queue", "one", -1));
+    session.call(0, &alter);
+    session.call(0, &offsets_of("queue"));
     show_offsets(session, "queue");
     let topics = ["shared", "unknown"]
         .map(|topic_name| message!(DescribedTopic { topic_name, partitions: [1] }));
     let group = message!(DescribedGroup { group_id: "queue", topics });
-    session.ask(1, &message!(DescribeShareGroupOffsetsRequest { groups: [group] }));
-    session.ask(0, &forget);
-    session.ask(0, &forget);
+    session.call(1, &message!(DescribeShareGroupOffsetsRequest { groups: [group] }));
+    session.call(0, &forget);
+    session.call(0, &forget);
     show_offsets(session, "queue");
-    session.ask(2, &delete);
-    session.ask(2, &delete);
-    session.ask(0, &forget);
+    session.call(2, &delete);
+    session.call(2, &delete);
+    session.call(0, &forget);
     show_offsets(session, "queue");
 }
 
@@ -223,35 +224,35 @@ pub fn deliveries(session: &mut Session<'_>) {
     let settings = [("share.auto.offset.reset", "earliest"), ("share.delivery.count.limit", "2")];
     configure(session, "workers", &settings);
     for values in [&["a", "b", "c"][..], &["d", "e"], &["f", "g"]] {
-        session.quietly(9, &produce_to("jobs", topic, 0, plain(values)));
+        session.call_unrecorded(9, &produce_to("jobs", topic, 0, plain(values)));
     }
     settle(session, &join("workers", "one", "jobs"));
     let [mut one, mut two] = ["one", "two"].map(|id| Member { id, topic, epoch: 0 });
     session.about("requests without a session");
-    session.ask(1, &one.fetch(1).with_share_session_epoch(3));
-    session.ask(1, &one.fetch(1).with_share_session_epoch(-1));
-    session.ask(1, &one.fetch(1).with_member_id(Some("".into())));
-    session.ask(1, &one.say((0, 0), &[ACCEPT]).with_share_session_epoch(0));
-    session.ask(1, &one.say((0, 0), &[ACCEPT]));
+    session.call(1, &one.fetch(1).with_share_session_epoch(3));
+    session.call(1, &one.fetch(1).with_share_session_epoch(-1));
+    session.call(1, &one.fetch(1).with_member_id(Some("".into())));
+    session.call(1, &one.say((0, 0), &[ACCEPT]).with_share_session_epoch(0));
+    session.call(1, &one.say((0, 0), &[ACCEPT]));
     one.epoch = 0;
     session.about("whole batches, or as many records as the member asks for");
-    session.ask(1, &one.fetch(1).with_max_wait_ms(10_000));
-    session.ask(2, &two.fetch(1).with_unknown_tagged_fields(ACQUIRE_MODE.of(1)));
+    session.call(1, &one.fetch(1).with_max_wait_ms(10_000));
+    session.call(2, &two.fetch(1).with_unknown_tagged_fields(ACQUIRE_MODE.of(1)));
     session.about("acknowledgements that are refused");
-    session.ask(1, &two.say((0, 2), &[ACCEPT]));
-    session.ask(1, &one.say((0, 2), &[ACCEPT, ACCEPT]));
-    session.ask(1, &one.say((0, 0), &[9]));
-    session.ask(1, &one.say((50, 50), &[ACCEPT]));
-    session.ask(1, &one.say((0, 0), &[ACCEPT]).with_share_session_epoch(77));
+    session.call(1, &two.say((0, 2), &[ACCEPT]));
+    session.call(1, &one.say((0, 2), &[ACCEPT, ACCEPT]));
+    session.call(1, &one.say((0, 0), &[9]));
+    session.call(1, &one.say((50, 50), &[ACCEPT]));
+    session.call(1, &one.say((0, 0), &[ACCEPT]).with_share_session_epoch(77));
     one.epoch -= 1;
     session.about("renew, accept, release and reject");
     let renew = one.say((0, 2), &[RENEW]).with_unknown_tagged_fields(IS_RENEWAL.of(1));
-    let answer = session.ask(2, &renew);
-    session.note(&format!("  lock {:?}", LOCK_TIMEOUT.get(&answer.unknown_tagged_fields)));
-    session.ask(1, &one.say((0, 2), &[ACCEPT, RELEASE, REJECT]));
+    let response = session.call(2, &renew);
+    session.note(&format!("  lock {:?}", LOCK_TIMEOUT.get(&response.unknown_tagged_fields)));
+    session.call(1, &one.say((0, 2), &[ACCEPT, RELEASE, REJECT]));
     show_offsets(session, "workers");
-    session.ask(1, &one.say((0, 0), &[ACCEPT]));
-    session.ask(1, &one.fetch(1));
+    session.call(1, &one.say((0, 0), &[ACCEPT]));
+    session.call(1, &one.fetch(1));
     session.about("a record is given up at the limit, with a fetch that also acknowledges");
     let mut fetch = one.fetch(1);
     let release = share_fetch_request::AcknowledgementBatch::default()
@@ -259,7 +260,7 @@ pub fn deliveries(session: &mut Session<'_>) {
         .with_last_offset(1);
     fetch.topics[0].partitions[0].acknowledgement_batches =
         vec![release.with_acknowledge_types(vec![RELEASE])];
-    session.ask(1, &fetch);
+    session.call(1, &fetch);
     show_offsets(session, "workers");
     locks(session, one, two);
 }
@@ -267,20 +268,20 @@ pub fn deliveries(session: &mut Session<'_>) {
 fn locks(session: &mut Session<'_>, mut one: Member, mut two: Member) {
     session.about("the end of a session gives records back");
     configure(session, "workers", &[("share.record.lock.duration.ms", "1000")]);
-    session.ask(1, &two.fetch(1).with_share_session_epoch(-1).with_topics(Vec::new()));
+    session.call(1, &two.fetch(1).with_share_session_epoch(-1).with_topics(Vec::new()));
     sleep(Duration::from_millis(300));
-    session.ask(1, &one.fetch(1));
+    session.call(1, &one.fetch(1));
     session.about("a lock runs out");
-    session.ask(1, &one.fetch(1));
+    session.call(1, &one.fetch(1));
     sleep(Duration::from_millis(1500));
-    session.ask(1, &one.say((5, 6), &[ACCEPT]));
-    session.ask(1, &one.fetch(1));
+    session.call(1, &one.say((5, 6), &[ACCEPT]));
+    session.call(1, &one.fetch(1));
     session.about("partitions that do not exist");
     let mut unknown = Member { id: "three", topic: Uuid::from_u128(7), epoch: 0 };
-    session.ask(1, &unknown.fetch(1));
+    session.call(1, &unknown.fetch(1));
     let mut beyond = Member { id: "four", topic: one.topic, epoch: 0 }.fetch(1);
     beyond.topics[0].partitions[0].partition_index = 7;
-    session.ask(1, &beyond);
+    session.call(1, &beyond);
 }
 
 /// Returns a request to the share coordinator about one partition of the group `kept`.
@@ -311,29 +312,29 @@ pub fn state(session: &mut Session<'_>) {
     let summary = about!(ReadShareGroupStateSummaryRequest, topic, {});
     let delete = about!(DeleteShareGroupStateRequest, topic, {});
     session.about("before the state is there");
-    session.ask(0, &read(0));
-    session.ask(0, &write(0, 0, 0, Vec::new()));
-    session.ask(0, &summary);
-    session.ask(0, &about!(ReadShareGroupStateRequest, Uuid::from_u128(7), {}));
+    session.call(0, &read(0));
+    session.call(0, &write(0, 0, 0, Vec::new()));
+    session.call(0, &summary);
+    session.call(0, &about!(ReadShareGroupStateRequest, Uuid::from_u128(7), {}));
     session.about("later deliveries count more, and then later states");
-    session.ask(0, &initialize(5));
-    session.ask(0, &read(3));
-    session.ask(0, &write(5, 3, 2, vec![batch(2, 9, 0, 1), batch(12, 13, 2, 1)]));
+    session.call(0, &initialize(5));
+    session.call(0, &read(3));
+    session.call(0, &write(5, 3, 2, vec![batch(2, 9, 0, 1), batch(12, 13, 2, 1)]));
     let mut later =
         write(5, 3, 4, vec![batch(5, 6, 2, 1), batch(8, 10, 0, 2), batch(13, 13, 0, 1)]);
     later.topics[0].partitions[0].unknown_tagged_fields = COMPLETE_COUNT.of(4);
-    session.ask(1, &later);
-    session.ask(0, &read(3));
-    let answer = session.ask(1, &summary);
-    let complete = COMPLETE_COUNT.get(&answer.results[0].partitions[0].unknown_tagged_fields);
+    session.call(1, &later);
+    session.call(0, &read(3));
+    let response = session.call(1, &summary);
+    let complete = COMPLETE_COUNT.get(&response.results[0].partitions[0].unknown_tagged_fields);
     session.note(&format!("  complete {complete:?}"));
     session.about("old epochs");
-    session.ask(0, &read(2));
-    session.ask(0, &write(5, 2, 4, Vec::new()));
-    session.ask(0, &write(4, 3, 4, Vec::new()));
-    session.ask(0, &initialize(4));
+    session.call(0, &read(2));
+    session.call(0, &write(5, 2, 4, Vec::new()));
+    session.call(0, &write(4, 3, 4, Vec::new()));
+    session.call(0, &initialize(4));
     session.about("deleted");
-    session.ask(0, &delete);
-    session.ask(0, &delete);
-    session.ask(0, &read(3));
+    session.call(0, &delete);
+    session.call(0, &delete);
+    session.call(0, &read(3));
 }

@@ -19,15 +19,15 @@ pub fn compression(session: &mut Session<'_>) {
         session.about(&format!("compression.type={setting}"));
         for codec in Compression::ALL {
             let records = batch(codec, Some("k"), &["a", "b"], &BatchOptions::default());
-            session.until(9, &produce_to(topic, id, 0, records), |answer| {
-                answer.responses[0].partition_responses[0].error_code == 0
+            session.until(9, &produce_to(topic, id, 0, records), |response| {
+                response.responses[0].partition_responses[0].error_code == 0
             });
         }
         session.disk(&format!("{topic}-0"));
     }
     let id = session.topic("stamped", 1, &[("message.timestamp.type", "LogAppendTime")]);
-    let answer = session.quietly(9, &produce_to("stamped", id, 0, plain(&["a"])));
-    let stamp = answer.responses[0].partition_responses[0].log_append_time_ms;
+    let response = session.call_unrecorded(9, &produce_to("stamped", id, 0, plain(&["a"])));
+    let stamp = response.responses[0].partition_responses[0].log_append_time_ms;
     session.names.name("time", &stamp.to_string());
     session.disk("stamped-0");
 }
@@ -38,21 +38,21 @@ pub fn compaction(session: &mut Session<'_>) {
     let id = session.topic("compacted", 1, &settings);
     for number in 0..7 {
         let value = number.to_string().repeat(500_000);
-        session.quietly(9, &produce_to("compacted", id, 0, plain(&[&value])));
+        session.call_unrecorded(9, &produce_to("compacted", id, 0, plain(&[&value])));
     }
     // Enable compaction only now, so that the cleaner sees all segments at once.
     let compact = set(2, "compacted", ("cleanup.policy", "compact"));
-    session.until(1, &compact, |answer| answer.responses[0].error_code == 0);
+    session.until(1, &compact, |response| response.responses[0].error_code == 0);
     let partition = message!(FetchPartition { partition_max_bytes: 1 << 20 });
     let topic = message!(FetchTopic { topic: "compacted", partitions: [partition] });
     let fetch = message!(FetchRequest { replica_id: -1, max_bytes: 1 << 20, topics: [topic] });
-    session.until(12, &fetch, |answer| {
-        let records = answer.responses[0].partitions[0].records.as_ref();
+    session.until(12, &fetch, |response| {
+        let records = response.responses[0].partitions[0].records.as_ref();
         // The first batch that is left is the last one of the clean segments.
         records.is_some_and(|records| records.len() >= 8 && records[7] >= 5)
     });
     session.disk("compacted-0");
-    session.ask(12, &fetch);
+    session.call(12, &fetch);
 }
 
 pub fn log_dirs(session: &mut Session<'_>) {
@@ -62,12 +62,12 @@ pub fn log_dirs(session: &mut Session<'_>) {
     let topic =
         |name: &'static str| message!(DescribableLogDirTopic { topic: name, partitions: [0, 7] });
     let topics = [topic("placed-once"), topic("placed-nowhere")];
-    session.ask_all(&message!(DescribeLogDirsRequest { topics }));
-    session.ask_all(&message!(DescribeLogDirsRequest { topics: vec![] }));
+    session.call_all_versions(&message!(DescribeLogDirsRequest { topics }));
+    session.call_all_versions(&message!(DescribeLogDirsRequest { topics: vec![] }));
     for path in [data.as_str(), "/nowhere", "relative", ""] {
         let topics = ["placed-once", "placed-nowhere"]
             .map(|name| message!(AlterReplicaLogDirTopic { name, partitions: [0, 7] }));
         let dir = message!(AlterReplicaLogDir { path: owned(path), topics });
-        session.ask_all(&message!(AlterReplicaLogDirsRequest { dirs: [dir] }));
+        session.call_all_versions(&message!(AlterReplicaLogDirsRequest { dirs: [dir] }));
     }
 }

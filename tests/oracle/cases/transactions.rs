@@ -40,8 +40,9 @@ fn init(name: &'static str, producer_id: i64, producer_epoch: i16) -> InitProduc
 impl Producer {
     fn init(session: &mut Session<'_>, name: &'static str) -> Self {
         // While its last transaction ends, the coordinator returns CONCURRENT_TRANSACTIONS.
-        let told = session.until(4, &init(name, -1, -1), |answer| answer.error_code == 0);
-        Producer { name, id: told.producer_id.0, epoch: told.producer_epoch }
+        let initialised =
+            session.until(4, &init(name, -1, -1), |response| response.error_code == 0);
+        Producer { name, id: initialised.producer_id.0, epoch: initialised.producer_epoch }
     }
 
     fn add(self, topic: &'static str, partition: i32) -> AddPartitionsToTxnRequest {
@@ -120,56 +121,62 @@ pub fn transactions(session: &mut Session<'_>) {
     for (version, committed) in [(3, true), (4, false)] {
         session.about("a transaction from begin to end");
         let producer = Producer::init(session, "writer");
-        session.ask(3, &producer.add("written", 0));
+        session.call(3, &producer.add("written", 0));
         let records = batch(Compression::None, Some("k"), &["a", "b"], &producer.options(0));
-        session.ask(11, &producer.produce("written", topic, records));
-        session.ask(version, &producer.add_offsets("reader"));
-        session.ask(version, &producer.commit_offset("reader", "written", topic));
+        session.call(11, &producer.produce("written", topic, records));
+        session.call(version, &producer.add_offsets("reader"));
+        session.call(version, &producer.commit_offset("reader", "written", topic));
         session.about("as consumers see it");
         let fetch = fetch_from("written", topic, at(0));
-        session.ask(12, &fetch);
-        session.ask(12, &fetch.with_isolation_level(1));
+        session.call(12, &fetch);
+        session.call(12, &fetch.with_isolation_level(1));
         let last = message!(ListOffsetsPartition { timestamp: -1 });
         let last = message!(ListOffsetsTopic { name: "written", partitions: [last] });
         for isolation_level in [0, 1] {
             let topics = [last.clone()];
             session
-                .ask(7, &message!(ListOffsetsRequest { replica_id: -1, isolation_level, topics }));
+                .call(7, &message!(ListOffsetsRequest { replica_id: -1, isolation_level, topics }));
         }
         session.about("as an operator sees it");
-        session.ask_all(&message!(DescribeTransactionsRequest { transactional_ids: ["writer"] }));
-        session.ask_all(&message!(ListTransactionsRequest { producer_id_filters: [producer.id] }));
-        let asked = message!(TopicRequest { name: "written", partition_indexes: [0, 7] });
-        session.ask_all(&message!(DescribeProducersRequest { topics: [asked] }));
+        session.call_all_versions(&message!(DescribeTransactionsRequest {
+            transactional_ids: ["writer"]
+        }));
+        session.call_all_versions(&message!(ListTransactionsRequest {
+            producer_id_filters: [producer.id]
+        }));
+        let requested = message!(TopicRequest { name: "written", partition_indexes: [0, 7] });
+        session.call_all_versions(&message!(DescribeProducersRequest { topics: [requested] }));
         let topic = message!(OffsetFetchRequestTopics { name: "written", partition_indexes: [0] });
         let group = message!(OffsetFetchRequestGroup { group_id: "reader", topics: [topic] });
         for require_stable in [true, false] {
             session
-                .ask(8, &message!(OffsetFetchRequest { groups: [group.clone()], require_stable }));
+                .call(8, &message!(OffsetFetchRequest { groups: [group.clone()], require_stable }));
         }
         session.about("its end, and once more");
-        session.ask(version, &producer.end(committed));
+        session.call(version, &producer.end(committed));
         await_end(session, "writer");
-        session.ask(version, &producer.end(committed));
-        session.ask(version, &producer.end(!committed));
+        session.call(version, &producer.end(committed));
+        session.call(version, &producer.end(!committed));
         let fetch = message!(OffsetFetchRequest { groups: [group.clone()], require_stable: true });
-        session.until(8, &fetch, |answer| answer.groups[0].topics[0].partitions[0].error_code == 0);
-        session.ask(8, &fetch);
+        session.until(8, &fetch, |response| {
+            response.groups[0].topics[0].partitions[0].error_code == 0
+        });
+        session.call(8, &fetch);
     }
     session.about("with the second protocol of transactions, each end begins an epoch");
     let mut producer = Producer::init(session, "writer");
-    session.ask(5, &producer.end(true));
+    session.call(5, &producer.end(true));
     let records = batch(Compression::None, Some("k"), &["a"], &producer.options(0));
-    session.ask(12, &producer.produce("written", topic, records));
-    session.ask(5, &producer.commit_offset("reader", "written", topic));
-    session.ask(6, &producer.commit_offset("reader", "written", topic));
-    let ended = session.ask(5, &producer.end(true));
+    session.call(12, &producer.produce("written", topic, records));
+    session.call(5, &producer.commit_offset("reader", "written", topic));
+    session.call(6, &producer.commit_offset("reader", "written", topic));
+    let ended = session.call(5, &producer.end(true));
     (producer.id, producer.epoch) = (ended.producer_id.0, ended.producer_epoch);
     await_end(session, "writer");
-    session.ask(5, &producer.end(false));
+    session.call(5, &producer.end(false));
     await_end(session, "writer");
     session.disk("written-0");
-    session.ask(12, &fetch_from("written", topic, at(0)).with_isolation_level(1));
+    session.call(12, &fetch_from("written", topic, at(0)).with_isolation_level(1));
 }
 
 /// Producers continue after errors (KIP-360), and commit offsets for members of a group (KIP-447).
@@ -179,40 +186,40 @@ pub fn continuing(session: &mut Session<'_>) {
     let init = |id, epoch| init("continuing", id, epoch);
     session
         .about("with its epoch, with the same one again, with one to come, and as a new process");
-    session.ask(4, &init(first.id, first.epoch));
-    session.ask(4, &init(first.id, first.epoch));
-    session.ask(4, &init(first.id, first.epoch + 7));
-    session.ask(4, &init(-1, -1));
+    session.call(4, &init(first.id, first.epoch));
+    session.call(4, &init(first.id, first.epoch));
+    session.call(4, &init(first.id, first.epoch + 7));
+    session.call(4, &init(-1, -1));
     session.about("while its last process has an open transaction");
     let old = Producer::init(session, "continuing");
-    session.ask(3, &old.add("continued", 0));
-    session.ask(4, &init(-1, -1));
+    session.call(3, &old.add("continued", 0));
+    session.call(4, &init(-1, -1));
     let new = Producer::init(session, "continuing");
-    session.ask(3, &old.add("continued", 0));
-    session.ask(3, &old.end(true));
+    session.call(3, &old.add("continued", 0));
+    session.call(3, &old.end(true));
     session.about("offsets of members");
     let member = member_of(session, "continuing");
-    session.ask(3, &new.add_offsets("continuing"));
+    session.call(3, &new.add_offsets("continuing"));
     for (member, generation) in
         [(member.clone(), 1), (member, 7), ("unknown".into(), 1), ("".into(), 1), ("".into(), -1)]
     {
         let mut commit = new.commit_offset("continuing", "continued", topic);
         (commit.member_id, commit.generation_id) = (member, generation);
-        session.ask(3, &commit);
+        session.call(3, &commit);
     }
-    session.ask(3, &new.commit_offset("continuing", "continued-none", topic));
+    session.call(3, &new.commit_offset("continuing", "continued-none", topic));
     let nowhere = new.commit_offset("nowhere", "continued", topic).with_generation_id(1);
     for version in [3, 6] {
-        session.ask(version, &nowhere);
+        session.call(version, &nowhere);
     }
-    session.ask(3, &new.end(false));
+    session.call(3, &new.end(false));
 }
 
 /// Waits until the coordinator has written all markers.
 fn await_end(session: &mut Session<'_>, producer: &'static str) {
     let ask = message!(DescribeTransactionsRequest { transactional_ids: [producer] });
-    session.until(0, &ask, |answer| {
-        answer.transaction_states[0].transaction_state.starts_with("Complete")
+    session.until(0, &ask, |response| {
+        response.transaction_states[0].transaction_state.starts_with("Complete")
     });
 }
 
@@ -229,7 +236,7 @@ pub fn errors(session: &mut Session<'_>) {
         (None, 0, 5, 5),
     ] {
         let name = name.map(|name| TransactionalId(name.into()));
-        session.ask_all(
+        session.call_all_versions(
             &init("", id, epoch).with_transactional_id(name).with_transaction_timeout_ms(timeout),
         );
     }
@@ -247,45 +254,46 @@ pub fn errors(session: &mut Session<'_>) {
         ("no transactional id", nameless),
     ] {
         session.about(who);
-        session.ask_all(&producer.add("refused", 0));
-        session.ask_all(&producer.verify("refused", 0));
-        session.ask_all(&producer.add_offsets("reader"));
-        session.ask_all(&producer.commit_offset("reader", "refused", topic));
-        session.ask_all(&producer.end(true));
+        session.call_all_versions(&producer.add("refused", 0));
+        session.call_all_versions(&producer.verify("refused", 0));
+        session.call_all_versions(&producer.add_offsets("reader"));
+        session.call_all_versions(&producer.commit_offset("reader", "refused", topic));
+        session.call_all_versions(&producer.end(true));
     }
     session.about("topics that do not exist, and a partition that is not in the transaction");
-    session.ask_all(&good.add("refused", 7));
-    session.ask_all(&good.add("refused-none", 0));
-    session.ask_all(&good.verify("refused", 0));
-    session.ask_all(&good.add_offsets(""));
-    session.ask_all(&good.commit_offset("", "refused", topic));
-    session.ask(6, &good.commit_offset("reader", "", Uuid::from_u128(7)));
-    session.ask(3, &good.end(true));
+    session.call_all_versions(&good.add("refused", 7));
+    session.call_all_versions(&good.add("refused-none", 0));
+    session.call_all_versions(&good.verify("refused", 0));
+    session.call_all_versions(&good.add_offsets(""));
+    session.call_all_versions(&good.commit_offset("", "refused", topic));
+    session.call(6, &good.commit_offset("reader", "", Uuid::from_u128(7)));
+    session.call(3, &good.end(true));
     await_end(session, "refused");
-    session.ask_all(&good.end(true));
+    session.call_all_versions(&good.end(true));
     session.about("questions about nothing");
     let names = ["nobody", ""];
-    session.ask_all(&message!(DescribeTransactionsRequest { transactional_ids: names }));
-    session.ask_all(&message!(ListTransactionsRequest { state_filters: ["Odd", "Dead"] }));
-    session.ask_all(&message!(ListTransactionsRequest {
+    session.call_all_versions(&message!(DescribeTransactionsRequest { transactional_ids: names }));
+    session
+        .call_all_versions(&message!(ListTransactionsRequest { state_filters: ["Odd", "Dead"] }));
+    session.call_all_versions(&message!(ListTransactionsRequest {
         transactional_id_pattern: "refus.*",
         state_filters: ["Empty"]
     }));
-    session.ask_all(&message!(ListTransactionsRequest { transactional_id_pattern: "(" }));
-    session.ask_all(&message!(ListTransactionsRequest { duration_filter: 1_000_000 }));
-    let asked = message!(TopicRequest { name: "refused-none", partition_indexes: [0] });
-    session.ask_all(&message!(DescribeProducersRequest { topics: [asked] }));
+    session.call_all_versions(&message!(ListTransactionsRequest { transactional_id_pattern: "(" }));
+    session.call_all_versions(&message!(ListTransactionsRequest { duration_filter: 1_000_000 }));
+    let requested = message!(TopicRequest { name: "refused-none", partition_indexes: [0] });
+    session.call_all_versions(&message!(DescribeProducersRequest { topics: [requested] }));
 }
 
 /// An operator ends a hanging transaction with these.
 pub fn markers(session: &mut Session<'_>) {
     let topic = session.topic("marked", 1, &[]);
     let producer = Producer::init(session, "marker");
-    session.until(3, &producer.add("marked", 0), |answer| {
-        answer.results_by_topic_v3_and_below[0].results_by_partition[0].partition_error_code == 0
+    session.until(3, &producer.add("marked", 0), |response| {
+        response.results_by_topic_v3_and_below[0].results_by_partition[0].partition_error_code == 0
     });
     let records = batch(Compression::None, Some("k"), &["a"], &producer.options(0));
-    session.quietly(11, &producer.produce("marked", topic, records));
+    session.call_unrecorded(11, &producer.produce("marked", topic, records));
     let mut write = |name: &'static str, partition, epoch, coordinator| {
         let topic = message!(WritableTxnMarkerTopic { name, partition_indexes: [partition] });
         let marker = message!(WritableTxnMarker {
@@ -294,7 +302,7 @@ pub fn markers(session: &mut Session<'_>) {
             coordinator_epoch: coordinator,
             topics: [topic]
         });
-        session.ask_all(&message!(WriteTxnMarkersRequest { markers: [marker] }));
+        session.call_all_versions(&message!(WriteTxnMarkersRequest { markers: [marker] }));
     };
     write("marked", 7, producer.epoch, 0);
     write("marked-none", 0, producer.epoch, 0);

@@ -8,13 +8,13 @@ use crate::api::prelude::*;
 
 pub(crate) const VERSIONS: VersionRange = VersionRange { min: 0, max: 4 };
 
-pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
-    let body: AddOffsetsToTxnRequest = call.request_to_keep()?;
+pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> HandlerResult {
+    let body: AddOffsetsToTxnRequest = call.request_owned()?;
     let transaction = Resource::TransactionalId(&body.transactional_id);
     let allowed = call.check(Operation::Write, transaction);
     let group = Resource::Group(&body.group_id);
     if let Err(code) = allowed.and_then(|()| call.check(Operation::Read, group)) {
-        return call.answer(&failure(code));
+        return call.respond(&failure(code));
     }
     // The topic may not exist yet: the client's next request, FindCoordinator for the group, creates it.
     let partitions = services.config.broker.offsets_topic_partitions;
@@ -22,15 +22,15 @@ pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
     let partition = partition.unwrap_or_else(|| partition_of_key(&body.group_id, partitions));
     let id = body.transactional_id.clone();
     let caller = call.caller();
-    let answer = services.transactions.ask(&id, |coordinator, now, token, effects| {
+    let pending = services.transactions.call(&id, |coordinator, now, token, effects| {
         let request = Request { token, caller, body };
         coordinator.handle_add_offsets(now, request, partition, effects);
     });
-    let response = match answer.await {
+    let response = match pending.await {
         Some(TransactionResponse::AddOffsets(response)) => response,
         _ => failure(ResponseError::NotCoordinator),
     };
-    call.answer(&response)
+    call.respond(&response)
 }
 
 fn failure(code: ResponseError) -> AddOffsetsToTxnResponse {

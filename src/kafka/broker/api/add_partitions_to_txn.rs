@@ -17,16 +17,16 @@ pub(crate) const VERSIONS: VersionRange = VersionRange { min: 0, max: 5 };
 /// First version in which a request carries several transactions.
 const BATCHED_SINCE: i16 = 4;
 
-pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
-    let request: AddPartitionsToTxnRequest = call.request_to_keep()?;
+pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> HandlerResult {
+    let request: AddPartitionsToTxnRequest = call.request_owned()?;
     let mut response = AddPartitionsToTxnResponse::default();
     if call.version() >= BATCHED_SINCE {
         if let Err(code) = call.check(Operation::ClusterAction, Resource::Cluster) {
-            return call.answer(&response.with_error_code(code.code()));
+            return call.respond(&response.with_error_code(code.code()));
         }
         let results = request.transactions.into_iter().map(|one| add(services, call, one));
         response.results_by_transaction = join_all(results).await;
-        return call.answer(&response);
+        return call.respond(&response);
     }
     let transaction = AddPartitionsToTxnTransaction::default()
         .with_transactional_id(request.v3_and_below_transactional_id)
@@ -34,7 +34,7 @@ pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
         .with_producer_epoch(request.v3_and_below_producer_epoch)
         .with_topics(request.v3_and_below_topics);
     response.results_by_topic_v3_and_below = add(services, call, transaction).await.topic_results;
-    call.answer(&response)
+    call.respond(&response)
 }
 
 async fn add(
@@ -46,19 +46,20 @@ async fn add(
     if let Err(code) = call.check(Operation::Write, Resource::TransactionalId(&id)) {
         return results(&body, |_, _| code.code());
     }
-    if let Some(result) = refuse_parts(&services.metadata.applied_image(), call, &body) {
+    if let Some(result) = reject_invalid_partitions(&services.metadata.applied_image(), call, &body)
+    {
         return result;
     }
-    let not_here = results(&body, |_, _| ResponseError::NotCoordinator.code());
+    let not_coordinator = results(&body, |_, _| ResponseError::NotCoordinator.code());
     let handle = TransactionCoordinator::handle_add_partitions;
     match services.transactions.handle(&id, call.caller(), body, handle).await {
         Some(TransactionResponse::AddPartitions(result)) => result,
-        _ => not_here,
+        _ => not_coordinator,
     }
 }
 
 /// Rejects the whole transaction if one of its partitions does not exist, or if the client may not write to it.
-fn refuse_parts(
+fn reject_invalid_partitions(
     image: &Image,
     call: &Call<'_>,
     transaction: &AddPartitionsToTxnTransaction,
@@ -69,13 +70,13 @@ fn refuse_parts(
         topic.map(|_| ()).ok_or(ResponseError::UnknownTopicOrPartition)
     };
     let mut topics = transaction.topics.iter();
-    let are_sound =
+    let are_valid =
         topics.all(|topic| topic.partitions.iter().all(|one| check(&topic.name, *one).is_ok()));
     let code = |topic: &str, partition: i32| match check(topic, partition) {
         Ok(()) => ResponseError::OperationNotAttempted.code(),
         Err(error) => error.code(),
     };
-    (!are_sound).then(|| results(transaction, code))
+    (!are_valid).then(|| results(transaction, code))
 }
 
 fn results(

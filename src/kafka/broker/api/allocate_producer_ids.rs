@@ -1,10 +1,10 @@
 //! AllocateProducerIds, 0: the controller allocates a block of producer ids to a broker.
 
-use crate::api::{nodes::ask_controller, prelude::*};
+use crate::api::{nodes::call_controller, prelude::*};
 
 pub(crate) const VERSIONS: VersionRange = VersionRange { min: 0, max: 0 };
 
-pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
+pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> HandlerResult {
     let request: AllocateProducerIdsRequest = call.request()?;
-    ask_controller(&services.quorum, call, request, Controller::handle_allocate_producer_ids).await
+    call_controller(&services.quorum, call, request, Controller::handle_allocate_producer_ids).await
 }

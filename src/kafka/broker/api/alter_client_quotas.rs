@@ -9,18 +9,19 @@ use crate::api::prelude::*;
 
 pub(crate) const VERSIONS: VersionRange = VersionRange { min: 0, max: 1 };
 
-pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
-    let request: AlterClientQuotasRequest = call.request_to_keep()?;
+pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> HandlerResult {
+    let request: AlterClientQuotasRequest = call.request_owned()?;
     if let Err(code) = call.check(Operation::AlterConfigs, Resource::Cluster) {
-        let refused = request.entries.into_iter().map(|asked| refuse(asked, code)).collect();
-        return call.answer(&AlterClientQuotasResponse::default().with_entries(refused));
+        let rejected =
+            request.entries.into_iter().map(|requested| reject(requested, code)).collect();
+        return call.respond(&AlterClientQuotasResponse::default().with_entries(rejected));
     }
     let handle = Controller::handle_alter_client_quotas;
-    call.answer(&services.quorum.ask_controller(request, handle).await?)
+    call.respond(&services.quorum.call_controller(request, handle).await?)
 }
 
-fn refuse(asked: RequestEntry, code: ResponseError) -> EntryData {
-    let parts = asked.entity.into_iter().map(|part| {
+fn reject(requested: RequestEntry, code: ResponseError) -> EntryData {
+    let parts = requested.entity.into_iter().map(|part| {
         EntityData::default().with_entity_type(part.entity_type).with_entity_name(part.entity_name)
     });
     let message = StrBytes::from_static_str("Cluster authorization failed.");

@@ -7,26 +7,26 @@ use kafka_protocol::messages::{
 };
 use retrial_controller::replacement;
 
-use crate::api::config_resources::{put_back, take_refused};
+use crate::api::config_resources::{merge_rejected, take_rejected};
 use crate::api::prelude::*;
 
 pub(crate) const VERSIONS: VersionRange = VersionRange { min: 0, max: 2 };
 
-pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
-    let mut request: AlterConfigsRequest = call.request_to_keep()?;
-    let refused = take_refused(services, call, &mut request.resources, key, replacement);
+pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> HandlerResult {
+    let mut request: AlterConfigsRequest = call.request_owned()?;
+    let rejected = take_rejected(services, call, &mut request.resources, key, replacement);
     let mut response =
-        services.quorum.ask_controller(request, Controller::handle_alter_configs).await?;
-    put_back(&mut response.responses, refused, |asked, (code, message)| {
+        services.quorum.call_controller(request, Controller::handle_alter_configs).await?;
+    merge_rejected(&mut response.responses, rejected, |requested, (code, message)| {
         AlterConfigsResourceResponse::default()
-            .with_resource_type(asked.resource_type)
-            .with_resource_name(asked.resource_name)
+            .with_resource_type(requested.resource_type)
+            .with_resource_name(requested.resource_name)
             .with_error_code(code.code())
             .with_error_message(Some(StrBytes::from_string(message)))
     });
-    call.answer(&response)
+    call.respond(&response)
 }
 
-fn key(asked: &AlterConfigsResource) -> (i8, &StrBytes) {
-    (asked.resource_type, &asked.resource_name)
+fn key(requested: &AlterConfigsResource) -> (i8, &StrBytes) {
+    (requested.resource_type, &requested.resource_name)
 }

@@ -10,7 +10,7 @@ use crate::api::prelude::*;
 
 pub(crate) const VERSIONS: VersionRange = VersionRange { min: 1, max: 2 };
 
-pub(crate) fn handle(services: &Services, call: &Call<'_>) -> Answer {
+pub(crate) fn handle(services: &Services, call: &Call<'_>) -> HandlerResult {
     let request: AlterReplicaLogDirsRequest = call.request()?;
     let allowed = call.check(Operation::Alter, Resource::Cluster);
     let own = services.context.disk.location();
@@ -36,5 +36,5 @@ pub(crate) fn handle(services: &Services, call: &Call<'_>) -> Answer {
             results.push(result.with_partitions(partitions));
         }
     }
-    call.answer(&AlterReplicaLogDirsResponse::default().with_results(results))
+    call.respond(&AlterReplicaLogDirsResponse::default().with_results(results))
 }

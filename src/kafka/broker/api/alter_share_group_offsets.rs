@@ -5,7 +5,7 @@ use kafka_protocol::messages::alter_share_group_offsets_response::{
     AlterShareGroupOffsetsResponseTopic as Topic,
 };
 use retrial_coordinator::{
-    group::{consumer::Refusal, share::ShareRequest},
+    group::{consumer::Rejection, share::ShareRequest},
     records::consumer::Partitions,
 };
 
@@ -14,20 +14,20 @@ use crate::share::messages::fields;
 
 pub(crate) const VERSIONS: VersionRange = VersionRange { min: 0, max: 0 };
 
-pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
+pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> HandlerResult {
     let mut response = AlterShareGroupOffsetsResponse::default();
     match alter(services, call, &call.request()?).await {
         Ok(topics) => response.responses = topics,
-        Err(refusal) => (response.error_code, response.error_message) = fields(&refusal),
+        Err(rejection) => (response.error_code, response.error_message) = fields(&rejection),
     }
-    call.answer(&response)
+    call.respond(&response)
 }
 
 async fn alter(
     services: &Services,
     call: &Call<'_>,
     request: &AlterShareGroupOffsetsRequest,
-) -> Result<Vec<Topic>, Refusal> {
+) -> Result<Vec<Topic>, Rejection> {
     let group = shares::group(services, call, Operation::Read, &request.group_id)?;
     if request.group_id.is_empty() {
         return Err(ResponseError::InvalidGroupId.into());
@@ -36,12 +36,12 @@ async fn alter(
     let mut starts = BTreeMap::new();
     let mut partitions = Partitions::new();
     let mut topics = Vec::new();
-    for asked in &request.topics {
-        let allowed = call.check(Operation::Read, Resource::Topic(&asked.topic_name));
-        let found = image.topic(&asked.topic_name).filter(|_| allowed.is_ok());
-        let mut topic = Topic::default().with_topic_name(asked.topic_name.clone());
+    for entry in &request.topics {
+        let allowed = call.check(Operation::Read, Resource::Topic(&entry.topic_name));
+        let found = image.topic(&entry.topic_name).filter(|_| allowed.is_ok());
+        let mut topic = Topic::default().with_topic_name(entry.topic_name.clone());
         topic.topic_id = found.map(|it| it.id).unwrap_or_default();
-        for one in &asked.partitions {
+        for one in &entry.partitions {
             let index = one.partition_index;
             let mut data = PartitionData::default().with_partition_index(index);
             if found.is_some_and(|it| it.partitions.contains_key(&index)) {
@@ -55,12 +55,12 @@ async fn alter(
         }
         topics.push(topic);
     }
-    let asked = group.ask(call.caller(), ShareRequest::Alter(partitions)).await?;
-    let results = group.initialize(&asked, &starts).await?;
+    let entry = group.call(call.caller(), ShareRequest::Alter(partitions)).await?;
+    let results = group.initialize(&entry, &starts).await?;
     for topic in &mut topics {
         for data in &mut topic.partitions {
-            if let Some(Err(refusal)) = results.get(&(topic.topic_id, data.partition_index)) {
-                (data.error_code, data.error_message) = fields(refusal);
+            if let Some(Err(rejection)) = results.get(&(topic.topic_id, data.partition_index)) {
+                (data.error_code, data.error_message) = fields(rejection);
             }
         }
     }

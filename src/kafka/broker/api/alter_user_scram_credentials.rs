@@ -6,20 +6,20 @@ use crate::api::prelude::*;
 
 pub(crate) const VERSIONS: VersionRange = VersionRange { min: 0, max: 0 };
 
-pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
-    let request: AlterUserScramCredentialsRequest = call.request_to_keep()?;
+pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> HandlerResult {
+    let request: AlterUserScramCredentialsRequest = call.request_owned()?;
     if let Err(code) = call.check(Operation::Alter, Resource::Cluster) {
-        let deleted = request.deletions.into_iter().map(|asked| asked.name);
-        let users = deleted.chain(request.upsertions.into_iter().map(|asked| asked.name));
-        let refused = users.map(|user| {
+        let deleted = request.deletions.into_iter().map(|requested| requested.name);
+        let users = deleted.chain(request.upsertions.into_iter().map(|requested| requested.name));
+        let rejected = users.map(|user| {
             AlterUserScramCredentialsResult::default()
                 .with_user(user)
                 .with_error_message(None)
                 .with_error_code(code.code())
         });
         let response = AlterUserScramCredentialsResponse::default();
-        return call.answer(&response.with_results(refused.collect()));
+        return call.respond(&response.with_results(rejected.collect()));
     }
     let handle = Controller::handle_alter_scram_credentials;
-    call.answer(&services.quorum.ask_controller(request, handle).await?)
+    call.respond(&services.quorum.call_controller(request, handle).await?)
 }

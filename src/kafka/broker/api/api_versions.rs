@@ -15,18 +15,19 @@ pub(crate) const VERSIONS: VersionRange = VersionRange { min: 0, max: 5 };
 /// First version in which a client can name the cluster and node that it expects to reach (KIP-1242).
 const INTENDED_NODE_SINCE: i16 = 5;
 
-pub(crate) fn handle(services: &Services, call: &Call<'_>) -> Answer {
+pub(crate) fn handle(services: &Services, call: &Call<'_>) -> HandlerResult {
     let version = call.version();
     if !(VERSIONS.min..=VERSIONS.max).contains(&version) {
-        let own = services.offered.iter().filter(|api| api.api_key == ApiKey::ApiVersions as i16);
+        let own =
+            services.advertised.iter().filter(|api| api.api_key == ApiKey::ApiVersions as i16);
         let response = ApiVersionsResponse::default()
             .with_error_code(ResponseError::UnsupportedVersion.code())
             .with_api_keys(own.cloned().collect());
-        return call.answer_in(0, &response);
+        return call.respond_in_version(0, &response);
     }
     let request: ApiVersionsRequest = call.request()?;
     let mut response = ApiVersionsResponse::default();
-    let legal = if version >= 3 && !is_legal(&request) {
+    let legal = if version >= 3 && !is_valid(&request) {
         Err(ResponseError::InvalidRequest)
     } else if version >= INTENDED_NODE_SINCE {
         check_intended_node(&services.config, &request)
@@ -36,12 +37,12 @@ pub(crate) fn handle(services: &Services, call: &Call<'_>) -> Answer {
     match legal {
         Err(error) => response.error_code = error.code(),
         Ok(()) => {
-            response.api_keys = services.offered.clone();
+            response.api_keys = services.advertised.clone();
             add_features(services, version, &mut response);
         }
     }
     response.throttle_time_ms = call.throttle_time_ms();
-    call.answer(&response)
+    call.respond(&response)
 }
 
 /// Adds the features, as `ApiVersionsResponse.createApiVersionsResponse` does.
@@ -80,11 +81,11 @@ fn check_intended_node(
 }
 
 /// `ApiVersionsRequest.isValid`: the software name and version consist of letters, digits, dots and dashes.
-fn is_legal(request: &ApiVersionsRequest) -> bool {
-    is_word(&request.client_software_name) && is_word(&request.client_software_version)
+fn is_valid(request: &ApiVersionsRequest) -> bool {
+    is_valid_name(&request.client_software_name) && is_valid_name(&request.client_software_version)
 }
 
-fn is_word(text: &str) -> bool {
+fn is_valid_name(text: &str) -> bool {
     text.starts_with(|c: char| c.is_ascii_alphanumeric())
         && text.ends_with(|c: char| c.is_ascii_alphanumeric())
         && text.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '.' | '-'))

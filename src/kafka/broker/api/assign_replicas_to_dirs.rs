@@ -1,11 +1,11 @@
 //! AssignReplicasToDirs, 0: a broker reports to the controller which log directory holds each replica.
 
-use crate::api::{nodes::ask_controller, prelude::*};
+use crate::api::{nodes::call_controller, prelude::*};
 
 pub(crate) const VERSIONS: VersionRange = VersionRange { min: 0, max: 0 };
 
-pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
+pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> HandlerResult {
     let request: AssignReplicasToDirsRequest = call.request()?;
-    ask_controller(&services.quorum, call, request, Controller::handle_assign_replicas_to_dirs)
+    call_controller(&services.quorum, call, request, Controller::handle_assign_replicas_to_dirs)
         .await
 }

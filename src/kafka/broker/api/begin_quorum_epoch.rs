@@ -3,12 +3,12 @@
 use retrial_raft as raft;
 use retrial_raft::wire::to_begin_quorum_epoch_response;
 
-use crate::api::{nodes::ask_replica, prelude::*};
+use crate::api::{nodes::call_replica, prelude::*};
 
 pub(crate) const VERSIONS: VersionRange = VersionRange { min: 0, max: 1 };
 
-pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
+pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> HandlerResult {
     let request: BeginQuorumEpochRequest = call.request()?;
-    let response = ask_replica(&services.quorum, request, raft::Request::BeginQuorumEpoch).await?;
-    call.answer(&to_begin_quorum_epoch_response(&response))
+    let response = call_replica(&services.quorum, request, raft::Request::BeginQuorumEpoch).await?;
+    call.respond(&to_begin_quorum_epoch_response(&response))
 }

@@ -1,10 +1,10 @@
 //! BrokerRegistration, 0 to 4: a starting broker registers with the controller and receives its broker epoch.
 
-use crate::api::{nodes::ask_controller, prelude::*};
+use crate::api::{nodes::call_controller, prelude::*};
 
 pub(crate) const VERSIONS: VersionRange = VersionRange { min: 0, max: 4 };
 
-pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
-    let request: BrokerRegistrationRequest = call.request_to_keep()?;
-    ask_controller(&services.quorum, call, request, Controller::handle_registration).await
+pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> HandlerResult {
+    let request: BrokerRegistrationRequest = call.request_owned()?;
+    call_controller(&services.quorum, call, request, Controller::handle_registration).await
 }

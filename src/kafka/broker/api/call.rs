@@ -23,7 +23,7 @@ pub(crate) use crate::security::access::Resource;
 
 /// Why the broker closes a connection instead of responding.
 #[derive(Debug, thiserror::Error)]
-pub enum Close {
+pub enum CloseReason {
     #[error(transparent)]
     Message(#[from] MessageError),
     #[error("API {key} in version {version} is not served")]
@@ -44,14 +44,14 @@ pub enum Close {
     Unauthenticated,
 }
 
-impl From<NotController> for Close {
+impl From<NotController> for CloseReason {
     fn from(_: NotController) -> Self {
-        Close::NotController
+        CloseReason::NotController
     }
 }
 
 /// A handler's result; `Ok(None)` if the request expects no response.
-pub(crate) type Answer = Result<Option<Response>, Close>;
+pub(crate) type HandlerResult = Result<Option<Response>, CloseReason>;
 
 /// Who may have sent a request, inferred from the listener on which it arrived.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -103,42 +103,46 @@ impl Call<'_> {
         self.access.allows(Operation::Describe, Resource::Topic(name))
     }
 
-    pub fn request<R: Codec>(&self) -> Result<R, Close> {
+    pub fn request<R: Codec>(&self) -> Result<R, CloseReason> {
         Ok(decode_request(self.body.clone(), self.head.version)?)
     }
 
     /// Decodes a request whose data outlives the response. The body is copied first, because a slice would keep the
     /// whole receive buffer alive.
-    pub fn request_to_keep<R: Codec>(&self) -> Result<R, Close> {
+    pub fn request_owned<R: Codec>(&self) -> Result<R, CloseReason> {
         Ok(decode_request(Bytes::copy_from_slice(&self.body), self.head.version)?)
     }
 
-    pub fn answer<M: Codec + HeaderVersion>(&self, response: &M) -> Answer {
-        self.answer_in(self.head.version, response)
+    pub fn respond<M: Codec + HeaderVersion>(&self, response: &M) -> HandlerResult {
+        self.respond_in_version(self.head.version, response)
     }
 
     /// Builds a Fetch response. `records` has one slice for each partition with records, in order.
-    pub fn answer_with_records(
+    pub fn respond_with_records(
         &self,
         head: &FetchResponse,
         topics: &[FetchedTopic],
         records: Vec<Slice>,
-    ) -> Answer {
+    ) -> HandlerResult {
         let id = self.head.correlation_id;
         let version = self.head.version;
-        let around = encode_fetch_response(id, version, head, topics)?;
-        Ok(Some(Response::around(around.frame, around.places, records)))
+        let encoded = encode_fetch_response(id, version, head, topics)?;
+        Ok(Some(Response::with_records(encoded.frame, encoded.gaps, records)))
     }
 
     /// Builds a response in a version other than the request's. Only ApiVersions needs this.
-    pub fn answer_in<M: Codec + HeaderVersion>(&self, version: i16, response: &M) -> Answer {
+    pub fn respond_in_version<M: Codec + HeaderVersion>(
+        &self,
+        version: i16,
+        response: &M,
+    ) -> HandlerResult {
         let mut frame = encode_response(self.head.correlation_id, version, response)?;
-        self.tell_throttle_time(&mut frame, version);
+        self.write_throttle_time(&mut frame, version);
         Ok(Some(frame.into()))
     }
 
     /// Charges the processing time so far to the request quota, and writes the throttle time into the encoded response.
-    pub fn tell_throttle_time(&self, frame: &mut [u8], version: i16) {
+    pub fn write_throttle_time(&self, frame: &mut [u8], version: i16) {
         if let (Some(meter), Ok(api)) = (&self.meter, ApiKey::try_from(self.head.api_key)) {
             let wait = meter.count_work();
             meter.wait(throttle_time::write(frame, api, version, wait));
@@ -151,7 +155,7 @@ impl Call<'_> {
     }
 
     /// Charges the request's size to the produce quota.
-    pub fn count_produced(&self) {
+    pub fn charge_produce(&self) {
         if let Some(meter) = &self.meter {
             meter.count(Measure::BytesIn, self.body.len());
         }
@@ -159,20 +163,20 @@ impl Call<'_> {
 
     /// Charges `bytes` to the fetch quota. If that exceeds the quota, undoes the charge and returns false: the client
     /// must fetch the records again later.
-    pub fn may_fetch(&self, bytes: usize) -> bool {
+    pub fn try_charge_fetch(&self, bytes: usize) -> bool {
         let Some(meter) = &self.meter else { return true };
         meter.count_work();
         let is_free = meter.count(Measure::BytesOut, bytes).is_zero();
         if !is_free {
-            meter.take_back(Measure::BytesOut, bytes);
+            meter.refund(Measure::BytesOut, bytes);
         }
         is_free
     }
 
     /// Returns the largest fetch size, in bytes, that does not exceed the quota by itself.
-    pub fn most_to_fetch(&self) -> usize {
-        let most = self.meter.as_ref().and_then(|meter| meter.most_at_once(Measure::BytesOut));
-        most.map_or(usize::MAX, |bytes| bytes as usize)
+    pub fn max_fetch_bytes(&self) -> usize {
+        let limit = self.meter.as_ref().and_then(|meter| meter.max_burst(Measure::BytesOut));
+        limit.map_or(usize::MAX, |bytes| bytes as usize)
     }
 
     /// Returns the controller mutation quota (KIP-599). Clients older than version `strict_since` do not know
@@ -184,11 +188,11 @@ impl Call<'_> {
     }
 
     /// Attaches the throttle time to the response: the connection is muted for that long after sending it.
-    pub fn throttle(&self, answer: Option<Response>) -> Option<Response> {
+    pub fn throttle(&self, response: Option<Response>) -> Option<Response> {
         let wait = self.meter.as_ref().map(|meter| meter.wait(Duration::ZERO));
-        let Some(wait) = wait.filter(|wait| !wait.is_zero()) else { return answer };
-        let mut answer = answer.unwrap_or_default();
-        answer.pause = wait;
-        Some(answer)
+        let Some(wait) = wait.filter(|wait| !wait.is_zero()) else { return response };
+        let mut response = response.unwrap_or_default();
+        response.throttle_time = wait;
+        Some(response)
     }
 }

@@ -1,6 +1,6 @@
 //! Config resources (topics, brokers, groups), shared by the handlers that describe and alter configs.
 
-use retrial_config::{Side, changes_certificates, check_changes, refused_change};
+use retrial_config::{Side, changes_certificates, check_changes, rejected_change};
 use retrial_controller::{ConfigChange, altered};
 
 use crate::api::prelude::*;
@@ -38,7 +38,7 @@ pub(crate) fn check_config(
     operation: Operation,
     kind: i8,
     name: &StrBytes,
-) -> Result<(), Refusal> {
+) -> Result<(), Rejection> {
     let (resource, kind) = match kind {
         TOPIC => (Resource::Topic(name), "Topic"),
         BROKER => (Resource::Cluster, "Cluster"),
@@ -49,11 +49,11 @@ pub(crate) fn check_config(
 }
 
 /// Departure from Kafka: client metrics and broker logger resources are not supported.
-pub(crate) fn unsupported(kind: i8) -> Refusal {
+pub(crate) fn unsupported(kind: i8) -> Rejection {
     invalid(format!("Unsupported resource type: {kind}"))
 }
 
-fn invalid(message: String) -> Refusal {
+fn invalid(message: String) -> Rejection {
     (ResponseError::InvalidRequest, message)
 }
 
@@ -63,8 +63,8 @@ fn check_broker(
     services: &Services,
     call: &Call<'_>,
     name: &str,
-    change: Result<ConfigChange, Refusal>,
-) -> Result<(), Refusal> {
+    change: Result<ConfigChange, Rejection>,
+) -> Result<(), Rejection> {
     let change = change?;
     let own = services.config.broker_id.0;
     match name.parse::<i32>() {
@@ -82,54 +82,54 @@ fn check_broker(
     let after = altered(Side::Broker, image.broker_config(name).unwrap_or(&none), &change)?;
     let mut layers = broker_layers(&services.config, &image);
     if !name.is_empty() {
-        layers.own = image.broker_config(name);
+        layers.per_broker = image.broker_config(name);
     }
     check_changes(layers, name.is_empty(), &after).map_err(invalid)?;
     let brings_certificates = after.keys().any(|name| changes_certificates(name));
     if let Some(tls) = services.tls.as_ref().filter(|_| brings_certificates) {
-        let settings = BrokerLayers { own: Some(&after), ..layers }.now();
+        let settings = BrokerLayers { per_broker: Some(&after), ..layers }.effective();
         tls.renewed(&settings).map_err(|reason| {
             let problem =
                 format!("Validation of dynamic config update of SSLFactory failed: {reason}");
-            invalid(refused_change(&problem))
+            invalid(rejected_change(&problem))
         })?;
     }
     Ok(())
 }
 
 /// The resources that this broker rejects, each with its index in the request and the reason.
-pub(crate) type RefusedResources<R> = Vec<(usize, R, Refusal)>;
+pub(crate) type RejectedResources<R> = Vec<(usize, R, Rejection)>;
 
 /// Removes from a request the resources whose change is unauthorized or invalid. The rest go to the controller.
-pub(crate) fn take_refused<R>(
+pub(crate) fn take_rejected<R>(
     services: &Services,
     call: &Call<'_>,
     resources: &mut Vec<R>,
     key: impl Fn(&R) -> (i8, &StrBytes),
-    change: impl Fn(&R) -> Result<ConfigChange, Refusal>,
-) -> RefusedResources<R> {
-    let mut refused = Vec::new();
-    for (index, asked) in std::mem::take(resources).into_iter().enumerate() {
-        let (kind, name) = key(&asked);
+    change: impl Fn(&R) -> Result<ConfigChange, Rejection>,
+) -> RejectedResources<R> {
+    let mut rejected = Vec::new();
+    for (index, requested) in std::mem::take(resources).into_iter().enumerate() {
+        let (kind, name) = key(&requested);
         let mut checked = check_config(call, Operation::AlterConfigs, kind, name);
         if checked.is_ok() && kind == BROKER {
-            checked = check_broker(services, call, name, change(&asked));
+            checked = check_broker(services, call, name, change(&requested));
         }
         match checked {
-            Err(refusal) => refused.push((index, asked, refusal)),
-            Ok(()) => resources.push(asked),
+            Err(rejection) => rejected.push((index, requested, rejection)),
+            Ok(()) => resources.push(requested),
         }
     }
-    refused
+    rejected
 }
 
 /// Merges the results for rejected resources into the controller's, in request order.
-pub(crate) fn put_back<R, A>(
-    answers: &mut Vec<A>,
-    refused: RefusedResources<R>,
-    answer: impl Fn(R, Refusal) -> A,
+pub(crate) fn merge_rejected<R, A>(
+    results: &mut Vec<A>,
+    rejected: RejectedResources<R>,
+    to_result: impl Fn(R, Rejection) -> A,
 ) {
-    for (index, asked, refusal) in refused {
-        answers.insert(index.min(answers.len()), answer(asked, refusal));
+    for (index, requested, rejection) in rejected {
+        results.insert(index.min(results.len()), to_result(requested, rejection));
     }
 }

@@ -7,22 +7,23 @@ use crate::metadata::features::has_consumer_groups;
 
 pub(crate) const VERSIONS: VersionRange = VersionRange { min: 0, max: 1 };
 
-pub(crate) fn handle(services: &Services, call: &Call<'_>) -> Answer {
+pub(crate) fn handle(services: &Services, call: &Call<'_>) -> HandlerResult {
     let request: ConsumerGroupDescribeRequest = call.request()?;
     let mut response = ConsumerGroupDescribeResponse::default();
     if !has_consumer_groups(&services.config, services.metadata.applied_image().features()) {
-        let refused = request.group_ids.into_iter();
-        response.groups = refused.map(|it| refuse(it, ResponseError::UnsupportedVersion)).collect();
-        return call.answer(&response);
+        let rejected = request.group_ids.into_iter();
+        response.groups =
+            rejected.map(|it| reject(it, ResponseError::UnsupportedVersion)).collect();
+        return call.respond(&response);
     }
     let mut described = Vec::with_capacity(request.group_ids.len());
     for group in request.group_ids {
         if let Err(code) = call.check(Operation::Describe, Resource::Group(&group)) {
-            response.groups.push(refuse(group, code));
+            response.groups.push(reject(group, code));
             continue;
         }
         if group.is_empty() {
-            response.groups.push(refuse(group, ResponseError::InvalidGroupId));
+            response.groups.push(reject(group, ResponseError::InvalidGroupId));
             continue;
         }
         let mut found = describe(services, call, group);
@@ -33,18 +34,18 @@ pub(crate) fn handle(services: &Services, call: &Call<'_>) -> Answer {
     }
     // As in Kafka, the groups that were rejected before reaching the coordinator come first.
     response.groups.extend(described);
-    call.answer(&response)
+    call.respond(&response)
 }
 
 fn describe(services: &Services, call: &Call<'_>, group: WireGroupId) -> DescribedGroup {
     let Some(found) = services.groups.describe_consumer_group(&group) else {
-        return refuse(group, ResponseError::NotCoordinator);
+        return reject(group, ResponseError::NotCoordinator);
     };
     if may_see(call, &found) {
         return found;
     }
     let message = "The group has described topic(s) that the client is not authorized to describe.";
-    refuse(group, ResponseError::TopicAuthorizationFailed)
+    reject(group, ResponseError::TopicAuthorizationFailed)
         .with_error_message(Some(StrBytes::from_static_str(message)))
 }
 
@@ -56,6 +57,6 @@ fn may_see(call: &Call<'_>, group: &DescribedGroup) -> bool {
     topics.all(|topic| call.may_describe_topic(&topic.topic_name))
 }
 
-fn refuse(group: WireGroupId, code: ResponseError) -> DescribedGroup {
+fn reject(group: WireGroupId, code: ResponseError) -> DescribedGroup {
     DescribedGroup::default().with_group_id(group).with_error_code(code.code())
 }

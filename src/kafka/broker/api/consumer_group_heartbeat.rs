@@ -2,43 +2,43 @@
 
 use retrial_coordinator::{
     Request,
-    group::consumer::{FoundTopics, HeartbeatAnswer, find_topics},
+    group::consumer::{FoundTopics, HeartbeatResult, find_topics},
 };
 
 use crate::{api::prelude::*, metadata::features::has_consumer_groups};
 
 pub(crate) const VERSIONS: VersionRange = VersionRange { min: 0, max: 1 };
 
-pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
-    let body: ConsumerGroupHeartbeatRequest = call.request_to_keep()?;
+pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> HandlerResult {
+    let body: ConsumerGroupHeartbeatRequest = call.request_owned()?;
     if !has_consumer_groups(&services.config, services.metadata.applied_image().features()) {
-        return call.answer(&refuse(ResponseError::UnsupportedVersion));
+        return call.respond(&reject(ResponseError::UnsupportedVersion));
     }
     let mut topics = body.subscribed_topic_names.iter().flatten();
     let allowed = call.check(Operation::Read, Resource::Group(&body.group_id)).and_then(|()| {
         topics.try_for_each(|it| call.check(Operation::Describe, Resource::Topic(it)))
     });
     if let Err(code) = allowed {
-        return call.answer(&refuse(code));
+        return call.respond(&reject(code));
     }
     let group = body.group_id.clone();
     let caller = call.caller();
-    let new_member = services.groups.draw_member_id();
-    let answer = services.groups.ask(&group, |coordinator, now, token, effects| {
+    let new_member = services.groups.generate_member_id();
+    let pending = services.groups.call(&group, |coordinator, now, token, effects| {
         let request = Request { token, caller, body };
         coordinator.handle_consumer_group_heartbeat(now, request, new_member, effects);
     });
-    let Some(GroupResponse::ConsumerHeartbeat(beat)) = answer.await else {
-        return call.answer(&refuse(ResponseError::NotCoordinator));
+    let Some(GroupResponse::ConsumerHeartbeat(beat)) = pending.await else {
+        return call.respond(&reject(ResponseError::NotCoordinator));
     };
-    let HeartbeatAnswer { response, unresolved } = beat;
+    let HeartbeatResult { response, unresolved } = beat;
     if !unresolved.is_empty() {
         find(services, call, &group, unresolved).await;
     }
-    call.answer(&response)
+    call.respond(&response)
 }
 
-fn refuse(code: ResponseError) -> ConsumerGroupHeartbeatResponse {
+fn reject(code: ResponseError) -> ConsumerGroupHeartbeatResponse {
     ConsumerGroupHeartbeatResponse::default().with_error_code(code.code())
 }
 
@@ -58,7 +58,7 @@ async fn find(services: &Services, call: &Call<'_>, group: &str, patterns: Vec<S
         names.retain(|name| call.may_describe_topic(name.as_str()));
     }
     let Some(partition) = services.groups.index_of(group) else { return };
-    services.groups.tell(partition, |coordinator, now, effects| {
+    services.groups.notify(partition, |coordinator, now, effects| {
         coordinator.handle_topics_found(now, group, FoundTopics { version, topics }, effects);
     });
 }

@@ -8,20 +8,20 @@ use crate::api::prelude::*;
 pub(crate) const VERSIONS: VersionRange = VersionRange { min: 0, max: 3 };
 const STRICT_QUOTA_SINCE: i16 = 3;
 
-pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
-    let mut request: CreatePartitionsRequest = call.request_to_keep()?;
+pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> HandlerResult {
+    let mut request: CreatePartitionsRequest = call.request_owned()?;
     let denied = request.topics.extract_if(.., |topic| {
         call.check(Operation::Alter, Resource::Topic(&topic.name)).is_err()
     });
-    let refused = CreatePartitionsTopicResult::default()
+    let rejected = CreatePartitionsTopicResult::default()
         .with_error_code(ResponseError::TopicAuthorizationFailed.code());
-    let denied: Vec<_> = denied.map(|topic| refused.clone().with_name(topic.name)).collect();
+    let denied: Vec<_> = denied.map(|topic| rejected.clone().with_name(topic.name)).collect();
     let quota = call.partition_quota(STRICT_QUOTA_SINCE);
-    let decided = services.quorum.decide(move |controller, moment, effects| {
-        let request = Request { quota, ..moment.request(request) };
-        controller.handle_create_partitions(moment.now, request, moment.choices, effects);
+    let pending = services.quorum.submit(move |controller, context, effects| {
+        let request = Request { quota, ..context.request(request) };
+        controller.handle_create_partitions(context.now, request, context.choices, effects);
     });
-    let mut response: CreatePartitionsResponse = decided.await?;
+    let mut response: CreatePartitionsResponse = pending.await?;
     response.results.extend(denied);
-    call.answer(&response)
+    call.respond(&response)
 }

@@ -13,13 +13,13 @@ use crate::{api::describe_configs::source_code, current_config::broker_layers};
 pub(crate) const VERSIONS: VersionRange = VersionRange { min: 2, max: 7 };
 const STRICT_QUOTA_SINCE: i16 = 6;
 
-pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
-    let mut request: CreateTopicsRequest = call.request_to_keep()?;
+pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> HandlerResult {
+    let mut request: CreateTopicsRequest = call.request_owned()?;
     let may_create_all = call.access.allows(Operation::Create, Resource::Cluster);
     let denied = request.topics.extract_if(.., |topic| {
         !may_create_all && call.check(Operation::Create, Resource::Topic(&topic.name)).is_err()
     });
-    let denied: Vec<_> = denied.map(|topic| refuse(topic.name)).collect();
+    let denied: Vec<_> = denied.map(|topic| reject(topic.name)).collect();
     let given = request.topics.iter().map(|topic| {
         let configs = topic.configs.iter();
         let values =
@@ -28,11 +28,11 @@ pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
     });
     let given: SortedMap<_, SortedMap<_, _>> = given.collect();
     let quota = call.partition_quota(STRICT_QUOTA_SINCE);
-    let decided = services.quorum.decide(move |controller, moment, effects| {
-        let request = Request { quota, ..moment.request(request) };
-        controller.handle_create_topics(moment.now, request, moment.choices, effects);
+    let pending = services.quorum.submit(move |controller, context, effects| {
+        let request = Request { quota, ..context.request(request) };
+        controller.handle_create_topics(context.now, request, context.choices, effects);
     });
-    let mut response: CreateTopicsResponse = decided.await?;
+    let mut response: CreateTopicsResponse = pending.await?;
     for topic in response.topics.iter_mut().filter(|topic| topic.error_code == 0) {
         match call.check(Operation::DescribeConfigs, Resource::Topic(&topic.name)) {
             Ok(()) => {
@@ -45,10 +45,10 @@ pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
         }
     }
     response.topics.extend(denied);
-    call.answer(&response)
+    call.respond(&response)
 }
 
-fn refuse(name: TopicName) -> CreatableTopicResult {
+fn reject(name: TopicName) -> CreatableTopicResult {
     let code = ResponseError::TopicAuthorizationFailed;
     CreatableTopicResult::default()
         .with_name(name)

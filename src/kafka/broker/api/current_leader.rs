@@ -6,18 +6,18 @@ use crate::{config::BrokerEndpoint, metadata::store::MetadataStore, prelude::*};
 pub(crate) struct CurrentLeaders<'a> {
     metadata: &'a MetadataStore,
     image: Arc<Image>,
-    told: SortedSet<BrokerId>,
+    leaders: SortedSet<BrokerId>,
 }
 
 impl<'a> CurrentLeaders<'a> {
     pub(crate) fn new(metadata: &'a MetadataStore) -> Self {
-        CurrentLeaders { metadata, image: metadata.applied_image(), told: SortedSet::new() }
+        CurrentLeaders { metadata, image: metadata.applied_image(), leaders: SortedSet::new() }
     }
 
     /// Looks up the partition's leader and remembers it for `endpoints`; `None` if the partition does not exist.
-    pub(crate) fn tell(&mut self, topic: &str, partition: i32) -> Option<(BrokerId, LeaderEpoch)> {
+    pub(crate) fn add(&mut self, topic: &str, partition: i32) -> Option<(BrokerId, LeaderEpoch)> {
         let partition = self.image.topic(topic)?.partitions.get(&partition)?;
-        self.told.insert(partition.leader);
+        self.leaders.insert(partition.leader);
         Some((partition.leader, partition.leader_epoch))
     }
 
@@ -27,7 +27,7 @@ impl<'a> CurrentLeaders<'a> {
 
     /// Returns the endpoints of the collected leaders.
     pub(crate) fn endpoints(&self) -> impl Iterator<Item = BrokerEndpoint> + '_ {
-        self.told.iter().filter_map(|id| self.metadata.endpoint(*id))
+        self.leaders.iter().filter_map(|id| self.metadata.endpoint(*id))
     }
 }
 

@@ -6,15 +6,15 @@ use crate::api::prelude::*;
 
 pub(crate) const VERSIONS: VersionRange = VersionRange { min: 1, max: 3 };
 
-pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
-    let request: DeleteAclsRequest = call.request_to_keep()?;
+pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> HandlerResult {
+    let request: DeleteAclsRequest = call.request_owned()?;
     let allowed = call.check(Operation::Alter, Resource::Cluster);
     if let Err(code) = allowed.and_then(|()| services.check_authorizer()) {
-        let refused =
+        let rejected =
             DeleteAclsFilterResult::default().with_error_message(None).with_error_code(code.code());
-        let results = vec![refused; request.filters.len()];
-        return call.answer(&DeleteAclsResponse::default().with_filter_results(results));
+        let results = vec![rejected; request.filters.len()];
+        return call.respond(&DeleteAclsResponse::default().with_filter_results(results));
     }
-    let answer = services.quorum.ask_controller(request, Controller::handle_delete_acls).await;
-    call.answer(&answer?)
+    let response = services.quorum.call_controller(request, Controller::handle_delete_acls).await;
+    call.respond(&response?)
 }

@@ -6,19 +6,19 @@ use crate::api::{prelude::*, shares};
 
 pub(crate) const VERSIONS: VersionRange = VersionRange { min: 0, max: 3 };
 
-pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
+pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> HandlerResult {
     let request: DeleteGroupsRequest = call.request()?;
     // Each coordinator handles all of its groups in one call. A group that is listed twice gets one result.
     let mut response = DeleteGroupsResponse::default();
     let mut by_coordinator: SortedMap<Option<i32>, Vec<WireGroupId>> = SortedMap::new();
     for group in request.groups_names {
         if let Err(code) = call.check(Operation::Delete, Resource::Group(&group)) {
-            response.results.push(refuse(group, code));
+            response.results.push(reject(group, code));
             continue;
         }
         if services.groups.read(&group, |it, _| it.share_partitions(&group)).flatten().is_some() {
             let deleted = shares::unchecked_group(services, &group).delete().await;
-            let code = deleted.err().map_or(0, |refusal| refusal.error.code());
+            let code = deleted.err().map_or(0, |rejection| rejection.error.code());
             let result = DeletableGroupResult::default().with_group_id(group);
             response.results.push(result.with_error_code(code));
             continue;
@@ -31,7 +31,7 @@ pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
     for groups in by_coordinator.into_values() {
         response.results.extend(delete(services, call, groups).await);
     }
-    call.answer(&response)
+    call.respond(&response)
 }
 
 /// Deletes groups that all belong to the same coordinator.
@@ -41,13 +41,13 @@ async fn delete(
     groups: Vec<WireGroupId>,
 ) -> Vec<DeletableGroupResult> {
     let handle = GroupCoordinator::handle_delete_groups;
-    let answer = services.groups.handle(&groups[0], call.caller(), groups.clone(), handle);
-    if let Some(GroupResponse::DeleteGroups(results)) = answer.await {
+    let pending = services.groups.handle(&groups[0], call.caller(), groups.clone(), handle);
+    if let Some(GroupResponse::DeleteGroups(results)) = pending.await {
         return results;
     }
-    groups.into_iter().map(|group| refuse(group, ResponseError::NotCoordinator)).collect()
+    groups.into_iter().map(|group| reject(group, ResponseError::NotCoordinator)).collect()
 }
 
-fn refuse(group: WireGroupId, code: ResponseError) -> DeletableGroupResult {
+fn reject(group: WireGroupId, code: ResponseError) -> DeletableGroupResult {
     DeletableGroupResult::default().with_group_id(group).with_error_code(code.code())
 }

@@ -24,52 +24,52 @@ struct Deletion {
     index: i32,
     result: Result<Offset, ResponseError>,
     /// The log start offset that the followers have yet to reach.
-    waits: Option<(Arc<Partition>, Offset)>,
+    pending: Option<(Arc<Partition>, Offset)>,
 }
 
-pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
+pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> HandlerResult {
     let request: DeleteRecordsRequest = call.request()?;
     let mut deletions: Vec<(_, Vec<_>)> = Vec::new();
     for topic in &request.topics {
         let partitions =
-            topic.partitions.iter().map(|ask| delete(services, call, &topic.name, ask));
+            topic.partitions.iter().map(|requested| delete(services, call, &topic.name, requested));
         deletions.push((topic.name.clone(), partitions.collect()));
     }
     let timeout = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or_default());
     let partitions = deletions.iter().flat_map(|(_, deletions)| deletions);
     let waiting: Vec<_> = partitions
-        .filter_map(|deletion| deletion.waits.as_ref().map(|(p, _)| Arc::clone(p)))
+        .filter_map(|deletion| deletion.pending.as_ref().map(|(p, _)| Arc::clone(p)))
         .collect();
     wait_on(&services.context, timeout, &waiting, || {
         let all = deletions.iter_mut().flat_map(|(_, deletions)| deletions);
         // No short circuit: every deletion must be updated, even after one that is still pending.
-        all.filter_map(|deletion| (!deletion.look()).then_some(())).count() == 0
+        all.filter_map(|deletion| (!deletion.try_complete()).then_some(())).count() == 0
     })
     .await;
     let mut response = DeleteRecordsResponse::default();
     for (name, deletions) in deletions {
-        let partitions = deletions.into_iter().map(Deletion::answer).collect();
+        let partitions = deletions.into_iter().map(Deletion::into_result).collect();
         let topic = DeleteRecordsTopicResult::default().with_name(name);
         response.topics.push(topic.with_partitions(partitions));
     }
-    call.answer(&response)
+    call.respond(&response)
 }
 
 impl Deletion {
     /// Rechecks the low watermark. Returns true if the deletion has completed or failed.
-    fn look(&mut self) -> bool {
-        let Some((partition, offset)) = &self.waits else { return true };
+    fn try_complete(&mut self) -> bool {
+        let Some((partition, offset)) = &self.pending else { return true };
         match low_watermark(partition) {
             Ok(low) if low < *offset => return false,
             result => self.result = result,
         }
-        self.waits = None;
+        self.pending = None;
         true
     }
 
-    fn answer(self) -> DeleteRecordsPartitionResult {
+    fn into_result(self) -> DeleteRecordsPartitionResult {
         let result = DeleteRecordsPartitionResult::default().with_partition_index(self.index);
-        let done = match self.waits {
+        let done = match self.pending {
             Some(_) => Err(ResponseError::RequestTimedOut),
             None => self.result,
         };
@@ -93,29 +93,29 @@ fn delete(
     services: &Services,
     call: &Call<'_>,
     topic: &str,
-    ask: &DeleteRecordsPartition,
+    requested: &DeleteRecordsPartition,
 ) -> Deletion {
-    let index = ask.partition_index;
-    match raise_start(services, call, topic, ask) {
+    let index = requested.partition_index;
+    match advance_log_start(services, call, topic, requested) {
         Ok((partition, offset)) => {
             let mut deletion =
-                Deletion { index, result: Ok(offset), waits: Some((partition, offset)) };
-            deletion.look();
+                Deletion { index, result: Ok(offset), pending: Some((partition, offset)) };
+            deletion.try_complete();
             deletion
         }
-        Err(code) => Deletion { index, result: Err(code), waits: None },
+        Err(code) => Deletion { index, result: Err(code), pending: None },
     }
 }
 
 /// Advances the leader's log start offset. Returns the offset that the low watermark must reach.
-fn raise_start(
+fn advance_log_start(
     services: &Services,
     call: &Call<'_>,
     topic: &str,
-    ask: &DeleteRecordsPartition,
+    requested: &DeleteRecordsPartition,
 ) -> Result<(Arc<Partition>, Offset), ResponseError> {
     call.check(Operation::Delete, Resource::Topic(topic))?;
-    let partition = services.find_partition(topic, ask.partition_index);
+    let partition = services.find_partition(topic, requested.partition_index);
     let exists = !matches!(partition, Err(ResponseError::UnknownTopicOrPartition));
     if is_internal(topic) && exists {
         return Err(ResponseError::InvalidTopicException);
@@ -127,7 +127,7 @@ fn raise_start(
     if log.config().cleanup_policy == CleanupPolicy::Compact {
         return Err(ResponseError::PolicyViolation);
     }
-    let offset = match ask.offset {
+    let offset = match requested.offset {
         TO_HIGH_WATERMARK => log.high_watermark(),
         offset if offset < 0 => return Err(ResponseError::OffsetOutOfRange),
         offset => Offset(offset),

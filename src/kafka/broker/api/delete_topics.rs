@@ -10,20 +10,20 @@ const STRICT_QUOTA_SINCE: i16 = 5;
 /// First version that knows TOPIC_DELETION_DISABLED.
 const DISABLED_CODE_SINCE: i16 = 3;
 
-pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
-    let mut request: DeleteTopicsRequest = call.request_to_keep()?;
+pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> HandlerResult {
+    let mut request: DeleteTopicsRequest = call.request_owned()?;
     if !services.config.broker.delete_topics {
-        return call.answer(&disabled(request, call.version()));
+        return call.respond(&disabled(request, call.version()));
     }
     let denied = take_denied(services, call, &mut request);
     let quota = call.partition_quota(STRICT_QUOTA_SINCE);
-    let decided = services.quorum.decide(move |controller, moment, effects| {
-        let request = Request { quota, ..moment.request(request) };
-        controller.handle_delete_topics(moment.now, request, effects);
+    let pending = services.quorum.submit(move |controller, context, effects| {
+        let request = Request { quota, ..context.request(request) };
+        controller.handle_delete_topics(context.now, request, effects);
     });
-    let mut response: DeleteTopicsResponse = decided.await?;
+    let mut response: DeleteTopicsResponse = pending.await?;
     response.responses.extend(denied);
-    call.answer(&response)
+    call.respond(&response)
 }
 
 /// Removes from the request the topics that the client may not delete. Unknown ids are left to the controller.
@@ -38,16 +38,16 @@ fn take_denied(
     let image = services.metadata.applied_image();
     let is_denied = |name: &str| call.check(Operation::Delete, Resource::Topic(name)).is_err();
     let code = ResponseError::TopicAuthorizationFailed.code();
-    let refused = DeletableTopicResult::default()
+    let rejected = DeletableTopicResult::default()
         .with_error_code(code)
         .with_error_message(Some(StrBytes::from_static_str("Topic authorization failed.")));
     let names = request.topic_names.extract_if(.., |name| is_denied(name));
-    let mut denied: Vec<_> = names.map(|name| refused.clone().with_name(Some(name))).collect();
+    let mut denied: Vec<_> = names.map(|name| rejected.clone().with_name(Some(name))).collect();
     let states = request.topics.extract_if(.., |state| match &state.name {
         Some(name) => is_denied(name),
         None => image.topic_by_id(state.topic_id).is_some_and(|it| is_denied(it.name.as_str())),
     });
-    denied.extend(states.map(|it| refused.clone().with_name(it.name).with_topic_id(it.topic_id)));
+    denied.extend(states.map(|it| rejected.clone().with_name(it.name).with_topic_id(it.topic_id)));
     denied
 }
 
@@ -57,11 +57,11 @@ fn disabled(request: DeleteTopicsRequest, version: i16) -> DeleteTopicsResponse 
     } else {
         ResponseError::TopicDeletionDisabled
     };
-    let refused = DeletableTopicResult::default()
+    let rejected = DeletableTopicResult::default()
         .with_error_code(code.code())
         .with_error_message(Some(StrBytes::from_static_str("Topic deletion is disabled.")));
-    let names = request.topic_names.into_iter().map(|name| refused.clone().with_name(Some(name)));
+    let names = request.topic_names.into_iter().map(|name| rejected.clone().with_name(Some(name)));
     let states = request.topics.into_iter();
-    let states = states.map(|it| refused.clone().with_name(it.name).with_topic_id(it.topic_id));
+    let states = states.map(|it| rejected.clone().with_name(it.name).with_topic_id(it.topic_id));
     DeleteTopicsResponse::default().with_responses(names.chain(states).collect())
 }

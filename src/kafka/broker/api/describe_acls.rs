@@ -7,7 +7,7 @@ use crate::api::prelude::*;
 
 pub(crate) const VERSIONS: VersionRange = VersionRange { min: 1, max: 3 };
 
-pub(crate) fn handle(services: &Services, call: &Call<'_>) -> Answer {
+pub(crate) fn handle(services: &Services, call: &Call<'_>) -> HandlerResult {
     let request: DescribeAclsRequest = call.request()?;
     let allowed = call.check(Operation::Describe, Resource::Cluster);
     let allowed = allowed.and_then(|()| services.check_authorizer());
@@ -15,8 +15,8 @@ pub(crate) fn handle(services: &Services, call: &Call<'_>) -> Answer {
         Ok(filter) => filter,
         Err(code) => {
             // The Java client falls back to the error's default message if this is null, but not if it is empty.
-            let refused = DescribeAclsResponse::default().with_error_message(None);
-            return call.answer(&refused.with_error_code(code.code()));
+            let rejected = DescribeAclsResponse::default().with_error_message(None);
+            return call.respond(&rejected.with_error_code(code.code()));
         }
     };
     let image = services.metadata.applied_image();
@@ -32,7 +32,7 @@ pub(crate) fn handle(services: &Services, call: &Call<'_>) -> Answer {
             .with_pattern_type(pattern.code())
             .with_acls(acls)
     });
-    call.answer(&DescribeAclsResponse::default().with_resources(resources.collect()))
+    call.respond(&DescribeAclsResponse::default().with_resources(resources.collect()))
 }
 
 fn describe(acl: &Acl) -> AclDescription {
@@ -44,14 +44,14 @@ fn describe(acl: &Acl) -> AclDescription {
 }
 
 /// `None` if a code is unknown.
-fn filter(asked: &DescribeAclsRequest) -> Option<AclFilter> {
+fn filter(requested: &DescribeAclsRequest) -> Option<AclFilter> {
     Some(AclFilter {
-        resource_type: Choice::from_code(asked.resource_type_filter, ResourceType::from_code)?,
-        resource_name: asked.resource_name_filter.as_deref().map(str::to_owned),
-        pattern_type: PatternChoice::from_code(asked.pattern_type_filter)?,
-        principal: asked.principal_filter.as_deref().map(str::to_owned),
-        host: asked.host_filter.as_deref().map(str::to_owned),
-        operation: Choice::from_code(asked.operation, Operation::from_code)?,
-        permission: Choice::from_code(asked.permission_type, Permission::from_code)?,
+        resource_type: Choice::from_code(requested.resource_type_filter, ResourceType::from_code)?,
+        resource_name: requested.resource_name_filter.as_deref().map(str::to_owned),
+        pattern_type: PatternChoice::from_code(requested.pattern_type_filter)?,
+        principal: requested.principal_filter.as_deref().map(str::to_owned),
+        host: requested.host_filter.as_deref().map(str::to_owned),
+        operation: Choice::from_code(requested.operation, Operation::from_code)?,
+        permission: Choice::from_code(requested.permission_type, Permission::from_code)?,
     })
 }

@@ -21,18 +21,18 @@ enum Match {
     Any,
 }
 
-pub(crate) fn handle(services: &Services, call: &Call<'_>) -> Answer {
+pub(crate) fn handle(services: &Services, call: &Call<'_>) -> HandlerResult {
     let request: DescribeClientQuotasRequest = call.request()?;
     let response = DescribeClientQuotasResponse::default().with_error_message(None);
     if let Err(code) = call.check(Operation::DescribeConfigs, Resource::Cluster) {
-        return call.answer(&response.with_error_code(code.code()).with_entries(None));
+        return call.respond(&response.with_error_code(code.code()).with_entries(None));
     }
     let filter = match filter(&request.components) {
         Ok(filter) => filter,
         Err((code, message)) => {
             let message = Some(StrBytes::from_string(message));
             let response = response.with_error_code(code.code()).with_error_message(message);
-            return call.answer(&response.with_entries(None));
+            return call.respond(&response.with_entries(None));
         }
     };
     let image = services.metadata.applied_image();
@@ -40,7 +40,7 @@ pub(crate) fn handle(services: &Services, call: &Call<'_>) -> Answer {
         (!request.strict || entity.len() == filter.len()) && matches(&filter, entity)
     });
     let entries = entries.map(|(entity, quotas)| entry(entity, quotas)).collect();
-    call.answer(&response.with_entries(Some(entries)))
+    call.respond(&response.with_entries(Some(entries)))
 }
 
 fn matches(filter: &SortedMap<String, Match>, entity: &QuotaEntity) -> bool {
@@ -51,15 +51,15 @@ fn matches(filter: &SortedMap<String, Match>, entity: &QuotaEntity) -> bool {
     })
 }
 
-fn filter(components: &[ComponentData]) -> Result<SortedMap<String, Match>, Refusal> {
+fn filter(components: &[ComponentData]) -> Result<SortedMap<String, Match>, Rejection> {
     let mut filter = SortedMap::new();
     for component in components {
         let kind = component.entity_type.to_string();
         if kind.is_empty() {
-            return refuse("Invalid empty entity type.".into());
+            return reject("Invalid empty entity type.".into());
         }
         if filter.contains_key(&kind) {
-            return refuse(format!(
+            return reject(format!(
                 "Entity type {kind} cannot appear more than once in the filter."
             ));
         }
@@ -70,7 +70,7 @@ fn filter(components: &[ComponentData]) -> Result<SortedMap<String, Match>, Refu
         let name = component._match.as_ref().map(ToString::to_string);
         let wanted = match (component.match_type, name) {
             (0, None) => {
-                return refuse(
+                return reject(
                     "Request specified MATCH_TYPE_EXACT, but set match string to null.".into(),
                 );
             }
@@ -79,16 +79,16 @@ fn filter(components: &[ComponentData]) -> Result<SortedMap<String, Match>, Refu
             (2, None) => Match::Any,
             (number @ (1 | 2), Some(_)) => {
                 let kind = if number == 1 { "DEFAULT" } else { "SPECIFIED" };
-                return refuse(format!(
+                return reject(format!(
                     "Request specified MATCH_TYPE_{kind}, but also specified a match string."
                 ));
             }
-            (other, _) => return refuse(format!("Unknown match type {other}")),
+            (other, _) => return reject(format!("Unknown match type {other}")),
         };
         filter.insert(kind, wanted);
     }
     if filter.contains_key(IP) && filter.len() > 1 {
-        return refuse(
+        return reject(
             "Invalid entity filter component combination. IP filter component should not be used with user or \
              clientId filter component."
                 .into(),
@@ -109,6 +109,6 @@ fn entry(entity: &QuotaEntity, quotas: &SortedMap<String, QuotaValue>) -> EntryD
     EntryData::default().with_entity(parts.collect()).with_values(values.collect())
 }
 
-fn refuse<T>(message: String) -> Result<T, Refusal> {
+fn reject<T>(message: String) -> Result<T, Rejection> {
     Err((ResponseError::InvalidRequest, message))
 }

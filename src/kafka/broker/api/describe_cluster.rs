@@ -19,7 +19,7 @@ const CONTROLLERS: i8 = 2;
 /// First version with dedicated error codes for a wrong endpoint type.
 const ENDPOINT_TYPE_SINCE: i16 = 1;
 
-pub(crate) fn handle(services: &Services, call: &Call<'_>) -> Answer {
+pub(crate) fn handle(services: &Services, call: &Call<'_>) -> HandlerResult {
     let request: DescribeClusterRequest = call.request()?;
     let wanted = request.endpoint_type;
     let own = if services.config.is_broker() { BROKERS } else { CONTROLLERS };
@@ -37,7 +37,7 @@ pub(crate) fn handle(services: &Services, call: &Call<'_>) -> Answer {
         };
         let old = call.version() < ENDPOINT_TYPE_SINCE;
         let code = if old { ResponseError::InvalidRequest } else { code };
-        return call.answer(
+        return call.respond(
             &DescribeClusterResponse::default()
                 .with_error_code(code.code())
                 .with_error_message(Some(StrBytes::from_string(message)))
@@ -54,9 +54,9 @@ pub(crate) fn handle(services: &Services, call: &Call<'_>) -> Answer {
         let leader = services.quorum.leader().unwrap_or(BrokerId::NONE);
         (leader, endpoints.map(describe_controller).collect())
     };
-    let asked = request.include_cluster_authorized_operations;
-    let allowed = if asked { operations::on_cluster(call) } else { operations::NOT_ASKED };
-    call.answer(
+    let requested = request.include_cluster_authorized_operations;
+    let allowed = if requested { operations::on_cluster(call) } else { operations::NOT_REQUESTED };
+    call.respond(
         &DescribeClusterResponse::default()
             .with_endpoint_type(own)
             .with_cluster_id(text(&services.config.cluster_id))

@@ -20,18 +20,18 @@ use crate::{
 
 pub(crate) const VERSIONS: VersionRange = VersionRange { min: 1, max: 4 };
 
-pub(crate) fn handle(services: &Services, call: &Call<'_>) -> Answer {
+pub(crate) fn handle(services: &Services, call: &Call<'_>) -> HandlerResult {
     let request: DescribeConfigsRequest = call.request()?;
-    let results = request.resources.iter().map(|asked| {
+    let results = request.resources.iter().map(|requested| {
         let result = DescribeConfigsResult::default()
-            .with_resource_type(asked.resource_type)
-            .with_resource_name(asked.resource_name.clone());
-        match settings(services, call, asked) {
+            .with_resource_type(requested.resource_type)
+            .with_resource_name(requested.resource_name.clone());
+        match settings(services, call, requested) {
             Ok(settings) => {
                 let wanted =
-                    settings.into_iter().filter(|setting| is_wanted(asked, setting.row.name));
-                let others = other_settings(services, asked).into_iter();
-                let others = others.filter(|setting| is_wanted(asked, &setting.name));
+                    settings.into_iter().filter(|setting| is_wanted(requested, setting.row.name));
+                let others = other_settings(services, requested).into_iter();
+                let others = others.filter(|setting| is_wanted(requested, &setting.name));
                 let entries = wanted.map(|setting| entry(&request, setting));
                 let entries = entries.chain(others.map(|setting| other_entry(&request, setting)));
                 result.with_error_message(None).with_configs(entries.collect())
@@ -41,18 +41,23 @@ pub(crate) fn handle(services: &Services, call: &Call<'_>) -> Answer {
                 .with_error_message(Some(StrBytes::from_string(message))),
         }
     });
-    call.answer(&DescribeConfigsResponse::default().with_results(results.collect()))
+    call.respond(&DescribeConfigsResponse::default().with_results(results.collect()))
 }
 
 fn settings(
     services: &Services,
     call: &Call<'_>,
-    asked: &DescribeConfigsResource,
-) -> Result<Vec<DescribedSetting>, Refusal> {
+    requested: &DescribeConfigsResource,
+) -> Result<Vec<DescribedSetting>, Rejection> {
     let image = services.metadata.applied_image();
     let layers = broker_layers(&services.config, &image);
-    check_config(call, Operation::DescribeConfigs, asked.resource_type, &asked.resource_name)?;
-    match ConfigResource::new(asked.resource_type, &asked.resource_name) {
+    check_config(
+        call,
+        Operation::DescribeConfigs,
+        requested.resource_type,
+        &requested.resource_name,
+    )?;
+    match ConfigResource::new(requested.resource_type, &requested.resource_name) {
         ConfigResource::Topic(name) => {
             check_topic_name(&name)?;
             let topic = image
@@ -63,7 +68,7 @@ fn settings(
         // An empty id selects only the dynamic cluster-wide defaults.
         ConfigResource::Broker(id) if id.is_empty() => {
             let mut shared: Vec<_> =
-                describe_broker(BrokerLayers { own: None, ..layers }).collect();
+                describe_broker(BrokerLayers { per_broker: None, ..layers }).collect();
             shared.retain(|setting| setting.source == ConfigSource::DynamicDefault);
             for setting in &mut shared {
                 setting.synonyms.retain(|it| it.source == ConfigSource::DynamicDefault);
@@ -78,7 +83,7 @@ fn settings(
             Ok(describe_group(given.unwrap_or(&SortedMap::new()), layers).collect())
         }
         ConfigResource::Broker(id) if id.parse() == Ok(services.config.broker_id.0) => {
-            let file = with_place(services);
+            let file = static_settings(services);
             Ok(describe_broker(BrokerLayers { file: &file, ..layers }).collect())
         }
         ConfigResource::Broker(id) if id.parse::<i32>().is_err() => {
@@ -97,13 +102,13 @@ fn settings(
 }
 
 /// Returns the broker's static settings plus its id, rack, listeners and log directory, which are kept separately.
-fn with_place(services: &Services) -> Settings {
+fn static_settings(services: &Services) -> Settings {
     let node = &services.config;
     let mut settings = node.broker.settings.clone();
     let id = node.broker_id.to_string();
     let (listener, _) = node.client_listener();
     let here = node.brokers.iter().find(|broker| broker.id == node.broker_id);
-    let place = [
+    let node_settings = [
         ("node.id", Some(id.clone())),
         ("broker.id", Some(id)),
         ("broker.rack", here.and_then(|here| here.rack.clone())),
@@ -111,7 +116,7 @@ fn with_place(services: &Services) -> Settings {
         ("advertised.listeners", here.map(|here| format!("{listener}://{}", here.advertised))),
         ("log.dirs", Some(services.context.disk.location())),
     ];
-    for (name, value) in place {
+    for (name, value) in node_settings {
         let Some(value) = value else { continue };
         settings.set(name, &value).expect("a known setting with a validated value");
     }
@@ -119,20 +124,20 @@ fn with_place(services: &Services) -> Settings {
 }
 
 /// Returns the dynamic broker settings that are not in the settings table: those of a listener or a plug-in.
-fn other_settings(services: &Services, asked: &DescribeConfigsResource) -> Vec<OtherSetting> {
+fn other_settings(services: &Services, requested: &DescribeConfigsResource) -> Vec<OtherSetting> {
     let image = services.metadata.applied_image();
     let layers = broker_layers(&services.config, &image);
-    match ConfigResource::new(asked.resource_type, &asked.resource_name) {
+    match ConfigResource::new(requested.resource_type, &requested.resource_name) {
         ConfigResource::Broker(id) if id.is_empty() => {
-            describe_others(BrokerLayers { own: None, ..layers })
+            describe_others(BrokerLayers { per_broker: None, ..layers })
         }
         ConfigResource::Broker(_) => describe_others(layers),
         _ => Vec::new(),
     }
 }
 
-fn is_wanted(asked: &DescribeConfigsResource, name: &str) -> bool {
-    match asked.configuration_keys.as_deref() {
+fn is_wanted(requested: &DescribeConfigsResource, name: &str) -> bool {
+    match requested.configuration_keys.as_deref() {
         None | Some([]) => true,
         Some(names) => names.iter().any(|wanted| wanted.as_str() == name),
     }

@@ -12,11 +12,11 @@ const UNKNOWN_SINCE: i16 = 6;
 /// The state of a group that the coordinator does not know.
 const DEAD: &str = "Dead";
 
-pub(crate) fn handle(services: &Services, call: &Call<'_>) -> Answer {
+pub(crate) fn handle(services: &Services, call: &Call<'_>) -> HandlerResult {
     let request: DescribeGroupsRequest = call.request()?;
     let groups = request.groups.iter().map(|group| {
         if let Err(code) = call.check(Operation::Describe, Resource::Group(group)) {
-            return refuse(group, code);
+            return reject(group, code);
         }
         let mut described = describe(services, call.version(), group);
         if request.include_authorized_operations && described.error_code == 0 {
@@ -24,16 +24,16 @@ pub(crate) fn handle(services: &Services, call: &Call<'_>) -> Answer {
         }
         described
     });
-    call.answer(&DescribeGroupsResponse::default().with_groups(groups.collect()))
+    call.respond(&DescribeGroupsResponse::default().with_groups(groups.collect()))
 }
 
-fn refuse(group: &WireGroupId, code: ResponseError) -> DescribedGroup {
+fn reject(group: &WireGroupId, code: ResponseError) -> DescribedGroup {
     DescribedGroup::default().with_group_id(group.clone()).with_error_code(code.code())
 }
 
 fn describe(services: &Services, version: i16, group: &WireGroupId) -> DescribedGroup {
     let Some(mut described) = services.groups.describe(group) else {
-        return refuse(group, ResponseError::NotCoordinator);
+        return reject(group, ResponseError::NotCoordinator);
     };
     if version < UNKNOWN_SINCE {
         described.error_message = None;

@@ -17,10 +17,10 @@ pub(crate) const VERSIONS: VersionRange = VersionRange { min: 1, max: 5 };
 /// `DescribeLogDirsResponse.UNKNOWN_VOLUME_BYTES`.
 const UNKNOWN: i64 = -1;
 
-pub(crate) fn handle(services: &Services, call: &Call<'_>) -> Answer {
+pub(crate) fn handle(services: &Services, call: &Call<'_>) -> HandlerResult {
     let request: DescribeLogDirsRequest = call.request()?;
     if let Err(code) = call.check(Operation::Describe, Resource::Cluster) {
-        return call.answer(&DescribeLogDirsResponse::default().with_error_code(code.code()));
+        return call.respond(&DescribeLogDirsResponse::default().with_error_code(code.code()));
     }
     let disk = &services.context.disk;
     let directory = DescribeLogDirsResult::default()
@@ -41,19 +41,19 @@ pub(crate) fn handle(services: &Services, call: &Call<'_>) -> Answer {
             directory.with_error_code(ResponseError::KafkaStorageError.code())
         }
     };
-    call.answer(&DescribeLogDirsResponse::default().with_results(vec![described]))
+    call.respond(&DescribeLogDirsResponse::default().with_results(vec![described]))
 }
 
 /// Describes the requested logs, omitting those that this broker does not host. `None` selects all logs.
 fn topics(
     services: &Services,
-    asked: Option<&[DescribableLogDirTopic]>,
+    requested: Option<&[DescribableLogDirTopic]>,
 ) -> Vec<DescribeLogDirsTopic> {
     let mut by_topic: SortedMap<TopicName, Vec<DescribeLogDirsPartition>> = SortedMap::new();
     for partition in services.partitions.all() {
         let TopicPartition { topic, partition: index } = &partition.id;
-        let is_wanted = asked.is_none_or(|asked| {
-            asked
+        let is_wanted = requested.is_none_or(|requested| {
+            requested
                 .iter()
                 .any(|it| it.topic.as_str() == topic.as_str() && it.partitions.contains(index))
         });

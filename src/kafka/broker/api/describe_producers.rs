@@ -9,23 +9,23 @@ use crate::api::prelude::*;
 
 pub(crate) const VERSIONS: VersionRange = VersionRange { min: 0, max: 0 };
 
-pub(crate) fn handle(services: &Services, call: &Call<'_>) -> Answer {
+pub(crate) fn handle(services: &Services, call: &Call<'_>) -> HandlerResult {
     let request: DescribeProducersRequest = call.request()?;
     let mut response = DescribeProducersResponse::default();
     for topic in request.topics {
-        let mut answered = TopicResponse::default().with_name(topic.name.clone());
+        let mut topic_result = TopicResponse::default().with_name(topic.name.clone());
         for index in topic.partition_indexes {
             let partition = PartitionResponse::default().with_partition_index(index);
-            answered.partitions.push(match producers(services, call, &topic.name, index) {
+            topic_result.partitions.push(match producers(services, call, &topic.name, index) {
                 Ok(producers) => partition.with_active_producers(producers),
                 Err((code, message)) => partition
                     .with_error_code(code.code())
                     .with_error_message(message.map(StrBytes::from_string)),
             });
         }
-        response.topics.push(answered);
+        response.topics.push(topic_result);
     }
-    call.answer(&response)
+    call.respond(&response)
 }
 
 fn producers(

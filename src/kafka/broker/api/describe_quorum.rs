@@ -13,40 +13,40 @@ const DETAILS_SINCE: i16 = 2;
 /// An unknown timestamp or offset.
 const UNKNOWN: i64 = -1;
 
-pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
+pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> HandlerResult {
     let request: DescribeQuorumRequest = call.request()?;
     if let Err(code) = call.check(Operation::Describe, Resource::Cluster) {
         let message = StrBytes::from_static_str("Cluster authorization failed.");
         let message = if call.version() >= DETAILS_SINCE { message } else { StrBytes::default() };
         let response = DescribeQuorumResponse::default().with_error_message(Some(message));
-        return call.answer(&response.with_error_code(code.code()));
+        return call.respond(&response.with_error_code(code.code()));
     }
     let has_details = call.version() >= DETAILS_SINCE;
-    let refused = |code: ResponseError, message, partition: PartitionData| {
+    let rejected = |code: ResponseError, message, partition: PartitionData| {
         let message = if has_details { message } else { "" };
         partition
             .with_error_code(code.code())
             .with_error_message(Some(StrBytes::from_static_str(message)))
     };
-    if !asks_metadata(&request) {
+    if !is_for_metadata_log(&request) {
         let topics = request.topics.iter().map(|topic| {
-            let partitions = topic.partitions.iter().map(|asked| {
-                let data = PartitionData::default().with_partition_index(asked.partition_index);
+            let partitions = topic.partitions.iter().map(|requested| {
+                let data = PartitionData::default().with_partition_index(requested.partition_index);
                 let message = "This server does not host this topic-partition.";
-                refused(ResponseError::UnknownTopicOrPartition, message, data)
+                rejected(ResponseError::UnknownTopicOrPartition, message, data)
             });
             TopicData::default()
                 .with_topic_name(topic.topic_name.clone())
                 .with_partitions(partitions.collect())
         });
-        return call.answer(&DescribeQuorumResponse::default().with_topics(topics.collect()));
+        return call.respond(&DescribeQuorumResponse::default().with_topics(topics.collect()));
     }
-    let described = services.quorum.describe().await.ok_or(Close::Stopping)?;
+    let described = services.quorum.describe().await.ok_or(CloseReason::Stopping)?;
     let leads = described.role == RoleName::Leader;
     if !leads
         && described.leadership.leader.is_some_and(|leader| leader != services.config.broker_id)
     {
-        return Err(Close::NotController);
+        return Err(CloseReason::NotController);
     }
     let partition = PartitionData::default()
         .with_leader_id(WireBrokerId(described.leadership.leader.map_or(-1, |leader| leader.0)))
@@ -65,7 +65,7 @@ pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
             .with_observers(replicas(&described.observers))
     } else {
         let message = "This node does not lead the metadata log.";
-        refused(ResponseError::NotLeaderOrFollower, message, partition)
+        rejected(ResponseError::NotLeaderOrFollower, message, partition)
     };
     let topic = TopicData::default()
         .with_topic_name(WireTopicName(StrBytes::from_static_str(METADATA_TOPIC)))
@@ -73,10 +73,10 @@ pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
     let response = DescribeQuorumResponse::default()
         .with_topics(vec![topic])
         .with_nodes(if has_details { nodes(services) } else { Vec::new() });
-    call.answer(&response)
+    call.respond(&response)
 }
 
-fn asks_metadata(request: &DescribeQuorumRequest) -> bool {
+fn is_for_metadata_log(request: &DescribeQuorumRequest) -> bool {
     let [topic] = &request.topics[..] else { return false };
     let [partition] = &topic.partitions[..] else { return false };
     topic.topic_name.as_str() == METADATA_TOPIC && partition.partition_index == 0

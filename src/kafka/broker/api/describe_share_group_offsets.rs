@@ -11,7 +11,7 @@ use kafka_protocol::messages::{
     list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic},
 };
 use retrial_coordinator::{
-    group::consumer::Refusal,
+    group::consumer::Rejection,
     records::consumer::Partitions,
     share::{ShareState, StateOperation},
 };
@@ -22,28 +22,28 @@ use crate::share::{messages::fields, reading::latest};
 
 pub(crate) const VERSIONS: VersionRange = VersionRange { min: 0, max: 1 };
 
-pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
+pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> HandlerResult {
     let request: DescribeShareGroupOffsetsRequest = call.request()?;
     let mut response = DescribeShareGroupOffsetsResponse::default();
-    for asked in request.groups {
+    for requested in request.groups {
         let mut group = Group::default();
-        match describe(services, call, &asked).await {
+        match describe(services, call, &requested).await {
             Ok(topics) => group.topics = topics,
-            Err(refusal) => (group.error_code, group.error_message) = fields(&refusal),
+            Err(rejection) => (group.error_code, group.error_message) = fields(&rejection),
         }
-        response.groups.push(group.with_group_id(asked.group_id));
+        response.groups.push(group.with_group_id(requested.group_id));
     }
-    call.answer(&response)
+    call.respond(&response)
 }
 
 async fn describe(
     services: &Services,
     call: &Call<'_>,
-    asked: &RequestGroup,
-) -> Result<Vec<Topic>, Refusal> {
-    let group = shares::group(services, call, Operation::Describe, &asked.group_id)?;
+    requested: &RequestGroup,
+) -> Result<Vec<Topic>, Rejection> {
+    let group = shares::group(services, call, Operation::Describe, &requested.group_id)?;
     let image = services.metadata.applied_image();
-    let mut topics = wanted(services, call, asked)?;
+    let mut topics = wanted(services, call, requested)?;
     let mut known = Partitions::new();
     for topic in &mut topics {
         let Some(found) = image.topic(&topic.topic_name) else { continue };
@@ -61,7 +61,7 @@ async fn describe(
         let allowed = call.check(Operation::Describe, Resource::Topic(topic_name));
         for data in partitions {
             let state = states.get(&(*topic_id, data.partition_index)).cloned();
-            match allowed.map_err(Refusal::from).and(state.transpose()) {
+            match allowed.map_err(Rejection::from).and(state.transpose()) {
                 Ok(None) => {}
                 Ok(Some(state)) => {
                     data.start_offset = state.start;
@@ -72,7 +72,7 @@ async fn describe(
                             LAG.of(lag(services, &id, &state).await.unwrap_or(-1));
                     }
                 }
-                Err(refusal) => (data.error_code, data.error_message) = fields(&refusal),
+                Err(rejection) => (data.error_code, data.error_message) = fields(&rejection),
             }
         }
     }
@@ -83,15 +83,16 @@ async fn describe(
 fn wanted(
     services: &Services,
     call: &Call<'_>,
-    asked: &RequestGroup,
-) -> Result<Vec<Topic>, Refusal> {
-    if asked.group_id.is_empty() {
+    requested: &RequestGroup,
+) -> Result<Vec<Topic>, Rejection> {
+    if requested.group_id.is_empty() {
         return Err(ResponseError::InvalidGroupId.into());
     }
-    if let Some(topics) = &asked.topics {
+    if let Some(topics) = &requested.topics {
         return Ok(topics.iter().map(|it| topic(&it.topic_name, it.partitions.iter())).collect());
     }
-    let own = services.groups.read(&asked.group_id, |it, _| it.share_partitions(&asked.group_id));
+    let own =
+        services.groups.read(&requested.group_id, |it, _| it.share_partitions(&requested.group_id));
     let own = own.ok_or(ResponseError::NotCoordinator)?.unwrap_or_default();
     let image = services.metadata.applied_image();
     let topics = own.iter().filter_map(|(id, partitions)| {
@@ -116,12 +117,12 @@ async fn lag(services: &Services, id: &TopicPartition, state: &ShareState) -> Op
     let end = if leader == services.config.broker_id {
         latest(&*services.partitions.get(id)?).ok()?.0
     } else {
-        let asked =
+        let requested =
             ListOffsetsPartition::default().with_partition_index(id.partition).with_timestamp(-1);
         let topic = ListOffsetsTopic::default().with_name(text(id.topic.as_str()).into());
         let request = ListOffsetsRequest::default()
             .with_replica_id(WireBrokerId(-1))
-            .with_topics(vec![topic.with_partitions(vec![asked])]);
+            .with_topics(vec![topic.with_partitions(vec![requested])]);
         let response = services.shares.persister.send(leader, &request).await?;
         response.topics.first()?.partitions.first().filter(|it| it.error_code == 0)?.offset
     };

@@ -12,7 +12,7 @@ use crate::api::{operations, prelude::*};
 pub(crate) const VERSIONS: VersionRange = VersionRange { min: 0, max: 0 };
 
 /// The topics and partitions that a request selects.
-struct Wanted {
+struct Selection {
     /// Sorted by name, starting at the cursor's topic.
     topics: SortedSet<String>,
     /// The cursor: a topic and its first partition to describe.
@@ -21,22 +21,22 @@ struct Wanted {
     all: bool,
 }
 
-pub(crate) fn handle(services: &Services, call: &Call<'_>) -> Answer {
+pub(crate) fn handle(services: &Services, call: &Call<'_>) -> HandlerResult {
     let request: DescribeTopicPartitionsRequest = call.request()?;
     let image = services.metadata.applied_image();
-    let Some(wanted) = sort_out(&image, &request) else {
+    let Some(wanted) = select_topics(&image, &request) else {
         // `DescribeTopicPartitionsRequest.getErrorResponse`: the response has no top-level error code.
         let topics = request.topics.iter();
         let topics = topics.map(|it| failed(&it.name, ResponseError::InvalidRequest)).collect();
-        return call.answer(&DescribeTopicPartitionsResponse::default().with_topics(topics));
+        return call.respond(&DescribeTopicPartitionsResponse::default().with_topics(topics));
     };
-    let asked = usize::try_from(request.response_partition_limit).unwrap_or_default();
-    let limit = asked.min(services.config.broker.max_request_partitions).max(1);
-    call.answer(&page(services, call, &image, &wanted, limit))
+    let requested = usize::try_from(request.response_partition_limit).unwrap_or_default();
+    let limit = requested.min(services.config.broker.max_request_partitions).max(1);
+    call.respond(&page(services, call, &image, &wanted, limit))
 }
 
 /// Returns `None` if the cursor is invalid.
-fn sort_out(image: &Image, request: &DescribeTopicPartitionsRequest) -> Option<Wanted> {
+fn select_topics(image: &Image, request: &DescribeTopicPartitionsRequest) -> Option<Selection> {
     let all = request.topics.is_empty();
     let from = match &request.cursor {
         None => None,
@@ -55,20 +55,20 @@ fn sort_out(image: &Image, request: &DescribeTopicPartitionsRequest) -> Option<W
         Some((first, _)) if !all && !names.contains(first) => return None,
         Some((first, _)) => names.into_iter().filter(|name| name >= first).collect(),
     };
-    Some(Wanted { topics, from, all })
+    Some(Selection { topics, from, all })
 }
 
 fn page(
     services: &Services,
     call: &Call<'_>,
     image: &Image,
-    wanted: &Wanted,
+    wanted: &Selection,
     limit: usize,
 ) -> DescribeTopicPartitionsResponse {
     let mut response = DescribeTopicPartitionsResponse::default();
-    let mut room = limit;
+    let mut remaining = limit;
     for name in &wanted.topics {
-        if room == 0 {
+        if remaining == 0 {
             return response.with_next_cursor(Some(cursor(name, 0)));
         }
         if let Err(code) = call.check(Operation::Describe, Resource::Topic(name)) {
@@ -83,9 +83,9 @@ fn page(
         };
         match image.topic(name) {
             Some(topic) => {
-                let end = topic.partitions.len().min(start.saturating_add(room));
+                let end = topic.partitions.len().min(start.saturating_add(remaining));
                 let described = describe(services, call, topic, start, end);
-                room -= described.partitions.len();
+                remaining -= described.partitions.len();
                 response.topics.push(described);
                 if end < topic.partitions.len() {
                     return response.with_next_cursor(Some(cursor(name, end)));

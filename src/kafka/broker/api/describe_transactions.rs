@@ -6,14 +6,14 @@ use crate::api::prelude::*;
 
 pub(crate) const VERSIONS: VersionRange = VersionRange { min: 0, max: 0 };
 
-pub(crate) fn handle(services: &Services, call: &Call<'_>) -> Answer {
+pub(crate) fn handle(services: &Services, call: &Call<'_>) -> HandlerResult {
     let request: DescribeTransactionsRequest = call.request()?;
     let states = request.transactional_ids.iter().map(|id| {
         let described = describe(services, call, id);
-        let refused = TransactionState::default().with_transactional_id(id.clone());
-        described.unwrap_or_else(|code| refused.with_error_code(code.code()))
+        let rejected = TransactionState::default().with_transactional_id(id.clone());
+        described.unwrap_or_else(|code| rejected.with_error_code(code.code()))
     });
-    call.answer(&DescribeTransactionsResponse::default().with_transaction_states(states.collect()))
+    call.respond(&DescribeTransactionsResponse::default().with_transaction_states(states.collect()))
 }
 
 fn describe(

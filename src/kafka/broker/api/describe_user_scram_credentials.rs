@@ -9,11 +9,11 @@ use crate::api::prelude::*;
 
 pub(crate) const VERSIONS: VersionRange = VersionRange { min: 0, max: 0 };
 
-pub(crate) fn handle(services: &Services, call: &Call<'_>) -> Answer {
+pub(crate) fn handle(services: &Services, call: &Call<'_>) -> HandlerResult {
     let request: DescribeUserScramCredentialsRequest = call.request()?;
     let response = DescribeUserScramCredentialsResponse::default();
     if let Err(code) = call.check(Operation::Describe, Resource::Cluster) {
-        return call.answer(&response.with_error_message(None).with_error_code(code.code()));
+        return call.respond(&response.with_error_message(None).with_error_code(code.code()));
     }
     let image = services.metadata.applied_image();
     // How often the request names each user.
@@ -25,7 +25,7 @@ pub(crate) fn handle(services: &Services, call: &Call<'_>) -> Answer {
         users = image.scram_credentials().map(|(user, ..)| (user.to_owned(), 1)).collect();
     }
     let results = users.into_iter().map(|(user, times)| describe(&image, user, times)).collect();
-    call.answer(&response.with_results(results))
+    call.respond(&response.with_results(results))
 }
 
 fn describe(image: &Image, user: String, times: usize) -> DescribeUserScramCredentialsResult {
@@ -37,7 +37,7 @@ fn describe(image: &Image, user: String, times: usize) -> DescribeUserScramCrede
             Some(info.with_iterations(credential.iterations))
         })
         .collect();
-    let refused = match times {
+    let rejected = match times {
         2.. => Some((
             ResponseError::DuplicateResource,
             "Cannot describe SCRAM credentials for the same user twice in a single request: ",
@@ -49,7 +49,7 @@ fn describe(image: &Image, user: String, times: usize) -> DescribeUserScramCrede
         _ => None,
     };
     let result = DescribeUserScramCredentialsResult::default();
-    let result = match refused {
+    let result = match rejected {
         None => result.with_credential_infos(infos),
         Some((code, message)) => result
             .with_error_code(code.code())

@@ -7,16 +7,16 @@ use crate::api::prelude::*;
 
 pub(crate) const VERSIONS: VersionRange = VersionRange { min: 0, max: 5 };
 
-pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
+pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> HandlerResult {
     let body: EndTxnRequest = call.request()?;
     let id = body.transactional_id.clone();
     if let Err(code) = call.check(Operation::Write, Resource::TransactionalId(&id)) {
-        return call.answer(&EndTxnResponse::default().with_error_code(code.code()));
+        return call.respond(&EndTxnResponse::default().with_error_code(code.code()));
     }
     let handle = TransactionCoordinator::handle_end_txn;
     let response = match services.transactions.handle(&id, call.caller(), body, handle).await {
         Some(TransactionResponse::EndTxn(response)) => response,
         _ => EndTxnResponse::default().with_error_code(ResponseError::NotCoordinator.code()),
     };
-    call.answer(&response)
+    call.respond(&response)
 }

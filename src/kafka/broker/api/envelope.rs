@@ -9,28 +9,28 @@ pub(crate) const VERSIONS: VersionRange = VersionRange { min: 0, max: 0 };
 /// Size of a frame's length prefix, which the messages inside an envelope omit.
 const LENGTH_BYTES: usize = 4;
 
-pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
+pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> HandlerResult {
     let request: EnvelopeRequest = call.request()?;
     let requester = envelope::take(&request);
     if request.request_principal.is_some() && requester.is_none() {
-        return call.answer(&refused(ResponseError::PrincipalDeserializationFailure));
+        return call.respond(&rejected(ResponseError::PrincipalDeserializationFailure));
     }
     let client = Client { requester, ..call.client.clone() };
-    let response = match (services.answer_forwarded)(services, &client, request.request_data).await
+    let response = match (services.handle_forwarded)(services, &client, request.request_data).await
     {
-        Ok(Some(answer)) => {
-            let answer = answer.into_bytes().map_err(|_| Close::NoController)?;
-            EnvelopeResponse::default().with_response_data(Some(answer.slice(LENGTH_BYTES..)))
+        Ok(Some(inner)) => {
+            let inner = inner.into_bytes().map_err(|_| CloseReason::NoController)?;
+            EnvelopeResponse::default().with_response_data(Some(inner.slice(LENGTH_BYTES..)))
         }
-        Ok(None) | Err(Close::Message(_) | Close::NotServed { .. }) => {
-            refused(ResponseError::InvalidRequest)
+        Ok(None) | Err(CloseReason::Message(_) | CloseReason::NotServed { .. }) => {
+            rejected(ResponseError::InvalidRequest)
         }
-        Err(Close::NotController) => refused(ResponseError::NotController),
+        Err(CloseReason::NotController) => rejected(ResponseError::NotController),
         Err(close) => return Err(close),
     };
-    call.answer(&response)
+    call.respond(&response)
 }
 
-fn refused(code: ResponseError) -> EnvelopeResponse {
+fn rejected(code: ResponseError) -> EnvelopeResponse {
     EnvelopeResponse::default().with_response_data(None).with_error_code(code.code())
 }

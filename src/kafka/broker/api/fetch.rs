@@ -25,13 +25,13 @@ use crate::{
     api::{
         call::Sender,
         current_leader::{CurrentLeaders, endpoints},
-        nodes::ask_replica,
+        nodes::call_replica,
         services::missing,
     },
     fetch_sessions::{
-        cache::Demand,
-        fetch_read::{Limits, Wanted, read_or_wait},
-        session::{Answered, PartitionKey, Read, RequestedPartitions, Standing, TopicKey},
+        cache::SessionRequest,
+        fetch_read::{Limits, PendingRead, read_or_wait},
+        session::{IdleScope, PartitionKey, Read, ReadResult, RequestedPartitions, TopicKey},
     },
     partition::read::{FetchParams, PartitionRead, Reader, Redirect},
 };
@@ -49,59 +49,65 @@ const LEADERS_SINCE: i16 = 16;
 /// First version in which a replica sends its own high watermark (KIP-1166).
 const HIGH_WATERMARK_SINCE: i16 = 18;
 
-pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
+pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> HandlerResult {
     let request: FetchRequest = call.request()?;
     let follower = follower(&request, call.version());
     if follower.is_some() && call.client.sender == Sender::Client {
-        return Err(Close::NotServed { key: ApiKey::Fetch as i16, version: call.version() });
+        return Err(CloseReason::NotServed { key: ApiKey::Fetch as i16, version: call.version() });
     }
-    if is_about_metadata(&request) && call.client.sender == Sender::Anyone {
+    if is_for_metadata_log(&request) && call.client.sender == Sender::Anyone {
         return fetch_metadata(services, call, request).await;
     }
     services.wait_until_open().await?;
     let metadata = services.metadata.metadata_version();
-    let demand = demand(&request, call.version(), Standing { metadata, follower });
-    let turn = services.fetch_sessions.lock().begin(services.context.now(), demand);
-    let mut turn = match turn {
-        Ok(turn) => turn,
-        Err(code) => return call.answer(&FetchResponse::default().with_error_code(code.code())),
+    let session_request =
+        session_request(&request, call.version(), IdleScope { metadata, follower });
+    let fetch_context =
+        services.fetch_sessions.lock().begin(services.context.now(), session_request);
+    let mut fetch_context = match fetch_context {
+        Ok(fetch_context) => fetch_context,
+        Err(code) => return call.respond(&FetchResponse::default().with_error_code(code.code())),
     };
     let limits = limits(services, call, &request);
     let reader = match follower {
         Some((id, epoch)) => Reader::Follower { id, epoch },
         None => client(services, &request, call.version()),
     };
-    let wanted = look_up(services, call, take(&mut turn.reads));
-    let mut answers =
-        read_or_wait(&services.context, &reader, &limits, wanted, &mut turn.idle).await;
-    let records = answers.iter().filter_map(|answer| answer.found.records.as_ref());
-    if follower.is_none() && !call.may_fetch(records.map(Slice::len).sum()) {
-        let empty = services.fetch_sessions.lock().postpone(&turn);
-        return call.answer(&empty);
+    let wanted = look_up(services, call, take(&mut fetch_context.reads));
+    let mut results =
+        read_or_wait(&services.context, &reader, &limits, wanted, &mut fetch_context.idle).await;
+    let records = results.iter().filter_map(|result| result.found.records.as_ref());
+    if follower.is_none() && !call.try_charge_fetch(records.map(Slice::len).sum()) {
+        let empty = services.fetch_sessions.lock().throttled_response(&fetch_context);
+        return call.respond(&empty);
     }
     let mut head =
-        services.fetch_sessions.lock().finish(services.context.now(), turn, &mut answers);
+        services.fetch_sessions.lock().finish(services.context.now(), fetch_context, &mut results);
     if call.version() >= LEADERS_SINCE {
-        head.node_endpoints = tell_leaders(services, &mut answers);
+        head.node_endpoints = add_leader_hints(services, &mut results);
     }
-    let (topics, records) = by_topic(answers);
-    call.answer_with_records(&head, &topics, records)
+    let (topics, records) = by_topic(results);
+    call.respond_with_records(&head, &topics, records)
 }
 
 /// True if the request is for the metadata log, which the quorum serves (`ControllerApis.handleFetch`).
-fn is_about_metadata(request: &FetchRequest) -> bool {
+fn is_for_metadata_log(request: &FetchRequest) -> bool {
     let [topic] = &request.topics[..] else { return false };
     topic.topic_id == METADATA_TOPIC_ID || topic.topic.as_str() == METADATA_TOPIC
 }
 
-async fn fetch_metadata(services: &Services, call: &Call<'_>, mut request: FetchRequest) -> Answer {
+async fn fetch_metadata(
+    services: &Services,
+    call: &Call<'_>,
+    mut request: FetchRequest,
+) -> HandlerResult {
     if call.version() < HIGH_WATERMARK_SINCE {
         for partition in request.topics.iter_mut().flat_map(|topic| &mut topic.partitions) {
             partition.high_watermark = i64::MAX;
         }
     }
-    let response = ask_replica(&services.quorum, request, raft::Request::Fetch).await?;
-    call.answer(&to_fetch_response(&response))
+    let response = call_replica(&services.quorum, request, raft::Request::Fetch).await?;
+    call.respond(&to_fetch_response(&response))
 }
 
 /// Returns the follower that sent the request; `None` for a client.
@@ -125,8 +131,8 @@ fn client(services: &Services, request: &FetchRequest, version: i16) -> Reader {
 }
 
 fn limits(services: &Services, call: &Call<'_>, request: &FetchRequest) -> Limits {
-    let most = services.config.broker.fetch_max_bytes.min(call.most_to_fetch());
-    let max_bytes = usize::try_from(request.max_bytes).unwrap_or_default().min(most);
+    let limit = services.config.broker.fetch_max_bytes.min(call.max_fetch_bytes());
+    let max_bytes = usize::try_from(request.max_bytes).unwrap_or_default().min(limit);
     let min_bytes = usize::try_from(request.min_bytes).unwrap_or_default().min(max_bytes);
     let wait = Duration::from_millis(u64::try_from(request.max_wait_ms).unwrap_or_default());
     Limits { min_bytes, max_bytes, wait }
@@ -140,19 +146,22 @@ fn topic_key(version: i16, name: &WireTopicName, id: Uuid) -> TopicKey {
 }
 
 /// Copies the request's partitions into owned data, because a session outlives the request.
-fn demand(request: &FetchRequest, version: i16, standing: Standing) -> Demand {
-    let mut asks = RequestedPartitions::new();
+fn session_request(request: &FetchRequest, version: i16, idle_scope: IdleScope) -> SessionRequest {
+    let mut params = RequestedPartitions::new();
     for topic in &request.topics {
         let key = topic_key(version, &topic.topic, topic.topic_id);
-        for asked in &topic.partitions {
-            let ask = FetchParams {
-                fetch_offset: asked.fetch_offset,
-                max_bytes: asked.partition_max_bytes,
-                current_leader_epoch: asked.current_leader_epoch,
-                last_fetched_epoch: asked.last_fetched_epoch,
-                log_start_offset: asked.log_start_offset,
+        for requested in &topic.partitions {
+            let fetch_params = FetchParams {
+                fetch_offset: requested.fetch_offset,
+                max_bytes: requested.partition_max_bytes,
+                current_leader_epoch: requested.current_leader_epoch,
+                last_fetched_epoch: requested.last_fetched_epoch,
+                log_start_offset: requested.log_start_offset,
             };
-            asks.insert(PartitionKey { topic: key.clone(), partition: asked.partition }, ask);
+            params.insert(
+                PartitionKey { topic: key.clone(), partition: requested.partition },
+                fetch_params,
+            );
         }
     }
     let mut forgotten = HashSet::new();
@@ -162,22 +171,22 @@ fn demand(request: &FetchRequest, version: i16, standing: Standing) -> Demand {
             forgotten.insert(PartitionKey { topic: key.clone(), partition });
         }
     }
-    Demand {
+    SessionRequest {
         session_id: request.session_id,
         epoch: request.session_epoch,
-        standing,
+        idle_scope,
         topic_ids: version >= TOPIC_IDS_SINCE,
-        asks,
+        params,
         forgotten,
     }
 }
 
 /// Groups consecutive partitions of the same topic, as Kafka does, preserving their order.
-fn by_topic(answers: Vec<Answered>) -> (Vec<FetchedTopic>, Vec<Slice>) {
+fn by_topic(results: Vec<ReadResult>) -> (Vec<FetchedTopic>, Vec<Slice>) {
     let mut topics: Vec<FetchedTopic> = Vec::new();
     let mut records = Vec::new();
     let mut last = None;
-    for Answered { read, mut found } in answers {
+    for ReadResult { read, mut found } in results {
         let PartitionKey { topic: key, partition } = read.key;
         let of_topic = data(partition, &mut found);
         records.extend(found.records.filter(|slice| slice.len() > 0));
@@ -201,7 +210,7 @@ fn data(index: i32, found: &mut PartitionRead) -> FetchedPartition {
     let aborted = if found.error.is_some() { Some(Vec::new()) } else { found.aborted.take() };
     let (diverging, preferred) = match found.redirect {
         Some(Redirect::Diverging { epoch, end }) => (Some((epoch.0, end.0)), -1),
-        Some(Redirect::ReadFrom(nearer)) => (None, nearer.0),
+        Some(Redirect::ReadFrom(replica)) => (None, replica.0),
         None => (None, -1),
     };
     FetchedPartition {
@@ -220,7 +229,7 @@ fn data(index: i32, found: &mut PartitionRead) -> FetchedPartition {
 }
 
 /// Resolves and authorizes the partitions to read.
-fn look_up(services: &Services, call: &Call<'_>, reads: Vec<Read>) -> Vec<Wanted> {
+fn look_up(services: &Services, call: &Call<'_>, reads: Vec<Read>) -> Vec<PendingRead> {
     let image = services.metadata.applied_image();
     let by_topic = services.partitions.lock();
     let wanted = reads.into_iter().map(|read| {
@@ -230,7 +239,7 @@ fn look_up(services: &Services, call: &Call<'_>, reads: Vec<Read>) -> Vec<Wanted
             let found = by_topic.get(name).and_then(|partitions| partitions.get(&index));
             found.cloned().ok_or_else(|| missing(&image, name.as_str(), index))
         });
-        Wanted::new(read, found)
+        PendingRead::new(read, found)
     });
     wanted.collect()
 }
@@ -242,24 +251,24 @@ fn name<'a>(image: &'a Image, topic: &'a TopicKey) -> Result<&'a TopicName, Resp
     }
 }
 
-fn is_misled(answer: &Answered) -> bool {
+fn has_stale_leader(result: &ReadResult) -> bool {
     use ResponseError::{FencedLeaderEpoch, NotLeaderOrFollower};
-    matches!(answer.found.error, Some(NotLeaderOrFollower | FencedLeaderEpoch))
+    matches!(result.found.error, Some(NotLeaderOrFollower | FencedLeaderEpoch))
 }
 
 /// Adds leader hints to the partitions whose error says that the client's leader is stale.
-fn tell_leaders(services: &Services, answers: &mut [Answered]) -> Vec<NodeEndpoint> {
-    if !answers.iter().any(is_misled) {
+fn add_leader_hints(services: &Services, results: &mut [ReadResult]) -> Vec<NodeEndpoint> {
+    if !results.iter().any(has_stale_leader) {
         return Vec::new();
     }
     let mut leaders = CurrentLeaders::new(&services.metadata);
-    for answer in answers.iter_mut().filter(|answer| is_misled(answer)) {
-        let PartitionKey { topic, partition } = &answer.read.key;
+    for result in results.iter_mut().filter(|result| has_stale_leader(result)) {
+        let PartitionKey { topic, partition } = &result.read.key;
         let name = match topic {
             TopicKey::Name(name) => Some(name.to_string()),
             TopicKey::Id(id) => leaders.name(*id),
         };
-        answer.found.leader = name.and_then(|name| leaders.tell(&name, *partition));
+        result.found.leader = name.and_then(|name| leaders.add(&name, *partition));
     }
     endpoints!(fetch_response, leaders)
 }

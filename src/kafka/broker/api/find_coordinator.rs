@@ -18,7 +18,7 @@ const TRANSACTION: i8 = 1;
 const SHARE: i8 = 2;
 const SHARE_SINCE: i16 = 6;
 
-pub(crate) fn handle(services: &Services, call: &Call<'_>) -> Answer {
+pub(crate) fn handle(services: &Services, call: &Call<'_>) -> HandlerResult {
     let request: FindCoordinatorRequest = call.request()?;
     let mut response = FindCoordinatorResponse::default();
     if call.version() >= BATCHED_SINCE {
@@ -33,7 +33,7 @@ pub(crate) fn handle(services: &Services, call: &Call<'_>) -> Answer {
         response.host = found.host;
         response.port = found.port;
     }
-    call.answer(&response)
+    call.respond(&response)
 }
 
 fn find(services: &Services, call: &Call<'_>, key_type: i8, key: StrBytes) -> Coordinator {

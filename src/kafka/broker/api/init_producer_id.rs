@@ -7,10 +7,10 @@ use crate::api::prelude::*;
 
 pub(crate) const VERSIONS: VersionRange = VersionRange { min: 0, max: 5 };
 
-pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
-    let body: InitProducerIdRequest = call.request_to_keep()?;
+pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> HandlerResult {
+    let body: InitProducerIdRequest = call.request_owned()?;
     if (body.producer_id.0 == -1) != (body.producer_epoch == -1) {
-        return call.answer(&failure(ResponseError::InvalidRequest));
+        return call.respond(&failure(ResponseError::InvalidRequest));
     }
     let allowed = match &body.transactional_id {
         Some(id) => call.check(Operation::Write, Resource::TransactionalId(id)),
@@ -18,7 +18,7 @@ pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
         None => call.check(Operation::IdempotentWrite, Resource::Cluster),
     };
     if let Err(code) = allowed {
-        return call.answer(&failure(code));
+        return call.respond(&failure(code));
     }
     let Some(id) = body.transactional_id.clone() else {
         let response = match services.producer_ids.next_producer_id() {
@@ -27,14 +27,14 @@ pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
                 .with_producer_epoch(0),
             None => failure(ResponseError::CoordinatorLoadInProgress),
         };
-        return call.answer(&response);
+        return call.respond(&response);
     };
     let handle = TransactionCoordinator::handle_init_producer_id;
     let response = match services.transactions.handle(&id, call.caller(), body, handle).await {
         Some(TransactionResponse::InitProducerId(response)) => response,
         _ => failure(ResponseError::NotCoordinator),
     };
-    call.answer(&response)
+    call.respond(&response)
 }
 
 fn failure(code: ResponseError) -> InitProducerIdResponse {

@@ -6,21 +6,21 @@ use crate::api::prelude::*;
 
 pub(crate) const VERSIONS: VersionRange = VersionRange { min: 0, max: 9 };
 
-pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
-    let body: JoinGroupRequest = call.request_to_keep()?;
+pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> HandlerResult {
+    let body: JoinGroupRequest = call.request_owned()?;
     if let Err(code) = call.check(Operation::Read, Resource::Group(&body.group_id)) {
-        return call.answer(&JoinGroupResponse::default().with_error_code(code.code()));
+        return call.respond(&JoinGroupResponse::default().with_error_code(code.code()));
     }
     let group = body.group_id.clone();
     let caller = call.caller();
-    let new_member = services.groups.draw_member_id();
-    let answer = services.groups.ask(&group, |coordinator, now, token, effects| {
+    let new_member = services.groups.generate_member_id();
+    let pending = services.groups.call(&group, |coordinator, now, token, effects| {
         let request = Request { token, caller, body };
         coordinator.handle_join_group(now, request, new_member, effects);
     });
-    let response = match answer.await {
+    let response = match pending.await {
         Some(GroupResponse::Join(response)) => response,
         _ => JoinGroupResponse::default().with_error_code(ResponseError::NotCoordinator.code()),
     };
-    call.answer(&response)
+    call.respond(&response)
 }

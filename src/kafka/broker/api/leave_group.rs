@@ -4,17 +4,17 @@ use crate::api::prelude::*;
 
 pub(crate) const VERSIONS: VersionRange = VersionRange { min: 0, max: 5 };
 
-pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
+pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> HandlerResult {
     let body: LeaveGroupRequest = call.request()?;
     if let Err(code) = call.check(Operation::Read, Resource::Group(&body.group_id)) {
-        return call.answer(&LeaveGroupResponse::default().with_error_code(code.code()));
+        return call.respond(&LeaveGroupResponse::default().with_error_code(code.code()));
     }
     let group = body.group_id.clone();
-    let answer =
+    let pending =
         services.groups.handle(&group, call.caller(), body, GroupCoordinator::handle_leave_group);
-    let response = match answer.await {
+    let response = match pending.await {
         Some(GroupResponse::Leave(response)) => response,
         _ => LeaveGroupResponse::default().with_error_code(ResponseError::NotCoordinator.code()),
     };
-    call.answer(&response)
+    call.respond(&response)
 }

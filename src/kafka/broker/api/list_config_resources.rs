@@ -17,10 +17,10 @@ const BROKER_LOGGER: i8 = 8;
 const CLIENT_METRICS: i8 = 16;
 const KINDS: [i8; 5] = [TOPIC, BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP];
 
-pub(crate) fn handle(services: &Services, call: &Call<'_>) -> Answer {
+pub(crate) fn handle(services: &Services, call: &Call<'_>) -> HandlerResult {
     let request: ListConfigResourcesRequest = call.request()?;
     if let Err(code) = call.check(Operation::DescribeConfigs, Resource::Cluster) {
-        return call.answer(&ListConfigResourcesResponse::default().with_error_code(code.code()));
+        return call.respond(&ListConfigResourcesResponse::default().with_error_code(code.code()));
     }
     let mut response = ListConfigResourcesResponse::default();
     let wanted: SortedSet<i8> = match &request.resource_types[..] {
@@ -30,7 +30,7 @@ pub(crate) fn handle(services: &Services, call: &Call<'_>) -> Answer {
     };
     if !wanted.iter().all(|kind| KINDS.contains(kind)) {
         response.error_code = ResponseError::UnsupportedVersion.code();
-        return call.answer(&response);
+        return call.respond(&response);
     }
     let image = services.metadata.applied_image();
     let topics = image.topics().map(|topic| (TOPIC, topic.name.to_string()));
@@ -38,7 +38,7 @@ pub(crate) fn handle(services: &Services, call: &Call<'_>) -> Answer {
     let groups = image.groups_with_config().map(|name| (GROUP, name.to_owned()));
     let listed = topics.chain(brokers).chain(groups).filter(|(kind, _)| wanted.contains(kind));
     response.config_resources = listed.map(|(kind, name)| describe(kind, name)).collect();
-    call.answer(&response)
+    call.respond(&response)
 }
 
 fn describe(kind: i8, name: String) -> ConfigResource {

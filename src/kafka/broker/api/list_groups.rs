@@ -6,7 +6,7 @@ use crate::api::prelude::*;
 
 pub(crate) const VERSIONS: VersionRange = VersionRange { min: 0, max: 5 };
 
-pub(crate) fn handle(services: &Services, call: &Call<'_>) -> Answer {
+pub(crate) fn handle(services: &Services, call: &Call<'_>) -> HandlerResult {
     let request: ListGroupsRequest = call.request()?;
     let sees_all = call.access.allows(Operation::Describe, Resource::Cluster);
     let groups = services.groups.list().into_iter().filter(|group| {
@@ -14,7 +14,7 @@ pub(crate) fn handle(services: &Services, call: &Call<'_>) -> Answer {
         is_wanted(&request, group)
             && (sees_all || call.access.allows(Operation::Describe, resource))
     });
-    call.answer(&ListGroupsResponse::default().with_groups(groups.collect()))
+    call.respond(&ListGroupsResponse::default().with_groups(groups.collect()))
 }
 
 /// States and types are compared case-insensitively, as in Kafka.

@@ -4,7 +4,7 @@ use kafka_protocol::messages::{
     list_offsets_request::ListOffsetsPartition,
     list_offsets_response::{ListOffsetsPartitionResponse, ListOffsetsTopicResponse},
 };
-use retrial_log::{FoundOffset, WantedTime};
+use retrial_log::{FoundOffset, TimestampQuery};
 use retrial_replica::{OffsetBound, Visibility};
 
 use crate::api::prelude::*;
@@ -30,60 +30,62 @@ const EARLIEST_PENDING_UPLOAD: i64 = -6;
 /// `ListOffsetsRequest.DEBUGGING_REPLICA_ID`.
 const DEBUGGING: i32 = -2;
 
-pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
+pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> HandlerResult {
     let request: ListOffsetsRequest = call.request()?;
     let mut response = ListOffsetsResponse::default();
-    let asker = Asker::of(&request);
+    let scope = LookupScope::of(&request);
     for topic in request.topics {
-        let mut answered = ListOffsetsTopicResponse::default().with_name(topic.name.clone());
-        for ask in &topic.partitions {
-            let index = ask.partition_index;
+        let mut topic_result = ListOffsetsTopicResponse::default().with_name(topic.name.clone());
+        for requested in &topic.partitions {
+            let index = requested.partition_index;
             let partition = services.partition_for(call, Operation::Describe, &topic.name, index);
-            let checked = check_question(ask.timestamp, call.version());
+            let checked = check_timestamp(requested.timestamp, call.version());
             let found = match (partition, checked) {
-                (Ok(partition), Ok(())) => answer(&services.context, &partition, asker, ask).await,
+                (Ok(partition), Ok(())) => {
+                    find_offset(&services.context, &partition, scope, requested).await
+                }
                 (Err(code), _) | (_, Err(code)) => Err(code),
             };
             let found = found.map_err(|code| in_version(code, call.version()));
-            answered.partitions.push(describe(call.version(), ask, found));
+            topic_result.partitions.push(describe(call.version(), requested, found));
         }
-        response.topics.push(answered);
+        response.topics.push(topic_result);
     }
-    call.answer(&response)
+    call.respond(&response)
 }
 
 /// Which replicas may serve the request, and which records it may see.
 #[derive(Clone, Copy)]
-struct Asker {
+struct LookupScope {
     from: ReadFrom,
     /// `None` for tools and replicas, which see everything.
     isolation: Option<IsolationLevel>,
 }
 
-impl Asker {
+impl LookupScope {
     fn of(request: &ListOffsetsRequest) -> Self {
         match request.replica_id.0 {
             // A debugging tool may query any replica.
-            DEBUGGING => Asker { from: ReadFrom::AnyReplica, isolation: None },
-            0.. => Asker { from: ReadFrom::Leader, isolation: None },
+            DEBUGGING => LookupScope { from: ReadFrom::AnyReplica, isolation: None },
+            0.. => LookupScope { from: ReadFrom::Leader, isolation: None },
             _ => {
                 let isolation = Some(IsolationLevel::of_id(request.isolation_level));
-                Asker { from: ReadFrom::Leader, isolation }
+                LookupScope { from: ReadFrom::Leader, isolation }
             }
         }
     }
 }
 
 /// Returns `None` if the log has no such record.
-async fn answer(
+async fn find_offset(
     context: &Context,
     partition: &Partition,
-    asker: Asker,
-    ask: &ListOffsetsPartition,
+    scope: LookupScope,
+    requested: &ListOffsetsPartition,
 ) -> Result<Option<FoundOffset>, ResponseError> {
-    let (bound, wanted) = match look(partition, asker, ask)? {
-        Looked::Answer(found) => return Ok(found),
-        Looked::ByTime(bound, wanted) => (bound, wanted),
+    let (bound, wanted) = match begin_lookup(partition, scope, requested)? {
+        Lookup::Found(found) => return Ok(found),
+        Lookup::ByTime(bound, wanted) => (bound, wanted),
     };
     // Searching a batch can be slow, so it runs as a separate computation, without the log's lock.
     let mut from = Offset(0);
@@ -103,33 +105,33 @@ fn unreadable(_: LogError) -> ResponseError {
 }
 
 /// The result of the part of a lookup that runs under the partition's lock.
-enum Looked {
-    Answer(Option<FoundOffset>),
+enum Lookup {
+    Found(Option<FoundOffset>),
     /// The log must be searched by timestamp.
-    ByTime(OffsetBound, WantedTime),
+    ByTime(OffsetBound, TimestampQuery),
 }
 
-fn look(
+fn begin_lookup(
     partition: &Partition,
-    asker: Asker,
-    ask: &ListOffsetsPartition,
-) -> Result<Looked, ResponseError> {
+    scope: LookupScope,
+    requested: &ListOffsetsPartition,
+) -> Result<Lookup, ResponseError> {
     let state = partition.lock();
-    let current = known_epoch(ask.current_leader_epoch);
+    let current = known_epoch(requested.current_leader_epoch);
     let visible =
-        asker.isolation.map_or(Visibility::LogEnd, |isolation| visibility(isolation, &state.log));
+        scope.isolation.map_or(Visibility::LogEnd, |isolation| visibility(isolation, &state.log));
     let log = ReplicaLog(&state.log);
     let context = partition.replica_context(&log);
-    let bound = state.replica.offset_bound(context, asker.from, current, visible)?;
-    Ok(match ask.timestamp {
-        LATEST => Looked::Answer(Some(without_time(bound.latest?, Some(bound.leader_epoch)))),
+    let bound = state.replica.offset_bound(context, scope.from, current, visible)?;
+    Ok(match requested.timestamp {
+        LATEST => Lookup::Found(Some(without_time(bound.latest?, Some(bound.leader_epoch)))),
         EARLIEST | EARLIEST_LOCAL => {
             let (offset, epoch) = state.log.earliest();
-            Looked::Answer(Some(without_time(offset, epoch)))
+            Lookup::Found(Some(without_time(offset, epoch)))
         }
-        LATEST_TIERED | EARLIEST_PENDING_UPLOAD => Looked::Answer(None),
-        MAX_TIMESTAMP => Looked::ByTime(bound, WantedTime::Largest),
-        at if at >= 0 => Looked::ByTime(bound, WantedTime::AtLeast(Timestamp(at))),
+        LATEST_TIERED | EARLIEST_PENDING_UPLOAD => Lookup::Found(None),
+        MAX_TIMESTAMP => Lookup::ByTime(bound, TimestampQuery::Largest),
+        at if at >= 0 => Lookup::ByTime(bound, TimestampQuery::AtLeast(Timestamp(at))),
         _ => return Err(ResponseError::UnsupportedVersion),
     })
 }
@@ -146,7 +148,7 @@ fn within(
 }
 
 /// Rejects special timestamps that this request version lacks.
-fn check_question(timestamp: i64, version: i16) -> Result<(), ResponseError> {
+fn check_timestamp(timestamp: i64, version: i16) -> Result<(), ResponseError> {
     let since = match timestamp {
         MAX_TIMESTAMP => 7,
         EARLIEST_LOCAL => 8,
@@ -168,11 +170,11 @@ fn in_version(code: ResponseError, version: i16) -> ResponseError {
 /// Builds a partition's result. The leader epoch was added in version 4 and must stay unset before.
 fn describe(
     version: i16,
-    ask: &ListOffsetsPartition,
+    requested: &ListOffsetsPartition,
     found: Result<Option<FoundOffset>, ResponseError>,
 ) -> ListOffsetsPartitionResponse {
     let data = ListOffsetsPartitionResponse::default()
-        .with_partition_index(ask.partition_index)
+        .with_partition_index(requested.partition_index)
         .with_timestamp(-1)
         .with_offset(-1)
         .with_leader_epoch(-1);

@@ -7,12 +7,13 @@ use crate::api::prelude::*;
 
 pub(crate) const VERSIONS: VersionRange = VersionRange { min: 0, max: 2 };
 
-pub(crate) fn handle(services: &Services, call: &Call<'_>) -> Answer {
+pub(crate) fn handle(services: &Services, call: &Call<'_>) -> HandlerResult {
     let request: ListTransactionsRequest = call.request()?;
     let filter = match TransactionFilter::new(&request) {
         Ok(filter) => filter,
         Err(error) => {
-            return call.answer(&ListTransactionsResponse::default().with_error_code(error.code()));
+            return call
+                .respond(&ListTransactionsResponse::default().with_error_code(error.code()));
         }
     };
     let listed = services.transactions.read_all(|coordinator, now| coordinator.list(now, &filter));
@@ -22,5 +23,5 @@ pub(crate) fn handle(services: &Services, call: &Call<'_>) -> Answer {
     let response = ListTransactionsResponse::default()
         .with_unknown_state_filters(filter.unknown_states)
         .with_transaction_states(visible.collect());
-    call.answer(&response)
+    call.respond(&response)
 }

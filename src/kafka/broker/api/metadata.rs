@@ -20,32 +20,32 @@ const CREATION_FLAG_SINCE: i16 = 4;
 /// Requests have a topic id field from version 10 on, but may use it only from this version on (KIP-516).
 const TOPIC_IDS_SINCE: i16 = 12;
 
-pub(crate) fn handle(services: &Services, call: &Call<'_>) -> Answer {
+pub(crate) fn handle(services: &Services, call: &Call<'_>) -> HandlerResult {
     let request: MetadataRequest = call.request()?;
     let version = call.version();
     if let Some(topics) = &request.topics
         && version < TOPIC_IDS_SINCE
         && topics.iter().any(|topic| topic.name.is_none() || !topic.topic_id.is_nil())
     {
-        return call.answer(&refuse(topics));
+        return call.respond(&reject(topics));
     }
     let image = services.metadata.applied_image();
     if call.client.sender == Sender::Client && image.brokers().all(|broker| broker.fenced) {
-        return Err(Close::NoBrokers);
+        return Err(CloseReason::NoBrokers);
     }
     let may_create = version < CREATION_FLAG_SINCE || request.allow_auto_topic_creation;
     let mut topics: Vec<_> = match request.topics {
         Some(topics) if !topics.is_empty() || version >= NULL_MEANS_ALL_SINCE => {
-            let mut answers = by_id(services, call, &image, &topics);
-            if answers.is_empty() {
+            let mut results = by_id(services, call, &image, &topics);
+            if results.is_empty() {
                 let names: IndexSet<_> = topics.iter().flat_map(|topic| &topic.name).collect();
-                answers = names
+                results = names
                     .iter()
                     .map(|it| by_name(services, call, &image, it, may_create))
                     .collect();
             }
-            answers.sort_by_key(|(place, _)| *place);
-            answers.into_iter().map(|(_, topic)| topic).collect()
+            results.sort_by_key(|(category, _)| *category);
+            results.into_iter().map(|(_, topic)| topic).collect()
         }
         _ => {
             let visible = image.topics().filter(|it| call.may_describe_topic(it.name.as_str()));
@@ -58,8 +58,8 @@ pub(crate) fn handle(services: &Services, call: &Call<'_>) -> Answer {
             topic.topic_authorized_operations = operations::on_topic(call, name);
         }
     }
-    let asked = request.include_cluster_authorized_operations;
-    let allowed = if asked { operations::on_cluster(call) } else { operations::NOT_ASKED };
+    let requested = request.include_cluster_authorized_operations;
+    let allowed = if requested { operations::on_cluster(call) } else { operations::NOT_REQUESTED };
     let response = MetadataResponse::default()
         .with_cluster_authorized_operations(allowed)
         .with_brokers(
@@ -68,16 +68,16 @@ pub(crate) fn handle(services: &Services, call: &Call<'_>) -> Answer {
         .with_cluster_id(Some(text(&services.config.cluster_id)))
         .with_controller_id(wire(services.controller_for_clients(&image)))
         .with_topics(topics);
-    call.answer(&response)
+    call.respond(&response)
 }
 
 /// `MetadataRequest.getErrorResponse`: the error is reported for each topic.
-fn refuse(topics: &[MetadataRequestTopic]) -> MetadataResponse {
-    let refused = topics.iter().map(|topic| {
+fn reject(topics: &[MetadataRequestTopic]) -> MetadataResponse {
+    let rejected = topics.iter().map(|topic| {
         let name = topic.name.clone().unwrap_or_default();
         failure(ResponseError::InvalidRequest, Some(&name), topic.topic_id)
     });
-    MetadataResponse::default().with_controller_id(WireBrokerId(-1)).with_topics(refused.collect())
+    MetadataResponse::default().with_controller_id(WireBrokerId(-1)).with_topics(rejected.collect())
 }
 
 fn wire(id: BrokerId) -> WireBrokerId {
@@ -96,7 +96,7 @@ fn endpoint(broker: &BrokerRegistration) -> MetadataResponseBroker {
 
 /// The categories of topics in a response, in the order in which Kafka concatenates them.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Place {
+enum Category {
     UnknownId,
     Exists,
     Missing,
@@ -118,18 +118,18 @@ fn by_id(
     call: &Call<'_>,
     image: &Image,
     topics: &[MetadataRequestTopic],
-) -> Vec<(Place, MetadataResponseTopic)> {
+) -> Vec<(Category, MetadataResponseTopic)> {
     let ids: IndexSet<Uuid> = topics.iter().map(|topic| topic.topic_id).collect();
-    let answers = ids.into_iter().filter(|id| !id.is_nil()).map(|id| {
+    let results = ids.into_iter().filter(|id| !id.is_nil()).map(|id| {
         let Some(topic) = image.topic_by_id(id) else {
-            return (Place::UnknownId, failure(ResponseError::UnknownTopicId, None, id));
+            return (Category::UnknownId, failure(ResponseError::UnknownTopicId, None, id));
         };
         match call.check(Operation::Describe, Resource::Topic(topic.name.as_str())) {
-            Ok(()) => (Place::Exists, describe(services, topic)),
-            Err(code) => (Place::MayNotDescribe, failure(code, None, id)),
+            Ok(()) => (Category::Exists, describe(services, topic)),
+            Err(code) => (Category::MayNotDescribe, failure(code, None, id)),
         }
     });
-    answers.collect()
+    results.collect()
 }
 
 fn by_name(
@@ -138,27 +138,27 @@ fn by_name(
     image: &Image,
     name: &WireTopicName,
     may_create: bool,
-) -> (Place, MetadataResponseTopic) {
+) -> (Category, MetadataResponseTopic) {
     if let Err(code) = call.check(Operation::Describe, Resource::Topic(name)) {
-        return (Place::MayNotDescribe, failure(code, Some(name), Uuid::nil()));
+        return (Category::MayNotDescribe, failure(code, Some(name), Uuid::nil()));
     }
     if let Some(topic) = image.topic(name) {
-        return (Place::Exists, describe(services, topic));
+        return (Category::Exists, describe(services, topic));
     }
     let missing = |code| failure(code, Some(name), Uuid::nil()).with_is_internal(is_internal(name));
     if check_topic_name(name).is_err() {
-        return (Place::Missing, missing(ResponseError::InvalidTopicException));
+        return (Category::Missing, missing(ResponseError::InvalidTopicException));
     }
     if may_create && services.config.broker.auto_create_topics {
         let may_create_all = call.access.allows(Operation::Create, Resource::Cluster);
         let allowed = call.check(Operation::Create, Resource::Topic(name));
         if let (false, Err(code)) = (may_create_all, allowed) {
-            return (Place::MayNotCreate, missing(code));
+            return (Category::MayNotCreate, missing(code));
         }
         services.forwarding.create_on_demand(name, &services.config.broker);
     }
     // Also while creation is pending: the client retries, as with Kafka's AutoTopicCreationManager.
-    (Place::Missing, missing(ResponseError::UnknownTopicOrPartition))
+    (Category::Missing, missing(ResponseError::UnknownTopicOrPartition))
 }
 
 fn describe(services: &Services, topic: &TopicImage) -> MetadataResponseTopic {

@@ -13,8 +13,8 @@ pub(crate) const VERSIONS: VersionRange = VersionRange { min: 2, max: 10 };
 /// First version that identifies topics by id.
 const TOPIC_IDS_SINCE: i16 = 10;
 
-pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
-    let mut body: OffsetCommitRequest = call.request_to_keep()?;
+pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> HandlerResult {
+    let mut body: OffsetCommitRequest = call.request_owned()?;
     let image = services.metadata.applied_image();
     let by_id = call.version() >= TOPIC_IDS_SINCE;
     for topic in body.topics.iter_mut().filter(|_| by_id) {
@@ -22,30 +22,30 @@ pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
         name_by_id(&image, topic.topic_id, &mut topic.name);
     }
     if let Err(code) = call.check(Operation::Read, Resource::Group(&body.group_id)) {
-        return call.answer(&refuse(body.topics, code));
+        return call.respond(&reject(body.topics, code));
     }
     let unknown_ids = body.topics.extract_if(.., |topic| by_id && topic.name.is_empty()).collect();
-    let mut refused = refuse(unknown_ids, ResponseError::UnknownTopicId).topics;
+    let mut rejected = reject(unknown_ids, ResponseError::UnknownTopicId).topics;
     let denied = body
         .topics
         .extract_if(.., |topic| call.check(Operation::Read, Resource::Topic(&topic.name)).is_err());
-    let denied = refuse(denied.collect(), ResponseError::TopicAuthorizationFailed);
+    let denied = reject(denied.collect(), ResponseError::TopicAuthorizationFailed);
     let unknown = take_unknown(&image, &mut body.topics);
-    refused.extend(refuse(unknown, ResponseError::UnknownTopicOrPartition).topics);
-    refused.extend(denied.topics);
-    let mut response = if body.topics.is_empty() && !refused.is_empty() {
+    rejected.extend(reject(unknown, ResponseError::UnknownTopicOrPartition).topics);
+    rejected.extend(denied.topics);
+    let mut response = if body.topics.is_empty() && !rejected.is_empty() {
         OffsetCommitResponse::default()
     } else {
         let group = body.group_id.clone();
-        let asked = body.topics.clone();
+        let requested = body.topics.clone();
         let handle = GroupCoordinator::handle_offset_commit;
         match services.groups.handle(&group, call.caller(), body, handle).await {
             Some(GroupResponse::OffsetCommit(response)) => response,
-            _ => refuse(asked, ResponseError::NotCoordinator),
+            _ => reject(requested, ResponseError::NotCoordinator),
         }
     };
-    response.topics.extend(refused);
-    call.answer(&response)
+    response.topics.extend(rejected);
+    call.respond(&response)
 }
 
 /// Removes and returns the partitions that do not exist.
@@ -70,12 +70,12 @@ fn take_unknown(
 }
 
 /// Builds a response with the same error for every partition.
-fn refuse(topics: Vec<OffsetCommitRequestTopic>, code: ResponseError) -> OffsetCommitResponse {
-    let refused = OffsetCommitResponsePartition::default().with_error_code(code.code());
+fn reject(topics: Vec<OffsetCommitRequestTopic>, code: ResponseError) -> OffsetCommitResponse {
+    let rejected = OffsetCommitResponsePartition::default().with_error_code(code.code());
     let topics = topics.into_iter().map(|topic| {
         let partitions = topic.partitions.iter();
         let partitions =
-            partitions.map(|it| refused.clone().with_partition_index(it.partition_index));
+            partitions.map(|it| rejected.clone().with_partition_index(it.partition_index));
         OffsetCommitResponseTopic::default()
             .with_name(topic.name)
             .with_topic_id(topic.topic_id)

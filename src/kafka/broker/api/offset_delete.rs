@@ -9,35 +9,35 @@ use crate::api::prelude::*;
 
 pub(crate) const VERSIONS: VersionRange = VersionRange { min: 0, max: 0 };
 
-pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
+pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> HandlerResult {
     let mut body: OffsetDeleteRequest = call.request()?;
     if let Err(code) = call.check(Operation::Delete, Resource::Group(&body.group_id)) {
-        return call.answer(&OffsetDeleteResponse::default().with_error_code(code.code()));
+        return call.respond(&OffsetDeleteResponse::default().with_error_code(code.code()));
     }
-    let refused = take_refused(&services.metadata.applied_image(), call, &mut body.topics);
+    let rejected = take_rejected(&services.metadata.applied_image(), call, &mut body.topics);
     let group = body.group_id.clone();
-    let answer =
+    let pending =
         services.groups.handle(&group, call.caller(), body, GroupCoordinator::handle_offset_delete);
-    let mut response = match answer.await {
+    let mut response = match pending.await {
         Some(GroupResponse::OffsetDelete(response)) => response,
         _ => OffsetDeleteResponse::default().with_error_code(ResponseError::NotCoordinator.code()),
     };
     // A response with a top-level error has no per-partition results.
     if response.error_code == 0 {
-        for topic in refused {
+        for topic in rejected {
             merge(&mut response, topic);
         }
     }
-    call.answer(&response)
+    call.respond(&response)
 }
 
 /// Removes the partitions that do not exist or that the client may not read, and returns their results.
-fn take_refused(
+fn take_rejected(
     image: &Image,
     call: &Call<'_>,
     topics: &mut Vec<OffsetDeleteRequestTopic>,
 ) -> Vec<OffsetDeleteResponseTopic> {
-    let mut all_refused = Vec::new();
+    let mut all_rejected = Vec::new();
     for topic in topics.iter_mut() {
         let allowed = call.check(Operation::Read, Resource::Topic(&topic.name));
         let known = image.topic(&topic.name).filter(|_| allowed.is_ok());
@@ -45,16 +45,16 @@ fn take_refused(
         let missing = topic.partitions.extract_if(.., |partition| {
             !known.is_some_and(|topic| topic.partitions.contains_key(&partition.partition_index))
         });
-        let refused = OffsetDeleteResponsePartition::default().with_error_code(code);
-        let refused: Vec<_> =
-            missing.map(|it| refused.clone().with_partition_index(it.partition_index)).collect();
-        if !refused.is_empty() {
-            let answered = OffsetDeleteResponseTopic::default().with_name(topic.name.clone());
-            all_refused.push(answered.with_partitions(refused));
+        let rejected = OffsetDeleteResponsePartition::default().with_error_code(code);
+        let rejected: Vec<_> =
+            missing.map(|it| rejected.clone().with_partition_index(it.partition_index)).collect();
+        if !rejected.is_empty() {
+            let topic_result = OffsetDeleteResponseTopic::default().with_name(topic.name.clone());
+            all_rejected.push(topic_result.with_partitions(rejected));
         }
     }
     topics.retain(|topic| !topic.partitions.is_empty());
-    all_refused
+    all_rejected
 }
 
 fn merge(response: &mut OffsetDeleteResponse, topic: OffsetDeleteResponseTopic) {

@@ -24,9 +24,9 @@ const TOPIC_IDS_SINCE: i16 = 10;
 /// First version with a group-level error code; earlier ones repeat the error for each partition.
 const GROUP_ERROR_SINCE: i16 = 2;
 
-pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
+pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> HandlerResult {
     let request: OffsetFetchRequest = call.request()?;
-    let visible = match services.config.behaviour.transactions.offset_fetch {
+    let visible = match services.config.historical_bugs.transactions.offset_fetch {
         OffsetFetch::RequireStable if request.require_stable => OffsetsVisible::Stable,
         _ => OffsetsVisible::Committed,
     };
@@ -35,20 +35,21 @@ pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
         for group in request.groups {
             response.groups.push(fetch(services, call, group, visible).await);
         }
-        return call.answer(&response);
+        return call.respond(&response);
     }
-    let asked = request.topics.map(|topics| topics.into_iter().map(batched).collect::<Vec<_>>());
+    let requested =
+        request.topics.map(|topics| topics.into_iter().map(batched).collect::<Vec<_>>());
     let group = OffsetFetchRequestGroup::default()
         .with_group_id(request.group_id)
-        .with_topics(asked.clone());
+        .with_topics(requested.clone());
     let fetched = fetch(services, call, group, visible).await;
     response.error_code = fetched.error_code;
     response.topics = fetched.topics.into_iter().map(single).collect();
     if fetched.error_code != 0 && call.version() < GROUP_ERROR_SINCE {
         response.topics =
-            asked.unwrap_or_default().iter().map(|t| failed(t, fetched.error_code)).collect();
+            requested.unwrap_or_default().iter().map(|t| failed(t, fetched.error_code)).collect();
     }
-    call.answer(&response)
+    call.respond(&response)
 }
 
 async fn fetch(
@@ -66,18 +67,18 @@ async fn fetch(
     let image = services.metadata.applied_image();
     let by_id = call.version() >= TOPIC_IDS_SINCE;
     let unknown = body.topics.as_mut().filter(|_| by_id).map(|topics| take_unknown(&image, topics));
-    let answer = services.groups.ask(&group, |coordinator, _, token, effects| {
+    let pending = services.groups.call(&group, |coordinator, _, token, effects| {
         let request = Request { token, caller, body };
         coordinator.handle_offset_fetch(request, visible, effects);
     });
-    let Some(GroupResponse::OffsetFetch(mut response)) = answer.await else {
+    let Some(GroupResponse::OffsetFetch(mut response)) = pending.await else {
         return failure(group, ResponseError::NotCoordinator);
     };
     response.topics.retain_mut(|topic| {
         let allowed = call.check(Operation::Describe, Resource::Topic(&topic.name));
         if let Err(code) = allowed {
             for partition in &mut topic.partitions {
-                *partition = refused(partition.partition_index, code);
+                *partition = rejected(partition.partition_index, code);
             }
         }
         if wants_all && by_id {
@@ -100,7 +101,7 @@ fn take_unknown(
     }
     let unknown = topics.extract_if(.., |topic| topic.name.is_empty()).map(|topic| {
         let partitions = topic.partition_indexes.iter();
-        let partitions = partitions.map(|index| refused(*index, ResponseError::UnknownTopicId));
+        let partitions = partitions.map(|index| rejected(*index, ResponseError::UnknownTopicId));
         OffsetFetchResponseTopics::default()
             .with_topic_id(topic.topic_id)
             .with_partitions(partitions.collect())
@@ -109,7 +110,7 @@ fn take_unknown(
 }
 
 /// `OffsetFetchResponse.UNAUTHORIZED_PARTITION`
-fn refused(index: i32, code: ResponseError) -> OffsetFetchResponsePartitions {
+fn rejected(index: i32, code: ResponseError) -> OffsetFetchResponsePartitions {
     OffsetFetchResponsePartitions::default()
         .with_partition_index(index)
         .with_committed_offset(-1)

@@ -17,7 +17,7 @@ const ALTER_CONFIGS: i32 = 1 << 11;
 const IDEMPOTENT_WRITE: i32 = 1 << 12;
 
 /// The schemas' default value, for a client that did not request the field.
-pub(crate) const NOT_ASKED: i32 = i32::MIN;
+pub(crate) const NOT_REQUESTED: i32 = i32::MIN;
 
 const ON_CLUSTER: i32 = CREATE
     | ALTER

@@ -3,7 +3,7 @@
 pub(crate) use kafka_protocol::protocol::VersionRange;
 
 pub(crate) use crate::api::{
-    call::{Answer, Call, Close, Operation, Resource},
+    call::{Call, CloseReason, HandlerResult, Operation, Resource},
     services::Services,
 };
 pub(crate) use crate::prelude::*;

@@ -24,7 +24,7 @@ use crate::{
         wait::wait_on,
     },
     runtime::yielding::yield_now,
-    transactions::verification::{Client, Verified},
+    transactions::verification::{SupportedOperation, Verified},
 };
 
 pub(crate) const VERSIONS: VersionRange = VersionRange { min: 3, max: 13 };
@@ -35,17 +35,17 @@ const LEADERS_SINCE: i16 = 10;
 const TOPIC_IDS_SINCE: i16 = 13;
 
 /// A request yields to other tasks after appending this many bytes.
-const TURN_BYTES: usize = 1 << 20;
+const YIELD_AFTER_BYTES: usize = 1 << 20;
 
 /// An appended batch that is waiting to be replicated.
 struct Replicating {
     partition: Arc<Partition>,
     written: Written,
     /// The position of its result in the response: topic index and partition index.
-    place: (usize, usize),
+    position: (usize, usize),
 }
 
-pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
+pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> HandlerResult {
     let mut request: ProduceRequest = call.request()?;
     if call.version() >= TOPIC_IDS_SINCE {
         let image = services.metadata.applied_image();
@@ -64,32 +64,32 @@ pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
     for topic in request.topic_data {
         let name = topic.name;
         let topic_id = topic.topic_id;
-        let mut answered =
+        let mut topic_result =
             TopicProduceResponse::default().with_name(name.clone()).with_topic_id(topic_id);
         for data in topic.partition_data {
-            let place = (response.responses.len(), answered.partition_responses.len());
+            let position = (response.responses.len(), topic_result.partition_responses.len());
             taken += data.records.as_ref().map_or(0, Bytes::len);
-            if taken > TURN_BYTES {
+            if taken > YIELD_AFTER_BYTES {
                 yield_now().await;
                 taken = 0;
             }
             let appended = match verified.as_ref().map(|it| it.origin(&name, data.index)) {
                 Ok(Ok(origin)) => append(services, call, &name, data, origin, acks).await,
-                Ok(Err((code, message))) => Err(refusal(data.index, code, Some(message))),
-                Err(code) => Err(refusal(data.index, *code, None)),
+                Ok(Err((code, message))) => Err(rejection(data.index, code, Some(message))),
+                Err(code) => Err(rejection(data.index, *code, None)),
             };
-            answered.partition_responses.push(match appended {
+            topic_result.partition_responses.push(match appended {
                 Ok((partition, written)) => {
                     let result = success(partition.id.partition, &written);
                     if acks == RequiredAcks::All {
-                        replicating.push(Replicating { partition, written, place });
+                        replicating.push(Replicating { partition, written, position });
                     }
                     result
                 }
-                Err(refusal) => refusal,
+                Err(rejection) => rejection,
             });
         }
-        response.responses.push(answered);
+        response.responses.push(topic_result);
     }
     let timeout = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or_default());
     if acks == RequiredAcks::All {
@@ -97,15 +97,15 @@ pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
     }
     let mut results = response.responses.iter().flat_map(|topic| &topic.partition_responses);
     let failed = results.any(|result| result.error_code != 0);
-    call.count_produced();
+    call.charge_produce();
     if request.acks == 0 {
-        return if failed { Err(Close::Unacknowledged) } else { Ok(None) };
+        return if failed { Err(CloseReason::Unacknowledged) } else { Ok(None) };
     }
     if failed && call.version() >= LEADERS_SINCE {
-        tell_leaders(services, &mut response);
+        add_leader_hints(services, &mut response);
     }
     response.throttle_time_ms = call.throttle_time_ms();
-    call.answer(&response)
+    call.respond(&response)
 }
 
 /// Verifies the request's transaction, if it has one, for its partitions on this broker.
@@ -115,9 +115,9 @@ async fn verify(
     request: &ProduceRequest,
 ) -> Result<VerifiedBatches, ResponseError> {
     let client = match call.version() {
-        12.. => Client::AddsPartitions,
-        11 => Client::KnowsAbortable,
-        _ => Client::Old,
+        12.. => SupportedOperation::AddsPartitions,
+        11 => SupportedOperation::KnowsAbortable,
+        _ => SupportedOperation::Old,
     };
     let mut producer = None;
     let mut partitions = Vec::new();
@@ -159,7 +159,7 @@ async fn verify(
     loop {
         let verified = services.verification.verify(id, producer, &partitions, client).await;
         // The producer's previous transaction is still completing.
-        let is_early = client == Client::AddsPartitions
+        let is_early = client == SupportedOperation::AddsPartitions
             && verified.values().any(|one| *one == Err(ResponseError::ConcurrentTransactions));
         if !is_early || services.context.now() >= deadline {
             return Ok(VerifiedBatches { verified, client });
@@ -171,7 +171,7 @@ async fn verify(
 /// The result of the verification.
 struct VerifiedBatches {
     verified: Verified,
-    client: Client,
+    client: SupportedOperation,
 }
 
 impl VerifiedBatches {
@@ -186,7 +186,9 @@ impl VerifiedBatches {
             Some(Err(error)) => *error,
         };
         let is_unknown = match error {
-            ResponseError::ConcurrentTransactions => self.client != Client::AddsPartitions,
+            ResponseError::ConcurrentTransactions => {
+                self.client != SupportedOperation::AddsPartitions
+            }
             ResponseError::NetworkException
             | ResponseError::CoordinatorLoadInProgress
             | ResponseError::CoordinatorNotAvailable
@@ -194,12 +196,12 @@ impl VerifiedBatches {
             _ => false,
         };
         // Older producers retry on NOT_ENOUGH_REPLICAS, but not on coordinator errors.
-        let told = if is_unknown { ResponseError::NotEnoughReplicas } else { error };
-        Err((told, format!("the transaction may not write to the partition: {error}")))
+        let code = if is_unknown { ResponseError::NotEnoughReplicas } else { error };
+        Err((code, format!("the transaction may not write to the partition: {error}")))
     }
 }
 
-fn refusal(index: i32, code: ResponseError, message: Option<String>) -> PartitionProduceResponse {
+fn rejection(index: i32, code: ResponseError, message: Option<String>) -> PartitionProduceResponse {
     PartitionProduceResponse::default()
         .with_index(index)
         .with_error_code(code.code())
@@ -225,33 +227,35 @@ async fn append(
 ) -> Result<(Arc<Partition>, Written), PartitionProduceResponse> {
     let index = data.index;
     if topic.is_empty() {
-        return Err(refusal(index, ResponseError::UnknownTopicId, None));
+        return Err(rejection(index, ResponseError::UnknownTopicId, None));
     }
-    call.check(Operation::Write, Resource::Topic(topic)).map_err(|it| refusal(index, it, None))?;
+    call.check(Operation::Write, Resource::Topic(topic))
+        .map_err(|it| rejection(index, it, None))?;
     // Clients must not write to the internal topics.
     if topic == METADATA_TOPIC {
-        return Err(refusal(index, ResponseError::UnknownTopicOrPartition, None));
+        return Err(rejection(index, ResponseError::UnknownTopicOrPartition, None));
     }
     if is_internal(topic) {
         let message = format!("Cannot append to internal topic {topic}");
-        return Err(refusal(index, ResponseError::InvalidTopicException, Some(message)));
+        return Err(rejection(index, ResponseError::InvalidTopicException, Some(message)));
     }
-    let partition = services.find_partition(topic, index).map_err(|it| refusal(index, it, None))?;
+    let partition =
+        services.find_partition(topic, index).map_err(|it| rejection(index, it, None))?;
     match partition.append(&data.records.unwrap_or_default(), origin, acks).await {
         Ok(written) => Ok((partition, written)),
         // The topic was deleted while the request was in progress.
         Err(_) if partition.is_retired() => {
-            Err(refusal(index, ResponseError::UnknownTopicOrPartition, None))
+            Err(rejection(index, ResponseError::UnknownTopicOrPartition, None))
         }
-        Err(WriteError::Refused(code)) => Err(refusal(index, code, None)),
-        Err(error) => Err(refusal(index, error.code(), Some(error.to_string()))
+        Err(WriteError::Rejected(code)) => Err(rejection(index, code, None)),
+        Err(error) => Err(rejection(index, error.code(), Some(error.to_string()))
             .with_record_errors(record_errors(&error))),
     }
 }
 
 /// Lists the records that caused the batch to be rejected (KIP-467).
 fn record_errors(error: &WriteError) -> Vec<BatchIndexAndErrorMessage> {
-    let WriteError::Append(AppendError::RefusedRecords { records, .. }) = error else {
+    let WriteError::Append(AppendError::RejectedRecords { records, .. }) = error else {
         return Vec::new();
     };
     let errors = records.iter().map(|record| {
@@ -271,40 +275,40 @@ async fn await_replicas(
 ) {
     let mut fail = |(topic, partition): (usize, usize), code| {
         let result = &mut response.responses[topic].partition_responses[partition];
-        *result = refusal(result.index, code, None);
+        *result = rejection(result.index, code, None);
     };
-    let mut look = |replicating: &mut Vec<Replicating>| {
+    let mut try_complete = |replicating: &mut Vec<Replicating>| {
         replicating.retain(|one| match one.partition.check_acks(&one.written) {
             Ok(AcksState::Waiting) => true,
             Ok(AcksState::Satisfied) => false,
             Ok(AcksState::TooFewReplicas) => {
-                fail(one.place, ResponseError::NotEnoughReplicasAfterAppend);
+                fail(one.position, ResponseError::NotEnoughReplicasAfterAppend);
                 false
             }
             Err(code) => {
-                fail(one.place, code);
+                fail(one.position, code);
                 false
             }
         });
         replicating.is_empty()
     };
-    if look(&mut replicating) {
+    if try_complete(&mut replicating) {
         return;
     }
     let partitions: Vec<_> = replicating.iter().map(|one| Arc::clone(&one.partition)).collect();
-    wait_on(&services.context, timeout, &partitions, || look(&mut replicating)).await;
+    wait_on(&services.context, timeout, &partitions, || try_complete(&mut replicating)).await;
     for one in replicating {
         reached!("leader: answers that a write timed out before its replication");
-        fail(one.place, ResponseError::RequestTimedOut);
+        fail(one.position, ResponseError::RequestTimedOut);
     }
 }
 
-fn tell_leaders(services: &Services, response: &mut ProduceResponse) {
+fn add_leader_hints(services: &Services, response: &mut ProduceResponse) {
     let mut leaders = CurrentLeaders::new(&services.metadata);
     for topic in &mut response.responses {
         for data in &mut topic.partition_responses {
             if data.error_code == ResponseError::NotLeaderOrFollower.code()
-                && let Some((leader, epoch)) = leaders.tell(&topic.name, data.index)
+                && let Some((leader, epoch)) = leaders.add(&topic.name, data.index)
             {
                 data.current_leader = LeaderIdAndEpoch::default()
                     .with_leader_id(WireBrokerId(leader.0))

@@ -19,7 +19,7 @@ pub struct Response {
     /// Unsent bytes in all parts.
     remaining: usize,
     /// How long to mute the connection after sending, because the client exceeded a quota.
-    pub pause: Duration,
+    pub throttle_time: Duration,
 }
 
 enum Part {
@@ -31,28 +31,28 @@ impl From<BytesMut> for Response {
     fn from(frame: BytesMut) -> Self {
         let remaining = frame.len();
         let parts = VecDeque::from([Part::Bytes(frame.freeze())]);
-        Response { parts, remaining, pause: Duration::ZERO }
+        Response { parts, remaining, throttle_time: Duration::ZERO }
     }
 }
 
 impl Response {
-    /// Splices each slice of `records` into `frame` at the corresponding byte position of `places`.
-    pub(crate) fn around(
+    /// Splices each slice of `records` into `frame` at the corresponding byte position of `positions`.
+    pub(crate) fn with_records(
         frame: BytesMut,
-        places: Vec<usize>,
+        positions: Vec<usize>,
         records: impl IntoIterator<Item = Slice>,
     ) -> Self {
         let mut frame = frame.freeze();
-        let mut parts = VecDeque::with_capacity(2 * places.len() + 1);
-        let mut cut = 0;
-        for (place, slice) in places.into_iter().zip(records) {
-            parts.push_back(Part::Bytes(frame.split_to(place - cut)));
+        let mut parts = VecDeque::with_capacity(2 * positions.len() + 1);
+        let mut consumed = 0;
+        for (position, slice) in positions.into_iter().zip(records) {
+            parts.push_back(Part::Bytes(frame.split_to(position - consumed)));
             parts.push_back(Part::Records { slice, sent: 0 });
-            cut = place;
+            consumed = position;
         }
         parts.push_back(Part::Bytes(frame));
         let remaining = parts.iter().map(Part::remaining).sum();
-        Response { parts, remaining, pause: Duration::ZERO }
+        Response { parts, remaining, throttle_time: Duration::ZERO }
     }
 
     /// Reads the whole response into memory, for a caller within this node.
@@ -65,7 +65,7 @@ impl Response {
     }
 
     /// True if the next part is a run of records large enough for zero copy to pay off.
-    pub(crate) fn is_at_many_records(&self) -> bool {
+    pub(crate) fn prefers_zero_copy(&self) -> bool {
         let next = self.parts.front();
         next.is_some_and(|part| {
             matches!(part, Part::Records { .. }) && part.remaining() >= CHUNK_BYTES
@@ -123,13 +123,13 @@ impl Part {
     }
 
     /// Moves as many bytes as fit into the buffer, and returns their number.
-    fn take_into(&mut self, room: &mut [u8]) -> io::Result<usize> {
-        let count = self.remaining().min(room.len());
-        let room = &mut room[..count];
+    fn take_into(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let count = self.remaining().min(buffer.len());
+        let buffer = &mut buffer[..count];
         match self {
-            Part::Bytes(bytes) => bytes.copy_to_slice(room),
+            Part::Bytes(bytes) => bytes.copy_to_slice(buffer),
             Part::Records { slice, sent } => {
-                slice.read_at(*sent, room)?;
+                slice.read_at(*sent, buffer)?;
                 *sent += count;
             }
         }
@@ -180,27 +180,27 @@ mod tests {
             let file = file(3 * CHUNK_BYTES);
             let bytes = bytes(3 * CHUNK_BYTES);
             let mut frame = BytesMut::new();
-            let mut places = Vec::new();
+            let mut positions = Vec::new();
             let mut slices = Vec::new();
             let mut expected = Vec::new();
             for (before, size, position) in records {
                 frame.extend_from_slice(&vec![b'f'; before]);
                 expected.extend(vec![b'f'; before]);
-                places.push(frame.len());
+                positions.push(frame.len());
                 slices.push(Slice::new(file.clone(), position, size));
                 expected.extend_from_slice(&bytes[position as usize..][..size]);
             }
             frame.extend_from_slice(&vec![b't'; tail]);
             expected.extend(vec![b't'; tail]);
-            prop_assert!(sent(Response::around(frame, places, slices)).unwrap() == expected);
+            prop_assert!(sent(Response::with_records(frame, positions, slices)).unwrap() == expected);
         }
     }
 
     #[test]
-    fn records_that_have_gone_end_the_answer_with_an_error() {
+    fn missing_records_fail_the_response() {
         let file = file(3 * CHUNK_BYTES);
         let slice = Slice::new(file.clone(), 5, 2 * CHUNK_BYTES);
-        let mut response = Response::around(BytesMut::from("frame"), vec![5], [slice]);
+        let mut response = Response::with_records(BytesMut::from("frame"), vec![5], [slice]);
         assert_eq!(response.next_chunk().unwrap().len(), CHUNK_BYTES);
         file.set_len(CHUNK_BYTES as u64).unwrap();
         assert_eq!(sent(response).unwrap_err().kind(), io::ErrorKind::UnexpectedEof);

@@ -5,7 +5,7 @@ use crate::api::prelude::*;
 
 pub(crate) const VERSIONS: VersionRange = VersionRange { min: 0, max: 1 };
 
-pub(crate) fn handle(_: &Services, call: &Call<'_>) -> Answer {
+pub(crate) fn handle(_: &Services, call: &Call<'_>) -> HandlerResult {
     let code = ResponseError::IllegalSaslState.code();
-    call.answer(&SaslHandshakeResponse::default().with_error_code(code))
+    call.respond(&SaslHandshakeResponse::default().with_error_code(code))
 }

@@ -6,7 +6,7 @@ use kafka_protocol::messages::api_versions_response::ApiVersion;
 
 use crate::prelude::*;
 use crate::{
-    api::call::{Answer, Call, Client, Close, Operation, Resource},
+    api::call::{Call, Client, CloseReason, HandlerResult, Operation, Resource},
     context::Context,
     controller::{forwarding::Forwarding, producer_ids::ProducerIds},
     current_tls::CurrentTls,
@@ -36,13 +36,13 @@ pub struct Services {
     pub forwarding: Arc<Forwarding>,
     pub quotas: Arc<ClientQuotas>,
     /// The APIs that ApiVersions advertises.
-    pub offered: Vec<ApiVersion>,
-    pub answer_forwarded: AnswerForwarded,
+    pub advertised: Vec<ApiVersion>,
+    pub handle_forwarded: ForwardedHandler,
 }
 
 /// Dispatches the request inside an Envelope, which another broker has forwarded to the active controller.
-pub(crate) type AnswerForwarded =
-    for<'a> fn(&'a Services, &'a Client, Bytes) -> BoxFuture<'a, Answer>;
+pub(crate) type ForwardedHandler =
+    for<'a> fn(&'a Services, &'a Client, Bytes) -> BoxFuture<'a, HandlerResult>;
 
 /// Lets handlers write `services.config` and `services.metadata`.
 impl Deref for Services {
@@ -55,11 +55,11 @@ impl Deref for Services {
 
 impl Services {
     /// Waits until the broker serves clients (`SocketServer.enableRequestProcessing`).
-    pub async fn wait_until_open(&self) -> Result<(), Close> {
+    pub async fn wait_until_open(&self) -> Result<(), CloseReason> {
         tokio::select! {
             biased;
             () = self.metadata.wait_until_open() => Ok(()),
-            () = self.context.shutdown.wait() => Err(Close::Stopping),
+            () = self.context.shutdown.wait() => Err(CloseReason::Stopping),
         }
     }
 
@@ -67,8 +67,8 @@ impl Services {
     pub fn access_of<'a>(&'a self, client: &'a Client) -> Access<'a> {
         let authorizer = self.config.security.as_ref().and_then(|it| it.authorizer.as_ref());
         match (authorizer, &client.requester) {
-            (Some(authorizer), Some(who)) => {
-                Access::Limited { authorizer, image: self.metadata.applied_image(), who }
+            (Some(authorizer), Some(requester)) => {
+                Access::Limited { authorizer, image: self.metadata.applied_image(), requester }
             }
             _ => Access::Full,
         }
@@ -77,8 +77,8 @@ impl Services {
     /// Returns the meter that charges a request to its client's quotas. `None` for inter-node requests, and if no
     /// client quota is configured.
     pub fn meter(&self, client: &Client, client_id: Option<&StrBytes>) -> Option<Arc<Meter>> {
-        let who = client.requester.as_ref().filter(|_| self.quotas.is_set())?;
-        Some(Arc::new(Meter::new(&self.quotas, &self.context, &who.principal, client_id)))
+        let requester = client.requester.as_ref().filter(|_| self.quotas.is_set())?;
+        Some(Arc::new(Meter::new(&self.quotas, &self.context, &requester.principal, client_id)))
     }
 
     /// Fails with SECURITY_DISABLED if the broker has no authorizer.

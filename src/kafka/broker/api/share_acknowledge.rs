@@ -4,7 +4,7 @@
 use kafka_protocol::messages::share_acknowledge_response::{
     PartitionData, ShareAcknowledgeTopicResponse,
 };
-use retrial_coordinator::group::consumer::Refusal;
+use retrial_coordinator::group::consumer::Rejection;
 use retrial_protocol::later_versions::LOCK_TIMEOUT;
 
 use crate::api::{
@@ -13,27 +13,27 @@ use crate::api::{
     shares,
 };
 use crate::share::{
-    led::config_of,
     messages::fields,
     sessions::{CLOSING, OPENING},
+    share_partition::config_of,
 };
 
 pub(crate) const VERSIONS: VersionRange = VersionRange { min: 1, max: 2 };
 
-pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
+pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> HandlerResult {
     let mut response = ShareAcknowledgeResponse::default();
     match acknowledge(services, call, &call.request()?).await {
-        Ok(answer) => response = answer,
-        Err(refusal) => (response.error_code, response.error_message) = fields(&refusal),
+        Ok(result) => response = result,
+        Err(rejection) => (response.error_code, response.error_message) = fields(&rejection),
     }
-    call.answer(&response)
+    call.respond(&response)
 }
 
 async fn acknowledge(
     services: &Services,
     call: &Call<'_>,
     request: &ShareAcknowledgeRequest,
-) -> Result<ShareAcknowledgeResponse, Refusal> {
+) -> Result<ShareAcknowledgeResponse, Rejection> {
     let key =
         shares::session_key(services, call, request.group_id.as_ref(), request.member_id.as_ref())?;
     let epoch = request.share_session_epoch;
@@ -41,19 +41,19 @@ async fn acknowledge(
         return Err(ResponseError::InvalidShareSessionEpoch.into());
     }
     services.shares.sessions.lock().enter(&key, epoch, &call.client.address)?;
-    let asked = shares::acknowledgements!(&request.topics);
-    let results = shares::acknowledge(services, call, &key, asked).await;
+    let acknowledgements = shares::acknowledgements!(&request.topics);
+    let results = shares::acknowledge(services, call, &key, acknowledgements).await;
     if epoch == CLOSING {
         services.shares.close(&key).await;
     }
     let mut response = ShareAcknowledgeResponse::default();
     let mut leaders = CurrentLeaders::new(&services.metadata);
-    for (place @ (topic, index), result) in results {
+    for (partition_id @ (topic, index), result) in results {
         let mut data = PartitionData::default().with_partition_index(index);
-        if let Err(refusal) = result {
-            (data.error_code, data.error_message) = fields(&refusal);
+        if let Err(rejection) = result {
+            (data.error_code, data.error_message) = fields(&rejection);
         }
-        if let Some(leader) = shares::leader(&mut leaders, place, data.error_code) {
+        if let Some(leader) = shares::leader(&mut leaders, partition_id, data.error_code) {
             (data.current_leader.leader_id, data.current_leader.leader_epoch) = leader;
         }
         match response.responses.last_mut().filter(|last| last.topic_id == topic) {

@@ -6,24 +6,24 @@ use kafka_protocol::messages::share_fetch_response::{
     AcquiredRecords, PartitionData, ShareFetchableTopicResponse,
 };
 use retrial_coordinator::{
-    group::consumer::Refusal,
-    share::{Holder, Wish},
+    group::consumer::Rejection,
+    share::{AcquireLimit, Holder},
 };
 use retrial_protocol::later_versions::{ACQUIRE_MODE, IS_RENEWAL};
 
 use crate::api::{
     current_leader::{CurrentLeaders, endpoints},
     prelude::*,
-    shares::{self, Place},
+    shares::{self, TopicIdPartition},
 };
 use crate::{
     partition::wait::wait_on,
     quotas::client_quotas::Measure,
     share::{
-        led::{Led, config_of},
         messages::fields,
         reading::{Acquisition, Budget, acquire},
         sessions::{CLOSING, OPENING, SessionKey},
+        share_partition::{LeaderSharePartition, config_of},
     },
 };
 
@@ -31,14 +31,14 @@ pub(crate) const VERSIONS: VersionRange = VersionRange { min: 1, max: 2 };
 /// `ShareAcquireMode.RECORD_LIMIT`
 const RECORD_LIMIT: i64 = 1;
 
-type Acquisitions = BTreeMap<Place, Result<Acquisition, ResponseError>>;
+type Acquisitions = BTreeMap<TopicIdPartition, Result<Acquisition, ResponseError>>;
 
-pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
+pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> HandlerResult {
     let request: ShareFetchRequest = call.request()?;
     let mut response = ShareFetchResponse::default();
     match fetch(services, call, &request).await {
-        Ok(answer) => response = answer,
-        Err(refusal) => (response.error_code, response.error_message) = fields(&refusal),
+        Ok(result) => response = result,
+        Err(rejection) => (response.error_code, response.error_message) = fields(&rejection),
     }
     if response.error_code == ResponseError::ShareSessionLimitReached.code() {
         // Delay the error, or the member would retry in a tight loop.
@@ -48,7 +48,7 @@ pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
             () = services.sleep(max_wait(&request)) => {}
         }
     }
-    call.answer(&response)
+    call.respond(&response)
 }
 
 fn max_wait(request: &ShareFetchRequest) -> Duration {
@@ -59,39 +59,43 @@ async fn fetch(
     services: &Services,
     call: &Call<'_>,
     request: &ShareFetchRequest,
-) -> Result<ShareFetchResponse, Refusal> {
+) -> Result<ShareFetchResponse, Rejection> {
     let key =
         shares::session_key(services, call, request.group_id.as_ref(), request.member_id.as_ref())?;
     let epoch = request.share_session_epoch;
-    let asked = shares::acknowledgements!(&request.topics);
+    let acknowledgements = shares::acknowledgements!(&request.topics);
     let renews = IS_RENEWAL.get(&request.unknown_tagged_fields).is_some_and(|it| it != 0);
     let limits = [request.max_bytes, request.min_bytes, request.max_records, request.max_wait_ms];
-    if (epoch == OPENING && !asked.is_empty()) || (renews && limits != [0; 4]) {
+    if (epoch == OPENING && !acknowledgements.is_empty()) || (renews && limits != [0; 4]) {
         return Err(ResponseError::InvalidRequest.into());
     }
-    let mut places = update_session(services, call, &key, request)?;
-    let acknowledged = shares::acknowledge(services, call, &key, asked).await;
+    let mut partition_ids = update_session(services, call, &key, request)?;
+    let acknowledged = shares::acknowledge(services, call, &key, acknowledgements).await;
     if epoch == CLOSING {
         services.shares.close(&key).await;
     }
     if epoch == CLOSING || renews {
-        places.clear();
+        partition_ids.clear();
     }
-    let mut answers: BTreeMap<Place, PartitionData> = BTreeMap::new();
+    let mut results: BTreeMap<TopicIdPartition, PartitionData> = BTreeMap::new();
     if epoch == OPENING {
-        answers.extend(places.iter().map(|place| (*place, PartitionData::default())));
+        results.extend(
+            partition_ids.iter().map(|partition_id| (*partition_id, PartitionData::default())),
+        );
     }
-    for (place, found) in wait_for_records(services, call, &key, request, places).await {
-        describe(call, found, answers.entry(place).or_default());
+    for (partition_id, found) in
+        wait_for_records(services, call, &key, request, partition_ids).await
+    {
+        describe(call, found, results.entry(partition_id).or_default());
     }
-    for (place, result) in acknowledged {
-        let data = answers.entry(place).or_default();
-        if let Err(refusal) = result {
-            (data.acknowledge_error_code, data.acknowledge_error_message) = fields(&refusal);
+    for (partition_id, result) in acknowledged {
+        let data = results.entry(partition_id).or_default();
+        if let Err(rejection) = result {
+            (data.acknowledge_error_code, data.acknowledge_error_message) = fields(&rejection);
         }
     }
     let lock = config_of(&services.context, &key.0).lock_duration;
-    Ok(respond(services, answers).with_acquisition_lock_timeout_ms(lock.as_millis() as i32))
+    Ok(respond(services, results).with_acquisition_lock_timeout_ms(lock.as_millis() as i32))
 }
 
 /// Updates the share session and returns the partitions to fetch, rotated by the epoch so that none starves.
@@ -100,7 +104,7 @@ fn update_session(
     call: &Call<'_>,
     key: &SessionKey,
     request: &ShareFetchRequest,
-) -> Result<Vec<Place>, ResponseError> {
+) -> Result<Vec<TopicIdPartition>, ResponseError> {
     let epoch = request.share_session_epoch;
     let mut sessions = services.shares.sessions.lock();
     let own = &mut sessions.enter(key, epoch, &call.client.address)?.partitions;
@@ -112,15 +116,15 @@ fn update_session(
             own.remove(&(topic.topic_id, *index));
         }
     }
-    let mut places: Vec<Place> = own.iter().copied().collect();
+    let mut partition_ids: Vec<TopicIdPartition> = own.iter().copied().collect();
     // Report a nonexistent partition once, and drop it so that the session cannot grow without bound.
     let image = services.metadata.applied_image();
     own.retain(|(id, index)| {
         image.topic_by_id(*id).is_some_and(|it| it.partitions.contains_key(index))
     });
-    let turn = (epoch.unsigned_abs() as usize).checked_rem(places.len());
-    places.rotate_left(turn.unwrap_or_default());
-    Ok(places)
+    let rotation = (epoch.unsigned_abs() as usize).checked_rem(partition_ids.len());
+    partition_ids.rotate_left(rotation.unwrap_or_default());
+    Ok(partition_ids)
 }
 
 /// Waits until at least one partition yields records or an error, and returns those partitions.
@@ -129,56 +133,61 @@ async fn wait_for_records(
     call: &Call<'_>,
     (group, member): &SessionKey,
     request: &ShareFetchRequest,
-    places: Vec<Place>,
+    partition_ids: Vec<TopicIdPartition>,
 ) -> Acquisitions {
     let mut found = Acquisitions::new();
     let mut open = Vec::new();
-    for place in places {
-        let partition = shares::partition(services, call, place);
+    for partition_id in partition_ids {
+        let partition = shares::partition(services, call, partition_id);
         match partition.and_then(|partition| services.shares.open(group, partition)) {
-            Ok(led) => open.push((place, led)),
-            Err(error) => drop(found.insert(place, Err(error))),
+            Ok(share_partition) => open.push((partition_id, share_partition)),
+            Err(error) => drop(found.insert(partition_id, Err(error))),
         }
     }
     let holder =
         Holder { member: member.clone(), client: call.client.address.host.as_str().into() };
     let is_exact = ACQUIRE_MODE.get(&request.unknown_tagged_fields) == Some(RECORD_LIMIT);
     let budget = Budget {
-        wish: Wish { max_records: request.max_records.into(), is_exact },
+        wish: AcquireLimit { max_records: request.max_records.into(), is_exact },
         bytes: usize::try_from(request.max_bytes).unwrap_or_default(),
         min_one: MinOneMessage::Yes,
     };
-    let partitions: Vec<_> = open.iter().map(|(_, led)| &led.partition).collect();
+    let partitions: Vec<_> =
+        open.iter().map(|(_, share_partition)| &share_partition.partition).collect();
     let wait = max_wait(request);
-    wait_on(&services.context, wait, &partitions, || look(&open, &holder, budget, &mut found))
-        .await;
+    wait_on(&services.context, wait, &partitions, || {
+        try_acquire(&open, &holder, budget, &mut found)
+    })
+    .await;
     found
 }
 
 /// Acquires the available records for the member. Returns true if there are records or errors to report.
-fn look(
-    open: &[(Place, Arc<Led>)],
+fn try_acquire(
+    open: &[(TopicIdPartition, Arc<LeaderSharePartition>)],
     holder: &Holder,
     mut budget: Budget,
     found: &mut Acquisitions,
 ) -> bool {
-    for (place, led) in open {
+    for (partition_id, share_partition) in open {
         if budget.wish.max_records <= 0 {
             break;
         }
-        let taken = led.tell(|share, now| acquire(share, &led.partition, now, holder, budget));
+        let taken = share_partition.drive_in_background(|share, now| {
+            acquire(share, &share_partition.partition, now, holder, budget)
+        });
         match taken.and_then(Option::transpose) {
             Ok(Some(taken)) if !taken.acquired.is_empty() => {
                 let counts = taken.acquired.iter().map(|it| it.last.0 - it.first.0 + 1);
                 budget.wish.max_records -= counts.sum::<i64>();
                 budget.bytes = budget.bytes.saturating_sub(taken.batches.len());
                 budget.min_one = MinOneMessage::No;
-                found.insert(*place, Ok(taken));
+                found.insert(*partition_id, Ok(taken));
             }
             // The share partition's state is not loaded yet; the next request tries again.
             Ok(_)
             | Err(ResponseError::CoordinatorNotAvailable | ResponseError::OffsetNotAvailable) => {}
-            Err(error) => drop(found.insert(*place, Err(error))),
+            Err(error) => drop(found.insert(*partition_id, Err(error))),
         }
     }
     !found.is_empty()
@@ -199,13 +208,16 @@ fn describe(call: &Call<'_>, found: Result<Acquisition, ResponseError>, data: &m
     }));
 }
 
-fn respond(services: &Services, answers: BTreeMap<Place, PartitionData>) -> ShareFetchResponse {
+fn respond(
+    services: &Services,
+    results: BTreeMap<TopicIdPartition, PartitionData>,
+) -> ShareFetchResponse {
     let mut response = ShareFetchResponse::default();
     let mut leaders = CurrentLeaders::new(&services.metadata);
-    for (place @ (topic, index), mut data) in answers {
+    for (partition_id @ (topic, index), mut data) in results {
         data.partition_index = index;
         data.records.get_or_insert_default();
-        if let Some(leader) = shares::leader(&mut leaders, place, data.error_code) {
+        if let Some(leader) = shares::leader(&mut leaders, partition_id, data.error_code) {
             (data.current_leader.leader_id, data.current_leader.leader_epoch) = leader;
         }
         match response.responses.last_mut().filter(|last| last.topic_id == topic) {

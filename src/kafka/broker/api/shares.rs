@@ -2,7 +2,7 @@
 
 use kafka_protocol::protocol::HeaderVersion;
 use retrial_coordinator::{
-    group::{consumer::Refusal, share::is_member_id},
+    group::{consumer::Rejection, share::is_member_id},
     share::Acknowledgement,
 };
 use retrial_types::{GroupId, MemberId};
@@ -14,7 +14,7 @@ use crate::{
 };
 
 /// A topic id and a partition index.
-pub(crate) type Place = (Uuid, i32);
+pub(crate) type TopicIdPartition = (Uuid, i32);
 
 /// Returns the acknowledgements in the topics of a ShareFetch or ShareAcknowledge, by partition.
 macro_rules! acknowledgements {
@@ -44,7 +44,7 @@ pub(crate) fn group(
     call: &Call<'_>,
     operation: Operation,
     id: &str,
-) -> Result<ShareGroup, Refusal> {
+) -> Result<ShareGroup, Rejection> {
     services.shares.check_enabled()?;
     call.check(operation, Resource::Group(id))?;
     Ok(unchecked_group(services, id))
@@ -61,7 +61,7 @@ pub(crate) fn session_key(
     call: &Call<'_>,
     group: Option<&WireGroupId>,
     member: Option<&StrBytes>,
-) -> Result<SessionKey, Refusal> {
+) -> Result<SessionKey, Rejection> {
     services.shares.check_enabled()?;
     let group =
         group.filter(|id| id.len() <= i16::MAX as usize).ok_or(ResponseError::InvalidRequest)?;
@@ -74,7 +74,7 @@ pub(crate) fn session_key(
 pub(crate) fn partition(
     services: &Services,
     call: &Call<'_>,
-    (topic, index): Place,
+    (topic, index): TopicIdPartition,
 ) -> Result<Arc<Partition>, ResponseError> {
     let image = services.metadata.applied_image();
     let topic = image.topic_by_id(topic).ok_or(ResponseError::UnknownTopicId)?;
@@ -86,34 +86,34 @@ pub(crate) async fn acknowledge(
     services: &Services,
     call: &Call<'_>,
     key: &SessionKey,
-    mut asked: Vec<(Place, Vec<Acknowledgement>)>,
-) -> BTreeMap<Place, Result<(), Refusal>> {
+    mut acknowledgements: Vec<(TopicIdPartition, Vec<Acknowledgement>)>,
+) -> BTreeMap<TopicIdPartition, Result<(), Rejection>> {
     let mut results = BTreeMap::new();
-    asked.retain(|(place, _)| {
-        let leads = partition(services, call, *place)
+    acknowledgements.retain(|(partition_id, _)| {
+        let leads = partition(services, call, *partition_id)
             .and_then(|it| it.lock().leads().ok_or(ResponseError::NotLeaderOrFollower));
-        results.extend(leads.err().map(|error| (*place, Err(error.into()))));
+        results.extend(leads.err().map(|error| (*partition_id, Err(error.into()))));
         leads.is_ok()
     });
-    results.extend(services.shares.acknowledge(key, asked).await);
+    results.extend(services.shares.acknowledge(key, acknowledgements).await);
     results
 }
 
 /// Returns the id and the epoch of a partition's leader, if the error says that this broker is not the leader.
 pub(crate) fn leader(
     leaders: &mut CurrentLeaders<'_>,
-    (topic, index): Place,
+    (topic, index): TopicIdPartition,
     code: i16,
 ) -> Option<(i32, i32)> {
     let name = leaders.name(topic).filter(|_| code == ResponseError::NotLeaderOrFollower.code())?;
-    leaders.tell(&name, index).map(|(leader, epoch)| (leader.0, epoch.0))
+    leaders.add(&name, index).map(|(leader, epoch)| (leader.0, epoch.0))
 }
 
 /// Handles another broker's request to this broker's share coordinators.
-pub(crate) async fn answer_state<R: StateRequest<Response: HeaderVersion>>(
+pub(crate) async fn handle_state_request<R: StateRequest<Response: HeaderVersion>>(
     services: &Services,
     call: &Call<'_>,
-) -> Answer {
+) -> HandlerResult {
     // A partition that is listed twice gets one result.
     let by_key: BTreeMap<_, _> = call.request::<R>()?.operations().into_iter().collect();
     let operations: Vec<_> =
@@ -123,5 +123,5 @@ pub(crate) async fn answer_state<R: StateRequest<Response: HeaderVersion>>(
         Err(error) => vec![Err(error.into()); operations.len()],
     };
     let results: Vec<_> = operations.into_iter().map(|(key, _)| key).zip(results).collect();
-    call.answer(&R::response(&results, call.version()))
+    call.respond(&R::response(&results, call.version()))
 }

@@ -6,10 +6,10 @@ use std::sync::LazyLock;
 
 use Listener::{Clients, Controller, Nodes};
 use kafka_protocol::{messages::api_versions_response::ApiVersion, protocol::VersionRange};
-use retrial_types::Decisions;
+use retrial_types::CoveragePoints;
 
 use super::{
-    call::{Answer, Call},
+    call::{Call, HandlerResult},
     services::Services,
     *,
 };
@@ -41,8 +41,8 @@ pub enum Listener {
 
 #[derive(Clone, Copy)]
 enum Handler {
-    AtOnce(fn(&Services, &Call<'_>) -> Answer),
-    Waits(for<'a> fn(&'a Services, &'a Call<'a>) -> BoxFuture<'a, Answer>),
+    AtOnce(fn(&Services, &Call<'_>) -> HandlerResult),
+    Waits(for<'a> fn(&'a Services, &'a Call<'a>) -> BoxFuture<'a, HandlerResult>),
 }
 
 /// The versions and the handler of an API with a synchronous handler.
@@ -147,7 +147,7 @@ pub const SERVED: &[Api] = &[
 
 /// The APIs, each from the given version on, that only `retrial serve` offers. Trials have no users or quotas and do
 /// not change features, and a different ApiVersions response would change their digests.
-const OF_SERVE: [(ApiKey, i16); 19] = [
+const SERVE_ONLY: [(ApiKey, i16); 19] = [
     (ApiKey::ListOffsets, 10),
     (ApiKey::OffsetCommit, 10),
     (ApiKey::OffsetFetch, 10),
@@ -176,12 +176,12 @@ const NOT_CALLED_IN_TRIALS: [ApiKey; 1] = [
 ];
 
 /// The coverage point of each API, by API key.
-static DECISIONS: LazyLock<SortedMap<i16, String>> = LazyLock::new(|| {
+static COVERAGE_POINTS: LazyLock<SortedMap<i16, String>> = LazyLock::new(|| {
     SERVED.iter().map(|api| (api.key as i16, format!("api: {:?}", api.key))).collect()
 });
 
 /// The keys of the share group APIs. A trial serves them only if it has a share group.
-const OF_SHARE_GROUPS: [std::ops::RangeInclusive<i16>; 3] = [76..=79, 83..=87, 90..=92];
+const SHARE_GROUP_APIS: [std::ops::RangeInclusive<i16>; 3] = [76..=79, 83..=87, 90..=92];
 
 /// Returns the row of an API; `None` if it is not served.
 pub fn find(key: i16) -> Option<&'static Api> {
@@ -189,20 +189,20 @@ pub fn find(key: i16) -> Option<&'static Api> {
 }
 
 /// Returns the APIs that a node advertises in ApiVersions, given its roles.
-pub(crate) fn offered_by(node: &NodeConfig) -> Vec<ApiVersion> {
-    let offered = SERVED.iter().filter(|api| api.is_offered_by(node)).map(|api| {
+pub(crate) fn advertised_by(node: &NodeConfig) -> Vec<ApiVersion> {
+    let advertised = SERVED.iter().filter(|api| api.is_advertised_by(node)).map(|api| {
         ApiVersion::default()
             .with_api_key(api.key as i16)
             .with_min_version(api.advertised_min)
-            .with_max_version(api.newest_of(node))
+            .with_max_version(api.max_version_on(node))
     });
-    offered.collect()
+    advertised.collect()
 }
 
 impl Api {
-    pub async fn handle(&self, services: &Services, call: &Call<'_>) -> Answer {
-        if Decisions::are_noted() {
-            Decisions::note(self.decision());
+    pub async fn handle(&self, services: &Services, call: &Call<'_>) -> HandlerResult {
+        if CoveragePoints::is_recording() {
+            CoveragePoints::hit(self.coverage_point());
         }
         let work = async {
             match self.handler {
@@ -216,16 +216,16 @@ impl Api {
         }
     }
 
-    fn decision(&self) -> &'static str {
-        &DECISIONS[&(self.key as i16)]
+    fn coverage_point(&self) -> &'static str {
+        &COVERAGE_POINTS[&(self.key as i16)]
     }
 
     /// Returns the coverage point that some generated trial must hit, such as `api: Fetch`; `None` if trials do not use
     /// the API.
-    pub fn expected_decision(&self) -> Option<&'static str> {
+    pub fn expected_coverage_point(&self) -> Option<&'static str> {
         let is_left_out =
-            OF_SERVE.contains(&(self.key, 0)) || NOT_CALLED_IN_TRIALS.contains(&self.key);
-        (!is_left_out).then(|| self.decision())
+            SERVE_ONLY.contains(&(self.key, 0)) || NOT_CALLED_IN_TRIALS.contains(&self.key);
+        (!is_left_out).then(|| self.coverage_point())
     }
 
     pub fn serves(&self, version: i16) -> bool {
@@ -233,8 +233,8 @@ impl Api {
     }
 
     /// Returns the highest version that a node serves, which is below the lowest if it does not serve the API.
-    fn newest_of(&self, node: &NodeConfig) -> i16 {
-        let since = OF_SERVE.iter().find(|(key, _)| *key == self.key).map(|(_, since)| since - 1);
+    fn max_version_on(&self, node: &NodeConfig) -> i16 {
+        let since = SERVE_ONLY.iter().find(|(key, _)| *key == self.key).map(|(_, since)| since - 1);
         since.filter(|_| node.security.is_none()).unwrap_or(self.served.max)
     }
 
@@ -242,10 +242,10 @@ impl Api {
     pub fn is_served_by(&self, node: &NodeConfig) -> bool {
         let both =
             [ApiKey::ApiVersions, ApiKey::Fetch, ApiKey::DescribeCluster, ApiKey::DescribeConfigs];
-        if self.newest_of(node) < self.served.min {
+        if self.max_version_on(node) < self.served.min {
             return false;
         }
-        let is_for_shares = OF_SHARE_GROUPS.iter().any(|keys| keys.contains(&(self.key as i16)));
+        let is_for_shares = SHARE_GROUP_APIS.iter().any(|keys| keys.contains(&(self.key as i16)));
         if is_for_shares && !node.has_share_groups() {
             return false;
         }
@@ -258,7 +258,7 @@ impl Api {
 
     /// True if ApiVersions advertises the API. A broker hides the inter-node APIs; a controller-only node advertises
     /// everything that it serves.
-    fn is_offered_by(&self, node: &NodeConfig) -> bool {
+    fn is_advertised_by(&self, node: &NodeConfig) -> bool {
         self.is_served_by(node) && (self.listener != Listener::Nodes || !node.is_broker())
     }
 }

@@ -11,7 +11,7 @@ use retrial_protocol::later_versions::{topic_id, with_topic_id};
 use retrial_types::ProducerEpoch;
 
 use crate::api::prelude::*;
-use crate::{api::services::name_by_id, transactions::verification::Client};
+use crate::{api::services::name_by_id, transactions::verification::SupportedOperation};
 
 pub(crate) const VERSIONS: VersionRange = VersionRange { min: 0, max: 6 };
 /// Older producers do not retry COORDINATOR_LOAD_IN_PROGRESS (KAFKA-7296).
@@ -19,8 +19,8 @@ const LOADING_SINCE: i16 = 2;
 /// First version that identifies topics by id.
 const TOPIC_IDS_SINCE: i16 = 6;
 
-pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
-    let mut body: TxnOffsetCommitRequest = call.request_to_keep()?;
+pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> HandlerResult {
+    let mut body: TxnOffsetCommitRequest = call.request_owned()?;
     let image = services.metadata.applied_image();
     let by_id = call.version() >= TOPIC_IDS_SINCE;
     for topic in &mut body.topics {
@@ -32,30 +32,30 @@ pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
     let allowed = call.check(Operation::Write, transaction);
     let group = Resource::Group(&body.group_id);
     if let Err(code) = allowed.and_then(|()| call.check(Operation::Read, group)) {
-        return call.answer(&refuse(body.topics, code));
+        return call.respond(&reject(body.topics, code));
     }
     let unknown_ids = body.topics.extract_if(.., |topic| by_id && topic.name.is_empty()).collect();
-    let mut refused = refuse(unknown_ids, ResponseError::UnknownTopicId).topics;
+    let mut rejected = reject(unknown_ids, ResponseError::UnknownTopicId).topics;
     let denied = body
         .topics
         .extract_if(.., |topic| call.check(Operation::Read, Resource::Topic(&topic.name)).is_err());
-    let denied = refuse(denied.collect(), ResponseError::TopicAuthorizationFailed);
+    let denied = reject(denied.collect(), ResponseError::TopicAuthorizationFailed);
     let unknown = take_unknown(&image, &mut body.topics);
-    refused.extend(refuse(unknown, ResponseError::UnknownTopicOrPartition).topics);
-    refused.extend(denied.topics);
-    let mut response = if body.topics.is_empty() && !refused.is_empty() {
+    rejected.extend(reject(unknown, ResponseError::UnknownTopicOrPartition).topics);
+    rejected.extend(denied.topics);
+    let mut response = if body.topics.is_empty() && !rejected.is_empty() {
         TxnOffsetCommitResponse::default()
     } else {
         commit(services, call, body).await
     };
-    response.topics.extend(refused);
+    response.topics.extend(rejected);
     for partition in response.topics.iter_mut().flat_map(|topic| &mut topic.partitions) {
         let is_loading = partition.error_code == ResponseError::CoordinatorLoadInProgress.code();
         if is_loading && call.version() < LOADING_SINCE {
             partition.error_code = ResponseError::CoordinatorNotAvailable.code();
         }
     }
-    call.answer(&response)
+    call.respond(&response)
 }
 
 async fn commit(
@@ -63,18 +63,19 @@ async fn commit(
     call: &Call<'_>,
     body: TxnOffsetCommitRequest,
 ) -> TxnOffsetCommitResponse {
-    let asked = body.topics.clone();
+    let requested = body.topics.clone();
     let (index, origin) = match verify(services, call.version(), &body).await {
         Ok(verified) => verified,
-        Err(error) => return refuse(asked, error),
+        Err(error) => return reject(requested, error),
     };
     let caller = call.caller();
-    let answer = services.groups.ask_in(index, origin, |coordinator, now, token, effects| {
-        coordinator.handle_txn_offset_commit(now, Request { token, caller, body }, effects);
-    });
-    match answer.await {
+    let pending =
+        services.groups.call_partition(index, origin, |coordinator, now, token, effects| {
+            coordinator.handle_txn_offset_commit(now, Request { token, caller, body }, effects);
+        });
+    match pending.await {
         Some(GroupResponse::TxnOffsetCommit(response)) => response,
-        _ => refuse(asked, ResponseError::NotCoordinator),
+        _ => reject(requested, ResponseError::NotCoordinator),
     }
 }
 
@@ -90,9 +91,9 @@ async fn verify(
     let partition = partition.filter(|partition| partition.is_leader());
     let partition = partition.ok_or(ResponseError::NotCoordinator)?;
     let client = match version {
-        5.. => Client::AddsPartitions,
-        4 => Client::KnowsAbortable,
-        _ => Client::Old,
+        5.. => SupportedOperation::AddsPartitions,
+        4 => SupportedOperation::KnowsAbortable,
+        _ => SupportedOperation::Old,
     };
     let id = ProducerId(request.producer_id.0);
     let producer = ProducerIdAndEpoch { id, epoch: ProducerEpoch(request.producer_epoch) };
@@ -132,7 +133,7 @@ fn take_unknown(
 }
 
 /// Builds a response with the same error for every partition.
-fn refuse(
+fn reject(
     topics: Vec<TxnOffsetCommitRequestTopic>,
     code: ResponseError,
 ) -> TxnOffsetCommitResponse {

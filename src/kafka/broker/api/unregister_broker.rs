@@ -4,15 +4,16 @@ use crate::api::prelude::*;
 
 pub(crate) const VERSIONS: VersionRange = VersionRange { min: 0, max: 0 };
 
-pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
-    let request: UnregisterBrokerRequest = call.request_to_keep()?;
+pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> HandlerResult {
+    let request: UnregisterBrokerRequest = call.request_owned()?;
     if let Err(code) = call.check(Operation::Alter, Resource::Cluster) {
-        return call.answer(
+        return call.respond(
             &UnregisterBrokerResponse::default()
                 .with_error_message(None)
                 .with_error_code(code.code()),
         );
     }
-    let answer = services.quorum.ask_controller(request, Controller::handle_unregistration).await;
-    call.answer(&answer?)
+    let response =
+        services.quorum.call_controller(request, Controller::handle_unregistration).await;
+    call.respond(&response?)
 }

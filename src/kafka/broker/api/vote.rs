@@ -3,12 +3,12 @@
 use retrial_raft as raft;
 use retrial_raft::wire::to_vote_response;
 
-use crate::api::{nodes::ask_replica, prelude::*};
+use crate::api::{nodes::call_replica, prelude::*};
 
 pub(crate) const VERSIONS: VersionRange = VersionRange { min: 0, max: 2 };
 
-pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
+pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> HandlerResult {
     let request: VoteRequest = call.request()?;
-    let response = ask_replica(&services.quorum, request, raft::Request::Vote).await?;
-    call.answer(&to_vote_response(&response))
+    let response = call_replica(&services.quorum, request, raft::Request::Vote).await?;
+    call.respond(&to_vote_response(&response))
 }

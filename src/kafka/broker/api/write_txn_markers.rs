@@ -30,7 +30,7 @@ struct Write {
     partition: i32,
 }
 
-pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
+pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> HandlerResult {
     let request: WriteTxnMarkersRequest = call.request()?;
     let writes: Vec<_> = request.markers.iter().flat_map(writes).collect();
     let is_administrator = call.access.allows(Operation::Alter, Resource::Cluster);
@@ -58,7 +58,7 @@ pub(crate) async fn handle(services: &Services, call: &Call<'_>) -> Answer {
             .with_producer_id(WireProducerId(producer))
             .with_topics(topics)
     });
-    call.answer(&WriteTxnMarkersResponse::default().with_markers(markers.collect()))
+    call.respond(&WriteTxnMarkersResponse::default().with_markers(markers.collect()))
 }
 
 fn writes(request: &WritableTxnMarker) -> impl Iterator<Item = Write> {
@@ -99,14 +99,14 @@ impl Write {
     }
 
     async fn end_offsets(&self, services: &Services) -> Result<(), ResponseError> {
-        let answer = services.groups.ask_in(
+        let pending = services.groups.call_partition(
             self.partition,
             self.origin,
             |coordinator, now, token, effects| {
                 coordinator.handle_end_transaction(now, token, self.producer, self.marker, effects);
             },
         );
-        match answer.await {
+        match pending.await {
             Some(GroupResponse::EndTransaction(result)) => result.map_err(|error| match error {
                 // The transaction coordinator expects partition errors here, not coordinator errors.
                 ResponseError::CoordinatorNotAvailable

@@ -22,7 +22,7 @@ const LENGTH_BYTES: usize = 4;
 /// Handles the requests that this node sends to itself.
 pub(crate) trait LocalNode: Send + Sync {
     /// Returns the response to a request. Neither has a length prefix.
-    fn ask(&self, request: Bytes) -> BoxFuture<'_, Result<Bytes, PeerError>>;
+    fn send(&self, request: Bytes) -> BoxFuture<'_, Result<Bytes, PeerError>>;
 }
 
 /// Opens channels to the active controller and to brokers.
@@ -58,10 +58,10 @@ impl ControllerChannels {
         BrokerChannel { channels: self.clone(), peer, correlation: 0 }
     }
 
-    async fn ask_here(&self, frame: Bytes, timeout: Duration) -> Result<Bytes, PeerError> {
+    async fn send_local(&self, frame: Bytes, timeout: Duration) -> Result<Bytes, PeerError> {
         tokio::select! {
             biased;
-            answer = self.local.ask(frame.slice(LENGTH_BYTES..)) => answer,
+            response = self.local.send(frame.slice(LENGTH_BYTES..)) => response,
             () = self.context.sleep(timeout) => Err(PeerError::TimedOut),
         }
     }
@@ -77,39 +77,39 @@ pub(crate) struct BrokerChannel {
 
 impl BrokerChannel {
     /// Sets the address for the next connection.
-    pub(crate) fn moved_to(&mut self, address: &Address) {
+    pub(crate) fn set_address(&mut self, address: &Address) {
         if let Some(peer) = &mut self.peer {
-            peer.moved_to(address.clone());
+            peer.set_address(address.clone());
         }
     }
 
-    pub(crate) async fn ask<R: Request>(
+    pub(crate) async fn send<R: Request>(
         &mut self,
         version: i16,
         request: &R,
     ) -> Result<R::Response, PeerError> {
         if let Some(peer) = &mut self.peer {
-            return peer.ask(version, request).await;
+            return peer.send(version, request).await;
         }
         self.correlation = self.correlation.wrapping_add(1);
         let config = &self.channels.context.config;
         let client_id = format!("broker-{}", config.broker_id);
         let frame = encode_request(self.correlation, &client_id, version, request)?.freeze();
-        let answer = self.channels.ask_here(frame, config.broker.request_timeout).await?;
-        Ok(decode_response(answer, self.correlation, version)?)
+        let response = self.channels.send_local(frame, config.broker.request_timeout).await?;
+        Ok(decode_response(response, self.correlation, version)?)
     }
 }
 
 impl ControllerChannel {
-    pub(crate) async fn ask<R: Request>(
+    pub(crate) async fn send<R: Request>(
         &mut self,
         version: i16,
         request: &R,
     ) -> Result<R::Response, PeerError> {
         self.correlation = self.correlation.wrapping_add(1);
         let frame = encode_request(self.correlation, &self.client_id, version, request)?.freeze();
-        let answer = self.exchange(frame).await?;
-        Ok(decode_response(answer, self.correlation, version)?)
+        let response = self.exchange(frame).await?;
+        Ok(decode_response(response, self.correlation, version)?)
     }
 
     async fn exchange(&mut self, frame: Bytes) -> Result<Bytes, PeerError> {
@@ -118,7 +118,7 @@ impl ControllerChannel {
         let leader = quorum.leader().ok_or_else(no_leader)?;
         if leader == config.broker_id {
             self.peer = None;
-            return self.channels.ask_here(frame, self.timeout).await;
+            return self.channels.send_local(frame, self.timeout).await;
         }
         if self.peer.as_ref().is_none_or(|(id, _)| *id != leader) {
             let endpoint = config.endpoint(leader).ok_or_else(no_leader)?;
@@ -126,12 +126,12 @@ impl ControllerChannel {
             self.peer = Some((leader, peer));
         }
         let (_, peer) = self.peer.as_mut().expect("connected above");
-        let answer = tokio::select! {
+        let response = tokio::select! {
             biased;
-            answer = peer.ask_bytes(frame) => Some(answer),
+            response = peer.send_bytes(frame) => Some(response),
             () = quorum.wait_for_another_leader(leader) => None,
         };
-        answer.unwrap_or_else(|| {
+        response.unwrap_or_else(|| {
             self.peer = None;
             Err(PeerError::Ended)
         })

@@ -22,7 +22,7 @@ use crate::{
 };
 
 /// Backoff after a failure to reach the controller.
-const RETRY_PAUSE: Duration = Duration::from_millis(100);
+const RETRY_BACKOFF: Duration = Duration::from_millis(100);
 /// The versions of CreateTopics, AllocateProducerIds and Envelope used between nodes.
 const CREATE_TOPICS_VERSION: i16 = 7;
 const ALLOCATE_VERSION: i16 = 0;
@@ -43,7 +43,7 @@ pub struct NewTopic {
 
 /// A unit of work for the forwarding task.
 #[derive(Debug)]
-pub enum Order {
+pub enum Command {
     CreateTopic(NewTopic),
     ProducerIds,
     /// A client's request, its principal, a deadline and the channel for the response. The channel is dropped if the
@@ -53,21 +53,21 @@ pub enum Order {
 
 /// The handle through which work is queued. `topics` are those whose creation is pending.
 pub struct Forwarding {
-    orders: mpsc::UnboundedSender<Order>,
+    commands: mpsc::UnboundedSender<Command>,
     topics: Lock<SortedSet<TopicName>>,
 }
 
 impl Forwarding {
-    pub(crate) fn new() -> (Self, mpsc::UnboundedReceiver<Order>) {
-        let (orders, receiver) = mpsc::unbounded_channel();
-        (Forwarding { orders, topics: Lock::default() }, receiver)
+    pub(crate) fn new() -> (Self, mpsc::UnboundedReceiver<Command>) {
+        let (commands, receiver) = mpsc::unbounded_channel();
+        (Forwarding { commands, topics: Lock::default() }, receiver)
     }
 
     /// Queues the creation of a topic, unless it is already pending.
     pub(crate) fn create_topic(&self, topic: NewTopic) {
         let new = self.topics.lock().insert(topic.name.clone());
         if new {
-            self.order(Order::CreateTopic(topic));
+            self.enqueue(Command::CreateTopic(topic));
         }
     }
 
@@ -113,27 +113,27 @@ impl Forwarding {
     }
 
     pub(crate) fn request_producer_ids(&self) {
-        self.order(Order::ProducerIds);
+        self.enqueue(Command::ProducerIds);
     }
 
     /// Forwards a client's request and returns the controller's response; `None` if there is none by the deadline.
     pub(crate) async fn forward(
         &self,
         request: Bytes,
-        who: Option<Requester>,
+        requester: Option<Requester>,
         deadline: Instant,
     ) -> Option<Bytes> {
-        let (sender, answer) = oneshot::channel();
-        self.order(Order::Forward(request, who, deadline, sender));
-        answer.await.ok()
+        let (sender, response) = oneshot::channel();
+        self.enqueue(Command::Forward(request, requester, deadline, sender));
+        response.await.ok()
     }
 
-    fn order(&self, order: Order) {
+    fn enqueue(&self, command: Command) {
         // The receiver is dropped only at shutdown, when the work no longer matters.
-        let _ = self.orders.send(order);
+        let _ = self.commands.send(command);
     }
 
-    fn answered(&self, topic: &TopicName) {
+    fn finish_creation(&self, topic: &TopicName) {
         self.topics.lock().remove(topic);
     }
 }
@@ -145,7 +145,7 @@ pub(crate) struct ForwardingTask {
     pub producer_ids: Arc<ProducerIds>,
     pub registration: Arc<Registration>,
     pub channel: ControllerChannel,
-    pub orders: mpsc::UnboundedReceiver<Order>,
+    pub commands: mpsc::UnboundedReceiver<Command>,
 }
 
 impl ForwardingTask {
@@ -153,32 +153,32 @@ impl ForwardingTask {
     pub(crate) async fn run(mut self) {
         let context = self.context.clone();
         loop {
-            let order = tokio::select! {
+            let command = tokio::select! {
                 biased;
                 () = context.shutdown.wait() => return,
-                order = self.orders.recv() => order,
+                command = self.commands.recv() => command,
             };
             tokio::select! {
                 biased;
                 () = context.shutdown.wait() => return,
-                () = self.carry_out(order) => {}
+                () = self.execute(command) => {}
             }
         }
     }
 
-    async fn carry_out(&mut self, order: Option<Order>) {
-        match order {
-            Some(Order::CreateTopic(topic)) => {
+    async fn execute(&mut self, command: Option<Command>) {
+        match command {
+            Some(Command::CreateTopic(topic)) => {
                 self.create_topic(&topic).await;
-                self.forwarding.answered(&topic.name);
+                self.forwarding.finish_creation(&topic.name);
             }
-            Some(Order::Forward(request, who, deadline, sender)) => {
-                if let Some(answer) = self.forward(request, who, deadline, &sender).await {
+            Some(Command::Forward(request, requester, deadline, sender)) => {
+                if let Some(response) = self.forward(request, requester, deadline, &sender).await {
                     // The client may have disconnected.
-                    drop(sender.send(answer));
+                    drop(sender.send(response));
                 }
             }
-            Some(Order::ProducerIds) => self.fetch_producer_ids().await,
+            Some(Command::ProducerIds) => self.fetch_producer_ids().await,
             None => {}
         }
     }
@@ -203,7 +203,7 @@ impl ForwardingTask {
         let Ok(framed) = framed else { return };
         if let Err(error) = self.send_envelope(&framed.freeze(), None).await {
             tracing::debug!(topic = %topic.name, ?error, "controller request failed");
-            self.context.sleep(RETRY_PAUSE).await;
+            self.context.sleep(RETRY_BACKOFF).await;
         }
     }
 
@@ -211,28 +211,28 @@ impl ForwardingTask {
     async fn send_envelope(
         &mut self,
         request: &Bytes,
-        who: Option<&Requester>,
-    ) -> Result<Bytes, Unanswered> {
+        requester: Option<&Requester>,
+    ) -> Result<Bytes, ForwardError> {
         let envelope = EnvelopeRequest::default()
             .with_request_data(request.slice(LENGTH_BYTES..))
             .with_request_principal(None);
-        let envelope = match who {
-            Some(who) => envelope::put(envelope, who),
+        let envelope = match requester {
+            Some(requester) => envelope::put(envelope, requester),
             None => envelope,
         };
-        match self.channel.ask(ENVELOPE_VERSION, &envelope).await {
-            Ok(answer) => match ResponseError::try_from_code(answer.error_code) {
-                None => answer.response_data.ok_or(Unanswered::GiveUp),
-                Some(ResponseError::NotController) => Err(Unanswered::TryAgain),
+        match self.channel.send(ENVELOPE_VERSION, &envelope).await {
+            Ok(response) => match ResponseError::try_from_code(response.error_code) {
+                None => response.response_data.ok_or(ForwardError::Fatal),
+                Some(ResponseError::NotController) => Err(ForwardError::Retriable),
                 Some(error) => {
                     tracing::debug!(?error, "the controller rejected an envelope");
-                    Err(Unanswered::GiveUp)
+                    Err(ForwardError::Fatal)
                 }
             },
-            Err(PeerError::TimedOut) => Err(Unanswered::GiveUp),
+            Err(PeerError::TimedOut) => Err(ForwardError::Fatal),
             Err(error) => {
                 tracing::debug!(%error, "controller request failed");
-                Err(Unanswered::TryAgain)
+                Err(ForwardError::Retriable)
             }
         }
     }
@@ -244,15 +244,15 @@ impl ForwardingTask {
     async fn forward(
         &mut self,
         request: Bytes,
-        who: Option<Requester>,
+        requester: Option<Requester>,
         deadline: Instant,
         client: &oneshot::Sender<Bytes>,
     ) -> Option<Bytes> {
         while !client.is_closed() && self.context.now() < deadline {
-            match self.send_envelope(&request, who.as_ref()).await {
-                Ok(answer) => return Some(answer),
-                Err(Unanswered::TryAgain) => self.context.sleep(RETRY_PAUSE).await,
-                Err(Unanswered::GiveUp) => return None,
+            match self.send_envelope(&request, requester.as_ref()).await {
+                Ok(response) => return Some(response),
+                Err(ForwardError::Retriable) => self.context.sleep(RETRY_BACKOFF).await,
+                Err(ForwardError::Fatal) => return None,
             }
         }
         None
@@ -263,11 +263,11 @@ impl ForwardingTask {
         let request = AllocateProducerIdsRequest::default()
             .with_broker_id(WireBrokerId(self.context.config.broker_id.0))
             .with_broker_epoch(self.registration.epoch().0);
-        let answer = self.channel.ask(ALLOCATE_VERSION, &request).await.ok();
-        match answer.filter(|answer| answer.error_code == 0) {
-            Some(answer) => self.producer_ids.refill(ProducerId(answer.producer_id_start.0)),
+        let response = self.channel.send(ALLOCATE_VERSION, &request).await.ok();
+        match response.filter(|response| response.error_code == 0) {
+            Some(response) => self.producer_ids.refill(ProducerId(response.producer_id_start.0)),
             None => {
-                self.context.sleep(RETRY_PAUSE).await;
+                self.context.sleep(RETRY_BACKOFF).await;
                 self.forwarding.request_producer_ids();
             }
         }
@@ -276,10 +276,10 @@ impl ForwardingTask {
 
 /// Why a request got no response.
 #[derive(Debug)]
-enum Unanswered {
+enum ForwardError {
     /// The node cannot be reached, or is not the controller.
-    TryAgain,
-    GiveUp,
+    Retriable,
+    Fatal,
 }
 
 fn setting(name: &str, value: String) -> (String, Option<String>) {

@@ -8,7 +8,7 @@ use crate::prelude::*;
 /// This broker's current block of producer ids.
 pub struct ProducerIds {
     block: Lock<Block>,
-    order_block: Box<dyn Fn() + Send + Sync>,
+    request_block: Box<dyn Fn() + Send + Sync>,
 }
 
 #[derive(Default)]
@@ -16,19 +16,19 @@ struct Block {
     next: i64,
     end: i64,
     /// The next block has been requested.
-    ordered: bool,
+    is_requested: bool,
 }
 
 impl ProducerIds {
-    /// `order_block` requests a block from the controller and must not block.
-    pub(crate) fn new(order_block: impl Fn() + Send + Sync + 'static) -> Self {
-        ProducerIds { block: Lock::default(), order_block: Box::new(order_block) }
+    /// `request_block` requests a block from the controller and must not block.
+    pub(crate) fn new(request_block: impl Fn() + Send + Sync + 'static) -> Self {
+        ProducerIds { block: Lock::default(), request_block: Box::new(request_block) }
     }
 
     /// Replaces the current block with the [`PRODUCER_ID_BLOCK`] ids that start at `first`.
     pub(crate) fn refill(&self, first: ProducerId) {
         let mut block = self.block.lock();
-        *block = Block { next: first.0, end: first.0 + PRODUCER_ID_BLOCK, ordered: false };
+        *block = Block { next: first.0, end: first.0 + PRODUCER_ID_BLOCK, is_requested: false };
     }
 }
 
@@ -40,8 +40,8 @@ impl ProducerIdSource for ProducerIds {
             block.next += 1;
             return Some(ProducerId(block.next - 1));
         }
-        if !std::mem::replace(&mut block.ordered, true) {
-            (self.order_block)();
+        if !std::mem::replace(&mut block.is_requested, true) {
+            (self.request_block)();
         }
         None
     }

@@ -25,7 +25,7 @@ use crate::{
     config::NodeConfig,
     context::Context,
     controller::channel::{ControllerChannel, ControllerChannels},
-    ids::draw_id,
+    ids::random_id,
     metadata::features::supported_features,
     runtime::signal::Signal,
 };
@@ -34,11 +34,11 @@ const REGISTRATION_VERSION: i16 = 4;
 const HEARTBEAT_VERSION: i16 = 1;
 /// The initial retry backoff, which doubles up to the session timeout
 /// (`BrokerLifecycleManager.resendExponentialBackoff`).
-const FIRST_RETRY: Duration = Duration::from_millis(100);
+const INITIAL_BACKOFF: Duration = Duration::from_millis(100);
 /// The heartbeat interval until the broker has caught up; 10 ms, as in Kafka.
-const CATCHING_UP: Duration = Duration::from_millis(10);
+const CATCH_UP_INTERVAL: Duration = Duration::from_millis(10);
 /// The delay after the first heartbeat of a controlled shutdown, which the controller usually grants quickly.
-const SOON: Duration = Duration::from_millis(50);
+const SHUTDOWN_RECHECK_DELAY: Duration = Duration::from_millis(50);
 /// How long a broker waits for the controller to grant a controlled shutdown (`BrokerServer.shutdown`).
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(300);
 
@@ -65,7 +65,7 @@ pub(crate) struct Registration {
 impl Registration {
     pub(crate) fn new(env: &Env, directory: Uuid) -> Self {
         Registration {
-            incarnation: draw_id(&mut env.rng.stream("incarnation")),
+            incarnation: random_id(&mut env.rng.stream("incarnation")),
             directory,
             epoch: AtomicI64::new(BrokerEpoch::NONE.0),
             running: Signal::new(false),
@@ -151,10 +151,10 @@ pub(crate) struct RegistrationTask {
     /// The broker epoch of the previous process, if it shut down cleanly (KIP-966).
     previous_epoch: BrokerEpoch,
     failures: u32,
-    last_answer: Instant,
+    last_success: Instant,
     /// The last heartbeat asked to be unfenced.
-    said_ready: bool,
-    said_stop: bool,
+    reported_ready: bool,
+    requested_shutdown: bool,
 }
 
 impl RegistrationTask {
@@ -170,9 +170,9 @@ impl RegistrationTask {
             is_registered: false,
             previous_epoch,
             failures: 0,
-            last_answer: context.now(),
-            said_ready: false,
-            said_stop: false,
+            last_success: context.now(),
+            reported_ready: false,
+            requested_shutdown: false,
             context,
             registration,
         }
@@ -189,9 +189,10 @@ impl RegistrationTask {
             };
             // Send a heartbeat at once when the broker becomes ready or starts to shut down.
             let may_be_ready =
-                self.is_registered && self.state == BrokerState::Recovery && !self.said_ready;
-            let may_want_stop =
-                self.is_registered && self.state == BrokerState::Running && !self.said_stop;
+                self.is_registered && self.state == BrokerState::Recovery && !self.reported_ready;
+            let may_want_stop = self.is_registered
+                && self.state == BrokerState::Running
+                && !self.requested_shutdown;
             tokio::select! {
                 biased;
                 () = context.shutdown.wait() => return,
@@ -204,29 +205,29 @@ impl RegistrationTask {
 
     /// Registers or sends a heartbeat. Returns the delay until the next step.
     async fn step(&mut self) -> Duration {
-        let answered = match self.is_registered {
+        let result = match self.is_registered {
             true => self.send_heartbeat().await,
             false => self.register().await,
         };
         let timeout = self.context.config.broker.broker_session_timeout;
         let now = self.context.now();
-        match answered {
+        match result {
             Ok(pause) => {
                 self.failures = 0;
-                self.last_answer = now;
+                self.last_success = now;
                 pause
             }
             Err(reason) => {
                 let broker = self.context.config.broker_id.0;
                 tracing::debug!(broker, reason, "registration or heartbeat failed");
-                let silence = now.since(self.last_answer);
-                if self.registration.is_stopping() && silence >= timeout {
+                let since_success = now.since(self.last_success);
+                if self.registration.is_stopping() && since_success >= timeout {
                     self.registration.may_stop.set(true);
                 }
-                let pause = FIRST_RETRY * 2_u32.saturating_pow(self.failures.min(16));
+                let pause = INITIAL_BACKOFF * 2_u32.saturating_pow(self.failures.min(16));
                 self.failures += 1;
                 if self.registration.epoch() == BrokerEpoch::NONE {
-                    let left = self.time_to_register(silence, &reason);
+                    let left = self.time_to_register(since_success, &reason);
                     return pause.min(timeout).min(left);
                 }
                 pause.min(timeout)
@@ -235,85 +236,89 @@ impl RegistrationTask {
     }
 
     /// Returns the time left for the initial registration. Stops the node once it has run out.
-    fn time_to_register(&self, silence: Duration, reason: &str) -> Duration {
+    fn time_to_register(&self, since_success: Duration, reason: &str) -> Duration {
         let limit = self.context.config.broker.initial_registration_timeout;
-        if silence >= limit {
+        if since_success >= limit {
             let name = "initial.broker.registration.timeout.ms";
             let limit = limit.as_millis();
             self.context.fail_to_start(format!(
                 "no controller has registered it within {name} = {limit}: {reason}"
             ));
         }
-        limit.saturating_sub(silence)
+        limit.saturating_sub(since_success)
     }
 
     async fn register(&mut self) -> Result<Duration, String> {
         let request = self.registration.request(&self.context.config, self.previous_epoch);
-        let answer = self.channel.ask(REGISTRATION_VERSION, &request).await;
-        let answer = answer.map_err(|error| error.to_string())?;
-        check(answer.error_code)?;
+        let response = self.channel.send(REGISTRATION_VERSION, &request).await;
+        let response = response.map_err(|error| error.to_string())?;
+        check(response.error_code)?;
         self.is_registered = true;
-        self.registration.epoch.store(answer.broker_epoch, Ordering::Relaxed);
+        self.registration.epoch.store(response.broker_epoch, Ordering::Relaxed);
         let broker = self.context.config.broker_id.0;
-        tracing::info!(broker, epoch = answer.broker_epoch, "registered");
+        tracing::info!(broker, epoch = response.broker_epoch, "registered");
         Ok(Duration::ZERO)
     }
 
     async fn send_heartbeat(&mut self) -> Result<Duration, String> {
         let is_ready = self.context.metadata.is_published();
         let wants_to_stop = self.registration.is_stopping();
-        let is_first_of_stop = wants_to_stop && !self.said_stop;
-        (self.said_ready, self.said_stop) = (is_ready, wants_to_stop);
+        let is_first_of_stop = wants_to_stop && !self.requested_shutdown;
+        (self.reported_ready, self.requested_shutdown) = (is_ready, wants_to_stop);
         let request = BrokerHeartbeatRequest::default()
             .with_broker_id(WireBrokerId(self.context.config.broker_id.0))
             .with_broker_epoch(self.registration.epoch().0)
             .with_current_metadata_offset(self.context.metadata.last_read().0)
             .with_want_fence(!is_ready)
             .with_want_shut_down(wants_to_stop);
-        let answer = self.channel.ask(HEARTBEAT_VERSION, &request).await;
-        let answer = answer.map_err(|error| error.to_string())?;
-        let is_stale = answer.error_code == ResponseError::StaleBrokerEpoch.code();
-        let policy = self.context.config.behaviour.controller.stale_broker_epoch;
-        if is_stale && policy == StaleBrokerEpoch::RegistersAgain && self.is_overtaken() {
+        let response = self.channel.send(HEARTBEAT_VERSION, &request).await;
+        let response = response.map_err(|error| error.to_string())?;
+        let is_stale = response.error_code == ResponseError::StaleBrokerEpoch.code();
+        let policy = self.context.config.historical_bugs.controller.stale_broker_epoch;
+        if is_stale && policy == StaleBrokerEpoch::RegistersAgain && self.is_superseded() {
             self.is_registered = false;
         }
-        check(answer.error_code)?;
-        Ok(self.proceed(&answer, is_first_of_stop))
+        check(response.error_code)?;
+        Ok(self.on_heartbeat_response(&response, is_first_of_stop))
     }
 
     /// True if the metadata has a different registration of this broker.
     ///
     /// If it has none, an operator may have unregistered the broker, which it must not undo.
-    fn is_overtaken(&self) -> bool {
+    fn is_superseded(&self) -> bool {
         let image = self.context.metadata.committed_image();
         let known = image.broker(self.context.config.broker_id);
         known.is_some_and(|known| known.epoch != self.registration.epoch())
     }
 
     /// Advances the state according to a heartbeat response. Returns the delay until the next heartbeat.
-    fn proceed(&mut self, answer: &BrokerHeartbeatResponse, is_first_of_stop: bool) -> Duration {
+    fn on_heartbeat_response(
+        &mut self,
+        response: &BrokerHeartbeatResponse,
+        is_first_of_stop: bool,
+    ) -> Duration {
         let interval = self.context.config.broker.broker_heartbeat_interval;
         match self.state {
             BrokerState::Starting => {
-                if answer.is_caught_up {
+                if response.is_caught_up {
                     self.state = BrokerState::Recovery;
                     self.context.metadata.caught_up.set(true);
                 }
-                CATCHING_UP
+                CATCH_UP_INTERVAL
             }
             BrokerState::Recovery => {
-                if !answer.is_fenced {
+                if !response.is_fenced {
                     tracing::info!(broker = self.context.config.broker_id.0, "unfenced");
                     self.state = BrokerState::Running;
                     self.registration.running.set(true);
                 }
                 interval
             }
-            BrokerState::Running if answer.should_shut_down => {
+            BrokerState::Running if response.should_shut_down => {
                 self.registration.may_stop.set(true);
                 interval
             }
-            BrokerState::Running if is_first_of_stop => SOON,
+            BrokerState::Running if is_first_of_stop => SHUTDOWN_RECHECK_DELAY,
             BrokerState::Running => interval,
         }
     }

@@ -22,7 +22,7 @@ pub trait Kind: Send + Sync + Sized + 'static {
     /// The `acks` of the coordinator's appends; `All` enforces `min.insync.replicas`.
     const ACKS: RequiredAcks;
     /// True if the coordinator is reloaded when the leader epoch changes, even if this broker remains the leader.
-    const ENDS_WITH_EPOCH: bool;
+    const RELOADS_ON_NEW_EPOCH: bool;
 
     /// Creates an empty coordinator, ready for replay.
     fn coordinator(&self) -> Self::Coordinator;
@@ -36,10 +36,10 @@ pub trait Kind: Send + Sync + Sized + 'static {
     fn perform(&self, partition: i32, task: <Self::Coordinator as Coordinator>::Task);
 
     /// Passes the cluster metadata to a coordinator, once after loading and then at every change.
-    fn metadata_changed(_: &mut Self::Coordinator, _: &NewMetadata<'_>) {}
+    fn on_metadata(_: &mut Self::Coordinator, _: &NewMetadata<'_>) {}
 
     /// Notifies a coordinator of deleted partitions.
-    fn partitions_deleted(
+    fn on_partitions_deleted(
         coordinator: &mut Self::Coordinator,
         now: Now,
         deleted: &[TopicPartition],

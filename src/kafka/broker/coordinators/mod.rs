@@ -3,4 +3,4 @@
 pub(crate) mod batches;
 pub(crate) mod kind;
 pub(crate) mod shard;
-pub(crate) mod shell;
+pub(crate) mod shards;

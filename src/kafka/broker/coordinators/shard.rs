@@ -22,7 +22,7 @@ use crate::{
 const ORIGIN: AppendOrigin = AppendOrigin::Coordinator;
 
 /// The state that all shards of one kind share.
-pub(crate) struct Surroundings<K> {
+pub(crate) struct Shared<K> {
     pub context: Context,
     pub kind: K,
 }
@@ -31,7 +31,7 @@ pub(crate) struct Shard<K: Kind> {
     pub partition: Arc<Partition>,
     /// The leader epoch in which the coordinator was loaded.
     pub epoch: LeaderEpoch,
-    surroundings: Arc<Surroundings<K>>,
+    shared: Arc<Shared<K>>,
     state: Lock<ShardState<K::Coordinator>>,
 }
 
@@ -72,7 +72,7 @@ impl<K: Kind> Pending<K> {
             let settled = shard.partition.settle(&written).await;
             let result = settled.map_err(|_| ResponseError::KafkaStorageError);
             let mut state = shard.state.lock();
-            unsettled.extend(shard.append_settled(&mut state, append, result));
+            unsettled.extend(shard.on_append_settled(&mut state, append, result));
         }
         shard.schedule();
     }
@@ -81,13 +81,13 @@ impl<K: Kind> Pending<K> {
 impl<K: Kind> Shard<K> {
     /// Creates the coordinator and replays the partition's log into it.
     pub(crate) fn load(
-        surroundings: Arc<Surroundings<K>>,
+        shared: Arc<Shared<K>>,
         partition: Arc<Partition>,
         epoch: LeaderEpoch,
     ) -> Self {
-        let kind = &surroundings.kind;
+        let kind = &shared.kind;
         let mut coordinator = kind.coordinator();
-        let now = surroundings.now();
+        let now = shared.now();
         batches::replay(&partition, kind.load_buffer_bytes(), now, &mut coordinator);
         let state = ShardState {
             coordinator: Some(coordinator),
@@ -95,25 +95,26 @@ impl<K: Kind> Shard<K> {
             appends: VecDeque::new(),
             timer: None,
         };
-        Shard { partition, epoch, surroundings, state: Lock::new(state) }
+        Shard { partition, epoch, shared, state: Lock::new(state) }
     }
 
     /// Notifies the coordinator that loading is complete.
     pub(crate) async fn begin(self: &Arc<Self>) {
         let epoch = self.epoch;
-        self.turn(|coordinator, now, effects| coordinator.loaded(now, epoch, effects)).await;
+        self.drive_and_settle(|coordinator, now, effects| coordinator.loaded(now, epoch, effects))
+            .await;
     }
 
     /// Runs a read-only query on the coordinator; `None` if it has resigned.
     pub(crate) fn read<T>(&self, read: impl FnOnce(&K::Coordinator, Now) -> T) -> Option<T> {
-        let now = self.surroundings.now();
+        let now = self.shared.now();
         self.state.lock().coordinator.as_ref().map(|coordinator| read(coordinator, now))
     }
 
     /// Passes a metadata update to the coordinator.
-    pub(crate) fn learn(&self, metadata: &NewMetadata<'_>) {
+    pub(crate) fn on_metadata(&self, metadata: &NewMetadata<'_>) {
         if let Some(coordinator) = &mut self.state.lock().coordinator {
-            K::metadata_changed(coordinator, metadata);
+            K::on_metadata(coordinator, metadata);
         }
     }
 
@@ -125,41 +126,41 @@ impl<K: Kind> Shard<K> {
         let mut effects = Vec::new();
         coordinator.resign(&mut effects);
         // A coordinator appends nothing when it resigns.
-        self.carry_out(&mut state, ORIGIN, effects);
+        self.execute(&mut state, ORIGIN, effects);
     }
 
     /// Calls the coordinator, executes its effects, and waits until its appends are settled.
-    pub(crate) async fn turn(
+    pub(crate) async fn drive_and_settle(
         self: &Arc<Self>,
-        decide: impl FnOnce(&mut K::Coordinator, Now, &mut Effects<K::Coordinator>),
+        input: impl FnOnce(&mut K::Coordinator, Now, &mut Effects<K::Coordinator>),
     ) {
-        self.decide(ORIGIN, |_, coordinator, now, effects| decide(coordinator, now, effects))
+        self.drive(ORIGIN, |_, coordinator, now, effects| input(coordinator, now, effects))
             .settle()
             .await;
     }
 
     /// Passes a request to the coordinator. The receiver yields the response, or closes if the coordinator has
     /// resigned. Transactional batches are appended with `origin`.
-    pub(crate) async fn ask(
+    pub(crate) async fn call(
         self: &Arc<Self>,
         token: RequestToken,
         origin: AppendOrigin,
-        put: impl FnOnce(&mut K::Coordinator, Now, RequestToken, &mut Effects<K::Coordinator>),
+        input: impl FnOnce(&mut K::Coordinator, Now, RequestToken, &mut Effects<K::Coordinator>),
     ) -> oneshot::Receiver<<K::Coordinator as Coordinator>::Response> {
         let (sender, receiver) = oneshot::channel();
-        let pending = self.decide(origin, |waiting, coordinator, now, effects| {
+        let pending = self.drive(origin, |waiting, coordinator, now, effects| {
             waiting.insert(token, sender);
-            put(coordinator, now, token, effects);
+            input(coordinator, now, token, effects);
         });
         pending.settle().await;
         receiver
     }
 
     /// Calls the coordinator and executes its effects synchronously. Returns the appends that remain to be settled.
-    fn decide(
+    fn drive(
         self: &Arc<Self>,
         origin: AppendOrigin,
-        decide: impl FnOnce(
+        input: impl FnOnce(
             &mut SortedMap<RequestToken, oneshot::Sender<<K::Coordinator as Coordinator>::Response>>,
             &mut K::Coordinator,
             Now,
@@ -170,23 +171,23 @@ impl<K: Kind> Shard<K> {
         let mut effects = Vec::new();
         let ShardState { coordinator, waiting, .. } = &mut *state;
         if let Some(coordinator) = coordinator.as_mut().filter(|_| !self.partition.is_retired()) {
-            decide(waiting, coordinator, self.surroundings.now(), &mut effects);
+            input(waiting, coordinator, self.shared.now(), &mut effects);
         }
-        let unsettled = self.carry_out(&mut state, origin, effects);
+        let unsettled = self.execute(&mut state, origin, effects);
         Pending { shard: Arc::clone(self), unsettled }
     }
 
     /// Calls the coordinator without waiting; its appends are settled on the disk queue.
-    pub(crate) fn tell(
+    pub(crate) fn notify(
         self: &Arc<Self>,
-        decide: impl FnOnce(&mut K::Coordinator, Now, &mut Effects<K::Coordinator>),
+        input: impl FnOnce(&mut K::Coordinator, Now, &mut Effects<K::Coordinator>),
     ) {
         let pending =
-            self.decide(ORIGIN, |_, coordinator, now, effects| decide(coordinator, now, effects));
+            self.drive(ORIGIN, |_, coordinator, now, effects| input(coordinator, now, effects));
         if pending.unsettled.is_empty() {
             self.schedule();
         } else {
-            self.surroundings.context.disk_queue.push(pending.settle());
+            self.shared.context.disk_queue.push(pending.settle());
         }
     }
 
@@ -197,14 +198,14 @@ impl<K: Kind> Shard<K> {
     }
 
     /// Executes the effects. Returns the appends that must be settled.
-    fn carry_out(
+    fn execute(
         self: &Arc<Self>,
         state: &mut ShardState<K::Coordinator>,
         origin: AppendOrigin,
         effects: Effects<K::Coordinator>,
     ) -> VecDeque<Unsettled> {
         let mut unsettled = VecDeque::new();
-        let Surroundings { context, kind } = &*self.surroundings;
+        let Shared { context, kind } = &*self.shared;
         for effect in effects {
             match effect {
                 Effect::Reply { request, response } => {
@@ -234,7 +235,7 @@ impl<K: Kind> Shard<K> {
         origin: AppendOrigin,
         content: &Content,
     ) -> VecDeque<Unsettled> {
-        let Surroundings { context, kind, .. } = &*self.surroundings;
+        let Shared { context, kind, .. } = &*self.shared;
         let now = Timestamp::from(context.wall_time());
         let batch = batches::encode(content, kind.compression(), now);
         let written = self.partition.write(&batch, origin, K::ACKS);
@@ -242,12 +243,12 @@ impl<K: Kind> Shard<K> {
         state.appends.push_back(Append { token: append, required, outcome: None });
         match written {
             Ok(written) => [Unsettled { append, written }].into(),
-            Err(error) => self.append_settled(state, append, Err(error.code())),
+            Err(error) => self.on_append_settled(state, append, Err(error.code())),
         }
     }
 
     /// Records the local result of an append.
-    fn append_settled(
+    fn on_append_settled(
         self: &Arc<Self>,
         state: &mut ShardState<K::Coordinator>,
         append: AppendToken,
@@ -273,10 +274,10 @@ impl<K: Kind> Shard<K> {
             state.appends.pop_front();
             let mut effects = Vec::new();
             if let Some(coordinator) = &mut state.coordinator {
-                let now = self.surroundings.now();
+                let now = self.shared.now();
                 coordinator.handle_append_done(now, token, result, &mut effects);
             }
-            unsettled.extend(self.carry_out(state, ORIGIN, effects));
+            unsettled.extend(self.execute(state, ORIGIN, effects));
         }
         unsettled
     }
@@ -306,7 +307,7 @@ impl<K: Kind> Shard<K> {
         if next == Instant::FAR_FUTURE || state.timer.is_some_and(|(at, _)| at <= next) {
             return;
         }
-        let timers = &self.surroundings.context.timers;
+        let timers = &self.shared.context.timers;
         if let Some((_, key)) = state.timer.take() {
             timers.cancel(key);
         }
@@ -314,14 +315,14 @@ impl<K: Kind> Shard<K> {
         let key = timers.schedule(next, move || {
             if let Some(shard) = shard.upgrade() {
                 shard.state.lock().timer = None;
-                shard.tell(K::Coordinator::handle_deadline);
+                shard.notify(K::Coordinator::handle_deadline);
             }
         });
         state.timer = Some((next, key));
     }
 }
 
-impl<K> Surroundings<K> {
+impl<K> Shared<K> {
     fn now(&self) -> Now {
         Now { instant: self.context.now(), wall: self.context.wall_time() }
     }

@@ -3,8 +3,8 @@
 use rand::RngExt;
 
 use crate::fetch_sessions::session::{
-    Answered, FINAL_EPOCH, INITIAL_EPOCH, IdlePartitions, PartitionKey, Read, RequestedPartitions,
-    Session, Standing, next_epoch, reads_of,
+    FINAL_EPOCH, INITIAL_EPOCH, IdlePartitions, IdleScope, PartitionKey, Read, ReadResult,
+    RequestedPartitions, Session, next_epoch, reads_of,
 };
 use crate::prelude::*;
 
@@ -34,18 +34,18 @@ impl Limits {
 
 /// The session-related fields and the partitions of a Fetch request.
 #[derive(Debug)]
-pub struct Demand {
+pub struct SessionRequest {
     pub session_id: i32,
     pub epoch: i32,
-    pub standing: Standing,
+    pub idle_scope: IdleScope,
     /// True if this version of the request names topics by id.
     pub topic_ids: bool,
-    pub asks: RequestedPartitions,
+    pub params: RequestedPartitions,
     pub forgotten: HashSet<PartitionKey>,
 }
 
 /// The state of one Fetch request between `begin` and `finish`.
-pub struct Turn {
+pub struct FetchContext {
     session_use: SessionUse,
     /// The partitions to read, in any order.
     pub reads: Vec<Read>,
@@ -53,9 +53,9 @@ pub struct Turn {
     pub idle: IdlePartitions,
 }
 
-impl Turn {
-    fn without_session(session_use: SessionUse, asks: RequestedPartitions) -> Self {
-        Turn { session_use, reads: reads_of(asks), idle: IdlePartitions::default() }
+impl FetchContext {
+    fn without_session(session_use: SessionUse, params: RequestedPartitions) -> Self {
+        FetchContext { session_use, reads: reads_of(params), idle: IdlePartitions::default() }
     }
 }
 
@@ -65,7 +65,7 @@ enum SessionUse {
     Sessionless,
     /// Creates a session, if the cache has space.
     Full {
-        standing: Standing,
+        idle_scope: IdleScope,
         topic_ids: bool,
     },
     /// Continues a session, provided that no other request advances it in the meantime.
@@ -77,7 +77,7 @@ enum SessionUse {
 
 /// The eviction order: consumers' sessions before followers', then smaller before larger.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-struct Worth {
+struct EvictionKey {
     privileged: bool,
     partitions: usize,
     id: i32,
@@ -90,16 +90,16 @@ pub struct SessionCache {
     sessions: SortedMap<i32, Cached>,
     last_used: SortedSet<(Instant, i32)>,
     /// Sessions that any higher-ranking session can evict.
-    evictable_by_all: SortedSet<Worth>,
+    evictable_by_all: SortedSet<EvictionKey>,
     /// Sessions that a higher-ranking follower session can evict.
-    evictable_by_privileged: SortedSet<Worth>,
+    evictable_by_privileged: SortedSet<EvictionKey>,
     bytes: usize,
 }
 
 /// A session, with its eviction key and accounted size as of the last `touch`.
 struct Cached {
     session: Session,
-    worth: Worth,
+    eviction_key: EvictionKey,
     bytes: usize,
 }
 
@@ -117,15 +117,20 @@ impl SessionCache {
     }
 
     /// Applies a request to its session and returns the partitions to read. Fails with a top-level error code.
-    pub(crate) fn begin(&mut self, now: Instant, demand: Demand) -> Result<Turn, ResponseError> {
-        let Demand { session_id: id, epoch, standing, topic_ids, asks, forgotten } = demand;
+    pub(crate) fn begin(
+        &mut self,
+        now: Instant,
+        request: SessionRequest,
+    ) -> Result<FetchContext, ResponseError> {
+        let SessionRequest { session_id: id, epoch, idle_scope, topic_ids, params, forgotten } =
+            request;
         if epoch == INITIAL_EPOCH || epoch == FINAL_EPOCH {
             self.remove(id);
             let session_use = match epoch {
                 FINAL_EPOCH => SessionUse::Sessionless,
-                _ => SessionUse::Full { standing, topic_ids },
+                _ => SessionUse::Full { idle_scope, topic_ids },
             };
-            return Ok(Turn::without_session(session_use, asks));
+            return Ok(FetchContext::without_session(session_use, params));
         }
         let cached = self.sessions.get_mut(&id).ok_or(ResponseError::FetchSessionIdNotFound)?;
         let session = &mut cached.session;
@@ -135,35 +140,35 @@ impl SessionCache {
         if session.topic_ids != topic_ids {
             return Err(ResponseError::FetchSessionTopicIdError);
         }
-        session.update(&asks, &forgotten);
+        session.update(&params, &forgotten);
         if session.len() == 0 {
             self.remove(id);
-            return Ok(Turn::without_session(SessionUse::Sessionless, asks));
+            return Ok(FetchContext::without_session(SessionUse::Sessionless, params));
         }
         session.epoch = next_epoch(epoch);
         let next_epoch = session.epoch;
-        let (reads, idle) = session.reads(standing);
+        let (reads, idle) = session.reads(idle_scope);
         self.touch(id, now);
         if self.bytes > self.limits.bytes {
             // Treat it as evicted: the client retries with a full request.
             self.remove(id);
             return Err(ResponseError::FetchSessionIdNotFound);
         }
-        Ok(Turn { session_use: SessionUse::Incremental { id, next_epoch }, reads, idle })
+        Ok(FetchContext { session_use: SessionUse::Incremental { id, next_epoch }, reads, idle })
     }
 
     /// Removes the results that the client already has. Returns the response's top-level fields.
     pub(crate) fn finish(
         &mut self,
         now: Instant,
-        turn: Turn,
-        answers: &mut Vec<Answered>,
+        context: FetchContext,
+        results: &mut Vec<ReadResult>,
     ) -> FetchResponse {
         let head = FetchResponse::default();
-        match turn.session_use {
+        match context.session_use {
             SessionUse::Sessionless => head,
-            SessionUse::Full { standing, topic_ids } => {
-                let session = Session::new(now, standing, topic_ids, answers);
+            SessionUse::Full { idle_scope, topic_ids } => {
+                let session = Session::new(now, idle_scope, topic_ids, results);
                 head.with_session_id(self.add(now, session).unwrap_or(NO_SESSION))
             }
             SessionUse::Incremental { id, next_epoch } => {
@@ -172,11 +177,11 @@ impl SessionCache {
                 // FETCH_SESSION_ID_NOT_FOUND.
                 let Some(cached) = self.sessions.get_mut(&id) else { return head };
                 if cached.session.epoch != next_epoch {
-                    answers.clear();
+                    results.clear();
                     return head.with_error_code(ResponseError::InvalidFetchSessionEpoch.code());
                 }
-                cached.session.mark_idle(turn.idle);
-                cached.session.keep_news(answers);
+                cached.session.mark_idle(context.idle);
+                cached.session.retain_changed(results);
                 head
             }
         }
@@ -184,8 +189,8 @@ impl SessionCache {
 
     /// Returns an empty response for a throttled client. An existing session continues, but none is created
     /// (`getThrottledResponse`).
-    pub(crate) fn postpone(&self, turn: &Turn) -> FetchResponse {
-        let SessionUse::Incremental { id, next_epoch } = turn.session_use else {
+    pub(crate) fn throttled_response(&self, context: &FetchContext) -> FetchResponse {
+        let SessionUse::Incremental { id, next_epoch } = context.session_use else {
             return FetchResponse::default();
         };
         let head = FetchResponse::default().with_session_id(id);
@@ -204,9 +209,10 @@ impl SessionCache {
             return None;
         }
         let partitions = session.len();
-        let worth = Worth { privileged: session.is_privileged(), partitions, id: NO_SESSION };
+        let eviction_key =
+            EvictionKey { privileged: session.is_privileged(), partitions, id: NO_SESSION };
         while self.sessions.len() >= self.limits.slots || self.bytes + bytes > self.limits.bytes {
-            if !self.evict_for(now, worth) {
+            if !self.evict_for(now, eviction_key) {
                 return None;
             }
         }
@@ -216,13 +222,16 @@ impl SessionCache {
                 break id;
             }
         };
-        self.sessions.insert(id, Cached { session, worth: Worth { id, ..worth }, bytes: 0 });
+        self.sessions.insert(
+            id,
+            Cached { session, eviction_key: EvictionKey { id, ..eviction_key }, bytes: 0 },
+        );
         self.touch(id, now);
         Some(id)
     }
 
     /// Evicts one session in favour of `new`. Returns false if none qualifies.
-    fn evict_for(&mut self, now: Instant, new: Worth) -> bool {
+    fn evict_for(&mut self, now: Instant, new: EvictionKey) -> bool {
         let Some(&(last_used, id)) = self.last_used.first() else { return false };
         if now.since(last_used) > self.limits.eviction {
             self.remove(id);
@@ -242,8 +251,8 @@ impl SessionCache {
     fn remove(&mut self, id: i32) {
         if let Some(cached) = self.sessions.remove(&id) {
             self.last_used.remove(&(cached.session.last_used, id));
-            self.evictable_by_all.remove(&cached.worth);
-            self.evictable_by_privileged.remove(&cached.worth);
+            self.evictable_by_all.remove(&cached.eviction_key);
+            self.evictable_by_privileged.remove(&cached.eviction_key);
             self.bytes -= cached.bytes;
         }
     }
@@ -255,15 +264,15 @@ impl SessionCache {
         self.last_used.remove(&(session.last_used, id));
         session.last_used = now;
         self.last_used.insert((now, id));
-        self.evictable_by_all.remove(&cached.worth);
-        self.evictable_by_privileged.remove(&cached.worth);
-        cached.worth.partitions = session.len();
+        self.evictable_by_all.remove(&cached.eviction_key);
+        self.evictable_by_privileged.remove(&cached.eviction_key);
+        cached.eviction_key.partitions = session.len();
         let is_established = now.since(session.created) > self.limits.eviction;
         if is_established {
-            self.evictable_by_all.insert(cached.worth);
+            self.evictable_by_all.insert(cached.eviction_key);
         }
         if is_established || !session.is_privileged() {
-            self.evictable_by_privileged.insert(cached.worth);
+            self.evictable_by_privileged.insert(cached.eviction_key);
         }
         self.bytes -= cached.bytes;
         cached.bytes = session.bytes();

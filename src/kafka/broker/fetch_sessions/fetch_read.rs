@@ -7,10 +7,10 @@
 use crate::prelude::*;
 use crate::{
     context::Context,
-    fetch_sessions::session::{Answered, IdlePartitions, IdleRead, Read},
+    fetch_sessions::session::{IdlePartitions, IdleRead, Read, ReadResult},
     partition::{
         partition::Partition,
-        read::{Look, PartitionRead, Reader},
+        read::{PartitionRead, ReadPass, Reader},
         shared::Shared,
         wait::Wait,
     },
@@ -25,7 +25,7 @@ pub(crate) struct Limits {
 }
 
 /// A partition to read.
-pub(crate) struct Wanted {
+pub(crate) struct PendingRead {
     read: Read,
     partition: Result<Arc<Partition>, ResponseError>,
     /// The result of the latest read; `None` before the first.
@@ -40,13 +40,13 @@ pub(crate) async fn read_or_wait(
     context: &Context,
     reader: &Reader,
     limits: &Limits,
-    mut wanted: Vec<Wanted>,
+    mut wanted: Vec<PendingRead>,
     idle: &mut IdlePartitions,
-) -> Vec<Answered> {
-    wanted.sort_by_key(Wanted::order);
-    let is_enough = look(reader, Look::First(&idle.changes), &mut wanted, limits);
-    idle.changes.asked_at(context.now());
-    let is_nothing_known = wanted.iter().all(Wanted::is_unknown) && idle.is_empty();
+) -> Vec<ReadResult> {
+    wanted.sort_by_key(PendingRead::order);
+    let is_enough = read_all(reader, ReadPass::First(&idle.changes), &mut wanted, limits);
+    idle.changes.record_fetch(context.now());
+    let is_nothing_known = wanted.iter().all(PendingRead::is_unknown) && idle.is_empty();
     if !is_enough && !limits.wait.is_zero() && !is_nothing_known {
         let wait = Wait::begin(context, limits.wait);
         idle.changes.wait_with(&wait.waiter);
@@ -55,11 +55,11 @@ pub(crate) async fn read_or_wait(
                 partition.waiters_for(reader).add(&wait.waiter);
             }
             // A change just before the waiter was registered would not wake it.
-            if wanted.iter().all(|one| one.is_quiet(reader)) && idle.changes.is_empty() {
+            if wanted.iter().all(|one| one.is_unchanged(reader)) && idle.changes.is_empty() {
                 wait.woken().await;
             }
             add_changed(&mut wanted, idle);
-            if look(reader, Look::Again, &mut wanted, limits) || wait.is_over() {
+            if read_all(reader, ReadPass::Again, &mut wanted, limits) || wait.is_over() {
                 break;
             }
         }
@@ -70,43 +70,48 @@ pub(crate) async fn read_or_wait(
 
 /// Reads the partitions within the size limit, except that the first batch is always returned whole. Returns true if
 /// the request can complete.
-fn look(reader: &Reader, look: Look<'_>, wanted: &mut [Wanted], limits: &Limits) -> bool {
+fn read_all(
+    reader: &Reader,
+    pass: ReadPass<'_>,
+    wanted: &mut [PendingRead],
+    limits: &Limits,
+) -> bool {
     let mut bytes = 0;
-    let mut is_news = false;
-    for one in wanted.iter_mut().filter(|one| !one.is_as_seen(reader)) {
+    let mut must_respond = false;
+    for one in wanted.iter_mut().filter(|one| !one.can_skip(reader)) {
         let found = match &one.partition {
             Ok(partition) => {
                 one.changes = partition.changes_for(reader);
                 let limit = limits.max_bytes.saturating_sub(bytes);
                 let min_one = if bytes == 0 { MinOneMessage::Yes } else { MinOneMessage::No };
-                partition.read(reader, &one.read.ask, limit, min_one, look)
+                partition.read(reader, &one.read.params, limit, min_one, pass)
             }
             Err(code) => Err(*code),
         };
         let found = found.unwrap_or_else(PartitionRead::failed);
-        is_news |= found.is_news() && !one.is_unknown();
+        must_respond |= found.must_respond() && !one.is_unknown();
         bytes += found.records.as_ref().map_or(0, Slice::len);
         one.found = Some(found);
     }
-    is_news || bytes >= limits.min_bytes
+    must_respond || bytes >= limits.min_bytes
 }
 
 /// Adds the idle partitions that have changed to those that the request reads.
-fn add_changed(wanted: &mut Vec<Wanted>, idle: &mut IdlePartitions) {
+fn add_changed(wanted: &mut Vec<PendingRead>, idle: &mut IdlePartitions) {
     let before = wanted.len();
     for IdleRead { read, partition } in idle.take_changed() {
         // It may have been deleted while the request waited.
         let partition = partition.upgrade().ok_or(ResponseError::UnknownTopicOrPartition);
-        wanted.push(Wanted::new(read, partition));
+        wanted.push(PendingRead::new(read, partition));
     }
     if wanted.len() > before {
-        wanted.sort_by_key(Wanted::order);
+        wanted.sort_by_key(PendingRead::order);
     }
 }
 
-impl Wanted {
+impl PendingRead {
     pub(crate) fn new(read: Read, partition: Result<Arc<Partition>, ResponseError>) -> Self {
-        Wanted { read, partition, found: None, changes: 0 }
+        PendingRead { read, partition, found: None, changes: 0 }
     }
 
     /// Returns the sort key for reading. Unknown partitions come last, as in Kafka.
@@ -115,8 +120,8 @@ impl Wanted {
     }
 
     /// Returns the partition's result, and marks it idle if the follower is fully up to date.
-    fn end(self, reader: &Reader, idle: &mut IdlePartitions) -> Option<Answered> {
-        let Wanted { read, partition, found, .. } = self;
+    fn end(self, reader: &Reader, idle: &mut IdlePartitions) -> Option<ReadResult> {
+        let PendingRead { read, partition, found, .. } = self;
         let mut is_idle = false;
         if let (Some(found), Ok(partition), Reader::Follower { id, epoch }) =
             (&found, &partition, reader)
@@ -125,11 +130,11 @@ impl Wanted {
                 let Shared { context, quotas, .. } = &*partition.shared;
                 quotas.count(Side::Leader, context.now(), &partition.id, records.len());
             }
-            is_idle = !found.is_news()
+            is_idle = !found.must_respond()
                 && found.records.is_none()
                 && !found.is_throttled
                 && partition.mark_idle_for(
-                    read.ask.of_follower(*id, *epoch),
+                    read.params.of_follower(*id, *epoch),
                     (found.high_watermark, found.log_start),
                     &idle.changes,
                     read.index,
@@ -142,9 +147,9 @@ impl Wanted {
                     partition: Arc::downgrade(&partition),
                 });
             }
-            _ => idle.leave_open(read.index),
+            _ => idle.mark_active(read.index),
         }
-        Some(Answered { read, found: found? })
+        Some(ReadResult { read, found: found? })
     }
 
     /// True if the partition does not exist. That alone does not complete the request.
@@ -154,15 +159,15 @@ impl Wanted {
     }
 
     /// True if the partition is unchanged since the latest read.
-    fn is_quiet(&self, reader: &Reader) -> bool {
+    fn is_unchanged(&self, reader: &Reader) -> bool {
         let partition = self.partition.as_ref();
         partition.map_or(true, |partition| partition.changes_for(reader) == self.changes)
     }
 
     /// True if another read would give the same result. A partition that had records is always reread, because its
     /// share of `max_bytes` depends on the others.
-    fn is_as_seen(&self, reader: &Reader) -> bool {
+    fn can_skip(&self, reader: &Reader) -> bool {
         self.found.as_ref().is_some_and(|found| found.records.is_none() && !found.is_throttled)
-            && self.is_quiet(reader)
+            && self.is_unchanged(reader)
     }
 }

@@ -15,8 +15,9 @@ pub(crate) const INITIAL_EPOCH: i32 = 0;
 pub(crate) const FINAL_EPOCH: i32 = -1;
 
 /// The memory of one entry, excluding the topic name: its map entry, hash table slot and idle slot.
-const ENTRY_BYTES: usize =
-    size_of::<(PartitionKey, Known)>() + 4 * size_of::<usize>() + size_of::<Option<IdleRead>>();
+const ENTRY_BYTES: usize = size_of::<(PartitionKey, CachedPartition)>()
+    + 4 * size_of::<usize>()
+    + size_of::<Option<IdleRead>>();
 
 /// A topic as the request names it.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
@@ -43,12 +44,12 @@ pub struct Read {
     /// Partitions are read in the order of their ranks.
     pub rank: u64,
     pub key: PartitionKey,
-    pub ask: FetchParams,
+    pub params: FetchParams,
 }
 
 /// The conditions under which idle partitions were found idle. If they change, all partitions are read again.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Standing {
+pub struct IdleScope {
     /// The version of the broker's metadata.
     pub metadata: u64,
     /// `None` for a consumer.
@@ -64,7 +65,7 @@ pub struct IdlePartitions {
     /// The idle partitions, by index in the session.
     reads: Vec<Option<IdleRead>>,
     /// The indexes of the active partitions.
-    open: Vec<usize>,
+    active: Vec<usize>,
 }
 
 /// An idle partition, and how to read it once it changes.
@@ -88,8 +89,8 @@ impl IdlePartitions {
     }
 
     /// Marks a partition as active, so that the next request reads it.
-    pub(crate) fn leave_open(&mut self, index: usize) {
-        self.open.push(index);
+    pub(crate) fn mark_active(&mut self, index: usize) {
+        self.active.push(index);
     }
 
     /// Removes the idle partitions that have changed, and returns them.
@@ -100,35 +101,42 @@ impl IdlePartitions {
 
     /// Returns the indexes of the partitions that a request reads.
     fn begin(&mut self) -> Vec<usize> {
-        let mut open = std::mem::take(&mut self.open);
-        open.extend(self.take_changed().map(|changed| changed.read.index));
-        open
+        let mut active = std::mem::take(&mut self.active);
+        active.extend(self.take_changed().map(|changed| changed.read.index));
+        active
     }
 
     /// Reactivates an idle partition because the follower changed its fetch parameters.
-    fn reopen(&mut self, index: usize) {
+    fn reactivate(&mut self, index: usize) {
         if self.reads.get_mut(index).is_some_and(|read| read.take().is_some()) {
-            self.open.push(index);
+            self.active.push(index);
         }
     }
 }
 
 /// Returns the reads of a request without a session.
-pub(crate) fn reads_of(asks: RequestedPartitions) -> Vec<Read> {
-    let asks = asks.into_iter().enumerate();
-    asks.map(|(index, (key, ask))| Read { index, rank: index as u64, key, ask }).collect()
+pub(crate) fn reads_of(params: RequestedPartitions) -> Vec<Read> {
+    let params = params.into_iter().enumerate();
+    params
+        .map(|(index, (key, fetch_params))| Read {
+            index,
+            rank: index as u64,
+            key,
+            params: fetch_params,
+        })
+        .collect()
 }
 
 /// A read and its result.
-pub struct Answered {
+pub struct ReadResult {
     pub read: Read,
     pub found: PartitionRead,
 }
 
 /// A partition's cached state (`CachedPartition`).
-struct Known {
+struct CachedPartition {
     rank: u64,
-    ask: FetchParams,
+    params: FetchParams,
     /// The value last sent; -1 if nothing or an error was sent.
     high_watermark: Offset,
     log_start: Offset,
@@ -142,8 +150,8 @@ pub(crate) struct Session {
     /// The epoch that the next request must have.
     pub epoch: i32,
     /// As of the latest request.
-    standing: Standing,
-    partitions: IndexMap<PartitionKey, Known>,
+    idle_scope: IdleScope,
+    partitions: IndexMap<PartitionKey, CachedPartition>,
     /// `None` while a request is in progress, or if the next one must read all partitions.
     idle: Option<IdlePartitions>,
     /// Larger than all ranks.
@@ -155,22 +163,24 @@ impl Session {
     /// Creates a session from the results of a full request.
     pub(crate) fn new(
         now: Instant,
-        standing: Standing,
+        idle_scope: IdleScope,
         topic_ids: bool,
-        answers: &[Answered],
+        results: &[ReadResult],
     ) -> Self {
-        let mut partitions = IndexMap::with_capacity(answers.len());
-        for (rank, Answered { read, found }) in (0..).zip(answers) {
+        let mut partitions = IndexMap::with_capacity(results.len());
+        for (rank, ReadResult { read, found }) in (0..).zip(results) {
             let PartitionRead { high_watermark, log_start, .. } = *found;
-            partitions
-                .insert(read.key.clone(), Known { rank, ask: read.ask, high_watermark, log_start });
+            partitions.insert(
+                read.key.clone(),
+                CachedPartition { rank, params: read.params, high_watermark, log_start },
+            );
         }
         Session {
             topic_ids,
             created: now,
             last_used: now,
             epoch: next_epoch(INITIAL_EPOCH),
-            standing,
+            idle_scope,
             idle: None,
             next_rank: partitions.len() as u64,
             bytes: partitions.keys().map(entry_bytes).sum(),
@@ -180,7 +190,7 @@ impl Session {
 
     /// True for a follower's session, which can evict consumers' sessions.
     pub(crate) fn is_privileged(&self) -> bool {
-        self.standing.follower.is_some()
+        self.idle_scope.follower.is_some()
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -194,8 +204,8 @@ impl Session {
 
     /// Returns the partitions that the next request must read, in any order, and those that the previous one left idle.
     /// None is idle if the follower's identity or the metadata has changed.
-    pub(crate) fn reads(&mut self, standing: Standing) -> (Vec<Read>, IdlePartitions) {
-        let is_same = std::mem::replace(&mut self.standing, standing) == standing;
+    pub(crate) fn reads(&mut self, idle_scope: IdleScope) -> (Vec<Read>, IdlePartitions) {
+        let is_same = std::mem::replace(&mut self.idle_scope, idle_scope) == idle_scope;
         let Some(mut idle) = self.idle.take().filter(|_| is_same) else {
             let all = (0..self.len()).map(|index| self.read(index)).collect();
             return (all, IdlePartitions::default());
@@ -205,9 +215,9 @@ impl Session {
     }
 
     fn read(&self, index: usize) -> Read {
-        let (key, known) =
+        let (key, cached) =
             self.partitions.get_index(index).expect("the index is within the session");
-        Read { index, rank: known.rank, key: key.clone(), ask: known.ask }
+        Read { index, rank: cached.rank, key: key.clone(), params: cached.params }
     }
 
     /// Remembers the partitions that the request left idle.
@@ -216,18 +226,27 @@ impl Session {
     }
 
     /// Applies an incremental request. A partition that is both listed and forgotten is removed.
-    pub(crate) fn update(&mut self, asks: &RequestedPartitions, forgotten: &HashSet<PartitionKey>) {
-        for (key, ask) in asks {
-            if let Some((index, _, known)) = self.partitions.get_full_mut(key) {
-                known.ask = *ask;
-                self.idle.iter_mut().for_each(|idle| idle.reopen(index));
+    pub(crate) fn update(
+        &mut self,
+        params: &RequestedPartitions,
+        forgotten: &HashSet<PartitionKey>,
+    ) {
+        for (key, fetch_params) in params {
+            if let Some((index, _, cached)) = self.partitions.get_full_mut(key) {
+                cached.params = *fetch_params;
+                self.idle.iter_mut().for_each(|idle| idle.reactivate(index));
             } else {
                 let rank = self.next_rank();
                 let none = Offset(-1);
-                let never_told = Known { rank, ask: *ask, high_watermark: none, log_start: none };
+                let never_sent = CachedPartition {
+                    rank,
+                    params: *fetch_params,
+                    high_watermark: none,
+                    log_start: none,
+                };
                 self.bytes += entry_bytes(key);
-                let (index, _) = self.partitions.insert_full(key.clone(), never_told);
-                self.idle.iter_mut().for_each(|idle| idle.leave_open(index));
+                let (index, _) = self.partitions.insert_full(key.clone(), never_sent);
+                self.idle.iter_mut().for_each(|idle| idle.mark_active(index));
             }
         }
         if !forgotten.is_empty() {
@@ -238,11 +257,14 @@ impl Session {
         }
     }
 
-    /// Removes the results that the client already has; `answers` is in rank order. Partitions that returned records
+    /// Removes the results that the client already has; `results` is in rank order. Partitions that returned records
     /// move to the end of the order, so that `max_bytes` does not starve the same partitions every time.
-    pub(crate) fn keep_news(&mut self, answers: &mut Vec<Answered>) {
-        answers.retain(|Answered { read, found }| self.partitions[read.index].take_news(found));
-        for Answered { read, .. } in answers.iter().filter(|answer| answer.found.records.is_some())
+    pub(crate) fn retain_changed(&mut self, results: &mut Vec<ReadResult>) {
+        results.retain(|ReadResult { read, found }| {
+            self.partitions[read.index].update_if_changed(found)
+        });
+        for ReadResult { read, .. } in
+            results.iter().filter(|result| result.found.records.is_some())
         {
             self.partitions[read.index].rank = self.next_rank();
         }
@@ -254,17 +276,17 @@ impl Session {
     }
 }
 
-impl Known {
+impl CachedPartition {
     /// True if the result must be sent; also records it as sent (`CachedPartition.maybeUpdateResponseData`).
-    fn take_news(&mut self, found: &PartitionRead) -> bool {
-        let news = found.is_news()
+    fn update_if_changed(&mut self, found: &PartitionRead) -> bool {
+        let must_send = found.must_respond()
             || found.records.is_some()
             || self.high_watermark != found.high_watermark
             || self.log_start != found.log_start;
         // After an error, force the partition into the next response.
         self.high_watermark = if found.error.is_some() { Offset(-1) } else { found.high_watermark };
         self.log_start = found.log_start;
-        news
+        must_send
     }
 }
 

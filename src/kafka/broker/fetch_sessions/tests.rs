@@ -5,9 +5,9 @@ use rand::SeedableRng;
 use retrial_env::{MemoryDisk, OpenMode};
 
 use crate::fetch_sessions::{
-    cache::{Demand, Limits, SessionCache, Turn},
+    cache::{FetchContext, Limits, SessionCache, SessionRequest},
     session::{
-        Answered, IdlePartitions, IdleRead, PartitionKey, Read, RequestedPartitions, Standing,
+        IdlePartitions, IdleRead, IdleScope, PartitionKey, Read, ReadResult, RequestedPartitions,
         TopicKey,
     },
 };
@@ -15,8 +15,9 @@ use crate::partition::read::{FetchParams, PartitionRead};
 use crate::prelude::*;
 
 const EVICTION: Duration = Duration::from_secs(120);
-const CLIENT: Standing = Standing { metadata: 1, follower: None };
-const FOLLOWER: Standing = Standing { metadata: 1, follower: Some((BrokerId(2), BrokerEpoch(7))) };
+const CLIENT: IdleScope = IdleScope { metadata: 1, follower: None };
+const FOLLOWER: IdleScope =
+    IdleScope { metadata: 1, follower: Some((BrokerId(2), BrokerEpoch(7))) };
 
 fn cache(slots: usize) -> SessionCache {
     SessionCache::new(
@@ -33,54 +34,58 @@ fn key(partition: i32) -> PartitionKey {
     PartitionKey { topic: TopicKey::Name(TopicName::from("t")), partition }
 }
 
-fn asks(partitions: &[(i32, i64)]) -> RequestedPartitions {
-    let ask = |offset| FetchParams {
+fn params(partitions: &[(i32, i64)]) -> RequestedPartitions {
+    let requested = |offset| FetchParams {
         fetch_offset: offset,
         max_bytes: 100,
         current_leader_epoch: -1,
         last_fetched_epoch: -1,
         log_start_offset: -1,
     };
-    partitions.iter().map(|(partition, offset)| (key(*partition), ask(*offset))).collect()
+    partitions.iter().map(|(partition, offset)| (key(*partition), requested(*offset))).collect()
 }
 
 /// The reads, sorted by rank.
-fn in_order(turn: &Turn) -> Vec<Read> {
-    let mut reads = turn.reads.clone();
+fn in_order(context: &FetchContext) -> Vec<Read> {
+    let mut reads = context.reads.clone();
     reads.sort_by_key(|read| read.rank);
     reads
 }
 
-fn asked(turn: &Turn) -> RequestedPartitions {
-    in_order(turn).iter().map(|read| (read.key.clone(), read.ask)).collect()
+fn requested(context: &FetchContext) -> RequestedPartitions {
+    in_order(context).iter().map(|read| (read.key.clone(), read.params)).collect()
 }
 
-fn demand(session_id: i32, epoch: i32, partitions: &[(i32, i64)], forgotten: &[i32]) -> Demand {
-    Demand {
+fn request(
+    session_id: i32,
+    epoch: i32,
+    partitions: &[(i32, i64)],
+    forgotten: &[i32],
+) -> SessionRequest {
+    SessionRequest {
         session_id,
         epoch,
-        standing: CLIENT,
+        idle_scope: CLIENT,
         topic_ids: false,
-        asks: asks(partitions),
+        params: params(partitions),
         forgotten: forgotten.iter().map(|partition| key(*partition)).collect(),
     }
 }
 
 /// What a read of a partition returns.
 #[derive(Clone, Copy)]
-struct PartitionAnswer {
+struct FakeRead {
     watermark: i64,
     start: i64,
     records: bool,
     error: Option<ResponseError>,
 }
 
-const QUIET: PartitionAnswer =
-    PartitionAnswer { watermark: 5, start: 0, records: false, error: None };
+const UNCHANGED: FakeRead = FakeRead { watermark: 5, start: 0, records: false, error: None };
 
-fn answers(turn: &Turn, state: impl Fn(i32) -> PartitionAnswer) -> Vec<Answered> {
+fn results(context: &FetchContext, state: impl Fn(i32) -> FakeRead) -> Vec<ReadResult> {
     let found = |key: &PartitionKey| {
-        let PartitionAnswer { watermark, start, records, error } = state(key.partition);
+        let FakeRead { watermark, start, records, error } = state(key.partition);
         // A session never inspects the records.
         let empty = || MemoryDisk::default().open("records", OpenMode::Create).unwrap();
         PartitionRead {
@@ -91,8 +96,8 @@ fn answers(turn: &Turn, state: impl Fn(i32) -> PartitionAnswer) -> Vec<Answered>
             ..PartitionRead::nothing()
         }
     };
-    let answered = |read: Read| Answered { found: found(&read.key), read };
-    in_order(turn).into_iter().map(answered).collect()
+    let topic_result = |read: Read| ReadResult { found: found(&read.key), read };
+    in_order(context).into_iter().map(topic_result).collect()
 }
 
 fn partitions(reads: &[Read]) -> Vec<i32> {
@@ -102,71 +107,71 @@ fn partitions(reads: &[Read]) -> Vec<i32> {
 /// Marks all of `reads` as active.
 fn open(reads: &[Read]) -> IdlePartitions {
     let mut idle = IdlePartitions::default();
-    reads.iter().for_each(|read| idle.leave_open(read.index));
+    reads.iter().for_each(|read| idle.mark_active(read.index));
     idle
 }
 
 fn finish(
     cache: &mut SessionCache,
     now: Instant,
-    mut turn: Turn,
-    state: impl Fn(i32) -> PartitionAnswer,
+    mut context: FetchContext,
+    state: impl Fn(i32) -> FakeRead,
 ) -> (FetchResponse, Vec<i32>) {
-    let mut answers = answers(&turn, state);
-    turn.idle = open(&turn.reads);
-    let head = cache.finish(now, turn, &mut answers);
-    (head, answers.iter().map(|answer| answer.read.key.partition).collect())
+    let mut results = results(&context, state);
+    context.idle = open(&context.reads);
+    let head = cache.finish(now, context, &mut results);
+    (head, results.iter().map(|result| result.read.key.partition).collect())
 }
 
 /// Runs a whole request. Returns the partitions that were read, and those in the response.
 fn fetch(
     cache: &mut SessionCache,
     now: Instant,
-    demand: Demand,
-    state: impl Fn(i32) -> PartitionAnswer,
+    request: SessionRequest,
+    state: impl Fn(i32) -> FakeRead,
 ) -> (i32, Vec<i32>, Vec<i32>) {
-    let turn = cache.begin(now, demand).unwrap();
-    let read = partitions(&in_order(&turn));
-    let (head, answered) = finish(cache, now, turn, state);
+    let context = cache.begin(now, request).unwrap();
+    let read = partitions(&in_order(&context));
+    let (head, topic_result) = finish(cache, now, context, state);
     assert_eq!(head.error_code, 0);
-    (head.session_id, read, answered)
+    (head.session_id, read, topic_result)
 }
 
 /// Creates a session of `size` partitions. Returns its id, or 0 if the cache is full.
 fn create(cache: &mut SessionCache, now: Instant, privileged: bool, size: i32) -> i32 {
     let wanted: Vec<_> = (0..size).map(|partition| (partition, 0)).collect();
-    let standing = if privileged { FOLLOWER } else { CLIENT };
-    let demand = Demand { standing, ..demand(0, 0, &wanted, &[]) };
-    fetch(cache, now, demand, |_| QUIET).0
+    let idle_scope = if privileged { FOLLOWER } else { CLIENT };
+    let request = SessionRequest { idle_scope, ..request(0, 0, &wanted, &[]) };
+    fetch(cache, now, request, |_| UNCHANGED).0
 }
 
-fn refusal(cache: &mut SessionCache, demand: Demand) -> Option<ResponseError> {
-    cache.begin(at(0), demand).err()
+fn rejection(cache: &mut SessionCache, request: SessionRequest) -> Option<ResponseError> {
+    cache.begin(at(0), request).err()
 }
 
 #[test]
-fn a_session_answers_only_what_is_new() {
+fn a_session_returns_only_changes() {
     let mut cache = cache(1);
     let now = at(0);
-    let (id, _, answered) = fetch(&mut cache, now, demand(0, 0, &[(0, 5), (1, 5)], &[]), |_| QUIET);
-    assert_eq!(answered, [0, 1]);
+    let (id, _, topic_result) =
+        fetch(&mut cache, now, request(0, 0, &[(0, 5), (1, 5)], &[]), |_| UNCHANGED);
+    assert_eq!(topic_result, [0, 1]);
     let mut epoch = 0;
-    let mut next = |state: &dyn Fn(i32) -> PartitionAnswer| {
+    let mut next = |state: &dyn Fn(i32) -> FakeRead| {
         epoch += 1;
-        let (same, read, answered) = fetch(&mut cache, now, demand(id, epoch, &[], &[]), state);
+        let (same, read, topic_result) =
+            fetch(&mut cache, now, request(id, epoch, &[], &[]), state);
         assert_eq!((same, read.len()), (id, 2));
-        answered
+        topic_result
     };
-    assert!(next(&|_| QUIET).is_empty());
-    let moved = |partition: i32| PartitionAnswer { watermark: 5 + i64::from(partition), ..QUIET };
+    assert!(next(&|_| UNCHANGED).is_empty());
+    let moved = |partition: i32| FakeRead { watermark: 5 + i64::from(partition), ..UNCHANGED };
     assert_eq!(next(&moved), [1]);
     assert!(next(&moved).is_empty());
-    let trimmed =
-        |partition: i32| PartitionAnswer { start: i64::from(partition), ..moved(partition) };
+    let trimmed = |partition: i32| FakeRead { start: i64::from(partition), ..moved(partition) };
     assert_eq!(next(&trimmed), [1]);
     let error = |partition| (partition == 1).then_some(ResponseError::CorruptMessage);
-    let failing =
-        |partition: i32| PartitionAnswer { error: error(partition), ..trimmed(partition) };
+    let failing = |partition: i32| FakeRead { error: error(partition), ..trimmed(partition) };
     assert_eq!(next(&failing), [1]);
     assert_eq!(next(&failing), [1]);
     // Recovery from the error is reported too.
@@ -175,67 +180,67 @@ fn a_session_answers_only_what_is_new() {
 }
 
 #[test]
-fn partitions_that_gave_records_are_read_last_the_next_time() {
+fn partitions_that_returned_records_are_read_last_next_time() {
     let mut cache = cache(1);
     let all = [(0, 0), (1, 0), (2, 0), (3, 0)];
-    let (id, ..) = fetch(&mut cache, at(0), demand(0, 0, &all, &[]), |_| QUIET);
-    let full = |partition| PartitionAnswer { records: partition < 2, ..QUIET };
-    assert_eq!(fetch(&mut cache, at(0), demand(id, 1, &[], &[]), full).2, [0, 1]);
-    assert_eq!(fetch(&mut cache, at(0), demand(id, 2, &[], &[]), |_| QUIET).1, [2, 3, 0, 1]);
+    let (id, ..) = fetch(&mut cache, at(0), request(0, 0, &all, &[]), |_| UNCHANGED);
+    let full = |partition| FakeRead { records: partition < 2, ..UNCHANGED };
+    assert_eq!(fetch(&mut cache, at(0), request(id, 1, &[], &[]), full).2, [0, 1]);
+    assert_eq!(fetch(&mut cache, at(0), request(id, 2, &[], &[]), |_| UNCHANGED).1, [2, 3, 0, 1]);
 }
 
 #[test]
 fn partitions_are_added_changed_and_forgotten() {
     let mut cache = cache(1);
-    let (id, ..) = fetch(&mut cache, at(0), demand(0, 0, &[(0, 1), (1, 1)], &[]), |_| QUIET);
-    let turn = cache.begin(at(0), demand(id, 1, &[(2, 7), (1, 9)], &[0])).unwrap();
-    assert_eq!(asked(&turn), asks(&[(1, 9), (2, 7)]));
+    let (id, ..) = fetch(&mut cache, at(0), request(0, 0, &[(0, 1), (1, 1)], &[]), |_| UNCHANGED);
+    let context = cache.begin(at(0), request(id, 1, &[(2, 7), (1, 9)], &[0])).unwrap();
+    assert_eq!(requested(&context), params(&[(1, 9), (2, 7)]));
     // The added partition is reported although it has not changed.
-    assert_eq!(finish(&mut cache, at(0), turn, |_| QUIET).1, [2]);
+    assert_eq!(finish(&mut cache, at(0), context, |_| UNCHANGED).1, [2]);
     // A session without partitions is closed, but the request's partitions are still read.
-    let turn = cache.begin(at(0), demand(id, 2, &[(3, 0)], &[1, 2, 3])).unwrap();
-    assert_eq!(asked(&turn), asks(&[(3, 0)]));
-    assert_eq!(finish(&mut cache, at(0), turn, |_| QUIET).0.session_id, 0);
+    let context = cache.begin(at(0), request(id, 2, &[(3, 0)], &[1, 2, 3])).unwrap();
+    assert_eq!(requested(&context), params(&[(3, 0)]));
+    assert_eq!(finish(&mut cache, at(0), context, |_| UNCHANGED).0.session_id, 0);
     assert_eq!(cache.counted(), (0, 0));
 }
 
 #[test]
-fn requests_out_of_step_are_refused_and_change_nothing() {
+fn invalid_session_requests_are_rejected_and_change_nothing() {
     let mut cache = cache(2);
-    let (id, ..) = fetch(&mut cache, at(0), demand(0, 0, &[(0, 1)], &[]), |_| QUIET);
+    let (id, ..) = fetch(&mut cache, at(0), request(0, 0, &[(0, 1)], &[]), |_| UNCHANGED);
     let unknown = Some(ResponseError::FetchSessionIdNotFound);
-    assert_eq!(refusal(&mut cache, demand(id + 1, 1, &[], &[])), unknown);
-    assert_eq!(refusal(&mut cache, demand(0, 1, &[], &[])), unknown);
+    assert_eq!(rejection(&mut cache, request(id + 1, 1, &[], &[])), unknown);
+    assert_eq!(rejection(&mut cache, request(0, 1, &[], &[])), unknown);
     let out_of_step = Some(ResponseError::InvalidFetchSessionEpoch);
     for epoch in [2, -2, i32::MIN, i32::MAX] {
-        assert_eq!(refusal(&mut cache, demand(id, epoch, &[(9, 9)], &[0])), out_of_step);
+        assert_eq!(rejection(&mut cache, request(id, epoch, &[(9, 9)], &[0])), out_of_step);
     }
-    let by_id = Demand { topic_ids: true, ..demand(id, 1, &[], &[]) };
-    assert_eq!(refusal(&mut cache, by_id), Some(ResponseError::FetchSessionTopicIdError));
-    assert_eq!(fetch(&mut cache, at(0), demand(id, 1, &[], &[]), |_| QUIET).1, [0]);
+    let by_id = SessionRequest { topic_ids: true, ..request(id, 1, &[], &[]) };
+    assert_eq!(rejection(&mut cache, by_id), Some(ResponseError::FetchSessionTopicIdError));
+    assert_eq!(fetch(&mut cache, at(0), request(id, 1, &[], &[]), |_| UNCHANGED).1, [0]);
 }
 
 #[test]
-fn a_request_overtaken_by_another_of_its_session_answers_nothing() {
+fn a_request_overtaken_in_its_session_returns_no_partitions() {
     let mut cache = cache(1);
-    let (id, ..) = fetch(&mut cache, at(0), demand(0, 0, &[(0, 1)], &[]), |_| QUIET);
-    let waiting = cache.begin(at(0), demand(id, 1, &[], &[])).unwrap();
-    fetch(&mut cache, at(0), demand(id, 2, &[], &[]), |_| QUIET);
-    let (head, answered) =
-        finish(&mut cache, at(0), waiting, |_| PartitionAnswer { records: true, ..QUIET });
+    let (id, ..) = fetch(&mut cache, at(0), request(0, 0, &[(0, 1)], &[]), |_| UNCHANGED);
+    let waiting = cache.begin(at(0), request(id, 1, &[], &[])).unwrap();
+    fetch(&mut cache, at(0), request(id, 2, &[], &[]), |_| UNCHANGED);
+    let (head, topic_result) =
+        finish(&mut cache, at(0), waiting, |_| FakeRead { records: true, ..UNCHANGED });
     let code = ResponseError::InvalidFetchSessionEpoch.code();
-    assert_eq!((head.error_code, head.session_id, answered), (code, id, vec![]));
+    assert_eq!((head.error_code, head.session_id, topic_result), (code, id, vec![]));
 }
 
 #[test]
 fn a_full_request_ends_the_session_it_names() {
     let mut cache = cache(1);
-    let (first, ..) = fetch(&mut cache, at(0), demand(0, 0, &[(0, 1)], &[]), |_| QUIET);
+    let (first, ..) = fetch(&mut cache, at(0), request(0, 0, &[(0, 1)], &[]), |_| UNCHANGED);
     // There is only one slot, so the second session must have taken the first one's.
-    let (second, ..) = fetch(&mut cache, at(0), demand(first, 0, &[(0, 1)], &[]), |_| QUIET);
+    let (second, ..) = fetch(&mut cache, at(0), request(first, 0, &[(0, 1)], &[]), |_| UNCHANGED);
     assert_ne!(second, 0);
     assert_eq!(cache.counted().0, 1);
-    let (none, ..) = fetch(&mut cache, at(0), demand(second, -1, &[(0, 1)], &[]), |_| QUIET);
+    let (none, ..) = fetch(&mut cache, at(0), request(second, -1, &[(0, 1)], &[]), |_| UNCHANGED);
     assert_eq!((none, cache.counted()), (0, (0, 0)));
 }
 
@@ -247,7 +252,7 @@ fn a_full_cache_gives_no_session_before_one_is_stale() {
     assert_ne!(create(&mut cache, at(121), false, 1), 0);
     assert_eq!(cache.counted().0, 1);
     let stale = Some(ResponseError::FetchSessionIdNotFound);
-    assert_eq!(refusal(&mut cache, demand(old, 2, &[], &[])), stale);
+    assert_eq!(rejection(&mut cache, request(old, 2, &[], &[])), stale);
     assert_eq!(create(&mut self::cache(0), at(0), true, 1), 0);
 }
 
@@ -265,7 +270,7 @@ fn an_established_session_in_use_is_evicted_only_for_a_larger_one() {
     let mut cache = cache(1);
     let id = create(&mut cache, at(0), false, 3);
     for (epoch, seconds) in [(1, 100), (2, 200)] {
-        fetch(&mut cache, at(seconds), demand(id, epoch, &[], &[]), |_| QUIET);
+        fetch(&mut cache, at(seconds), request(id, epoch, &[], &[]), |_| UNCHANGED);
     }
     assert_eq!(create(&mut cache, at(201), false, 3), 0);
     assert_ne!(create(&mut cache, at(201), false, 4), 0);
@@ -283,7 +288,7 @@ fn sessions_are_bounded_in_bytes() {
     let id = create(&mut cache, at(0), false, 1);
     let many: Vec<_> = (0..1000).map(|partition| (partition, 0)).collect();
     let ended = Some(ResponseError::FetchSessionIdNotFound);
-    assert_eq!(refusal(&mut cache, demand(id, 1, &many, &[])), ended);
+    assert_eq!(rejection(&mut cache, request(id, 1, &many, &[])), ended);
     assert_eq!(cache.counted(), (0, 0));
     assert_eq!(create(&mut cache, at(0), false, 1000), 0);
 }
@@ -314,20 +319,20 @@ proptest! {
                 let (watermark, start, fails) = states[partition as usize];
                 if fails {
                     let error = Some(ResponseError::CorruptMessage);
-                    PartitionAnswer { watermark: -1, start: -1, records: false, error }
+                    FakeRead { watermark: -1, start: -1, records: false, error }
                 } else {
-                    PartitionAnswer { watermark, start, ..QUIET }
+                    FakeRead { watermark, start, ..UNCHANGED }
                 }
             };
             let forgotten: Vec<_> = forgotten.into_iter().filter(|_| epoch > 0).collect();
             wanted.extend(added.iter().map(|(partition, _)| *partition));
             wanted.retain(|partition| !forgotten.contains(partition));
             told.retain(|partition, _| wanted.contains(partition));
-            let mut turn = cache.begin(at(0), demand(id, epoch, &added, &forgotten)).unwrap();
-            let mut answers = answers(&turn, state);
-            turn.idle = open(&turn.reads);
-let head = cache.finish(at(0), turn, &mut answers);
-            for Answered { read, found } in answers {
+            let mut context = cache.begin(at(0), request(id, epoch, &added, &forgotten)).unwrap();
+            let mut results = results(&context, state);
+            context.idle = open(&context.reads);
+let head = cache.finish(at(0), context, &mut results);
+            for ReadResult { read, found } in results {
                 let state = (found.high_watermark.0, found.log_start.0, found.error);
                 told.insert(read.key.partition, state);
             }
@@ -341,7 +346,7 @@ let head = cache.finish(at(0), turn, &mut answers);
             let all: SortedMap<_, _> = wanted
                 .iter()
                 .map(|partition| {
-                    let PartitionAnswer { watermark, start, error, .. } = state(*partition);
+                    let FakeRead { watermark, start, error, .. } = state(*partition);
                     (*partition, (watermark, start, error))
                 })
                 .collect();
@@ -356,30 +361,30 @@ fn an_idle_partition_is_read_again_when_it_or_its_request_changes() {
     let id = create(&mut cache, at(0), true, 3);
     let mut epoch = 0;
     // Runs a request, marks partitions 0 and 1 idle if they were read, and returns the partitions read.
-    let mut read = |standing: Standing, asked: &[(i32, i64)], forgotten: &[i32]| {
+    let mut read = |idle_scope: IdleScope, requested: &[(i32, i64)], forgotten: &[i32]| {
         epoch += 1;
-        let demand = Demand { standing, ..demand(id, epoch, asked, forgotten) };
-        let mut turn = cache.begin(at(0), demand).unwrap();
-        let reads = in_order(&turn);
-        let idle = &mut turn.idle;
+        let request = SessionRequest { idle_scope, ..request(id, epoch, requested, forgotten) };
+        let mut context = cache.begin(at(0), request).unwrap();
+        let reads = in_order(&context);
+        let idle = &mut context.idle;
         for read in &reads {
             match read.key.partition {
                 0 | 1 => {
                     idle.mark_idle(IdleRead { read: read.clone(), partition: Weak::new() });
                 }
-                _ => idle.leave_open(read.index),
+                _ => idle.mark_active(read.index),
             }
         }
-        cache.finish(at(0), turn, &mut Vec::new());
+        cache.finish(at(0), context, &mut Vec::new());
         partitions(&reads)
     };
     assert_eq!(read(FOLLOWER, &[], &[]), [0, 1, 2]);
     assert_eq!(read(FOLLOWER, &[], &[]), [2]);
     assert_eq!(read(FOLLOWER, &[(1, 9)], &[]), [1, 2]);
-    let newer = Standing { metadata: 2, ..FOLLOWER };
+    let newer = IdleScope { metadata: 2, ..FOLLOWER };
     assert_eq!(read(newer, &[], &[]), [0, 1, 2]);
     assert_eq!(read(newer, &[(3, 0)], &[]), [2, 3]);
-    let restarted = Standing { follower: Some((BrokerId(2), BrokerEpoch(8))), ..newer };
+    let restarted = IdleScope { follower: Some((BrokerId(2), BrokerEpoch(8))), ..newer };
     assert_eq!(read(restarted, &[], &[]), [0, 1, 2, 3]);
     assert_eq!(read(restarted, &[], &[0]), [1, 2, 3], "the others have new indexes");
     assert_eq!(read(restarted, &[], &[]), [2, 3]);
@@ -389,7 +394,7 @@ fn an_idle_partition_is_read_again_when_it_or_its_request_changes() {
 fn a_session_whose_request_did_not_end_reads_everything() {
     let mut cache = cache(1);
     let id = create(&mut cache, at(0), true, 2);
-    let mut begin = |epoch| cache.begin(at(0), demand(id, epoch, &[], &[])).unwrap();
+    let mut begin = |epoch| cache.begin(at(0), request(id, epoch, &[], &[])).unwrap();
     assert_eq!(partitions(&in_order(&begin(1))), [0, 1]);
     assert_eq!(partitions(&in_order(&begin(2))), [0, 1]);
 }

@@ -17,9 +17,9 @@ use crate::{
     config::NodeConfig,
     coordinators::{
         kind::{Kind, NewMetadata},
-        shell::Coordinators,
+        shards::Coordinators,
     },
-    ids::draw_id,
+    ids::random_id,
 };
 
 pub(crate) type Groups = Coordinators<GroupKind>;
@@ -36,7 +36,10 @@ impl GroupKind {
     pub(crate) fn new(node: &NodeConfig, rng: &Rng) -> Self {
         let config = &node.broker;
         GroupKind {
-            config: GroupConfig { policy: node.behaviour.groups, ..GroupConfig::from(config) },
+            config: GroupConfig {
+                policy: node.historical_bugs.groups,
+                ..GroupConfig::from(config)
+            },
             compression: Compression::from_id(config.offsets_topic_compression).unwrap_or_default(),
             load_buffer_bytes: config.offsets_load_buffer_bytes,
             member_ids: Lock::new(rng.stream("member-ids")),
@@ -49,7 +52,7 @@ impl Kind for GroupKind {
 
     const TOPIC: &'static str = OFFSETS_TOPIC;
     const ACKS: RequiredAcks = RequiredAcks::Leader;
-    const ENDS_WITH_EPOCH: bool = false;
+    const RELOADS_ON_NEW_EPOCH: bool = false;
 
     fn coordinator(&self) -> GroupCoordinator {
         GroupCoordinator::new(self.config.clone())
@@ -67,11 +70,11 @@ impl Kind for GroupKind {
         match never {}
     }
 
-    fn metadata_changed(coordinator: &mut GroupCoordinator, metadata: &NewMetadata<'_>) {
+    fn on_metadata(coordinator: &mut GroupCoordinator, metadata: &NewMetadata<'_>) {
         coordinator.handle_metadata(metadata.image, metadata.end, metadata.has_new_topics);
     }
 
-    fn partitions_deleted(
+    fn on_partitions_deleted(
         coordinator: &mut GroupCoordinator,
         now: Now,
         deleted: &[TopicPartition],
@@ -83,8 +86,8 @@ impl Kind for GroupKind {
 
 impl Groups {
     /// Generates the random suffix of a new member id.
-    pub(crate) fn draw_member_id(&self) -> uuid::Uuid {
-        draw_id(&mut *self.kind().member_ids.lock())
+    pub(crate) fn generate_member_id(&self) -> uuid::Uuid {
+        random_id(&mut *self.kind().member_ids.lock())
     }
 
     /// Returns all groups that this broker coordinates.

@@ -9,7 +9,7 @@ use retrial_log::PendingFlush;
 use crate::{events::Observer, prelude::*, runtime::runtime::Runtime};
 
 /// The delay before retrying a flush while another one is in progress.
-const FLUSH_PAUSE: Duration = Duration::from_millis(1);
+const FLUSH_BACKOFF: Duration = Duration::from_millis(1);
 
 /// This node's log of `__cluster_metadata`.
 pub struct MetadataLog {
@@ -44,7 +44,7 @@ impl MetadataLog {
         while !self.lock().is_durable() {
             self.flush().await?;
             if !self.lock().is_durable() {
-                self.runtime.sleep(FLUSH_PAUSE).await;
+                self.runtime.sleep(FLUSH_BACKOFF).await;
             }
         }
         Ok(())
@@ -53,7 +53,7 @@ impl MetadataLog {
     async fn finish_flush(&self, pending: PendingFlush) -> Result<(), LogError> {
         let upto = pending.upto();
         let result = pending.sync().await;
-        let done = self.lock().flush_done(pending, result, self.runtime.now());
+        let done = self.lock().complete_flush(pending, result, self.runtime.now());
         match &done {
             Ok(()) => {
                 self.events.observe(LogChange::Flushed { upto }.of(self.id.clone()));
@@ -72,13 +72,13 @@ impl MetadataLog {
     /// Returns the log start offset to checkpoint, including a pending one; `None` if it is 0.
     ///
     /// It is checkpointed even when the segment names imply it, because a power loss can bring deleted segments back.
-    pub(crate) fn start_to_keep(&self) -> Option<Offset> {
+    pub(crate) fn start_to_checkpoint(&self) -> Option<Offset> {
         let start = self.lock().start_offset().0.max(self.next_start.load(Ordering::Relaxed));
         (start > 0).then_some(Offset(start))
     }
 
     /// Records that the log is about to be truncated fully and to restart at `start`.
-    pub(crate) fn will_start_at(&self, start: Offset) {
+    pub(crate) fn set_pending_start(&self, start: Offset) {
         self.next_start.store(start.0, Ordering::Relaxed);
     }
 }

@@ -190,7 +190,7 @@ mod tests {
     }
 
     #[test]
-    fn a_snapshot_gives_its_image_back() {
+    fn a_snapshot_round_trips() {
         for topics in [0, 3, 2500] {
             let bytes = snapshot(topics);
             let expected = Contents { image: image(topics), last_contained: Timestamp(55) };
@@ -200,14 +200,14 @@ mod tests {
     }
 
     #[test]
-    fn header_and_footer_are_batches_of_their_own_and_offsets_go_on() {
+    fn header_and_footer_are_separate_batches_with_consecutive_offsets() {
         let batches: Vec<_> = Batches::new(snapshot(2500)).map(Result::unwrap).collect();
-        let told: Vec<_> = batches
+        let layout: Vec<_> = batches
             .iter()
             .map(|batch| (batch.header.base_offset, batch.header.record_count))
             .collect();
         let at = |offset, count| (Offset(offset), count);
-        assert_eq!(told, [at(0, 1), at(1, 1024), at(1025, 1024), at(2049, 453), at(2502, 1)]);
+        assert_eq!(layout, [at(0, 1), at(1, 1024), at(1025, 1024), at(2049, 453), at(2502, 1)]);
         assert!(batches.iter().all(|batch| batch.header.leader_epoch == LeaderEpoch(7)));
         let control: Vec<_> =
             batches.iter().map(|batch| batch.header.attributes.is_control()).collect();
@@ -222,7 +222,7 @@ mod tests {
     }
 
     #[test]
-    fn an_incomplete_snapshot_is_refused() {
+    fn an_incomplete_snapshot_is_rejected() {
         let bytes = snapshot(3);
         let first = Batches::new(bytes.clone()).next().unwrap().unwrap().bytes.len();
         assert_eq!(decode(Bytes::new()), Err(SnapshotError::NoHeader));

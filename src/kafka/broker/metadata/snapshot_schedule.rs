@@ -18,12 +18,12 @@ impl SnapshotSchedule {
         SnapshotSchedule { bytes: 0, since: now, is_writing: false }
     }
 
-    pub(crate) fn loaded(&mut self, bytes: u64) {
+    pub(crate) fn on_loaded(&mut self, bytes: u64) {
         self.bytes += bytes;
     }
 
     /// Resets the schedule after loading a snapshot, which already covers everything so far.
-    pub(crate) fn snapshot_loaded(&mut self, now: Instant) {
+    pub(crate) fn on_snapshot_loaded(&mut self, now: Instant) {
         (self.bytes, self.since) = (0, now);
     }
 
@@ -37,7 +37,7 @@ impl SnapshotSchedule {
         *self = SnapshotSchedule { is_writing: true, ..SnapshotSchedule::new(now) };
     }
 
-    pub(crate) fn written(&mut self) {
+    pub(crate) fn on_written(&mut self) {
         self.is_writing = false;
     }
 }
@@ -64,17 +64,17 @@ mod tests {
     }
 
     #[test]
-    fn bytes_or_time_make_a_snapshot_due_and_nothing_new_makes_none() {
+    fn a_snapshot_is_due_by_bytes_or_time_but_only_after_changes() {
         let both = config("100", "10000");
         let mut schedule = SnapshotSchedule::new(at(0));
         assert!(!schedule.is_due(at(99), &both));
-        schedule.loaded(99);
+        schedule.on_loaded(99);
         assert!(!schedule.is_due(at(9), &both));
         assert!(schedule.is_due(at(10), &both) && !schedule.is_due(at(99), &config("100", "0")));
-        schedule.loaded(1);
+        schedule.on_loaded(1);
         assert!(schedule.is_due(at(0), &both));
-        schedule.snapshot_loaded(at(5));
-        schedule.loaded(1);
+        schedule.on_snapshot_loaded(at(5));
+        schedule.on_loaded(1);
         assert!(!schedule.is_due(at(14), &both) && schedule.is_due(at(15), &both));
     }
 
@@ -82,14 +82,14 @@ mod tests {
     fn records_during_a_snapshot_count_for_the_next() {
         let config = config("100", "0");
         let mut schedule = SnapshotSchedule::new(at(0));
-        schedule.loaded(150);
+        schedule.on_loaded(150);
         schedule.begin(at(1));
-        schedule.loaded(150);
+        schedule.on_loaded(150);
         assert!(!schedule.is_due(at(2), &config));
-        schedule.written();
+        schedule.on_written();
         assert!(schedule.is_due(at(2), &config));
         schedule.begin(at(2));
-        schedule.written();
+        schedule.on_written();
         assert!(!schedule.is_due(at(3), &config));
     }
 }

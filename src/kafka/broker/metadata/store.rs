@@ -3,13 +3,13 @@
 //! Loading follows the quorum's high watermark immediately. Applying can lag, because it opens partitions and so waits
 //! for the disk; see `broker/publisher.rs`.
 
-use retrial_replica::{BrokerStanding, Brokers, KnownBroker};
+use retrial_replica::{BrokerStatus, Brokers, KnownBroker};
 
 use crate::prelude::*;
 use crate::{
     config::BrokerEndpoint,
     metadata::{
-        decisions::Pending, log::MetadataLog, snapshot_file::Contents,
+        log::MetadataLog, record_events::PendingEvents, snapshot_file::Contents,
         snapshot_schedule::SnapshotSchedule,
     },
     runtime::signal::Signal,
@@ -99,7 +99,7 @@ impl Loaded {
                     Ok(record) => {
                         let image = Arc::make_mut(&mut self.image);
                         self.has_had_topics |= matches!(record, MetadataRecord::Topic { .. });
-                        let pending = Pending::of(&record, image);
+                        let pending = PendingEvents::of(&record, image);
                         image.apply(record);
                         if let Some(pending) = pending {
                             let offset = batch.header.base_offset + index as i64;
@@ -187,9 +187,9 @@ impl MetadataStore {
             };
             match read {
                 Ok(read) if !read.records.is_empty() => {
-                    state.snapshots.loaded(read.records.len() as u64);
-                    state.loaded.replay(read.records, |offset, decisions| {
-                        self.log.events.observe_metadata(offset, decisions);
+                    state.snapshots.on_loaded(read.records.len() as u64);
+                    state.loaded.replay(read.records, |offset, events| {
+                        self.log.events.observe_metadata(offset, events);
                     });
                 }
                 Ok(_) => return Ok(state.loaded.clone()),
@@ -211,7 +211,7 @@ impl MetadataStore {
             return;
         }
         state.loaded = Loaded::of_snapshot(id, contents);
-        state.snapshots.snapshot_loaded(now);
+        state.snapshots.on_snapshot_loaded(now);
         drop(state);
         self.committed.set(id.offset.max(self.committed.get()));
     }
@@ -234,8 +234,8 @@ impl MetadataStore {
     }
 
     /// Records that the pending snapshot has been written or skipped.
-    pub fn snapshot_written(&self) {
-        self.state.lock().snapshots.written();
+    pub fn on_snapshot_written(&self) {
+        self.state.lock().snapshots.on_written();
     }
 
     /// Returns the metadata offset to report in heartbeats: that of the last applied record or, before any has been
@@ -282,8 +282,8 @@ impl MetadataStore {
     }
 
     /// Waits until the broker has applied an image that satisfies the predicate.
-    pub async fn wait_until(&self, is_so: impl Fn(&Image) -> bool) {
-        self.published.wait_for(|end| end > Offset(0) && is_so(&self.applied_image())).await;
+    pub async fn wait_until(&self, predicate: impl Fn(&Image) -> bool) {
+        self.published.wait_for(|end| end > Offset(0) && predicate(&self.applied_image())).await;
         // The image is swapped before the subscribers have applied it.
         self.wait_until_applied().await;
     }
@@ -324,7 +324,7 @@ impl MetadataStore {
         let image = self.applied_image();
         let offline = partition.replicas.iter().copied().filter(|&id| {
             let directory = partition.directory(id);
-            self.broker(id).is_none_or(|broker| broker.standing == BrokerStanding::Fenced)
+            self.broker(id).is_none_or(|broker| broker.status == BrokerStatus::Fenced)
                 || image.broker(id).is_some_and(|broker| !broker.has_online_directory(directory))
         });
         offline.collect()
@@ -336,11 +336,11 @@ impl Brokers for MetadataStore {
         let image = self.applied_image();
         let broker = image.broker(id)?;
         let standing = match () {
-            () if broker.fenced => BrokerStanding::Fenced,
-            () if broker.in_controlled_shutdown => BrokerStanding::InControlledShutdown,
-            () => BrokerStanding::Active,
+            () if broker.fenced => BrokerStatus::Fenced,
+            () if broker.in_controlled_shutdown => BrokerStatus::InControlledShutdown,
+            () => BrokerStatus::Active,
         };
-        Some(KnownBroker { epoch: broker.epoch, standing })
+        Some(KnownBroker { epoch: broker.epoch, status: standing })
     }
 
     fn is_in_rack(&self, id: BrokerId, rack: &str) -> bool {

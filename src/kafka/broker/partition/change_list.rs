@@ -8,7 +8,7 @@ use crate::{prelude::*, runtime::waiters::Waiter};
 #[derive(Default)]
 pub struct ChangeList {
     /// The time of the session's last request, in nanoseconds.
-    asked: AtomicU64,
+    last_fetch_nanos: AtomicU64,
     changed: Lock<Changed>,
 }
 
@@ -22,8 +22,8 @@ struct Changed {
 
 impl IdleFollower {
     /// Adds the partition to the session's list, once.
-    pub(super) fn tell(&mut self) {
-        if !std::mem::replace(&mut self.is_told, true) {
+    pub(super) fn report_change(&mut self) {
+        if !std::mem::replace(&mut self.is_reported, true) {
             self.changes.changed.lock().partitions.push(self.index);
         }
     }
@@ -31,12 +31,12 @@ impl IdleFollower {
 
 impl ChangeList {
     /// Records the time of a request, on behalf of the idle partitions that it skips.
-    pub(crate) fn asked_at(&self, now: Instant) {
-        self.asked.store(now.as_nanos(), Ordering::Relaxed);
+    pub(crate) fn record_fetch(&self, now: Instant) {
+        self.last_fetch_nanos.store(now.as_nanos(), Ordering::Relaxed);
     }
 
-    pub(crate) fn asked(&self) -> Instant {
-        Instant::from_nanos(self.asked.load(Ordering::Relaxed))
+    pub(crate) fn last_fetch(&self) -> Instant {
+        Instant::from_nanos(self.last_fetch_nanos.load(Ordering::Relaxed))
     }
 
     /// Registers the request to wake when an idle partition wakes its followers.
@@ -66,5 +66,5 @@ pub struct IdleFollower {
     /// The index of the partition in the session.
     pub(super) index: usize,
     /// True if the partition is already in the list.
-    pub(super) is_told: bool,
+    pub(super) is_reported: bool,
 }

@@ -15,8 +15,8 @@ pub(crate) fn of_append(error: &AppendError) -> ResponseError {
         AppendError::TransactionCoordinatorFenced { .. } => {
             ResponseError::TransactionCoordinatorFenced
         }
-        AppendError::RefusedRecords { for_timestamp: true, .. } => ResponseError::InvalidTimestamp,
-        AppendError::RefusedRecords { .. } => ResponseError::InvalidRecord,
+        AppendError::RejectedRecords { for_timestamp: true, .. } => ResponseError::InvalidTimestamp,
+        AppendError::RejectedRecords { .. } => ResponseError::InvalidRecord,
         AppendError::InvalidRecord(_) => ResponseError::InvalidRecord,
         // Only a follower's append fails this way, and it has no client to respond to.
         AppendError::UnexpectedOffset { .. } | AppendError::Unreadable(_) => {

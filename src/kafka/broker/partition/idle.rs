@@ -15,27 +15,27 @@ use crate::prelude::*;
 impl PartitionState {
     /// Marks the partition as active for a follower that fetches it. If it was idle in a session other than that of
     /// `changes`, that session is notified, because the follower may still use it.
-    pub fn end_idleness(&mut self, follower: BrokerId, changes: &Arc<ChangeList>) {
+    pub fn mark_active_for(&mut self, follower: BrokerId, changes: &Arc<ChangeList>) {
         self.idle.retain_mut(|idle| {
             let stays = idle.fetch.follower != follower;
             if !stays && !Arc::ptr_eq(&idle.changes, changes) {
-                idle.tell();
+                idle.report_change();
             }
             stays
         });
     }
 
     /// Passes the last fetch time of each idle follower to the replica.
-    pub fn note_idle_followers(&mut self, partition: &Partition) {
+    pub fn sync_idle_followers(&mut self, partition: &Partition) {
         let PartitionState { log, replica, idle, .. } = self;
         for IdleFollower { fetch, changes, .. } in idle {
-            note(partition, log, replica, fetch, changes);
+            sync_fetch_time(partition, log, replica, fetch, changes);
         }
     }
 }
 
 /// Passes the follower's last fetch time to the replica. Returns false if repeating the fetch could have other effects.
-fn note(
+fn sync_fetch_time(
     partition: &Partition,
     log: &Log,
     replica: &mut Replica,
@@ -43,18 +43,18 @@ fn note(
     changes: &ChangeList,
 ) -> bool {
     let log = ReplicaLog(log);
-    let context = ReplicaContext { now: changes.asked(), ..partition.replica_context(&log) };
+    let context = ReplicaContext { now: changes.last_fetch(), ..partition.replica_context(&log) };
     replica.handle_repeated_fetch(context, fetch)
 }
 
 impl Partition {
-    /// Marks the partition as idle for a follower that was last sent the high watermark and log start offset in `told`.
+    /// Marks the partition as idle for a follower that was last sent the high watermark and log start offset in `last_sent`.
     /// Returns false if the session must keep reading it: the follower is out of date, or another fetch could have an
     /// effect.
     pub fn mark_idle_for(
         &self,
         fetch: FollowerFetch,
-        told: (Offset, Offset),
+        last_sent: (Offset, Offset),
         changes: &Arc<ChangeList>,
         index: usize,
     ) -> bool {
@@ -62,17 +62,17 @@ impl Partition {
         let PartitionState { log, replica, .. } = &mut *state;
         let leader = replica.leader();
         let is_in_sync = leader.is_some_and(|leader| leader.is_surely_in_sync(fetch.follower));
-        let knows_all = told == (log.high_watermark(), log.start_offset());
+        let is_up_to_date = last_sent == (log.high_watermark(), log.start_offset());
         if self.is_retired()
             || !is_in_sync
-            || !knows_all
-            || !note(self, log, replica, &fetch, changes)
+            || !is_up_to_date
+            || !sync_fetch_time(self, log, replica, &fetch, changes)
         {
             return false;
         }
-        state.end_idleness(fetch.follower, changes);
+        state.mark_active_for(fetch.follower, changes);
         let changes = Arc::clone(changes);
-        state.idle.push(IdleFollower { fetch, changes, index, is_told: false });
+        state.idle.push(IdleFollower { fetch, changes, index, is_reported: false });
         true
     }
 
@@ -80,7 +80,7 @@ impl Partition {
     pub fn report_change(&self) {
         let mut state = self.lock();
         if !state.idle.is_empty() {
-            state.idle.iter_mut().for_each(IdleFollower::tell);
+            state.idle.iter_mut().for_each(IdleFollower::report_change);
         }
     }
 
@@ -90,9 +90,9 @@ impl Partition {
         self.followers.take(|waiter| waiting.push(waiter));
         let mut state = self.lock();
         if !state.idle.is_empty() {
-            state.note_idle_followers(self);
+            state.sync_idle_followers(self);
             for mut idle in state.idle.drain(..) {
-                idle.tell();
+                idle.report_change();
                 waiting.extend(idle.changes.waiter());
             }
         }

@@ -17,7 +17,7 @@ use crate::{
 };
 
 /// The delay before retrying a flush while another one is in progress.
-const FLUSH_PAUSE: Duration = Duration::from_millis(1);
+const FLUSH_BACKOFF: Duration = Duration::from_millis(1);
 
 /// This broker's replica of a partition, with its log.
 pub struct Partition {
@@ -39,7 +39,7 @@ pub struct Partition {
     is_flush_queued: AtomicBool,
     /// Runs when the high watermark moves next.
     on_high_watermark: Lock<Option<BoxFuture<'static, ()>>>,
-    itself: Weak<Partition>,
+    weak_self: Weak<Partition>,
 }
 
 /// The log and the replica share one lock, because the replica's effects are valid only for the log state that it saw.
@@ -114,7 +114,7 @@ impl Written {
 pub enum WriteError {
     /// This broker is not the leader, or too few replicas are in sync.
     #[error("{0}")]
-    Refused(ResponseError),
+    Rejected(ResponseError),
     #[error(transparent)]
     Append(#[from] AppendError),
 }
@@ -123,7 +123,7 @@ impl WriteError {
     /// Returns the error that the client gets.
     pub fn code(&self) -> ResponseError {
         match self {
-            WriteError::Refused(code) => *code,
+            WriteError::Rejected(code) => *code,
             WriteError::Append(error) => error_codes::of_append(error),
         }
     }
@@ -143,7 +143,7 @@ impl Partition {
         replica: Replica,
         log: Log,
     ) -> Arc<Self> {
-        Arc::new_cyclic(|itself| Partition {
+        Arc::new_cyclic(|weak_self| Partition {
             id,
             topic_id,
             waiters: Waiters::default(),
@@ -162,7 +162,7 @@ impl Partition {
             retired: AtomicBool::new(false),
             is_flush_queued: AtomicBool::new(false),
             on_high_watermark: Lock::default(),
-            itself: Weak::clone(itself),
+            weak_self: Weak::clone(weak_self),
         })
     }
 
@@ -208,7 +208,7 @@ impl Partition {
         *self.waiting_job() = Some(Box::pin(job));
     }
 
-    pub(super) fn high_watermark_moved(&self) {
+    pub(super) fn run_high_watermark_job(&self) {
         if let Some(job) = self.waiting_job().take() {
             self.shared.context.disk_queue.push(job);
         }
@@ -228,7 +228,7 @@ impl Partition {
     ) -> Result<Written, WriteError> {
         let config = self.topic_config(acks)?;
         let now = self.shared.context.wall_time();
-        let checked = match CheckedBatch::if_quick(records, origin, &config, now) {
+        let checked = match CheckedBatch::new_if_quick(records, origin, &config, now) {
             Some(checked) => checked,
             None => {
                 let records = records.clone();
@@ -279,8 +279,8 @@ impl Partition {
             return Err(LogError::Io { action: "append to", path, source }.into());
         }
         let leader = state.replica.leader();
-        let leader = leader.ok_or(WriteError::Refused(ResponseError::NotLeaderOrFollower))?;
-        leader.check_append(&ReplicaLog(&state.log), acks).map_err(WriteError::Refused)
+        let leader = leader.ok_or(WriteError::Rejected(ResponseError::NotLeaderOrFollower))?;
+        leader.check_append(&ReplicaLog(&state.log), acks).map_err(WriteError::Rejected)
     }
 
     fn write_checked(
@@ -288,16 +288,16 @@ impl Partition {
         checked: Result<CheckedBatch, AppendError>,
         acks: RequiredAcks,
     ) -> Result<Written, WriteError> {
-        let checked = checked.map_err(|error| self.refused(error))?;
+        let checked = checked.map_err(|error| self.reject(error))?;
         let now = self.shared.context.wall_time();
         let mut state = self.lock();
         let epoch = self.check_append(&state, acks)?;
-        state.note_idle_followers(self);
+        state.sync_idle_followers(self);
         let appended = state.log.append_as_leader(&checked, epoch, now);
         let term = state.term;
         let is_replicated = state.replicas > 1;
         drop(state);
-        let info = appended.map_err(|error| self.refused(error))?;
+        let info = appended.map_err(|error| self.reject(error))?;
         if info.outcome == Outcome::Duplicate {
             let base_sequence = checked.header().base_sequence.0;
             self.observe(LogChange::Deduplicated { base_offset: info.first_offset, base_sequence });
@@ -311,7 +311,7 @@ impl Partition {
     }
 
     /// Reports a rejected batch, and stops the node on a storage error.
-    fn refused(&self, error: AppendError) -> WriteError {
+    fn reject(&self, error: AppendError) -> WriteError {
         if let AppendError::Log(error) = &error {
             self.shared.context.fail(error);
         }
@@ -326,7 +326,7 @@ impl Partition {
             self.flush().await
         } else {
             self.schedule_flush();
-            self.acknowledged_end_moved();
+            self.on_acknowledged_end_moved();
             Ok(())
         }
     }
@@ -356,7 +356,7 @@ impl Partition {
     /// Queues a flush on the disk queue if one is due.
     pub fn schedule_flush(&self) {
         if self.log().needs_flush() && !self.is_flush_queued.swap(true, Ordering::Relaxed) {
-            let partition = Weak::clone(&self.itself);
+            let partition = Weak::clone(&self.weak_self);
             self.shared.context.disk_queue.push(async move {
                 if let Some(partition) = partition.upgrade().filter(|it| !it.is_retired()) {
                     partition.flush_if_due().await;
@@ -387,13 +387,13 @@ impl Partition {
             Ok(()) => pending.sync().await,
             Err(error) => Err(error),
         };
-        let done = self.log().flush_done(pending, result, context.now());
+        let done = self.log().complete_flush(pending, result, context.now());
         match &done {
             Ok(()) => {
                 // The log may have been truncated meanwhile.
                 let upto = upto.min(self.log().synced_end());
                 self.observe(LogChange::Flushed { upto });
-                self.acknowledged_end_moved();
+                self.on_acknowledged_end_moved();
                 // Epochs may have been added since `leader-epoch-checkpoint` was written.
                 self.schedule_flush();
             }
@@ -417,7 +417,7 @@ impl Partition {
         while !is_enough(&self.log()) {
             self.flush().await?;
             if !is_enough(&self.log()) {
-                self.shared.context.sleep(FLUSH_PAUSE).await;
+                self.shared.context.sleep(FLUSH_BACKOFF).await;
             }
         }
         Ok(())

@@ -66,7 +66,7 @@ impl FetchParams {
 
 /// Which read of a request this is. Only the first one updates the follower's state on the leader.
 #[derive(Clone, Copy)]
-pub(crate) enum Look<'a> {
+pub(crate) enum ReadPass<'a> {
     /// Carries the change list of the request's session.
     First(&'a Arc<ChangeList>),
     Again,
@@ -121,7 +121,7 @@ impl PartitionRead {
     }
 
     /// True if the result has an error or a redirect, which must be sent without delay.
-    pub(crate) fn is_news(&self) -> bool {
+    pub(crate) fn must_respond(&self) -> bool {
         self.error.is_some() || self.redirect.is_some()
     }
 }
@@ -131,13 +131,13 @@ impl Partition {
     pub(crate) fn read(
         &self,
         reader: &Reader,
-        ask: &FetchParams,
+        params: &FetchParams,
         limit: usize,
         min_one: MinOneMessage,
-        look: Look<'_>,
+        pass: ReadPass<'_>,
     ) -> Result<PartitionRead, ResponseError> {
-        let limit = limit.min(usize::try_from(ask.max_bytes).unwrap_or_default());
-        let reading = Reading { partition: self, ask, limit, min_one };
+        let limit = limit.min(usize::try_from(params.max_bytes).unwrap_or_default());
+        let reading = Reading { partition: self, params, limit, min_one };
         let mut state = self.lock();
         // The topic was deleted while the request waited.
         if self.is_retired() {
@@ -145,13 +145,14 @@ impl Partition {
         }
         match reader {
             Reader::Follower { id, epoch } => {
-                let found = reading.for_follower(&mut state, &ask.of_follower(*id, *epoch), look);
+                let found =
+                    reading.for_follower(&mut state, &params.of_follower(*id, *epoch), pass);
                 drop(state);
-                self.act(found)
+                self.run_deferred(found)
             }
             Reader::Client { from, rack, isolation } => {
                 if !rack.is_empty() {
-                    state.note_idle_followers(self);
+                    state.sync_idle_followers(self);
                 }
                 reading.for_client(&state, *from, rack, *isolation)
             }
@@ -191,7 +192,7 @@ pub(crate) fn known_epoch(epoch: i32) -> Option<LeaderEpoch> {
 /// One read of one partition.
 struct Reading<'a> {
     partition: &'a Partition,
-    ask: &'a FetchParams,
+    params: &'a FetchParams,
     limit: usize,
     min_one: MinOneMessage,
 }
@@ -202,24 +203,24 @@ impl Reading<'_> {
         &self,
         state: &mut PartitionState,
         fetch: &FollowerFetch,
-        look: Look<'_>,
+        pass: ReadPass<'_>,
     ) -> (Result<PartitionRead, ResponseError>, DeferredActions) {
-        let located = self.locate(state, Offset(self.ask.fetch_offset), state.log.end_offset());
-        let (judged, deferred) = match look {
-            Look::First(changes) => {
+        let located = self.locate(state, Offset(self.params.fetch_offset), state.log.end_offset());
+        let (checked, deferred) = match pass {
+            ReadPass::First(changes) => {
                 let driven = state.drive(self.partition, &[], |replica, context, effects| {
                     replica.handle_fetch(context, fetch, effects)
                 });
-                state.end_idleness(fetch.follower, changes);
+                state.mark_active_for(fetch.follower, changes);
                 driven
             }
-            Look::Again => {
-                let judged = state.replica.check_fetch(&ReplicaLog(&state.log), fetch);
-                (judged, DeferredActions::default())
+            ReadPass::Again => {
+                let checked = state.replica.check_fetch(&ReplicaLog(&state.log), fetch);
+                (checked, DeferredActions::default())
             }
         };
-        let found = judged.and_then(|answer| {
-            let (redirect, mut records) = match answer.outcome {
+        let found = checked.and_then(|result| {
+            let (redirect, mut records) = match result.outcome {
                 FetchOutcome::Records => (None, located?),
                 FetchOutcome::Diverging { epoch, end } => {
                     (Some(Redirect::Diverging { epoch, end }), None)
@@ -230,9 +231,9 @@ impl Reading<'_> {
                 records = None;
             }
             Ok(PartitionRead {
-                high_watermark: answer.high_watermark,
-                last_stable: state.log.last_stable_offset().min(answer.high_watermark),
-                log_start: answer.log_start,
+                high_watermark: result.high_watermark,
+                last_stable: state.log.last_stable_offset().min(result.high_watermark),
+                log_start: result.log_start,
                 redirect,
                 records,
                 is_throttled,
@@ -246,7 +247,7 @@ impl Reading<'_> {
     /// (`ReplicaManager.shouldLeaderThrottle`).
     fn is_throttled(&self, state: &PartitionState, follower: BrokerId) -> bool {
         let Shared { context, quotas, .. } = &*self.partition.shared;
-        quotas.holds_back(Side::Leader, context.now(), &self.partition.id)
+        quotas.is_exceeded_for(Side::Leader, context.now(), &self.partition.id)
             && !state.replica.leader().is_some_and(|it| it.isr().contains(&follower))
     }
 
@@ -261,9 +262,9 @@ impl Reading<'_> {
         let position = state.replica.check_read(
             &ReplicaLog(log),
             from,
-            known_epoch(self.ask.current_leader_epoch),
-            Offset(self.ask.fetch_offset),
-            known_epoch(self.ask.last_fetched_epoch),
+            known_epoch(self.params.current_leader_epoch),
+            Offset(self.params.fetch_offset),
+            known_epoch(self.params.last_fetched_epoch),
             visibility(isolation, log),
         )?;
         let mut redirect = None;
@@ -273,10 +274,10 @@ impl Reading<'_> {
             ReadPosition::Diverging { epoch, end } => {
                 redirect = Some(Redirect::Diverging { epoch, end });
             }
-            ReadPosition::UpTo(upto) => match self.nearer_replica(state, rack) {
-                Some(nearer) => redirect = Some(Redirect::ReadFrom(nearer)),
+            ReadPosition::UpTo(upto) => match self.preferred_replica(state, rack) {
+                Some(replica) => redirect = Some(Redirect::ReadFrom(replica)),
                 None => {
-                    let from = log.skip_empty_batches(Offset(self.ask.fetch_offset), upto);
+                    let from = log.skip_empty_batches(Offset(self.params.fetch_offset), upto);
                     let from = from.map_err(|error| error_codes::of_read(&error))?;
                     records = self.locate(state, from, upto)?;
                     if let Some(records) =
@@ -298,13 +299,13 @@ impl Reading<'_> {
         })
     }
 
-    fn nearer_replica(&self, state: &PartitionState, rack: &str) -> Option<BrokerId> {
-        let asked = Offset(self.ask.fetch_offset);
+    fn preferred_replica(&self, state: &PartitionState, rack: &str) -> Option<BrokerId> {
+        let offset = Offset(self.params.fetch_offset);
         let log = ReplicaLog(&state.log);
         state.replica.leader()?.preferred_read_replica(
             self.partition.replica_context(&log),
             rack,
-            asked,
+            offset,
         )
     }
 

@@ -71,25 +71,25 @@ impl PartitionState {
         fetched: &[u8],
         input: impl FnOnce(&mut Replica, ReplicaContext<'_>, &mut Vec<Effect>) -> T,
     ) -> (T, DeferredActions) {
-        self.note_idle_followers(partition);
+        self.sync_idle_followers(partition);
         let PartitionState { log, replica, effects, .. } = self;
-        let answer = input(replica, partition.replica_context(&ReplicaLog(log)), effects);
+        let result = input(replica, partition.replica_context(&ReplicaLog(log)), effects);
         if self.effects.is_empty() {
-            return (answer, DeferredActions::default());
+            return (result, DeferredActions::default());
         }
         let mut actions = Box::<Actions>::default();
         let mut effects = std::mem::take(&mut self.effects);
         for effect in effects.drain(..) {
-            if self.carry_out(partition, fetched, effect, &mut actions).is_break() {
+            if self.execute(partition, fetched, effect, &mut actions).is_break() {
                 break;
             }
         }
         self.effects = effects;
-        (answer, DeferredActions(Some(actions)))
+        (result, DeferredActions(Some(actions)))
     }
 
     /// Executes one effect. Returns `Break` if it failed, which invalidates the remaining effects.
-    fn carry_out(
+    fn execute(
         &mut self,
         partition: &Partition,
         fetched: &[u8],
@@ -124,7 +124,7 @@ impl PartitionState {
                 }
             }
             Effect::LowWatermarkMoved => after.changed = true,
-            Effect::AppendFetched => return self.take_fetched(partition, fetched, after),
+            Effect::AppendFetched => return self.append_fetched(partition, fetched, after),
             // If this fails, the follower has not reached the new start yet; a later fetch repeats it.
             Effect::RaiseLogStart(offset) => {
                 if self.log.advance_start_offset(offset).is_ok() {
@@ -167,10 +167,10 @@ impl PartitionState {
         &mut self,
         partition: &Partition,
         after: &mut Actions,
-        cut: impl FnOnce(&mut Log) -> Result<(), LogError>,
+        truncate: impl FnOnce(&mut Log) -> Result<(), LogError>,
     ) -> ControlFlow<()> {
         let from = self.log.end_offset();
-        let result = cut(&mut self.log);
+        let result = truncate(&mut self.log);
         after.truncates = true;
         let start = self.log.start_offset();
         let to = self.log.end_offset();
@@ -197,7 +197,7 @@ impl PartitionState {
         }
     }
 
-    fn take_fetched(
+    fn append_fetched(
         &mut self,
         partition: &Partition,
         fetched: &[u8],
@@ -239,8 +239,8 @@ impl PartitionState {
 
 impl Partition {
     /// Executes the deferred actions, after the partition's lock has been released.
-    pub(crate) fn act<T>(&self, (answer, deferred): (T, DeferredActions)) -> T {
-        let DeferredActions(Some(actions)) = deferred else { return answer };
+    pub(crate) fn run_deferred<T>(&self, (result, deferred): (T, DeferredActions)) -> T {
+        let DeferredActions(Some(actions)) = deferred else { return result };
         let shared = &self.shared;
         for event in actions.events {
             shared.context.events.observe(event);
@@ -249,7 +249,7 @@ impl Partition {
             shared.context.fail(&error);
         }
         if let Some(end) = actions.truncated {
-            shared.truncations.truncated(&self.id, end);
+            shared.truncations.on_truncated(&self.id, end);
         }
         if actions.truncates {
             // The truncation may have removed epochs, so `leader-epoch-checkpoint` must be rewritten soon.
@@ -262,14 +262,14 @@ impl Partition {
         }
         if actions.changed {
             self.waiters.wake_all();
-            self.high_watermark_moved();
+            self.run_high_watermark_job();
         }
         if actions.lost_leadership {
             self.wake_followers();
         } else if actions.changed {
             self.report_change();
         }
-        answer
+        result
     }
 
     /// Passes an input without records to the replica, and executes all its effects.
@@ -278,7 +278,7 @@ impl Partition {
         input: impl FnOnce(&mut Replica, ReplicaContext<'_>, &mut Vec<Effect>) -> T,
     ) -> T {
         let driven = self.lock().drive(self, &[], input);
-        self.act(driven)
+        self.run_deferred(driven)
     }
 
     /// Applies the partition's new metadata to the local replica. Returns the leader to fetch from, if it changed.
@@ -299,14 +299,14 @@ impl Partition {
         });
         drop(state);
         let follow = driven.1.0.as_ref().and_then(|actions| actions.follow);
-        self.act(driven);
+        self.run_deferred(driven);
         // The ISR may have changed.
         self.report_change();
         follow
     }
 
     /// Notifies the leader that more of its own log counts towards the high watermark, after an append or a sync.
-    pub(crate) fn acknowledged_end_moved(&self) {
+    pub(crate) fn on_acknowledged_end_moved(&self) {
         let mut state = self.lock();
         if state.leads().is_none() {
             return;
@@ -317,7 +317,7 @@ impl Partition {
             }
         });
         drop(state);
-        self.act(driven);
+        self.run_deferred(driven);
     }
 
     /// Returns the replication state of a write with `acks=all`. Fails if leadership was lost since the write.

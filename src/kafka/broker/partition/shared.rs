@@ -28,7 +28,7 @@ impl Shared {
 /// Corrects the checkpoint files after a truncation, so that the next start does not rely on removed offsets.
 pub trait Truncations: Send + Sync {
     /// Records the log's new end offset.
-    fn truncated(&self, id: &TopicPartition, end: Offset);
+    fn on_truncated(&self, id: &TopicPartition, end: Offset);
 
     /// Rewrites the cleaner checkpoint if it is past the end of a truncated log.
     fn correct_cleaned(&self) -> BoxFuture<'_, ()>;

@@ -12,8 +12,8 @@ use kafka_protocol::messages::create_topics_request::{
     CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig,
 };
 use rand::Rng as _;
-use retrial_config::SMALLEST_SEGMENT;
-use retrial_controller::{Choices, ControllerConfig, Effect, Request, RequestToken};
+use retrial_config::MIN_SEGMENT_BYTES;
+use retrial_controller::{ControllerConfig, Effect, RandomSeed, Request, RequestToken};
 use retrial_metadata::ConfigResource;
 use tokio::sync::oneshot;
 
@@ -30,13 +30,13 @@ const MIN_ISR: &str = "min.insync.replicas";
 
 /// What the sans-io controller needs for one request: the time, a request token and a random value.
 #[derive(Clone, Copy, Debug)]
-pub struct Moment {
+pub struct RequestContext {
     pub now: Instant,
     pub token: RequestToken,
-    pub choices: Choices,
+    pub choices: RandomSeed,
 }
 
-impl Moment {
+impl RequestContext {
     pub(crate) fn request<R>(self, body: R) -> Request<R> {
         Request::new(self.token, body)
     }
@@ -63,9 +63,9 @@ impl ActiveController {
     ) -> (Self, Vec<Effect>) {
         let settings = Arc::new(node.broker.clone());
         let config = ControllerConfig {
-            policies: node.behaviour.controller,
+            policies: node.historical_bugs.controller,
             one_process: node.one_process,
-            smallest_segment: if node.security.is_some() { SMALLEST_SEGMENT } else { 0 },
+            smallest_segment: if node.security.is_some() { MIN_SEGMENT_BYTES } else { 0 },
             ..ControllerConfig::new(node.broker_id, node.cluster_id.clone(), settings)
         };
         let initial_topics = if loaded.has_had_topics { Vec::new() } else { node.topics.clone() };
@@ -78,7 +78,7 @@ impl ActiveController {
             choices,
             initial_topics,
         };
-        let transactions = node.behaviour.transactions.transaction_version.level();
+        let transactions = node.historical_bugs.transactions.transaction_version.level();
         let levels = first_levels(node).map(|(name, level)| MetadataRecord::FeatureLevel {
             level: if name == TRANSACTION_VERSION { transactions } else { level },
             name: name.to_owned(),
@@ -110,22 +110,22 @@ impl ActiveController {
         self.core.next_deadline()
     }
 
-    fn moment(&mut self, now: Instant) -> Moment {
+    fn request_context(&mut self, now: Instant) -> RequestContext {
         let token = RequestToken(self.next_token);
         self.next_token += 1;
-        Moment { now, token, choices: Choices(self.choices.next_u64()) }
+        RequestContext { now, token, choices: RandomSeed(self.choices.next_u64()) }
     }
 
-    pub(crate) fn decide(
+    pub(crate) fn submit(
         &mut self,
         now: Instant,
-        decide: impl FnOnce(&mut Controller, Moment, &mut Vec<Effect>),
+        operation: impl FnOnce(&mut Controller, RequestContext, &mut Vec<Effect>),
         sender: oneshot::Sender<ControllerResponse>,
     ) -> Vec<Effect> {
-        let moment = self.moment(now);
-        self.waiting.insert(moment.token, sender);
+        let context = self.request_context(now);
+        self.waiting.insert(context.token, sender);
         let mut effects = Vec::new();
-        decide(&mut self.core, moment, &mut effects);
+        operation(&mut self.core, context, &mut effects);
         effects
     }
 
@@ -146,14 +146,14 @@ impl ActiveController {
         match self.waiting.remove(&request) {
             // The caller may have stopped waiting.
             Some(sender) => drop(sender.send(response)),
-            None => report_refusals(&response),
+            None => report_rejections(&response),
         }
     }
 
     /// Deactivates the controller. Returns its random number generator, for the next activation.
     pub(crate) fn resign(self) -> ChaCha8Rng {
-        let mut unanswered = Vec::new();
-        self.core.resign(&mut unanswered);
+        let mut discarded = Vec::new();
+        self.core.resign(&mut discarded);
         self.choices
     }
 
@@ -169,11 +169,11 @@ impl ActiveController {
         }
         let topics = std::mem::take(&mut self.initial_topics);
         let topics = topics.iter().map(creatable).collect();
-        let moment = self.moment(now);
+        let context = self.request_context(now);
         let request = CreateTopicsRequest::default().with_topics(topics);
-        let now = moment.now;
-        let choices = moment.choices;
-        self.core.handle_create_topics(now, moment.request(request), choices, effects);
+        let now = context.now;
+        let choices = context.choices;
+        self.core.handle_create_topics(now, context.request(request), choices, effects);
     }
 }
 
@@ -195,7 +195,7 @@ fn creatable(topic: &InitialTopic) -> CreatableTopic {
 }
 
 /// Logs failures to create the initial topics, since no client receives that response.
-fn report_refusals(response: &ControllerResponse) {
+fn report_rejections(response: &ControllerResponse) {
     if let ControllerResponse::CreateTopics(response) = response {
         for topic in response.topics.iter().filter(|topic| topic.error_code != 0) {
             let name = topic.name.as_str();

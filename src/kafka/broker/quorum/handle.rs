@@ -9,12 +9,12 @@ use tokio::sync::{mpsc, oneshot};
 
 use crate::prelude::*;
 use crate::{
-    config::NodeConfig, context::Context, quorum::active_controller::Moment,
+    config::NodeConfig, context::Context, quorum::active_controller::RequestContext,
     runtime::signal::Signal,
 };
 
 /// How long a resigning leader waits for the voters to be notified (`KafkaRaftManager.shutdown`).
-const STEPPING_DOWN: Duration = Duration::from_secs(5);
+const RESIGN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The leader of the quorum, as far as this node knows.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -38,15 +38,15 @@ pub struct Description {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct NotController;
 
-pub(super) type Decide =
-    Box<dyn FnOnce(&mut Controller, Moment, &mut Vec<ControllerEffect>) + Send>;
+pub(super) type ControllerOperation =
+    Box<dyn FnOnce(&mut Controller, RequestContext, &mut Vec<ControllerEffect>) + Send>;
 
 /// The inputs of the task.
 pub(super) enum Input {
     Request(Request, oneshot::Sender<Response>),
     /// A voter's response; `None` if the request failed.
-    Answered(BrokerId, Correlation, Option<Response>),
-    Decide(Decide, oneshot::Sender<ControllerResponse>),
+    Response(BrokerId, Correlation, Option<Response>),
+    Controller(ControllerOperation, oneshot::Sender<ControllerResponse>),
     Describe(oneshot::Sender<Description>),
     /// An encoded snapshot of the locally loaded metadata, to be written.
     Snapshot(OffsetAndEpoch, Bytes),
@@ -79,37 +79,39 @@ impl Quorum {
     }
 
     /// Passes another node's Raft request to the task and returns the response; `None` if the node stops.
-    pub(crate) async fn ask(&self, request: Request) -> Option<Response> {
-        let (sender, answer) = oneshot::channel();
+    pub(crate) async fn call(&self, request: Request) -> Option<Response> {
+        let (sender, response) = oneshot::channel();
         self.put(Input::Request(request, sender));
-        answer.await.ok()
+        response.await.ok()
     }
 
-    pub(super) fn answered(
+    pub(super) fn on_response(
         &self,
         from: BrokerId,
         correlation: Correlation,
-        answer: Option<Response>,
+        response: Option<Response>,
     ) {
-        self.put(Input::Answered(from, correlation, answer));
+        self.put(Input::Response(from, correlation, response));
     }
 
     /// Passes a request to the active controller, and waits until its result is committed.
-    pub(crate) async fn decide<A>(
+    pub(crate) async fn submit<A>(
         &self,
-        decide: impl FnOnce(&mut Controller, Moment, &mut Vec<ControllerEffect>) + Send + 'static,
+        operation: impl FnOnce(&mut Controller, RequestContext, &mut Vec<ControllerEffect>)
+        + Send
+        + 'static,
     ) -> Result<A, NotController>
     where
         A: TryFrom<ControllerResponse, Error: Debug>,
     {
-        let (sender, answer) = oneshot::channel();
-        self.put(Input::Decide(Box::new(decide), sender));
-        let answer = answer.await.map_err(|_| NotController)?;
-        Ok(A::try_from(answer).expect("the response type matches the request"))
+        let (sender, response) = oneshot::channel();
+        self.put(Input::Controller(Box::new(operation), sender));
+        let response = response.await.map_err(|_| NotController)?;
+        Ok(A::try_from(response).expect("the response type matches the request"))
     }
 
-    /// Like `decide`, for a handler that needs no randomness.
-    pub(crate) async fn ask_controller<R>(
+    /// Like `submit`, for a handler that needs no randomness.
+    pub(crate) async fn call_controller<R>(
         &self,
         request: R,
         handle: fn(&mut Controller, Instant, ControllerRequest<R>, &mut Vec<ControllerEffect>),
@@ -118,19 +120,19 @@ impl Quorum {
         R: WireRequest + Send + 'static,
         R::Response: TryFrom<ControllerResponse, Error: Debug>,
     {
-        let decided = self.decide(move |controller, moment, effects| {
-            handle(controller, moment.now, moment.request(request), effects);
+        let pending = self.submit(move |controller, context, effects| {
+            handle(controller, context.now, context.request(request), effects);
         });
-        decided.await
+        pending.await
     }
 
     pub(crate) async fn describe(&self) -> Option<Description> {
-        let (sender, answer) = oneshot::channel();
+        let (sender, response) = oneshot::channel();
         self.put(Input::Describe(sender));
-        answer.await.ok()
+        response.await.ok()
     }
 
-    /// Writes a snapshot. `MetadataStore::snapshot_written` is called when that is done.
+    /// Writes a snapshot. `MetadataStore::on_snapshot_written` is called when that is done.
     pub(crate) fn write_snapshot(&self, id: OffsetAndEpoch, contents: Bytes) {
         self.put(Input::Snapshot(id, contents));
     }
@@ -141,15 +143,15 @@ impl Quorum {
             biased;
             () = self.resign() => {}
             () = context.shutdown.wait() => {}
-            () = context.sleep(STEPPING_DOWN) => {}
+            () = context.sleep(RESIGN_TIMEOUT) => {}
         }
     }
 
     /// Resigns, and waits until each voter has been notified or found unreachable.
     async fn resign(&self) {
-        let (sender, told) = oneshot::channel();
+        let (sender, notified) = oneshot::channel();
         self.put(Input::Resign(sender));
-        let _ = told.await;
+        let _ = notified.await;
     }
 
     pub(crate) fn leader(&self) -> Option<BrokerId> {
@@ -179,7 +181,7 @@ pub(super) fn config_of(node: &NodeConfig, directory: Uuid) -> QuorumConfig {
         fetch_timeout: times.fetch_timeout,
         request_timeout: times.request_timeout,
         retry_backoff: times.retry_backoff,
-        policies: node.behaviour.quorum,
+        policies: node.historical_bugs.quorum,
         fetch_max_bytes: log.fetch_max_bytes,
         fetch_snapshot_max_bytes: log.fetch_snapshot_max_bytes,
         ..QuorumConfig::new(local, node.cluster_id.clone(), &voters)

@@ -10,8 +10,8 @@
 pub(crate) mod active_controller;
 pub(crate) mod disk;
 pub(crate) mod handle;
+pub(crate) mod maintenance;
 pub(crate) mod peers;
 pub(crate) mod reconcile;
 pub(crate) mod snapshots;
 pub(crate) mod task;
-pub(crate) mod upkeep;

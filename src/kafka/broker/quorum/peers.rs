@@ -4,7 +4,7 @@
 //! then closed, so that the new request cannot receive the old response.
 
 use kafka_protocol::messages;
-use retrial_raft::{Correlation, Request, Response, wire::Unfit};
+use retrial_raft::{Correlation, Request, Response, wire::InvalidMessage};
 use tokio::sync::mpsc;
 
 use crate::prelude::*;
@@ -40,56 +40,56 @@ pub(super) async fn run(
             },
         };
         let Some((correlation, request)) = taken else { return };
-        let answer = tokio::select! {
+        let response = tokio::select! {
             biased;
             () = context.shutdown.wait() => return,
-            answer = ask(&mut peer, &request) => Some(answer),
+            response = send(&mut peer, &request) => Some(response),
             newer = requests.recv() => {
                 next = newer;
                 None
             }
         };
-        match answer {
-            Some(answer) => quorum.answered(voter, correlation, answer),
+        match response {
+            Some(response) => quorum.on_response(voter, correlation, response),
             None => {
                 peer.disconnect();
-                quorum.answered(voter, correlation, None);
+                quorum.on_response(voter, correlation, None);
             }
         }
     }
 }
 
-async fn ask(peer: &mut Peer, request: &Request) -> Option<Response> {
+async fn send(peer: &mut Peer, request: &Request) -> Option<Response> {
     match request {
         Request::Vote(request) => {
             let request = messages::VoteRequest::from(request);
-            read(peer.ask(VOTE_VERSION, &request).await)
+            read(peer.send(VOTE_VERSION, &request).await)
         }
         Request::BeginQuorumEpoch(request) => {
             let request = messages::BeginQuorumEpochRequest::from(request);
-            read(peer.ask(EPOCH_VERSION, &request).await)
+            read(peer.send(EPOCH_VERSION, &request).await)
         }
         Request::EndQuorumEpoch(request) => {
             let request = messages::EndQuorumEpochRequest::from(request);
-            read(peer.ask(EPOCH_VERSION, &request).await)
+            read(peer.send(EPOCH_VERSION, &request).await)
         }
         Request::Fetch(request) => {
             let request = messages::FetchRequest::from(request);
-            read(peer.ask(FETCH_VERSION, &request).await)
+            read(peer.send(FETCH_VERSION, &request).await)
         }
         Request::FetchSnapshot(request) => {
             let request = messages::FetchSnapshotRequest::from(request);
-            read(peer.ask(FETCH_SNAPSHOT_VERSION, &request).await)
+            read(peer.send(FETCH_SNAPSHOT_VERSION, &request).await)
         }
     }
 }
 
-fn read<M>(answer: Result<M, PeerError>) -> Option<Response>
+fn read<M>(response: Result<M, PeerError>) -> Option<Response>
 where
-    Response: TryFrom<M, Error = Unfit>,
+    Response: TryFrom<M, Error = InvalidMessage>,
 {
-    let read = answer.map_err(|error| error.to_string());
+    let read = response.map_err(|error| error.to_string());
     let read =
-        read.and_then(|answer| Response::try_from(answer).map_err(|error| error.to_string()));
+        read.and_then(|response| Response::try_from(response).map_err(|error| error.to_string()));
     read.inspect_err(|error| tracing::debug!(%error, "request to a voter failed")).ok()
 }

@@ -25,23 +25,23 @@ pub(super) fn reconcile(
         let Some(first) = snapshots.earliest_from(start) else {
             let reason =
                 format!("it starts at offset {start}, and no snapshot has what was before");
-            return unfit(log.dir(), reason);
+            return inconsistent(log.dir(), reason);
         };
         log.set_high_watermark(first.offset);
-        raise_start(log, first.offset)?;
+        advance_log_start(log, first.offset)?;
     }
     if log.end_offset() < durable {
         let end = log.end_offset();
         let reason = format!(
             "it is damaged at offset {end}, and all before offset {durable} was committed and durable"
         );
-        return unfit(log.dir(), reason);
+        return inconsistent(log.dir(), reason);
     }
     Ok(())
 }
 
 /// Advances the log start offset.
-pub(super) fn raise_start(log: &mut Log, start: Offset) -> Result<(), LogError> {
+pub(super) fn advance_log_start(log: &mut Log, start: Offset) -> Result<(), LogError> {
     log.advance_start_offset(start).map_err(|error| match error {
         ReadError::Log(error) => error,
         ReadError::OutOfRange { .. } => {
@@ -52,7 +52,7 @@ pub(super) fn raise_start(log: &mut Log, start: Offset) -> Result<(), LogError> 
     })
 }
 
-fn unfit(dir: &str, reason: String) -> Result<(), LogError> {
+fn inconsistent(dir: &str, reason: String) -> Result<(), LogError> {
     let source = io::Error::other(reason);
     Err(LogError::Io { action: "open", path: dir.to_owned(), source })
 }

@@ -16,10 +16,10 @@ const DELETED_SUFFIX: &str = ".checkpoint.deleted";
 const FETCHED_SUFFIX: &str = "-fetched.checkpoint.part";
 const OWN_SUFFIX: &str = "-own.checkpoint.part";
 /// An upper bound on the size of a snapshot's header batch, in bytes.
-const HEADER_ROOM: usize = 1 << 10;
+const MAX_HEADER_BYTES: usize = 1 << 10;
 
 #[derive(Clone, Copy, Debug)]
-struct Held {
+struct SnapshotInfo {
     size: u64,
     /// The append time of the last log record that the snapshot covers.
     last_contained: Timestamp,
@@ -29,7 +29,7 @@ struct Held {
 pub(crate) struct Snapshots {
     disk: Arc<dyn Disk>,
     dir: String,
-    held: SortedMap<OffsetAndEpoch, Held>,
+    by_id: SortedMap<OffsetAndEpoch, SnapshotInfo>,
 }
 
 fn parse(name: &str) -> Option<OffsetAndEpoch> {
@@ -46,7 +46,7 @@ fn failed(action: &'static str, path: &str, source: io::Error) -> LogError {
 }
 
 /// Writes a locally generated snapshot. Returns its size in bytes once it is durable.
-pub(super) async fn write_whole(
+pub(super) async fn write_local(
     disk: Arc<dyn Disk>,
     dir: String,
     id: OffsetAndEpoch,
@@ -79,7 +79,7 @@ impl Snapshots {
     /// Finds the snapshots that end at or after the log start offset `start`, and removes older and unfinished ones
     /// (`KafkaMetadataLog.recoverSnapshots`).
     pub(crate) fn load(disk: Arc<dyn Disk>, dir: &str, start: Offset) -> Result<Self, LogError> {
-        let mut snapshots = Snapshots { disk, dir: dir.to_owned(), held: SortedMap::new() };
+        let mut snapshots = Snapshots { disk, dir: dir.to_owned(), by_id: SortedMap::new() };
         let names = snapshots.disk.list(dir).map_err(|source| failed("list", dir, source))?;
         for name in names {
             let is_unfinished = name.ends_with(".part") || name.ends_with(DELETED_SUFFIX);
@@ -106,9 +106,9 @@ impl Snapshots {
     /// Adds a complete snapshot.
     pub(crate) fn add(&mut self, id: OffsetAndEpoch, size: u64) -> Result<(), LogError> {
         // A snapshot with an unreadable header never expires by age. Its first reader gets the error.
-        let header = snapshot_file::last_contained(self.read(id, 0, HEADER_ROOM)?);
+        let header = snapshot_file::last_contained(self.read(id, 0, MAX_HEADER_BYTES)?);
         let last_contained = header.unwrap_or(Timestamp(i64::MAX));
-        self.held.insert(id, Held { size, last_contained });
+        self.by_id.insert(id, SnapshotInfo { size, last_contained });
         Ok(())
     }
 
@@ -117,20 +117,20 @@ impl Snapshots {
     }
 
     pub(crate) fn latest(&self) -> Option<OffsetAndEpoch> {
-        self.held.last_key_value().map(|(id, _)| *id)
+        self.by_id.last_key_value().map(|(id, _)| *id)
     }
 
     /// Returns the earliest snapshot that ends at or after `offset`.
     pub(crate) fn earliest_from(&self, offset: Offset) -> Option<OffsetAndEpoch> {
-        self.held.keys().find(|id| id.offset >= offset).copied()
+        self.by_id.keys().find(|id| id.offset >= offset).copied()
     }
 
     pub(crate) fn ending_at(&self, offset: Offset) -> Option<OffsetAndEpoch> {
-        self.held.keys().rev().find(|id| id.offset == offset).copied()
+        self.by_id.keys().rev().find(|id| id.offset == offset).copied()
     }
 
     pub(crate) fn size(&self, id: OffsetAndEpoch) -> Option<u64> {
-        self.held.get(&id).map(|held| held.size)
+        self.by_id.get(&id).map(|held| held.size)
     }
 
     /// Reads at most `max_bytes` from `position` on.
@@ -172,7 +172,7 @@ impl Snapshots {
 
     /// Makes a completely fetched snapshot durable, and adds it. Does nothing if it was added already.
     pub(crate) async fn complete_fetched(&mut self, id: OffsetAndEpoch) -> Result<(), LogError> {
-        if self.held.contains_key(&id) {
+        if self.by_id.contains_key(&id) {
             return Ok(());
         }
         let part = path_of(&self.dir, id, FETCHED_SUFFIX);
@@ -188,20 +188,20 @@ impl Snapshots {
         now: WallTime,
         config: &MetadataLogConfig,
     ) -> Option<OffsetAndEpoch> {
-        let mut held = self.held.iter();
+        let mut held = self.by_id.iter();
         let (_, oldest) = held.next()?;
         let (next, _) = held.next()?;
-        let all = log_bytes + self.held.values().map(|held| held.size).sum::<u64>();
-        let is_too_big = config.retention_bytes.is_some_and(|most| all > most);
+        let all = log_bytes + self.by_id.values().map(|held| held.size).sum::<u64>();
+        let is_too_big = config.retention_bytes.is_some_and(|limit| all > limit);
         let age = i128::from(now.0) - i128::from(oldest.last_contained.0);
-        let is_too_old = config.retention.is_some_and(|most| age > most.as_millis() as i128);
+        let is_too_old = config.retention.is_some_and(|limit| age > limit.as_millis() as i128);
         (is_too_big || is_too_old).then_some(*next)
     }
 
     /// Renames the snapshots before `start` to `.deleted`. Returns their new paths.
     pub(crate) fn forget_before(&mut self, start: OffsetAndEpoch) -> Result<Vec<String>, LogError> {
-        let kept = self.held.split_off(&start);
-        let gone = std::mem::replace(&mut self.held, kept);
+        let kept = self.by_id.split_off(&start);
+        let gone = std::mem::replace(&mut self.by_id, kept);
         let retired = gone.keys().map(|id| {
             let path = self.path(*id);
             let retired = path_of(&self.dir, *id, DELETED_SUFFIX);

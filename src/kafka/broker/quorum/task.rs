@@ -29,7 +29,7 @@ use crate::{
         reconcile::reconcile,
         snapshots::Snapshots,
     },
-    storage::{checkpoints::Checkpoints, removal::sync_names},
+    storage::{checkpoints::Checkpoints, removal::sync_data_dir},
 };
 
 /// `KafkaRaftClient.RaftMetadataLogCleanerManager`
@@ -70,7 +70,7 @@ pub(crate) async fn prepare(
     let disk = env.disk.as_ref();
     let dir = log.dir().to_owned();
     // Files in the log's directory are durable only once the directory's own entry is.
-    sync_names(disk).await?;
+    sync_data_dir(disk).await?;
     let election = disk::load_election(disk, &dir)?;
     let snapshots = Snapshots::load(Arc::clone(&env.disk), &dir, log.start_offset())?;
     reconcile(log, &snapshots, durable, env.clock.wall_time())?;
@@ -110,7 +110,7 @@ pub(super) struct Task {
     pub(super) log_changed: bool,
     active: Option<ActiveController>,
     /// The controller's effects that have not been executed yet.
-    decided: VecDeque<ControllerEffect>,
+    controller_effects: VecDeque<ControllerEffect>,
     resigning: Vec<oneshot::Sender<()>>,
     /// The last reported vote.
     voted: Option<(LeaderEpoch, BrokerId)>,
@@ -186,7 +186,7 @@ async fn run(
         syncs: FuturesUnordered::new(),
         log_changed: false,
         active: None,
-        decided: VecDeque::new(),
+        controller_effects: VecDeque::new(),
         resigning: Vec::new(),
         voted: None,
         parts,
@@ -207,7 +207,7 @@ async fn run(
                 });
                 task.settle(effects).await?;
             }
-            Wake::Written((id, written)) => task.snapshot_written(id, written)?,
+            Wake::Written((id, written)) => task.on_snapshot_written(id, written)?,
             Wake::Input(input) => task.handle(input).await?,
             Wake::Deadline => task.handle_deadlines().await?,
         }
@@ -267,19 +267,19 @@ impl Task {
                     core.handle_request(now, log, token, request, effects);
                 })
             }
-            Input::Answered(from, correlation, Some(response)) => {
+            Input::Response(from, correlation, Some(response)) => {
                 self.call(|core, now, log, effects| {
                     core.handle_response(now, log, from, correlation, response, effects);
                 })
             }
-            Input::Answered(from, correlation, None) => self.call(|core, now, log, effects| {
+            Input::Response(from, correlation, None) => self.call(|core, now, log, effects| {
                 core.handle_request_failed(now, log, from, correlation, effects);
             }),
-            Input::Decide(decide, sender) => {
+            Input::Controller(operation, sender) => {
                 // Without an active controller the sender is dropped, which the caller sees as `NotController`.
                 if let Some(active) = &mut self.active {
                     let now = self.parts.context.now();
-                    self.decided.extend(active.decide(now, decide, sender));
+                    self.controller_effects.extend(active.submit(now, operation, sender));
                 }
                 Vec::new()
             }
@@ -306,7 +306,7 @@ impl Task {
         if let Some(active) = &mut self.active
             && active.next_deadline() <= now
         {
-            self.decided.extend(active.handle_deadline(now));
+            self.controller_effects.extend(active.handle_deadline(now));
             self.settle(Vec::new()).await?;
         }
         if self.next_clean <= now {
@@ -323,20 +323,20 @@ impl Task {
         let mut effects = VecDeque::from(effects);
         loop {
             if let Some(effect) = effects.pop_front() {
-                self.carry_out(effect).await?;
+                self.execute(effect).await?;
             } else if std::mem::take(&mut self.log_changed) {
                 effects.extend(self.call(|core, now, log, effects| {
                     core.handle_log_changed(now, log, effects);
                 }));
-            } else if let Some(decided) = self.decided.pop_front() {
-                effects.extend(self.carry_out_decided(decided)?);
+            } else if let Some(controller_effect) = self.controller_effects.pop_front() {
+                effects.extend(self.execute_controller_effect(controller_effect)?);
             } else {
                 return Ok(());
             }
         }
     }
 
-    async fn carry_out(&mut self, effect: Effect) -> Result<(), Stopped> {
+    async fn execute(&mut self, effect: Effect) -> Result<(), Stopped> {
         match effect {
             Effect::Persist(state) => {
                 let dir = self.parts.context.metadata.log.id.to_string();
@@ -351,15 +351,15 @@ impl Task {
                     let _ = peer.send((correlation, request));
                 }
             }
-            Effect::Answer { request, response } => self.answer(request, response),
-            Effect::AnswerWithRecords { request, from, max_bytes, mut response } => {
+            Effect::Respond { request, response } => self.respond(request, response),
+            Effect::RespondWithRecords { request, from, max_bytes, mut response } => {
                 let records = disk::read(&self.parts.context.metadata.log.lock(), from, max_bytes);
                 response.outcome = FetchOutcome::Records(records);
-                self.answer(request, Response::Fetch(response));
+                self.respond(request, Response::Fetch(response));
             }
-            Effect::AnswerWithSnapshot {
+            Effect::RespondWithSnapshot {
                 request,
-                standing,
+                status: standing,
                 snapshot,
                 size,
                 position,
@@ -368,8 +368,8 @@ impl Task {
                 let max_bytes = usize::try_from(max_bytes).unwrap_or_default();
                 let bytes = self.check(self.snapshots.read(snapshot, position, max_bytes))?;
                 let part = Some(SnapshotPart { snapshot, size, position, bytes });
-                let response = FetchSnapshotResponse { standing, part };
-                self.answer(request, Response::FetchSnapshot(response));
+                let response = FetchSnapshotResponse { status: standing, part };
+                self.respond(request, Response::FetchSnapshot(response));
             }
             Effect::SyncLog(token) => {
                 let log = Arc::clone(&self.parts.context.metadata.log);
@@ -387,7 +387,7 @@ impl Task {
                 self.parts.context.metadata.commit(offset);
                 if let Some(active) = &mut self.active {
                     let now = self.parts.context.now();
-                    self.decided.extend(active.handle_committed(now, offset));
+                    self.controller_effects.extend(active.handle_committed(now, offset));
                 }
             }
             Effect::LeaderChanged { epoch, leader } => {
@@ -435,9 +435,10 @@ impl Task {
                     appended.map(|change| vec![leads, change.of(partition.clone())])
                 }
                 Effect::TruncateLog { to } => {
-                    let cut = log.truncate_to(to, now);
+                    let truncated = log.truncate_to(to, now);
                     let to = log.end_offset();
-                    cut.map(|()| vec![LogChange::Truncated { from, to }.of(partition.clone())])
+                    truncated
+                        .map(|()| vec![LogChange::Truncated { from, to }.of(partition.clone())])
                 }
                 other => unreachable!("{other:?} does not change the log's records"),
             }
@@ -448,7 +449,10 @@ impl Task {
     }
 
     /// Executes an effect of the controller. Returns the resulting Raft effects.
-    fn carry_out_decided(&mut self, effect: ControllerEffect) -> Result<Vec<Effect>, Stopped> {
+    fn execute_controller_effect(
+        &mut self,
+        effect: ControllerEffect,
+    ) -> Result<Vec<Effect>, Stopped> {
         let Some(active) = &mut self.active else { return Ok(Vec::new()) };
         match effect {
             ControllerEffect::Reply { request, response } => active.reply(request, response),
@@ -485,7 +489,7 @@ impl Task {
         let (active, effects) =
             ActiveController::activate(&self.parts.context.config, now, epoch, loaded, choices);
         self.active = Some(active);
-        self.decided.extend(effects);
+        self.controller_effects.extend(effects);
         Ok(())
     }
 
@@ -493,7 +497,7 @@ impl Task {
         if let Some(active) = self.active.take() {
             // Waiting callers see their channels close, and retry at the new controller.
             self.choices = Some(active.resign());
-            self.decided.clear();
+            self.controller_effects.clear();
         }
     }
 
@@ -528,7 +532,7 @@ impl Task {
         self.parts.quorum.leadership.set(Leadership { epoch, leader });
     }
 
-    fn answer(&mut self, request: RequestToken, response: Response) {
+    fn respond(&mut self, request: RequestToken, response: Response) {
         // The caller may have stopped waiting.
         if let Some(sender) = self.waiting.remove(&request) {
             let _ = sender.send(response);

@@ -8,8 +8,8 @@ use crate::prelude::*;
 use crate::{
     metadata::subscriber::{ImageChange, Subscriber},
     quotas::{
-        limits::{Limits, Who},
-        metered::{Metered, Taken},
+        limits::{ClientIdentity, Limits},
+        metered::{Grant, Metered},
         rate::{Rate, Windows},
         tokens::Tokens,
     },
@@ -31,7 +31,7 @@ pub struct ClientQuotas {
     /// False if no quota is configured, which lets requests skip the lock.
     is_set: AtomicBool,
     /// The cap on the throttle time of request and connection quotas: one window, as in Kafka.
-    longest_wait: Duration,
+    max_throttle_time: Duration,
     state: Lock<Meters>,
 }
 
@@ -65,7 +65,7 @@ impl ClientQuotas {
         };
         let is_set = AtomicBool::new(false);
         let state = Lock::new(state);
-        ClientQuotas { is_set, longest_wait: windows.length, state }
+        ClientQuotas { is_set, max_throttle_time: windows.length, state }
     }
 
     /// True if any client has a quota.
@@ -74,25 +74,31 @@ impl ClientQuotas {
     }
 
     /// Records usage and returns the throttle time.
-    pub fn count(&self, now: Instant, who: Who<'_>, measure: Measure, amount: f64) -> Duration {
-        let wait = self.state.lock().of(measure).count(now, who, amount);
-        if measure == Measure::Work { wait.min(self.longest_wait) } else { wait }
+    pub fn count(
+        &self,
+        now: Instant,
+        client: ClientIdentity<'_>,
+        measure: Measure,
+        amount: f64,
+    ) -> Duration {
+        let wait = self.state.lock().of(measure).count(now, client, amount);
+        if measure == Measure::Work { wait.min(self.max_throttle_time) } else { wait }
     }
 
     /// Returns the largest single amount that does not exceed the quota by itself; `None` without a quota.
-    pub fn most_at_once(&self, who: Who<'_>, measure: Measure) -> Option<f64> {
-        self.state.lock().of(measure).most_at_once(who)
+    pub fn max_burst(&self, client: ClientIdentity<'_>, measure: Measure) -> Option<f64> {
+        self.state.lock().of(measure).max_burst(client)
     }
 
     /// Charges created or deleted partitions to the controller mutation quota (KIP-599).
     pub fn take_partitions(
         &self,
         now: Instant,
-        who: Who<'_>,
+        client: ClientIdentity<'_>,
         partitions: usize,
         is_strict: bool,
-    ) -> Taken {
-        self.state.lock().partitions.take(now, who, partitions as f64, is_strict)
+    ) -> Grant {
+        self.state.lock().partitions.take(now, client, partitions as f64, is_strict)
     }
 
     /// Records a connection from an address. If it exceeds the rate, returns how long to hold it before closing it.
@@ -100,7 +106,7 @@ impl ClientQuotas {
         if !self.is_set() {
             return Duration::ZERO;
         }
-        self.state.lock().connections.admit(now, address).min(self.longest_wait)
+        self.state.lock().connections.admit(now, address).min(self.max_throttle_time)
     }
 
     fn set(&self, given: &Given) {

@@ -28,14 +28,14 @@ const ORDER: [(Part, Part); 8] = [
 
 /// A client's identity for quotas.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Who<'a> {
+pub struct ClientIdentity<'a> {
     pub user: &'a str,
     pub client_id: &'a str,
 }
 
 /// The user and client id under which usage is aggregated. A part is empty if the quota is shared across all its
 /// values.
-pub(crate) type Sharing = (String, String);
+pub(crate) type QuotaKey = (String, String);
 
 #[derive(Clone, PartialEq, Debug, Default)]
 pub(crate) struct Limits(SortedMap<QuotaEntity, f64>);
@@ -49,14 +49,14 @@ impl Limits {
     }
 
     /// Returns the key under which a client's usage is aggregated, and its limit; `None` without a limit.
-    pub(crate) fn find(&self, who: Who<'_>) -> Option<(Sharing, f64)> {
+    pub(crate) fn find(&self, client: ClientIdentity<'_>) -> Option<(QuotaKey, f64)> {
         if self.0.is_empty() {
             return None;
         }
         ORDER.into_iter().find_map(|(user, client_id)| {
             let mut entity = QuotaEntity::new();
             for (kind, part, name) in
-                [(USER, user, who.user), (CLIENT_ID, client_id, who.client_id)]
+                [(USER, user, client.user), (CLIENT_ID, client_id, client.client_id)]
             {
                 let name = match part {
                     Part::Absent => continue,
@@ -68,7 +68,7 @@ impl Limits {
                 entity.insert(kind.to_owned(), name);
             }
             let limit = *self.0.get(&entity)?;
-            Some(((shared(user, who.user), shared(client_id, who.client_id)), limit))
+            Some(((key_part(user, client.user), key_part(client_id, client.client_id)), limit))
         })
     }
 
@@ -83,7 +83,7 @@ impl Limits {
 }
 
 /// Returns one part of the aggregation key, which is empty if the quota does not depend on that part.
-fn shared(part: Part, name: &str) -> String {
+fn key_part(part: Part, name: &str) -> String {
     match part {
         Part::Absent => String::new(),
         _ => name.to_owned(),
@@ -121,13 +121,13 @@ mod tests {
         let mut quotas = ClientQuotas::new();
         let other = [("other".to_owned(), QuotaValue::new(99.0))].into();
         quotas.insert(entity(Some(own), Some(Some("x"))), other);
-        let who = Who { user: "bob", client_id: "x" };
-        assert_eq!(Limits::new(&quotas, "rate").find(who), None);
+        let client = ClientIdentity { user: "bob", client_id: "x" };
+        assert_eq!(Limits::new(&quotas, "rate").find(client), None);
         for (rank, (entity, (user, client_id))) in order.into_iter().enumerate().rev() {
             let value = rank as f64 + 1.0;
             quotas.insert(entity, [("rate".to_owned(), QuotaValue::new(value))].into());
-            let sharing = (user.to_owned(), client_id.to_owned());
-            assert_eq!(Limits::new(&quotas, "rate").find(who), Some((sharing, value)));
+            let key = (user.to_owned(), client_id.to_owned());
+            assert_eq!(Limits::new(&quotas, "rate").find(client), Some((key, value)));
         }
     }
 
@@ -138,7 +138,8 @@ mod tests {
             (entity(None, Some(None)), quota(1.0)),
             (entity(Some(None), None), quota(2.0)),
         ]);
-        let found = Limits::new(&quotas, "rate").find(Who { user: "bob", client_id: "" });
+        let found =
+            Limits::new(&quotas, "rate").find(ClientIdentity { user: "bob", client_id: "" });
         assert_eq!(found, Some((("bob".into(), String::new()), 2.0)));
     }
 }

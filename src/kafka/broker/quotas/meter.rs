@@ -9,8 +9,8 @@ use crate::{
     context::Context,
     quotas::{
         client_quotas::{ClientQuotas, Measure},
-        limits::Who,
-        metered::Taken,
+        limits::ClientIdentity,
+        metered::Grant,
     },
 };
 
@@ -47,8 +47,8 @@ impl Meter {
         }
     }
 
-    fn who(&self) -> Who<'_> {
-        Who { user: self.user.name(), client_id: &self.client_id }
+    fn client(&self) -> ClientIdentity<'_> {
+        ClientIdentity { user: self.user.name(), client_id: &self.client_id }
     }
 
     /// Runs a request and measures its processing time: the time spent in `poll`, excluding waits.
@@ -73,17 +73,17 @@ impl Meter {
 
     /// Charges bytes of the request or response. Returns the throttle time.
     pub(crate) fn count(&self, measure: Measure, bytes: usize) -> Duration {
-        let wait = self.quotas.count(self.context.now(), self.who(), measure, bytes as f64);
+        let wait = self.quotas.count(self.context.now(), self.client(), measure, bytes as f64);
         self.wait(wait)
     }
 
     /// Refunds bytes that were charged but not sent.
-    pub(crate) fn take_back(&self, measure: Measure, bytes: usize) {
-        self.quotas.count(self.context.now(), self.who(), measure, -(bytes as f64));
+    pub(crate) fn refund(&self, measure: Measure, bytes: usize) {
+        self.quotas.count(self.context.now(), self.client(), measure, -(bytes as f64));
     }
 
-    pub(crate) fn most_at_once(&self, measure: Measure) -> Option<f64> {
-        self.quotas.most_at_once(self.who(), measure)
+    pub(crate) fn max_burst(&self, measure: Measure) -> Option<f64> {
+        self.quotas.max_burst(self.client(), measure)
     }
 
     /// Charges the processing time so far. Returns the throttle time.
@@ -91,7 +91,7 @@ impl Meter {
         self.take_time();
         let work = std::mem::take(&mut self.used.lock().work);
         let percent = work.as_secs_f64() * 100.0;
-        let wait = self.quotas.count(self.context.now(), self.who(), Measure::Work, percent);
+        let wait = self.quotas.count(self.context.now(), self.client(), Measure::Work, percent);
         self.wait(wait)
     }
 
@@ -106,13 +106,13 @@ impl Meter {
     pub(crate) fn partitions(self: Arc<Self>, is_strict: bool) -> PartitionQuota {
         PartitionQuota::new(move |partitions| {
             let now = self.context.now();
-            match self.quotas.take_partitions(now, self.who(), partitions, is_strict) {
-                Taken::All => Ok(()),
-                Taken::OnCredit(wait) => {
+            match self.quotas.take_partitions(now, self.client(), partitions, is_strict) {
+                Grant::Granted => Ok(()),
+                Grant::Throttled(wait) => {
                     self.wait(wait);
                     Ok(())
                 }
-                Taken::Nothing(wait) => {
+                Grant::Rejected(wait) => {
                     self.wait(wait);
                     Err(exceeded())
                 }
@@ -121,7 +121,7 @@ impl Meter {
     }
 }
 
-fn exceeded() -> Refusal {
+fn exceeded() -> Rejection {
     let message = "The throttling quota has been exceeded.";
     (ResponseError::ThrottlingQuotaExceeded, message.into())
 }

@@ -2,28 +2,28 @@
 
 use crate::prelude::*;
 use crate::quotas::{
-    limits::{Limits, Sharing, Who},
+    limits::{ClientIdentity, Limits, QuotaKey},
     rate::{Rate, Windows},
     tokens::Tokens,
 };
 
 /// The number of tracked clients at which expired entries are first swept.
-const ROOM: usize = 1000;
+const MIN_SWEEP_SIZE: usize = 1000;
 
 /// The usage of the clients that share a quota.
-pub(crate) trait Use: Default {
+pub(crate) trait Usage: Default {
     /// True if the usage has expired, so that dropping the entry changes nothing.
-    fn is_over(&self, now: Instant, windows: Windows) -> bool;
+    fn is_expired(&self, now: Instant, windows: Windows) -> bool;
 }
 
-impl Use for Rate {
-    fn is_over(&self, now: Instant, windows: Windows) -> bool {
+impl Usage for Rate {
+    fn is_expired(&self, now: Instant, windows: Windows) -> bool {
         self.is_idle(now, windows)
     }
 }
 
-impl Use for Tokens {
-    fn is_over(&self, now: Instant, _: Windows) -> bool {
+impl Usage for Tokens {
+    fn is_expired(&self, now: Instant, _: Windows) -> bool {
         self.is_full(now)
     }
 }
@@ -32,37 +32,47 @@ impl Use for Tokens {
 pub(crate) struct Metered<U> {
     pub limits: Limits,
     windows: Windows,
-    used: BTreeMap<Sharing, U>,
+    used: BTreeMap<QuotaKey, U>,
     /// The size of `used` that triggers the next sweep.
-    room: usize,
+    sweep_at: usize,
 }
 
-impl<U: Use> Metered<U> {
+impl<U: Usage> Metered<U> {
     pub(crate) fn new(windows: Windows) -> Self {
-        Metered { limits: Limits::default(), windows, used: BTreeMap::new(), room: ROOM }
+        Metered {
+            limits: Limits::default(),
+            windows,
+            used: BTreeMap::new(),
+            sweep_at: MIN_SWEEP_SIZE,
+        }
     }
 
     /// Returns a client's usage and limit; `None` without a limit.
-    fn find(&mut self, now: Instant, who: Who<'_>) -> Option<(&mut U, f64)> {
-        let (sharing, limit) = self.limits.find(who)?;
-        Some((self.used(now, sharing), limit))
+    fn find(&mut self, now: Instant, client: ClientIdentity<'_>) -> Option<(&mut U, f64)> {
+        let (key, limit) = self.limits.find(client)?;
+        Some((self.used(now, key), limit))
     }
 
-    fn used(&mut self, now: Instant, sharing: Sharing) -> &mut U {
-        if self.used.len() >= self.room {
+    fn used(&mut self, now: Instant, key: QuotaKey) -> &mut U {
+        if self.used.len() >= self.sweep_at {
             let windows = self.windows;
-            self.used.retain(|_, used| !used.is_over(now, windows));
-            self.room = ROOM.max(2 * self.used.len());
+            self.used.retain(|_, used| !used.is_expired(now, windows));
+            self.sweep_at = MIN_SWEEP_SIZE.max(2 * self.used.len());
         }
-        self.used.entry(sharing).or_default()
+        self.used.entry(key).or_default()
     }
 }
 
 impl Metered<Rate> {
     /// Records usage and returns the throttle time.
-    pub(crate) fn count(&mut self, now: Instant, who: Who<'_>, amount: f64) -> Duration {
+    pub(crate) fn count(
+        &mut self,
+        now: Instant,
+        client: ClientIdentity<'_>,
+        amount: f64,
+    ) -> Duration {
         let windows = self.windows;
-        let Some((rate, limit)) = self.find(now, who) else { return Duration::ZERO };
+        let Some((rate, limit)) = self.find(now, client) else { return Duration::ZERO };
         rate.record(now, windows, amount);
         rate.excess(now, windows, limit)
     }
@@ -81,8 +91,8 @@ impl Metered<Rate> {
     }
 
     /// Returns the largest single amount that does not exceed the quota by itself; `None` without a quota.
-    pub(crate) fn most_at_once(&self, who: Who<'_>) -> Option<f64> {
-        let (_, limit) = self.limits.find(who)?;
+    pub(crate) fn max_burst(&self, client: ClientIdentity<'_>) -> Option<f64> {
+        let (_, limit) = self.limits.find(client)?;
         Some(limit * (self.windows.span() - self.windows.length).as_secs_f64())
     }
 }
@@ -93,32 +103,32 @@ impl Metered<Tokens> {
     pub(crate) fn take(
         &mut self,
         now: Instant,
-        who: Who<'_>,
+        client: ClientIdentity<'_>,
         tokens: f64,
         is_strict: bool,
-    ) -> Taken {
+    ) -> Grant {
         let windows = self.windows;
-        let Some((bucket, rate)) = self.find(now, who) else { return Taken::All };
+        let Some((bucket, rate)) = self.find(now, client) else { return Grant::Granted };
         let debt = bucket.debt(now, windows, rate);
         if is_strict && !debt.is_zero() {
-            return Taken::Nothing(debt);
+            return Grant::Rejected(debt);
         }
         bucket.take(now, windows, rate, tokens);
         match bucket.debt(now, windows, rate) {
-            debt if is_strict || debt.is_zero() => Taken::All,
-            debt => Taken::OnCredit(debt),
+            debt if is_strict || debt.is_zero() => Grant::Granted,
+            debt => Grant::Throttled(debt),
         }
     }
 }
 
 /// The outcome of a request for tokens.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Taken {
-    All,
+pub enum Grant {
+    Granted,
     /// Granted, but the client is throttled for this long.
-    OnCredit(Duration),
+    Throttled(Duration),
     /// Rejected; the client may retry after this long.
-    Nothing(Duration),
+    Rejected(Duration),
 }
 
 #[cfg(test)]
@@ -142,20 +152,23 @@ mod tests {
     #[test]
     fn each_client_has_its_own_meter_which_expires() {
         let mut quota = Metered::<Rate>::new(WINDOWS);
-        let who = Who { user: "bob", client_id: "x" };
-        assert_eq!(quota.count(at(0), who, 1e9), Duration::ZERO);
+        let client = ClientIdentity { user: "bob", client_id: "x" };
+        assert_eq!(quota.count(at(0), client, 1e9), Duration::ZERO);
         assert!(quota.used.is_empty());
         quota.limits = for_all("client-id", 10.0);
-        assert_eq!(quota.most_at_once(who), Some(100.0));
-        assert_eq!(quota.count(at(0), who, 200.0), Duration::from_secs(10));
-        for number in 0..ROOM {
+        assert_eq!(quota.max_burst(client), Some(100.0));
+        assert_eq!(quota.count(at(0), client, 200.0), Duration::from_secs(10));
+        for number in 0..MIN_SWEEP_SIZE {
             let client_id = &number.to_string();
-            assert_eq!(quota.count(at(5), Who { user: "", client_id }, 1.0), Duration::ZERO);
+            assert_eq!(
+                quota.count(at(5), ClientIdentity { user: "", client_id }, 1.0),
+                Duration::ZERO
+            );
         }
-        assert_eq!(quota.used.len(), ROOM + 1);
-        quota.count(at(11), Who { user: "", client_id: "y" }, 1.0);
-        quota.room = 0;
-        quota.count(at(20), Who { user: "", client_id: "z" }, 1.0);
+        assert_eq!(quota.used.len(), MIN_SWEEP_SIZE + 1);
+        quota.count(at(11), ClientIdentity { user: "", client_id: "y" }, 1.0);
+        quota.sweep_at = 0;
+        quota.count(at(20), ClientIdentity { user: "", client_id: "z" }, 1.0);
         assert_eq!(quota.used.len(), 2);
     }
 
@@ -169,13 +182,13 @@ mod tests {
     }
 
     #[test]
-    fn a_strict_quota_refuses_and_another_one_throttles() {
+    fn a_strict_quota_rejects_and_a_lenient_one_throttles() {
         let mut quota = Metered::<Tokens>::new(WINDOWS);
         quota.limits = for_all("user", 1.0);
-        let who = Who { user: "bob", client_id: "" };
-        assert_eq!(quota.take(at(0), who, 15.0, true), Taken::All);
-        assert_eq!(quota.take(at(0), who, 1.0, true), Taken::Nothing(Duration::from_secs(4)));
-        assert_eq!(quota.take(at(0), who, 1.0, false), Taken::OnCredit(Duration::from_secs(5)));
-        assert_eq!(quota.take(at(5), who, 1.0, true), Taken::All);
+        let client = ClientIdentity { user: "bob", client_id: "" };
+        assert_eq!(quota.take(at(0), client, 15.0, true), Grant::Granted);
+        assert_eq!(quota.take(at(0), client, 1.0, true), Grant::Rejected(Duration::from_secs(4)));
+        assert_eq!(quota.take(at(0), client, 1.0, false), Grant::Throttled(Duration::from_secs(5)));
+        assert_eq!(quota.take(at(5), client, 1.0, true), Grant::Granted);
     }
 }

@@ -103,7 +103,7 @@ impl ReplicationQuotas {
     }
 
     /// True if the partition is throttled and the quota is exceeded. The caller exempts in-sync replicas.
-    pub(crate) fn holds_back(&self, side: Side, now: Instant, id: &TopicPartition) -> bool {
+    pub(crate) fn is_exceeded_for(&self, side: Side, now: Instant, id: &TopicPartition) -> bool {
         if !self.is_set() {
             return false;
         }
@@ -161,7 +161,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_named_replicas_of_this_broker_are_held_back() {
+    fn only_the_listed_replicas_of_this_broker_are_throttled() {
         let mut image = Image::default();
         image.apply(MetadataRecord::Topic { name: "t".into(), id: Uuid::from_u128(5) });
         let mut set = |resource, name: &str, value: &str| {
@@ -181,7 +181,7 @@ mod tests {
             quotas.count(Side::Leader, now, partition, 1001);
             quotas.count(Side::Follower, now, partition, 1001);
         }
-        let held = |side| partitions.each_ref().map(|id| quotas.holds_back(side, now, id));
+        let held = |side| partitions.each_ref().map(|id| quotas.is_exceeded_for(side, now, id));
         assert_eq!((held(Side::Leader), held(Side::Follower)), ([true, false], [false; 2]));
     }
 }

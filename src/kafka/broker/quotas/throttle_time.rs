@@ -81,8 +81,8 @@ mod tests {
     fn the_longer_of_two_throttle_times_is_kept() {
         let response = CreateTopicsResponse::default().with_throttle_time_ms(500);
         let mut frame = encode_response(7, 7, &response).unwrap();
-        let told = write(&mut frame, ApiKey::CreateTopics, 7, Duration::from_millis(100));
-        assert_eq!(told, Duration::from_millis(500));
+        let written = write(&mut frame, ApiKey::CreateTopics, 7, Duration::from_millis(100));
+        assert_eq!(written, Duration::from_millis(500));
         assert_eq!(frame, encode_response(7, 7, &response).unwrap());
     }
 }

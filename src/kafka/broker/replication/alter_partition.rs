@@ -21,7 +21,7 @@ use crate::{
 /// The AlterPartition version used between nodes.
 const VERSION: i16 = 3;
 /// The backoff after a request that failed as a whole (`AlterPartitionManager`).
-const RETRY_PAUSE: Duration = Duration::from_millis(50);
+const RETRY_BACKOFF: Duration = Duration::from_millis(50);
 
 pub(crate) struct AlterPartitionTask {
     pub logs: Logs,
@@ -46,17 +46,17 @@ impl AlterPartitionTask {
             tokio::select! {
                 biased;
                 () = context.shutdown.wait() => return,
-                () = self.request_until_answered(changes) => {}
+                () = self.send_with_retries(changes) => {}
             }
         }
     }
 
-    async fn request_until_answered(&mut self, mut changes: Vec<IsrChange>) {
+    async fn send_with_retries(&mut self, mut changes: Vec<IsrChange>) {
         loop {
-            let answers = self.ask(&changes).await;
-            changes.retain(|change| match answers.get(&(change.topic_id, change.id.partition)) {
-                Some(answer) => {
-                    self.answer_replica(change, answer);
+            let results = self.send(&changes).await;
+            changes.retain(|change| match results.get(&(change.topic_id, change.id.partition)) {
+                Some(result) => {
+                    self.deliver_response(change, result);
                     false
                 }
                 None => true,
@@ -64,15 +64,15 @@ impl AlterPartitionTask {
             if changes.is_empty() {
                 return;
             }
-            self.logs.context.sleep(RETRY_PAUSE).await;
+            self.logs.context.sleep(RETRY_BACKOFF).await;
         }
     }
 
     /// Returns the controller's results by partition; empty if the request failed as a whole.
-    async fn ask(&mut self, changes: &[IsrChange]) -> SortedMap<(Uuid, i32), PartitionResult> {
+    async fn send(&mut self, changes: &[IsrChange]) -> SortedMap<(Uuid, i32), PartitionResult> {
         let request = self.request(changes);
-        match self.channel.ask(VERSION, &request).await {
-            Ok(response) => answers(response),
+        match self.channel.send(VERSION, &request).await {
+            Ok(response) => results_by_partition(response),
             Err(error) => {
                 tracing::debug!(%error, "controller request failed");
                 SortedMap::new()
@@ -103,12 +103,12 @@ impl AlterPartitionTask {
             .with_topics(topics.collect())
     }
 
-    fn answer_replica(&self, change: &IsrChange, answer: &PartitionResult) {
-        let response = match answer.error_code {
+    fn deliver_response(&self, change: &IsrChange, result: &PartitionResult) {
+        let response = match result.error_code {
             0 => Ok(AlteredPartition {
-                leader_epoch: LeaderEpoch(answer.leader_epoch),
-                partition_epoch: PartitionEpoch(answer.partition_epoch),
-                isr: answer.isr.iter().map(|id| BrokerId(id.0)).collect(),
+                leader_epoch: LeaderEpoch(result.leader_epoch),
+                partition_epoch: PartitionEpoch(result.partition_epoch),
+                isr: result.isr.iter().map(|id| BrokerId(id.0)).collect(),
             }),
             code => {
                 Err(ResponseError::try_from_code(code).unwrap_or(ResponseError::UnknownServerError))
@@ -124,7 +124,9 @@ impl AlterPartitionTask {
     }
 }
 
-fn answers(response: AlterPartitionResponse) -> SortedMap<(Uuid, i32), PartitionResult> {
+fn results_by_partition(
+    response: AlterPartitionResponse,
+) -> SortedMap<(Uuid, i32), PartitionResult> {
     if response.error_code != 0 {
         return SortedMap::new();
     }

@@ -19,9 +19,9 @@ use crate::prelude::*;
 
 const VERSION: i16 = 0;
 /// The batching delay before a request, and the initial backoff (`AssignmentsManager.STANDARD_BACKOFF`).
-const PAUSE: Duration = Duration::from_millis(100);
+const INITIAL_BACKOFF: Duration = Duration::from_millis(100);
 /// The cap on the exponential backoff.
-const LONGEST_PAUSE: Duration = Duration::from_secs(10);
+const MAX_BACKOFF: Duration = Duration::from_secs(10);
 /// `AssignReplicasToDirsRequest.MAX_ASSIGNMENTS_PER_REQUEST`.
 const MAX_PER_REQUEST: usize = 2250;
 
@@ -38,7 +38,7 @@ pub(crate) struct Assignments {
 
 #[derive(Default)]
 struct PendingAssignments {
-    to_tell: SortedSet<ReplicaOf>,
+    pending: SortedSet<ReplicaOf>,
     has_started: bool,
 }
 
@@ -69,7 +69,7 @@ impl Assignments {
             return;
         }
         let mut state = self.state.lock();
-        state.to_tell.insert(replica);
+        state.pending.insert(replica);
         if !std::mem::replace(&mut state.has_started, true) {
             let task = Arc::clone(self);
             let tasks = &self.channels.context.tasks;
@@ -82,9 +82,9 @@ impl Assignments {
     async fn run(&self) {
         let context = &self.channels.context;
         let mut channel = self.channels.open("assignments", context.config.broker.request_timeout);
-        let mut pause = PAUSE;
+        let mut pause = INITIAL_BACKOFF;
         loop {
-            let has_some = !self.state.lock().to_tell.is_empty();
+            let has_some = !self.state.lock().pending.is_empty();
             tokio::select! {
                 biased;
                 () = context.shutdown.wait() => return,
@@ -93,8 +93,8 @@ impl Assignments {
                     tokio::select! {
                         biased;
                         () = context.shutdown.wait() => return,
-                        was_taken = self.tell(&mut channel) => {
-                            pause = if was_taken { PAUSE } else { LONGEST_PAUSE.min(pause * 2) };
+                        succeeded = self.send_pending(&mut channel) => {
+                            pause = if succeeded { INITIAL_BACKOFF } else { MAX_BACKOFF.min(pause * 2) };
                         }
                     }
                 }
@@ -103,25 +103,25 @@ impl Assignments {
     }
 
     /// Sends the pending assignments. Returns false if the request failed as a whole. Rejected replicas stay pending.
-    async fn tell(&self, channel: &mut ControllerChannel) -> bool {
+    async fn send_pending(&self, channel: &mut ControllerChannel) -> bool {
         let replicas = self.take_valid();
         if replicas.is_empty() {
             return true;
         }
         let request = self.request(&replicas);
-        let answer = channel.ask(VERSION, &request).await;
-        let answer = match answer {
-            Ok(answer) if answer.error_code == 0 => answer,
-            answer => {
-                let error = answer.map(|answer| answer.error_code);
+        let response = channel.send(VERSION, &request).await;
+        let response = match response {
+            Ok(response) if response.error_code == 0 => response,
+            response => {
+                let error = response.map(|response| response.error_code);
                 tracing::debug!(broker = self.node().0, ?error, "AssignReplicasToDirs failed");
-                self.state.lock().to_tell.extend(replicas);
+                self.state.lock().pending.extend(replicas);
                 return false;
             }
         };
-        let assigned = assigned(&answer);
+        let assigned = assigned(&response);
         let left = replicas.into_iter().filter(|replica| !assigned.contains(replica));
-        self.state.lock().to_tell.extend(left);
+        self.state.lock().pending.extend(left);
         true
     }
 
@@ -129,14 +129,14 @@ impl Assignments {
     fn take_valid(&self) -> SortedSet<ReplicaOf> {
         let image = self.channels.context.metadata.applied_image();
         let mut state = self.state.lock();
-        state.to_tell.retain(|(topic, index)| {
+        state.pending.retain(|(topic, index)| {
             let topic = image.topic_by_id(*topic);
             let partition = topic.and_then(|topic| topic.partitions.get(index));
             partition.is_some_and(|partition| partition.replicas.contains(&self.node()))
         });
-        let mut replicas = std::mem::take(&mut state.to_tell).into_iter();
+        let mut replicas = std::mem::take(&mut state.pending).into_iter();
         let taken = replicas.by_ref().take(MAX_PER_REQUEST).collect();
-        state.to_tell = replicas.collect();
+        state.pending = replicas.collect();
         taken
     }
 
@@ -159,8 +159,8 @@ impl Assignments {
     }
 }
 
-fn assigned(answer: &AssignReplicasToDirsResponse) -> SortedSet<ReplicaOf> {
-    let topics = answer.directories.iter().flat_map(|directory| &directory.topics);
+fn assigned(response: &AssignReplicasToDirsResponse) -> SortedSet<ReplicaOf> {
+    let topics = response.directories.iter().flat_map(|directory| &directory.topics);
     let taken = topics.flat_map(|topic| {
         let taken = topic.partitions.iter().filter(|partition| partition.error_code == 0);
         taken.map(|partition| (topic.topic_id, partition.partition_index))

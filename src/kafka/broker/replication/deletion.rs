@@ -10,7 +10,7 @@ use crate::{
     replication::fetcher::Fetchers,
     storage::{
         logs::Logs,
-        removal::{remove_partition, sync_names},
+        removal::{remove_partition, sync_data_dir},
     },
 };
 
@@ -49,9 +49,9 @@ impl Deletion {
             some = true;
         }
         if some {
-            sync_names(&*context.disk).await?;
+            sync_data_dir(&*context.disk).await?;
             // A recreated topic must not inherit these partitions' checkpointed offsets.
-            self.logs.checkpoints.partitions_removed().await;
+            self.logs.checkpoints.on_partitions_removed().await;
         }
         Ok(())
     }

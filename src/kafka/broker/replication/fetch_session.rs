@@ -16,13 +16,13 @@ pub(crate) struct Wanted {
     pub log_start: Offset,
 }
 
-/// The session with one leader. `told` is what the leader has cached, sorted by key.
+/// The session with one leader. `cached` is what the leader has cached, sorted by key.
 #[derive(Default, Debug)]
 pub(crate) struct ClientSession {
     /// 0 without a session, in which case every request is a full one.
     id: i32,
     epoch: i32,
-    told: Vec<(Key, Wanted)>,
+    cached: Vec<(Key, Wanted)>,
 }
 
 /// The session fields and partitions of the next request.
@@ -36,16 +36,16 @@ pub(crate) struct SessionRequest {
 
 impl ClientSession {
     /// Builds the request for all of `wanted`, which is sorted by key, as a diff against the leader's cache.
-    pub(crate) fn ask(&mut self, wanted: Vec<(Key, Wanted)>) -> SessionRequest {
+    pub(crate) fn build_request(&mut self, wanted: Vec<(Key, Wanted)>) -> SessionRequest {
         let mut changed = Vec::new();
         let mut forgotten = Vec::new();
-        let told = if self.id == 0 { &[][..] } else { &self.told };
-        let mut told = told.iter().peekable();
+        let cached = if self.id == 0 { &[][..] } else { &self.cached };
+        let mut cached = cached.iter().peekable();
         for one in &wanted {
             loop {
-                match told.peek().map_or(Ordering::Greater, |(key, _)| key.cmp(&one.0)) {
-                    Ordering::Less => forgotten.extend(told.next().map(|(key, _)| *key)),
-                    Ordering::Equal if told.next() == Some(one) => break,
+                match cached.peek().map_or(Ordering::Greater, |(key, _)| key.cmp(&one.0)) {
+                    Ordering::Less => forgotten.extend(cached.next().map(|(key, _)| *key)),
+                    Ordering::Equal if cached.next() == Some(one) => break,
                     Ordering::Equal | Ordering::Greater => {
                         changed.push(*one);
                         break;
@@ -53,25 +53,29 @@ impl ClientSession {
                 }
             }
         }
-        forgotten.extend(told.map(|(key, _)| *key));
-        self.told = wanted;
+        forgotten.extend(cached.map(|(key, _)| *key));
+        self.cached = wanted;
         SessionRequest { session_id: self.id, session_epoch: self.epoch, changed, forgotten }
     }
 
-    /// A cheaper [`Self::ask`] for an unchanged set of partitions: `wanted` holds only those whose parameters may have
+    /// A cheaper [`Self::build_request`] for an unchanged set of partitions: `wanted` holds only those whose parameters may have
     /// changed. Returns `None` if one of them is new or there is no session.
-    pub(crate) fn ask_again(&mut self, mut wanted: Vec<(Key, Wanted)>) -> Option<SessionRequest> {
+    pub(crate) fn build_incremental_request(
+        &mut self,
+        mut wanted: Vec<(Key, Wanted)>,
+    ) -> Option<SessionRequest> {
         wanted.sort_by_key(|(key, _)| *key);
-        let places =
-            wanted.iter().map(|(key, _)| self.told.binary_search_by_key(key, |(key, _)| *key).ok());
-        let places: Vec<usize> = places.collect::<Option<_>>()?;
+        let indexes = wanted
+            .iter()
+            .map(|(key, _)| self.cached.binary_search_by_key(key, |(key, _)| *key).ok());
+        let indexes: Vec<usize> = indexes.collect::<Option<_>>()?;
         if self.id == 0 {
             return None;
         }
         let mut changed = Vec::with_capacity(wanted.len());
-        for (one, at) in wanted.into_iter().zip(places) {
-            if self.told[at] != one {
-                self.told[at] = one;
+        for (one, at) in wanted.into_iter().zip(indexes) {
+            if self.cached[at] != one {
+                self.cached[at] = one;
                 changed.push(one);
             }
         }
@@ -81,7 +85,7 @@ impl ClientSession {
     }
 
     /// Applies a response's top-level fields. Any error resets the session, so that the next request is a full one.
-    pub(crate) fn answered(&mut self, response: &FetchResponse) -> Result<(), ResponseError> {
+    pub(crate) fn on_response(&mut self, response: &FetchResponse) -> Result<(), ResponseError> {
         if response.error_code != 0 {
             self.reset();
             let code = ResponseError::try_from_code(response.error_code);
@@ -118,35 +122,35 @@ mod tests {
         offsets.iter().map(|(partition, offset)| (key(*partition), wanted(*offset))).collect()
     }
 
-    fn answer(session: &mut ClientSession, id: i32, code: i16) {
+    fn respond(session: &mut ClientSession, id: i32, code: i16) {
         let response = FetchResponse::default().with_session_id(id).with_error_code(code);
-        assert_eq!(session.answered(&response).is_ok(), code == 0);
+        assert_eq!(session.on_response(&response).is_ok(), code == 0);
     }
 
     #[test]
-    fn only_what_changed_is_named_until_the_session_is_lost() {
+    fn requests_are_incremental_until_the_session_is_lost() {
         let mut session = ClientSession::default();
-        let ask = session.ask(wanted(&[(0, 0), (1, 0)]));
-        assert_eq!((ask.session_id, ask.session_epoch, ask.changed.len()), (0, 0, 2));
-        answer(&mut session, 9, 0);
-        let ask = session.ask(wanted(&[(0, 5), (1, 0)]));
-        assert_eq!((ask.session_id, ask.session_epoch), (9, 1));
-        assert_eq!(ask.changed, wanted(&[(0, 5)]));
-        answer(&mut session, 9, 0);
-        assert_eq!(session.ask_again(wanted(&[(1, 3), (2, 0)])), None, "2 is new");
-        let ask = session.ask_again(wanted(&[(1, 3), (0, 5)])).unwrap();
-        assert_eq!((ask.session_epoch, ask.changed), (2, wanted(&[(1, 3)])));
-        answer(&mut session, 9, 0);
-        let ask = session.ask(wanted(&[(0, 5)]));
-        assert_eq!((ask.session_epoch, ask.changed.len()), (3, 0));
-        assert_eq!(ask.forgotten, [key(1)]);
+        let request = session.build_request(wanted(&[(0, 0), (1, 0)]));
+        assert_eq!((request.session_id, request.session_epoch, request.changed.len()), (0, 0, 2));
+        respond(&mut session, 9, 0);
+        let request = session.build_request(wanted(&[(0, 5), (1, 0)]));
+        assert_eq!((request.session_id, request.session_epoch), (9, 1));
+        assert_eq!(request.changed, wanted(&[(0, 5)]));
+        respond(&mut session, 9, 0);
+        assert_eq!(session.build_incremental_request(wanted(&[(1, 3), (2, 0)])), None, "2 is new");
+        let request = session.build_incremental_request(wanted(&[(1, 3), (0, 5)])).unwrap();
+        assert_eq!((request.session_epoch, request.changed), (2, wanted(&[(1, 3)])));
+        respond(&mut session, 9, 0);
+        let request = session.build_request(wanted(&[(0, 5)]));
+        assert_eq!((request.session_epoch, request.changed.len()), (3, 0));
+        assert_eq!(request.forgotten, [key(1)]);
         // FETCH_SESSION_ID_NOT_FOUND.
-        answer(&mut session, 0, 70);
-        let ask = session.ask(wanted(&[(0, 5)]));
-        assert_eq!((ask.session_id, ask.session_epoch, ask.changed.len()), (0, 0, 1));
-        assert_eq!(session.ask_again(Vec::new()), None, "there is no session");
+        respond(&mut session, 0, 70);
+        let request = session.build_request(wanted(&[(0, 5)]));
+        assert_eq!((request.session_id, request.session_epoch, request.changed.len()), (0, 0, 1));
+        assert_eq!(session.build_incremental_request(Vec::new()), None, "there is no session");
         // A leader whose cache is full creates no session.
-        answer(&mut session, 0, 0);
-        assert_eq!(session.ask(wanted(&[(0, 5)])).changed.len(), 1);
+        respond(&mut session, 0, 0);
+        assert_eq!(session.build_request(wanted(&[(0, 5)])).changed.len(), 1);
     }
 }

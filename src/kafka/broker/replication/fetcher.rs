@@ -18,7 +18,7 @@ use kafka_protocol::messages::{
     offset_for_leader_epoch_request::{OffsetForLeaderPartition, OffsetForLeaderTopic},
 };
 use retrial_events::name_of;
-use retrial_replica::{Answer, Brokers, Question};
+use retrial_replica::{Brokers, LeaderQuery, LeaderResponse};
 
 use crate::prelude::*;
 use crate::{
@@ -29,7 +29,7 @@ use crate::{
     quotas::replication::{ReplicationQuotas, Side},
     replication::{
         fetch_session::{ClientSession, SessionRequest},
-        followed::{Asked, Followed, Round},
+        followed::{Followed, PartitionQuery, Round},
     },
 };
 
@@ -43,17 +43,17 @@ const EARLIEST: i64 = -2;
 
 /// The components that a fetcher uses.
 #[derive(Clone)]
-struct Surroundings {
+struct Shared {
     context: Context,
     connector: Connector,
     quotas: Arc<ReplicationQuotas>,
 }
 
-impl Surroundings {
+impl Shared {
     /// True if the replication quota delays the partition. An in-sync replica is exempt, or it would drop out of the
     /// ISR (`RemoteLeaderEndPoint.shouldFollowerThrottle`).
     fn is_throttled(&self, id: &TopicPartition) -> bool {
-        self.quotas.holds_back(Side::Follower, self.context.now(), id) && !self.is_in_sync(id)
+        self.quotas.is_exceeded_for(Side::Follower, self.context.now(), id) && !self.is_in_sync(id)
     }
 
     fn is_in_sync(&self, id: &TopicPartition) -> bool {
@@ -64,12 +64,12 @@ impl Surroundings {
 
 /// The fetchers of this broker.
 pub(crate) struct Fetchers {
-    surroundings: Surroundings,
+    shared: Shared,
     by_leader: Lock<SortedMap<BrokerId, Arc<Fetcher>>>,
 }
 
 struct Fetcher {
-    surroundings: Surroundings,
+    shared: Shared,
     leader: BrokerId,
     table: Lock<Table>,
     /// Notified when a partition was added.
@@ -106,8 +106,8 @@ impl Fetchers {
         connector: Connector,
         quotas: Arc<ReplicationQuotas>,
     ) -> Self {
-        let surroundings = Surroundings { context, connector, quotas };
-        Fetchers { surroundings, by_leader: Lock::default() }
+        let shared = Shared { context, connector, quotas };
+        Fetchers { shared, by_leader: Lock::default() }
     }
 
     /// Moves the partition to the fetcher for `leader`, starting one if necessary. `None` stops fetching it.
@@ -119,13 +119,13 @@ impl Fetchers {
         let Some(leader) = leader else { return };
         let fetcher = by_leader.entry(leader).or_insert_with(|| {
             let fetcher = Arc::new(Fetcher {
-                surroundings: self.surroundings.clone(),
+                shared: self.shared.clone(),
                 leader,
                 table: Lock::default(),
                 changed: Notify::new(),
             });
             let task = Arc::clone(&fetcher);
-            let tasks = &self.surroundings.context.tasks;
+            let tasks = &self.shared.context.tasks;
             tasks.spawn("fetcher", Box::pin(async move { task.run().await }));
             fetcher
         });
@@ -147,16 +147,16 @@ impl Fetcher {
         let table = self.table.lock();
         followed.update(table.changes, table.partitions.values());
         drop(table);
-        let Surroundings { context, quotas, .. } = &self.surroundings;
+        let Shared { context, quotas, .. } = &self.shared;
         let backoff = context.config.broker.replication.fetch_backoff;
-        let is_throttled = |id: &TopicPartition| self.surroundings.is_throttled(id);
+        let is_throttled = |id: &TopicPartition| self.shared.is_throttled(id);
         let throttle = quotas.is_set().then_some((&is_throttled as &dyn Fn(&_) -> _, backoff));
         followed.collect(context.now(), self.leader, throttle)
     }
 
     /// Runs until the node stops.
     async fn run(&self) {
-        let Surroundings { context, connector, .. } = &self.surroundings;
+        let Shared { context, connector, .. } = &self.shared;
         let config = &context.config;
         let metadata = &context.metadata;
         // An image that names a leader also has its registration.
@@ -187,12 +187,12 @@ impl Fetcher {
             if !peer.is_connected()
                 && let Some(endpoint) = metadata.endpoint(self.leader)
             {
-                peer.moved_to(config.node_address(&endpoint));
+                peer.set_address(config.node_address(&endpoint));
             }
             tokio::select! {
                 biased;
                 () = context.shutdown.wait() => return,
-                () = ask(&self.surroundings, &mut peer, &mut session, &round, &mut followed) => {}
+                () = run_round(&self.shared, &mut peer, &mut session, &round, &mut followed) => {}
             }
         }
     }
@@ -207,8 +207,8 @@ async fn sync(partitions: &[Arc<Partition>]) {
     }
 }
 
-async fn ask(
-    to: &Surroundings,
+async fn run_round(
+    to: &Shared,
     peer: &mut Peer,
     session: &mut ClientSession,
     round: &Round,
@@ -216,13 +216,13 @@ async fn ask(
 ) {
     let mut truncated = Truncated::default();
     if round.epochs {
-        let asked = followed.asked(|question| matches!(question, Question::EpochEnd(_)));
-        ask_epochs(to, peer, &asked, &mut truncated).await;
+        let pending = followed.queries(|kind| matches!(kind, LeaderQuery::EpochEnd(_)));
+        fetch_epoch_ends(to, peer, &pending, &mut truncated).await;
     }
     if round.offsets {
-        let asked =
-            followed.asked(|it| matches!(it, Question::LatestOffset | Question::EarliestOffset));
-        ask_offsets(to, peer, &asked, &mut truncated).await;
+        let pending = followed
+            .queries(|it| matches!(it, LeaderQuery::LatestOffset | LeaderQuery::EarliestOffset));
+        fetch_offsets(to, peer, &pending, &mut truncated).await;
     }
     if round.fetches {
         fetch(to, peer, session, followed, &mut truncated).await;
@@ -234,22 +234,22 @@ async fn ask(
 }
 
 /// Passes the leader's response to a replica.
-fn answer_replica(
+fn deliver_response(
     events: &dyn Observer,
-    asked: &Asked,
-    answer: Result<Answer, ResponseError>,
+    pending: &PartitionQuery,
+    result: Result<LeaderResponse, ResponseError>,
     fetched: &[u8],
     truncated: &mut Truncated,
 ) {
-    let Asked { partition, request, .. } = asked;
-    if let Err(error) = &answer {
+    let PartitionQuery { partition, request, .. } = pending;
+    if let Err(error) = &result {
         tracing::debug!(partition = %partition.id, leader = request.leader.0, %error, "replica fetch failed");
     }
     let mut state = partition.lock();
     if partition.is_retired() {
         return;
     }
-    if let Ok(Answer::Diverging { epoch, end, .. }) = answer
+    if let Ok(LeaderResponse::Diverging { epoch, end, .. }) = result
         && state.replicas > 1
     {
         let leader = name_of(request.leader);
@@ -257,24 +257,29 @@ fn answer_replica(
         events.observe(Event::Replica { partition: partition.id.clone(), change });
     }
     let driven = state.drive(partition, fetched, |replica, context, effects| {
-        replica.handle_answer(context, request, answer, effects);
+        replica.handle_response(context, request, result, effects);
     });
-    let syncs_cuts = state.log.syncs_cuts();
+    let syncs_cuts = state.log.syncs_truncations();
     drop(state);
     if driven.1.has_truncated() && syncs_cuts {
         truncated.push(Arc::clone(partition));
     }
-    partition.act(driven);
+    partition.run_deferred(driven);
     if !fetched.is_empty() {
         partition.schedule_flush();
     }
 }
 
-fn fail_all(to: &Surroundings, asked: &[Asked<'_>], error: &PeerError, truncated: &mut Truncated) {
+fn fail_all(
+    to: &Shared,
+    pending: &[PartitionQuery<'_>],
+    error: &PeerError,
+    truncated: &mut Truncated,
+) {
     tracing::debug!(%error, "request to the leader failed");
-    for asked in asked {
-        let answer = Err(ResponseError::NetworkException);
-        answer_replica(&*to.context.events, asked, answer, &[], truncated);
+    for pending in pending {
+        let result = Err(ResponseError::NetworkException);
+        deliver_response(&*to.context.events, pending, result, &[], truncated);
     }
 }
 
@@ -297,33 +302,33 @@ fn wire_name(partition: &Partition) -> WireTopicName {
 
 /// Groups consecutive queries by topic.
 fn by_topic<P>(
-    asked: &[Asked<'_>],
-    of: impl Fn(&Asked) -> P,
+    pending: &[PartitionQuery<'_>],
+    of: impl Fn(&PartitionQuery) -> P,
 ) -> impl Iterator<Item = (WireTopicName, Vec<P>)> {
     let mut topics: Vec<(WireTopicName, Vec<P>)> = Vec::new();
-    for asked in asked {
-        let name = wire_name(asked.partition);
+    for pending in pending {
+        let name = wire_name(pending.partition);
         match topics.last_mut().filter(|(last, _)| *last == name) {
-            Some((_, partitions)) => partitions.push(of(asked)),
-            None => topics.push((name, vec![of(asked)])),
+            Some((_, partitions)) => partitions.push(of(pending)),
+            None => topics.push((name, vec![of(pending)])),
         }
     }
     topics.into_iter()
 }
 
-async fn ask_epochs(
-    to: &Surroundings,
+async fn fetch_epoch_ends(
+    to: &Shared,
     peer: &mut Peer,
-    asked: &[Asked<'_>],
+    pending: &[PartitionQuery<'_>],
     truncated: &mut Truncated,
 ) {
-    let topics = by_topic(asked, |asked| {
-        let Question::EpochEnd(epoch) = asked.request.question else {
+    let topics = by_topic(pending, |pending| {
+        let LeaderQuery::EpochEnd(epoch) = pending.request.query else {
             unreachable!("the caller selects only EpochEnd")
         };
         OffsetForLeaderPartition::default()
-            .with_partition(asked.partition.id.partition)
-            .with_current_leader_epoch(number(asked.request.current_leader_epoch))
+            .with_partition(pending.partition.id.partition)
+            .with_current_leader_epoch(number(pending.request.current_leader_epoch))
             .with_leader_epoch(epoch.0)
     });
     let topics = topics.map(|(name, partitions)| {
@@ -332,40 +337,40 @@ async fn ask_epochs(
     let request = OffsetForLeaderEpochRequest::default()
         .with_replica_id(WireBrokerId(to.context.config.broker_id.0))
         .with_topics(topics.collect());
-    let response = match peer.ask(EPOCH_VERSION, &request).await {
+    let response = match peer.send(EPOCH_VERSION, &request).await {
         Ok(response) => response,
-        Err(error) => return fail_all(to, asked, &error, truncated),
+        Err(error) => return fail_all(to, pending, &error, truncated),
     };
     for topic in &response.topics {
         for data in &topic.partitions {
-            let found = asked.iter().find(|asked| {
-                *topic.topic == *asked.partition.id.topic.as_str()
-                    && asked.partition.id.partition == data.partition
+            let found = pending.iter().find(|pending| {
+                *topic.topic == *pending.partition.id.topic.as_str()
+                    && pending.partition.id.partition == data.partition
             });
             let end = (data.leader_epoch >= 0)
                 .then_some((LeaderEpoch(data.leader_epoch), Offset(data.end_offset)));
-            if let Some(asked) = found {
-                let answer = of_code(data.error_code).map(|()| Answer::EpochEnd(end));
-                answer_replica(&*to.context.events, asked, answer, &[], truncated);
+            if let Some(pending) = found {
+                let result = of_code(data.error_code).map(|()| LeaderResponse::EpochEnd(end));
+                deliver_response(&*to.context.events, pending, result, &[], truncated);
             }
         }
     }
 }
 
-async fn ask_offsets(
-    to: &Surroundings,
+async fn fetch_offsets(
+    to: &Shared,
     peer: &mut Peer,
-    asked: &[Asked<'_>],
+    pending: &[PartitionQuery<'_>],
     truncated: &mut Truncated,
 ) {
-    let topics = by_topic(asked, |asked| {
-        let timestamp = match asked.request.question {
-            Question::LatestOffset => LATEST,
+    let topics = by_topic(pending, |pending| {
+        let timestamp = match pending.request.query {
+            LeaderQuery::LatestOffset => LATEST,
             _ => EARLIEST,
         };
         ListOffsetsPartition::default()
-            .with_partition_index(asked.partition.id.partition)
-            .with_current_leader_epoch(number(asked.request.current_leader_epoch))
+            .with_partition_index(pending.partition.id.partition)
+            .with_current_leader_epoch(number(pending.request.current_leader_epoch))
             .with_timestamp(timestamp)
     });
     let topics = topics.map(|(name, partitions)| {
@@ -374,19 +379,20 @@ async fn ask_offsets(
     let request = ListOffsetsRequest::default()
         .with_replica_id(WireBrokerId(to.context.config.broker_id.0))
         .with_topics(topics.collect());
-    let response = match peer.ask(LIST_OFFSETS_VERSION, &request).await {
+    let response = match peer.send(LIST_OFFSETS_VERSION, &request).await {
         Ok(response) => response,
-        Err(error) => return fail_all(to, asked, &error, truncated),
+        Err(error) => return fail_all(to, pending, &error, truncated),
     };
     for topic in &response.topics {
         for data in &topic.partitions {
-            let found = asked.iter().find(|asked| {
-                *topic.name == *asked.partition.id.topic.as_str()
-                    && asked.partition.id.partition == data.partition_index
+            let found = pending.iter().find(|pending| {
+                *topic.name == *pending.partition.id.topic.as_str()
+                    && pending.partition.id.partition == data.partition_index
             });
-            if let Some(asked) = found {
-                let answer = of_code(data.error_code).map(|()| Answer::Offset(Offset(data.offset)));
-                answer_replica(&*to.context.events, asked, answer, &[], truncated);
+            if let Some(pending) = found {
+                let result =
+                    of_code(data.error_code).map(|()| LeaderResponse::Offset(Offset(data.offset)));
+                deliver_response(&*to.context.events, pending, result, &[], truncated);
             }
         }
     }
@@ -394,21 +400,21 @@ async fn ask_offsets(
 
 /// Fetches records.
 async fn fetch(
-    to: &Surroundings,
+    to: &Shared,
     peer: &mut Peer,
     session: &mut ClientSession,
     followed: &mut Followed,
     truncated: &mut Truncated,
 ) {
-    let request = fetch_request(to, followed.ask(session));
-    let response = match peer.ask(FETCH_VERSION, &request).await {
+    let request = fetch_request(to, followed.build_request(session));
+    let response = match peer.send(FETCH_VERSION, &request).await {
         Ok(response) => response,
         Err(error) => {
             session.reset();
             return fail_all(to, &followed.fetches(), &error, truncated);
         }
     };
-    match session.answered(&response) {
+    match session.on_response(&response) {
         Ok(()) => {}
         // Retry at once with a full request.
         Err(
@@ -417,16 +423,16 @@ async fn fetch(
             | ResponseError::FetchSessionTopicIdError,
         ) => return,
         Err(error) => {
-            return followed.fetches().iter().for_each(|asked| {
-                answer_replica(&*to.context.events, asked, Err(error), &[], truncated)
+            return followed.fetches().iter().for_each(|pending| {
+                deliver_response(&*to.context.events, pending, Err(error), &[], truncated)
             });
         }
     }
-    take_fetched(to, followed, &response, truncated);
+    deliver_fetched(to, followed, &response, truncated);
 }
 
-fn take_fetched(
-    to: &Surroundings,
+fn deliver_fetched(
+    to: &Shared,
     followed: &Followed,
     response: &FetchResponse,
     truncated: &mut Truncated,
@@ -434,31 +440,31 @@ fn take_fetched(
     for topic in &response.responses {
         for data in &topic.partitions {
             let key = (topic.topic_id, data.partition_index);
-            let Some(asked) = followed.fetched(key) else { continue };
+            let Some(pending) = followed.fetched(key) else { continue };
             let records = data.records.as_ref().map_or(&[][..], Bytes::as_ref);
-            let answer = of_code(data.error_code).map(|()| answer(data));
-            let records = if answer.is_ok() { records } else { &[] };
-            to.quotas.count(Side::Follower, to.context.now(), &asked.partition.id, records.len());
-            answer_replica(&*to.context.events, &asked, answer, records, truncated);
+            let result = of_code(data.error_code).map(|()| to_leader_response(data));
+            let records = if result.is_ok() { records } else { &[] };
+            to.quotas.count(Side::Follower, to.context.now(), &pending.partition.id, records.len());
+            deliver_response(&*to.context.events, &pending, result, records, truncated);
         }
     }
 }
 
-fn answer(data: &PartitionData) -> Answer {
+fn to_leader_response(data: &PartitionData) -> LeaderResponse {
     let high_watermark = Offset(data.high_watermark);
     let diverging = &data.diverging_epoch;
     if diverging.epoch >= 0 {
         let epoch = LeaderEpoch(diverging.epoch);
         let end = Offset(diverging.end_offset);
-        return Answer::Diverging { epoch, end, high_watermark };
+        return LeaderResponse::Diverging { epoch, end, high_watermark };
     }
-    Answer::Fetched { high_watermark, log_start: Offset(data.log_start_offset) }
+    LeaderResponse::Fetched { high_watermark, log_start: Offset(data.log_start_offset) }
 }
 
-fn fetch_request(to: &Surroundings, ask: SessionRequest) -> FetchRequest {
+fn fetch_request(to: &Shared, request: SessionRequest) -> FetchRequest {
     let config = &to.context.config.broker;
     let mut topics: Vec<FetchTopic> = Vec::new();
-    for ((topic_id, index), wanted) in ask.changed {
+    for ((topic_id, index), wanted) in request.changed {
         let partition = FetchPartition::default()
             .with_partition(index)
             .with_current_leader_epoch(number(wanted.current_leader_epoch))
@@ -473,7 +479,7 @@ fn fetch_request(to: &Surroundings, ask: SessionRequest) -> FetchRequest {
             ),
         }
     }
-    let forgotten = ask.forgotten.into_iter().map(|(topic_id, index)| {
+    let forgotten = request.forgotten.into_iter().map(|(topic_id, index)| {
         ForgottenTopic::default().with_topic_id(topic_id).with_partitions(vec![index])
     });
     let replica = ReplicaState::default()
@@ -485,8 +491,8 @@ fn fetch_request(to: &Surroundings, ask: SessionRequest) -> FetchRequest {
         .with_max_wait_ms(i32::try_from(wait).unwrap_or(i32::MAX))
         .with_min_bytes(config.replication.fetch_min_bytes)
         .with_max_bytes(config.replication.fetch_response_max_bytes)
-        .with_session_id(ask.session_id)
-        .with_session_epoch(ask.session_epoch)
+        .with_session_id(request.session_id)
+        .with_session_epoch(request.session_epoch)
         .with_topics(topics)
         .with_forgotten_topics_data(forgotten.collect())
 }

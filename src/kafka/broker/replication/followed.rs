@@ -3,7 +3,7 @@
 //! A query is cached until its partition changes. A round therefore re-examines only changed partitions, and an
 //! incremental fetch considers only those re-examined since the previous one.
 
-use retrial_replica::{FollowerRequest, Question};
+use retrial_replica::{FollowerRequest, LeaderQuery};
 
 use crate::prelude::*;
 use crate::{
@@ -15,28 +15,28 @@ use crate::{
 pub(super) struct Followed {
     /// The version of the fetcher's table from which `partitions` was built.
     listed: Option<u64>,
-    partitions: Vec<(Arc<Partition>, Option<Seen>)>,
+    partitions: Vec<(Arc<Partition>, Option<CachedQuery>)>,
     /// Indexes into `partitions`, sorted by topic id and partition, as the fetch session needs them.
     by_key: Vec<usize>,
     /// The partitions whose query may have changed since the last Fetch; `None` for all.
-    news: Option<Vec<usize>>,
+    changed: Option<Vec<usize>>,
 }
 
 /// A partition's cached query, valid until the partition changes or `until` is reached.
-struct Seen {
+struct CachedQuery {
     /// The partition's [`Partition::mutations`].
     mutations: u64,
     until: Instant,
     request: Option<FollowerRequest>,
     log_start: Offset,
     /// True if the replication quota is delaying the partition.
-    is_held_back: bool,
+    is_throttled: bool,
     /// True if the log must be synced before the next request.
     awaits_sync: bool,
 }
 
 /// A partition and its query.
-pub(super) struct Asked<'a> {
+pub(super) struct PartitionQuery<'a> {
     pub partition: &'a Arc<Partition>,
     pub request: &'a FollowerRequest,
     log_start: Offset,
@@ -66,7 +66,7 @@ impl Followed {
     ) {
         if self.listed != Some(version) {
             self.listed = Some(version);
-            self.news = None;
+            self.changed = None;
             self.partitions = all.map(|partition| (Arc::clone(partition), None)).collect();
             self.by_key = (0..self.partitions.len()).collect();
             self.by_key.sort_by_key(|index| key(&self.partitions[*index].0));
@@ -80,86 +80,101 @@ impl Followed {
         leader: BrokerId,
         throttle: Option<Throttle<'_>>,
     ) -> Round {
-        let Followed { partitions, news, .. } = self;
+        let Followed { partitions, changed, .. } = self;
         let mut round = Round::default();
-        for (index, (partition, seen)) in partitions.iter_mut().enumerate() {
-            let seen = match seen {
-                Some(seen) if seen.mutations == partition.mutations() && now < seen.until => seen,
+        for (index, (partition, cached)) in partitions.iter_mut().enumerate() {
+            let cached = match cached {
+                Some(cached) if cached.mutations == partition.mutations() && now < cached.until => {
+                    cached
+                }
                 _ => {
-                    news.iter_mut().for_each(|news| news.push(index));
-                    seen.insert(look(partition, now, leader))
+                    changed.iter_mut().for_each(|changed| changed.push(index));
+                    cached.insert(next_query(partition, now, leader))
                 }
             };
-            if seen.awaits_sync {
+            if cached.awaits_sync {
                 round.unsynced.push(Arc::clone(partition));
             }
-            match seen.request.map(|request| request.question) {
-                None => round.wait_until(seen.until),
-                Some(Question::Fetch { .. }) => {
-                    let pause = throttle.filter(|(holds_back, _)| holds_back(&partition.id));
-                    if pause.is_some() != seen.is_held_back {
-                        seen.is_held_back = pause.is_some();
-                        *news = None;
+            match cached.request.map(|request| request.query) {
+                None => round.wait_until(cached.until),
+                Some(LeaderQuery::Fetch { .. }) => {
+                    let pause = throttle.filter(|(is_throttled, _)| is_throttled(&partition.id));
+                    if pause.is_some() != cached.is_throttled {
+                        cached.is_throttled = pause.is_some();
+                        *changed = None;
                     }
                     match pause {
                         Some((_, pause)) => round.wait_until(now + pause),
                         None => round.fetches = true,
                     }
                 }
-                Some(Question::EpochEnd(_)) => round.epochs = true,
-                Some(Question::LatestOffset | Question::EarliestOffset) => round.offsets = true,
+                Some(LeaderQuery::EpochEnd(_)) => round.epochs = true,
+                Some(LeaderQuery::LatestOffset | LeaderQuery::EarliestOffset) => {
+                    round.offsets = true
+                }
             }
         }
         round
     }
 
     /// Builds the session fields and partitions of the next Fetch.
-    pub(super) fn ask(&mut self, session: &mut ClientSession) -> SessionRequest {
-        let news = self.news.replace(Vec::new());
-        let wanted = |index: &usize| asked(&self.partitions[*index]).and_then(|it| it.wanted());
-        let again = news.and_then(|news| news.iter().map(wanted).collect());
-        let again = again.and_then(|wanted| session.ask_again(wanted));
-        again.unwrap_or_else(|| session.ask(self.by_key.iter().filter_map(wanted).collect()))
+    pub(super) fn build_request(&mut self, session: &mut ClientSession) -> SessionRequest {
+        let changed = self.changed.replace(Vec::new());
+        let wanted = |index: &usize| query_of(&self.partitions[*index]).and_then(|it| it.wanted());
+        let again = changed.and_then(|changed| changed.iter().map(wanted).collect());
+        let again = again.and_then(|wanted| session.build_incremental_request(wanted));
+        again.unwrap_or_else(|| {
+            session.build_request(self.by_key.iter().filter_map(wanted).collect())
+        })
     }
 
     /// Returns a partition's query, if it is a fetch.
-    pub(super) fn fetched(&self, of: Key) -> Option<Asked<'_>> {
+    pub(super) fn fetched(&self, of: Key) -> Option<PartitionQuery<'_>> {
         let at =
             self.by_key.binary_search_by_key(&of, |index| key(&self.partitions[*index].0)).ok()?;
-        asked(&self.partitions[self.by_key[at]]).filter(Asked::is_fetch)
+        query_of(&self.partitions[self.by_key[at]]).filter(PartitionQuery::is_fetch)
     }
 
     /// Returns all fetch queries, sorted by key.
-    pub(super) fn fetches(&self) -> Vec<Asked<'_>> {
+    pub(super) fn fetches(&self) -> Vec<PartitionQuery<'_>> {
         let in_order = self.by_key.iter().map(|index| &self.partitions[*index]);
-        in_order.filter_map(asked).filter(Asked::is_fetch).collect()
+        in_order.filter_map(query_of).filter(PartitionQuery::is_fetch).collect()
     }
 
     /// Returns the queries of one kind.
-    pub(super) fn asked(&self, is_wanted: impl Fn(&Question) -> bool) -> Vec<Asked<'_>> {
-        let asked = self.partitions.iter().filter_map(asked);
-        asked.filter(|asked| is_wanted(&asked.request.question)).collect()
+    pub(super) fn queries(
+        &self,
+        is_wanted: impl Fn(&LeaderQuery) -> bool,
+    ) -> Vec<PartitionQuery<'_>> {
+        let queries = self.partitions.iter().filter_map(query_of);
+        queries.filter(|queries| is_wanted(&queries.request.query)).collect()
     }
 }
 
 /// Returns a partition's query, unless it is throttled.
-fn asked((partition, seen): &(Arc<Partition>, Option<Seen>)) -> Option<Asked<'_>> {
-    let seen = seen.as_ref().filter(|seen| !seen.is_held_back)?;
-    Some(Asked { partition, request: seen.request.as_ref()?, log_start: seen.log_start })
+fn query_of(
+    (partition, cached): &(Arc<Partition>, Option<CachedQuery>),
+) -> Option<PartitionQuery<'_>> {
+    let cached = cached.as_ref().filter(|cached| !cached.is_throttled)?;
+    Some(PartitionQuery {
+        partition,
+        request: cached.request.as_ref()?,
+        log_start: cached.log_start,
+    })
 }
 
 fn key(partition: &Partition) -> Key {
     (partition.topic_id, partition.id.partition)
 }
 
-impl Asked<'_> {
+impl PartitionQuery<'_> {
     fn is_fetch(&self) -> bool {
-        matches!(self.request.question, Question::Fetch { .. })
+        matches!(self.request.query, LeaderQuery::Fetch { .. })
     }
 
     /// Converts a fetch query to a session entry; `None` for other kinds.
     fn wanted(&self) -> Option<(Key, Wanted)> {
-        let Question::Fetch { offset, last_fetched_epoch } = self.request.question else {
+        let LeaderQuery::Fetch { offset, last_fetched_epoch } = self.request.query else {
             return None;
         };
         let current_leader_epoch = self.request.current_leader_epoch;
@@ -176,23 +191,23 @@ impl Round {
 }
 
 /// Handles the replica's deadline if it is due, and takes its next query.
-fn look(partition: &Partition, now: Instant, leader: BrokerId) -> Seen {
+fn next_query(partition: &Partition, now: Instant, leader: BrokerId) -> CachedQuery {
     let mut state = partition.lock();
     if state.replica.next_deadline() <= now {
         let driven = state.drive(partition, &[], |replica, context, effects| {
             replica.handle_deadline(context, effects);
         });
         drop(state);
-        partition.act(driven);
+        partition.run_deferred(driven);
         state = partition.lock();
     }
     let request = state.replica.next_request(partition.replica_context(&ReplicaLog(&state.log)));
-    Seen {
+    CachedQuery {
         mutations: partition.mutations(),
         until: state.replica.next_deadline(),
         request: request.filter(|request| request.leader == leader),
         log_start: state.log.start_offset(),
-        is_held_back: false,
+        is_throttled: false,
         awaits_sync: state.log.awaits_sync() && !partition.is_retired(),
     }
 }

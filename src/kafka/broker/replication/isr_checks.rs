@@ -5,11 +5,11 @@ use crate::prelude::*;
 use crate::{
     partition::partition::Partition,
     replication::alter_partition::AlterPartitionTask,
-    storage::periodic::{LogUpkeep, PeriodicTask},
+    storage::periodic::{LogMaintenance, PeriodicTask},
 };
 
 pub(crate) struct IsrChecks {
-    upkeep: Arc<LogUpkeep>,
+    maintenance: Arc<LogMaintenance>,
     /// `None` once the task has been spawned.
     alter_partition: Lock<Option<AlterPartitionTask>>,
     /// The earliest scheduled check.
@@ -17,9 +17,12 @@ pub(crate) struct IsrChecks {
 }
 
 impl IsrChecks {
-    pub(crate) fn new(upkeep: Arc<LogUpkeep>, alter_partition: AlterPartitionTask) -> Self {
+    pub(crate) fn new(
+        maintenance: Arc<LogMaintenance>,
+        alter_partition: AlterPartitionTask,
+    ) -> Self {
         IsrChecks {
-            upkeep,
+            maintenance,
             alter_partition: Lock::new(Some(alter_partition)),
             scheduled: Lock::default(),
         }
@@ -29,11 +32,11 @@ impl IsrChecks {
     pub(crate) fn start(&self) {
         let task = self.alter_partition.lock().take();
         if let Some(task) = task {
-            self.upkeep.logs.context.tasks.spawn("alter-partition", Box::pin(task.run()));
+            self.maintenance.logs.context.tasks.spawn("alter-partition", Box::pin(task.run()));
             let interval =
-                self.upkeep.logs.context.config.broker.replication.high_watermark_interval;
-            let first = self.upkeep.logs.context.now() + interval;
-            self.upkeep.schedule(first, PeriodicTask::CheckpointHighWatermarks);
+                self.maintenance.logs.context.config.broker.replication.high_watermark_interval;
+            let first = self.maintenance.logs.context.now() + interval;
+            self.maintenance.schedule(first, PeriodicTask::CheckpointHighWatermarks);
         }
     }
 
@@ -46,14 +49,14 @@ impl IsrChecks {
         if next < scheduled.unwrap_or(Instant::FAR_FUTURE) {
             *scheduled = Some(next);
             let checks = Arc::clone(self);
-            self.upkeep.logs.context.timers.schedule(next, move || checks.check());
+            self.maintenance.logs.context.timers.schedule(next, move || checks.check());
         }
     }
 
     /// Checks the ISRs of all partitions that this broker leads, with one timer for all of them.
     fn check(self: &Arc<Self>) {
         *self.scheduled.lock() = None;
-        for partition in self.upkeep.logs.partitions.all() {
+        for partition in self.maintenance.logs.partitions.all() {
             let mut state = partition.lock();
             if state.replicas < 2 || state.leads().is_none() {
                 continue;
@@ -62,7 +65,7 @@ impl IsrChecks {
                 replica.handle_deadline(context, effects);
             });
             drop(state);
-            partition.act(driven);
+            partition.run_deferred(driven);
             self.schedule(&partition);
         }
     }

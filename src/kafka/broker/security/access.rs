@@ -24,7 +24,7 @@ impl<'a> Resource<'a> {
     }
 
     /// Returns the authorization error for this resource type.
-    fn refusal(self) -> ResponseError {
+    fn authorization_error(self) -> ResponseError {
         match self {
             Resource::Cluster => ResponseError::ClusterAuthorizationFailed,
             Resource::Topic(_) => ResponseError::TopicAuthorizationFailed,
@@ -41,7 +41,7 @@ pub enum Access<'a> {
     Limited {
         authorizer: &'a Authorizer,
         image: Arc<Image>,
-        who: &'a Requester,
+        requester: &'a Requester,
     },
 }
 
@@ -50,13 +50,14 @@ impl Access<'_> {
     pub fn check(&self, operation: Operation, resource: Resource<'_>) -> Result<(), ResponseError> {
         match self {
             Access::Full => Ok(()),
-            Access::Limited { authorizer, image, who } => {
-                let is_allowed = authorizer.allows(image.acls(), who, operation, resource.key());
+            Access::Limited { authorizer, image, requester } => {
+                let is_allowed =
+                    authorizer.allows(image.acls(), requester, operation, resource.key());
                 if is_allowed {
                     return Ok(());
                 }
-                tracing::debug!(user = %who.principal, host = who.host, ?operation, ?resource, "denied");
-                Err(resource.refusal())
+                tracing::debug!(user = %requester.principal, host = requester.host, ?operation, ?resource, "denied");
+                Err(resource.authorization_error())
             }
         }
     }
@@ -69,8 +70,8 @@ impl Access<'_> {
     pub fn allows_on_any_topic(&self, operation: Operation) -> bool {
         match self {
             Access::Full => true,
-            Access::Limited { authorizer, image, who } => {
-                authorizer.allows_any(image.acls(), who, operation, ResourceType::Topic)
+            Access::Limited { authorizer, image, requester } => {
+                authorizer.allows_any(image.acls(), requester, operation, ResourceType::Topic)
             }
         }
     }

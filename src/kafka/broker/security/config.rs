@@ -66,9 +66,9 @@ pub struct Tls {
 }
 
 /// Builds a TLS configuration from a broker's settings, rereading the files on every call.
-pub trait TlsMaker: Send + Sync {
+pub trait TlsFactory: Send + Sync {
     /// Loads the key store that the `ssl.*` settings name. The error is a message for the operator.
-    fn make(&self, settings: &Settings) -> Result<Tls, String>;
+    fn create(&self, settings: &Settings) -> Result<Tls, String>;
 }
 
 /// The encryption, authentication and authorization of one listener.
@@ -78,7 +78,7 @@ pub struct Security {
     /// The name of the listener.
     pub listener: String,
     pub protocol: SecurityProtocol,
-    pub tls: Option<Arc<dyn TlsMaker>>,
+    pub tls: Option<Arc<dyn TlsFactory>>,
     pub sasl: Option<Sasl>,
     /// `None` disables authorization.
     pub authorizer: Option<Authorizer>,

@@ -16,14 +16,14 @@ const VERSION: i16 = 0;
 const USER: &str = "User";
 
 /// Adds the client's principal and address to an envelope.
-pub(crate) fn put(envelope: EnvelopeRequest, who: &Requester) -> EnvelopeRequest {
+pub(crate) fn put(envelope: EnvelopeRequest, requester: &Requester) -> EnvelopeRequest {
     let principal = DefaultPrincipalData::default()
         .with_type(StrBytes::from_static_str(USER))
-        .with_name(StrBytes::from_string(who.principal.name().to_owned()));
+        .with_name(StrBytes::from_string(requester.principal.name().to_owned()));
     let mut data = BytesMut::new();
     data.put_i16(VERSION);
     principal.encode(&mut data, VERSION).expect("version 0 has all of its fields");
-    let address = match who.host.parse() {
+    let address = match requester.host.parse() {
         Ok(IpAddr::V4(address)) => address.octets().to_vec(),
         Ok(IpAddr::V6(address)) => address.octets().to_vec(),
         Err(_) => Vec::new(),

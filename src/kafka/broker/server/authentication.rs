@@ -13,7 +13,7 @@ use crate::prelude::*;
 use crate::{
     api::{
         api_versions,
-        call::{Answer, Call, Client, Close},
+        call::{Call, Client, CloseReason, HandlerResult},
         response::Response,
         sasl_authenticate, sasl_handshake,
         services::Services,
@@ -24,7 +24,7 @@ use crate::{
 /// The state of the authentication after a message.
 pub(crate) enum AuthenticationState {
     Open,
-    Proven(Proof),
+    Authenticated(Identity),
     /// The response is sent, and then the connection is closed.
     Failed(String),
 }
@@ -34,13 +34,13 @@ pub(crate) struct Authentication<'a> {
     client: &'a Client,
     sasl: &'a Sasl,
     /// The previous identity on this connection, during re-authentication.
-    before: Option<&'a Proof>,
+    before: Option<&'a Identity>,
     exchange: Option<Started>,
 }
 
 /// An authenticated identity.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct Proof {
+pub(crate) struct Identity {
     pub principal: Principal,
     pub mechanism: Mechanism,
 }
@@ -57,27 +57,27 @@ impl<'a> Authentication<'a> {
         services: &'a Services,
         client: &'a Client,
         sasl: &'a Sasl,
-        before: Option<&'a Proof>,
+        before: Option<&'a Identity>,
     ) -> Self {
         Authentication { services, client, sasl, before, exchange: None }
     }
 
     /// Handles the client's next message.
-    pub(crate) fn answer(
+    pub(crate) fn handle(
         &mut self,
         frame: Bytes,
-    ) -> Result<(Response, AuthenticationState), Close> {
+    ) -> Result<(Response, AuthenticationState), CloseReason> {
         match self.exchange.take() {
             None => self.before_exchange(self.read(frame)?),
             Some(started) if started.has_headers => {
                 let call = self.read(frame)?;
-                self.take_request(started, &call)
+                self.handle_authenticate(started, &call)
             }
-            Some(started) => self.take_token(started, &frame),
+            Some(started) => self.handle_raw_token(started, &frame),
         }
     }
 
-    fn read(&self, mut body: Bytes) -> Result<Call<'a>, Close> {
+    fn read(&self, mut body: Bytes) -> Result<Call<'a>, CloseReason> {
         let head = RequestHead::take(&mut body)?;
         Ok(Call { head, client: self.client, access: Access::Full, meter: None, body })
     }
@@ -85,7 +85,7 @@ impl<'a> Authentication<'a> {
     fn before_exchange(
         &mut self,
         call: Call<'_>,
-    ) -> Result<(Response, AuthenticationState), Close> {
+    ) -> Result<(Response, AuthenticationState), CloseReason> {
         let versions = sasl_handshake::VERSIONS;
         match ApiKey::try_from(call.head.api_key) {
             Ok(ApiKey::ApiVersions) => {
@@ -94,13 +94,16 @@ impl<'a> Authentication<'a> {
             Ok(ApiKey::SaslHandshake)
                 if (versions.min..=versions.max).contains(&call.version()) =>
             {
-                self.shake_hands(&call)
+                self.handle_handshake(&call)
             }
-            _ => Err(Close::Unauthenticated),
+            _ => Err(CloseReason::Unauthenticated),
         }
     }
 
-    fn shake_hands(&mut self, call: &Call<'_>) -> Result<(Response, AuthenticationState), Close> {
+    fn handle_handshake(
+        &mut self,
+        call: &Call<'_>,
+    ) -> Result<(Response, AuthenticationState), CloseReason> {
         let request: SaslHandshakeRequest = call.request()?;
         let enabled = self.sasl.mechanisms.iter();
         let names = enabled.map(|it| StrBytes::from_static_str(it.name())).collect();
@@ -110,25 +113,25 @@ impl<'a> Authentication<'a> {
             let code = ResponseError::UnsupportedSaslMechanism.code();
             let reason = "the mechanism is not enabled".to_owned();
             return sent(
-                call.answer(&response.with_error_code(code)),
+                call.respond(&response.with_error_code(code)),
                 AuthenticationState::Failed(reason),
             );
         };
         let exchange = Exchange::Started(mechanism);
         self.exchange = Some(Started { mechanism, exchange, has_headers: call.version() > 0 });
-        sent(call.answer(&response), AuthenticationState::Open)
+        sent(call.respond(&response), AuthenticationState::Open)
     }
 
-    fn take_request(
+    fn handle_authenticate(
         &mut self,
         started: Started,
         call: &Call<'_>,
-    ) -> Result<(Response, AuthenticationState), Close> {
+    ) -> Result<(Response, AuthenticationState), CloseReason> {
         let versions = sasl_authenticate::VERSIONS;
         if call.head.api_key != ApiKey::SaslAuthenticate as i16
             || !(versions.min..=versions.max).contains(&call.version())
         {
-            return Err(Close::Unauthenticated);
+            return Err(CloseReason::Unauthenticated);
         }
         let request: SaslAuthenticateRequest = call.request()?;
         let response = SaslAuthenticateResponse::default();
@@ -137,29 +140,30 @@ impl<'a> Authentication<'a> {
                 let session = self
                     .sasl
                     .max_session
-                    .filter(|_| matches!(progress, AuthenticationState::Proven(_)));
+                    .filter(|_| matches!(progress, AuthenticationState::Authenticated(_)));
                 let lifetime = session.map_or(0, |time| time.as_millis());
                 let response = response
                     .with_auth_bytes(token.into())
                     .with_session_lifetime_ms(i64::try_from(lifetime).unwrap_or(i64::MAX));
-                sent(call.answer(&response), progress)
+                sent(call.respond(&response), progress)
             }
             Err(reason) => {
                 let response = response
                     .with_error_code(ResponseError::SaslAuthenticationFailed.code())
                     .with_error_message(Some(text(&reason)));
-                sent(call.answer(&response), AuthenticationState::Failed(reason))
+                sent(call.respond(&response), AuthenticationState::Failed(reason))
             }
         }
     }
 
     /// Handles a raw token. The response has no header either.
-    fn take_token(
+    fn handle_raw_token(
         &mut self,
         started: Started,
         token: &[u8],
-    ) -> Result<(Response, AuthenticationState), Close> {
-        let (token, progress) = self.advance(started, token).map_err(|_| Close::Unauthenticated)?;
+    ) -> Result<(Response, AuthenticationState), CloseReason> {
+        let (token, progress) =
+            self.advance(started, token).map_err(|_| CloseReason::Unauthenticated)?;
         let mut frame = BytesMut::with_capacity(4 + token.len());
         frame.put_u32(u32::try_from(token.len()).expect("a SASL token is smaller than 4 GiB"));
         frame.put_slice(&token);
@@ -173,11 +177,11 @@ impl<'a> Authentication<'a> {
         token: &[u8],
     ) -> Result<(Vec<u8>, AuthenticationState), String> {
         let image = self.services.metadata.applied_image();
-        let answer = started.exchange.answer(token, &self.sasl.plain, &|mechanism, user| {
+        let reply = started.exchange.evaluate(token, &self.sasl.plain, &|mechanism, user| {
             image.scram_credential(mechanism, user).cloned()
         });
-        let answer = answer.map_err(|error| match error {
-            SaslError::Refused(reason) => reason,
+        let reply = reply.map_err(|error| match error {
+            SaslError::Rejected(reason) => reason,
             SaslError::Credentials => format!(
                 "Authentication failed during authentication due to invalid credentials with SASL mechanism {}",
                 started.mechanism.name()
@@ -185,24 +189,24 @@ impl<'a> Authentication<'a> {
         })?;
         let progress = match &started.exchange {
             Exchange::Complete(user) => {
-                let proof =
-                    Proof { principal: Principal::user(user), mechanism: started.mechanism };
+                let identity =
+                    Identity { principal: Principal::user(user), mechanism: started.mechanism };
                 if let Some(before) = self.before {
-                    check_same(before, &proof)?;
+                    check_same(before, &identity)?;
                 }
-                AuthenticationState::Proven(proof)
+                AuthenticationState::Authenticated(identity)
             }
             _ => {
                 self.exchange = Some(started);
                 AuthenticationState::Open
             }
         };
-        Ok((answer, progress))
+        Ok((reply, progress))
     }
 }
 
 /// Rejects a change of user or mechanism during re-authentication (`ReauthInfo`).
-fn check_same(before: &Proof, after: &Proof) -> Result<(), String> {
+fn check_same(before: &Identity, after: &Identity) -> Result<(), String> {
     if before.mechanism != after.mechanism {
         return Err(format!(
             "Received SASL mechanism '{}' during re-authentication is not the same as the one before: {}",
@@ -221,8 +225,8 @@ fn check_same(before: &Proof, after: &Proof) -> Result<(), String> {
 }
 
 fn sent(
-    answer: Answer,
+    reply: HandlerResult,
     progress: AuthenticationState,
-) -> Result<(Response, AuthenticationState), Close> {
-    Ok((answer?.ok_or(Close::Unauthenticated)?, progress))
+) -> Result<(Response, AuthenticationState), CloseReason> {
+    Ok((reply?.ok_or(CloseReason::Unauthenticated)?, progress))
 }

@@ -14,7 +14,7 @@ use tokio::io::AsyncWriteExt;
 use crate::prelude::*;
 use crate::{
     api::{
-        call::{Client, Close, Sender},
+        call::{Client, CloseReason, Sender},
         response::Response,
         services::Services,
     },
@@ -22,10 +22,10 @@ use crate::{
     runtime::signal::Signal,
     security::config::{Sasl, Security},
     server::{
-        authentication::{Authentication, AuthenticationState, Proof},
+        authentication::{Authentication, AuthenticationState, Identity},
         dispatch,
-        quotas::{ConnectionQuotas, Place},
-        request_memory::{NoRoom, RequestMemory, Share},
+        quotas::{ConnectionQuotas, Slot},
+        request_memory::{Evicted, RequestMemory, Reservation},
     },
 };
 
@@ -38,7 +38,7 @@ const FAILURE_DELAY: Duration = Duration::from_millis(100);
 
 /// Why a connection ended.
 #[derive(Debug, thiserror::Error)]
-enum End {
+enum Disconnect {
     #[error("closed by the client")]
     ByClient,
     #[error("idle for connections.max.idle.ms")]
@@ -48,13 +48,13 @@ enum End {
     #[error(transparent)]
     Frame(#[from] FrameError),
     #[error(transparent)]
-    Refused(#[from] Close),
+    Rejected(#[from] CloseReason),
     #[error(transparent)]
-    NoRoom(#[from] NoRoom),
+    Evicted(#[from] Evicted),
     #[error("connection lost: {0}")]
     Lost(#[from] io::Error),
     #[error("the SASL session expired (connections.max.reauth.ms)")]
-    SessionOver,
+    SessionExpired,
     #[error("authentication failed: {0}")]
     NotAuthenticated(String),
     /// Part of the response has already been sent, so the error cannot be reported to the client.
@@ -72,16 +72,16 @@ struct Admitted {
 
 /// A SASL session (KIP-368). After it expires the only request allowed is re-authentication.
 struct Session {
-    proof: Proof,
+    identity: Identity,
     until: Instant,
 }
 
 /// The connection state that authentication borrows.
-struct Talk<'a, 'c> {
+struct AuthChannel<'a, 'c> {
     client: &'a Client,
     stream: &'a mut Stream,
     reader: &'a mut FrameReader,
-    memory: &'a mut Share,
+    memory: &'a mut Reservation,
     idle: &'a mut IdleTimeout<'c>,
 }
 
@@ -111,7 +111,7 @@ impl Server {
 
     /// Serves a connection on its own task, or closes it at once if its address has too many.
     pub(crate) fn accept(self: &Arc<Self>, stream: Stream, peer: Address, sender: Sender) {
-        let Some(place) = self.quotas.enter(&peer) else {
+        let Some(slot) = self.quotas.enter(&peer) else {
             tracing::debug!(%peer, "closed: max.connections.per.ip is reached");
             return;
         };
@@ -121,17 +121,17 @@ impl Server {
         if self.quotas.has_limits() && !delay.is_zero() {
             tracing::debug!(%peer, "closing: the address exceeds its connection rate quota");
             let pause = context.sleep(delay);
-            let refuse = async move {
+            let reject = async move {
                 pause.await;
-                drop((stream, place));
+                drop((stream, slot));
             };
-            return context.tasks.spawn("connection", Box::pin(refuse));
+            return context.tasks.spawn("connection", Box::pin(reject));
         }
         let serve = async move {
             let client = Client { address: peer.clone(), sender, requester: None };
-            let Err(reason) = server.serve(stream, client, place).await;
+            let Err(reason) = server.serve(stream, client, slot).await;
             tracing::debug!(%peer, %reason, "closed");
-            server.services.shares.connection_ended(&peer);
+            server.services.shares.on_connection_closed(&peer);
         };
         self.services.context.tasks.spawn("connection", Box::pin(serve));
     }
@@ -140,12 +140,12 @@ impl Server {
         &self,
         mut stream: Stream,
         mut client: Client,
-        place: Place,
-    ) -> Result<Infallible, End> {
+        slot: Slot,
+    ) -> Result<Infallible, Disconnect> {
         let context = &self.services.context;
         let config = &context.config;
         let mut reader = FrameReader::new(config.broker.socket_request_max_bytes);
-        let mut memory = self.memory.share();
+        let mut memory = self.memory.reserve();
         let mut idle = IdleTimeout::new(context, config.broker.connections_max_idle);
         let mut session = None;
         if let Some(security) = &config.security
@@ -155,7 +155,7 @@ impl Server {
                 biased;
                 admitted = self.admit(security, stream, &client, &mut reader, &mut memory, &mut idle) => admitted?,
                 () = context.sleep(ADMISSION_TIMEOUT) => {
-                    return Err(End::NotAuthenticated("the client took too long".into()));
+                    return Err(Disconnect::NotAuthenticated("the client took too long".into()));
                 }
             };
             stream = admitted.stream;
@@ -166,36 +166,36 @@ impl Server {
             let frame = self.next_request(&mut stream, &mut reader, &mut memory, &mut idle).await?;
             if let Some(known) = &mut session {
                 if is_handshake(&frame) {
-                    let talk = Talk {
+                    let channel = AuthChannel {
                         client: &client,
                         stream: &mut stream,
                         reader: &mut reader,
                         memory: &mut memory,
                         idle: &mut idle,
                     };
-                    known.until = self.prove_again(known, frame, talk).await?;
+                    known.until = self.reauthenticate(known, frame, channel).await?;
                     continue;
                 }
                 if known.until <= context.now() {
-                    return Err(End::SessionOver);
+                    return Err(Disconnect::SessionExpired);
                 }
             }
             let mut handling = pin!(dispatch::handle(&self.services, &client, frame));
-            let answer = tokio::select! {
+            let response = tokio::select! {
                 biased;
-                answer = &mut handling => answer?,
-                () = idle.run_out() => {
+                response = &mut handling => response?,
+                () = idle.expired() => {
                     // The client may be long gone: release the connection, but let the request finish.
-                    drop((stream, place));
+                    drop((stream, slot));
                     handling.await?;
-                    return Err(End::Idle);
+                    return Err(Disconnect::Idle);
                 }
             };
             memory.free();
             idle.renew();
-            if let Some(answer) = answer {
-                let pause = answer.pause;
-                send(&mut stream, answer, &mut idle).await?;
+            if let Some(response) = response {
+                let pause = response.throttle_time;
+                send(&mut stream, response, &mut idle).await?;
                 if !pause.is_zero() {
                     let pause = async {
                         context.sleep(pause).await;
@@ -214,12 +214,12 @@ impl Server {
         stream: Stream,
         client: &Client,
         reader: &mut FrameReader,
-        memory: &mut Share,
+        memory: &mut Reservation,
         idle: &mut IdleTimeout<'_>,
-    ) -> Result<Admitted, End> {
-        let Secured { mut stream, client: certified } = match &self.services.tls {
+    ) -> Result<Admitted, Disconnect> {
+        let Secured { mut stream, client_subject: certified } = match &self.services.tls {
             Some(tls) => idle.wait_for(tls.get().handshake.accept(stream)).await?,
-            None => Secured { stream, client: None },
+            None => Secured { stream, client_subject: None },
         };
         let host = client.address.host.clone();
         let Some(sasl) = &security.sasl else {
@@ -231,26 +231,26 @@ impl Server {
                 session: None,
             });
         };
-        let talk = Talk { client, stream: &mut stream, reader, memory, idle };
-        let proof = self.authenticate(sasl, None, None, talk).await?;
-        let requester = Requester { principal: proof.principal.clone(), host };
+        let channel = AuthChannel { client, stream: &mut stream, reader, memory, idle };
+        let identity = self.authenticate(sasl, None, None, channel).await?;
+        let requester = Requester { principal: identity.principal.clone(), host };
         let session = sasl.max_session.map(|time| {
             let until = self.services.context.now() + time;
-            Session { proof, until }
+            Session { identity, until }
         });
         Ok(Admitted { stream, requester, session })
     }
 
     /// Re-authenticates the client, starting with its SaslHandshake. Returns the expiry time of the new session.
-    async fn prove_again(
+    async fn reauthenticate(
         &self,
         session: &Session,
         handshake: Bytes,
-        talk: Talk<'_, '_>,
-    ) -> Result<Instant, End> {
+        channel: AuthChannel<'_, '_>,
+    ) -> Result<Instant, Disconnect> {
         let sasl = self.services.config.security.as_ref().and_then(|it| it.sasl.as_ref());
         let sasl = sasl.expect("only a listener with SASL has sessions");
-        self.authenticate(sasl, Some(&session.proof), Some(handshake), talk).await?;
+        self.authenticate(sasl, Some(&session.identity), Some(handshake), channel).await?;
         Ok(self.services.context.now() + sasl.max_session.unwrap_or_default())
     }
 
@@ -259,12 +259,12 @@ impl Server {
     async fn authenticate(
         &self,
         sasl: &Sasl,
-        before: Option<&Proof>,
+        before: Option<&Identity>,
         mut first: Option<Bytes>,
-        talk: Talk<'_, '_>,
-    ) -> Result<Proof, End> {
+        channel: AuthChannel<'_, '_>,
+    ) -> Result<Identity, Disconnect> {
         self.services.wait_until_open().await?;
-        let Talk { client, stream, reader, memory, idle } = talk;
+        let AuthChannel { client, stream, reader, memory, idle } = channel;
         let mut authentication = Authentication::new(&self.services, client, sasl, before);
         reader.limit(sasl.max_receive_bytes);
         loop {
@@ -272,19 +272,19 @@ impl Server {
                 Some(frame) => frame,
                 None => self.next_request(stream, reader, memory, idle).await?,
             };
-            let (answer, progress) = authentication.answer(frame)?;
+            let (response, progress) = authentication.handle(frame)?;
             memory.free();
-            send(stream, answer, idle).await?;
+            send(stream, response, idle).await?;
             match progress {
                 AuthenticationState::Open => {}
-                AuthenticationState::Proven(proof) => {
+                AuthenticationState::Authenticated(identity) => {
                     reader.limit(self.services.config.broker.socket_request_max_bytes);
-                    return Ok(proof);
+                    return Ok(identity);
                 }
                 AuthenticationState::Failed(reason) => {
                     tracing::info!(peer = %client.address, reason, "authentication failed");
                     self.services.context.sleep(FAILURE_DELAY).await;
-                    return Err(End::NotAuthenticated(reason));
+                    return Err(Disconnect::NotAuthenticated(reason));
                 }
             }
         }
@@ -295,25 +295,25 @@ impl Server {
         &self,
         stream: &mut Stream,
         reader: &mut FrameReader,
-        memory: &mut Share,
+        memory: &mut Reservation,
         idle: &mut IdleTimeout<'_>,
-    ) -> Result<Bytes, End> {
+    ) -> Result<Bytes, Disconnect> {
         loop {
             if self.services.context.shutdown.is_stopping() || self.is_closed.get() {
-                return Err(End::Stopping);
+                return Err(Disconnect::Stopping);
             }
             if let Some(frame) = reader.take()? {
                 memory.finish()?;
                 return Ok(frame);
             }
-            let goes_on = tokio::select! {
+            let is_open = tokio::select! {
                 biased;
-                () = memory.wait_to_give_way() => return Err(NoRoom.into()),
-                () = self.is_closed.wait_for(|is_closed| is_closed) => return Err(End::Stopping),
-                goes_on = idle.wait_for(reader.fill(stream)) => goes_on?,
+                () = memory.wait_for_eviction() => return Err(Evicted.into()),
+                () = self.is_closed.wait_for(|is_closed| is_closed) => return Err(Disconnect::Stopping),
+                is_open = idle.wait_for(reader.fill(stream)) => is_open?,
             };
-            if !goes_on {
-                return Err(End::ByClient);
+            if !is_open {
+                return Err(Disconnect::ByClient);
             }
             memory.grow(reader.buffered())?;
         }
@@ -328,17 +328,17 @@ fn is_handshake(frame: &[u8]) -> bool {
 /// Writes the response as fast as the client reads it.
 async fn send(
     stream: &mut Stream,
-    mut answer: Response,
+    mut response: Response,
     idle: &mut IdleTimeout<'_>,
-) -> Result<(), End> {
+) -> Result<(), Disconnect> {
     loop {
-        if answer.is_at_many_records() {
-            let sent = poll_fn(|context| answer.poll_send_records(context, stream));
+        if response.prefers_zero_copy() {
+            let sent = poll_fn(|context| response.poll_send_records(context, stream));
             if idle.wait_for(sent).await? {
                 continue;
             }
         }
-        let mut chunk = answer.next_chunk().map_err(End::Records)?;
+        let mut chunk = response.next_chunk().map_err(Disconnect::Records)?;
         if chunk.is_empty() {
             break;
         }
@@ -375,22 +375,25 @@ impl<'a> IdleTimeout<'a> {
     }
 
     /// Awaits an I/O step and then resets the timeout. Fails if it expires or the node stops first.
-    async fn wait_for<T, E>(&mut self, step: impl Future<Output = Result<T, E>>) -> Result<T, End>
+    async fn wait_for<T, E>(
+        &mut self,
+        step: impl Future<Output = Result<T, E>>,
+    ) -> Result<T, Disconnect>
     where
-        End: From<E>,
+        Disconnect: From<E>,
     {
         let done = tokio::select! {
             biased;
             done = step => done?,
-            () = self.context.shutdown.wait() => return Err(End::Stopping),
-            () = self.run_out() => return Err(End::Idle),
+            () = self.context.shutdown.wait() => return Err(Disconnect::Stopping),
+            () = self.expired() => return Err(Disconnect::Idle),
         };
         self.renew();
         Ok(done)
     }
 
     /// Completes once the connection has been idle for too long. Cancel-safe, but must not be called again after that.
-    async fn run_out(&mut self) {
+    async fn expired(&mut self) {
         loop {
             (&mut self.alarm).await;
             let until = self.last_used + self.timeout;

@@ -1,11 +1,11 @@
 //! Routes a request to its handler, or forwards it to the active controller.
 
-use retrial_protocol::message::pass_on_response;
+use retrial_protocol::message::reframe_response;
 
 use crate::prelude::*;
 use crate::{
     api::{
-        call::{Answer, Call, Client, Close, Sender},
+        call::{Call, Client, CloseReason, HandlerResult, Sender},
         services::Services,
         table::{self, Api, Listener},
     },
@@ -17,27 +17,27 @@ use crate::{
 const LENGTH_BYTES: usize = 4;
 
 /// Handles a request. This can take long: it may wait for records, a rebalance or the disk.
-pub(crate) async fn handle(services: &Services, client: &Client, frame: Bytes) -> Answer {
+pub(crate) async fn handle(services: &Services, client: &Client, frame: Bytes) -> HandlerResult {
     let (api, call) = read(services, client, frame)?;
-    let answer = answer(services, api, &call).await?;
-    Ok(call.throttle(answer))
+    let response = route(services, api, &call).await?;
+    Ok(call.throttle(response))
 }
 
-async fn answer(services: &Services, api: &Api, call: &Call<'_>) -> Answer {
+async fn route(services: &Services, api: &Api, call: &Call<'_>) -> HandlerResult {
     match api.listener {
         Listener::Nodes => api.handle(services, call).await,
         Listener::Controller => {
             services.wait_until_open().await?;
-            let answer = match api.handle(services, call).await {
-                Err(Close::NotController) => forward(services, call).await,
-                answer => answer,
+            let response = match api.handle(services, call).await {
+                Err(CloseReason::NotController) => forward(services, call).await,
+                response => response,
             };
             // Departure from Kafka: this broker applies the change before it responds. In Kafka the client's next
             // request may still see the old metadata, which few clients expect of a single broker.
             tokio::select! {
                 biased;
-                () = services.metadata.wait_until_applied() => answer,
-                () = services.context.shutdown.wait() => answer,
+                () = services.metadata.wait_until_applied() => response,
+                () = services.context.shutdown.wait() => response,
             }
         }
         // Replicas of the metadata log fetch before the broker is open, so the handler does its own waiting.
@@ -50,16 +50,16 @@ async fn answer(services: &Services, api: &Api, call: &Call<'_>) -> Answer {
 }
 
 /// Handles a request that another broker has forwarded to the active controller.
-pub(crate) fn answer_forwarded<'a>(
+pub(crate) fn handle_forwarded<'a>(
     services: &'a Services,
     client: &'a Client,
     frame: Bytes,
-) -> BoxFuture<'a, Answer> {
+) -> BoxFuture<'a, HandlerResult> {
     Box::pin(async move {
         let (api, call) = read(services, client, frame)?;
         match api.listener {
             Listener::Controller => api.handle(services, &call).await,
-            _ => Err(Close::NotServed { key: api.key as i16, version: call.version() }),
+            _ => Err(CloseReason::NotServed { key: api.key as i16, version: call.version() }),
         }
     })
 }
@@ -68,7 +68,7 @@ fn read<'a>(
     services: &'a Services,
     client: &'a Client,
     frame: Bytes,
-) -> Result<(&'static Api, Call<'a>), Close> {
+) -> Result<(&'static Api, Call<'a>), CloseReason> {
     let mut body = frame;
     let head = RequestHead::take(&mut body)?;
     let key = head.api_key;
@@ -77,10 +77,10 @@ fn read<'a>(
         let is_allowed = client.sender == Sender::Anyone || api.listener != Listener::Nodes;
         is_allowed && api.is_served_by(&services.config)
     });
-    let api = api.ok_or(Close::NotServed { key, version })?;
+    let api = api.ok_or(CloseReason::NotServed { key, version })?;
     // ApiVersions responds even to an unknown version, so that the client can retry with a lower one.
     if !api.serves(version) && api.key != ApiKey::ApiVersions {
-        return Err(Close::NotServed { key, version });
+        return Err(CloseReason::NotServed { key, version });
     }
     let peer = &client.address;
     let correlation = head.correlation_id;
@@ -90,34 +90,34 @@ fn read<'a>(
 }
 
 /// Forwards the request to the active controller.
-async fn forward(services: &Services, call: &Call<'_>) -> Answer {
+async fn forward(services: &Services, call: &Call<'_>) -> HandlerResult {
     let request = call.head.frame(&call.body)?.freeze();
     let deadline = services.context.now() + services.config.broker.request_timeout;
-    let who = call.client.requester.clone();
-    let answer = tokio::select! {
+    let requester = call.client.requester.clone();
+    let response = tokio::select! {
         biased;
         () = services.context.shutdown.wait() => None,
-        answer = services.forwarding.forward(request, who, deadline) => answer,
+        response = services.forwarding.forward(request, requester, deadline) => response,
     };
-    let answer = answer.ok_or(Close::NoController)?;
-    let mut answer = pass_on_response(&answer, call.head.correlation_id)?;
-    call.tell_throttle_time(&mut answer, call.version());
-    Ok(Some(answer.into()))
+    let response = response.ok_or(CloseReason::NoController)?;
+    let mut response = reframe_response(&response, call.head.correlation_id)?;
+    call.write_throttle_time(&mut response, call.version());
+    Ok(Some(response.into()))
 }
 
 /// Dispatches this node's requests to itself.
-pub(crate) struct Here {
+pub(crate) struct LocalDispatcher {
     pub services: Arc<Services>,
     /// This node.
     pub client: Client,
 }
 
-impl LocalNode for Here {
-    fn ask(&self, request: Bytes) -> BoxFuture<'_, Result<Bytes, PeerError>> {
+impl LocalNode for LocalDispatcher {
+    fn send(&self, request: Bytes) -> BoxFuture<'_, Result<Bytes, PeerError>> {
         Box::pin(async move {
-            let answer = handle(&self.services, &self.client, request).await;
-            let answer = answer.ok().flatten().ok_or(PeerError::Ended)?;
-            Ok(answer.into_bytes()?.slice(LENGTH_BYTES..))
+            let response = handle(&self.services, &self.client, request).await;
+            let response = response.ok().flatten().ok_or(PeerError::Ended)?;
+            Ok(response.into_bytes()?.slice(LENGTH_BYTES..))
         })
     }
 }

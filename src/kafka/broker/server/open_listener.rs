@@ -5,7 +5,7 @@ use retrial_env::Listener;
 use crate::{context::Context, prelude::*, server::connection::Server};
 
 /// The backoff after a failed `accept`. Without free file descriptors every attempt fails until one is closed.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 
 pub(crate) struct OpenListener {
     listener: Box<dyn Listener>,
@@ -30,12 +30,12 @@ impl OpenListener {
                 Ok(accepted) => self.waiting = Some(accepted),
                 Err(error) => {
                     tracing::debug!(%error, "connection lost before it was accepted");
-                    context.sleep(ACCEPT_PAUSE).await;
+                    context.sleep(ACCEPT_BACKOFF).await;
                     return None;
                 }
             }
         }
-        server.quotas.room(context).await;
+        server.quotas.wait_for_slot(context).await;
         self.waiting.take()
     }
 }

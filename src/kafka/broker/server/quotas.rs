@@ -29,7 +29,7 @@ struct Open {
 }
 
 /// A connection's slot in the limits, released on drop.
-pub(crate) struct Place {
+pub(crate) struct Slot {
     quotas: Arc<ConnectionQuotas>,
     host: String,
 }
@@ -44,7 +44,7 @@ impl ConnectionQuotas {
     }
 
     /// Waits until `max.connections` and `max.connection.creation.rate` allow another connection.
-    pub(crate) async fn room(&self, context: &Context) {
+    pub(crate) async fn wait_for_slot(&self, context: &Context) {
         let Some(current) = &self.config else { return };
         loop {
             let changed = current.changed();
@@ -72,20 +72,20 @@ impl ConnectionQuotas {
     }
 
     /// Takes a slot; `None` if the address is at its limit.
-    pub(crate) fn enter(self: &Arc<Self>, peer: &Address) -> Option<Place> {
-        let most = self.config.as_ref().map_or(usize::MAX, |config| {
+    pub(crate) fn enter(self: &Arc<Self>, peer: &Address) -> Option<Slot> {
+        let limit = self.config.as_ref().map_or(usize::MAX, |config| {
             let config = config.get();
             // Host names in the overrides are not resolved.
             let own = config.max_connections_per_ip_overrides.get(&peer.host).copied();
             own.unwrap_or(config.max_connections_per_ip)
         });
         let mut open = self.open.lock();
-        if open.by_host.get(&peer.host).copied().unwrap_or(0) >= most {
+        if open.by_host.get(&peer.host).copied().unwrap_or(0) >= limit {
             return None;
         }
         *open.by_host.entry(peer.host.clone()).or_default() += 1;
         open.total += 1;
-        Some(Place { quotas: Arc::clone(self), host: peer.host.clone() })
+        Some(Slot { quotas: Arc::clone(self), host: peer.host.clone() })
     }
 
     fn leave(&self, host: &str) {
@@ -102,7 +102,7 @@ impl ConnectionQuotas {
     }
 }
 
-impl Drop for Place {
+impl Drop for Slot {
     fn drop(&mut self) {
         self.quotas.leave(&self.host);
     }

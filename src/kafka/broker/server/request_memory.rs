@@ -27,14 +27,14 @@ struct Usage {
 
 struct Unfinished {
     bytes: usize,
-    gives_way: Arc<Notify>,
+    evicted: Arc<Notify>,
 }
 
 /// The memory reserved for a connection's current request, released on drop.
-pub(crate) struct Share {
+pub(crate) struct Reservation {
     memory: Arc<RequestMemory>,
     counted: Counted,
-    gives_way: Arc<Notify>,
+    evicted: Arc<Notify>,
 }
 
 /// The charged part of a request.
@@ -42,40 +42,44 @@ pub(crate) struct Share {
 struct Counted {
     bytes: usize,
     /// The key in `unfinished`, while the request is incomplete and partly charged.
-    place: Option<u64>,
+    key: Option<u64>,
 }
 
 /// The request was evicted, or exceeds the limit by itself.
 #[derive(Debug, thiserror::Error)]
 #[error("queued.max.request.bytes is exceeded, and this request has been stalled the longest")]
-pub(crate) struct NoRoom;
+pub(crate) struct Evicted;
 
 impl RequestMemory {
     pub(crate) fn new(max: usize) -> Self {
         RequestMemory { max, state: Lock::default() }
     }
 
-    pub(crate) fn share(self: &Arc<Self>) -> Share {
-        Share { memory: Arc::clone(self), counted: Counted::default(), gives_way: Arc::default() }
+    pub(crate) fn reserve(self: &Arc<Self>) -> Reservation {
+        Reservation {
+            memory: Arc::clone(self),
+            counted: Counted::default(),
+            evicted: Arc::default(),
+        }
     }
 }
 
 impl Counted {
-    fn finish_in(&mut self, state: &mut Usage) -> Result<(), NoRoom> {
-        if let Some(place) = self.place.take()
-            && state.unfinished.remove(&place).is_none()
+    fn finish_in(&mut self, state: &mut Usage) -> Result<(), Evicted> {
+        if let Some(key) = self.key.take()
+            && state.unfinished.remove(&key).is_none()
         {
             // It was evicted, which has already released its bytes.
             self.bytes = 0;
-            return Err(NoRoom);
+            return Err(Evicted);
         }
         Ok(())
     }
 }
 
-impl Share {
+impl Reservation {
     /// Charges the bytes received so far, evicting stalled requests if necessary.
-    pub(crate) fn grow(&mut self, arrived: usize) -> Result<(), NoRoom> {
+    pub(crate) fn grow(&mut self, arrived: usize) -> Result<(), Evicted> {
         let bytes = arrived.saturating_sub(FREE_BYTES);
         if bytes == 0 {
             return Ok(());
@@ -85,21 +89,21 @@ impl Share {
         state.used = state.used - self.counted.bytes + bytes;
         self.counted.bytes = bytes;
         while state.used > self.memory.max {
-            let (_, longest) = state.unfinished.pop_first().ok_or(NoRoom)?;
+            let (_, longest) = state.unfinished.pop_first().ok_or(Evicted)?;
             state.used -= longest.bytes;
-            longest.gives_way.notify_one();
+            longest.evicted.notify_one();
         }
         state.clock += 1;
         let now = state.clock;
-        let gives_way = Arc::clone(&self.gives_way);
-        state.unfinished.insert(now, Unfinished { bytes, gives_way });
-        self.counted.place = Some(now);
+        let evicted = Arc::clone(&self.evicted);
+        state.unfinished.insert(now, Unfinished { bytes, evicted });
+        self.counted.key = Some(now);
         Ok(())
     }
 
     /// Marks the request as complete, after which it cannot be evicted.
-    pub(crate) fn finish(&mut self) -> Result<(), NoRoom> {
-        match self.counted.place {
+    pub(crate) fn finish(&mut self) -> Result<(), Evicted> {
+        match self.counted.key {
             Some(_) => self.counted.finish_in(&mut self.memory.state.lock()),
             None => Ok(()),
         }
@@ -116,16 +120,16 @@ impl Share {
     }
 
     /// Waits until the request is evicted.
-    pub(crate) async fn wait_to_give_way(&self) {
-        match self.counted.place {
-            Some(_) => self.gives_way.notified().await,
+    pub(crate) async fn wait_for_eviction(&self) {
+        match self.counted.key {
+            Some(_) => self.evicted.notified().await,
             // Nothing is charged, so it cannot be evicted.
             None => std::future::pending().await,
         }
     }
 }
 
-impl Drop for Share {
+impl Drop for Reservation {
     fn drop(&mut self) {
         self.free();
     }
@@ -140,21 +144,21 @@ mod tests {
 
     use super::*;
 
-    fn must_give_way(share: &Share) -> bool {
-        let waiting = pin!(share.wait_to_give_way());
+    fn is_evicted(reservation: &Reservation) -> bool {
+        let waiting = pin!(reservation.wait_for_eviction());
         waiting.poll(&mut Context::from_waker(Waker::noop())) == Poll::Ready(())
     }
 
     #[test]
     fn the_request_without_progress_for_longest_is_closed() {
         let memory = Arc::new(RequestMemory::new(100));
-        let [mut silent, mut slow, mut new] = [(); 3].map(|()| memory.share());
+        let [mut silent, mut slow, mut new] = [(); 3].map(|()| memory.reserve());
         slow.grow(FREE_BYTES + 10).unwrap();
         silent.grow(FREE_BYTES + 60).unwrap();
         slow.grow(FREE_BYTES + 40).unwrap();
-        assert!(!must_give_way(&silent));
+        assert!(!is_evicted(&silent));
         new.grow(FREE_BYTES + 1).unwrap();
-        assert_eq!([&silent, &slow, &new].map(must_give_way), [true, false, false]);
+        assert_eq!([&silent, &slow, &new].map(is_evicted), [true, false, false]);
         assert!(silent.finish().is_err());
         drop(silent);
         assert_eq!(memory.state.lock().used, 41);
@@ -163,12 +167,12 @@ mod tests {
     #[test]
     fn whole_requests_keep_their_memory_and_small_ones_need_none() {
         let memory = Arc::new(RequestMemory::new(100));
-        let [mut whole, mut new, mut small] = [(); 3].map(|()| memory.share());
+        let [mut whole, mut new, mut small] = [(); 3].map(|()| memory.reserve());
         whole.grow(FREE_BYTES + 100).unwrap();
         whole.finish().unwrap();
         assert!(new.grow(FREE_BYTES + 1).is_err());
         small.grow(FREE_BYTES).unwrap();
-        assert!(!must_give_way(&whole));
+        assert!(!is_evicted(&whole));
         drop(new);
         drop(whole);
         assert_eq!(memory.state.lock().used, 0);

@@ -12,7 +12,7 @@ use crate::prelude::*;
 use crate::{
     coordinators::{
         kind::{Kind, NewMetadata},
-        shell::Coordinators,
+        shards::Coordinators,
     },
     storage::logs::Logs,
 };
@@ -42,7 +42,7 @@ impl Kind for ShareKind {
 
     const TOPIC: &'static str = SHARE_TOPIC;
     const ACKS: RequiredAcks = RequiredAcks::All;
-    const ENDS_WITH_EPOCH: bool = true;
+    const RELOADS_ON_NEW_EPOCH: bool = true;
 
     fn coordinator(&self) -> ShareCoordinator {
         ShareCoordinator::new(self.config.clone())
@@ -79,11 +79,11 @@ impl Kind for ShareKind {
         });
     }
 
-    fn metadata_changed(coordinator: &mut ShareCoordinator, metadata: &NewMetadata<'_>) {
+    fn on_metadata(coordinator: &mut ShareCoordinator, metadata: &NewMetadata<'_>) {
         coordinator.handle_metadata(metadata.image);
     }
 
-    fn partitions_deleted(
+    fn on_partitions_deleted(
         coordinator: &mut ShareCoordinator,
         now: Now,
         _: &[TopicPartition],
@@ -114,10 +114,10 @@ impl ShareStates {
     ) -> Vec<StateResult> {
         join_all(operations.iter().map(|(key, operation)| async {
             let id = coordinator_key(key);
-            let answer = self.ask(&id, |coordinator, now, token, effects| {
+            let response = self.call(&id, |coordinator, now, token, effects| {
                 coordinator.handle(now, token, key.clone(), operation.clone(), effects);
             });
-            answer.await.unwrap_or_else(|| Err(ResponseError::NotCoordinator.into()))
+            response.await.unwrap_or_else(|| Err(ResponseError::NotCoordinator.into()))
         }))
         .await
     }

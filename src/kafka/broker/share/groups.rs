@@ -3,8 +3,8 @@
 use retrial_coordinator::{
     Caller, Request,
     group::{
-        consumer::Refusal,
-        share::{ShareAnswer, ShareRequest},
+        consumer::Rejection,
+        share::{ShareRequest, ShareResult},
     },
     records::consumer::Partitions,
     share::{ShareKey, StateOperation, StateResult},
@@ -28,17 +28,17 @@ pub(crate) struct ShareGroup {
 }
 
 impl ShareGroup {
-    pub(crate) async fn ask(
+    pub(crate) async fn call(
         &self,
         caller: Caller,
         body: ShareRequest,
-    ) -> Result<ShareAnswer, Refusal> {
+    ) -> Result<ShareResult, Rejection> {
         let id = self.id.as_str();
-        let answer = self.groups.ask(id, |coordinator, now, token, effects| {
+        let response = self.groups.call(id, |coordinator, now, token, effects| {
             coordinator.handle_share_request(now, id, Request { token, caller, body }, effects);
         });
-        match answer.await {
-            Some(GroupResponse::Share(answer)) => answer,
+        match response.await {
+            Some(GroupResponse::Share(response)) => response,
             _ => Err(ResponseError::NotCoordinator.into()),
         }
     }
@@ -64,21 +64,21 @@ impl ShareGroup {
     /// start offset yet, unless it was added to a topic that the group already consumes, in which case it starts at 0.
     pub(crate) async fn initialize(
         &self,
-        asked: &ShareAnswer,
+        pending: &ShareResult,
         starts: &BTreeMap<(Uuid, i32), i64>,
-    ) -> Result<Results, Refusal> {
+    ) -> Result<Results, Rejection> {
         let results =
-            self.perform::<InitializeShareGroupStateRequest>(&asked.partitions, |place| {
-                let first = if asked.known_topics.contains(&place.0) { 0 } else { -1 };
-                let start = starts.get(&place).copied().unwrap_or(first);
-                StateOperation::Initialize { state_epoch: asked.state_epoch, start }
+            self.perform::<InitializeShareGroupStateRequest>(&pending.partitions, |partition_id| {
+                let first = if pending.known_topics.contains(&partition_id.0) { 0 } else { -1 };
+                let start = starts.get(&partition_id).copied().unwrap_or(first);
+                StateOperation::Initialize { state_epoch: pending.state_epoch, start }
             });
         let results = results.await;
         let mut done = Partitions::new();
         for ((topic, partition), _) in results.iter().filter(|(_, result)| result.is_ok()) {
             done.entry(*topic).or_default().insert(*partition);
         }
-        self.ask(Caller::default(), ShareRequest::Initialized(done)).await?;
+        self.call(Caller::default(), ShareRequest::Initialized(done)).await?;
         Ok(results)
     }
 
@@ -86,10 +86,11 @@ impl ShareGroup {
     pub(crate) async fn delete_states(
         &self,
         topics: Option<SortedSet<Uuid>>,
-    ) -> Result<SortedMap<Uuid, Result<(), Refusal>>, Refusal> {
-        let asked = self.ask(Caller::default(), ShareRequest::DeleteStates(topics)).await?;
-        let results = self
-            .perform::<DeleteShareGroupStateRequest>(&asked.partitions, |_| StateOperation::Delete);
+    ) -> Result<SortedMap<Uuid, Result<(), Rejection>>, Rejection> {
+        let pending = self.call(Caller::default(), ShareRequest::DeleteStates(topics)).await?;
+        let results = self.perform::<DeleteShareGroupStateRequest>(&pending.partitions, |_| {
+            StateOperation::Delete
+        });
         let mut by_topic = SortedMap::new();
         for ((topic, _), result) in results.await {
             let own = by_topic.entry(topic).or_insert(Ok(()));
@@ -97,13 +98,13 @@ impl ShareGroup {
         }
         let done = by_topic.iter().filter(|(_, result)| result.is_ok()).map(|(topic, _)| *topic);
         let done = ShareRequest::StatesDeleted(done.collect());
-        self.ask(Caller::default(), done).await?;
+        self.call(Caller::default(), done).await?;
         Ok(by_topic)
     }
 
     /// Deletes all of the group's share state, and then the group.
-    pub(crate) async fn delete(&self) -> Result<(), Refusal> {
+    pub(crate) async fn delete(&self) -> Result<(), Rejection> {
         self.delete_states(None).await?.into_values().collect::<Result<(), _>>()?;
-        self.ask(Caller::default(), ShareRequest::Delete).await.map(drop)
+        self.call(Caller::default(), ShareRequest::Delete).await.map(drop)
     }
 }

@@ -3,7 +3,7 @@
 //! All of them nest a group, its topics and their partitions. Only the per-partition fields differ.
 
 use retrial_coordinator::{
-    group::consumer::Refusal,
+    group::consumer::Rejection,
     share::{ShareKey, ShareState, StateBatch, StateOperation, StateResult},
 };
 use retrial_protocol::{codecs::Request, later_versions::COMPLETE_COUNT};
@@ -87,7 +87,7 @@ macro_rules! state_request {
                     for data in topic.partitions {
                         let message = data.error_message.as_deref().map(str::to_owned);
                         let result = match ResponseError::try_from_code(data.error_code) {
-                            Some(error) => Err(Refusal { error, message }),
+                            Some(error) => Err(Rejection { error, message }),
                             None => Ok(read(&data)),
                         };
                         results.insert((topic.topic_id, data.partition), result);
@@ -127,9 +127,9 @@ macro_rules! from_wire {
 }
 
 /// Returns the `error_code` and `error_message` fields for an error.
-pub(crate) fn fields(refusal: &Refusal) -> (i16, Option<StrBytes>) {
+pub(crate) fn fields(rejection: &Rejection) -> (i16, Option<StrBytes>) {
     // Kafka's default messages, which its tools print.
-    let usual = match refusal.error {
+    let usual = match rejection.error {
         ResponseError::NonEmptyGroup => Some("The group is not empty."),
         ResponseError::UnknownTopicOrPartition => {
             Some("This server does not host this topic-partition.")
@@ -142,7 +142,7 @@ pub(crate) fn fields(refusal: &Refusal) -> (i16, Option<StrBytes>) {
         }
         _ => None,
     };
-    (refusal.error.code(), refusal.message.as_deref().or(usual).map(text))
+    (rejection.error.code(), rejection.message.as_deref().or(usual).map(text))
 }
 
 state_request! {

@@ -17,7 +17,7 @@ use crate::{
 
 /// The number of attempts, and the initial backoff, which doubles (`PersisterStateManager`).
 const ATTEMPTS: u32 = 5;
-const FIRST_PAUSE: Duration = Duration::from_secs(1);
+const INITIAL_BACKOFF: Duration = Duration::from_secs(1);
 
 pub(crate) struct Persister {
     pub context: Context,
@@ -56,13 +56,13 @@ impl Persister {
                     }
                 }
             }
-            let answers = by_broker.iter().map(|(broker, indexes)| {
+            let responses = by_broker.iter().map(|(broker, indexes)| {
                 let own = indexes.iter().map(|index| operations[*index].clone());
-                self.ask::<R>(*broker, own.collect())
+                self.perform_on::<R>(*broker, own.collect())
             });
-            let answers = join_all(answers.collect::<Vec<_>>()).await;
-            for (indexes, answer) in by_broker.values().zip(answers) {
-                for (index, result) in indexes.iter().zip(answer) {
+            let responses = join_all(responses.collect::<Vec<_>>()).await;
+            for (indexes, response) in by_broker.values().zip(responses) {
+                for (index, result) in indexes.iter().zip(response) {
                     results[*index] = result;
                 }
             }
@@ -73,13 +73,13 @@ impl Persister {
             tokio::select! {
                 biased;
                 () = self.context.shutdown.wait() => break,
-                () = self.context.sleep(FIRST_PAUSE * (1 << (attempt - 1))) => {}
+                () = self.context.sleep(INITIAL_BACKOFF * (1 << (attempt - 1))) => {}
             }
         }
         results
     }
 
-    async fn ask<R: StateRequest>(
+    async fn perform_on<R: StateRequest>(
         &self,
         broker: BrokerId,
         operations: Vec<Operation>,
@@ -119,9 +119,9 @@ impl Persister {
             peer = peer.lock() => peer,
             () = self.context.sleep(timeout) => return None,
         };
-        peer.moved_to(address);
-        let answer = peer.ask(R::newest_version(), request).await;
-        answer
+        peer.set_address(address);
+        let response = peer.send(R::newest_version(), request).await;
+        response
             .inspect_err(
                 |error| tracing::debug!(%error, "share group request to another broker failed"),
             )

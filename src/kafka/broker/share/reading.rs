@@ -1,9 +1,9 @@
 //! Reads a partition's log on behalf of a share group.
 
 use retrial_config::ShareReset;
-use retrial_coordinator::share::{Holder, LogBatch, SharePartition, Wish};
+use retrial_coordinator::share::{AcquireLimit, Holder, LogBatch, SharePartition};
 use retrial_events::{PositionReason, SharedRecords};
-use retrial_log::WantedTime;
+use retrial_log::TimestampQuery;
 use retrial_protocol::batch::Batch;
 use retrial_replica::Visibility;
 
@@ -29,7 +29,7 @@ pub(crate) struct Acquisition {
 /// The remaining limits of a fetch.
 #[derive(Clone, Copy)]
 pub(crate) struct Budget {
-    pub wish: Wish,
+    pub wish: AcquireLimit,
     pub bytes: usize,
     pub min_one: MinOneMessage,
 }
@@ -56,7 +56,7 @@ pub(crate) fn acquire(
         };
         let aborted = aborted.map_err(|_| ResponseError::KafkaStorageError)?;
         let batches: Vec<Batch> = Batches::new(read.records).flatten().collect();
-        let places = batches.iter().map(|Batch { header, .. }| LogBatch {
+        let log_batches = batches.iter().map(|Batch { header, .. }| LogBatch {
             first: header.base_offset.0,
             last: header.last_offset().0,
             is_aborted: aborted.iter().any(|it| {
@@ -64,7 +64,7 @@ pub(crate) fn acquire(
                     && (it.first_offset..=it.last_offset).contains(&header.base_offset)
             }),
         });
-        let acquired = share.acquire(now, holder, &places.collect::<Vec<_>>(), budget.wish);
+        let acquired = share.acquire(now, holder, &log_batches.collect::<Vec<_>>(), budget.wish);
         if !acquired.is_empty() {
             return Ok(Acquisition { batches: with_any_of(&batches, &acquired), acquired });
         }
@@ -103,7 +103,7 @@ pub(crate) async fn first_offset(
     let end = latest(partition)?;
     let mut from = Offset(0);
     loop {
-        let batch = partition.log().find_by_time(WantedTime::AtLeast(since), from);
+        let batch = partition.log().find_by_time(TimestampQuery::AtLeast(since), from);
         let Some(batch) = batch.map_err(|_| ResponseError::KafkaStorageError)? else {
             return Ok((end, PositionReason::ResetToLatest));
         };

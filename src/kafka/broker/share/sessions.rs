@@ -61,7 +61,7 @@ impl Sessions {
     }
 
     /// Returns the sessions that were opened over a connection.
-    pub(crate) fn over(&self, connection: &Address) -> Vec<SessionKey> {
+    pub(crate) fn of_connection(&self, connection: &Address) -> Vec<SessionKey> {
         let own = self.all.iter().filter(|(_, session)| session.connection == *connection);
         own.map(|(key, _)| key.clone()).collect()
     }

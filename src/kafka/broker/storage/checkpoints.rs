@@ -67,7 +67,7 @@ pub struct Checkpoints {
     forgotten: Lock<SortedSet<TopicPartition>>,
     cleaned: Lock<Cleaned>,
     /// Serialises writes, so that an older state never overwrites a newer one.
-    turn: tokio::sync::Mutex<()>,
+    write_lock: tokio::sync::Mutex<()>,
 }
 
 struct Cleaned {
@@ -86,7 +86,7 @@ impl Checkpoints {
             found,
             forgotten: Lock::default(),
             cleaned: Lock::new(cleaned),
-            turn: tokio::sync::Mutex::default(),
+            write_lock: tokio::sync::Mutex::default(),
         }
     }
 
@@ -100,7 +100,7 @@ impl Checkpoints {
 
     /// Writes `replication-offset-checkpoint`.
     pub async fn store_high_watermarks(&self) {
-        let _turn = self.turn.lock().await;
+        let _guard = self.write_lock.lock().await;
         let Some(partitions) = self.partitions.upgrade() else { return };
         let mut watermarks = self.of_unopened(&partitions, &self.found.high_watermarks);
         for partition in partitions.all() {
@@ -111,11 +111,11 @@ impl Checkpoints {
 
     /// Checkpoints the log start offsets that are above the first segment's base offset, as Kafka does.
     pub async fn store_log_starts(&self) {
-        let _turn = self.turn.lock().await;
+        let _guard = self.write_lock.lock().await;
         let Some(partitions) = self.partitions.upgrade() else { return };
         let mut starts = self.of_unopened(&partitions, &self.found.log_starts);
         let metadata = &self.context.metadata.log;
-        starts.extend(metadata.start_to_keep().map(|start| (metadata.id.clone(), start)));
+        starts.extend(metadata.start_to_checkpoint().map(|start| (metadata.id.clone(), start)));
         for partition in partitions.all() {
             let log = partition.log();
             let first = log.segment_bases().next().unwrap_or(Offset(0));
@@ -127,7 +127,7 @@ impl Checkpoints {
     }
 
     async fn replace_recovery_points(&self) -> Result<(), LogError> {
-        let _turn = self.turn.lock().await;
+        let _guard = self.write_lock.lock().await;
         let Some(partitions) = self.partitions.upgrade() else { return Ok(()) };
         let mut truncations = Vec::new();
         let mut points = self.of_unopened(&partitions, &self.found.recovery_points);
@@ -142,7 +142,7 @@ impl Checkpoints {
         }
         self.replace(RECOVERY_POINTS, &points).await?;
         for (partition, truncation) in truncations {
-            partition.log().truncation_stored(truncation);
+            partition.log().on_truncation_stored(truncation);
         }
         Ok(())
     }
@@ -159,7 +159,7 @@ impl Checkpoints {
 
     /// Writes `cleaner-offset-checkpoint`.
     pub async fn store_cleaned(&self) {
-        let _turn = self.turn.lock().await;
+        let _guard = self.write_lock.lock().await;
         let Some(partitions) = self.partitions.upgrade() else { return };
         let offsets = {
             let mut cleaned = self.lock_cleaned();
@@ -199,7 +199,7 @@ impl Checkpoints {
     }
 
     /// Rewrites the files without the entries of removed partitions.
-    pub async fn partitions_removed(&self) {
+    pub async fn on_partitions_removed(&self) {
         self.store_ends().await;
         self.store_log_starts().await;
         self.store_cleaned().await;
@@ -230,7 +230,7 @@ impl Checkpoints {
 }
 
 impl Truncations for Checkpoints {
-    fn truncated(&self, id: &TopicPartition, end: Offset) {
+    fn on_truncated(&self, id: &TopicPartition, end: Offset) {
         let cleaned = &mut *self.lock_cleaned();
         if let Some(offset) = cleaned.offsets.get_mut(id).filter(|offset| **offset > end) {
             *offset = end;

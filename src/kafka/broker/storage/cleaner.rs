@@ -19,7 +19,7 @@ pub(crate) struct Cleaner {
 }
 
 /// The shortest sleep. A shorter throttle delay becomes a yield.
-const SHORTEST_PAUSE: Duration = Duration::from_millis(1);
+const MIN_SLEEP: Duration = Duration::from_millis(1);
 
 /// A log and its cleanable range.
 type Filthy = (Arc<Partition>, Cleanable);
@@ -31,7 +31,7 @@ impl Cleaner {
 
     /// Returns the backoff when no log needs compaction. Never zero, or simulated time could not advance.
     pub(crate) fn backoff(&self) -> Duration {
-        self.logs.context.current_config.get().cleaner_backoff.max(SHORTEST_PAUSE)
+        self.logs.context.current_config.get().cleaner_backoff.max(MIN_SLEEP)
     }
 
     /// Cleans the dirtiest log that is due. Returns true if there was one, in which case the caller should try again.
@@ -40,7 +40,7 @@ impl Cleaner {
             Ok(None) => return false,
             Ok(Some(found)) => found,
             Err((partition, error)) => {
-                self.failed(&partition, &error);
+                self.on_error(&partition, &error);
                 return false;
             }
         };
@@ -50,7 +50,7 @@ impl Cleaner {
                 self.logs.checkpoints.store_cleaned().await;
             }
             Ok(None) => self.discard(&partition),
-            Err(error) => self.failed(&partition, &error),
+            Err(error) => self.on_error(&partition, &error),
         }
         true
     }
@@ -105,12 +105,12 @@ impl Cleaner {
             let Some(done) = self.step(partition, cleaning).await? else { return Ok(None) };
             cleaning = done.0;
             match done.1 {
-                Step::More => self.rest(limits.step_bytes).await,
+                Step::More => self.throttle(limits.step_bytes).await,
                 Step::Cleaned(mut cleaned) => {
                     cleaned.store().await?;
                     let swap = {
                         let mut log = partition.log();
-                        match log.is_as_cleaned(&cleaning) {
+                        match log.can_continue_cleaning(&cleaning) {
                             _ if partition.is_retired() => return Ok(None),
                             true => Ok(log.swap_in(cleaned)?),
                             false => Err(cleaned),
@@ -148,7 +148,7 @@ impl Cleaner {
     ) -> Result<Option<(Cleaning, Step)>, LogError> {
         let at_once = {
             let log = partition.log();
-            if partition.is_retired() || !log.is_as_cleaned(&cleaning) {
+            if partition.is_retired() || !log.can_continue_cleaning(&cleaning) {
                 return Ok(None);
             }
             cleaning.is_between_segments().then(|| cleaning.step())
@@ -166,23 +166,23 @@ impl Cleaner {
         match step {
             Ok(step) => Ok(Some((cleaning, step))),
             // The step may have read from a range that was being truncated.
-            Err(_) if !partition.log().is_as_cleaned(&cleaning) => Ok(None),
+            Err(_) if !partition.log().can_continue_cleaning(&cleaning) => Ok(None),
             Err(error) => Err(error),
         }
     }
 
     /// Yields between steps, and enforces `log.cleaner.io.max.bytes.per.second` (`Throttler`). Each step is charged its
     /// maximum size.
-    async fn rest(&self, bytes: u64) {
+    async fn throttle(&self, bytes: u64) {
         let rate = self.logs.context.current_config.get().cleaner_rate;
         match Duration::try_from_secs_f64(bytes as f64 / rate) {
-            Ok(pause) if pause >= SHORTEST_PAUSE => self.logs.context.sleep(pause).await,
+            Ok(pause) if pause >= MIN_SLEEP => self.logs.context.sleep(pause).await,
             _ => yield_now().await,
         }
     }
 
     /// Marks a corrupt log as uncleanable, as Kafka does. Any other error stops the broker.
-    fn failed(&self, partition: &Partition, error: &LogError) {
+    fn on_error(&self, partition: &Partition, error: &LogError) {
         let log = partition.log();
         if partition.is_retired() {
             return;

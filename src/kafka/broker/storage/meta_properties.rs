@@ -9,7 +9,7 @@
 use retrial_env::Rng;
 use retrial_log::{id_from_text, id_to_text, read_text, write_atomically};
 
-use crate::{ids::draw_id, prelude::*};
+use crate::{ids::random_id, prelude::*};
 
 const FILE: &str = "meta.properties";
 /// A crash during the very first write can leave this file.
@@ -103,7 +103,7 @@ pub fn cluster_of(disk: &dyn Disk) -> Result<Option<String>, CheckpointError> {
 
 /// Generates a cluster id, like `kafka-storage random-uuid`.
 pub fn new_cluster_id(rng: &Rng) -> String {
-    id_to_text(draw_id(&mut rng.stream("cluster-id")))
+    id_to_text(random_id(&mut rng.stream("cluster-id")))
 }
 
 /// Formats an empty data directory, or verifies that it belongs to this node and cluster
@@ -117,7 +117,7 @@ pub async fn claim_directory(
     let known = match load(disk)? {
         Some(known) => known,
         None => {
-            refuse_foreign(disk)?;
+            reject_foreign(disk)?;
             MetaProperties {
                 version: 1,
                 cluster_id: cluster_id.into(),
@@ -138,14 +138,14 @@ pub async fn claim_directory(
         return Ok(id);
     }
     // Older files without a directory id get one too.
-    let id = draw_id(&mut env.rng.stream("directory-id"));
+    let id = random_id(&mut env.rng.stream("directory-id"));
     let text = MetaProperties { directory_id: Some(id), ..known }.encode();
     let written = write_atomically(disk, FILE, text.as_bytes()).await;
     written.map_err(DirectoryError::Write)?;
     Ok(id)
 }
 
-fn refuse_foreign(disk: &dyn Disk) -> Result<(), DirectoryError> {
+fn reject_foreign(disk: &dyn Disk) -> Result<(), DirectoryError> {
     let names = disk.list("").map_err(DirectoryError::List)?;
     match names.into_iter().find(|name| name != UNFINISHED && name != LOST_AND_FOUND) {
         Some(found) => Err(DirectoryError::Foreign { found }),

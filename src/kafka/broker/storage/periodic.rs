@@ -22,12 +22,12 @@ pub(crate) enum PeriodicTask {
     Clean,
 }
 
-pub(crate) struct LogUpkeep {
+pub(crate) struct LogMaintenance {
     pub logs: Logs,
     pub cleaner: Cleaner,
 }
 
-impl LogUpkeep {
+impl LogMaintenance {
     /// Schedules the first run of the tasks that every broker has.
     pub(crate) fn start(self: &Arc<Self>) {
         let config = &self.logs.context.config.broker;
@@ -44,19 +44,19 @@ impl LogUpkeep {
     }
 
     pub(crate) fn schedule(self: &Arc<Self>, at: Instant, task: PeriodicTask) {
-        let upkeep = Arc::clone(self);
+        let maintenance = Arc::clone(self);
         self.logs.context.timers.schedule(at, move || {
-            let context = upkeep.logs.context.clone();
-            context.disk_queue.push_background(upkeep.perform(task));
+            let context = maintenance.logs.context.clone();
+            context.disk_queue.push_background(maintenance.perform(task));
         });
     }
 
     fn schedule_producer_expiration(self: &Arc<Self>, now: Instant) {
-        let upkeep = Arc::clone(self);
+        let maintenance = Arc::clone(self);
         let interval = self.logs.context.config.broker.producer_id_expiration_check_interval;
         self.logs.context.timers.schedule(now + interval, move || {
-            upkeep.logs.partitions.expire_producers(upkeep.logs.context.wall_time());
-            upkeep.schedule_producer_expiration(upkeep.logs.context.now());
+            maintenance.logs.partitions.expire_producers(maintenance.logs.context.wall_time());
+            maintenance.schedule_producer_expiration(maintenance.logs.context.now());
         });
     }
 
@@ -100,7 +100,7 @@ impl LogUpkeep {
     async fn flush(&self) {
         let now = self.logs.context.now();
         for partition in self.logs.partitions.all() {
-            if !partition.is_retired() && partition.log().has_waited_for_flush(now) {
+            if !partition.is_retired() && partition.log().flush_interval_elapsed(now) {
                 // A failed flush stops the broker by itself.
                 let _ = partition.flush().await;
             }

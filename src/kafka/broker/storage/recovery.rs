@@ -1,7 +1,7 @@
 //! Opens the logs of the data directory, recovering them after an unclean shutdown.
 
 use retrial_env::Clock;
-use retrial_log::{Cut, OpenOptions, Recovery, Shutdown, store_partition_metadata};
+use retrial_log::{OpenOptions, Recovery, Shutdown, TruncatedTail, store_partition_metadata};
 use retrial_replica::ReplicaConfig;
 
 use crate::prelude::*;
@@ -28,7 +28,7 @@ fn options(
     files: &CheckpointFiles,
     id: &TopicPartition,
 ) -> OpenOptions {
-    let mut policy = node.behaviour.log;
+    let mut policy = node.historical_bugs.log;
     policy.transaction_verification = verification(node, config);
     OpenOptions {
         recovery_point: files.recovery_point(id),
@@ -66,13 +66,13 @@ pub(crate) async fn open_metadata_log(
     let options = options(&*env.clock, Shutdown::Unclean, config, &config.broker, files, &id);
     let disk = Arc::clone(&env.disk);
     let (log, recovery) = Log::open(disk, &id.to_string(), topic, &options).await?;
-    warn_of_cut(config.broker_id, &id, &recovery);
+    warn_of_truncation(config.broker_id, &id, &recovery);
     Ok(log)
 }
 
 /// Warns of records that recovery truncated, because they may have been acknowledged to clients.
-fn warn_of_cut(node: BrokerId, id: &TopicPartition, recovery: &Recovery) {
-    let Some(Cut { offset, upto, bytes }) = recovery.cut else { return };
+fn warn_of_truncation(node: BrokerId, id: &TopicPartition, recovery: &Recovery) {
+    let Some(TruncatedTail { offset, upto, bytes }) = recovery.truncated else { return };
     let node = node.0;
     let records = upto - offset;
     tracing::warn!(
@@ -123,11 +123,11 @@ impl PartitionOpener {
             log.restore_high_watermark(files.high_watermark(&id));
             self.observe_recovery(&id, &log, &recovery);
         }
-        let syncs_cut = recovery.cut.is_some() && log.syncs_cuts();
+        let must_sync_truncation = recovery.truncated.is_some() && log.syncs_truncations();
         let replica = self.new_replica();
         let partition = Partition::new(id, topic_id, Arc::clone(&self.shared), replica, log);
         self.logs.partitions.insert(Arc::clone(&partition));
-        if syncs_cut {
+        if must_sync_truncation {
             partition.flush().await?;
         }
         Ok(partition)
@@ -140,13 +140,13 @@ impl PartitionOpener {
             broker: self.logs.context.config.broker_id,
             lag_time_max: config.lag_time_max,
             fetch_backoff: config.fetch_backoff,
-            policy: self.logs.context.config.behaviour.replica,
+            policy: self.logs.context.config.historical_bugs.replica,
         })
     }
 
     fn observe_recovery(&self, id: &TopicPartition, log: &Log, recovery: &Recovery) {
-        warn_of_cut(self.logs.context.config.broker_id, id, recovery);
-        let cut_bytes = recovery.cut.map_or(0, |cut| cut.bytes);
+        warn_of_truncation(self.logs.context.config.broker_id, id, recovery);
+        let cut_bytes = recovery.truncated.map_or(0, |cut| cut.bytes);
         let events = &self.logs.context.events;
         events.observe(LogChange::Recovered { end: log.end_offset(), cut_bytes }.of(id.clone()));
         events.observe(crate::events::producers_rebuilt(log).of(id.clone()));

@@ -49,7 +49,7 @@ pub(crate) fn remove_partition(
     topic: Uuid,
     delay: Duration,
 ) -> Result<(), LogError> {
-    let aside = free_name(context, id, topic, DELETED);
+    let aside = unused_name(context, id, topic, DELETED);
     move_dir(context, &id.to_string(), &aside)?;
     remove_later(context, vec![aside], delay);
     Ok(())
@@ -72,8 +72,8 @@ pub(crate) async fn set_stray_aside(
     let broker = context.config.broker_id.0;
     tracing::warn!(broker, partition = %id, %other, "stray directory moved aside");
     reached!("broker: sets the log of a topic aside that was made again");
-    move_dir(context, &dir, &free_name(context, id, other, STRAY))?;
-    sync_names(&*context.disk).await
+    move_dir(context, &dir, &unused_name(context, id, other, STRAY))?;
+    sync_data_dir(&*context.disk).await
 }
 
 /// Reschedules the removals that were pending when the broker last stopped.
@@ -86,10 +86,10 @@ pub(crate) fn resume_removals(context: &Context, delay: Duration) {
 
 /// Returns an unused directory name. A partition can be added and removed again before its first directory is deleted.
 /// Long topic names are truncated (`LocalLog.logDirNameWithSuffixCappedLength`).
-fn free_name(context: &Context, id: &TopicPartition, topic_id: Uuid, suffix: &str) -> String {
-    let mut names = (0..).map(|turn: u32| {
-        let turn = if turn == 0 { String::new() } else { format!("-{turn}") };
-        let rest = format!("-{}.{}{turn}{suffix}", id.partition, topic_id.simple());
+fn unused_name(context: &Context, id: &TopicPartition, topic_id: Uuid, suffix: &str) -> String {
+    let mut names = (0..).map(|counter: u32| {
+        let counter = if counter == 0 { String::new() } else { format!("-{counter}") };
+        let rest = format!("-{}.{}{counter}{suffix}", id.partition, topic_id.simple());
         let topic = id.topic.as_str();
         // Legal names are ASCII.
         format!("{}{rest}", &topic[..topic.len().min(MAX_NAME - rest.len())])
@@ -103,7 +103,7 @@ fn move_dir(context: &Context, from: &str, to: &str) -> Result<(), LogError> {
 }
 
 /// Syncs the data directory, which makes creations and renames of its entries durable.
-pub(crate) async fn sync_names(disk: &dyn Disk) -> Result<(), LogError> {
+pub(crate) async fn sync_data_dir(disk: &dyn Disk) -> Result<(), LogError> {
     let synced = disk.sync_dir("").await;
     synced.map_err(|source| LogError::Io {
         action: "sync",

@@ -19,13 +19,13 @@ pub(crate) fn topic_config(broker: &BrokerConfig, topic: &TopicImage) -> TopicCo
             tracing::warn!(topic = %topic.name, %error, "ignored an invalid topic setting");
         }
     }
-    defaults.over(&settings).unwrap_or_else(|_| defaults.clone())
+    defaults.with_overrides(&settings).unwrap_or_else(|_| defaults.clone())
 }
 
 /// Returns whether logs require verification (KIP-890) before a transaction's first append.
 pub(crate) fn verification(node: &NodeConfig, broker: &BrokerConfig) -> TransactionVerification {
     match broker.transactions.partition_verification {
-        true => node.behaviour.log.transaction_verification,
+        true => node.historical_bugs.log.transaction_verification,
         false => TransactionVerification::Off,
     }
 }

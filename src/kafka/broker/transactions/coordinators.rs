@@ -10,7 +10,7 @@ use tokio::sync::mpsc;
 use crate::prelude::*;
 use crate::{
     context::Context,
-    coordinators::{kind::Kind, shell::Coordinators},
+    coordinators::{kind::Kind, shards::Coordinators},
     metadata::features::TRANSACTION_VERSION,
     transactions::markers::Marker,
 };
@@ -34,7 +34,7 @@ impl TransactionKind {
     ) -> Self {
         TransactionKind {
             config: context.config.broker.transactions.clone(),
-            policy: context.config.behaviour.transactions,
+            policy: context.config.historical_bugs.transactions,
             context,
             producer_ids,
             markers,
@@ -47,7 +47,7 @@ impl Kind for TransactionKind {
 
     const TOPIC: &'static str = TRANSACTIONS_TOPIC;
     const ACKS: RequiredAcks = RequiredAcks::All;
-    const ENDS_WITH_EPOCH: bool = true;
+    const RELOADS_ON_NEW_EPOCH: bool = true;
 
     fn coordinator(&self) -> TransactionCoordinator {
         let image = self.context.metadata.applied_image();
@@ -71,7 +71,7 @@ impl Kind for TransactionKind {
     }
 
     /// Nothing to do: the marker task skips deleted partitions.
-    fn partitions_deleted(
+    fn on_partitions_deleted(
         _: &mut TransactionCoordinator,
         _: Now,
         _: &[TopicPartition],

@@ -11,7 +11,7 @@ use crate::{
     transactions::{
         coordinators::Transactions,
         markers::{Marker, errors},
-        outboxes::{Answer, Outboxes},
+        outboxes::{BatchResult, Outboxes},
     },
 };
 
@@ -43,7 +43,7 @@ impl MarkerTask {
             tokio::select! {
                 biased;
                 () = context.shutdown.wait() => return,
-                (markers, answer) = self.outboxes.next() => self.handle_answer(&markers, answer),
+                (markers, outcome) = self.outboxes.next() => self.on_response(&markers, outcome),
                 Some(marker) = self.markers.recv() => self.dispatch(marker),
             }
             while let Ok(marker) = self.markers.try_recv() {
@@ -75,8 +75,8 @@ impl MarkerTask {
         }
     }
 
-    fn handle_answer(&self, markers: &[Marker], answer: Answer<Marker>) {
-        let errors = match answer {
+    fn on_response(&self, markers: &[Marker], outcome: BatchResult<Marker>) {
+        let errors = match outcome {
             Ok(response) => errors(response),
             Err(error) => {
                 tracing::debug!(%error, "WriteTxnMarkers failed");
@@ -100,7 +100,7 @@ impl MarkerTask {
     }
 
     fn report(&self, marker: &Marker, id: &TopicPartition, result: Result<(), ResponseError>) {
-        self.transactions.tell(marker.coordinator, |coordinator, now, effects| {
+        self.transactions.notify(marker.coordinator, |coordinator, now, effects| {
             coordinator.handle_marker_written(now, &marker.of, id, result, effects);
         });
     }

@@ -19,13 +19,13 @@ pub(crate) trait Item: Send + Sync + Sized + 'static {
     fn request(items: &[Self]) -> Self::Request;
 }
 
-pub(crate) type Answer<T> =
+pub(crate) type BatchResult<T> =
     Result<<<T as Item>::Request as kafka_protocol::protocol::Request>::Response, PeerError>;
 
 pub(crate) struct Outboxes<T: Item> {
     channels: ControllerChannels,
     by_broker: SortedMap<BrokerId, Outbox<T>>,
-    under_way: FuturesUnordered<BoxFuture<'static, Answered<T>>>,
+    in_flight: FuturesUnordered<BoxFuture<'static, Completed<T>>>,
 }
 
 struct Outbox<T> {
@@ -35,16 +35,16 @@ struct Outbox<T> {
     channel: Option<BrokerChannel>,
 }
 
-struct Answered<T: Item> {
+struct Completed<T: Item> {
     broker: BrokerId,
     channel: BrokerChannel,
     items: Vec<T>,
-    answer: Answer<T>,
+    result: BatchResult<T>,
 }
 
 impl<T: Item> Outboxes<T> {
     pub(crate) fn new(channels: ControllerChannels) -> Self {
-        Outboxes { channels, by_broker: SortedMap::new(), under_way: FuturesUnordered::new() }
+        Outboxes { channels, by_broker: SortedMap::new(), in_flight: FuturesUnordered::new() }
     }
 
     /// Returns the items for the next request to a broker.
@@ -65,25 +65,25 @@ impl<T: Item> Outboxes<T> {
                 continue;
             }
             let Some(mut channel) = outbox.channel.take() else { continue };
-            channel.moved_to(&outbox.address);
+            channel.set_address(&outbox.address);
             let broker = *broker;
             let items = std::mem::take(&mut outbox.items);
-            self.under_way.push(Box::pin(async move {
-                let answer = channel.ask(T::VERSION, &T::request(&items)).await;
-                Answered { broker, channel, items, answer }
+            self.in_flight.push(Box::pin(async move {
+                let result = channel.send(T::VERSION, &T::request(&items)).await;
+                Completed { broker, channel, items, result }
             }));
         }
     }
 
     /// Waits for the next response, and returns it with the items of its request. Cancel-safe.
-    pub(crate) async fn next(&mut self) -> (Vec<T>, Answer<T>) {
-        let Some(answered) = self.under_way.next().await else {
+    pub(crate) async fn next(&mut self) -> (Vec<T>, BatchResult<T>) {
+        let Some(completed) = self.in_flight.next().await else {
             return std::future::pending().await;
         };
-        let Answered { broker, channel, items, answer } = answered;
+        let Completed { broker, channel, items, result } = completed;
         if let Some(outbox) = self.by_broker.get_mut(&broker) {
             outbox.channel = Some(channel);
         }
-        (items, answer)
+        (items, result)
     }
 }

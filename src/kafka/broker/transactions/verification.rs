@@ -23,13 +23,13 @@ use crate::{
     partition::{error_codes, partition::Partition},
     transactions::{
         coordinators::Transactions,
-        outboxes::{Answer, Item, Outboxes},
+        outboxes::{BatchResult, Item, Outboxes},
     },
 };
 
 /// What the client supports, inferred from its request version (`TransactionSupportedOperation`).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Client {
+pub enum SupportedOperation {
     /// It does not know TRANSACTION_ABORTABLE.
     Old,
     KnowsAbortable,
@@ -39,28 +39,28 @@ pub enum Client {
 
 /// The partitions that needed verification, each with its verification guard or the error that prevents the write.
 pub(crate) type Verified = SortedMap<TopicPartition, Result<VerificationGuard, ResponseError>>;
-type Refused = SortedMap<TopicPartition, ResponseError>;
+type PartitionErrors = SortedMap<TopicPartition, ResponseError>;
 
 /// A pending verification for one transaction.
-struct Question {
+struct PendingVerification {
     transaction: AddPartitionsToTxnTransaction,
-    client: Client,
-    answer: oneshot::Sender<Refused>,
+    client: SupportedOperation,
+    reply: oneshot::Sender<PartitionErrors>,
 }
 
 /// The handle through which request handlers verify transactions.
 pub struct Verification {
     context: Context,
-    questions: mpsc::UnboundedSender<Question>,
+    verifications: mpsc::UnboundedSender<PendingVerification>,
 }
 
 /// The receiving end of the verification queue.
-pub struct Questions(mpsc::UnboundedReceiver<Question>);
+pub struct VerificationQueue(mpsc::UnboundedReceiver<PendingVerification>);
 
 impl Verification {
-    pub(crate) fn new(context: Context) -> (Self, Questions) {
-        let (questions, receiver) = mpsc::unbounded_channel();
-        (Verification { context, questions }, Questions(receiver))
+    pub(crate) fn new(context: Context) -> (Self, VerificationQueue) {
+        let (verifications, receiver) = mpsc::unbounded_channel();
+        (Verification { context, verifications }, VerificationQueue(receiver))
     }
 
     /// Verifies that the producer's transaction may write to the partitions, each given with the batch's base sequence.
@@ -70,19 +70,19 @@ impl Verification {
         transactional_id: &TransactionalId,
         producer: ProducerIdAndEpoch,
         partitions: &[(Arc<Partition>, Sequence)],
-        client: Client,
+        client: SupportedOperation,
     ) -> Verified {
         let now = self.context.wall_time();
-        let bumps_epoch = client == Client::AddsPartitions;
+        let bumps_epoch = client == SupportedOperation::AddsPartitions;
         let guards = partitions.iter().filter_map(|(partition, first)| {
             let guard = partition.log().start_verification(producer, *first, bumps_epoch, now);
             let guard = guard.map_err(|error| error_codes::of_append(&error)).transpose()?;
             Some((partition.id.clone(), guard))
         });
         let mut verified: Verified = guards.collect();
-        let asked: Vec<_> =
+        let unverified: Vec<_> =
             verified.iter().filter(|(_, guard)| guard.is_ok()).map(|(id, _)| id.clone()).collect();
-        if asked.is_empty() {
+        if unverified.is_empty() {
             return verified;
         }
         let transaction = AddPartitionsToTxnTransaction::default()
@@ -90,18 +90,18 @@ impl Verification {
             .with_producer_id(WireProducerId(producer.id.0))
             .with_producer_epoch(producer.epoch.0)
             .with_verify_only(!bumps_epoch)
-            .with_topics(topics_to_add(&asked));
-        let (answer, refused) = oneshot::channel();
+            .with_topics(topics_to_add(&unverified));
+        let (reply, errors) = oneshot::channel();
         // The task stops only at shutdown; the closed channel is handled below.
-        let _ = self.questions.send(Question { transaction, client, answer });
-        let refused = match refused.await {
-            Ok(refused) => refused,
+        let _ = self.verifications.send(PendingVerification { transaction, client, reply });
+        let errors = match errors.await {
+            Ok(errors) => errors,
             Err(_) => {
                 let code = ResponseError::NetworkException;
-                asked.into_iter().map(|partition| (partition, code)).collect()
+                unverified.into_iter().map(|partition| (partition, code)).collect()
             }
         };
-        verified.extend(refused.into_iter().map(|(partition, error)| (partition, Err(error))));
+        verified.extend(errors.into_iter().map(|(partition, error)| (partition, Err(error))));
         verified
     }
 }
@@ -115,48 +115,48 @@ fn topics_to_add(partitions: &[TopicPartition]) -> Vec<AddPartitionsToTxnTopic> 
     topics.collect()
 }
 
-impl Item for Question {
+impl Item for PendingVerification {
     type Request = AddPartitionsToTxnRequest;
     const VERSION: i16 = 5;
 
-    fn request(questions: &[Question]) -> AddPartitionsToTxnRequest {
-        let transactions = questions.iter().map(|question| question.transaction.clone());
+    fn request(verifications: &[PendingVerification]) -> AddPartitionsToTxnRequest {
+        let transactions = verifications.iter().map(|pending| pending.transaction.clone());
         AddPartitionsToTxnRequest::default().with_transactions(transactions.collect())
     }
 }
 
-impl Question {
+impl PendingVerification {
     /// Completes the verification with the same error for all partitions.
-    fn refuse(self, error: ResponseError) {
+    fn fail(self, error: ResponseError) {
         let partitions = self.transaction.topics.iter().flat_map(|topic| {
             topic.partitions.iter().map(|index| TopicPartition::new(topic.name.as_str(), *index))
         });
-        let refused = partitions.map(|partition| (partition, error)).collect();
+        let errors = partitions.map(|partition| (partition, error)).collect();
         // The request may have been abandoned.
-        let _ = self.answer.send(refused);
+        let _ = self.reply.send(errors);
     }
 
-    fn answer(self, result: Option<&AddPartitionsToTxnResult>) {
-        let Some(result) = result else { return self.refuse(ResponseError::UnknownServerError) };
-        let mut refused = Refused::new();
+    fn complete(self, result: Option<&AddPartitionsToTxnResult>) {
+        let Some(result) = result else { return self.fail(ResponseError::UnknownServerError) };
+        let mut errors = PartitionErrors::new();
         for topic in &result.topic_results {
             for partition in &topic.results_by_partition {
                 let error = ResponseError::try_from_code(partition.partition_error_code);
                 let Some(error) = error else { continue };
                 let id = TopicPartition::new(topic.name.as_str(), partition.partition_index);
-                refused.insert(id, self.client.told(error));
+                errors.insert(id, self.client.map_error(error));
             }
         }
-        let _ = self.answer.send(refused);
+        let _ = self.reply.send(errors);
     }
 }
 
-impl Client {
+impl SupportedOperation {
     /// Maps the coordinator's error to one that this client understands.
-    fn told(self, error: ResponseError) -> ResponseError {
+    fn map_error(self, error: ResponseError) -> ResponseError {
         match error {
             ResponseError::ProducerFenced => ResponseError::InvalidProducerEpoch,
-            ResponseError::TransactionAbortable if self == Client::Old => {
+            ResponseError::TransactionAbortable if self == SupportedOperation::Old => {
                 ResponseError::InvalidTxnState
             }
             error => error,
@@ -168,19 +168,19 @@ impl Client {
 pub(crate) struct VerificationTask {
     context: Context,
     transactions: Arc<Transactions>,
-    questions: Questions,
-    outboxes: Outboxes<Question>,
+    verifications: VerificationQueue,
+    outboxes: Outboxes<PendingVerification>,
 }
 
 impl VerificationTask {
     pub(crate) fn new(
         channels: ControllerChannels,
         transactions: Arc<Transactions>,
-        questions: Questions,
+        verifications: VerificationQueue,
     ) -> Self {
         let context = channels.context.clone();
         let outboxes = Outboxes::new(channels);
-        VerificationTask { context, transactions, questions, outboxes }
+        VerificationTask { context, transactions, verifications, outboxes }
     }
 
     /// Runs until the node stops.
@@ -190,11 +190,11 @@ impl VerificationTask {
             tokio::select! {
                 biased;
                 () = context.shutdown.wait() => return,
-                (questions, answer) = self.outboxes.next() => handle_answer(questions, answer),
-                Some(question) = self.questions.0.recv() => self.dispatch(question),
+                (verifications, reply) = self.outboxes.next() => on_response(verifications, reply),
+                Some(pending) = self.verifications.0.recv() => self.dispatch(pending),
             }
-            while let Ok(question) = self.questions.0.try_recv() {
-                self.dispatch(question);
+            while let Ok(pending) = self.verifications.0.try_recv() {
+                self.dispatch(pending);
             }
             self.outboxes.send();
         }
@@ -202,44 +202,44 @@ impl VerificationTask {
 
     /// Queues a verification for its coordinator. A request can carry only one per transactional id. Of two, the older
     /// comes from a connection that the producer has abandoned or from a fenced producer, so it is failed.
-    fn dispatch(&mut self, question: Question) {
-        let id = &question.transaction.transactional_id;
+    fn dispatch(&mut self, pending: PendingVerification) {
+        let id = &pending.transaction.transactional_id;
         let coordinator = self.transactions.coordinator_of(id);
         let Some(broker) = coordinator.and_then(|broker| self.context.metadata.endpoint(broker))
         else {
-            return question.refuse(ResponseError::CoordinatorNotAvailable);
+            return pending.fail(ResponseError::CoordinatorNotAvailable);
         };
         let waiting = self.outboxes.items(&broker);
         let known = waiting.iter().position(|known| known.transaction.transactional_id == *id);
         if let Some(index) = known {
             let earlier = waiting[index].transaction.producer_epoch;
-            let error = match earlier.cmp(&question.transaction.producer_epoch) {
+            let error = match earlier.cmp(&pending.transaction.producer_epoch) {
                 Ordering::Less => ResponseError::InvalidProducerEpoch,
                 Ordering::Equal => ResponseError::NetworkException,
-                Ordering::Greater => return question.refuse(ResponseError::InvalidProducerEpoch),
+                Ordering::Greater => return pending.fail(ResponseError::InvalidProducerEpoch),
             };
-            waiting.remove(index).refuse(error);
+            waiting.remove(index).fail(error);
         }
-        waiting.push(question);
+        waiting.push(pending);
     }
 }
 
-fn handle_answer(questions: Vec<Question>, answer: Answer<Question>) {
-    let answer = answer.map_err(|error| {
+fn on_response(verifications: Vec<PendingVerification>, reply: BatchResult<PendingVerification>) {
+    let reply = reply.map_err(|error| {
         tracing::debug!(%error, "transaction verification failed");
         ResponseError::NetworkException
     });
-    let answer = answer.and_then(|response| {
+    let reply = reply.and_then(|response| {
         ResponseError::try_from_code(response.error_code).map_or(Ok(response), Err)
     });
-    for question in questions {
-        match &answer {
+    for pending in verifications {
+        match &reply {
             Ok(AddPartitionsToTxnResponse { results_by_transaction: results, .. }) => {
-                let id = &question.transaction.transactional_id;
+                let id = &pending.transaction.transactional_id;
                 let result = results.iter().find(|result| result.transactional_id == *id);
-                question.answer(result);
+                pending.complete(result);
             }
-            Err(error) => question.refuse(*error),
+            Err(error) => pending.fail(*error),
         }
     }
 }

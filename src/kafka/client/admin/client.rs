@@ -15,7 +15,7 @@ use retrial_protocol::codecs::Request;
 use super::super::{
     error::{ClientError, Result},
     network::{
-        Answer, AutoCreate, Cluster, ClusterConfig, CoordinatorType, Failure, FailureCause,
+        AutoCreate, ClientResponse, Cluster, ClusterConfig, CoordinatorType, Failure, FailureCause,
         LazyTimer, MissingTopics, NodeKey, Readiness, WantedTopics, decode, find_coordinator,
         is_stale_metadata, read_coordinator, wire_name,
     },
@@ -24,7 +24,7 @@ use super::super::{
 use crate::{error::check_code, prelude::*};
 
 /// The first version of FindCoordinator with batched keys (KIP-699). All brokers since 3.0 support it.
-const SEVERAL_KEYS: i16 = 4;
+const BATCHED_KEYS_VERSION: i16 = 4;
 
 /// The settings of an admin client; [`Default`] has Kafka's values.
 #[derive(Clone, Debug)]
@@ -116,7 +116,7 @@ struct Shared {
 struct Calls {
     cluster: Cluster<u64>,
     next_call: u64,
-    answers: VecDeque<(u64, Answer)>,
+    responses: VecDeque<(u64, ClientResponse)>,
     waiters: Vec<Waker>,
     task: Waker,
     closed: bool,
@@ -130,13 +130,13 @@ impl Admin {
             common: config.common.clone(),
             max_in_flight: 100,
             wanted: WantedTopics::All,
-            auto_create: AutoCreate::Refused,
-            missing_topics: MissingTopics::AskSoon,
+            auto_create: AutoCreate::Disallowed,
+            missing_topics: MissingTopics::RetrySoon,
         };
         let state = Calls {
             cluster: Cluster::new(env, bootstrap, cluster),
             next_call: 0,
-            answers: VecDeque::new(),
+            responses: VecDeque::new(),
             waiters: Vec::new(),
             task: Waker::noop().clone(),
             closed: false,
@@ -232,24 +232,25 @@ impl Admin {
         let mut attempts = 0;
         while !missing.is_empty() {
             let mut by_leader: SortedMap<BrokerId, Vec<TopicPartition>> = SortedMap::new();
-            let mut unled = Vec::new();
+            let mut leaderless = Vec::new();
             for partition in missing.drain(..) {
                 let leader = self.shared.state.lock().cluster.metadata().leader(&partition);
                 match leader {
                     Some(leader) => by_leader.entry(leader).or_default().push(partition),
-                    None => unled.push(partition),
+                    None => leaderless.push(partition),
                 }
             }
-            for (leader, asked) in by_leader {
-                let request = list_offsets_request(&asked, spec);
-                let answer = self.attempt(Target::Broker(leader), &request, deadline).await;
-                match answer.and_then(|response| read_offsets(&response)) {
+            for (leader, requested) in by_leader {
+                let request = list_offsets_request(&requested, spec);
+                let client_response =
+                    self.attempt(Target::Broker(leader), &request, deadline).await;
+                match client_response.and_then(|response| read_offsets(&response)) {
                     Ok(offsets) => found.extend(offsets),
-                    Err(error) if error.is_retriable() => unled.extend(asked),
+                    Err(error) if error.is_retriable() => leaderless.extend(requested),
                     Err(error) => return Err(error),
                 }
             }
-            missing = unled;
+            missing = leaderless;
             if !missing.is_empty() {
                 self.back_off(attempts, deadline).await?;
                 attempts += 1;
@@ -263,7 +264,7 @@ impl Admin {
     ///
     /// # Errors
     /// `Timeout`, `Disconnect`, or `Broker(UnsupportedVersion)`.
-    pub async fn ask<R: Request + Clone>(
+    pub async fn request_once<R: Request + Clone>(
         &self,
         broker: BrokerId,
         request: &R,
@@ -278,12 +279,15 @@ impl Admin {
         request: &R,
         accept: impl Fn(R::Response) -> Result<()>,
     ) -> Result<()> {
-        let find = find_coordinator(CoordinatorType::Group, &group.to_string(), SEVERAL_KEYS);
+        let find =
+            find_coordinator(CoordinatorType::Group, &group.to_string(), BATCHED_KEYS_VERSION);
         let deadline = self.deadline();
         let mut attempts = 0;
         loop {
             let (coordinator, _) = self
-                .call(Target::Controller, &find, |found| read_coordinator(&found, SEVERAL_KEYS))
+                .call(Target::Controller, &find, |found| {
+                    read_coordinator(&found, BATCHED_KEYS_VERSION)
+                })
                 .await?;
             match self
                 .attempt(Target::Broker(coordinator), request, deadline)
@@ -368,7 +372,7 @@ impl Admin {
         deadline: Instant,
     ) -> Result<R::Response> {
         let mut sent = None;
-        let answer = self
+        let client_response = self
             .until(deadline, |state, now| {
                 let call = match sent {
                     Some(call) => call,
@@ -381,21 +385,23 @@ impl Admin {
                         call
                     }
                 };
-                let place = state.answers.iter().position(|(answered, _)| *answered == call);
-                match place.and_then(|place| state.answers.remove(place)) {
-                    Some((_, answer)) => Poll::Ready(answer),
+                let index = state.responses.iter().position(|(id, _)| *id == call);
+                match index.and_then(|index| state.responses.remove(index)) {
+                    Some((_, client_response)) => Poll::Ready(client_response),
                     None => Poll::Pending,
                 }
             })
             .await?;
-        match answer {
-            Answer::Response { version, body } => {
+        match client_response {
+            ClientResponse::Received { version, body } => {
                 decode(body, version).map_err(ClientError::Protocol)
             }
-            Answer::Failed(Failure { cause: FailureCause::UnsupportedVersion, .. }) => {
+            ClientResponse::Failed(Failure { cause: FailureCause::UnsupportedVersion, .. }) => {
                 Err(ClientError::Broker(ResponseError::UnsupportedVersion))
             }
-            Answer::Failed(_) | Answer::NoneExpected => Err(ClientError::Disconnect),
+            ClientResponse::Failed(_) | ClientResponse::NoneExpected => {
+                Err(ClientError::Disconnect)
+            }
         }
     }
 
@@ -409,18 +415,18 @@ impl Admin {
         Ok(())
     }
 
-    /// Re-evaluates `look` after each network event until it is ready or `deadline` passes.
+    /// Re-evaluates `check` after each network event until it is ready or `deadline` passes.
     async fn until<T>(
         &self,
         deadline: Instant,
-        mut look: impl FnMut(&mut Calls, Instant) -> Poll<T>,
+        mut check: impl FnMut(&mut Calls, Instant) -> Poll<T>,
     ) -> Result<T> {
         let mut timer = LazyTimer::new(self.shared.clock.clone());
         poll_fn(|cx| {
             let now = self.shared.clock.now();
             {
                 let mut state = self.shared.state.lock();
-                if let Poll::Ready(done) = look(&mut state, now) {
+                if let Poll::Ready(done) = check(&mut state, now) {
                     return Poll::Ready(Ok(done));
                 }
                 if !state.waiters.iter().any(|waker| waker.will_wake(cx.waker())) {
@@ -470,7 +476,7 @@ impl AdminTask {
             let now = self.shared.clock.now();
             let happened = state.cluster.poll(cx, now);
             while let Some(event) = state.cluster.next_event() {
-                state.answers.push_back((event.context, event.answer));
+                state.responses.push_back((event.context, event.client_response));
             }
             if happened {
                 state.waiters.drain(..).for_each(Waker::wake);
@@ -529,11 +535,11 @@ fn list_offsets_request(partitions: &[TopicPartition], spec: OffsetSpec) -> List
         OffsetSpec::Latest => -1,
     };
     let topics = by_topic(partitions.iter().map(|partition| {
-        let asked = ListOffsetsPartition::default()
+        let requested = ListOffsetsPartition::default()
             .with_partition_index(partition.partition)
             .with_current_leader_epoch(-1)
             .with_timestamp(timestamp);
-        (partition, asked)
+        (partition, requested)
     }));
     let topics = topics.into_iter().map(|(topic, partitions)| {
         ListOffsetsTopic::default().with_name(wire_name(topic)).with_partitions(partitions)

@@ -34,10 +34,10 @@ impl Admin {
             .with_topics(vec![topic]);
         let leader = self.leader(partition).await?;
         self.call(Target::Broker(leader), &request, |response| {
-            let answered = response.topics.first().and_then(|topic| topic.partitions.first());
-            let answered = answered.ok_or_else(|| missing("partition"))?;
-            check_code(answered.error_code)?;
-            Ok(Offset(answered.low_watermark))
+            let result = response.topics.first().and_then(|topic| topic.partitions.first());
+            let result = result.ok_or_else(|| missing("partition"))?;
+            check_code(result.error_code)?;
+            Ok(Offset(result.low_watermark))
         })
         .await
     }
@@ -50,8 +50,8 @@ impl Admin {
         let request =
             DeleteGroupsRequest::default().with_groups_names(vec![text(&group.to_string()).into()]);
         self.call_coordinator(group, &request, |response| {
-            let answered = response.results.first().ok_or_else(|| missing("group"))?;
-            check_code(answered.error_code)
+            let result = response.results.first().ok_or_else(|| missing("group"))?;
+            check_code(result.error_code)
         })
         .await
     }

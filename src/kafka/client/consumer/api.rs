@@ -176,7 +176,7 @@ impl Consumer {
 
     /// Revokes all partitions and leaves the group, without committing.
     pub async fn unsubscribe(&mut self) -> Result<()> {
-        self.give_up_partitions().await;
+        self.revoke_partitions().await;
         self.shared.lock().unsubscribe();
         Ok(())
     }
@@ -249,7 +249,7 @@ impl Consumer {
             };
             match step {
                 PollStep::Records(records) => return Ok(records),
-                PollStep::Tell(callback) => self.tell(callback).await,
+                PollStep::Invoke(callback) => self.invoke_listener(callback).await,
                 PollStep::Wait(_) if time == PollTime::Up => return Ok(ConsumerRecords::default()),
                 PollStep::Wait(until) => self.wait(seen, until.min(deadline)).await,
             }
@@ -268,7 +268,7 @@ impl Consumer {
     }
 
     /// Calls the listener. Revoked partitions are still assigned during the call.
-    async fn tell(&mut self, callback: Callback) {
+    async fn invoke_listener(&mut self, callback: Callback) {
         let listener = self.listener.take();
         let mut listener = match listener {
             Some(mut listener) => {
@@ -285,7 +285,7 @@ impl Consumer {
         if self.listener.is_none() {
             self.listener = listener.take();
         }
-        self.shared.lock().told(callback);
+        self.shared.lock().on_callback_returned(callback);
     }
 
     /// Commits the given offsets, or by default the positions after the records that polls have returned, and waits for
@@ -349,17 +349,17 @@ impl Consumer {
         core.cx.now + core.cx.config.default_api_timeout
     }
 
-    /// Re-evaluates `look` after each event until it is ready, the consumer is woken up, or `deadline` passes.
+    /// Re-evaluates `check` after each event until it is ready, the consumer is woken up, or `deadline` passes.
     pub(super) async fn until<T>(
         &mut self,
         deadline: Instant,
         what: &str,
-        mut look: impl FnMut(&mut Core) -> Poll<Result<T>>,
+        mut check: impl FnMut(&mut Core) -> Poll<Result<T>>,
     ) -> Result<T> {
         loop {
             let (seen, next) = {
                 let mut core = self.shared.lock();
-                if let Poll::Ready(done) = look(&mut core) {
+                if let Poll::Ready(done) = check(&mut core) {
                     return done;
                 }
                 core.check_woken_up()?;
@@ -433,7 +433,7 @@ impl Consumer {
             let _ = self.commit_until(None, CommitCause::Close, deadline).await;
         }
         let _ = self.drain_commits(deadline).await;
-        self.give_up_partitions().await;
+        self.revoke_partitions().await;
         self.shared.lock().leave(LeaveReason::Closed);
         let left = self.until(deadline, "leaving the group", |core| match core.group() {
             Ok((group, _)) if group.protocol.member().is_leaving() => Poll::Pending,
@@ -442,10 +442,10 @@ impl Consumer {
         let _ = left.await;
     }
 
-    async fn give_up_partitions(&mut self) {
+    async fn revoke_partitions(&mut self) {
         let callback = self.shared.lock().prepare_leave();
         if let Some(callback) = callback {
-            self.tell(callback).await;
+            self.invoke_listener(callback).await;
         }
     }
 }

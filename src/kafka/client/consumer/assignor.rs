@@ -51,8 +51,8 @@ impl Assignor {
         sorted.sort_by(|a, b| member_order(a, b));
         match self {
             Assignor::Range => assign_ranges(&sorted, partitions, &mut assignment),
-            Assignor::RoundRobin => assign_in_turn(&sorted, partitions, &mut assignment),
-            Assignor::Sticky => _ = sticky::assign_at_once(members, partitions, &mut assignment),
+            Assignor::RoundRobin => assign_round_robin(&sorted, partitions, &mut assignment),
+            Assignor::Sticky => _ = sticky::assign_eager(members, partitions, &mut assignment),
             Assignor::CooperativeSticky => sticky::assign(members, partitions, &mut assignment),
         }
         assignment
@@ -97,7 +97,7 @@ fn assign_ranges(
 }
 
 /// Assigns the partitions of all topics round-robin, skipping members that do not subscribe to the topic.
-fn assign_in_turn(
+fn assign_round_robin(
     members: &[&MemberSubscription],
     partitions: &SortedMap<TopicName, i32>,
     assignment: &mut Assignment,

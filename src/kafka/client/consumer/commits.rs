@@ -16,7 +16,7 @@ use super::{
 use crate::prelude::*;
 use crate::{
     error::{ClientError, Result},
-    network::{Answer, NodeKey, wire_name},
+    network::{ClientResponse, NodeKey, wire_name},
 };
 
 /// What triggers a client library's auto-commit.
@@ -47,7 +47,7 @@ struct Revocation {
     outcome: Option<CommitOutcome>,
     retry_at: Instant,
     /// The deadline for the commit, including its retries.
-    ends: Option<Instant>,
+    deadline: Option<Instant>,
 }
 
 impl Commits {
@@ -67,7 +67,7 @@ impl Commits {
 
     /// True if any commit is queued or in flight.
     pub(crate) fn has_pending(&self) -> bool {
-        self.in_flight > 0 || self.waiting.iter().any(|commit| !is_given_up(commit))
+        self.in_flight > 0 || self.waiting.iter().any(|commit| !is_abandoned(commit))
     }
 
     /// Auto-commit at the start of a poll: once per interval, commits the positions that earlier polls reached. A later
@@ -144,7 +144,7 @@ impl Commits {
 
     /// Drives the auto-commit that precedes a revocation, and returns true once it is finished. Retriable errors are
     /// retried for up to `max.poll.interval.ms`.
-    pub(crate) fn ended_before_revocation(
+    pub(crate) fn poll_commit_before_revocation(
         &mut self,
         cx: &mut Context,
         coordinator: &mut Coordinator,
@@ -154,7 +154,7 @@ impl Commits {
             return true;
         }
         let limit = cx.now + cx.config.max_poll_interval;
-        let ends = *self.revocation.ends.get_or_insert(limit);
+        let ends = *self.revocation.deadline.get_or_insert(limit);
         if self.revocation.outcome.is_none() {
             if self.revocation.retry_at > cx.now {
                 return false;
@@ -182,7 +182,7 @@ impl Commits {
     }
 
     /// Abandons the commit before revocation, because the partitions have been lost.
-    pub(crate) fn forget_revocation(&mut self) {
+    pub(crate) fn cancel_commit_before_revocation(&mut self) {
         self.revocation = Revocation::default();
     }
 
@@ -213,7 +213,7 @@ impl Commits {
         coordinator: &mut Coordinator,
         member: &dyn Member,
     ) {
-        self.waiting.retain(|commit| !is_given_up(commit));
+        self.waiting.retain(|commit| !is_abandoned(commit));
         while !self.waiting.is_empty() {
             let Some(ready) = coordinator.ready(cx).transpose() else { return };
             let Some(commit) = self.waiting.pop_front() else { return };
@@ -224,7 +224,7 @@ impl Commits {
             };
             match ready.and_then(|node| Ok((node, generation?))) {
                 Ok((node, generation)) => self.send(cx, coordinator, node, generation, commit),
-                Err(error) => self.end(cx, commit, Err(error)),
+                Err(error) => self.complete(cx, commit, Err(error)),
             }
         }
     }
@@ -275,10 +275,10 @@ impl Commits {
         member: &mut dyn Member,
         commit: Commit,
         sent: &Generation,
-        answer: Answer,
+        client_response: ClientResponse,
     ) {
         self.in_flight -= 1;
-        let read = coordinator.read::<OffsetCommitResponse>(cx, answer, |response| {
+        let read = coordinator.read::<OffsetCommitResponse>(cx, client_response, |response| {
             let mut parts = response.topics.iter().flat_map(|topic| &topic.partitions);
             parts.find(|part| part.error_code != 0).map_or(0, |part| part.error_code)
         });
@@ -289,7 +289,7 @@ impl Commits {
                 if error == ResponseError::RequestTimedOut {
                     coordinator.mark_unknown(cx);
                 }
-                let error = member.commit_refused(cx, sent, error);
+                let error = member.on_commit_error(cx, sent, error);
                 let is_java_sync =
                     cx.config.library == ClientLibrary::Java && commit.kind() == CommitKind::Sync;
                 // `commitSyncExceptionForError`
@@ -300,10 +300,10 @@ impl Commits {
                 })
             }
         };
-        self.end(cx, commit, result);
+        self.complete(cx, commit, result);
     }
 
-    fn end(&mut self, cx: &mut Context, commit: Commit, result: Result<()>) {
+    fn complete(&mut self, cx: &mut Context, commit: Commit, result: Result<()>) {
         match &result {
             Ok(()) => {
                 cx.subscription.set_committed(&commit.positions);
@@ -333,7 +333,7 @@ impl Commits {
     /// Fails the queued commits, because the coordinator lookup has failed.
     pub(crate) fn fail_waiting(&mut self, cx: &mut Context, error: &ClientError) {
         for commit in std::mem::take(&mut self.waiting) {
-            self.end(cx, commit, Err(error.clone()));
+            self.complete(cx, commit, Err(error.clone()));
         }
     }
 }
@@ -347,6 +347,6 @@ fn auto_commit_by(cx: &Context) -> AutoCommitBy {
 }
 
 /// True for a synchronous commit whose caller has stopped waiting for it.
-fn is_given_up(commit: &Commit) -> bool {
+fn is_abandoned(commit: &Commit) -> bool {
     commit.mode == CommitMode::Sync && commit.outcome.is_closed()
 }

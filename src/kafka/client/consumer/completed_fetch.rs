@@ -30,7 +30,7 @@ pub(crate) struct CompletedFetch {
     /// The producers that are inside an aborted transaction at the current offset.
     aborting: SortedSet<ProducerId>,
     /// The error of a corrupt next batch. Only a seek gets past it.
-    broken: Option<ClientError>,
+    corruption: Option<ClientError>,
 }
 
 impl CompletedFetch {
@@ -49,7 +49,7 @@ impl CompletedFetch {
             found_batch: false,
             aborted: aborted.into(),
             aborting: SortedSet::new(),
-            broken: None,
+            corruption: None,
         }
     }
 
@@ -79,14 +79,14 @@ impl CompletedFetch {
     }
 
     pub(crate) fn is_drained(&self) -> bool {
-        self.current.is_none() && self.batches.rest().is_empty() && self.broken.is_none()
+        self.current.is_none() && self.batches.rest().is_empty() && self.corruption.is_none()
     }
 
     /// Returns up to `limit` records and advances the position past them, and past any skipped batches. An error that
     /// follows valid records is deferred to the next call.
     pub(crate) fn take(&mut self, limit: usize, check_crcs: bool) -> Result<Vec<ConsumerRecord>> {
         let mut taken = Vec::new();
-        if let Some(error) = &self.broken {
+        if let Some(error) = &self.corruption {
             return Err(error.clone());
         }
         while taken.len() < limit {
@@ -94,7 +94,7 @@ impl CompletedFetch {
                 Ok(Some(record)) => taken.push(record),
                 Ok(None) => break,
                 Err(error) => {
-                    self.broken = Some(error.clone());
+                    self.corruption = Some(error.clone());
                     return if taken.is_empty() { Err(error) } else { Ok(taken) };
                 }
             }
@@ -148,9 +148,9 @@ impl CompletedFetch {
             return Ok(true);
         }
         // Any remaining bytes are a partial batch that did not fit into the response.
-        let cut_off = !self.batches.rest().is_empty();
+        let is_partial = !self.batches.rest().is_empty();
         self.batches = Batches::new(Bytes::new());
-        if cut_off && !self.found_batch {
+        if is_partial && !self.found_batch {
             return Err(self.corrupt("a fetch without one complete batch".into()));
         }
         Ok(false)
@@ -267,7 +267,7 @@ mod tests {
     }
 
     #[test]
-    fn a_damaged_batch_is_an_error_each_time_and_never_passed_over() {
+    fn a_corrupt_batch_is_an_error_each_time_and_never_skipped() {
         let mut log = Log::default();
         log.send(None, &["a"]);
         let whole = log.bytes.len();

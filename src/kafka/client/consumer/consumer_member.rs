@@ -12,14 +12,14 @@ use super::{
     commits::Commits,
     context::Context,
     coordinator::Coordinator,
-    member::{JoinStep, Member, give_up},
+    member::{JoinStep, Member, revocation_callback},
     reconciliation::Reconciliation,
     request::{Generation, Request, millis},
 };
 use crate::prelude::*;
 use crate::{
     error::{ClientError, Result},
-    network::{Answer, NodeKey, wire_name},
+    network::{ClientResponse, NodeKey, wire_name},
 };
 
 /// The member epoch that requests a join.
@@ -27,16 +27,16 @@ const JOINING: GenerationId = GenerationId(0);
 /// The member epoch that requests a leave.
 const LEAVING: GenerationId = GenerationId(-1);
 /// The member epoch with which a static member leaves temporarily.
-const AWAY: GenerationId = GenerationId(-2);
+const LEAVING_STATIC: GenerationId = GenerationId(-2);
 
 /// A member id is a `Uuid` in URL-safe Base64.
-const ID_LETTERS: &[u8] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
+const ID_ALPHABET: &[u8] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 const ID_LENGTH: usize = 22;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum MemberState {
     /// The member has not joined yet, has left, or was fenced. The next poll reports its partitions as lost, and joins.
-    Outside,
+    Unjoined,
     Joining,
     Joined,
     /// The coordinator returned a non-retriable error.
@@ -49,11 +49,11 @@ pub(crate) struct ConsumerMember {
     generation: Generation,
     reconciliation: Reconciliation,
     /// The subscription last sent to the coordinator; `None` if the next heartbeat must include all fields.
-    told: Option<SortedSet<TopicName>>,
+    sent_topics: Option<SortedSet<TopicName>>,
     /// The regular expression last sent to the coordinator.
-    told_pattern: Option<StrBytes>,
+    sent_pattern: Option<StrBytes>,
     next_at: Instant,
-    poll_ends: Instant,
+    poll_deadline: Instant,
     failures: u32,
     /// The number of heartbeats in flight. Only a leave heartbeat is sent while another is outstanding.
     in_flight: usize,
@@ -64,17 +64,17 @@ pub(crate) struct ConsumerMember {
 impl ConsumerMember {
     pub(crate) fn new(rng: &Rng) -> Self {
         let mut rng = rng.stream("consumer/member-id");
-        let letters =
-            (0..ID_LENGTH).map(|_| ID_LETTERS[usize::from(rng.random::<u8>()) % ID_LETTERS.len()]);
-        let id: String = letters.map(char::from).collect();
+        let characters = (0..ID_LENGTH)
+            .map(|_| ID_ALPHABET[usize::from(rng.random::<u8>()) % ID_ALPHABET.len()]);
+        let id: String = characters.map(char::from).collect();
         ConsumerMember {
-            state: MemberState::Outside,
+            state: MemberState::Unjoined,
             generation: Generation { member: id.as_str().into(), ..Generation::none() },
             reconciliation: Reconciliation::default(),
-            told: None,
-            told_pattern: None,
+            sent_topics: None,
+            sent_pattern: None,
             next_at: Instant::default(),
-            poll_ends: Instant::default(),
+            poll_deadline: Instant::default(),
             failures: 0,
             in_flight: 0,
             failure: None,
@@ -82,19 +82,19 @@ impl ConsumerMember {
     }
 
     /// Runs the member's part of a poll: joins the group, or takes the next reconciliation step.
-    pub(crate) fn polled(
+    pub(crate) fn on_poll(
         &mut self,
         cx: &mut Context,
         coordinator: &mut Coordinator,
         commits: &mut Commits,
     ) -> Result<JoinStep> {
-        self.poll_ends = cx.now + cx.config.max_poll_interval;
+        self.poll_deadline = cx.now + cx.config.max_poll_interval;
         if self.is_lost() {
-            commits.forget_revocation();
+            commits.cancel_commit_before_revocation();
             let partitions = cx.subscription.assignment();
             if !partitions.is_empty() {
                 reached!("consumer: gives up its partitions after it lost its member epoch");
-                return Ok(JoinStep::Tell(give_up(cx, true, partitions)));
+                return Ok(JoinStep::Invoke(revocation_callback(cx, true, partitions)));
             }
         }
         if let Some(error) = self.failure.take() {
@@ -102,10 +102,10 @@ impl ConsumerMember {
         }
         match self.state {
             // Wait for outstanding heartbeats, so that their responses are not applied to the new membership.
-            MemberState::Outside if self.in_flight == 0 => {
+            MemberState::Unjoined if self.in_flight == 0 => {
                 self.state = MemberState::Joining;
                 self.reconciliation = Reconciliation::default();
-                self.told = None;
+                self.sent_topics = None;
                 self.next_at = cx.now;
                 cx.wake_task();
             }
@@ -124,12 +124,12 @@ impl ConsumerMember {
         commits: &mut Commits,
     ) -> JoinStep {
         let callback = if self.reconciliation.stop_revoked(cx) {
-            let has_ended = commits.ended_before_revocation(cx, coordinator, self);
+            let has_ended = commits.poll_commit_before_revocation(cx, coordinator, self);
             has_ended.then(|| self.reconciliation.revoke())
         } else {
             self.reconciliation.assign(cx, self.generation.id)
         };
-        callback.map_or(JoinStep::Settled, JoinStep::Tell)
+        callback.map_or(JoinStep::Settled, JoinStep::Invoke)
     }
 
     fn request(&self, cx: &Context, coordinator: &Coordinator) -> ConsumerGroupHeartbeatRequest {
@@ -143,24 +143,24 @@ impl ConsumerMember {
     fn send_heartbeat(&mut self, cx: &mut Context, coordinator: &Coordinator, node: NodeKey) {
         let mut request = self.request(cx, coordinator);
         let config = &cx.config;
-        if self.told.is_none() {
+        if self.sent_topics.is_none() {
             request.rebalance_timeout_ms = millis(config.max_poll_interval);
             request.server_assignor = config.remote_assignor.as_deref().map(text);
             request.rack_id = (!config.client_rack.is_empty()).then(|| text(&config.client_rack));
         }
-        if self.told.is_none() || self.reconciliation.must_acknowledge() {
+        if self.sent_topics.is_none() || self.reconciliation.must_acknowledge() {
             request.topic_partitions = Some(self.reconciliation.acknowledge());
         }
         let pattern = cx.subscription.pattern.as_ref().map(|pattern| pattern.text.clone());
-        if self.told.is_none() && pattern.is_some() || self.told_pattern != pattern {
+        if self.sent_topics.is_none() && pattern.is_some() || self.sent_pattern != pattern {
             // An empty expression clears the previous one.
             request.subscribed_topic_regex = Some(pattern.clone().unwrap_or_default());
-            self.told_pattern = pattern;
+            self.sent_pattern = pattern;
         }
-        if self.told.as_ref() != cx.subscription.topics() {
-            self.told = cx.subscription.topics().cloned();
+        if self.sent_topics.as_ref() != cx.subscription.topics() {
+            self.sent_topics = cx.subscription.topics().cloned();
             request.subscribed_topic_names =
-                Some(self.told.iter().flatten().map(wire_name).collect());
+                Some(self.sent_topics.iter().flatten().map(wire_name).collect());
         }
         let epoch = if self.state == MemberState::Joining { JOINING } else { self.generation.id };
         self.send(cx, node, epoch, request);
@@ -182,26 +182,28 @@ impl ConsumerMember {
         &mut self,
         cx: &mut Context,
         coordinator: &mut Coordinator,
-        answer: Answer,
+        client_response: ClientResponse,
     ) {
         use ResponseError as E;
         self.in_flight -= 1;
         let read =
-            coordinator.read::<ConsumerGroupHeartbeatResponse>(cx, answer, |read| read.error_code);
+            coordinator.read::<ConsumerGroupHeartbeatResponse>(cx, client_response, |read| {
+                read.error_code
+            });
         if self.is_lost() {
             return;
         }
         let error = match read {
-            Ok((response, None)) => return self.accepted(cx, response),
+            Ok((response, None)) => return self.on_success(cx, response),
             Ok((_, Some(error))) => ClientError::Broker(error),
             Err(error) => error,
         };
         match error {
             ClientError::Broker(code @ (E::FencedMemberEpoch | E::UnknownMemberId)) => {
-                self.fenced(cx, code, MemberState::Outside);
+                self.on_fenced(cx, code, MemberState::Unjoined);
             }
             error if error.is_retriable() => {
-                self.told = None;
+                self.sent_topics = None;
                 self.next_at = cx.now + cx.retry_delay(self.failures);
                 self.failures += 1;
             }
@@ -209,10 +211,10 @@ impl ConsumerMember {
         }
     }
 
-    fn accepted(&mut self, cx: &mut Context, response: ConsumerGroupHeartbeatResponse) {
+    fn on_success(&mut self, cx: &mut Context, response: ConsumerGroupHeartbeatResponse) {
         self.state = MemberState::Joined;
         self.generation.id = GenerationId(response.member_epoch);
-        cx.fetches_as = Some(self.generation.clone());
+        cx.offset_fetch_member = Some(self.generation.clone());
         self.failures = 0;
         let interval =
             Duration::from_millis(response.heartbeat_interval_ms.max(0).unsigned_abs().into());
@@ -223,7 +225,7 @@ impl ConsumerMember {
     }
 
     /// Ends the membership, because the coordinator has rejected it.
-    fn fenced(&mut self, cx: &mut Context, error: ResponseError, next: MemberState) {
+    fn on_fenced(&mut self, cx: &mut Context, error: ResponseError, next: MemberState) {
         if self.state == MemberState::Joined {
             let reason = LeaveReason::Fenced(exception_of(error).into());
             cx.events.emit(|| ClientEvent::LeftGroup { reason });
@@ -234,7 +236,7 @@ impl ConsumerMember {
     /// Stops heartbeating permanently. The application must close the consumer.
     fn fail(&mut self, cx: &mut Context, error: ClientError) {
         match error {
-            ClientError::Broker(code) => self.fenced(cx, code, MemberState::Fatal),
+            ClientError::Broker(code) => self.on_fenced(cx, code, MemberState::Fatal),
             _ => self.end(cx, MemberState::Fatal),
         }
         self.failure = Some(error);
@@ -242,7 +244,7 @@ impl ConsumerMember {
 
     fn end(&mut self, cx: &mut Context, next: MemberState) {
         self.state = next;
-        cx.fetches_as = None;
+        cx.offset_fetch_member = None;
         cx.wake_app();
     }
 }
@@ -267,7 +269,7 @@ impl Member for ConsumerMember {
     }
 
     /// Only a heartbeat response can end the membership. librdkafka sends its next heartbeat immediately.
-    fn commit_refused(
+    fn on_commit_error(
         &mut self,
         cx: &Context,
         _: &Generation,
@@ -290,7 +292,7 @@ impl Member for ConsumerMember {
     }
 
     fn is_lost(&self) -> bool {
-        matches!(self.state, MemberState::Outside | MemberState::Fatal)
+        matches!(self.state, MemberState::Unjoined | MemberState::Fatal)
     }
 
     fn is_leaving(&self) -> bool {
@@ -315,7 +317,7 @@ impl Member for ConsumerMember {
                 return Instant::FAR_FUTURE;
             }
         };
-        if cx.now >= self.poll_ends {
+        if cx.now >= self.poll_deadline {
             self.leave(cx, coordinator, LeaveReason::PollTimeout);
             return Instant::FAR_FUTURE;
         }
@@ -323,7 +325,7 @@ impl Member for ConsumerMember {
         {
             self.send_heartbeat(cx, coordinator, node);
         }
-        if self.in_flight > 0 { self.poll_ends } else { self.poll_ends.min(self.next_at) }
+        if self.in_flight > 0 { self.poll_deadline } else { self.poll_deadline.min(self.next_at) }
     }
 
     fn leave(&mut self, cx: &mut Context, coordinator: &mut Coordinator, reason: LeaveReason) {
@@ -334,12 +336,12 @@ impl Member for ConsumerMember {
         let node = coordinator.node(cx).filter(|node| cx.sendable(*node));
         if let Some(node) = node {
             let request = self.request(cx, coordinator);
-            self.send(cx, node, if is_static { AWAY } else { LEAVING }, request);
+            self.send(cx, node, if is_static { LEAVING_STATIC } else { LEAVING }, request);
         }
         cx.events.emit(|| match node {
             Some(_) if !is_static => ClientEvent::LeftGroup { reason },
             _ => ClientEvent::WentSilent { reason },
         });
-        self.end(cx, MemberState::Outside);
+        self.end(cx, MemberState::Unjoined);
     }
 }

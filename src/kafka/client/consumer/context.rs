@@ -27,7 +27,7 @@ pub(crate) struct Context {
     pub(crate) subscription: Subscription,
     pub(crate) events: Events,
     /// The member id and epoch that a KIP-848 member sends in OffsetFetch; `None` outside a group.
-    pub(crate) fetches_as: Option<Generation>,
+    pub(crate) offset_fetch_member: Option<Generation>,
     retry: Backoff,
     rng: ChaCha8Rng,
     /// The earliest expiry of a reconnect backoff that blocks a request of the current poll.
@@ -54,7 +54,7 @@ impl Context {
             cluster: Cluster::new(env, bootstrap, cluster_config(&config)),
             subscription: Subscription::default(),
             events,
-            fetches_as: None,
+            offset_fetch_member: None,
             retry: Backoff::of_retries(&config.common),
             rng: env.rng.stream("consumer/retry"),
             reconnect_at: None,
@@ -166,11 +166,11 @@ pub(crate) fn cluster_config(config: &ConsumerConfig) -> ClusterConfig {
         auto_create: if config.allow_auto_create_topics {
             AutoCreate::Allowed
         } else {
-            AutoCreate::Refused
+            AutoCreate::Disallowed
         },
         missing_topics: match config.library {
-            ClientLibrary::Librdkafka => MissingTopics::AskLater,
-            _ => MissingTopics::AskSoon,
+            ClientLibrary::Librdkafka => MissingTopics::RetryOnRefresh,
+            _ => MissingTopics::RetrySoon,
         },
     }
 }

@@ -4,7 +4,9 @@ use super::{context::Context, request::Request};
 use crate::prelude::*;
 use crate::{
     error::{ClientError, Result, code_error},
-    network::{Answer, CoordinatorType, NodeKey, Readiness, find_coordinator, read_coordinator},
+    network::{
+        ClientResponse, CoordinatorType, NodeKey, Readiness, find_coordinator, read_coordinator,
+    },
 };
 
 pub(crate) struct Coordinator {
@@ -85,8 +87,12 @@ impl Coordinator {
     }
 
     /// Handles a FindCoordinator response. After an error the coordinator is still unknown.
-    pub(crate) fn handle_lookup(&mut self, cx: &mut Context, answer: Answer) -> Result<()> {
-        let found = answer
+    pub(crate) fn handle_lookup(
+        &mut self,
+        cx: &mut Context,
+        client_response: ClientResponse,
+    ) -> Result<()> {
+        let found = client_response
             .read::<FindCoordinatorResponse>()
             .and_then(|(response, version)| read_coordinator(&response, version));
         if let Err(error) = &found
@@ -125,10 +131,10 @@ impl Coordinator {
     pub(crate) fn read<M: Codec>(
         &mut self,
         cx: &mut Context,
-        answer: Answer,
+        client_response: ClientResponse,
         code: impl FnOnce(&M) -> i16,
     ) -> Result<(M, Option<ResponseError>)> {
-        let read = answer.read::<M>();
+        let read = client_response.read::<M>();
         if matches!(read, Err(ClientError::Disconnect | ClientError::Timeout(_))) {
             self.mark_unknown(cx);
         } else {

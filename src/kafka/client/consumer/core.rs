@@ -27,7 +27,7 @@ use super::{
 use crate::prelude::*;
 use crate::{
     error::{ClientError, Result},
-    network::{Answer, Event},
+    network::{ClientResponse, Event},
     observer::OffsetsByPartition,
 };
 
@@ -63,7 +63,7 @@ pub(crate) enum Protocol {
 /// The result of one step of a poll.
 pub(crate) enum PollStep {
     Records(ConsumerRecords),
-    Tell(Callback),
+    Invoke(Callback),
     /// Nothing to do before this instant, unless something arrives.
     Wait(Instant),
 }
@@ -95,21 +95,21 @@ impl Protocol {
         cx: &mut Context,
         coordinator: &mut Coordinator,
         request: Request,
-        answer: Answer,
+        client_response: ClientResponse,
     ) {
         match (self, request) {
             (Protocol::Classic(_, rebalance), Request::Join(sent)) => {
-                rebalance.handle_join(sent, answer)
+                rebalance.handle_join(sent, client_response)
             }
             (Protocol::Classic(membership, rebalance), Request::Sync(sent)) => {
-                rebalance.handle_sync(cx, coordinator, membership, &sent, answer);
+                rebalance.handle_sync(cx, coordinator, membership, &sent, client_response);
             }
             (Protocol::Classic(membership, _), Request::Heartbeat(sent)) => {
-                membership.handle_heartbeat(cx, coordinator, &sent, answer);
+                membership.handle_heartbeat(cx, coordinator, &sent, client_response);
             }
             (Protocol::Classic(membership, _), Request::Leave) => membership.handle_leave(),
             (Protocol::Consumer(member), Request::ConsumerHeartbeat) => {
-                member.handle(cx, coordinator, answer);
+                member.handle(cx, coordinator, client_response);
             }
             _ => {}
         }
@@ -139,31 +139,43 @@ impl Group {
         let Group { coordinator, protocol, commits } = self;
         let (membership, rebalance) = match protocol {
             Protocol::Classic(membership, rebalance) => (membership, rebalance),
-            Protocol::Consumer(member) => return member.polled(cx, coordinator, commits),
+            Protocol::Consumer(member) => return member.on_poll(cx, coordinator, commits),
         };
-        membership.polled(cx)?;
+        membership.on_poll(cx)?;
         if coordinator.ready(cx)?.is_none() && coordinator.node(cx).is_none() {
             return Ok(JoinStep::Wait);
         }
         rebalance.poll(cx, coordinator, membership, commits)
     }
 
-    fn handle(&mut self, cx: &mut Context, request: Request, answer: Answer) {
+    fn handle(&mut self, cx: &mut Context, request: Request, client_response: ClientResponse) {
         let Group { coordinator, protocol, commits } = self;
         match request {
-            Request::FindCoordinator => match (coordinator.handle_lookup(cx, answer), protocol) {
-                (Ok(()), Protocol::Classic(membership, _)) => membership.coordinator_found(cx),
-                (Ok(()), Protocol::Consumer(_)) => {}
-                (Err(error), _) => commits.fail_waiting(cx, &error),
-            },
+            Request::FindCoordinator => {
+                match (coordinator.handle_lookup(cx, client_response), protocol) {
+                    (Ok(()), Protocol::Classic(membership, _)) => {
+                        membership.on_coordinator_found(cx)
+                    }
+                    (Ok(()), Protocol::Consumer(_)) => {}
+                    (Err(error), _) => commits.fail_waiting(cx, &error),
+                }
+            }
             Request::Commit(commit, sent) => {
-                commits.handle(cx, coordinator, protocol.member_mut(), commit, &sent, answer);
+                commits.handle(
+                    cx,
+                    coordinator,
+                    protocol.member_mut(),
+                    commit,
+                    &sent,
+                    client_response,
+                );
             }
             Request::Committed(reply) => {
                 // The send fails if the caller has stopped waiting.
-                let _ = reply.send(positions::read_committed_offsets(cx, coordinator, answer));
+                let _ =
+                    reply.send(positions::read_committed_offsets(cx, coordinator, client_response));
             }
-            request => protocol.handle(cx, coordinator, request, answer),
+            request => protocol.handle(cx, coordinator, request, client_response),
         }
     }
 }
@@ -195,7 +207,7 @@ impl Core {
         let cx = &mut self.cx;
         cx.begin_poll();
         if cx.config.policy.truncation_detection == TruncationDetection::Kip320 {
-            cx.subscription.follow_leaders(cx.cluster.metadata());
+            cx.subscription.validate_on_leader_change(cx.cluster.metadata());
         }
         if let Some(group) = &self.group {
             group.commits.check_fenced()?;
@@ -210,7 +222,7 @@ impl Core {
             (Mode::Manual, _) | (_, None) => JoinStep::Settled,
         };
         let ready = match (step, &mut self.group) {
-            (JoinStep::Tell(callback), _) => return Ok(PollStep::Tell(callback)),
+            (JoinStep::Invoke(callback), _) => return Ok(PollStep::Invoke(callback)),
             // Without a coordinator, Kafka spends the whole poll looking for it before it returns buffered records. A
             // rebalance in progress does not withhold records. librdkafka fetches without a coordinator, too.
             (JoinStep::Wait, Some(group)) => {
@@ -288,7 +300,7 @@ impl Core {
     }
 
     /// Runs one iteration of the background task, and returns when the next is due.
-    pub(crate) fn turn(&mut self, task: &mut std::task::Context<'_>) -> Instant {
+    pub(crate) fn run_once(&mut self, task: &mut std::task::Context<'_>) -> Instant {
         let cx = &mut self.cx;
         let happened = cx.cluster.poll(task, cx.now);
         while let Some(event) = self.cx.cluster.next_event() {
@@ -308,18 +320,22 @@ impl Core {
 
     fn handle(&mut self, event: Event<Request>) {
         let cx = &mut self.cx;
-        let answer = event.answer;
+        let client_response = event.client_response;
         match event.context {
-            Request::Fetch(broker, plan) => self.fetcher.handle(cx, broker, plan, answer),
-            Request::Reset(partitions) => self.positions.handle_reset(cx, partitions, answer),
-            Request::Validate(asked) => self.positions.handle_validation(cx, asked, answer),
+            Request::Fetch(broker, plan) => self.fetcher.handle(cx, broker, plan, client_response),
+            Request::Reset(partitions) => {
+                self.positions.handle_reset(cx, partitions, client_response)
+            }
+            Request::Validate(requested) => {
+                self.positions.handle_validation(cx, requested, client_response)
+            }
             Request::ListOffsets(reply, partitions) => {
                 // The send fails if the caller has stopped waiting.
-                let _ = reply.send(positions::read_offsets(cx, partitions, answer));
+                let _ = reply.send(positions::read_offsets(cx, partitions, client_response));
             }
             request => {
                 if let Some(group) = &mut self.group {
-                    group.handle(cx, request, answer);
+                    group.handle(cx, request, client_response);
                 }
             }
         }
@@ -356,9 +372,9 @@ impl Core {
     }
 
     /// Removes revoked or lost partitions once their listener callback has returned.
-    pub(crate) fn told(&mut self, callback: Callback) {
+    pub(crate) fn on_callback_returned(&mut self, callback: Callback) {
         if let Some(group) = &self.group {
-            member::given_up(&mut self.cx, group.protocol.member(), callback);
+            member::complete_revocation(&mut self.cx, group.protocol.member(), callback);
         }
     }
 

@@ -16,7 +16,7 @@ use super::{
 use crate::prelude::*;
 use crate::{
     error::{ClientError, Result},
-    network::{Answer, NodeKey, is_stale_metadata, wire_name},
+    network::{ClientResponse, NodeKey, is_stale_metadata, wire_name},
     observer::out_of_range,
 };
 
@@ -50,7 +50,7 @@ impl Fetcher {
     /// leader (or the replica chosen by it) without a fetch in flight.
     fn plan(&mut self, cx: &mut Context) -> SortedMap<BrokerId, FetchPlan> {
         let mut plans: SortedMap<BrokerId, FetchPlan> = SortedMap::new();
-        let mut is_metadata_old = false;
+        let mut is_metadata_stale = false;
         let metadata = cx.cluster.metadata();
         for (partition, offset) in cx.subscription.fetchable() {
             if self.completed.iter().any(|fetch| fetch.partition == *partition) {
@@ -59,14 +59,14 @@ impl Fetcher {
             let known = metadata.partition(partition);
             let Some((leader, epoch)) = known.and_then(|known| Some((known.leader?, known.epoch)))
             else {
-                is_metadata_old = true;
+                is_metadata_stale = true;
                 continue;
             };
             let from = match self.read_replicas.replica(partition, metadata, cx.now) {
                 ReadFrom::Replica(replica) => replica,
                 ReadFrom::Leader => leader,
-                ReadFrom::LeaderWithOldMetadata => {
-                    is_metadata_old = true;
+                ReadFrom::LeaderWithStaleMetadata => {
+                    is_metadata_stale = true;
                     leader
                 }
             };
@@ -74,7 +74,7 @@ impl Fetcher {
                 plans.entry(from).or_default().push((partition.clone(), offset, epoch));
             }
         }
-        if is_metadata_old {
+        if is_metadata_stale {
             cx.request_metadata();
         }
         plans
@@ -86,13 +86,13 @@ impl Fetcher {
         cx: &mut Context,
         broker: BrokerId,
         plan: FetchPlan,
-        answer: Answer,
+        client_response: ClientResponse,
     ) {
         self.pending.remove(&broker);
-        if matches!(answer, Answer::Failed(_)) {
+        if matches!(client_response, ClientResponse::Failed(_)) {
             cx.cluster.metadata_mut().request_update();
         }
-        let Ok((response, _)) = answer.read::<FetchResponse>() else {
+        let Ok((response, _)) = client_response.read::<FetchResponse>() else {
             for (partition, ..) in &plan {
                 self.read_replicas.forget(partition);
             }
@@ -100,11 +100,11 @@ impl Fetcher {
         };
         for topic in response.responses {
             for part in topic.partitions {
-                let asked = plan.iter().find(|(partition, ..)| {
+                let requested = plan.iter().find(|(partition, ..)| {
                     partition.partition == part.partition_index
                         && partition.topic.as_str() == topic.topic.as_str()
                 });
-                let Some((partition, offset, _)) = asked.cloned() else { continue };
+                let Some((partition, offset, _)) = requested.cloned() else { continue };
                 if part.preferred_read_replica.0 >= 0 {
                     let replica = BrokerId(part.preferred_read_replica.0);
                     let until = cx.now + cx.config.common.metadata_max_age;
@@ -136,7 +136,7 @@ impl Fetcher {
                 Ok(None) => {}
                 Ok(Some(taken)) => {
                     remaining -= taken.len();
-                    hand_out(&mut records, cx, &fetch, taken);
+                    deliver(&mut records, cx, &fetch, taken);
                     if !fetch.is_drained() {
                         self.completed.push_front(fetch);
                     }
@@ -217,14 +217,14 @@ fn bytes(number: usize) -> i32 {
 fn request(cx: &Context, plan: &FetchPlan) -> FetchRequest {
     let config = &cx.config;
     let partitions = plan.iter().map(|(partition, offset, epoch)| {
-        let asked = FetchPartition::default()
+        let requested = FetchPartition::default()
             .with_partition(partition.partition)
             .with_current_leader_epoch(epoch.0)
             .with_fetch_offset(offset.0)
             .with_last_fetched_epoch(-1)
             .with_log_start_offset(-1)
             .with_partition_max_bytes(bytes(config.max_partition_fetch_bytes));
-        (partition, asked)
+        (partition, requested)
     });
     let topics = by_topic(partitions).into_iter().map(|(topic, partitions)| {
         FetchTopic::default().with_topic(wire_name(topic)).with_partitions(partitions)
@@ -241,7 +241,7 @@ fn request(cx: &Context, plan: &FetchPlan) -> FetchRequest {
         .with_topics(topics.collect())
 }
 
-fn hand_out(
+fn deliver(
     records: &mut ConsumerRecords,
     cx: &mut Context,
     fetch: &CompletedFetch,

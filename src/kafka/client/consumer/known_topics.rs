@@ -7,7 +7,7 @@ use super::context::Context;
 use crate::prelude::*;
 
 /// The interval between checks while no subscribed topic exists (`rkcg_join_intvl`).
-const PAUSE: Duration = Duration::from_secs(1);
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The existing topics of the subscription, each with its number of partitions.
 pub(crate) type KnownTopics = SortedMap<TopicName, usize>;
@@ -20,7 +20,7 @@ pub(crate) struct Search {
     /// No search before this instant.
     next_at: Instant,
     /// Missing topics that have been reported to the application.
-    told: SortedSet<TopicName>,
+    reported: SortedSet<TopicName>,
 }
 
 impl Search {
@@ -46,21 +46,21 @@ impl Search {
         }
         self.after_version = None;
         if known.is_empty() {
-            self.next_at = cx.now + PAUSE;
+            self.next_at = cx.now + CHECK_INTERVAL;
             return None;
         }
         Some(known)
     }
 
     /// Reports each missing topic to the application, once.
-    pub(crate) fn tell_missing(&mut self, cx: &Context) {
+    pub(crate) fn report_missing(&mut self, cx: &Context) {
         for topic in cx.subscription.topics().into_iter().flatten() {
             match cx.cluster.metadata().error(topic) {
                 None => {
-                    self.told.remove(topic);
+                    self.reported.remove(topic);
                 }
                 Some(error) => {
-                    if self.told.insert(topic.clone()) {
+                    if self.reported.insert(topic.clone()) {
                         cx.events.emit(|| ClientEvent::Error {
                             name: exception_of(error).into(),
                             message: format!("subscribed topic not available: {topic}").into(),

@@ -16,7 +16,7 @@ pub(crate) trait Member {
     fn generation_for_commit(&self, cx: &Context) -> Result<Generation>;
 
     /// Handles an error in an OffsetCommit response, and returns the error for the application.
-    fn commit_refused(
+    fn on_commit_error(
         &mut self,
         cx: &Context,
         sent: &Generation,
@@ -53,7 +53,7 @@ pub(crate) enum JoinStep {
     Settled,
     /// Nothing to do until something arrives.
     Wait,
-    Tell(Callback),
+    Invoke(Callback),
 }
 
 /// Returns the listener callback to run before the consumer leaves its group (`onLeavePrepare`).
@@ -62,11 +62,15 @@ pub(crate) fn prepare_leave(cx: &Context, member: &dyn Member) -> Option<Callbac
     if partitions.is_empty() || !cx.subscription.is_group_managed() {
         return None;
     }
-    Some(give_up(cx, !member.is_stable(), partitions))
+    Some(revocation_callback(cx, !member.is_stable(), partitions))
 }
 
 /// Returns the listener callback for partitions that are being revoked or have been lost.
-pub(crate) fn give_up(cx: &Context, lost: bool, partitions: Vec<TopicPartition>) -> Callback {
+pub(crate) fn revocation_callback(
+    cx: &Context,
+    lost: bool,
+    partitions: Vec<TopicPartition>,
+) -> Callback {
     if !lost {
         return Callback::Revoked(partitions);
     }
@@ -75,7 +79,7 @@ pub(crate) fn give_up(cx: &Context, lost: bool, partitions: Vec<TopicPartition>)
 }
 
 /// Removes revoked or lost partitions once their listener callback has returned.
-pub(crate) fn given_up(cx: &mut Context, member: &dyn Member, callback: Callback) {
+pub(crate) fn complete_revocation(cx: &mut Context, member: &dyn Member, callback: Callback) {
     let (Callback::Revoked(partitions) | Callback::Lost(partitions)) = &callback else { return };
     if cx.subscription.is_group_managed() {
         cx.subscription.remove(partitions);

@@ -13,7 +13,7 @@ use super::{
 use crate::prelude::*;
 use crate::{
     error::{ClientError, Result},
-    network::{Answer, NodeKey},
+    network::{ClientResponse, NodeKey},
 };
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -40,7 +40,7 @@ pub(crate) struct Membership {
     failure: Option<ClientError>,
     leaving: bool,
     /// The membership under which the application got its assignment.
-    of_assignment: Generation,
+    assignment_generation: Generation,
 }
 
 impl Membership {
@@ -55,13 +55,13 @@ impl Membership {
             heartbeat: Heartbeat::default(),
             failure: None,
             leaving: false,
-            of_assignment: Generation::none(),
+            assignment_generation: Generation::none(),
         }
     }
 
     /// Records that the application has received this generation's assignment.
-    pub(crate) fn assigned(&mut self) {
-        self.of_assignment = self.generation.clone();
+    pub(crate) fn on_assigned(&mut self) {
+        self.assignment_generation = self.generation.clone();
     }
 
     /// Returns the generation to report along with the owned partitions. kafka-python and kafkajs send subscriptions in
@@ -72,7 +72,7 @@ impl Membership {
         }
         match cx.config.policy.owned_partitions {
             OwnedPartitions::PerPartitionGeneration => self.generation.id,
-            OwnedPartitions::MaxGenerationOnly => self.of_assignment.id,
+            OwnedPartitions::MaxGenerationOnly => self.assignment_generation.id,
         }
     }
 
@@ -112,8 +112,8 @@ impl Membership {
     }
 
     /// Restarts the poll timeout, and returns any fatal error from the heartbeats.
-    pub(crate) fn polled(&mut self, cx: &Context) -> Result<()> {
-        self.heartbeat.polled(cx);
+    pub(crate) fn on_poll(&mut self, cx: &Context) -> Result<()> {
+        self.heartbeat.on_poll(cx);
         match self.failure.take() {
             Some(error) => Err(error),
             None => Ok(()),
@@ -121,24 +121,24 @@ impl Membership {
     }
 
     /// Restarts the session timeout when a coordinator has been found.
-    pub(crate) fn coordinator_found(&mut self, cx: &Context) {
+    pub(crate) fn on_coordinator_found(&mut self, cx: &Context) {
         self.heartbeat.restart_session(cx);
     }
 
     /// Records that JoinGroup is being sent, and returns the reason to include in it.
-    pub(crate) fn joining(&mut self) -> String {
+    pub(crate) fn begin_join(&mut self) -> String {
         self.state = MemberState::PreparingRebalance;
         self.rejoin.clone().unwrap_or_default()
     }
 
     /// Stores the member id from a MEMBER_ID_REQUIRED response for the next JoinGroup (KIP-394).
-    pub(crate) fn member_id_required(&mut self, member: MemberId) {
+    pub(crate) fn on_member_id_required(&mut self, member: MemberId) {
         self.generation = Generation { member, ..Generation::none() };
         self.request_rejoin("need to re-join with the given member-id");
     }
 
     /// Enters the generation of a JoinGroup response; false if the member has left the group in the meantime.
-    pub(crate) fn joined(&mut self, cx: &Context, generation: Generation) -> bool {
+    pub(crate) fn on_joined(&mut self, cx: &Context, generation: Generation) -> bool {
         if self.state != MemberState::PreparingRebalance {
             return false;
         }
@@ -150,7 +150,7 @@ impl Membership {
     }
 
     /// Completes the rebalance after SyncGroup. Returns false if the member has been removed in the meantime.
-    pub(crate) fn synced(&mut self) -> bool {
+    pub(crate) fn on_synced(&mut self) -> bool {
         if self.state != MemberState::CompletingRebalance {
             return false;
         }
@@ -160,12 +160,12 @@ impl Membership {
     }
 
     /// True if a heartbeat is due or in flight.
-    pub(crate) fn is_heartbeat_open(&self, cx: &Context) -> bool {
-        self.is_stable() && self.heartbeat.is_open(cx.now)
+    pub(crate) fn is_heartbeat_pending(&self, cx: &Context) -> bool {
+        self.is_stable() && self.heartbeat.is_due_or_in_flight(cx.now)
     }
 
     fn send_heartbeat(&mut self, cx: &mut Context, node: NodeKey) {
-        self.heartbeat.sent(cx);
+        self.heartbeat.on_sent(cx);
         let generation = self.generation.clone();
         let request = HeartbeatRequest::default()
             .with_group_id(self.group().into())
@@ -180,41 +180,42 @@ impl Membership {
         cx: &mut Context,
         coordinator: &mut Coordinator,
         sent: &Generation,
-        answer: Answer,
+        client_response: ClientResponse,
     ) {
         use ResponseError as E;
-        let read = coordinator.read::<HeartbeatResponse>(cx, answer, |read| read.error_code);
+        let read =
+            coordinator.read::<HeartbeatResponse>(cx, client_response, |read| read.error_code);
         match read.map(|(_, error)| error) {
-            Ok(None) => self.heartbeat.received(cx),
+            Ok(None) => self.heartbeat.on_response(cx),
             Ok(Some(E::RebalanceInProgress)) => {
                 if self.state == MemberState::Stable {
                     self.request_rejoin("group is already rebalancing");
                 }
-                self.heartbeat.received(cx);
+                self.heartbeat.on_response(cx);
             }
             Ok(Some(error @ (E::IllegalGeneration | E::UnknownMemberId | E::FencedInstanceId))) => {
                 if self.generation != *sent {
-                    return self.heartbeat.received(cx);
+                    return self.heartbeat.on_response(cx);
                 }
                 if error == E::FencedInstanceId {
                     self.failure = Some(ClientError::Broker(error));
                 }
-                self.heartbeat.failed(cx);
-                self.fenced(cx, error);
+                self.heartbeat.on_failure(cx);
+                self.on_fenced(cx, error);
             }
-            Ok(Some(_)) | Err(_) => self.heartbeat.failed(cx),
+            Ok(Some(_)) | Err(_) => self.heartbeat.on_failure(cx),
         }
     }
 
     /// Ends the membership, because the coordinator no longer knows it.
-    pub(crate) fn fenced(&mut self, cx: &Context, error: ResponseError) {
+    pub(crate) fn on_fenced(&mut self, cx: &Context, error: ResponseError) {
         let reason = LeaveReason::Fenced(exception_of(error).into());
         cx.events.emit(|| ClientEvent::LeftGroup { reason });
-        let fate = match error {
-            ResponseError::IllegalGeneration => MemberIdFate::Kept,
-            _ => MemberIdFate::Dropped,
+        let policy = match error {
+            ResponseError::IllegalGeneration => MemberIdPolicy::Kept,
+            _ => MemberIdPolicy::Dropped,
         };
-        self.reset_and_rejoin(&format!("encountered {error:?}"), fate);
+        self.reset_and_rejoin(&format!("encountered {error:?}"), policy);
     }
 
     fn send_leave(&mut self, cx: &mut Context, node: NodeKey, reason: &LeaveReason) {
@@ -225,7 +226,8 @@ impl Membership {
             if version < 3 {
                 return request.with_member_id(member);
             }
-            let reason = (version >= 5).then(|| StrBytes::from_static_str(words(reason)));
+            let reason =
+                (version >= 5).then(|| StrBytes::from_static_str(leave_reason_text(reason)));
             let identity = MemberIdentity::default().with_member_id(member).with_reason(reason);
             request.with_members(vec![identity])
         });
@@ -237,10 +239,10 @@ impl Membership {
 
     /// Ends the membership, so that the next join requests a new one. A member that only missed a generation keeps its
     /// id.
-    pub(crate) fn reset_and_rejoin(&mut self, reason: &str, member: MemberIdFate) {
+    pub(crate) fn reset_and_rejoin(&mut self, reason: &str, member: MemberIdPolicy) {
         self.state = MemberState::Unjoined;
         let left = std::mem::replace(&mut self.generation, Generation::none());
-        if member == MemberIdFate::Kept {
+        if member == MemberIdPolicy::Kept {
             self.generation.member = left.member;
         }
         self.request_rejoin(reason);
@@ -258,7 +260,7 @@ impl Member for Membership {
     }
 
     fn generation_for_transaction(&self) -> &Generation {
-        &self.of_assignment
+        &self.assignment_generation
     }
 
     fn is_leaving(&self) -> bool {
@@ -281,7 +283,7 @@ impl Member for Membership {
         }
     }
 
-    fn commit_refused(
+    fn on_commit_error(
         &mut self,
         cx: &Context,
         sent: &Generation,
@@ -306,7 +308,7 @@ impl Member for Membership {
                 // A manually assigned consumer has no membership that the error could end, even if its commit conflicts
                 // with the members of a group.
                 if cx.subscription.is_group_managed() {
-                    self.fenced(cx, error);
+                    self.on_fenced(cx, error);
                 }
                 ClientError::CommitFailed
             }
@@ -323,7 +325,7 @@ impl Member for Membership {
             // librdkafka's main thread treats the assignment as lost (`rd_kafka_cgrp_session_timeout_check`).
             ClientLibrary::Librdkafka if due == MemberAction::NewCoordinator => {
                 cx.events.emit(|| ClientEvent::WentSilent { reason: LeaveReason::SessionTimeout });
-                self.reset_and_rejoin("session timed out", MemberIdFate::Dropped);
+                self.reset_and_rejoin("session timed out", MemberIdPolicy::Dropped);
                 cx.wake_app();
                 return Instant::FAR_FUTURE;
             }
@@ -367,18 +369,18 @@ impl Member for Membership {
             }
         }
         let reason = "consumer pro-actively leaving the group";
-        self.reset_and_rejoin(reason, MemberIdFate::Dropped);
+        self.reset_and_rejoin(reason, MemberIdPolicy::Dropped);
     }
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum MemberIdFate {
+pub(crate) enum MemberIdPolicy {
     Kept,
     Dropped,
 }
 
 /// Returns the `reason` field of LeaveGroup, worded as in Kafka's client.
-fn words(reason: &LeaveReason) -> &'static str {
+fn leave_reason_text(reason: &LeaveReason) -> &'static str {
     match reason {
         LeaveReason::Closed => "the consumer is being closed",
         LeaveReason::Unsubscribed => "the consumer unsubscribed from all topics",

@@ -2,7 +2,7 @@
 //!
 //! [`Consumer`] and one background task share a `Core` under a lock. The core polls the request managers in turn:
 //! `coordinator`, `membership`, `rebalance`, `commits`, `positions` and `fetcher`. Each owns its state, sends requests
-//! and handles their responses, and none of them blocks. `api` and `questions` build the blocking calls on top.
+//! and handles their responses, and none of them blocks. `api` and `offsets` build the blocking calls on top.
 //!
 //! With `group.protocol=consumer` (KIP-848), `consumer_member` and `reconciliation` replace `membership` and
 //! `rebalance`. `member` holds what both protocols share.
@@ -20,18 +20,18 @@ mod heartbeat;
 mod known_topics;
 mod member;
 mod membership;
-mod own_pace;
+mod offsets;
 mod pattern;
 mod position;
 mod positions;
 mod protocol;
-mod questions;
 mod read_replicas;
 mod rebalance;
 mod reconciliation;
 mod record;
 mod request;
 mod sticky;
+mod stored_offsets;
 mod subscription;
 mod task;
 mod validation;

@@ -33,15 +33,15 @@ impl TopicPattern {
 
     /// Returns the matching topics, or `None` if there is no new metadata to match. Internal topics are excluded
     /// (`exclude.internal.topics`).
-    pub(crate) fn look(
+    pub(crate) fn match_topics(
         &mut self,
         metadata: &Metadata,
         library: ClientLibrary,
     ) -> Option<SortedSet<TopicName>> {
-        let has_looked = self.matched_in.is_some_and(|version| {
+        let has_matched = self.matched_in.is_some_and(|version| {
             version == metadata.version() || library == ClientLibrary::Kafkajs
         });
-        if !metadata.has_all_topics() || has_looked {
+        if !metadata.has_all_topics() || has_matched {
             return None;
         }
         self.matched_in = Some(metadata.version());

@@ -1,6 +1,6 @@
 //! The position of a consumer in a partition (`FetchPosition`).
 
-use retrial_events::OffsetReach;
+use retrial_events::PartitionOffset;
 use retrial_types::{LeaderEpoch, Offset, SortedMap, TopicPartition};
 
 /// The offset of the next record to read, with the leader epoch used to detect truncation.
@@ -37,10 +37,10 @@ impl Position {
     }
 }
 
-pub(crate) fn offsets_of(positions: &PositionsByPartition) -> Vec<OffsetReach> {
+pub(crate) fn offsets_of(positions: &PositionsByPartition) -> Vec<PartitionOffset> {
     positions
         .iter()
-        .map(|(partition, position)| OffsetReach {
+        .map(|(partition, position)| PartitionOffset {
             partition: partition.clone(),
             offset: position.offset,
         })

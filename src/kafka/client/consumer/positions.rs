@@ -22,7 +22,7 @@ use super::{
 use crate::prelude::*;
 use crate::{
     error::{ClientError, Result, check_code, code_error},
-    network::{Answer, NodeKey, is_stale_metadata, wire_name},
+    network::{ClientResponse, NodeKey, is_stale_metadata, wire_name},
 };
 
 /// Special timestamps in ListOffsets.
@@ -40,7 +40,7 @@ impl ResetStrategy {
 
 /// What an OffsetFetch was sent for: the partitions, and the id of the assignment that they belonged to.
 #[derive(PartialEq, Eq)]
-struct Question {
+struct CommittedQuery {
     partitions: Vec<TopicPartition>,
     assignment: u64,
 }
@@ -49,7 +49,7 @@ struct Question {
 #[derive(Default)]
 pub(crate) struct Positions {
     /// The OffsetFetch in flight.
-    asked: Option<(oneshot::Receiver<KnownPositions>, Question)>,
+    pending: Option<(oneshot::Receiver<KnownPositions>, CommittedQuery)>,
     retry_at: Instant,
     failures: u32,
     /// The error of a reset or validation, which the next poll returns.
@@ -108,11 +108,11 @@ impl Positions {
         if partitions.is_empty() {
             return Ok(true);
         }
-        let wanted = Question { partitions, assignment: cx.subscription.assignments() };
+        let wanted = CommittedQuery { partitions, assignment: cx.subscription.assignment_id() };
         // A response for an earlier assignment is discarded, even if it had the same partitions: another member may
         // have committed in between (`PendingCommittedOffsetRequest.sameRequest`).
-        if let Some((mut response, asked)) = self.asked.take()
-            && asked == wanted
+        if let Some((mut response, requested)) = self.pending.take()
+            && requested == wanted
         {
             match response.try_recv() {
                 Ok(Ok(committed)) => {
@@ -120,22 +120,22 @@ impl Positions {
                     apply_committed(cx, committed);
                     return Ok(true);
                 }
-                Ok(Err(error)) if is_fetched_again(cx, &error) => {
+                Ok(Err(error)) if retries_offset_fetch(cx, &error) => {
                     self.retry_at = cx.now + cx.retry_delay(self.failures);
                     self.failures += 1;
                 }
                 Ok(Err(error)) => return Err(error),
                 Err(TryRecvError::Empty) => {
-                    self.asked = Some((response, asked));
+                    self.pending = Some((response, requested));
                     return Ok(false);
                 }
                 Err(TryRecvError::Closed) => {}
             }
         }
         if self.retry_at <= cx.now
-            && let Some(response) = ask_committed(cx, coordinator, &wanted.partitions)?
+            && let Some(response) = send_offset_fetch(cx, coordinator, &wanted.partitions)?
         {
-            self.asked = Some((response, wanted));
+            self.pending = Some((response, wanted));
         }
         Ok(false)
     }
@@ -144,9 +144,9 @@ impl Positions {
         &mut self,
         cx: &mut Context,
         partitions: Vec<(TopicPartition, ResetStrategy)>,
-        answer: Answer,
+        client_response: ClientResponse,
     ) {
-        let offsets = read_list_offsets(answer).unwrap_or_default();
+        let offsets = read_list_offsets(client_response).unwrap_or_default();
         let retry_at = cx.retry_soon();
         for (partition, strategy) in partitions {
             match offsets.get(&partition) {
@@ -175,10 +175,10 @@ impl Positions {
     pub(crate) fn handle_validation(
         &mut self,
         cx: &mut Context,
-        asked: Vec<Validation>,
-        answer: Answer,
+        requested: Vec<Validation>,
+        client_response: ClientResponse,
     ) {
-        if let Err(error) = validation::handle(cx, asked, answer) {
+        if let Err(error) = validation::handle(cx, requested, client_response) {
             self.error.get_or_insert(error);
         }
     }
@@ -186,7 +186,7 @@ impl Positions {
 
 /// True if OffsetFetch is retried after this error. librdkafka also retries UNKNOWN_MEMBER_ID, and leaves it to the
 /// next heartbeat to handle.
-pub(crate) fn is_fetched_again(cx: &Context, error: &ClientError) -> bool {
+pub(crate) fn retries_offset_fetch(cx: &Context, error: &ClientError) -> bool {
     let is_unknown = *error == ClientError::Broker(ResponseError::UnknownMemberId);
     error.is_retriable()
         || error.is_stale_epoch()
@@ -201,7 +201,7 @@ fn apply_committed(cx: &mut Context, committed: SortedMap<TopicPartition, Option
             position.epoch = None;
         }
         if let Some(epoch) = position.epoch {
-            cx.cluster.metadata_mut().see_epoch(&partition, epoch);
+            cx.cluster.metadata_mut().update_last_seen_epoch(&partition, epoch);
         }
         if cx.subscription.is_initializing(&partition) {
             cx.subscription.restore(&partition, position, cx.config.library);
@@ -215,14 +215,14 @@ fn apply_committed(cx: &mut Context, committed: SortedMap<TopicPartition, Option
 }
 
 /// Sends OffsetFetch if the coordinator is ready.
-pub(crate) fn ask_committed(
+pub(crate) fn send_offset_fetch(
     cx: &mut Context,
     coordinator: &mut Coordinator,
     partitions: &[TopicPartition],
 ) -> Result<Option<oneshot::Receiver<KnownPositions>>> {
     let Some(node) = coordinator.ready(cx)? else { return Ok(None) };
     let group = coordinator.group();
-    let member = cx.fetches_as.clone();
+    let member = cx.offset_fetch_member.clone();
     let (sender, response) = oneshot::channel();
     cx.cluster.send(node, Request::Committed(sender), cx.now, |version| {
         offset_fetch_request(version, group, member, partitions)
@@ -233,11 +233,12 @@ pub(crate) fn ask_committed(
 pub(crate) fn read_committed_offsets(
     cx: &mut Context,
     coordinator: &mut Coordinator,
-    answer: Answer,
+    client_response: ClientResponse,
 ) -> KnownPositions {
-    let (response, error) = coordinator.read::<OffsetFetchResponse>(cx, answer, |response| {
-        response.groups.first().map_or(response.error_code, |group| group.error_code)
-    })?;
+    let (response, error) =
+        coordinator.read::<OffsetFetchResponse>(cx, client_response, |response| {
+            response.groups.first().map_or(response.error_code, |group| group.error_code)
+        })?;
     if let Some(error) = error {
         return Err(ClientError::Broker(error));
     }
@@ -280,22 +281,22 @@ pub(crate) fn send_resets(cx: &mut Context) {
         for (partition, _) in &partitions {
             cx.subscription.set_retry(partition, retry_at);
         }
-        let asked = partitions.iter().map(|(partition, reset)| (partition, reset.timestamp()));
-        let request = list_offsets_request(cx, asked);
+        let requested = partitions.iter().map(|(partition, reset)| (partition, reset.timestamp()));
+        let request = list_offsets_request(cx, requested);
         cx.cluster.send(node, Request::Reset(partitions), cx.now, |_| request);
     }
 }
 
 fn list_offsets_request<'a>(
     cx: &Context,
-    asked: impl Iterator<Item = (&'a TopicPartition, i64)>,
+    requested: impl Iterator<Item = (&'a TopicPartition, i64)>,
 ) -> ListOffsetsRequest {
-    let partitions = asked.map(|(partition, timestamp)| {
-        let asked = ListOffsetsPartition::default()
+    let partitions = requested.map(|(partition, timestamp)| {
+        let requested = ListOffsetsPartition::default()
             .with_partition_index(partition.partition)
             .with_current_leader_epoch(-1)
             .with_timestamp(timestamp);
-        (partition, asked)
+        (partition, requested)
     });
     let topics = by_topic(partitions).into_iter().map(|(topic, partitions)| {
         ListOffsetsTopic::default().with_name(wire_name(topic)).with_partitions(partitions)
@@ -311,7 +312,7 @@ type AwaitedOffsets = (oneshot::Receiver<KnownPositions>, Vec<TopicPartition>);
 
 /// Sends the application's ListOffsets to every leader that is ready. Also returns the partitions for which nothing
 /// could be sent.
-pub(crate) fn ask_offsets(
+pub(crate) fn send_list_offsets(
     cx: &mut Context,
     partitions: &[TopicPartition],
     timestamp: i64,
@@ -323,32 +324,32 @@ pub(crate) fn ask_offsets(
         by_leader.entry(leader).or_default().push(partition.clone());
     }
     let mut responses = Vec::new();
-    let mut unasked = Vec::new();
+    let mut unsent = Vec::new();
     for (leader, partitions) in by_leader {
         let node = leader.map(NodeKey::Broker).filter(|node| cx.sendable(*node));
         let Some(node) = node else {
             if leader.is_none() {
                 cx.request_metadata();
             }
-            unasked.extend(partitions);
+            unsent.extend(partitions);
             continue;
         };
-        let asked = partitions.iter().map(|partition| (partition, timestamp));
-        let request = list_offsets_request(cx, asked);
+        let requested = partitions.iter().map(|partition| (partition, timestamp));
+        let request = list_offsets_request(cx, requested);
         let (sender, response) = oneshot::channel();
         let context = Request::ListOffsets(sender, partitions.clone());
         cx.cluster.send(node, context, cx.now, |_| request);
         responses.push((response, partitions));
     }
-    (responses, unasked)
+    (responses, unsent)
 }
 
 pub(crate) fn read_offsets(
     cx: &mut Context,
     partitions: Vec<TopicPartition>,
-    answer: Answer,
+    client_response: ClientResponse,
 ) -> KnownPositions {
-    let offsets = read_list_offsets(answer)?;
+    let offsets = read_list_offsets(client_response)?;
     let mut positions = SortedMap::new();
     for partition in partitions {
         let position = match offsets.get(&partition) {
@@ -398,8 +399,8 @@ fn offset_fetch_request(
 
 type ListedOffsets = SortedMap<TopicPartition, Result<Offset, ResponseError>>;
 
-fn read_list_offsets(answer: Answer) -> Result<ListedOffsets> {
-    let (response, _) = answer.read::<ListOffsetsResponse>()?;
+fn read_list_offsets(client_response: ClientResponse) -> Result<ListedOffsets> {
+    let (response, _) = client_response.read::<ListOffsetsResponse>()?;
     let mut offsets = SortedMap::new();
     for topic in &response.topics {
         for part in &topic.partitions {

@@ -185,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn malformed_messages_of_the_consumer_protocol_are_refused() {
+    fn malformed_messages_of_the_consumer_protocol_are_rejected() {
         let decode_subscription = |bytes| decode_subscription("m".into(), None, bytes);
         assert!(decode_subscription(Bytes::from_static(&[0])).is_err());
         assert!(decode_subscription(Bytes::from_static(&[0, 3, 0])).is_err());

@@ -9,7 +9,7 @@ pub(crate) enum ReadFrom {
     Leader,
     Replica(BrokerId),
     /// The leader, because the preferred replica is missing from the metadata, which may be stale.
-    LeaderWithOldMetadata,
+    LeaderWithStaleMetadata,
 }
 
 /// The preferred read replicas that leaders have returned.
@@ -42,6 +42,6 @@ impl ReadReplicas {
             return ReadFrom::Replica(replica);
         }
         self.forget(partition);
-        if is_known { ReadFrom::Leader } else { ReadFrom::LeaderWithOldMetadata }
+        if is_known { ReadFrom::Leader } else { ReadFrom::LeaderWithStaleMetadata }
     }
 }

@@ -17,15 +17,15 @@ use super::{
     context::Context,
     coordinator::Coordinator,
     known_topics::{self, KnownTopics, Search},
-    member::{Callback, JoinStep, Member, give_up},
-    membership::{MemberIdFate, Membership},
+    member::{Callback, JoinStep, Member, revocation_callback},
+    membership::{MemberIdPolicy, Membership},
     protocol::{self, MemberSubscription},
     request::{Generation, Request, millis},
 };
 use crate::prelude::*;
 use crate::{
     error::{ClientError, Result},
-    network::{Answer, NodeKey},
+    network::{ClientResponse, NodeKey},
 };
 
 /// How much longer than the rebalance timeout Java waits for a JoinGroup response (`JOIN_GROUP_TIMEOUT_LAPSE`).
@@ -36,7 +36,7 @@ enum JoinPhase {
     None,
     JoinSent,
     /// The response is buffered until the application polls.
-    JoinAnswered(Generation, Answer),
+    JoinReceived(Generation, ClientResponse),
     /// This member is the group's leader and waits for metadata of all the group's topics, newer than this version.
     Assigning {
         members: Vec<MemberSubscription>,
@@ -115,10 +115,10 @@ impl Rebalance {
         membership: &mut Membership,
         commits: &mut Commits,
     ) -> Result<JoinStep> {
-        cx.subscription.follow_pattern(cx.cluster.metadata(), cx.config.library);
+        cx.subscription.update_pattern_subscription(cx.cluster.metadata(), cx.config.library);
         let is_librdkafka = cx.config.library == ClientLibrary::Librdkafka;
         if is_librdkafka {
-            self.search.tell_missing(cx);
+            self.search.report_missing(cx);
         }
         while self.is_needed_or_pending(cx, membership) {
             // librdkafka reports lost partitions even without a coordinator.
@@ -127,15 +127,15 @@ impl Rebalance {
                 && membership.needs_join_prepare()
                 && let Some(callback) = prepare(cx, membership)
             {
-                return Ok(JoinStep::Tell(callback));
+                return Ok(JoinStep::Invoke(callback));
             }
             let Some(node) = coordinator.ready(cx)? else { return Ok(JoinStep::Wait) };
             if membership.needs_join_prepare() {
-                if !commits.ended_before_revocation(cx, coordinator, membership) {
+                if !commits.poll_commit_before_revocation(cx, coordinator, membership) {
                     return Ok(JoinStep::Wait);
                 }
                 if let Some(callback) = prepare(cx, membership) {
-                    return Ok(JoinStep::Tell(callback));
+                    return Ok(JoinStep::Invoke(callback));
                 }
             }
             match std::mem::replace(&mut self.phase, JoinPhase::None) {
@@ -151,12 +151,14 @@ impl Rebalance {
                     let topics = cx.subscription.topics().cloned().unwrap_or_default();
                     self.send_join(cx, membership, node, topics);
                 }
-                JoinPhase::JoinAnswered(sent, answer) => {
-                    let read =
-                        coordinator.read::<JoinGroupResponse>(cx, answer, |read| read.error_code);
+                JoinPhase::JoinReceived(sent, client_response) => {
+                    let read = coordinator
+                        .read::<JoinGroupResponse>(cx, client_response, |read| read.error_code);
                     let joined = read.and_then(|(response, error)| match error {
-                        None => self.joined(cx, membership, node, response),
-                        Some(error) => Err(refused(cx, membership, &sent, error, &response)),
+                        None => self.on_joined(cx, membership, node, response),
+                        Some(error) => {
+                            Err(handle_join_error(cx, membership, &sent, error, &response))
+                        }
                     });
                     self.phase = joined.unwrap_or_else(|error| JoinPhase::Done(Err(error)));
                 }
@@ -171,10 +173,10 @@ impl Rebalance {
                 }
                 JoinPhase::Done(Ok(assignment)) => {
                     if let Some(callback) = self.complete(cx, membership, commits, assignment)? {
-                        return Ok(JoinStep::Tell(callback));
+                        return Ok(JoinStep::Invoke(callback));
                     }
                 }
-                JoinPhase::Done(Err(error)) => self.failed(cx, membership, error)?,
+                JoinPhase::Done(Err(error)) => self.on_failure(cx, membership, error)?,
                 waiting @ (JoinPhase::JoinSent | JoinPhase::SyncSent) => {
                     self.phase = waiting;
                     return Ok(JoinStep::Wait);
@@ -212,7 +214,7 @@ impl Rebalance {
                 .with_name(StrBytes::from_static_str(assignor.name()))
                 .with_metadata(protocol::encode_subscription(topics.iter(), &owned, owned_in, data))
         });
-        let reason = membership.joining();
+        let reason = membership.begin_join();
         let rebalance_timeout = cx.config.max_poll_interval;
         let request = JoinGroupRequest::default()
             .with_group_id(membership.group().into())
@@ -234,14 +236,14 @@ impl Rebalance {
     }
 
     /// Buffers the JoinGroup response until the application polls.
-    pub(crate) fn handle_join(&mut self, sent: Generation, answer: Answer) {
+    pub(crate) fn handle_join(&mut self, sent: Generation, client_response: ClientResponse) {
         if matches!(self.phase, JoinPhase::JoinSent) {
-            self.phase = JoinPhase::JoinAnswered(sent, answer);
+            self.phase = JoinPhase::JoinReceived(sent, client_response);
         }
     }
 
     /// Applies a JoinGroup response with a new generation.
-    fn joined(
+    fn on_joined(
         &mut self,
         cx: &mut Context,
         membership: &mut Membership,
@@ -255,7 +257,7 @@ impl Rebalance {
         }
         let id = GenerationId(response.generation_id);
         let member = MemberId::from(response.member_id.as_str());
-        if !membership.joined(cx, Generation { id, member, protocol }) {
+        if !membership.on_joined(cx, Generation { id, member, protocol }) {
             // The member left in the meantime, for example after `max.poll.interval.ms`, so it joins again.
             return Err(ClientError::Disconnect);
         }
@@ -273,8 +275,8 @@ impl Rebalance {
         }
         if cx.config.policy.owned_partitions == OwnedPartitions::MaxGenerationOnly {
             let latest = members.iter().map(|member| member.generation).max();
-            let behind = members.iter_mut().filter(|member| Some(member.generation) < latest);
-            behind.for_each(|member| member.owned.clear());
+            let stale = members.iter_mut().filter(|member| Some(member.generation) < latest);
+            stale.for_each(|member| member.owned.clear());
         }
         let topics = members.iter().flat_map(|member| member.topics.clone()).collect();
         cx.subscription.set_group_topics(topics);
@@ -310,22 +312,23 @@ impl Rebalance {
         coordinator: &mut Coordinator,
         membership: &mut Membership,
         sent: &Generation,
-        answer: Answer,
+        client_response: ClientResponse,
     ) {
         use ResponseError as E;
-        let read = coordinator.read::<SyncGroupResponse>(cx, answer, |read| read.error_code);
+        let read =
+            coordinator.read::<SyncGroupResponse>(cx, client_response, |read| read.error_code);
         if !matches!(self.phase, JoinPhase::SyncSent) {
             return;
         }
         self.phase = JoinPhase::Done(match read {
             Err(error) => Err(error),
-            Ok((response, None)) if membership.synced() => Ok(response.assignment),
+            Ok((response, None)) if membership.on_synced() => Ok(response.assignment),
             Ok((_, None)) => Err(ClientError::Broker(E::IllegalGeneration)),
             Ok((_, Some(error))) => {
                 if let E::UnknownMemberId | E::IllegalGeneration = error
                     && membership.generation() == sent
                 {
-                    membership.fenced(cx, error);
+                    membership.on_fenced(cx, error);
                 }
                 Err(ClientError::Broker(error))
             }
@@ -343,10 +346,10 @@ impl Rebalance {
         if !membership.is_stable() {
             let reason =
                 "rebalance failed since the generation was modified before it was completed";
-            membership.reset_and_rejoin(reason, MemberIdFate::Dropped);
+            membership.reset_and_rejoin(reason, MemberIdPolicy::Dropped);
             return Ok(None);
         }
-        membership.assigned();
+        membership.on_assigned();
         let partitions =
             protocol::decode_assignment(assignment.clone()).map_err(ClientError::Protocol)?;
         if partitions.iter().any(|partition| !cx.subscription.subscribed(&partition.topic)) {
@@ -377,7 +380,7 @@ impl Rebalance {
     }
 
     /// Schedules the next attempt to join, or returns a fatal error.
-    fn failed(
+    fn on_failure(
         &mut self,
         cx: &Context,
         membership: &mut Membership,
@@ -416,11 +419,11 @@ fn prepare(cx: &mut Context, membership: &mut Membership) -> Option<Callback> {
     if partitions.is_empty() {
         return None;
     }
-    Some(give_up(cx, membership.is_lost(), partitions))
+    Some(revocation_callback(cx, membership.is_lost(), partitions))
 }
 
 /// Handles an error in a JoinGroup response, and returns it.
-fn refused(
+fn handle_join_error(
     cx: &Context,
     membership: &mut Membership,
     sent: &Generation,
@@ -429,10 +432,10 @@ fn refused(
 ) -> ClientError {
     match error {
         ResponseError::UnknownMemberId if membership.generation() == sent => {
-            membership.fenced(cx, error);
+            membership.on_fenced(cx, error);
         }
         ResponseError::MemberIdRequired => {
-            membership.member_id_required(MemberId::from(response.member_id.as_str()));
+            membership.on_member_id_required(MemberId::from(response.member_id.as_str()));
         }
         _ => {}
     }

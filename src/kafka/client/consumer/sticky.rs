@@ -16,7 +16,7 @@ pub(crate) fn assign(
     partitions: &SortedMap<TopicName, i32>,
     shares: &mut Assignment,
 ) {
-    let owners = assign_at_once(members, partitions, shares);
+    let owners = assign_eager(members, partitions, shares);
     for (member, share) in shares {
         share.retain(|partition| {
             owners.get(partition).is_none_or(|owner| owner.is_some_and(|owner| owner == member))
@@ -26,7 +26,7 @@ pub(crate) fn assign(
 }
 
 /// Computes an eager assignment of all partitions. Returns their previous owners.
-pub(crate) fn assign_at_once<'m>(
+pub(crate) fn assign_eager<'m>(
     members: &'m [MemberSubscription],
     partitions: &SortedMap<TopicName, i32>,
     shares: &mut Assignment,
@@ -196,7 +196,7 @@ mod tests {
     }
 
     #[test]
-    fn a_new_member_gets_its_partitions_after_their_owner_has_given_them_up() {
+    fn a_new_member_gets_its_partitions_after_their_owner_has_revoked_them() {
         let first = shares("a: t-0 t-1 t-2 t-3; b:");
         let second = assigned(&members(&first, &["t"]), &[("t", 4)]);
         assert_eq!(second, shares("a: t-0 t-1; b:"));

@@ -95,7 +95,7 @@ pub(crate) struct Subscription {
     /// Topics of all members of the group, if this one is the leader.
     group_topics: SortedSet<TopicName>,
     assigned: SortedMap<TopicPartition, Assigned>,
-    assignments: u64,
+    assignment_id: u64,
     /// Offsets that were stored after their partitions were revoked. Only librdkafka before 1.9 keeps them.
     stored_late: PositionsByPartition,
 }
@@ -152,8 +152,14 @@ impl Subscription {
     }
 
     /// Subscribes to the topics that the regular expression matches now, if there is one.
-    pub(crate) fn follow_pattern(&mut self, metadata: &Metadata, library: ClientLibrary) {
-        if let Some(topics) = self.pattern.as_mut().and_then(|it| it.look(metadata, library)) {
+    pub(crate) fn update_pattern_subscription(
+        &mut self,
+        metadata: &Metadata,
+        library: ClientLibrary,
+    ) {
+        if let Some(topics) =
+            self.pattern.as_mut().and_then(|it| it.match_topics(metadata, library))
+        {
             self.mode = Mode::Topics(topics);
         }
     }
@@ -169,13 +175,13 @@ impl Subscription {
     }
 
     /// Returns a counter that increases with each new assignment (`assignmentId`).
-    pub(crate) fn assignments(&self) -> u64 {
-        self.assignments
+    pub(crate) fn assignment_id(&self) -> u64 {
+        self.assignment_id
     }
 
     /// Replaces the assigned partitions.
     pub(crate) fn set_assignment(&mut self, partitions: impl IntoIterator<Item = TopicPartition>) {
-        self.assignments += 1;
+        self.assignment_id += 1;
         let mut old = std::mem::take(&mut self.assigned);
         for partition in partitions {
             let state = old.remove(&partition).unwrap_or_else(Assigned::new);
@@ -256,7 +262,7 @@ impl Subscription {
 
     /// Marks positions for validation if their leader has changed, because the new leader may lack records that the
     /// consumer has read (`validatePositionsOnMetadataChange`). A position without an epoch cannot be validated.
-    pub(crate) fn follow_leaders(&mut self, metadata: &Metadata) {
+    pub(crate) fn validate_on_leader_change(&mut self, metadata: &Metadata) {
         for (partition, state) in self.assigned.iter_mut() {
             let known = metadata.partition(partition).filter(|known| known.leader.is_some());
             let Some(epoch) = known.map(|known| known.epoch) else { continue };
@@ -301,12 +307,12 @@ impl Subscription {
     pub(crate) fn awaits_validation(
         &self,
         partition: &TopicPartition,
-        asked: Position,
+        requested: Position,
         leader_epoch: LeaderEpoch,
     ) -> bool {
         self.assigned.get(partition).is_some_and(|state| {
             state.leader_epoch == Some(leader_epoch)
-                && matches!(state.fetching, Fetching::AwaitValidation { position, .. } if position == asked)
+                && matches!(state.fetching, Fetching::AwaitValidation { position, .. } if position == requested)
         })
     }
 
@@ -320,7 +326,7 @@ impl Subscription {
     }
 
     /// Completes a validation that found a truncation, by rewinding to the point of divergence.
-    pub(crate) fn go_back(&mut self, partition: &TopicPartition, to: Position) {
+    pub(crate) fn rewind(&mut self, partition: &TopicPartition, to: Position) {
         if let Some(state) = self.assigned.get_mut(partition) {
             state.set_position(to);
         }
@@ -346,7 +352,7 @@ impl Subscription {
         offset: Offset,
     ) -> bool {
         match self.assigned.get_mut(partition) {
-            Some(state) if matches!(state.fetching, Fetching::AwaitReset { strategy: asked, .. } if asked == strategy) =>
+            Some(state) if matches!(state.fetching, Fetching::AwaitReset { strategy: requested, .. } if requested == strategy) =>
             {
                 state.leader_epoch = None;
                 state.set_position(offset.into());
@@ -497,7 +503,7 @@ impl Subscription {
     }
 
     /// Rewinds each position to the consumed one. Returns those that changed.
-    pub(crate) fn return_to_consumed(&mut self) -> Vec<(TopicPartition, Offset)> {
+    pub(crate) fn rewind_to_consumed(&mut self) -> Vec<(TopicPartition, Offset)> {
         let mut changed = Vec::new();
         for (partition, state) in self.assigned.iter_mut() {
             if let (Fetching::At(position), Some(consumed)) = (&mut state.fetching, state.consumed)

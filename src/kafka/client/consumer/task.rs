@@ -35,7 +35,7 @@ fn poll(shared: &Shared, timer: &mut LazyTimer, cx: &mut Context<'_>) -> Poll<()
         if core.lifecycle == Lifecycle::Closed {
             return Poll::Ready(());
         }
-        let deadline = core.turn(cx);
+        let deadline = core.run_once(cx);
         if timer.poll_until(cx, deadline).is_pending() {
             return Poll::Pending;
         }

@@ -19,7 +19,7 @@ use super::{
 use crate::prelude::*;
 use crate::{
     error::{ClientError, Result, code_error},
-    network::{Answer, NodeKey, PartitionMetadata, wire_name},
+    network::{ClientResponse, NodeKey, PartitionMetadata, wire_name},
     observer::{OffsetsByPartition, out_of_range},
 };
 
@@ -34,27 +34,27 @@ pub(crate) fn send(cx: &mut Context) {
             _ => cx.request_metadata(),
         }
     }
-    for (leader, asked) in by_leader {
+    for (leader, requested) in by_leader {
         let node = NodeKey::Broker(leader);
         if !cx.sendable(node) {
             continue;
         }
         let until = cx.now + cx.config.common.request_timeout;
-        for (partition, _, leader_epoch) in &asked {
+        for (partition, _, leader_epoch) in &requested {
             cx.subscription.begin_validation(partition, *leader_epoch, until);
         }
-        let request = request(&asked);
-        cx.cluster.send(node, Request::Validate(asked), cx.now, |_| request);
+        let request = request(&requested);
+        cx.cluster.send(node, Request::Validate(requested), cx.now, |_| request);
     }
 }
 
-fn request(asked: &[Validation]) -> OffsetForLeaderEpochRequest {
-    let partitions = asked.iter().map(|(partition, position, leader_epoch)| {
-        let asked = OffsetForLeaderPartition::default()
+fn request(requested: &[Validation]) -> OffsetForLeaderEpochRequest {
+    let partitions = requested.iter().map(|(partition, position, leader_epoch)| {
+        let requested = OffsetForLeaderPartition::default()
             .with_partition(partition.partition)
             .with_current_leader_epoch(leader_epoch.0)
             .with_leader_epoch(position.epoch.map_or(-1, |epoch| epoch.0));
-        (partition, asked)
+        (partition, requested)
     });
     let topics = by_topic(partitions).into_iter().map(|(topic, partitions)| {
         OffsetForLeaderTopic::default().with_topic(wire_name(topic)).with_partitions(partitions)
@@ -65,14 +65,18 @@ fn request(asked: &[Validation]) -> OffsetForLeaderEpochRequest {
 }
 
 /// Applies a response (`maybeCompleteValidation`). Returns the error that the next poll has to return.
-pub(crate) fn handle(cx: &mut Context, asked: Vec<Validation>, answer: Answer) -> Result<()> {
-    let (ends, mut result) = match answer.read::<OffsetForLeaderEpochResponse>() {
+pub(crate) fn handle(
+    cx: &mut Context,
+    requested: Vec<Validation>,
+    client_response: ClientResponse,
+) -> Result<()> {
+    let (ends, mut result) = match client_response.read::<OffsetForLeaderEpochResponse>() {
         Ok((response, _)) => (ends(&response), Ok(())),
         Err(error) if error.is_retriable() => (SortedMap::new(), Ok(())),
         Err(error) => (SortedMap::new(), Err(error)),
     };
     let mut truncated = OffsetsByPartition::new();
-    for (partition, position, leader_epoch) in asked {
+    for (partition, position, leader_epoch) in requested {
         match ends.get(&partition) {
             Some(Ok(end)) => {
                 if cx.subscription.awaits_validation(&partition, position, leader_epoch)
@@ -81,8 +85,8 @@ pub(crate) fn handle(cx: &mut Context, asked: Vec<Validation>, answer: Answer) -
                     truncated.insert(partition, position.offset);
                 }
             }
-            refused => {
-                if let Some(Err(error @ ResponseError::TopicAuthorizationFailed)) = refused {
+            failed => {
+                if let Some(Err(error @ ResponseError::TopicAuthorizationFailed)) = failed {
                     result = Err(ClientError::Broker(*error));
                 }
                 let retry_at = cx.retry_soon();
@@ -128,7 +132,7 @@ fn complete(
     reached!("consumer: finds that the new leader's log ends below its position");
     let Some(strategy) = cx.default_reset() else { return Ok(false) };
     if let Some(end) = end {
-        cx.subscription.go_back(partition, end);
+        cx.subscription.rewind(partition, end);
         cx.events.emit(|| ClientEvent::PositionSet {
             partition: partition.clone(),
             offset: end.offset,

@@ -115,32 +115,35 @@ impl Wire {
 
 /// A per-connection readiness flag, set by the connection's waker. Every packet wakes the client's one task, and the
 /// flags save it from polling all the idle connections.
-pub(super) struct Bell {
-    rung: AtomicBool,
+pub(super) struct ReadyFlag {
+    is_set: AtomicBool,
     task: Lock<Waker>,
 }
 
-impl Bell {
+impl ReadyFlag {
     fn new() -> Arc<Self> {
-        Arc::new(Bell { rung: AtomicBool::new(true), task: Lock::new(Waker::noop().clone()) })
+        Arc::new(ReadyFlag {
+            is_set: AtomicBool::new(true),
+            task: Lock::new(Waker::noop().clone()),
+        })
     }
 
-    fn answered_by(&self, task: &Waker) {
+    fn set_task(&self, task: &Waker) {
         self.task.lock().clone_from(task);
     }
 
     fn take(&self) -> bool {
-        self.rung.swap(false, Ordering::AcqRel)
+        self.is_set.swap(false, Ordering::AcqRel)
     }
 }
 
-impl Wake for Bell {
+impl Wake for ReadyFlag {
     fn wake(self: Arc<Self>) {
         self.wake_by_ref();
     }
 
     fn wake_by_ref(self: &Arc<Self>) {
-        self.rung.store(true, Ordering::Release);
+        self.is_set.store(true, Ordering::Release);
         let task = self.task.lock().clone();
         task.wake();
     }
@@ -161,19 +164,19 @@ pub(super) struct Channel<C> {
     /// No new attempt before this instant.
     pub(super) retry_at: Instant,
     pub(super) in_flight: VecDeque<InFlight<C>>,
-    bell: Arc<Bell>,
-    /// Sets `bell` and wakes the polling task.
+    ready_flag: Arc<ReadyFlag>,
+    /// Sets `ready_flag` and wakes the polling task.
     waker: Waker,
 }
 
 impl<C> Channel<C> {
     /// Returns an idle channel. `task` is the task that polls it.
     pub(super) fn new(address: Address, task: &Waker) -> Self {
-        let bell = Bell::new();
-        bell.answered_by(task);
+        let ready_flag = ReadyFlag::new();
+        ready_flag.set_task(task);
         Channel {
-            waker: Waker::from(Arc::clone(&bell)),
-            bell,
+            waker: Waker::from(Arc::clone(&ready_flag)),
+            ready_flag,
             address,
             state: ConnectionState::Idle,
             failures: 0,
@@ -183,7 +186,7 @@ impl<C> Channel<C> {
     }
 
     pub(super) fn set_task(&self, task: &Waker) {
-        self.bell.answered_by(task);
+        self.ready_flag.set_task(task);
     }
 
     /// Returns a waker that wakes the polling task for this channel.
@@ -192,8 +195,8 @@ impl<C> Channel<C> {
     }
 
     /// True if the channel may have made progress since the last call.
-    pub(super) fn take_news(&self) -> bool {
-        self.bell.take()
+    pub(super) fn take_ready(&self) -> bool {
+        self.ready_flag.take()
     }
 
     pub(super) fn is_ready(&self) -> bool {

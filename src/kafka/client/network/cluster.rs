@@ -8,7 +8,7 @@ use super::{
     Metadata, NetworkClient, NodeKey, Readiness, WantedTopics,
     channel::FailureCause,
     metadata::{AutoCreate, MissingTopics},
-    multiplexer::{Answer, Expect, NetworkEvent},
+    multiplexer::{ClientResponse, Expect, NetworkEvent},
     versions::{FinalizedFeatures, decode},
 };
 use crate::{prelude::*, retry::Backoff};
@@ -26,7 +26,7 @@ pub(crate) struct ClusterConfig {
 /// The response to one of the owner's requests, or its failure.
 pub(crate) struct Event<C> {
     pub(crate) context: C,
-    pub(crate) answer: Answer,
+    pub(crate) client_response: ClientResponse,
 }
 
 enum Purpose<C> {
@@ -189,7 +189,7 @@ impl<C> Cluster<C> {
     }
 
     /// Sends a request that gets no response (`acks=0`).
-    pub(crate) fn send_unanswered<R: Request>(
+    pub(crate) fn send_without_response<R: Request>(
         &mut self,
         node: NodeKey,
         context: C,
@@ -211,12 +211,12 @@ impl<C> Cluster<C> {
             match event {
                 NetworkEvent::Ready => {}
                 NetworkEvent::Lost => self.metadata.request_update(),
-                NetworkEvent::Answered(Purpose::Owner(context), answer) => {
-                    self.events.push_back(Event { context, answer });
+                NetworkEvent::Completed(Purpose::Owner(context), client_response) => {
+                    self.events.push_back(Event { context, client_response });
                 }
-                NetworkEvent::Answered(Purpose::Metadata, answer) => {
+                NetworkEvent::Completed(Purpose::Metadata, client_response) => {
                     self.metadata_in_flight = false;
-                    self.take_metadata(answer, now);
+                    self.handle_metadata(client_response, now);
                 }
             }
         }
@@ -224,14 +224,16 @@ impl<C> Cluster<C> {
         happened
     }
 
-    fn take_metadata(&mut self, answer: Answer, now: Instant) {
-        let response = match answer {
-            Answer::Response { version, body } => decode::<MetadataResponse>(body, version).ok(),
-            Answer::NoneExpected | Answer::Failed(_) => None,
+    fn handle_metadata(&mut self, client_response: ClientResponse, now: Instant) {
+        let response = match client_response {
+            ClientResponse::Received { version, body } => {
+                decode::<MetadataResponse>(body, version).ok()
+            }
+            ClientResponse::NoneExpected | ClientResponse::Failed(_) => None,
         };
         // A broker that is still starting returns an empty broker list.
         match response.filter(|response| !response.brokers.is_empty()) {
-            None => self.metadata.failed(now, &mut self.rng),
+            None => self.metadata.on_failure(now, &mut self.rng),
             Some(response) => {
                 self.metadata.update(response, now, &mut self.rng);
                 self.bootstrapping = false;
@@ -265,7 +267,7 @@ impl<C> Cluster<C> {
         }
         self.maybe_rebootstrap(now);
         let Some(node) = self.any_ready_node(now) else { return };
-        self.metadata.sent();
+        self.metadata.on_request_sent();
         self.metadata_in_flight = true;
         let deadline = now + self.request_timeout();
         let request = self.metadata.request();

@@ -24,16 +24,16 @@ pub(crate) enum WantedTopics {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum AutoCreate {
     Allowed,
-    Refused,
+    Disallowed,
 }
 
 /// When a client next requests metadata for a topic that does not exist.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum MissingTopics {
     /// After the retry backoff.
-    AskSoon,
+    RetrySoon,
     /// With the next regular refresh.
-    AskLater,
+    RetryOnRefresh,
 }
 
 #[derive(Debug)]
@@ -51,7 +51,7 @@ pub(crate) struct Metadata {
     /// Internal topics, such as `__consumer_offsets`.
     internal: SortedSet<TopicName>,
     /// True if the last request was for all topics.
-    asked_for_all: bool,
+    requested_all: bool,
     /// True if `topics` came from such a request.
     has_all_topics: bool,
     /// Number of responses applied.
@@ -84,7 +84,7 @@ impl Metadata {
             names: SortedMap::new(),
             errors: SortedMap::new(),
             internal: SortedSet::new(),
-            asked_for_all: false,
+            requested_all: false,
             has_all_topics: false,
             version: 0,
             update_requested: false,
@@ -139,7 +139,11 @@ impl Metadata {
 
     /// Notes a leader epoch that was found elsewhere (`updateLastSeenEpochIfNewer`). If it is newer than the metadata, the
     /// leader is not known until the next update.
-    pub(crate) fn see_epoch(&mut self, partition: &TopicPartition, epoch: LeaderEpoch) {
+    pub(crate) fn update_last_seen_epoch(
+        &mut self,
+        partition: &TopicPartition,
+        epoch: LeaderEpoch,
+    ) {
         let Ok(index) = usize::try_from(partition.partition) else { return };
         let partitions = self.topics.get_mut(&partition.topic);
         let known = partitions.and_then(|partitions| partitions.get_mut(index));
@@ -215,9 +219,9 @@ impl Metadata {
     }
 
     /// Records that a refresh has been sent. An update requested after this point needs a new one.
-    pub(crate) fn sent(&mut self) {
+    pub(crate) fn on_request_sent(&mut self) {
         self.update_requested = false;
-        self.asked_for_all = self.wanted == WantedTopics::All;
+        self.requested_all = self.wanted == WantedTopics::All;
     }
 
     /// Forgets brokers and topics, because no known broker can be reached (`Metadata.rebootstrap`).
@@ -232,7 +236,7 @@ impl Metadata {
         self.update_requested = true;
     }
 
-    pub(crate) fn failed(&mut self, now: Instant, rng: &mut ChaCha8Rng) {
+    pub(crate) fn on_failure(&mut self, now: Instant, rng: &mut ChaCha8Rng) {
         self.update_requested = true;
         self.allowed_at = now + self.backoff.delay(self.failures, rng);
         self.failures += 1;
@@ -246,7 +250,7 @@ impl Metadata {
     ) {
         self.version += 1;
         self.failures = 0;
-        self.has_all_topics = self.asked_for_all;
+        self.has_all_topics = self.requested_all;
         self.last_success = Some(now);
         self.allowed_at = now + self.backoff.delay(0, rng);
         let brokers = response.brokers.iter().map(|broker| {
@@ -264,7 +268,7 @@ impl Metadata {
             let name = TopicName::from(name.0.as_str());
             if let Some(error) = code_error(topic.error_code) {
                 let is_missing = error == ResponseError::UnknownTopicOrPartition;
-                let waits = is_missing && self.missing_topics == MissingTopics::AskLater;
+                let waits = is_missing && self.missing_topics == MissingTopics::RetryOnRefresh;
                 if is_stale_metadata(error) && !waits {
                     self.update_requested = true;
                 }

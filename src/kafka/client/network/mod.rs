@@ -23,6 +23,6 @@ pub(crate) use metadata::{
     AutoCreate, Metadata, MissingTopics, PartitionMetadata, WantedTopics, is_stale_metadata,
     wire_name,
 };
-pub(crate) use multiplexer::{Answer, NetworkClient, NodeKey, Readiness};
+pub(crate) use multiplexer::{ClientResponse, NetworkClient, NodeKey, Readiness};
 pub(crate) use timer::LazyTimer;
 pub(crate) use versions::{FinalizedFeatures, decode};

@@ -38,8 +38,8 @@ pub(crate) enum Readiness {
 
 /// The outcome of a request.
 #[derive(Debug)]
-pub(crate) enum Answer {
-    Response {
+pub(crate) enum ClientResponse {
+    Received {
         version: i16,
         body: Bytes,
     },
@@ -48,20 +48,22 @@ pub(crate) enum Answer {
     Failed(Failure),
 }
 
-impl Answer {
+impl ClientResponse {
     /// Returns a response's message and version, or the error if there is none.
     pub(crate) fn read<M: Codec>(self) -> Result<(M, i16)> {
         match self {
-            Answer::Response { version, body } => decode(body, version)
+            ClientResponse::Received { version, body } => decode(body, version)
                 .map(|message| (message, version))
                 .map_err(ClientError::Protocol),
-            Answer::Failed(Failure { cause: FailureCause::UnsupportedVersion, .. }) => {
+            ClientResponse::Failed(Failure { cause: FailureCause::UnsupportedVersion, .. }) => {
                 Err(ClientError::Broker(ResponseError::UnsupportedVersion))
             }
-            Answer::Failed(Failure { cause: FailureCause::TimedOut, .. }) => {
+            ClientResponse::Failed(Failure { cause: FailureCause::TimedOut, .. }) => {
                 Err(ClientError::Timeout("request.timeout.ms has passed".into()))
             }
-            Answer::Failed(_) | Answer::NoneExpected => Err(ClientError::Disconnect),
+            ClientResponse::Failed(_) | ClientResponse::NoneExpected => {
+                Err(ClientError::Disconnect)
+            }
         }
     }
 }
@@ -70,7 +72,7 @@ impl Answer {
 pub(crate) enum NetworkEvent<C> {
     Ready,
     Lost,
-    Answered(C, Answer),
+    Completed(C, ClientResponse),
 }
 
 /// Whether a request gets a response.
@@ -258,8 +260,8 @@ impl<C> NetworkClient<C> {
             } else {
                 FailureCause::Disconnected
             };
-            let failed = Answer::Failed(Failure { cause, was_sent: false });
-            self.events.push_back(NetworkEvent::Answered(context, failed));
+            let failed = ClientResponse::Failed(Failure { cause, was_sent: false });
+            self.events.push_back(NetworkEvent::Completed(context, failed));
             self.waker.wake_by_ref();
             return;
         };
@@ -291,7 +293,8 @@ impl<C> NetworkClient<C> {
             // Kafka completes such a request when its last byte is written. Here bytes in a full socket buffer also
             // count as written: `acks = 0` promises no more.
             if let Some(context) = context {
-                self.events.push_back(NetworkEvent::Answered(context, Answer::NoneExpected));
+                self.events
+                    .push_back(NetworkEvent::Completed(context, ClientResponse::NoneExpected));
                 self.waker.wake_by_ref();
             }
             return;
@@ -329,7 +332,7 @@ impl<C> NetworkClient<C> {
         let nodes: Vec<NodeKey> = self
             .channels
             .iter()
-            .filter(|(_, channel)| channel.take_news() || channel.deadline() <= now)
+            .filter(|(_, channel)| channel.take_ready() || channel.deadline() <= now)
             .map(|(node, _)| *node)
             .collect();
         for node in nodes {
@@ -346,7 +349,7 @@ impl<C> NetworkClient<C> {
             ConnectionState::Idle => {}
             ConnectionState::Connecting { attempt, .. } => match attempt.as_mut().poll(cx) {
                 Poll::Ready(Ok(stream)) => {
-                    self.established(node, stream, now);
+                    self.on_connected(node, stream, now);
                     self.poll_connected(cx, node, now);
                 }
                 Poll::Ready(Err(_)) => self.disconnect(node, FailureCause::Disconnected, now),
@@ -364,7 +367,7 @@ impl<C> NetworkClient<C> {
     }
 
     /// Sends ApiVersions on a new connection. The node is ready once the response has arrived.
-    fn established(&mut self, node: NodeKey, stream: Stream, now: Instant) {
+    fn on_connected(&mut self, node: NodeKey, stream: Stream, now: Instant) {
         let channel = self.channels.get_mut(&node).expect("the node that is polled");
         channel.state = ConnectionState::Connected(Wire::new(stream));
         let deadline = now + self.config.request_timeout;
@@ -407,15 +410,16 @@ impl<C> NetworkClient<C> {
         }
         match request.context {
             Some(context) => {
-                let answer = Answer::Response { version: request.version, body: frame };
-                self.events.push_back(NetworkEvent::Answered(context, answer));
+                let client_response =
+                    ClientResponse::Received { version: request.version, body: frame };
+                self.events.push_back(NetworkEvent::Completed(context, client_response));
                 Ok(())
             }
-            None => self.learn_versions(node, frame, request.version, now),
+            None => self.handle_api_versions(node, frame, request.version, now),
         }
     }
 
-    fn learn_versions(
+    fn handle_api_versions(
         &mut self,
         node: NodeKey,
         mut body: Bytes,
@@ -461,8 +465,8 @@ impl<C> NetworkClient<C> {
                 other => other,
             };
             if let Some(context) = request.context {
-                let answer = Answer::Failed(Failure { cause, was_sent });
-                self.events.push_back(NetworkEvent::Answered(context, answer));
+                let client_response = ClientResponse::Failed(Failure { cause, was_sent });
+                self.events.push_back(NetworkEvent::Completed(context, client_response));
             }
         }
         self.events.push_back(NetworkEvent::Lost);

@@ -25,13 +25,13 @@ use crate::{
 
 /// Whether an append must wake the sender task.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum SenderNews {
+pub(crate) enum WakeSender {
     Yes,
     No,
 }
 
 pub(crate) enum Appended {
-    To(SendFuture, SenderNews),
+    To(SendFuture, WakeSender),
     /// `buffer.memory` is full, or earlier appends are waiting for it. Retry when a batch releases memory.
     MemoryFull,
 }
@@ -147,14 +147,14 @@ impl Accumulator {
                     let bytes = batch.estimated_size() - before;
                     self.after_append(&record.topic, number, explicit, bytes, partitions);
                     let queue = &self.topics[&record.topic].queues[&number];
-                    let news = queue.len() > 1 || self.last_batch(queue) == LastBatch::Full;
-                    let news = if news { SenderNews::Yes } else { SenderNews::No };
-                    return Appended::To(future, news);
+                    let wake = queue.len() > 1 || self.last_batch(queue) == LastBatch::Full;
+                    let wake = if wake { WakeSender::Yes } else { WakeSender::No };
+                    return Appended::To(future, wake);
                 }
                 // The last batch is full, so the sticky partitioner may choose another partition.
                 if explicit.is_none() {
                     let sticky = &mut self.topic(&record.topic).sticky;
-                    sticky.appended(0, LastBatch::Full, partitions);
+                    sticky.on_append(0, LastBatch::Full, partitions);
                     if sticky.current(partitions, now) != number {
                         continue;
                     }
@@ -165,7 +165,7 @@ impl Accumulator {
                 return Appended::MemoryFull;
             };
             self.after_append(&record.topic, number, explicit, bytes, partitions);
-            return Appended::To(future, SenderNews::Yes);
+            return Appended::To(future, WakeSender::Yes);
         }
     }
 
@@ -183,9 +183,9 @@ impl Accumulator {
             return None;
         }
         let builder = BatchBuilder::new(self.compression, reserved);
-        let place = TopicPartition { topic: record.topic.clone(), partition: number };
+        let topic_partition = TopicPartition { topic: record.topic.clone(), partition: number };
         let id = self.next_batch_id(now);
-        let mut batch = ProducerBatch::new(id, place, builder, reserved);
+        let mut batch = ProducerBatch::new(id, topic_partition, builder, reserved);
         let future = batch.try_append(record, timestamp).expect("an empty batch takes any record");
         let size = batch.estimated_size();
         self.batches.insert(batch);
@@ -203,7 +203,7 @@ impl Accumulator {
     ) {
         if explicit.is_none() {
             let last = self.last_batch(&self.topics[topic].queues[&number]);
-            self.topic(topic).sticky.appended(bytes, last, partitions);
+            self.topic(topic).sticky.on_append(bytes, last, partitions);
         }
     }
 
@@ -263,7 +263,7 @@ impl Accumulator {
         !self.batches.is_empty()
     }
 
-    fn sends_at_once(&self) -> bool {
+    fn skips_linger(&self) -> bool {
         self.closed || self.ends_transaction || self.flushes > 0 || !self.waiting.is_empty()
     }
 
@@ -271,7 +271,7 @@ impl Accumulator {
     /// transaction, full memory).
     pub(crate) fn ready(&mut self, metadata: &Metadata, now: Instant) -> Ready {
         let mut ready = Ready::default();
-        let at_once = self.sends_at_once();
+        let at_once = self.skips_linger();
         for (topic, queues) in &self.topics {
             let partitions = metadata.partitions(topic).unwrap_or_default();
             for (number, queue) in &queues.queues {
@@ -282,21 +282,21 @@ impl Accumulator {
                     continue;
                 };
                 let batch = self.batches.get_mut(*first).expect("queued batches are stored");
-                batch.note_leader(epoch);
+                batch.update_leader_epoch(epoch);
                 if ready.nodes.contains(&leader) || self.muted.contains(&batch.partition) {
                     continue;
                 }
-                let ripe_at = if batch.is_backing_off(now) {
+                let ready_at = if batch.is_backing_off(now) {
                     batch.retry_at
                 } else if queue.len() > 1 || batch.is_full() || at_once {
                     now
                 } else {
                     batch.last_attempt + self.config.linger
                 };
-                if ripe_at <= now {
+                if ready_at <= now {
                     ready.nodes.insert(leader);
                 } else {
-                    let next = ready.next_check.map_or(ripe_at, |at| at.min(ripe_at));
+                    let next = ready.next_check.map_or(ready_at, |at| at.min(ready_at));
                     ready.next_check = Some(next);
                 }
             }
@@ -324,11 +324,11 @@ impl Accumulator {
         for step in 0..candidates.len() {
             let index = (start + step) % candidates.len();
             self.drain_start.insert(node, index);
-            let place = &candidates[index];
-            if self.muted.contains(place) {
+            let topic_partition = &candidates[index];
+            if self.muted.contains(topic_partition) {
                 continue;
             }
-            let queue = self.queue_mut(place);
+            let queue = self.queue_mut(topic_partition);
             let Some(first) = queue.front().copied() else { continue };
             let batch = self.batches.get_mut(first).expect("queued batches are stored");
             if batch.is_backing_off(now) {
@@ -349,7 +349,7 @@ impl Accumulator {
                 }
             }
             size += batch.bytes().len();
-            self.queue_mut(place).pop_front();
+            self.queue_mut(topic_partition).pop_front();
             drained.push(first);
         }
         drained
@@ -371,8 +371,8 @@ impl Accumulator {
         partitions
     }
 
-    fn queue_mut(&mut self, place: &TopicPartition) -> &mut VecDeque<BatchId> {
-        self.topic(&place.topic).queues.entry(place.partition).or_default()
+    fn queue_mut(&mut self, topic_partition: &TopicPartition) -> &mut VecDeque<BatchId> {
+        self.topic(&topic_partition.topic).queues.entry(topic_partition.partition).or_default()
     }
 
     /// Queues a batch again after a failed attempt: by its sequence number, or in front if it has none.
@@ -382,22 +382,22 @@ impl Accumulator {
         batch.attempts += 1;
         batch.last_attempt = now;
         batch.retry_at = now + delay;
-        batch.must_choose = self.config.library == ClientLibrary::Kafkajs
+        batch.must_repartition = self.config.library == ClientLibrary::Kafkajs
             && batch.sequence.is_none()
             && !batch.is_pinned;
-        let place = batch.partition.clone();
-        self.insert_in_order(&place, id);
+        let topic_partition = batch.partition.clone();
+        self.insert_in_order(&topic_partition, id);
     }
 
-    fn insert_in_order(&mut self, place: &TopicPartition, id: BatchId) {
+    fn insert_in_order(&mut self, topic_partition: &TopicPartition, id: BatchId) {
         let sequence = self.stored(id).sequence;
-        let queue = &self.topics[&place.topic].queues[&place.partition];
+        let queue = &self.topics[&topic_partition.topic].queues[&topic_partition.partition];
         let earlier = queue.iter().take_while(|other| {
             let other = self.stored(**other).sequence;
             other.is_some() && other < sequence
         });
         let position = earlier.count();
-        self.queue_mut(place).insert(position, id);
+        self.queue_mut(topic_partition).insert(position, id);
     }
 
     /// Removes expired batches from their queues, but not from the store, and returns them. It checks whole queues,
@@ -434,8 +434,8 @@ impl Accumulator {
     /// Removes a batch from its queue, if it is in one.
     pub(crate) fn dequeue(&mut self, id: BatchId) {
         let Some(batch) = self.batches.get(id) else { return };
-        let place = batch.partition.clone();
-        let queue = self.queue_mut(&place);
+        let topic_partition = batch.partition.clone();
+        let queue = self.queue_mut(&topic_partition);
         if let Some(index) = queue.iter().position(|queued| *queued == id) {
             queue.remove(index);
         }
@@ -478,7 +478,7 @@ impl Accumulator {
 
     /// Returns the queued batches that kafkajs must repartition now, oldest first: either their retry is due, or their
     /// topic has been recreated without their partition.
-    pub(crate) fn to_choose(&self, metadata: &Metadata, now: Instant) -> SortedSet<BatchId> {
+    pub(crate) fn to_repartition(&self, metadata: &Metadata, now: Instant) -> SortedSet<BatchId> {
         let mut due = SortedSet::new();
         for (topic, queues) in &self.topics {
             let known = metadata.partitions(topic).filter(|known| !known.is_empty());
@@ -487,7 +487,7 @@ impl Accumulator {
                 let is_gone = *number as usize >= count;
                 due.extend(queue.iter().copied().filter(|id| {
                     let batch = self.stored(*id);
-                    batch.retry_at <= now && (batch.must_choose || is_gone && !batch.is_pinned)
+                    batch.retry_at <= now && (batch.must_repartition || is_gone && !batch.is_pinned)
                 }));
             }
         }
@@ -496,29 +496,29 @@ impl Accumulator {
 
     /// Repartitions a batch's records. Returns one new batch per run of records with the same partition, or `None` if
     /// no record moves.
-    pub(crate) fn choose(
+    pub(crate) fn repartition(
         &mut self,
         id: BatchId,
         metadata: &Metadata,
     ) -> Option<Vec<(i32, BatchBuilder)>> {
         let batch = self.batches.get_mut(id)?;
-        batch.must_choose = false;
-        let place = batch.partition.clone();
-        let partitions = metadata.partitions(&place.topic)?;
+        batch.must_repartition = false;
+        let topic_partition = batch.partition.clone();
+        let partitions = metadata.partitions(&topic_partition.topic)?;
         let count = i32::try_from(partitions.len()).ok()?;
-        let sticky = &mut self.topics.get_mut(&place.topic)?.sticky;
+        let sticky = &mut self.topics.get_mut(&topic_partition.topic)?.sticky;
         let mut parts: Vec<(i32, BatchBuilder)> = Vec::new();
         for record in batch.records().expect("the producer's own batch is valid") {
             let key = record.key.as_deref();
             let of_key = key.and_then(|key| partition_for_key(self.config.library, key, count));
-            let number = of_key.unwrap_or_else(|| sticky.take_turn(partitions));
+            let number = of_key.unwrap_or_else(|| sticky.next_round_robin(partitions));
             if parts.last().is_none_or(|(last, _)| *last != number) {
                 parts.push((number, BatchBuilder::new(self.compression, batch.estimated_size())));
             }
             let (_, part) = parts.last_mut()?;
             part.append(record.timestamp, key, record.value.as_deref(), &record.headers);
         }
-        parts.iter().any(|(number, _)| *number != place.partition).then_some(parts)
+        parts.iter().any(|(number, _)| *number != topic_partition.partition).then_some(parts)
     }
 
     /// Queues the parts of a repartitioned batch, ahead of younger batches that have no sequence number yet. They
@@ -532,18 +532,22 @@ impl Accumulator {
         let mut reserved = whole.reserved();
         for (number, builder) in parts {
             let id = self.next_batch_id(whole.id.created);
-            let place = TopicPartition::new(whole.partition.topic.clone(), number);
-            let mut part =
-                ProducerBatch::new(id, place.clone(), builder, std::mem::take(&mut reserved));
+            let topic_partition = TopicPartition::new(whole.partition.topic.clone(), number);
+            let mut part = ProducerBatch::new(
+                id,
+                topic_partition.clone(),
+                builder,
+                std::mem::take(&mut reserved),
+            );
             part.close();
             part.attempts = whole.attempts;
             part.maybe_appended = whole.maybe_appended;
             self.batches.insert(part);
-            let mut queue = std::mem::take(self.queue_mut(&place));
+            let mut queue = std::mem::take(self.queue_mut(&topic_partition));
             let earlier =
                 queue.iter().take_while(|it| **it < id || self.stored(**it).sequence.is_some());
             queue.insert(earlier.count(), id);
-            *self.queue_mut(&place) = queue;
+            *self.queue_mut(&topic_partition) = queue;
             ids.push(id);
         }
         ids

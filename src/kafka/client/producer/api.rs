@@ -3,7 +3,7 @@
 use std::{sync::MutexGuard, task::Context};
 
 use super::{
-    accumulator::{Accumulator, Appended, SenderNews},
+    accumulator::{Accumulator, Appended, WakeSender},
     batches::Batches,
     delivery::{SendError, SendFuture},
     idempotence::{EpochOwner, Idempotence},
@@ -82,7 +82,7 @@ impl Producer {
     /// metadata or for space in `buffer.memory`. Records of one task are appended in the order of their calls.
     ///
     /// # Errors
-    /// Always with [`Fate::NotAppended`](super::Fate): `Timeout` (no metadata, or no such partition),
+    /// Always with [`AppendOutcome::NotAppended`](super::AppendOutcome): `Timeout` (no metadata, or no such partition),
     /// `BufferExhausted`, `QueueFull`, `RecordTooLarge`, `InvalidTopic`, `Closed`, or the producer's fatal error.
     pub async fn send(&self, record: ProducerRecord) -> Result<SendFuture, SendError> {
         self.append(&record).await.map_err(SendError::not_appended)
@@ -102,7 +102,7 @@ impl Producer {
             drop(sender);
             let clock = &self.shared.clock;
             let timer = timer.get_or_insert_with(|| LazyTimer::new(clock.clone()));
-            timer.poll_until(cx, deadline).map(|()| Err(self.gave_up_waiting(&attempt, record)))
+            timer.poll_until(cx, deadline).map(|()| Err(self.timeout_error(&attempt, record)))
         })
         .await;
         if ticket.is_some() {
@@ -111,7 +111,7 @@ impl Producer {
         if let Err(error) = &result
             && let Some(transactions) = &mut self.shared.lock().transactions
         {
-            transactions.send_failed(error);
+            transactions.on_send_failed(error);
         }
         result
     }
@@ -164,7 +164,7 @@ impl Producer {
                 if let Some(transactions) = &mut sender.transactions {
                     transactions.add_partition(future.partition());
                 }
-                if news == SenderNews::Yes {
+                if news == WakeSender::Yes {
                     sender.waker.wake_by_ref();
                 }
                 Attempt::Done(Ok(future))
@@ -207,7 +207,7 @@ impl Producer {
         }
     }
 
-    fn gave_up_waiting(&self, attempt: &Attempt, record: &ProducerRecord) -> ClientError {
+    fn timeout_error(&self, attempt: &Attempt, record: &ProducerRecord) -> ClientError {
         match attempt {
             Attempt::AwaitMemory => ClientError::BufferExhausted,
             _ => ClientError::Timeout(format!(
@@ -226,7 +226,7 @@ impl Producer {
             sender.batches.accumulator.incomplete().map(|batch| batch.delivery.clone()).collect()
         };
         for delivery in open {
-            delivery.ended().await;
+            delivery.completed().await;
         }
     }
 
@@ -326,6 +326,6 @@ fn cluster_config(config: &ProducerConfig) -> ClusterConfig {
         wanted: WantedTopics::Named(Default::default()),
         // The Java producer always allows it; the broker's `auto.create.topics.enable` decides.
         auto_create: AutoCreate::Allowed,
-        missing_topics: MissingTopics::AskSoon,
+        missing_topics: MissingTopics::RetrySoon,
     }
 }

@@ -56,7 +56,7 @@ pub(crate) struct ProducerBatch {
     /// True if any record has an explicit partition.
     pub(crate) is_pinned: bool,
     /// True if kafkajs must repartition the records before the next attempt.
-    pub(crate) must_choose: bool,
+    pub(crate) must_repartition: bool,
     pub(crate) delivery: Arc<Delivery>,
     /// Bytes of `buffer.memory` held until the batch completes; 0 for a part of a split batch.
     reserved: usize,
@@ -84,7 +84,7 @@ impl ProducerBatch {
             attempts_at_leader_change: 0,
             maybe_appended: false,
             is_pinned: false,
-            must_choose: false,
+            must_repartition: false,
             delivery: Arc::default(),
             reserved,
         }
@@ -176,7 +176,7 @@ impl ProducerBatch {
     }
 
     /// Records the leader epoch, so that a retry to a new leader skips the backoff.
-    pub(crate) fn note_leader(&mut self, epoch: LeaderEpoch) {
+    pub(crate) fn update_leader_epoch(&mut self, epoch: LeaderEpoch) {
         if epoch.0 >= 0 && self.leader_epoch.is_none_or(|known| known < epoch) {
             self.attempts_at_leader_change = self.attempts;
             self.leader_epoch = Some(epoch);
@@ -184,7 +184,8 @@ impl ProducerBatch {
     }
 
     pub(crate) fn is_backing_off(&self, now: Instant) -> bool {
-        let leader_changed = self.attempts == self.attempts_at_leader_change && !self.must_choose;
+        let leader_changed =
+            self.attempts == self.attempts_at_leader_change && !self.must_repartition;
         self.attempts > 0 && now < self.retry_at && !leader_changed
     }
 

@@ -5,16 +5,16 @@ use retrial_config::InFlightLimit;
 
 use super::{
     accumulator::Accumulator,
-    answers::{AttemptFailure, PartitionAnswer},
     batch::{BatchId, ProducerBatch},
-    delivery::{BatchOutcome, Delivery, Fate, Part, SendError},
+    delivery::{AppendOutcome, BatchOutcome, Delivery, Part, SendError},
     idempotence::{Idempotence, SentBatch, SequenceGap},
+    responses::{AttemptFailure, PartitionResponse},
     waiters::Waiters,
 };
 use crate::prelude::*;
 use crate::{
     error::{ClientError, is_retriable},
-    network::{Answer, Failure, FailureCause, Metadata, decode, is_stale_metadata},
+    network::{ClientResponse, Failure, FailureCause, Metadata, decode, is_stale_metadata},
     observer::Events,
 };
 
@@ -103,12 +103,12 @@ impl Batches {
         }
         for id in expired {
             let error = ClientError::Timeout("delivery.timeout.ms has passed".into());
-            self.give_up(id, error, None, AttemptFailure::Expired, SequenceGap::Undecided);
+            self.fail(id, error, None, AttemptFailure::Expired, SequenceGap::Undecided);
         }
     }
 
     /// Fails a batch, which must not be in a queue.
-    fn give_up(
+    fn fail(
         &mut self,
         id: BatchId,
         error: ClientError,
@@ -119,7 +119,7 @@ impl Batches {
         let expired = cause == AttemptFailure::Expired;
         let Some(batch) = self.accumulator.finish(id) else { return };
         if let Some(idempotence) = &mut self.idempotence {
-            idempotence.failed(&batch, code, gap);
+            idempotence.on_failure(&batch, code, gap);
             if expired && batch.in_retry() {
                 idempotence.mark_unresolved(&batch);
             }
@@ -127,8 +127,9 @@ impl Batches {
         if cause != AttemptFailure::Aborted {
             self.failures.push(error.clone());
         }
-        let fate = if batch.maybe_appended { Fate::Unknown } else { Fate::NotAppended };
-        batch.delivery.resolve(BatchOutcome::Failed(SendError { error, fate }));
+        let outcome =
+            if batch.maybe_appended { AppendOutcome::Unknown } else { AppendOutcome::NotAppended };
+        batch.delivery.resolve(BatchOutcome::Failed(SendError { error, outcome }));
         self.waiters.wake();
     }
 
@@ -158,7 +159,7 @@ impl Batches {
         for id in batches {
             self.accumulator.dequeue(*id);
             let cause = AttemptFailure::Aborted;
-            self.give_up(*id, error.clone(), None, cause, SequenceGap::Undecided);
+            self.fail(*id, error.clone(), None, cause, SequenceGap::Undecided);
         }
     }
 
@@ -219,89 +220,94 @@ impl Batches {
     }
 
     /// Handles the result of a request. Returns true if it shows that the metadata is stale.
-    pub(crate) fn answered(
+    pub(crate) fn handle_response(
         &mut self,
         batches: Vec<SentBatch>,
-        answer: Answer,
+        client_response: ClientResponse,
         now: Instant,
     ) -> bool {
         let acks = self.config.acks;
-        let decoded = match answer {
-            Answer::NoneExpected => Ok(None),
-            Answer::Failed(failure) => Err(failure),
-            Answer::Response { version, body } => decode::<ProduceResponse>(body, version)
+        let decoded = match client_response {
+            ClientResponse::NoneExpected => Ok(None),
+            ClientResponse::Failed(failure) => Err(failure),
+            ClientResponse::Received { version, body } => decode::<ProduceResponse>(body, version)
                 .map(Some)
                 .map_err(|_| Failure { cause: FailureCause::Disconnected, was_sent: true }),
         };
         let mut stale = false;
         for sent in batches {
-            let answer = match &decoded {
-                Ok(None) => PartitionAnswer::unconfirmed(),
-                Ok(Some(response)) => PartitionAnswer::of(response, &sent.partition, acks),
-                Err(failure) => PartitionAnswer::missing(*failure),
+            let client_response = match &decoded {
+                Ok(None) => PartitionResponse::unconfirmed(),
+                Ok(Some(response)) => PartitionResponse::of(response, &sent.partition, acks),
+                Err(failure) => PartitionResponse::missing(*failure),
             };
-            stale |= self.complete(&sent, &answer, now);
+            stale |= self.complete(&sent, &client_response, now);
         }
         stale
     }
 
     /// Handles the result of one attempt at one batch (`Sender.completeBatch`).
-    fn complete(&mut self, sent: &SentBatch, answer: &PartitionAnswer, now: Instant) -> bool {
+    fn complete(
+        &mut self,
+        sent: &SentBatch,
+        client_response: &PartitionResponse,
+        now: Instant,
+    ) -> bool {
         if let Some(batches) = self.on_wire.get_mut(&sent.partition) {
             batches.retain(|id| *id != sent.id);
         }
         if self.mutes_partitions() {
             self.accumulator.unmute(&sent.partition);
         }
-        let duplicate = answer.error == Some(ResponseError::DuplicateSequenceNumber);
-        match answer.error {
+        let duplicate = client_response.error == Some(ResponseError::DuplicateSequenceNumber);
+        match client_response.error {
             Some(error) if !duplicate => {
-                self.failed_attempt(sent, answer, error, now);
+                self.on_failed_attempt(sent, client_response, error, now);
                 is_stale_metadata(error)
             }
             _ => {
-                self.acked(sent, answer);
+                self.on_ack(sent, client_response);
                 false
             }
         }
     }
 
-    fn acked(&mut self, sent: &SentBatch, answer: &PartitionAnswer) {
+    fn on_ack(&mut self, sent: &SentBatch, client_response: &PartitionResponse) {
         if let Some(idempotence) = &mut self.idempotence {
-            idempotence.acked(sent, self.accumulator.batch(sent.id), answer.base_offset);
+            idempotence.on_ack(sent, self.accumulator.batch(sent.id), client_response.base_offset);
         }
         // A batch that has expired in the meantime is already complete, so the application never sees a late response.
         let Some(batch) = self.accumulator.finish(sent.id) else { return };
         batch.delivery.resolve(BatchOutcome::Acked {
-            base_offset: answer.base_offset,
-            log_append_time: answer.log_append_time,
+            base_offset: client_response.base_offset,
+            log_append_time: client_response.log_append_time,
         });
         self.waiters.wake();
     }
 
-    fn failed_attempt(
+    fn on_failed_attempt(
         &mut self,
         sent: &SentBatch,
-        answer: &PartitionAnswer,
+        client_response: &PartitionResponse,
         error: ResponseError,
         now: Instant,
     ) {
         let timeout = self.config.delivery_timeout;
         let Some(batch) = self.accumulator.batch_mut(sent.id) else { return };
-        batch.maybe_appended |= answer.maybe_appended;
-        let cause = answer.cause.clone().unwrap_or(AttemptFailure::Refused(error));
+        batch.maybe_appended |= client_response.maybe_appended;
+        let cause = client_response.cause.clone().unwrap_or(AttemptFailure::Rejected(error));
         if error == ResponseError::MessageTooLarge && batch.count > 1 {
             return self.split(sent.id);
         }
         let attempts_left = batch.attempts < self.config.retries;
         let in_time = sent.id.expires_at(timeout) > now;
-        let worth_it = in_time
+        let should_retry = in_time
             && attempts_left
             && match &mut self.idempotence {
-                Some(idempotence) => idempotence.can_retry(batch, error, answer.log_start),
+                Some(idempotence) => idempotence.can_retry(batch, error, client_response.log_start),
                 None => is_retriable(error),
             };
-        if worth_it {
+        if should_retry {
             self.events.emit(|| ClientEvent::BatchRetried {
                 partition: batch.partition.clone(),
                 base_sequence: batch.sequence.map_or(-1, |(_, sequence)| sequence.0),
@@ -331,7 +337,7 @@ impl Batches {
             },
             (_, error) => ClientError::Broker(error),
         };
-        self.give_up(sent.id, failure, Some(error), cause, gap);
+        self.fail(sent.id, failure, Some(error), cause, gap);
     }
 
     /// Splits a batch that is too large for the broker. Kafka splits by `batch.size`; if that gives one part, it
@@ -357,14 +363,10 @@ impl Batches {
     /// records.
     ///
     /// Departure: a batch that has a sequence number stays in its partition as long as that exists.
-    pub(crate) fn choose_again(
-        &mut self,
-        metadata: &Metadata,
-        now: Instant,
-    ) -> Vec<TopicPartition> {
+    pub(crate) fn repartition(&mut self, metadata: &Metadata, now: Instant) -> Vec<TopicPartition> {
         let mut chosen = Vec::new();
-        for id in self.accumulator.to_choose(metadata, now) {
-            let Some(parts) = self.accumulator.choose(id, metadata) else { continue };
+        for id in self.accumulator.to_repartition(metadata, now) {
+            let Some(parts) = self.accumulator.repartition(id, metadata) else { continue };
             self.accumulator.dequeue(id);
             let whole = self.accumulator.finish(id).expect("queued batches are stored");
             let delivery = self.forget(&whole);

@@ -17,7 +17,7 @@ pub struct RecordMetadata {
 
 /// Whether a record whose send failed may nevertheless be in the log.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Fate {
+pub enum AppendOutcome {
     /// The record is in no log and never will be. Either no broker received the whole request, or every broker that did
     /// rejected it before appending.
     NotAppended,
@@ -29,18 +29,18 @@ pub enum Fate {
     Unknown,
 }
 
-/// A failed send. The history records it as *fail* or *unknown*, depending on its [`Fate`].
+/// A failed send. The history records it as *fail* or *unknown*, depending on its [`AppendOutcome`].
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 #[error("{error}")]
 #[allow(missing_docs)]
 pub struct SendError {
     pub error: ClientError,
-    pub fate: Fate,
+    pub outcome: AppendOutcome,
 }
 
 impl SendError {
     pub(crate) fn not_appended(error: ClientError) -> Self {
-        SendError { error, fate: Fate::NotAppended }
+        SendError { error, outcome: AppendOutcome::NotAppended }
     }
 }
 
@@ -103,7 +103,7 @@ impl Delivery {
     }
 
     /// Waits until the batch, and every batch that it was split into, has completed.
-    pub(crate) async fn ended(self: Arc<Self>) {
+    pub(crate) async fn completed(self: Arc<Self>) {
         let mut open = vec![self];
         while let Some(delivery) = open.pop() {
             let mut slot = None;

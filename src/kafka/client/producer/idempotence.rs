@@ -100,7 +100,7 @@ impl Idempotence {
 
     /// Sets the producer id and epoch. Each partition keeps its old sequence until its batches with the old ones have
     /// completed.
-    pub(crate) fn obtained(&mut self, identity: ProducerIdAndEpoch) {
+    pub(crate) fn set_identity(&mut self, identity: ProducerIdAndEpoch) {
         self.identity = Some(identity);
     }
 
@@ -173,7 +173,7 @@ impl Idempotence {
     }
 
     /// Records an acknowledgement. If the batch has expired in the meantime, the sequence in `sent` is used.
-    pub(crate) fn acked(
+    pub(crate) fn on_ack(
         &mut self,
         sent: &SentBatch,
         batch: Option<&ProducerBatch>,
@@ -203,7 +203,7 @@ impl Idempotence {
 
     /// Stops tracking a failed batch. `error` is the broker's last error, if there was one. `gap` says whether the
     /// broker is certain to be missing the batch's sequence numbers.
-    pub(crate) fn failed(
+    pub(crate) fn on_failure(
         &mut self,
         batch: &ProducerBatch,
         error: Option<ResponseError>,

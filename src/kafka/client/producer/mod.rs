@@ -8,7 +8,6 @@
 //! - `transactions` decides what a transactional producer may do, and when its batches may be sent.
 
 mod accumulator;
-mod answers;
 mod api;
 mod batch;
 mod batches;
@@ -18,6 +17,7 @@ mod incomplete;
 mod partitioner;
 mod producer_id;
 mod record;
+mod responses;
 mod sender;
 mod transactions;
 mod waiters;
@@ -26,6 +26,6 @@ mod waiters;
 mod tests;
 
 pub use api::Producer;
-pub use delivery::{Fate, RecordMetadata, SendError};
+pub use delivery::{AppendOutcome, RecordMetadata, SendError};
 pub use partitioner::partition_for_key;
 pub use record::ProducerRecord;

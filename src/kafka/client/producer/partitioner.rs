@@ -69,12 +69,12 @@ pub fn partition_for_key(library: ClientLibrary, key: &[u8], partitions: i32) ->
 
 /// How long records without a key stay on one partition.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Stay {
+enum Stickiness {
     /// For about this many bytes.
     Bytes(usize),
     OneRecord,
     /// For one record, advancing round-robin.
-    OneRecordInTurn,
+    RoundRobin,
     For(Duration),
 }
 
@@ -82,7 +82,7 @@ enum Stay {
 #[derive(Debug)]
 pub(crate) struct StickyPartitioner {
     rng: ChaCha8Rng,
-    stay: Stay,
+    stickiness: Stickiness,
     current: Option<i32>,
     since: Instant,
     produced_bytes: usize,
@@ -97,19 +97,19 @@ pub(crate) enum LastBatch {
 
 impl StickyPartitioner {
     pub(crate) fn new(library: ClientLibrary, batch_size: usize, rng: ChaCha8Rng) -> Self {
-        let stay = match library {
-            ClientLibrary::Java => Stay::Bytes(batch_size.max(1)),
-            ClientLibrary::KafkaPython => Stay::OneRecord,
-            ClientLibrary::Librdkafka => Stay::For(LIBRDKAFKA_LINGER),
-            ClientLibrary::Kafkajs => Stay::OneRecordInTurn,
+        let stickiness = match library {
+            ClientLibrary::Java => Stickiness::Bytes(batch_size.max(1)),
+            ClientLibrary::KafkaPython => Stickiness::OneRecord,
+            ClientLibrary::Librdkafka => Stickiness::For(LIBRDKAFKA_LINGER),
+            ClientLibrary::Kafkajs => Stickiness::RoundRobin,
         };
         let since = Instant::default();
-        StickyPartitioner { rng, stay, current: None, since, produced_bytes: 0 }
+        StickyPartitioner { rng, stickiness, current: None, since, produced_bytes: 0 }
     }
 
     /// Returns the partition to append to.
     pub(crate) fn current(&mut self, partitions: &[PartitionMetadata], now: Instant) -> i32 {
-        let over = matches!(self.stay, Stay::For(time) if now >= self.since + time);
+        let over = matches!(self.stickiness, Stickiness::For(time) if now >= self.since + time);
         match self.current {
             Some(partition) if !over => partition,
             _ => {
@@ -121,7 +121,7 @@ impl StickyPartitioner {
 
     /// Counts appended bytes, and switches partition after `batch.size` of them. The switch is deferred while the last
     /// batch is open, up to twice that size, to avoid small batches.
-    pub(crate) fn appended(
+    pub(crate) fn on_append(
         &mut self,
         bytes: usize,
         last_batch: LastBatch,
@@ -129,12 +129,12 @@ impl StickyPartitioner {
     ) {
         self.produced_bytes += bytes;
         let may_switch = last_batch == LastBatch::Full;
-        let over = match self.stay {
-            Stay::Bytes(limit) => {
+        let over = match self.stickiness {
+            Stickiness::Bytes(limit) => {
                 self.produced_bytes >= limit && may_switch || self.produced_bytes >= 2 * limit
             }
-            Stay::OneRecord | Stay::OneRecordInTurn => bytes > 0,
-            Stay::For(_) => false,
+            Stickiness::OneRecord | Stickiness::RoundRobin => bytes > 0,
+            Stickiness::For(_) => false,
         };
         if over {
             self.switch(partitions);
@@ -142,7 +142,7 @@ impl StickyPartitioner {
     }
 
     /// Returns the current partition and advances to the next.
-    pub(crate) fn take_turn(&mut self, partitions: &[PartitionMetadata]) -> i32 {
+    pub(crate) fn next_round_robin(&mut self, partitions: &[PartitionMetadata]) -> i32 {
         let led = self.current.filter(|number| {
             partitions.get(*number as usize).is_some_and(|it| it.leader.is_some())
         });
@@ -154,19 +154,19 @@ impl StickyPartitioner {
     /// Picks among the partitions with a known leader. If there are none, picks among all, and the batch waits for a
     /// leader.
     fn switch(&mut self, partitions: &[PartitionMetadata]) -> i32 {
-        let random = match (self.stay, self.current) {
-            (Stay::OneRecordInTurn, Some(last)) => last as usize + 1,
+        let random = match (self.stickiness, self.current) {
+            (Stickiness::RoundRobin, Some(last)) => last as usize + 1,
             _ => to_positive(self.rng.next_u32() as i32) as usize,
         };
         let mut led = (0..).zip(partitions).filter(|(_, partition)| partition.leader.is_some());
         let count = led.clone().count();
-        let drawn = match count {
+        let chosen = match count {
             0 => (random % partitions.len().max(1)) as i32,
             _ => led.nth(random % count).map_or(0, |(number, _)| number),
         };
-        self.current = Some(drawn);
+        self.current = Some(chosen);
         self.produced_bytes = 0;
-        drawn
+        chosen
     }
 }
 
@@ -213,15 +213,15 @@ mod tests {
         let all: Vec<i32> = (0..1000).collect();
         let partitions = partitions(1000, &all);
         let first = sticky.current(&partitions, Instant::default());
-        sticky.appended(99, LastBatch::Full, &partitions);
+        sticky.on_append(99, LastBatch::Full, &partitions);
         assert_eq!(sticky.current(&partitions, Instant::default()), first, "not enough bytes");
-        sticky.appended(1, LastBatch::Open, &partitions);
+        sticky.on_append(1, LastBatch::Open, &partitions);
         assert_eq!(
             sticky.current(&partitions, Instant::default()),
             first,
             "the batch may still grow"
         );
-        sticky.appended(1, LastBatch::Full, &partitions);
+        sticky.on_append(1, LastBatch::Full, &partitions);
         assert_ne!(sticky.current(&partitions, Instant::default()), first);
     }
 
@@ -232,7 +232,7 @@ mod tests {
         let partitions = partitions(6, &[4]);
         for _ in 0..50 {
             assert_eq!(sticky.current(&partitions, Instant::default()), 4);
-            sticky.appended(2, LastBatch::Full, &partitions);
+            sticky.on_append(2, LastBatch::Full, &partitions);
         }
     }
 
@@ -253,12 +253,12 @@ mod tests {
 
         let mut python = sticky(ClientLibrary::KafkaPython);
         let first = python.current(&partitions, at(0));
-        python.appended(1, LastBatch::Open, &partitions);
+        python.on_append(1, LastBatch::Open, &partitions);
         assert_ne!(python.current(&partitions, at(0)), first);
 
         let mut librdkafka = sticky(ClientLibrary::Librdkafka);
         let first = librdkafka.current(&partitions, at(20));
-        librdkafka.appended(1_000_000, LastBatch::Full, &partitions);
+        librdkafka.on_append(1_000_000, LastBatch::Full, &partitions);
         assert_eq!(librdkafka.current(&partitions, at(29)), first);
         assert_ne!(librdkafka.current(&partitions, at(30)), first);
     }

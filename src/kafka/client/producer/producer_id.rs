@@ -4,7 +4,7 @@
 use crate::prelude::*;
 use crate::{
     error::{ClientError, Result, code_error},
-    network::Answer,
+    network::ClientResponse,
     retry::Backoff,
 };
 
@@ -33,7 +33,7 @@ impl ProducerIdRequest {
         if self.in_flight { Instant::FAR_FUTURE } else { self.retry_at }
     }
 
-    pub(crate) fn sent(&mut self) -> InitProducerIdRequest {
+    pub(crate) fn begin(&mut self) -> InitProducerIdRequest {
         self.in_flight = true;
         InitProducerIdRequest::default()
             .with_transactional_id(None)
@@ -43,13 +43,13 @@ impl ProducerIdRequest {
     }
 
     /// Returns the producer id and epoch, `None` if the request must be retried, or a fatal error.
-    pub(crate) fn answered(
+    pub(crate) fn handle_response(
         &mut self,
-        answer: Answer,
+        client_response: ClientResponse,
         now: Instant,
     ) -> Result<Option<ProducerIdAndEpoch>> {
         self.in_flight = false;
-        let read = answer.read::<InitProducerIdResponse>();
+        let read = client_response.read::<InitProducerIdResponse>();
         let identity = read.and_then(|(response, _)| read_identity(&response));
         match identity {
             Ok(identity) => {

@@ -83,7 +83,7 @@ impl Sender {
         }
         self.batches.renumber();
         if self.batches.config.library == ClientLibrary::Kafkajs {
-            let chosen = self.batches.choose_again(self.cluster.metadata(), now);
+            let chosen = self.batches.repartition(self.cluster.metadata(), now);
             if let Some(transactions) = &mut self.transactions {
                 chosen.iter().for_each(|partition| transactions.add_partition(partition));
             }
@@ -105,21 +105,23 @@ impl Sender {
 
     fn handle(&mut self, event: Event<Sent>, now: Instant) {
         match event.context {
-            Sent::InitProducerId => match self.id_request.answered(event.answer, now) {
-                Ok(None) => {}
-                Ok(Some(identity)) => {
-                    if let Some(idempotence) = &mut self.batches.idempotence {
-                        idempotence.obtained(identity);
+            Sent::InitProducerId => {
+                match self.id_request.handle_response(event.client_response, now) {
+                    Ok(None) => {}
+                    Ok(Some(identity)) => {
+                        if let Some(idempotence) = &mut self.batches.idempotence {
+                            idempotence.set_identity(identity);
+                        }
+                    }
+                    Err(error) => {
+                        self.batches.abort(&error);
+                        self.fatal = Some(error);
                     }
                 }
-                Err(error) => {
-                    self.batches.abort(&error);
-                    self.fatal = Some(error);
-                }
-            },
+            }
             Sent::Transaction => {
                 let Some(transactions) = &mut self.transactions else { return };
-                let identity = transactions.answered(event.answer, now);
+                let identity = transactions.handle_response(event.client_response, now);
                 if let (Some(identity), Some(idempotence)) =
                     (identity, &mut self.batches.idempotence)
                 {
@@ -127,7 +129,7 @@ impl Sender {
                 }
             }
             Sent::Produce(batches) => {
-                if self.batches.answered(batches, event.answer, now) {
+                if self.batches.handle_response(batches, event.client_response, now) {
                     self.cluster.metadata_mut().request_update();
                 }
             }
@@ -149,7 +151,7 @@ impl Sender {
             return Instant::FAR_FUTURE;
         }
         if let Some(node) = self.cluster.any_ready_node(now) {
-            let request = self.id_request.sent();
+            let request = self.id_request.begin();
             self.cluster.send(node, Sent::InitProducerId, now, |_| request);
         }
         Instant::FAR_FUTURE
@@ -160,7 +162,7 @@ impl Sender {
     fn run_transactions(&mut self, now: Instant) -> Option<Instant> {
         let failures = self.batches.take_failures();
         let transactions = self.transactions.as_mut()?;
-        failures.into_iter().for_each(|error| transactions.batch_failed(error));
+        failures.into_iter().for_each(|error| transactions.on_batch_failed(error));
         if let Some(error) = transactions.fatal_error() {
             self.batches.abort(error);
         } else if let Some(error) = transactions.reason_to_abort() {
@@ -170,7 +172,7 @@ impl Sender {
         accumulator.ends_transaction = transactions.is_ending();
         let open_batches = accumulator.has_incomplete();
         let next = transactions.run(&mut self.cluster, Sent::Transaction, open_batches, now);
-        if transactions.take_news() {
+        if transactions.take_call_completed() {
             self.batches.waiters.wake();
         }
         next
@@ -219,7 +221,7 @@ impl Sender {
         let node = NodeKey::Broker(broker);
         let context = Sent::Produce(sent);
         match self.batches.config.acks {
-            Acks::None => self.cluster.send_unanswered(node, context, now, |_| request),
+            Acks::None => self.cluster.send_without_response(node, context, now, |_| request),
             Acks::Leader | Acks::All => {
                 self.cluster.send_within(node, versions, context, now, |_| request);
             }

@@ -11,7 +11,7 @@ use retrial_protocol::batch::Batches;
 use super::{
     accumulator::{Accumulator, Appended},
     batch::BatchId,
-    delivery::{BatchOutcome, Fate, SendError, SendFuture},
+    delivery::{AppendOutcome, BatchOutcome, SendError, SendFuture},
     idempotence::{EpochOwner, Idempotence, SentBatch, SequenceGap},
     record::ProducerRecord,
 };
@@ -42,7 +42,7 @@ fn metadata(partitions: i32) -> Metadata {
     let mut metadata = Metadata::new(
         named,
         AutoCreate::Allowed,
-        MissingTopics::AskSoon,
+        MissingTopics::RetrySoon,
         Duration::from_secs(300),
         backoff(),
     );
@@ -108,7 +108,7 @@ fn a_batch_is_due_when_it_is_full_or_has_lingered() {
 }
 
 #[test]
-fn memory_is_taken_by_batches_and_given_back_at_their_end() {
+fn memory_is_taken_by_batches_and_released_on_completion() {
     let (mut accumulator, metadata) = (accumulator(400), metadata(3));
     for partition in 0..2 {
         assert!(append_to(&mut accumulator, &metadata, partition));
@@ -130,16 +130,20 @@ fn memory_is_taken_by_batches_and_given_back_at_their_end() {
 
 /// The result of one request on the wire.
 #[derive(Clone, Copy, Debug)]
-enum Fortune {
+enum RequestOutcome {
     Acked,
     /// The batch is appended, but the response is lost.
-    AnswerLost,
+    ResponseLost,
     /// The batch is not appended.
     RequestLost,
 }
 
-fn fortune() -> impl Strategy<Value = Fortune> {
-    prop_oneof![Just(Fortune::Acked), Just(Fortune::AnswerLost), Just(Fortune::RequestLost)]
+fn outcome() -> impl Strategy<Value = RequestOutcome> {
+    prop_oneof![
+        Just(RequestOutcome::Acked),
+        Just(RequestOutcome::ResponseLost),
+        Just(RequestOutcome::RequestLost)
+    ]
 }
 
 /// A leader's log that checks sequences as Kafka does.
@@ -189,7 +193,7 @@ struct Rig {
 impl Rig {
     fn new(owner: EpochOwner, renumbered: RenumberedBatches) -> Self {
         let mut idempotence = Idempotence::new(owner, renumbered);
-        idempotence.obtained(ProducerIdAndEpoch { id: ProducerId(1), epoch: ProducerEpoch(0) });
+        idempotence.set_identity(ProducerIdAndEpoch { id: ProducerId(1), epoch: ProducerEpoch(0) });
         Rig {
             accumulator: accumulator(1 << 20),
             metadata: metadata(1),
@@ -240,24 +244,24 @@ impl Rig {
     }
 
     /// Completes the oldest request, because a connection's responses arrive in order.
-    fn tell(&mut self, fortune: Fortune) {
+    fn complete(&mut self, outcome: RequestOutcome) {
         let Some((sent, bytes)) = self.wire.pop_front() else { return };
-        let answer = match fortune {
-            Fortune::RequestLost => Err(ResponseError::NetworkException),
-            Fortune::AnswerLost => {
+        let client_response = match outcome {
+            RequestOutcome::RequestLost => Err(ResponseError::NetworkException),
+            RequestOutcome::ResponseLost => {
                 let _ = self.leader.append(bytes);
                 Err(ResponseError::NetworkException)
             }
-            Fortune::Acked => self.leader.append(bytes),
+            RequestOutcome::Acked => self.leader.append(bytes),
         };
-        match answer {
+        match client_response {
             Ok(base) => self.acked(&sent, Offset(base)),
             Err(error) => self.failed(sent.id, error),
         }
     }
 
     fn acked(&mut self, sent: &SentBatch, base: Offset) {
-        self.idempotence.acked(sent, self.accumulator.batch(sent.id), Some(base));
+        self.idempotence.on_ack(sent, self.accumulator.batch(sent.id), Some(base));
         if let Some(batch) = self.accumulator.finish(sent.id) {
             let base_offset = Some(base);
             batch.delivery.resolve(BatchOutcome::Acked { base_offset, log_append_time: None });
@@ -270,8 +274,9 @@ impl Rig {
             return self.accumulator.reenqueue(id, self.now);
         }
         let batch = self.accumulator.finish(id).unwrap();
-        self.idempotence.failed(&batch, Some(error), SequenceGap::Left);
-        let error = SendError { error: ClientError::Broker(error), fate: Fate::NotAppended };
+        self.idempotence.on_failure(&batch, Some(error), SequenceGap::Left);
+        let error =
+            SendError { error: ClientError::Broker(error), outcome: AppendOutcome::NotAppended };
         batch.delivery.resolve(BatchOutcome::Failed(error));
     }
 }
@@ -288,11 +293,11 @@ proptest! {
     #[test]
     fn retries_neither_duplicate_nor_reorder_records(
         bursts in prop::collection::vec(1..15u32, 1..8),
-        fortunes in prop::collection::vec(fortune(), 0..60),
+        outcomes in prop::collection::vec(outcome(), 0..60),
     ) {
         let mut rig = idempotent();
         let mut futures = Vec::new();
-        let mut fortunes = fortunes.into_iter();
+        let mut outcomes = outcomes.into_iter();
         for burst in bursts {
             for _ in 0..burst {
                 let number = futures.len() as u32;
@@ -300,15 +305,15 @@ proptest! {
             }
             rig.now = rig.now + Duration::from_millis(20);
             rig.send();
-            for fortune in fortunes.by_ref().take(4) {
-                rig.tell(fortune);
+            for outcome in outcomes.by_ref().take(4) {
+                rig.complete(outcome);
             }
         }
         let mut rounds = 0;
         while rig.accumulator.has_incomplete() {
             rig.now = rig.now + Duration::from_millis(20);
             rig.send();
-            rig.tell(fortunes.next().unwrap_or(Fortune::Acked));
+            rig.complete(outcomes.next().unwrap_or(RequestOutcome::Acked));
             rounds += 1;
             prop_assert!(rounds < 2000, "no end with {} on the wire", rig.wire.len());
         }
@@ -343,8 +348,8 @@ fn a_retry_waits_for_its_turn_in_sequence_order() {
 fn an_epoch_bump_renumbers_queued_batches_from_0() {
     let mut rig = idempotent();
     rig.send_records(40);
-    let (refused, _) = rig.wire.pop_front().unwrap();
-    rig.failed(refused.id, ResponseError::InvalidRecord);
+    let (rejected, _) = rig.wire.pop_front().unwrap();
+    rig.failed(rejected.id, ResponseError::InvalidRecord);
     rig.renumber();
     let next = rig.wire.front().unwrap().0.id;
     let (identity, sequence) = rig.accumulator.batch(next).unwrap().sequence.unwrap();
@@ -354,7 +359,7 @@ fn an_epoch_bump_renumbers_queued_batches_from_0() {
 
 /// The transaction has failed, but it can only be aborted promptly if its other batches are accepted.
 #[test]
-fn later_batches_of_a_transaction_move_up_when_one_is_refused() {
+fn later_batches_of_a_transaction_are_renumbered_when_one_is_rejected() {
     let mut rig = Rig::new(EpochOwner::Coordinator, RenumberedBatches::AffectedPartition);
     rig.send_records(60);
     let sent: Vec<_> = rig.wire.iter().map(|(sent, _)| (sent.id, sent.count)).collect();
@@ -375,7 +380,7 @@ fn later_batches_of_a_transaction_move_up_when_one_is_refused() {
     while rig.accumulator.has_incomplete() {
         rig.now = rig.now + Duration::from_millis(50);
         rig.send();
-        rig.tell(Fortune::Acked);
+        rig.complete(RequestOutcome::Acked);
     }
 }
 
@@ -389,9 +394,9 @@ fn numbers_in_another_partition(renumbered: RenumberedBatches) -> (i16, i32) {
         rig.send();
     }
     let wire: Vec<_> = rig.wire.drain(..).map(|(sent, _)| sent).collect();
-    let [other, refused] = wire.as_slice() else { panic!("two requests: {wire:?}") };
+    let [other, rejected] = wire.as_slice() else { panic!("two requests: {wire:?}") };
     rig.failed(other.id, ResponseError::NetworkException);
-    rig.failed(refused.id, ResponseError::InvalidRecord);
+    rig.failed(rejected.id, ResponseError::InvalidRecord);
     rig.renumber();
     let (identity, sequence) = rig.accumulator.batch(other.id).unwrap().sequence.unwrap();
     (identity.epoch.0, sequence.0)

@@ -23,7 +23,7 @@ pub struct ShareConsumer {
     clock: Arc<dyn Clock>,
     core: Arc<Lock<Core>>,
     /// The uncommitted records of the last poll, each with the application's acknowledgement, if any.
-    in_hand: Vec<(ShareRecord, Option<Settlement>)>,
+    delivered: Vec<(ShareRecord, Option<Settlement>)>,
 }
 
 impl ShareConsumer {
@@ -51,7 +51,7 @@ impl ShareConsumer {
             events: Events::new(observer),
             announced: Vec::new(),
             task: Waker::noop().clone(),
-            program: Waker::noop().clone(),
+            app: Waker::noop().clone(),
         }));
         let own = Arc::clone(&core);
         let clock = Arc::clone(&env.clock);
@@ -60,7 +60,7 @@ impl ShareConsumer {
             let mut core = own.lock();
             core.task.clone_from(cx.waker());
             while core.lifecycle != Lifecycle::Closed {
-                let deadline = core.turn(cx, clock.now());
+                let deadline = core.run_once(cx, clock.now());
                 if timer.poll_until(cx, deadline).is_pending() {
                     return Poll::Pending;
                 }
@@ -68,7 +68,7 @@ impl ShareConsumer {
             Poll::Ready(())
         });
         env.tasks.spawn("share-consumer", Box::pin(task));
-        ShareConsumer { clock: Arc::clone(&env.clock), core, in_hand: Vec::new() }
+        ShareConsumer { clock: Arc::clone(&env.clock), core, delivered: Vec::new() }
     }
 
     /// Commits the records of the last poll, and returns the next ones.
@@ -78,7 +78,7 @@ impl ShareConsumer {
     /// of the last poll.
     pub async fn poll(&mut self, timeout: Duration) -> Result<Vec<ShareRecord>> {
         self.commit_async();
-        if !self.in_hand.is_empty() {
+        if !self.delivered.is_empty() {
             let message = "All records must be acknowledged in explicit acknowledgement mode.";
             return Err(ClientError::IllegalState(message.into()));
         }
@@ -98,25 +98,25 @@ impl ShareConsumer {
         {
             records.extend(next);
         }
-        self.in_hand = records.iter().map(|record| (record.clone(), None)).collect();
+        self.delivered = records.iter().map(|record| (record.clone(), None)).collect();
         Ok(records)
     }
 
     /// Acknowledges a record of the last poll. The next poll or commit sends the acknowledgement.
     pub fn acknowledge(&mut self, partition: &TopicPartition, offset: Offset, how: Settlement) {
-        let mut in_hand = self.in_hand.iter_mut();
-        let found = in_hand.find(|(it, said)| {
-            said.is_none() && it.record.offset == offset && it.partition == *partition
+        let mut delivered = self.delivered.iter_mut();
+        let found = delivered.find(|(it, acknowledgement)| {
+            acknowledgement.is_none() && it.record.offset == offset && it.partition == *partition
         });
-        if let Some((_, said)) = found {
-            *said = Some(how);
+        if let Some((_, acknowledgement)) = found {
+            *acknowledgement = Some(how);
         }
     }
 
     /// Sends the acknowledgements without waiting. In implicit mode, this accepts all records of the last poll.
     pub fn commit_async(&mut self) {
         let is_explicit = self.core.lock().config.share.is_explicit;
-        self.hand_over((!is_explicit).then_some(Settlement::Accepted));
+        self.queue_acknowledgements((!is_explicit).then_some(Settlement::Accepted));
     }
 
     /// Like [`Self::commit_async`], but waits for the responses. As in Java, a rejected acknowledgement is not an error
@@ -129,7 +129,7 @@ impl ShareConsumer {
 
     /// Sends explicit acknowledgements, releases all other records and leaves the group.
     pub async fn close(mut self, timeout: Duration) {
-        self.hand_over(None);
+        self.queue_acknowledgements(None);
         self.core.lock().lifecycle = Lifecycle::Closing;
         self.wait(timeout, |core| core.lifecycle == Lifecycle::Closed).await;
         let mut core = self.core.lock();
@@ -140,21 +140,28 @@ impl ShareConsumer {
 
     /// Passes acknowledgements to the background task. `otherwise` applies to records that the application has not
     /// acknowledged.
-    fn hand_over(&mut self, otherwise: Option<Settlement>) {
+    fn queue_acknowledgements(&mut self, otherwise: Option<Settlement>) {
         let mut core = self.core.lock();
-        self.in_hand.retain(|(ShareRecord { partition, record, topic, broker }, said)| {
-            let Some(how) = said.or(otherwise) else { return true };
-            let session = core.sessions.entry(*broker).or_default();
-            session.note((*topic, partition.partition), partition, record.offset, how);
-            false
-        });
+        self.delivered.retain(
+            |(ShareRecord { partition, record, topic, broker }, acknowledgement)| {
+                let Some(how) = acknowledgement.or(otherwise) else { return true };
+                let session = core.sessions.entry(*broker).or_default();
+                session.queue_acknowledgement(
+                    (*topic, partition.partition),
+                    partition,
+                    record.offset,
+                    how,
+                );
+                false
+            },
+        );
         core.task.wake_by_ref();
     }
 
     async fn wait(&self, timeout: Duration, is_done: impl Fn(&Core) -> bool) {
         let done = poll_fn(|cx| {
             let mut core = self.core.lock();
-            core.program.clone_from(cx.waker());
+            core.app.clone_from(cx.waker());
             if is_done(&core) { Poll::Ready(()) } else { Poll::Pending }
         });
         tokio::select! {

@@ -8,12 +8,14 @@ use retrial_protocol::later_versions::ACQUIRE_MODE;
 
 use super::{
     membership::Membership,
-    session::{Acknowledgements, CLOSING, OPENING, Place, Purpose, Session, ShareRecord},
+    session::{
+        Acknowledgements, CLOSING, OPENING, Purpose, Session, ShareRecord, TopicIdPartition,
+    },
 };
 use crate::prelude::*;
 use crate::{
     error::{ClientError, Result, check_code},
-    network::{Answer, Cluster, Event, NodeKey, Readiness},
+    network::{ClientResponse, Cluster, Event, NodeKey, Readiness},
     observer::Events,
 };
 
@@ -46,22 +48,26 @@ pub(super) struct Core {
     /// The assignment last reported as an event.
     pub announced: Vec<TopicPartition>,
     pub task: Waker,
-    pub program: Waker,
+    pub app: Waker,
 }
 
 impl Core {
     /// Handles responses and sends the requests that are due. Returns when to run again.
-    pub(super) fn turn(&mut self, cx: &mut Context<'_>, now: Instant) -> Instant {
+    pub(super) fn run_once(&mut self, cx: &mut Context<'_>, now: Instant) -> Instant {
         self.cluster.poll(cx, now);
-        while let Some(Event { context, answer }) = self.cluster.next_event() {
+        while let Some(Event { context, client_response }) = self.cluster.next_event() {
             match context {
                 Purpose::Coordinator => {
-                    self.membership.handle_coordinator(&mut self.cluster, answer, now)
+                    self.membership.handle_coordinator(&mut self.cluster, client_response, now)
                 }
-                Purpose::Heartbeat => self.error = self.membership.handle_heartbeat(answer, now),
+                Purpose::Heartbeat => {
+                    self.error = self.membership.handle_heartbeat(client_response, now)
+                }
                 Purpose::Leave => self.lifecycle = Lifecycle::Closed,
-                Purpose::Fetch(broker) => self.handle_fetch(broker, answer, now),
-                Purpose::Acknowledge(broker) => self.handle_acknowledge(broker, answer, now),
+                Purpose::Fetch(broker) => self.handle_fetch(broker, client_response, now),
+                Purpose::Acknowledge(broker) => {
+                    self.handle_acknowledge(broker, client_response, now)
+                }
             }
         }
         let mut next = Instant::FAR_FUTURE;
@@ -78,19 +84,19 @@ impl Core {
         if matches!(self.lifecycle, Lifecycle::Open | Lifecycle::Closing) {
             next = next.min(self.membership.send(&mut self.cluster, now));
         }
-        self.program.wake_by_ref();
+        self.app.wake_by_ref();
         next.min(self.cluster.next_deadline(now))
     }
 
     /// Returns the assigned partitions whose leader is known, and reports a new assignment.
-    fn partitions_by_leader(&mut self) -> SortedMap<BrokerId, SortedSet<Place>> {
-        let mut by_leader: SortedMap<BrokerId, SortedSet<Place>> = SortedMap::new();
+    fn partitions_by_leader(&mut self) -> SortedMap<BrokerId, SortedSet<TopicIdPartition>> {
+        let mut by_leader: SortedMap<BrokerId, SortedSet<TopicIdPartition>> = SortedMap::new();
         let mut partitions = Vec::new();
-        for place in &self.membership.assignment {
-            let partition = self.name_of(*place);
+        for id_partition in &self.membership.assignment {
+            let partition = self.name_of(*id_partition);
             match partition.as_ref().and_then(|it| self.cluster.metadata().leader(it)) {
                 Some(leader) => {
-                    by_leader.entry(leader).or_default().insert(*place);
+                    by_leader.entry(leader).or_default().insert(*id_partition);
                     self.sessions.entry(leader).or_default();
                 }
                 None => self.cluster.metadata_mut().request_update(),
@@ -106,12 +112,17 @@ impl Core {
         by_leader
     }
 
-    fn name_of(&self, (topic, index): Place) -> Option<TopicPartition> {
+    fn name_of(&self, (topic, index): TopicIdPartition) -> Option<TopicPartition> {
         Some(TopicPartition::new(self.cluster.metadata().name_of(topic)?.clone(), index))
     }
 
     /// Sends the next request of a session, if there is one. Returns when to call again.
-    fn send_to(&mut self, broker: BrokerId, wanted: SortedSet<Place>, now: Instant) -> Instant {
+    fn send_to(
+        &mut self,
+        broker: BrokerId,
+        wanted: SortedSet<TopicIdPartition>,
+        now: Instant,
+    ) -> Instant {
         let node = NodeKey::Broker(broker);
         let session = self.sessions.entry(broker).or_default();
         if session.sent.is_some() {
@@ -155,13 +166,13 @@ impl Core {
     fn end_request<M: Codec>(
         &mut self,
         broker: BrokerId,
-        answer: Answer,
+        client_response: ClientResponse,
         now: Instant,
         code_of: fn(&M) -> i16,
     ) -> Option<(M, Acknowledgements)> {
         let session = self.sessions.entry(broker).or_default();
         let sent = session.sent.take().unwrap_or_default();
-        match answer.read().and_then(|(it, _)| check_code(code_of(&it)).map(|()| it)) {
+        match client_response.read().and_then(|(it, _)| check_code(code_of(&it)).map(|()| it)) {
             Ok(response) => {
                 session.advance();
                 Some((response, sent))
@@ -179,9 +190,16 @@ impl Core {
         }
     }
 
-    fn handle_acknowledge(&mut self, broker: BrokerId, answer: Answer, now: Instant) {
+    fn handle_acknowledge(
+        &mut self,
+        broker: BrokerId,
+        client_response: ClientResponse,
+        now: Instant,
+    ) {
         let ended =
-            self.end_request(broker, answer, now, |it: &ShareAcknowledgeResponse| it.error_code);
+            self.end_request(broker, client_response, now, |it: &ShareAcknowledgeResponse| {
+                it.error_code
+            });
         let Some((response, sent)) = ended else { return };
         report(&self.events, sent, |(topic, index)| {
             let topics = response.responses.iter().filter(|it| it.topic_id == topic);
@@ -190,15 +208,16 @@ impl Core {
         });
     }
 
-    fn handle_fetch(&mut self, broker: BrokerId, answer: Answer, now: Instant) {
-        let ended = self.end_request(broker, answer, now, |it: &ShareFetchResponse| it.error_code);
+    fn handle_fetch(&mut self, broker: BrokerId, client_response: ClientResponse, now: Instant) {
+        let ended =
+            self.end_request(broker, client_response, now, |it: &ShareFetchResponse| it.error_code);
         let Some((response, sent)) = ended else { return };
         let mut codes = SortedMap::new();
         for topic in response.responses {
             for data in topic.partitions {
-                let place = (topic.topic_id, data.partition_index);
-                codes.insert(place, data.acknowledge_error_code);
-                let partition = self.name_of(place).filter(|_| data.error_code == 0);
+                let id_partition = (topic.topic_id, data.partition_index);
+                codes.insert(id_partition, data.acknowledge_error_code);
+                let partition = self.name_of(id_partition).filter(|_| data.error_code == 0);
                 let session = self.sessions.entry(broker).or_default();
                 let Some(partition) = partition else {
                     session.pause_until = now + self.config.common.retry_backoff;
@@ -213,8 +232,8 @@ impl Core {
             }
         }
         let missing = ResponseError::InvalidRecordState.code();
-        report(&self.events, sent, |place| {
-            check_code(codes.get(&place).copied().unwrap_or(missing))
+        report(&self.events, sent, |id_partition| {
+            check_code(codes.get(&id_partition).copied().unwrap_or(missing))
         });
     }
 
@@ -236,9 +255,13 @@ fn with_limits(mut request: ShareFetchRequest, config: &ConsumerConfig) -> Share
 }
 
 /// Reports the outcome of acknowledgements, as Java's `AcknowledgementCommitCallback` does.
-fn report(events: &Events, sent: Acknowledgements, result: impl Fn(Place) -> Result<()>) {
-    for (place, (partition, all)) in sent {
-        let outcome = result(place).map_or_else(|error| error.outcome(), |()| Outcome::Ok);
+fn report(
+    events: &Events,
+    sent: Acknowledgements,
+    result: impl Fn(TopicIdPartition) -> Result<()>,
+) {
+    for (id_partition, (partition, all)) in sent {
+        let outcome = result(id_partition).map_or_else(|error| error.outcome(), |()| Outcome::Ok);
         for how in [Settlement::Accepted, Settlement::Released, Settlement::Rejected] {
             let offsets: Vec<Offset> =
                 all.iter().filter(|(_, it)| **it == how).map(|(at, _)| *at).collect();

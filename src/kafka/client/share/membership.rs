@@ -7,8 +7,8 @@ use crate::prelude::*;
 use crate::{
     error::{ClientError, check_code},
     network::{
-        Answer, Cluster, CoordinatorType, NodeKey, Readiness, find_coordinator, read_coordinator,
-        wire_name,
+        ClientResponse, Cluster, CoordinatorType, NodeKey, Readiness, find_coordinator,
+        read_coordinator, wire_name,
     },
 };
 
@@ -27,7 +27,7 @@ pub(super) struct Membership {
     due: Option<Instant>,
     /// True if the next heartbeat must include the subscription, which makes the coordinator resend the full
     /// assignment.
-    says_all: bool,
+    sends_full_request: bool,
     backoff: Duration,
 }
 
@@ -46,7 +46,7 @@ impl Membership {
             assignment: SortedSet::new(),
             coordinator: None,
             due: Some(Instant::default()),
-            says_all: true,
+            sends_full_request: true,
             backoff,
         }
     }
@@ -67,7 +67,8 @@ impl Membership {
         };
         match cluster.ready(node, now) {
             Readiness::Ready => {
-                let topics = self.says_all.then(|| self.topics.iter().map(wire_name).collect());
+                let topics =
+                    self.sends_full_request.then(|| self.topics.iter().map(wire_name).collect());
                 let request = self.heartbeat(self.epoch).with_subscribed_topic_names(topics);
                 cluster.send(node, Purpose::Heartbeat, now, |_| request);
                 self.due = None;
@@ -100,11 +101,12 @@ impl Membership {
     pub(super) fn handle_coordinator(
         &mut self,
         cluster: &mut Cluster<Purpose>,
-        answer: Answer,
+        client_response: ClientResponse,
         now: Instant,
     ) {
-        let found =
-            answer.read().and_then(|(response, version)| read_coordinator(&response, version));
+        let found = client_response
+            .read()
+            .and_then(|(response, version)| read_coordinator(&response, version));
         self.due = Some(now + self.backoff);
         if let Ok((broker, address)) = found {
             let node = NodeKey::Coordinator(broker);
@@ -115,10 +117,14 @@ impl Membership {
     }
 
     /// Handles a heartbeat response, and returns any error for the application.
-    pub(super) fn handle_heartbeat(&mut self, answer: Answer, now: Instant) -> Option<ClientError> {
-        let response = answer.read::<ShareGroupHeartbeatResponse>();
+    pub(super) fn handle_heartbeat(
+        &mut self,
+        client_response: ClientResponse,
+        now: Instant,
+    ) -> Option<ClientError> {
+        let response = client_response.read::<ShareGroupHeartbeatResponse>();
         let response = response.and_then(|(it, _)| check_code(it.error_code).map(|()| it));
-        self.says_all = response.is_err();
+        self.sends_full_request = response.is_err();
         self.due = Some(now + self.backoff);
         match response {
             Ok(response) => {

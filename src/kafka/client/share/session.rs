@@ -16,10 +16,10 @@ pub(super) const OPENING: i32 = 0;
 pub(super) const CLOSING: i32 = -1;
 
 /// A topic id and a partition index.
-pub(super) type Place = (Uuid, i32);
+pub(super) type TopicIdPartition = (Uuid, i32);
 /// The acknowledgement type of each record, by partition.
 pub(super) type Acknowledgements =
-    SortedMap<Place, (TopicPartition, SortedMap<Offset, Settlement>)>;
+    SortedMap<TopicIdPartition, (TopicPartition, SortedMap<Offset, Settlement>)>;
 
 /// Identifies the request that a response belongs to.
 pub(super) enum Purpose {
@@ -46,7 +46,7 @@ pub(super) struct Session {
     /// The epoch of the next request.
     pub epoch: i32,
     /// The partitions in the broker's session.
-    partitions: SortedSet<Place>,
+    partitions: SortedSet<TopicIdPartition>,
     pub unsent: Acknowledgements,
     /// The acknowledgements of the request in flight; `None` if there is no such request.
     pub sent: Option<Acknowledgements>,
@@ -80,21 +80,22 @@ fn type_of(how: Settlement) -> i8 {
 
 impl Session {
     /// Builds the next ShareFetch, with the added and removed partitions and all pending acknowledgements.
-    pub(super) fn fetch(&mut self, wanted: SortedSet<Place>) -> ShareFetchRequest {
+    pub(super) fn fetch(&mut self, wanted: SortedSet<TopicIdPartition>) -> ShareFetchRequest {
         let sent = std::mem::take(&mut self.unsent);
         let mut request = ShareFetchRequest::default().with_share_session_epoch(self.epoch);
-        let new = wanted.iter().filter(|place| !self.partitions.contains(*place));
-        let named: SortedSet<Place> = new.chain(sent.keys()).copied().collect();
-        for place @ (topic, index) in named.iter().copied() {
+        let new = wanted.iter().filter(|id_partition| !self.partitions.contains(*id_partition));
+        let named: SortedSet<TopicIdPartition> = new.chain(sent.keys()).copied().collect();
+        for id_partition @ (topic, index) in named.iter().copied() {
             let mut partition = FetchPartition::default().with_partition_index(index);
-            if let Some((_, offsets)) = sent.get(&place) {
+            if let Some((_, offsets)) = sent.get(&id_partition) {
                 partition.acknowledgement_batches = batches!(fetch, offsets);
             }
             let topic = FetchTopic::default().with_topic_id(topic);
             request.topics.push(topic.with_partitions(vec![partition]));
         }
-        let known: SortedSet<Place> = self.partitions.iter().chain(&named).copied().collect();
-        for (topic, index) in known.iter().filter(|place| !wanted.contains(*place)) {
+        let known: SortedSet<TopicIdPartition> =
+            self.partitions.iter().chain(&named).copied().collect();
+        for (topic, index) in known.iter().filter(|id_partition| !wanted.contains(*id_partition)) {
             let topic = ForgottenTopic::default().with_topic_id(*topic);
             request.forgotten_topics_data.push(topic.with_partitions(vec![*index]));
         }
@@ -129,15 +130,17 @@ impl Session {
         self.partitions = SortedSet::new();
     }
 
-    pub(super) fn note(
+    pub(super) fn queue_acknowledgement(
         &mut self,
-        place: Place,
+        id_partition: TopicIdPartition,
         partition: &TopicPartition,
         offset: Offset,
         how: Settlement,
     ) {
-        let (_, own) =
-            self.unsent.entry(place).or_insert_with(|| (partition.clone(), SortedMap::new()));
+        let (_, own) = self
+            .unsent
+            .entry(id_partition)
+            .or_insert_with(|| (partition.clone(), SortedMap::new()));
         own.insert(offset, how);
     }
 
@@ -170,7 +173,12 @@ impl Session {
             }
         }
         for (offset, how) in others {
-            self.note((topic, partition.partition), partition, Offset(offset), how);
+            self.queue_acknowledgement(
+                (topic, partition.partition),
+                partition,
+                Offset(offset),
+                how,
+            );
         }
         taken
     }

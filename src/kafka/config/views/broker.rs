@@ -287,7 +287,7 @@ mod tests {
     }
 
     #[test]
-    fn settings_that_contradict_each_other_are_refused_as_by_kafka() {
+    fn settings_that_contradict_each_other_are_rejected_as_by_kafka() {
         let given = config(&[("max.connections.per.ip.overrides", "::1:5, 10.0.0.1:7")]);
         let expected = [("10.0.0.1".to_owned(), 7), ("::1".to_owned(), 5)];
         assert!(given.max_connections_per_ip_overrides.into_iter().eq(expected));
@@ -305,11 +305,11 @@ mod tests {
     }
 
     #[test]
-    fn topic_settings_beat_the_brokers_and_finer_units_the_coarser() {
+    fn topic_settings_override_the_brokers_and_finer_units_the_coarser() {
         let config = config(&[("log.retention.ms", "5"), ("log.segment.bytes", "4096")]);
         assert_eq!(config.topic_defaults.retention, Some(Duration::from_millis(5)));
         let topic = Settings::from_pairs(Side::Topic, [("segment.bytes", "100")]).unwrap();
-        let topic = config.topic_defaults.over(&topic).unwrap();
+        let topic = config.topic_defaults.with_overrides(&topic).unwrap();
         assert_eq!((topic.segment_bytes, topic.retention), (100, Some(Duration::from_millis(5))));
     }
 }

@@ -316,10 +316,10 @@ mod tests {
     }
 
     #[test]
-    fn librdkafka_refuses_what_java_accepts() {
+    fn librdkafka_rejects_what_java_accepts() {
         let with = |pairs: &[(&str, &str)]| {
             let settings = Settings::from_pairs(Side::Consumer, pairs.iter().copied()).unwrap();
-            ConsumerConfig::from_settings(&settings.read_by(ClientLibrary::Librdkafka))
+            ConsumerConfig::from_settings(&settings.with_library(ClientLibrary::Librdkafka))
         };
         assert!(with(&[]).is_err());
         assert!(with(&[("group.id", "billing")]).is_ok());
@@ -329,14 +329,14 @@ mod tests {
     }
 
     #[test]
-    fn each_protocol_refuses_the_settings_of_the_other() {
+    fn each_protocol_rejects_the_settings_of_the_other() {
         let new = ("group.protocol", "consumer");
         let assignor = ("group.remote.assignor", "range");
         assert_eq!(config(&[new, assignor]).unwrap().group_protocol, GroupProtocol::Consumer);
         assert!(config(&[assignor]).is_err());
-        let refused = config(&[new, ("session.timeout.ms", "6000")]).unwrap_err();
+        let rejected = config(&[new, ("session.timeout.ms", "6000")]).unwrap_err();
         let reason = "session.timeout.ms cannot be set when group.protocol=consumer";
-        assert_eq!(refused[0].to_string(), reason);
+        assert_eq!(rejected[0].to_string(), reason);
     }
 
     #[test]

@@ -153,7 +153,7 @@ impl ProducerConfig {
 }
 
 /// True if idempotence is enabled, directly or by `transactional.id`.
-fn asks_for_idempotence(settings: &Settings) -> bool {
+fn requests_idempotence(settings: &Settings) -> bool {
     settings.boolean("enable.idempotence") || !settings.text(TRANSACTIONAL_ID).is_empty()
 }
 
@@ -162,8 +162,8 @@ fn asks_for_idempotence(settings: &Settings) -> bool {
 fn max_in_flight(settings: &Settings) -> usize {
     const NAME: &str = "max.in.flight.requests.per.connection";
     match settings.library() {
-        ClientLibrary::Kafkajs if asks_for_idempotence(settings) => 1,
-        ClientLibrary::Librdkafka if asks_for_idempotence(settings) && !settings.is_set(NAME) => 5,
+        ClientLibrary::Kafkajs if requests_idempotence(settings) => 1,
+        ClientLibrary::Librdkafka if requests_idempotence(settings) && !settings.is_set(NAME) => 5,
         _ => settings.usize(NAME),
     }
 }
@@ -172,7 +172,7 @@ fn max_in_flight(settings: &Settings) -> usize {
 fn retries(settings: &Settings) -> u32 {
     const NAME: &str = "retries";
     match settings.library() {
-        ClientLibrary::Kafkajs if asks_for_idempotence(settings) && !settings.is_set(NAME) => {
+        ClientLibrary::Kafkajs if requests_idempotence(settings) && !settings.is_set(NAME) => {
             i32::MAX as u32
         }
         _ => settings.int(NAME) as u32,
@@ -253,7 +253,7 @@ fn delivery_timeout(settings: &Settings) -> Result<Duration, Vec<ConfigError>> {
     const NAME: &str = "delivery.timeout.ms";
     let given = settings.millis(NAME);
     match settings.library() {
-        ClientLibrary::Librdkafka => return librdkafkas_delivery_timeout(settings, given),
+        ClientLibrary::Librdkafka => return librdkafka_delivery_timeout(settings, given),
         ClientLibrary::Kafkajs if settings.is_set(NAME) => return Ok(given),
         ClientLibrary::Kafkajs => return Ok(kafkajs_longest_send(settings).min(given)),
         ClientLibrary::Java | ClientLibrary::KafkaPython => {}
@@ -279,7 +279,7 @@ fn kafkajs_longest_send(settings: &Settings) -> Duration {
 
 /// Returns librdkafka's `message.timeout.ms`. The default is capped at the transaction timeout
 /// (`rd_kafka_topic_conf_finalize`).
-fn librdkafkas_delivery_timeout(
+fn librdkafka_delivery_timeout(
     settings: &Settings,
     given: Duration,
 ) -> Result<Duration, Vec<ConfigError>> {
@@ -326,10 +326,11 @@ mod tests {
     }
 
     #[test]
-    fn librdkafka_is_idempotent_only_if_asked_and_then_has_five_requests_in_flight() {
+    fn librdkafka_is_idempotent_only_on_request_and_then_has_five_requests_in_flight() {
         let config = |pairs: &[(&str, &str)]| {
             let settings = Settings::from_pairs(Side::Producer, pairs.iter().copied()).unwrap();
-            ProducerConfig::from_settings(&settings.read_by(ClientLibrary::Librdkafka)).unwrap()
+            ProducerConfig::from_settings(&settings.with_library(ClientLibrary::Librdkafka))
+                .unwrap()
         };
         let (plain, asked) = (config(&[]), config(&[("enable.idempotence", "true")]));
         assert_eq!((plain.enable_idempotence, plain.max_in_flight), (false, 1_000_000));
@@ -337,10 +338,10 @@ mod tests {
     }
 
     #[test]
-    fn a_conflict_with_idempotence_is_refused_only_if_it_was_asked_for() {
+    fn a_conflict_with_idempotence_is_rejected_only_if_it_was_requested() {
         assert!(!config(&[("acks", "1")]).unwrap().enable_idempotence);
-        let refused = config(&[("acks", "1"), ("enable.idempotence", "true")]).unwrap_err();
-        assert_eq!(refused[0].to_string(), "acks must be \"all\" when enable.idempotence = true");
+        let rejected = config(&[("acks", "1"), ("enable.idempotence", "true")]).unwrap_err();
+        assert_eq!(rejected[0].to_string(), "acks must be \"all\" when enable.idempotence = true");
     }
 
     #[test]
@@ -348,21 +349,21 @@ mod tests {
         let id = ("transactional.id", "shop");
         assert_eq!(config(&[id]).unwrap().transactional_id.as_deref(), Some("shop"));
         assert_eq!(config(&[]).unwrap().transactional_id, None);
-        let refused = "Cannot set a transactional.id without also enabling idempotence.";
+        let rejected = "Cannot set a transactional.id without also enabling idempotence.";
         for conflict in [("enable.idempotence", "false"), ("acks", "1")] {
-            assert_eq!(config(&[id, conflict]).unwrap_err()[0].to_string(), refused);
+            assert_eq!(config(&[id, conflict]).unwrap_err()[0].to_string(), rejected);
         }
         let settings = Settings::from_pairs(Side::Producer, [id]).unwrap();
-        let librdkafka = settings.read_by(ClientLibrary::Librdkafka);
+        let librdkafka = settings.with_library(ClientLibrary::Librdkafka);
         let config = ProducerConfig::from_settings(&librdkafka).unwrap();
         assert_eq!((config.enable_idempotence, config.max_in_flight), (true, 5));
     }
 
     #[test]
-    fn kafkajs_gives_up_after_five_retries_unless_it_is_idempotent() {
+    fn kafkajs_fails_after_five_retries_unless_it_is_idempotent() {
         let config = |pairs: &[(&str, &str)]| {
             let settings = Settings::from_pairs(Side::Producer, pairs.iter().copied()).unwrap();
-            ProducerConfig::from_settings(&settings.read_by(ClientLibrary::Kafkajs)).unwrap()
+            ProducerConfig::from_settings(&settings.with_library(ClientLibrary::Kafkajs)).unwrap()
         };
         let (plain, asked) = (config(&[]), config(&[("enable.idempotence", "true")]));
         assert_eq!((plain.enable_idempotence, plain.retries), (false, 5));
@@ -371,10 +372,10 @@ mod tests {
     }
 
     #[test]
-    fn only_java_refuses_a_delivery_timeout_below_one_attempt() {
+    fn only_java_rejects_a_delivery_timeout_below_one_attempt() {
         assert!(config(&[("delivery.timeout.ms", "1000")]).is_err());
         let settings = Settings::from_pairs(Side::Producer, [("delivery.timeout.ms", "1000")]);
-        let librdkafka = settings.unwrap().read_by(ClientLibrary::Librdkafka);
+        let librdkafka = settings.unwrap().with_library(ClientLibrary::Librdkafka);
         assert!(ProducerConfig::from_settings(&librdkafka).is_ok());
         assert!(config(&[("request.timeout.ms", "200000")]).is_ok());
     }

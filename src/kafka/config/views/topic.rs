@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::super::settings::{ConfigError, Settings, conflict};
 
 /// The minimum `segment.bytes` in Kafka 4 (KIP-1030).
-pub const SMALLEST_SEGMENT: i64 = 1 << 20;
+pub const MIN_SEGMENT_BYTES: i64 = 1 << 20;
 
 /// `cleanup.policy`: whether retention, compaction or both remove records.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -110,10 +110,10 @@ impl TopicConfig {
     ///
     /// # Errors
     /// `Conflict` if `min.compaction.lag.ms` exceeds `max.compaction.lag.ms`.
-    pub fn over(&self, topic: &Settings) -> Result<Self, Vec<ConfigError>> {
+    pub fn with_overrides(&self, topic: &Settings) -> Result<Self, Vec<ConfigError>> {
         let mut config = self.clone();
         for (name, _) in topic.given() {
-            config.take(topic, name);
+            config.apply(topic, name);
         }
         if topic.is_set(INTERNAL_SEGMENT_BYTES) {
             config.segment_bytes = topic.int(INTERNAL_SEGMENT_BYTES) as u32;
@@ -141,7 +141,7 @@ impl TopicConfig {
         }
     }
 
-    fn take(&mut self, topic: &Settings, name: &str) {
+    fn apply(&mut self, topic: &Settings, name: &str) {
         match name {
             "segment.bytes" => self.segment_bytes = topic.int(name) as u32,
             "segment.ms" => self.segment_age = Duration::from_millis(topic.int(name) as u64),

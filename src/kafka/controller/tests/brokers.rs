@@ -114,7 +114,7 @@ fn a_broker_that_leads_nothing_may_stop_at_once() {
 }
 
 #[test]
-fn requests_of_an_earlier_incarnation_are_refused() {
+fn requests_of_an_earlier_incarnation_are_rejected() {
     controller().after_both_were_fenced_and_1_is_back().plays(expect![[r#"
         beat 1 epoch=0 fence
             <- STALE_BROKER_EPOCH
@@ -137,7 +137,7 @@ fn without_broker_epochs_an_earlier_incarnation_fences_the_present_one() {
 }
 
 #[test]
-fn a_broker_of_another_cluster_is_refused() {
+fn a_broker_of_another_cluster_is_rejected() {
     controller().plays(expect![[r#"
         register 1 cluster=other
             <- INCONSISTENT_CLUSTER_ID

@@ -3,7 +3,7 @@
 use super::*;
 
 #[test]
-fn a_broker_with_another_disk_leads_again_once_it_has_said_where_its_replica_is() {
+fn a_broker_with_a_new_disk_leads_again_once_it_reports_the_directory() {
     controller().with_three_brokers().plays(expect![[r#"
         topic t on 3,1,2
             + topic t

@@ -33,8 +33,8 @@ pub fn config(policies: Policies) -> ControllerConfig {
     }
 }
 
-pub fn incarnation(broker: i32, life: u32) -> Uuid {
-    Uuid::from_u128((1000 + broker as u128) << 32 | u128::from(life))
+pub fn incarnation(broker: i32, generation: u32) -> Uuid {
+    Uuid::from_u128((1000 + broker as u128) << 32 | u128::from(generation))
 }
 
 /// Returns the id of a broker's only directory.
@@ -42,11 +42,11 @@ pub fn directory(broker: i32) -> Uuid {
     Uuid::from_u128(500 + broker as u128)
 }
 
-pub fn registration(broker: i32, life: u32, previous: i64) -> BrokerRegistrationRequest {
+pub fn registration(broker: i32, generation: u32, previous: i64) -> BrokerRegistrationRequest {
     BrokerRegistrationRequest::default()
         .with_broker_id(WireBrokerId(broker))
         .with_cluster_id(text("cluster"))
-        .with_incarnation_id(incarnation(broker, life))
+        .with_incarnation_id(incarnation(broker, generation))
         .with_log_dirs(vec![directory(broker)])
         .with_previous_broker_epoch(previous)
 }
@@ -66,7 +66,7 @@ pub struct Driver {
     committed: Offset,
     log: Vec<MetadataRecord>,
     holds: bool,
-    lives: SortedMap<i32, u32>,
+    generations: SortedMap<i32, u32>,
 }
 
 impl Driver {
@@ -81,7 +81,7 @@ impl Driver {
             committed: Offset(0),
             log: Vec::new(),
             holds: false,
-            lives: SortedMap::new(),
+            generations: SortedMap::new(),
         }
     }
 
@@ -103,7 +103,7 @@ impl Driver {
 
 impl Player for Driver {
     fn play(&mut self, Input { words, .. }: &Input<'_>) -> Vec<String> {
-        let mut told = Vec::new();
+        let mut transcript = Vec::new();
         let mut effects = Vec::new();
         match words[..] {
             ["hold"] => self.holds = true,
@@ -112,18 +112,18 @@ impl Player for Driver {
                 self.commit(&mut effects);
             }
             ["tick", time] => return self.tick(time),
-            ["show", partition] => told.push(self.show(partition)),
+            ["show", partition] => transcript.push(self.show(partition)),
             ["failover"] => {
                 let old = self.controller.take().expect("it leads");
                 old.resign(&mut effects);
-                self.tell(&effects, &Image::default(), &mut told);
+                self.render_effects(&effects, &Image::default(), &mut transcript);
                 self.log.truncate(self.committed.0 as usize);
                 let mut image = Image::default();
                 self.log.iter().for_each(|record| image.apply(record.clone()));
                 let (config, end) = (self.config.clone(), self.committed);
                 self.controller = Some(Controller::activate(config, image, end, self.now));
                 self.holds = false;
-                return told;
+                return transcript;
             }
             ["bootstrap", feature] => {
                 let (name, level) = feature.split_once('=').unwrap();
@@ -132,23 +132,23 @@ impl Player for Driver {
                 let now = self.now;
                 self.controller().handle_bootstrap(now, records, &mut effects);
             }
-            _ => self.ask(words, &mut effects),
+            _ => self.send_request(words, &mut effects),
         }
-        self.finish(effects, told)
+        self.finish(effects, transcript)
     }
 }
 
 impl Driver {
     /// Appends the records and commits them, unless the script holds them.
-    fn finish(&mut self, effects: Vec<Effect>, mut told: Vec<String>) -> Vec<String> {
+    fn finish(&mut self, effects: Vec<Effect>, mut transcript: Vec<String>) -> Vec<String> {
         let image = self.controller().image().clone();
-        self.tell(&effects, &image, &mut told);
+        self.render_effects(&effects, &image, &mut transcript);
         if !self.holds {
             let mut effects = Vec::new();
             self.commit(&mut effects);
-            self.tell(&effects, &image, &mut told);
+            self.render_effects(&effects, &image, &mut transcript);
         }
-        told
+        transcript
     }
 
     fn commit(&mut self, effects: &mut Vec<Effect>) {
@@ -157,35 +157,37 @@ impl Driver {
         self.controller().handle_committed(committed, effects);
     }
 
-    fn tell(&mut self, effects: &[Effect], image: &Image, told: &mut Vec<String>) {
+    fn render_effects(&mut self, effects: &[Effect], image: &Image, transcript: &mut Vec<String>) {
         for effect in effects {
             match effect {
                 Effect::Append { base, records } => {
                     assert_eq!(base.0, self.log.len() as i64, "records go to the log's end");
                     for record in records {
-                        told.push(format!("+ {}", show::record(image, record)));
+                        transcript.push(format!("+ {}", show::record(image, record)));
                         self.log.push(record.clone());
                     }
                 }
-                Effect::Reply { response, .. } => told.push(format!("<- {}", reply(response))),
+                Effect::Reply { response, .. } => {
+                    transcript.push(format!("<- {}", reply(response)))
+                }
             }
         }
     }
 
     fn tick(&mut self, time: &str) -> Vec<String> {
         let until = self.now + duration(time);
-        let mut told = Vec::new();
+        let mut transcript = Vec::new();
         while self.controller().next_deadline() <= until {
             self.now = self.now.max(self.controller().next_deadline());
             let (now, mut effects) = (self.now, Vec::new());
             self.controller().handle_deadline(now, &mut effects);
             if !effects.is_empty() {
-                told.push(format!("at {:.3}s", now.as_nanos() as f64 / 1e9));
+                transcript.push(format!("at {:.3}s", now.as_nanos() as f64 / 1e9));
             }
-            told = self.finish(effects, told);
+            transcript = self.finish(effects, transcript);
         }
         self.now = until;
-        told
+        transcript
     }
 
     fn show(&mut self, partition: &str) -> String {
@@ -195,11 +197,11 @@ impl Driver {
         format!("{} {epochs}", show::partition(&image))
     }
 
-    fn ask(&mut self, words: &[&str], effects: &mut Vec<Effect>) {
+    fn send_request(&mut self, words: &[&str], effects: &mut Vec<Effect>) {
         let now = self.now;
         match *words {
             ["broker" | "register" | "restart" | "crash", id, ref rest @ ..] => {
-                self.come(words[0], id.parse().unwrap(), rest, effects);
+                self.start_broker(words[0], id.parse().unwrap(), rest, effects);
             }
             ["beat", id, ref wants @ ..] => {
                 let body = self.heartbeat(id.parse().unwrap(), wants);
@@ -213,8 +215,8 @@ impl Driver {
             ["topic", name, ref rest @ ..] => {
                 let body = CreateTopicsRequest::default().with_topics(vec![topic(name, rest)]);
                 let request = self.request(body);
-                let choices = Choices(self.next);
-                self.controller().handle_create_topics(now, request, choices, effects);
+                let seed = RandomSeed(self.next);
+                self.controller().handle_create_topics(now, request, seed, effects);
             }
             ["delete", name] => {
                 let body =
@@ -223,7 +225,7 @@ impl Driver {
             }
             ["partitions", name, count] => {
                 let request = self.request(more_partitions(name, count.parse().unwrap()));
-                self.controller().handle_create_partitions(now, request, Choices(8), effects);
+                self.controller().handle_create_partitions(now, request, RandomSeed(8), effects);
             }
             ["set", name, setting] => {
                 let (key, value) = setting.split_once('=').unwrap();
@@ -243,11 +245,11 @@ impl Driver {
                     .with_broker_epoch(self.epoch(id));
                 self.handle(Controller::handle_allocate_producer_ids, body, effects);
             }
-            _ => self.ask_of_partition(words, effects),
+            _ => self.send_partition_request(words, effects),
         }
     }
 
-    fn ask_of_partition(&mut self, words: &[&str], effects: &mut Vec<Effect>) {
+    fn send_partition_request(&mut self, words: &[&str], effects: &mut Vec<Effect>) {
         match *words {
             ["isr", partition, isr, ref rest @ ..] => {
                 let body = self.alter_partition(partition, isr, rest);
@@ -277,14 +279,14 @@ impl Driver {
 
     /// Starts a broker. `broker` registers and unfences it, `register` only registers it. `restart` follows a clean
     /// shutdown, `crash` an unclean one. `disk=` gives it another directory.
-    fn come(&mut self, verb: &str, id: i32, rest: &[&str], effects: &mut Vec<Effect>) {
+    fn start_broker(&mut self, verb: &str, id: i32, rest: &[&str], effects: &mut Vec<Effect>) {
         let previous = if verb == "crash" { -1 } else { self.epoch(id) };
-        let life = self.lives.entry(id).or_default();
+        let generation = self.generations.entry(id).or_default();
         if !rest.contains(&"again") {
-            *life += 1;
+            *generation += 1;
         }
         let rack = rest.iter().find_map(|word| word.strip_prefix("rack="));
-        let mut body = registration(id, *life, previous).with_rack(rack.map(text));
+        let mut body = registration(id, *generation, previous).with_rack(rack.map(text));
         if let Some(disk) = rest.iter().find_map(|word| word.strip_prefix("disk=")) {
             body.log_dirs = vec![Uuid::from_u128(disk.parse().unwrap())];
         }
@@ -431,7 +433,7 @@ fn topic(name: &str, words: &[&str]) -> CreatableTopic {
     topic.with_configs(rest.iter().map(setting).collect())
 }
 
-fn refused(code: i16, message: Option<&StrBytes>) -> Option<String> {
+fn rejected(code: i16, message: Option<&StrBytes>) -> Option<String> {
     let message = message.filter(|message| !message.is_empty());
     (code != 0).then(|| match message {
         Some(message) => format!("{}: {message}", error_name(code)),
@@ -444,9 +446,9 @@ fn reply(response: &ControllerResponse) -> String {
     let ok = || "ok".to_owned();
     match response {
         R::Registration(r) => {
-            refused(r.error_code, None).unwrap_or_else(|| format!("epoch {}", r.broker_epoch))
+            rejected(r.error_code, None).unwrap_or_else(|| format!("epoch {}", r.broker_epoch))
         }
-        R::Heartbeat(r) => refused(r.error_code, None).unwrap_or_else(|| {
+        R::Heartbeat(r) => rejected(r.error_code, None).unwrap_or_else(|| {
             let words = [
                 (r.is_caught_up, "caught up"),
                 (r.is_fenced, "fenced"),
@@ -455,33 +457,33 @@ fn reply(response: &ControllerResponse) -> String {
             let words: Vec<_> = words.iter().filter(|(is, _)| *is).map(|(_, word)| *word).collect();
             if words.is_empty() { "behind".into() } else { words.join(", ") }
         }),
-        R::Unregistration(r) => refused(r.error_code, r.error_message.as_ref()).unwrap_or_else(ok),
-        R::Features(r) => refused(r.error_code, r.error_message.as_ref()).unwrap_or_else(ok),
+        R::Unregistration(r) => rejected(r.error_code, r.error_message.as_ref()).unwrap_or_else(ok),
+        R::Features(r) => rejected(r.error_code, r.error_message.as_ref()).unwrap_or_else(ok),
         R::CreateTopics(r) => {
             let topic = &r.topics[0];
-            refused(topic.error_code, topic.error_message.as_ref()).unwrap_or_else(|| {
+            rejected(topic.error_code, topic.error_message.as_ref()).unwrap_or_else(|| {
                 format!("{} x {}", topic.num_partitions, topic.replication_factor)
             })
         }
         R::DeleteTopics(r) => {
             let topic = &r.responses[0];
-            refused(topic.error_code, topic.error_message.as_ref()).unwrap_or_else(ok)
+            rejected(topic.error_code, topic.error_message.as_ref()).unwrap_or_else(ok)
         }
         R::CreatePartitions(r) => {
             let topic = &r.results[0];
-            refused(topic.error_code, topic.error_message.as_ref()).unwrap_or_else(ok)
+            rejected(topic.error_code, topic.error_message.as_ref()).unwrap_or_else(ok)
         }
-        R::AlterPartition(r) => refused(r.error_code, None).unwrap_or_else(|| {
+        R::AlterPartition(r) => rejected(r.error_code, None).unwrap_or_else(|| {
             let partition = &r.topics[0].partitions[0];
-            refused(partition.error_code, None).unwrap_or_else(|| {
+            rejected(partition.error_code, None).unwrap_or_else(|| {
                 let isr: Vec<_> = partition.isr.iter().map(|id| BrokerId(id.0)).collect();
                 let (leader, partition) = (partition.leader_epoch, partition.partition_epoch);
                 format!("isr {} epoch {leader}.{partition}", show::ids(&isr))
             })
         }),
-        R::AssignReplicas(r) => refused(r.error_code, None).unwrap_or_else(|| {
+        R::AssignReplicas(r) => rejected(r.error_code, None).unwrap_or_else(|| {
             let partition = &r.directories[0].topics[0].partitions[0];
-            refused(partition.error_code, None).unwrap_or_else(ok)
+            rejected(partition.error_code, None).unwrap_or_else(ok)
         }),
         R::ElectLeaders(_) | R::Reassign(_) | R::Reassignments(_) => moved(response),
         // These are tested with real clients (`tests/clients/security.rs`).
@@ -493,13 +495,13 @@ fn reply(response: &ControllerResponse) -> String {
         }
         R::AlterConfigs(r) => {
             let resource = &r.responses[0];
-            refused(resource.error_code, resource.error_message.as_ref()).unwrap_or_else(ok)
+            rejected(resource.error_code, resource.error_message.as_ref()).unwrap_or_else(ok)
         }
         R::IncrementalAlterConfigs(r) => {
             let resource = &r.responses[0];
-            refused(resource.error_code, resource.error_message.as_ref()).unwrap_or_else(ok)
+            rejected(resource.error_code, resource.error_message.as_ref()).unwrap_or_else(ok)
         }
-        R::ProducerIds(r) => refused(r.error_code, None)
+        R::ProducerIds(r) => rejected(r.error_code, None)
             .unwrap_or_else(|| format!("{} from {}", r.producer_id_len, r.producer_id_start.0)),
     }
 }
@@ -508,13 +510,13 @@ fn moved(response: &ControllerResponse) -> String {
     use ControllerResponse as R;
     let ok = || "ok".to_owned();
     match response {
-        R::ElectLeaders(r) => refused(r.error_code, None).unwrap_or_else(|| {
+        R::ElectLeaders(r) => rejected(r.error_code, None).unwrap_or_else(|| {
             let partition = &r.replica_election_results[0].partition_result[0];
-            refused(partition.error_code, None).unwrap_or_else(ok)
+            rejected(partition.error_code, None).unwrap_or_else(ok)
         }),
         R::Reassign(r) => {
             let partition = &r.responses[0].partitions[0];
-            refused(partition.error_code, partition.error_message.as_ref()).unwrap_or_else(ok)
+            rejected(partition.error_code, partition.error_message.as_ref()).unwrap_or_else(ok)
         }
         R::Reassignments(r) => {
             let ids = |ids: &[WireBrokerId]| {

@@ -3,9 +3,9 @@
 mod brokers;
 mod directories;
 mod driver;
-mod openings;
 mod partitions;
 mod placing;
+mod preambles;
 mod properties;
 mod reassigning;
 mod show;
@@ -27,5 +27,6 @@ use retrial_transcript::{Player, expect};
 use self::driver::{Driver, config, controller};
 use crate::prelude::*;
 use crate::{
-    Choices, Controller, ControllerConfig, Effect, EligibleLeaders, Policies, Request, RequestToken,
+    Controller, ControllerConfig, Effect, EligibleLeaders, Policies, RandomSeed, Request,
+    RequestToken,
 };

@@ -175,7 +175,7 @@ fn a_replica_that_stopped_cleanly_stays_eligible() {
 }
 
 #[test]
-fn the_last_leader_leads_again_when_nobody_is_eligible() {
+fn the_last_leader_leads_again_when_no_replica_is_eligible() {
     controller().with_a_topic_on_two().plays(expect![[r#"
         beat 1 fence
             + t-0 leader 2 isr [2] elr [1]

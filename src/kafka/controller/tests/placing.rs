@@ -4,21 +4,21 @@ use proptest::{collection::vec, prelude::*};
 use rand::SeedableRng;
 
 use super::*;
-use crate::placement::{Usable, place_replicas};
+use crate::placement::{UsableBroker, place_replicas};
 
-fn placed(brokers: &[Usable], partitions: usize, factor: usize, seed: u64) -> Vec<Vec<i32>> {
+fn placed(brokers: &[UsableBroker], partitions: usize, factor: usize, seed: u64) -> Vec<Vec<i32>> {
     let mut random = ChaCha8Rng::seed_from_u64(seed);
     let placed = place_replicas(brokers, partitions, factor, &mut random).unwrap();
     placed.iter().map(|replicas| replicas.iter().map(|id| id.0).collect()).collect()
 }
 
-fn usable(id: i32, rack: &str) -> Usable {
+fn usable(id: i32, rack: &str) -> UsableBroker {
     let rack = (!rack.is_empty()).then(|| rack.to_owned());
-    Usable { id: BrokerId(id), rack, fenced: false }
+    UsableBroker { id: BrokerId(id), rack, fenced: false }
 }
 
-fn fenced(id: i32, rack: &str) -> Usable {
-    Usable { fenced: true, ..usable(id, rack) }
+fn fenced(id: i32, rack: &str) -> UsableBroker {
+    UsableBroker { fenced: true, ..usable(id, rack) }
 }
 
 #[test]
@@ -34,16 +34,16 @@ fn without_racks_replicas_are_placed_round_robin() {
 }
 
 #[test]
-fn there_must_be_brokers_enough_and_one_that_can_lead() {
-    let refusal = |brokers: &[Usable], factor| {
+fn placement_needs_enough_brokers_and_an_unfenced_one() {
+    let rejection = |brokers: &[UsableBroker], factor| {
         let mut random = ChaCha8Rng::seed_from_u64(1);
         place_replicas(brokers, 1, factor, &mut random).unwrap_err()
     };
     let none = "All brokers are currently fenced.";
-    assert_eq!(refusal(&[], 1), (ResponseError::InvalidReplicationFactor, none.into()));
-    assert_eq!(refusal(&[fenced(1, "")], 1).1, none);
+    assert_eq!(rejection(&[], 1), (ResponseError::InvalidReplicationFactor, none.into()));
+    assert_eq!(rejection(&[fenced(1, "")], 1).1, none);
     let few = "The target replication factor of 2 cannot be reached because only 1 broker(s) are registered.";
-    assert_eq!(refusal(&[usable(1, "")], 2).1, few);
+    assert_eq!(rejection(&[usable(1, "")], 2).1, few);
 }
 
 #[test]
@@ -56,7 +56,7 @@ fn fenced_brokers_come_last_and_never_lead() {
     }
 }
 
-fn cluster() -> impl Strategy<Value = Vec<Usable>> {
+fn cluster() -> impl Strategy<Value = Vec<UsableBroker>> {
     let broker = (0..4usize, prop::bool::weighted(0.3));
     vec(broker, 1..9).prop_map(|brokers| {
         let named = |(id, (rack, is_fenced)): (i32, (usize, bool))| {
@@ -76,7 +76,7 @@ proptest! {
     ) {
         let all = brokers.len();
         prop_assume!(factor <= all && brokers.iter().any(|broker| !broker.fenced));
-        let by_id: SortedMap<i32, &Usable> = brokers.iter().map(|b| (b.id.0, b)).collect();
+        let by_id: SortedMap<i32, &UsableBroker> = brokers.iter().map(|b| (b.id.0, b)).collect();
         let racks: SortedSet<_> = brokers.iter().map(|broker| &broker.rack).collect();
         for replicas in placed(&brokers, 40, factor, seed) {
             let different: SortedSet<_> = replicas.iter().collect();

@@ -25,14 +25,14 @@ const UNCLEAN: &str = "unclean.leader.election.enable";
 #[derive(Clone, Debug)]
 enum Step {
     /// A new incarnation, after a clean shutdown or not.
-    Start(i32, Goodbye),
-    Beat(i32, Wish),
+    Start(i32, Shutdown),
+    Beat(i32, HeartbeatIntent),
     Unregister(i32),
     Create(usize, i32, i16, Unclean),
     Delete(usize),
     Grow(usize, i32),
     /// The leader of a partition proposes an ISR of these brokers, in their current or earlier incarnations.
-    Isr(usize, i32, u8, Knows),
+    Isr(usize, i32, u8, KnownEpochs),
     Elect(usize, i32, i8),
     Reassign(usize, i32, Option<Vec<i32>>),
     Tick(u64),
@@ -41,13 +41,13 @@ enum Step {
 }
 
 #[derive(Clone, Copy, PartialEq, Debug)]
-enum Goodbye {
-    Said,
-    Unsaid,
+enum Shutdown {
+    Clean,
+    Unclean,
 }
 
 #[derive(Clone, Copy, PartialEq, Debug)]
-enum Wish {
+enum HeartbeatIntent {
     Live,
     Fence,
     Stop,
@@ -60,7 +60,7 @@ enum Unclean {
 }
 
 #[derive(Clone, Copy, PartialEq, Debug)]
-enum Knows {
+enum KnownEpochs {
     Present,
     Past,
 }
@@ -73,12 +73,13 @@ fn step() -> impl Strategy<Value = Step> {
         prop::sample::subsequence((1..=BROKERS).collect::<Vec<_>>(), 1..=3).prop_shuffle();
     let unclean = prop::bool::weighted(0.3)
         .prop_map(|on| if on { Unclean::Allowed } else { Unclean::Forbidden });
-    let goodbye = any::<bool>().prop_map(|said| if said { Goodbye::Said } else { Goodbye::Unsaid });
-    let wish = prop_oneof![6 => Just(Wish::Live), 2 => Just(Wish::Fence), 2 => Just(Wish::Stop)];
-    let knows = prop_oneof![6 => Just(Knows::Present), 1 => Just(Knows::Past)];
+    let shutdown =
+        any::<bool>().prop_map(|said| if said { Shutdown::Clean } else { Shutdown::Unclean });
+    let intent = prop_oneof![6 => Just(HeartbeatIntent::Live), 2 => Just(HeartbeatIntent::Fence), 2 => Just(HeartbeatIntent::Stop)];
+    let knows = prop_oneof![6 => Just(KnownEpochs::Present), 1 => Just(KnownEpochs::Past)];
     prop_oneof![
-        6 => (broker(), goodbye).prop_map(|(id, goodbye)| Step::Start(id, goodbye)),
-        12 => (broker(), wish).prop_map(|(id, wish)| Step::Beat(id, wish)),
+        6 => (broker(), shutdown).prop_map(|(id, shutdown)| Step::Start(id, shutdown)),
+        12 => (broker(), intent).prop_map(|(id, intent)| Step::Beat(id, intent)),
         1 => broker().prop_map(Step::Unregister),
         3 => (topic(), 1..3i32, 1..4i16, unclean)
             .prop_map(|(topic, count, factor, unclean)| Step::Create(topic, count, factor, unclean)),
@@ -99,7 +100,7 @@ fn step() -> impl Strategy<Value = Step> {
 /// A topic's id and the index of a partition.
 type Where = (uuid::Uuid, i32);
 
-struct Bench {
+struct Harness {
     controller: Option<Controller>,
     config: ControllerConfig,
     now: Instant,
@@ -110,17 +111,17 @@ struct Bench {
     committed: usize,
     /// Requests that have no response yet.
     open: SortedSet<RequestToken>,
-    lives: SortedMap<i32, u32>,
+    generations: SortedMap<i32, u32>,
     seen: Vec<PartitionImage>,
     /// Whether the current step requests an unclean election.
-    asked: Unclean,
+    requested: Unclean,
 }
 
-impl Bench {
+impl Harness {
     fn new(config: ControllerConfig) -> Self {
         let now = Instant::from_nanos(0);
         let controller = Controller::activate(config.clone(), Image::default(), Offset(0), now);
-        Bench {
+        Harness {
             controller: Some(controller),
             config,
             now,
@@ -129,9 +130,9 @@ impl Bench {
             image: Image::default(),
             committed: 0,
             open: SortedSet::new(),
-            lives: SortedMap::new(),
+            generations: SortedMap::new(),
             seen: Vec::new(),
-            asked: Unclean::Forbidden,
+            requested: Unclean::Forbidden,
         }
     }
 
@@ -168,15 +169,15 @@ impl Bench {
         let mut effects = Vec::new();
         let now = self.now;
         let asks = matches!(step, Step::Elect(_, _, 1));
-        self.asked = if asks { Unclean::Allowed } else { Unclean::Forbidden };
+        self.requested = if asks { Unclean::Allowed } else { Unclean::Forbidden };
         match step {
-            Step::Start(id, goodbye) => {
-                *self.lives.entry(*id).or_default() += 1;
-                let previous = if *goodbye == Goodbye::Said { self.epoch(*id) } else { -1 };
-                let body = registration(*id, self.lives[id], previous);
+            Step::Start(id, shutdown) => {
+                *self.generations.entry(*id).or_default() += 1;
+                let previous = if *shutdown == Shutdown::Clean { self.epoch(*id) } else { -1 };
+                let body = registration(*id, self.generations[id], previous);
                 self.handle(Controller::handle_registration, body, &mut effects);
             }
-            Step::Beat(id, wish) => {
+            Step::Beat(id, intent) => {
                 let read = self.log.len() as i64 - 1;
                 // A broker in controlled shutdown keeps requesting it.
                 let stops = self.image.broker(BrokerId(*id));
@@ -185,8 +186,8 @@ impl Bench {
                     .with_broker_id(WireBrokerId(*id))
                     .with_broker_epoch(self.epoch(*id))
                     .with_current_metadata_offset(read)
-                    .with_want_fence(*wish == Wish::Fence)
-                    .with_want_shut_down(stops || *wish == Wish::Stop);
+                    .with_want_fence(*intent == HeartbeatIntent::Fence)
+                    .with_want_shut_down(stops || *intent == HeartbeatIntent::Stop);
                 self.handle(Controller::handle_heartbeat, body, &mut effects);
             }
             Step::Unregister(id) => {
@@ -222,8 +223,8 @@ impl Bench {
                     .with_replication_factor(*factor)
                     .with_configs(settings);
                 let request = self.request(CreateTopicsRequest::default().with_topics(vec![topic]));
-                let choices = Choices(self.next);
-                self.controller().handle_create_topics(now, request, choices, effects);
+                let seed = RandomSeed(self.next);
+                self.controller().handle_create_topics(now, request, seed, effects);
             }
             Step::Delete(topic) => {
                 let body = DeleteTopicsRequest::default().with_topic_names(vec![name(*topic)]);
@@ -231,8 +232,8 @@ impl Bench {
             }
             Step::Grow(topic, count) => {
                 let request = self.request(more_partitions(Self::name(*topic), *count));
-                let choices = Choices(self.next);
-                self.controller().handle_create_partitions(now, request, choices, effects);
+                let seed = RandomSeed(self.next);
+                self.controller().handle_create_partitions(now, request, seed, effects);
             }
             Step::Isr(topic, index, isr, knows) => {
                 if let Some(body) = self.alter_partition(*topic, *index, *isr, *knows) {
@@ -257,11 +258,11 @@ impl Bench {
         topic: usize,
         index: i32,
         isr: u8,
-        knows: Knows,
+        knows: KnownEpochs,
     ) -> Option<AlterPartitionRequest> {
         let topic = self.topic(topic)?;
         let partition = topic.partitions.get(&index).filter(|partition| partition.has_leader())?;
-        let past = i32::from(knows == Knows::Past);
+        let past = i32::from(knows == KnownEpochs::Past);
         let member = |id: &BrokerId| {
             let epoch = self.epoch(id.0) - i64::from(past);
             BrokerState::default().with_broker_id(WireBrokerId(id.0)).with_broker_epoch(epoch)
@@ -359,7 +360,7 @@ impl Bench {
     fn unclean_election(&self, (topic, _): Where) -> Unclean {
         let topic = self.image.topic_by_id(topic).expect("it is there");
         let is_allowed = topic.config.contains_key(UNCLEAN);
-        if is_allowed { Unclean::Allowed } else { self.asked }
+        if is_allowed { Unclean::Allowed } else { self.requested }
     }
 
     fn check_change(old: &PartitionImage, new: &PartitionImage, unclean: Unclean) {
@@ -425,31 +426,31 @@ fn policies(eligible_leaders: EligibleLeaders) -> Policies {
     Policies { eligible_leaders, ..Policies::default() }
 }
 
-fn holds(eligible_leaders: EligibleLeaders, steps: &[Step]) -> Bench {
+fn holds(eligible_leaders: EligibleLeaders, steps: &[Step]) -> Harness {
     let mut config = config(policies(eligible_leaders));
     config.balance_interval = Some(std::time::Duration::from_secs(30));
-    let mut bench = Bench::new(config);
+    let mut harness = Harness::new(config);
     for id in 1..=3 {
-        bench.play(&Step::Start(id, Goodbye::Unsaid));
-        bench.play(&Step::Beat(id, Wish::Live));
+        harness.play(&Step::Start(id, Shutdown::Unclean));
+        harness.play(&Step::Beat(id, HeartbeatIntent::Live));
     }
-    bench.play(&Step::Create(0, 2, 3, Unclean::Forbidden));
-    bench.play(&Step::Commit);
-    steps.iter().for_each(|step| bench.play(step));
-    bench.play(&Step::Commit);
-    bench
+    harness.play(&Step::Create(0, 2, 3, Unclean::Forbidden));
+    harness.play(&Step::Commit);
+    steps.iter().for_each(|step| harness.play(step));
+    harness.play(&Step::Commit);
+    harness
 }
 
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(400))]
 
     #[test]
-    fn partitions_stay_sound(steps in vec(step(), 0..80)) {
+    fn partitions_keep_their_invariants(steps in vec(step(), 0..80)) {
         holds(EligibleLeaders::Kip966, &steps);
     }
 
     #[test]
-    fn partitions_stay_sound_without_elr(steps in vec(step(), 0..80)) {
+    fn partitions_keep_their_invariants_without_elr(steps in vec(step(), 0..80)) {
         holds(EligibleLeaders::Off, &steps);
     }
 }

@@ -68,7 +68,7 @@ fn replicas_that_only_change_places_do_so_at_once() {
 }
 
 #[test]
-fn a_reassignment_names_brokers_that_are_there() {
+fn a_reassignment_must_name_registered_brokers() {
     controller().with_three_brokers().plays(expect![[r#"
         topic t on 1,2
             + topic t

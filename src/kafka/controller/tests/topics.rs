@@ -3,7 +3,7 @@
 use super::*;
 
 #[test]
-fn a_topic_is_placed_on_brokers_that_are_there() {
+fn a_topic_is_placed_on_available_brokers() {
     controller().plays(expect![[r#"
         topic t 1 1
             <- INVALID_REPLICATION_FACTOR: Unable to replicate the partition 1 time(s): All brokers are currently fenced.
@@ -92,7 +92,7 @@ fn partitions_are_added_but_never_taken_away() {
 }
 
 #[test]
-fn a_topic_made_again_has_nothing_of_the_old_one() {
+fn a_recreated_topic_inherits_nothing() {
     controller().with_two_brokers().plays(expect![[r#"
         topic t on 1,2 retention.ms=5
             + topic t
@@ -119,7 +119,7 @@ fn a_topic_made_again_has_nothing_of_the_old_one() {
 }
 
 #[test]
-fn settings_of_nodes_are_kept_and_count_for_topics_without_their_own() {
+fn node_settings_are_stored_and_apply_to_topics_without_overrides() {
     controller().with_a_topic_on_two().plays(expect![[r#"
         set 9 log.retention.ms=5
             <- BROKER_ID_NOT_REGISTERED: No node with id 9 found.

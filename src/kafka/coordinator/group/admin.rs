@@ -13,7 +13,7 @@ use super::{
     Effect, GroupCoordinator, GroupResponse, GroupState, Now, Request,
     effect::wire_id,
     subscription::PROTOCOL_TYPE,
-    writes::{Answer, Deferred, WaitReason, Write},
+    writes::{Deferred, DeferredResponse, WaitReason, Write},
 };
 use crate::{interface::Content, prelude::*};
 
@@ -113,8 +113,8 @@ impl GroupCoordinator {
             let code = error.map_or(0, |error| error.code());
             results.push(DeletableGroupResult::default().with_group_id(name).with_error_code(code));
         }
-        let answer = Answer::Ready(GroupResponse::DeleteGroups(results));
-        self.remove_and_answer(now, request.token, groups, offsets, answer, effects);
+        let reply = DeferredResponse::Ready(GroupResponse::DeleteGroups(results));
+        self.remove_and_reply(now, request.token, groups, offsets, reply, effects);
     }
 
     /// Returns the id of a group that may be deleted.
@@ -140,14 +140,14 @@ impl GroupCoordinator {
         effects: &mut Vec<Effect>,
     ) {
         let name = request.body.group_id.as_str();
-        let refused = match self.groups.get(name) {
+        let rejected = match self.groups.get(name) {
             _ if name.is_empty() => Some(ResponseError::InvalidGroupId),
             None if self.consumer_groups.contains_key(name) => None,
             None => Some(ResponseError::GroupIdNotFound),
             Some(group) if group.state == GroupState::Empty || group.is_consumer_group() => None,
             Some(_) => Some(ResponseError::NonEmptyGroup),
         };
-        if let Some(error) = refused {
+        if let Some(error) = rejected {
             let response = OffsetDeleteResponse::default().with_error_code(error.code());
             let response = GroupResponse::OffsetDelete(response);
             return effects.push(Effect::Reply { request: request.token, response });
@@ -157,7 +157,7 @@ impl GroupCoordinator {
         let mut offsets = Vec::new();
         let mut topics = Vec::with_capacity(request.body.topics.len());
         for topic in &request.body.topics {
-            let subscribed = self.is_read(name, &topic.name);
+            let subscribed = self.is_subscribed(name, &topic.name);
             let code = if subscribed { ResponseError::GroupSubscribedToTopic.code() } else { 0 };
             let mut partitions = Vec::with_capacity(topic.partitions.len());
             for partition in &topic.partitions {
@@ -166,39 +166,39 @@ impl GroupCoordinator {
                 if !subscribed && known.contains(&id) {
                     offsets.push((group.clone(), id));
                 }
-                let answered = OffsetDeleteResponsePartition::default();
-                partitions.push(answered.with_partition_index(number).with_error_code(code));
+                let entry = OffsetDeleteResponsePartition::default();
+                partitions.push(entry.with_partition_index(number).with_error_code(code));
             }
-            let answered = OffsetDeleteResponseTopic::default().with_name(topic.name.clone());
-            topics.push(answered.with_partitions(partitions));
+            let entry = OffsetDeleteResponseTopic::default().with_name(topic.name.clone());
+            topics.push(entry.with_partitions(partitions));
         }
         let response = OffsetDeleteResponse::default().with_topics(topics);
-        let answer = Answer::Ready(GroupResponse::OffsetDelete(response));
-        self.remove_and_answer(now, request.token, Vec::new(), offsets, answer, effects);
+        let reply = DeferredResponse::Ready(GroupResponse::OffsetDelete(response));
+        self.remove_and_reply(now, request.token, Vec::new(), offsets, reply, effects);
     }
 
     /// True if any member of the group is subscribed to the topic.
-    fn is_read(&self, group: &str, topic: &str) -> bool {
+    fn is_subscribed(&self, group: &str, topic: &str) -> bool {
         let classic = self.groups.get(group).is_some_and(|group| group.is_subscribed_to(topic));
         let consumer = self.consumer_groups.get(group);
         classic || consumer.is_some_and(|group| group.is_subscribed_to(topic))
     }
 
-    fn remove_and_answer(
+    fn remove_and_reply(
         &mut self,
         now: Now,
         request: super::RequestToken,
         groups: Vec<GroupId>,
         offsets: Vec<(GroupId, TopicPartition)>,
-        answer: Answer,
+        reply: DeferredResponse,
         effects: &mut Vec<Effect>,
     ) {
         if groups.is_empty() && offsets.is_empty() {
-            let deferred = Deferred { request, answer, reason: WaitReason::Order };
-            return self.answer_in_order(deferred, effects);
+            let deferred = Deferred { request, reply, reason: WaitReason::Order };
+            return self.reply_in_order(deferred, effects);
         }
         let records = Content::Records(self.tombstones(&groups, &offsets));
-        let promise = Deferred { request, answer, reason: WaitReason::Promise };
+        let promise = Deferred { request, reply, reason: WaitReason::Promise };
         self.append(now, Write::Tombstones { groups, offsets }, records, Some(promise), effects);
     }
 }

@@ -8,12 +8,12 @@ use kafka_protocol::messages::{
 use super::{
     Effect, GroupCoordinator, GroupResponse, GroupState, Now, Request,
     consumer::{Committer, ConsumerGroup},
+    context::Deadline,
     effect::observe,
-    member::{Member, machine},
+    member::{Member, host_name},
     policy::CommitFencing,
     transaction::within_transaction,
-    turn::Deadline,
-    writes::{Answer, Commit, Deferred, WaitReason, Write},
+    writes::{Commit, Deferred, DeferredResponse, WaitReason, Write},
 };
 use crate::prelude::*;
 use crate::{
@@ -58,19 +58,19 @@ impl GroupCoordinator {
                 error: error.to_string().into(),
             };
             effects.push(observe(&GroupId::from(request.body.group_id.as_str()), change));
-            let response = commit_response(all(&request.body), producer).failed(error);
+            let response = commit_response(success_response(&request.body), producer).failed(error);
             return effects.push(Effect::Reply { request: token, response });
         }
         if producer.is_none()
-            && let Some(mut turn) = self.turn(&request.body.group_id, now, effects)
+            && let Some(mut context) = self.context(&request.body.group_id, now, effects)
         {
-            turn.renew_session(&request.body.member_id);
+            context.renew_session(&request.body.member_id);
         }
         let (response, offsets) = self.plan_commit(now, &request.body);
-        let answer = Answer::Ready(commit_response(response, producer));
+        let reply = DeferredResponse::Ready(commit_response(response, producer));
         if offsets.is_empty() {
-            return self.answer_in_order(
-                Deferred { request: token, answer, reason: WaitReason::Order },
+            return self.reply_in_order(
+                Deferred { request: token, reply, reason: WaitReason::Order },
                 effects,
             );
         }
@@ -85,7 +85,7 @@ impl GroupCoordinator {
         };
         let client = self.committer(&request);
         let commit = Commit { group, client, producer, offsets };
-        let promise = Deferred { request: token, answer, reason: WaitReason::Promise };
+        let promise = Deferred { request: token, reply, reason: WaitReason::Promise };
         self.append(now, Write::Commit(commit), content, Some(promise), effects);
     }
 
@@ -185,17 +185,17 @@ impl GroupCoordinator {
         now: Now,
         request: &OffsetCommitRequest,
     ) -> (OffsetCommitResponse, Vec<(TopicPartition, OffsetValue)>) {
-        let mut response = all(request);
+        let mut response = success_response(request);
         let mut offsets = Vec::new();
         let expires_at = match request.retention_time_ms {
             DEFAULT_RETENTION => None,
             own => Some(Timestamp(now.wall.0.saturating_add(own))),
         };
-        for (topic, answered) in request.topics.iter().zip(&mut response.topics) {
+        for (topic, entry) in request.topics.iter().zip(&mut response.topics) {
             let name = TopicName::from(topic.name.as_str());
-            for (partition, answered) in topic.partitions.iter().zip(&mut answered.partitions) {
+            for (partition, entry) in topic.partitions.iter().zip(&mut entry.partitions) {
                 if self.is_too_large(partition) {
-                    answered.error_code = ResponseError::OffsetMetadataTooLarge.code();
+                    entry.error_code = ResponseError::OffsetMetadataTooLarge.code();
                     continue;
                 }
                 let id = TopicPartition::new(name.clone(), partition.partition_index);
@@ -227,10 +227,10 @@ impl GroupCoordinator {
     fn committer(&self, request: &Request<OffsetCommitRequest>) -> Arc<str> {
         let group = self.groups.get(request.body.group_id.as_str());
         let member = group.and_then(|group| group.members.get(request.body.member_id.as_str()));
-        member.map_or_else(|| machine(&request.caller.client_host), Member::client)
+        member.map_or_else(|| host_name(&request.caller.client_host), Member::client)
     }
 
-    /// Appends records that are not tied to a single classic group; compare `Turn::append`.
+    /// Appends records that are not tied to a single classic group; compare `GroupContext::append`.
     pub(super) fn append(
         &mut self,
         now: Now,
@@ -247,11 +247,11 @@ impl GroupCoordinator {
     }
 
     /// Responds once the appends in flight have completed.
-    pub(super) fn answer_in_order(&mut self, deferred: Deferred, effects: &mut Vec<Effect>) {
+    pub(super) fn reply_in_order(&mut self, deferred: Deferred, effects: &mut Vec<Effect>) {
         match self.writes.last_mut() {
             Some(pending) => pending.replies.push(deferred),
             None => {
-                let response = self.read(deferred.answer);
+                let response = self.read(deferred.reply);
                 effects.push(Effect::Reply { request: deferred.request, response });
             }
         }
@@ -270,7 +270,7 @@ fn commit_response(
 }
 
 /// Returns a response that reports success for every partition.
-fn all(request: &OffsetCommitRequest) -> OffsetCommitResponse {
+fn success_response(request: &OffsetCommitRequest) -> OffsetCommitResponse {
     let topics = request.topics.iter().map(|topic| {
         let partitions = topic.partitions.iter().map(|partition| {
             OffsetCommitResponsePartition::default().with_partition_index(partition.partition_index)

@@ -2,18 +2,18 @@
 
 use std::convert::Infallible;
 
-use retrial_events::OffsetReach;
+use retrial_events::PartitionOffset;
 
 use super::{
     AppendToken, Effect, GroupConfig, GroupResponse, Now,
     consumer::{Changes, ConsumerGroup, Input, Metadata},
+    context::{Deadline, GroupContext},
     effect::observe,
     group_state::Group,
     offsets::Offsets,
     policy::FirstSession,
     share::{ShareGroup, ShareInput},
-    turn::{Deadline, Turn},
-    writes::{Answer, Commit, Deferred, Pending, WaitReason, Write, Writes},
+    writes::{Commit, Deferred, DeferredResponse, Pending, WaitReason, Write, Writes},
 };
 use crate::prelude::*;
 use crate::{
@@ -61,16 +61,16 @@ impl GroupCoordinator {
         }
     }
 
-    pub(super) fn turn<'a>(
+    pub(super) fn context<'a>(
         &'a mut self,
         group: &str,
         now: Now,
         effects: &'a mut Vec<Effect>,
-    ) -> Option<Turn<'a>> {
+    ) -> Option<GroupContext<'a>> {
         let group = self.groups.get_mut(group)?;
         // Every input of a classic group passes through here, so this checks the state that the previous one left.
         group.check_invariants();
-        Some(Turn {
+        Some(GroupContext {
             group,
             config: &self.config,
             deadlines: &mut self.deadlines,
@@ -103,14 +103,14 @@ impl GroupCoordinator {
 
     /// Fails the requests that wait for an append, so that clients retry. Changes of classic groups are abandoned.
     /// Other writes still take effect if they are committed later.
-    fn append_timed_out(&mut self, now: Now, append: AppendToken, effects: &mut Vec<Effect>) {
+    fn on_append_timeout(&mut self, now: Now, append: AppendToken, effects: &mut Vec<Effect>) {
         let error = ResponseError::CoordinatorNotAvailable;
         let Some(pending) = self.writes.get_mut(append) else { return };
         reached!("groups: gives up waiting for a write to be replicated");
-        if pending.write.may_end_late() {
+        if pending.write.survives_timeout() {
             let changed = pending.write.changed_groups();
-            for Deferred { request, answer, .. } in std::mem::take(&mut pending.replies) {
-                let response = self.read(answer).failed(error);
+            for Deferred { request, reply, .. } in std::mem::take(&mut pending.replies) {
+                let response = self.read(reply).failed(error);
                 effects.push(Effect::Reply { request, response });
             }
             for group in changed {
@@ -132,41 +132,41 @@ impl GroupCoordinator {
             Write::EmptyGeneration { .. } => {}
             Write::NewGroup { group } => {
                 if let Err(error) = result {
-                    self.unmake_group(now, &group, error, effects);
+                    self.abort_group_creation(now, &group, error, effects);
                 }
             }
             Write::Assignment { group, generation, assignment } => {
-                if let Some(mut turn) = self.turn(group.as_str(), now, effects) {
-                    turn.assignment_written(generation, assignment, result);
+                if let Some(mut context) = self.context(group.as_str(), now, effects) {
+                    context.on_assignment_written(generation, assignment, result);
                 }
                 self.check_sessions(&group);
             }
             Write::StaticRejoin(rejoin) => {
-                if let Some(mut turn) = self.turn(rejoin.group.as_str(), now, effects) {
+                if let Some(mut context) = self.context(rejoin.group.as_str(), now, effects) {
                     match result {
-                        Ok(()) => turn.static_rejoin_written(*rejoin),
-                        Err(error) => turn.static_rejoin_failed(*rejoin, error),
+                        Ok(()) => context.on_static_rejoin_written(*rejoin),
+                        Err(error) => context.on_static_rejoin_failed(*rejoin, error),
                     }
                 }
             }
-            Write::Commit(commit) => self.commit_written(now, commit, result, effects),
+            Write::Commit(commit) => self.on_commit_written(now, commit, result, effects),
             Write::ShareGroup(change) => match result {
-                Ok(()) => self.share_change_written(*change, effects),
-                Err(_) => self.share_change_lost(now, *change),
+                Ok(()) => self.on_share_change_written(*change, effects),
+                Err(_) => self.on_share_change_lost(now, *change),
             },
             Write::EndTransaction { producer, result: ended } => {
                 if result.is_ok() {
-                    self.transaction_ended(producer, ended, effects);
+                    self.on_transaction_ended(producer, ended, effects);
                 }
             }
             Write::Tombstones { groups, offsets } => {
                 if result.is_ok() {
-                    self.tombstones_written(groups, offsets, effects);
+                    self.on_tombstones_written(groups, offsets, effects);
                 }
             }
             Write::ConsumerGroup(change) => match result {
-                Ok(()) => self.change_written(now, *change, effects),
-                Err(_) => self.change_lost(now, *change),
+                Ok(()) => self.on_change_written(now, *change, effects),
+                Err(_) => self.on_change_lost(now, *change),
             },
         }
     }
@@ -185,7 +185,7 @@ impl GroupCoordinator {
                 earlier.replies.push(deferred);
                 continue;
             }
-            let mut response = self.read(deferred.answer);
+            let mut response = self.read(deferred.reply);
             if let (WaitReason::Promise, Some(error)) = (deferred.reason, error) {
                 response = response.failed(error);
             }
@@ -193,17 +193,17 @@ impl GroupCoordinator {
         }
     }
 
-    pub(super) fn read(&self, answer: Answer) -> GroupResponse {
-        match answer {
-            Answer::Ready(response) => response,
-            Answer::Fetch(group, visible) => {
+    pub(super) fn read(&self, reply: DeferredResponse) -> GroupResponse {
+        match reply {
+            DeferredResponse::Ready(response) => response,
+            DeferredResponse::Fetch(group, visible) => {
                 GroupResponse::OffsetFetch(self.offsets_of(&group, visible))
             }
         }
     }
 
     /// Removes a group whose first record was lost, unless it has a generation by now.
-    fn unmake_group(
+    fn abort_group_creation(
         &mut self,
         now: Now,
         id: &GroupId,
@@ -213,13 +213,13 @@ impl GroupCoordinator {
         if self.groups.get(id).is_none_or(|group| group.generation > GenerationId(0)) {
             return;
         }
-        if let Some(mut turn) = self.turn(id.as_str(), now, effects) {
-            turn.unmake(error);
+        if let Some(mut context) = self.context(id.as_str(), now, effects) {
+            context.abort_creation(error);
         }
         self.groups.remove(id);
     }
 
-    fn commit_written(
+    fn on_commit_written(
         &mut self,
         now: Now,
         commit: Commit,
@@ -239,7 +239,7 @@ impl GroupCoordinator {
         for (partition, value) in offsets {
             let offset = value.offset;
             self.offsets.put(producer.map(|producer| producer.id), &group, &partition, value);
-            committed.push(OffsetReach { partition, offset });
+            committed.push(PartitionOffset { partition, offset });
         }
         let offsets = committed;
         let change = match producer {
@@ -251,7 +251,7 @@ impl GroupCoordinator {
         effects.push(observe(&group, change));
     }
 
-    fn tombstones_written(
+    fn on_tombstones_written(
         &mut self,
         groups: Vec<GroupId>,
         offsets: Vec<(GroupId, TopicPartition)>,
@@ -306,8 +306,8 @@ impl Coordinator for GroupCoordinator {
         let error = ResponseError::NotCoordinator;
         let waiting: Vec<Deferred> = self.writes.drain().flat_map(|write| write.replies).collect();
         reached!(!waiting.is_empty(), "groups: resigns while answers wait for a write");
-        for Deferred { request, answer, .. } in waiting {
-            let response = self.read(answer).failed(error);
+        for Deferred { request, reply, .. } in waiting {
+            let response = self.read(reply).failed(error);
             effects.push(Effect::Reply { request, response });
         }
         self.changes.resign(effects);
@@ -331,29 +331,29 @@ impl Coordinator for GroupCoordinator {
         while let Some(due) = self.deadlines.pop_due(now.instant) {
             match &due {
                 Deadline::Session(group, _) | Deadline::Join(group) | Deadline::Sync(group) => {
-                    self.classic_deadline(now, group, &due, effects);
+                    self.on_classic_deadline(now, group, &due, effects);
                 }
                 Deadline::MemberJoin(group, member) => {
                     let ended =
                         Input::ClassicWaitEnded(member.clone(), RemovalReason::RebalanceTimeout);
-                    self.take_input(now, group, ended, effects);
+                    self.on_input(now, group, ended, effects);
                 }
                 Deadline::MemberSync(group, member) => {
                     let ended = Input::ClassicWaitEnded(member.clone(), RemovalReason::SyncTimeout);
-                    self.take_input(now, group, ended, effects);
+                    self.on_input(now, group, ended, effects);
                 }
-                Deadline::Append(append) => self.append_timed_out(now, *append, effects),
+                Deadline::Append(append) => self.on_append_timeout(now, *append, effects),
                 Deadline::ShareMember(group, member) => {
                     let input = Input::Share(ShareInput::SessionEnded(member.clone()));
-                    self.take_input(now, group, input, effects);
+                    self.on_input(now, group, input, effects);
                 }
                 Deadline::Expiry => self.expire(now, effects),
                 Deadline::Member(group, member) => {
-                    self.take_input(now, group, Input::SessionEnded(member.clone()), effects);
+                    self.on_input(now, group, Input::SessionEnded(member.clone()), effects);
                     self.check_sessions(group);
                 }
                 Deadline::Revocation(group, member) => {
-                    self.take_input(now, group, Input::RevocationEnded(member.clone()), effects);
+                    self.on_input(now, group, Input::RevocationEnded(member.clone()), effects);
                 }
             }
         }

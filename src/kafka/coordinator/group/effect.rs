@@ -6,8 +6,8 @@ use kafka_protocol::messages::{
     delete_groups_response::DeletableGroupResult, offset_fetch_response::OffsetFetchResponseGroup,
 };
 
-use super::consumer::{HeartbeatAnswer, Refusal};
-use super::share::ShareAnswer;
+use super::consumer::{HeartbeatResult, Rejection};
+use super::share::ShareResult;
 use crate::{interface, prelude::*};
 
 /// Which offsets an OffsetFetch returns.
@@ -44,8 +44,8 @@ pub enum GroupResponse {
     /// The groups of a DeleteGroups request that belong to this partition.
     DeleteGroups(Vec<DeletableGroupResult>),
     OffsetDelete(OffsetDeleteResponse),
-    Share(Result<ShareAnswer, Refusal>),
-    ConsumerHeartbeat(HeartbeatAnswer),
+    Share(Result<ShareResult, Rejection>),
+    ConsumerHeartbeat(HeartbeatResult),
 }
 
 impl GroupResponse {
@@ -68,9 +68,9 @@ impl GroupResponse {
         GroupResponse::Leave(LeaveGroupResponse::default().with_error_code(error.code()))
     }
 
-    pub(super) fn refused_heartbeat(refusal: &Refusal) -> Self {
-        let response = refusal.to_response();
-        GroupResponse::ConsumerHeartbeat(HeartbeatAnswer { response, unresolved: Vec::new() })
+    pub(super) fn rejected_heartbeat(rejection: &Rejection) -> Self {
+        let response = rejection.to_response();
+        GroupResponse::ConsumerHeartbeat(HeartbeatResult { response, unresolved: Vec::new() })
     }
 
     /// Turns the response into an error, because its append failed.
@@ -118,7 +118,7 @@ impl GroupResponse {
                 GroupResponse::OffsetDelete(OffsetDeleteResponse::default().with_error_code(code))
             }
             GroupResponse::ConsumerHeartbeat(_) => {
-                GroupResponse::refused_heartbeat(&Refusal::from(error))
+                GroupResponse::rejected_heartbeat(&Rejection::from(error))
             }
         }
     }

@@ -1,8 +1,8 @@
 //! Retention: deletes offsets of unused groups, and groups without offsets.
 
 use super::{
-    Effect, GroupCoordinator, GroupState, Now, group_state::Group, policy::OffsetExpiry,
-    turn::Deadline, writes::Write,
+    Effect, GroupCoordinator, GroupState, Now, context::Deadline, group_state::Group,
+    policy::OffsetExpiry, writes::Write,
 };
 use crate::prelude::*;
 use crate::{
@@ -74,11 +74,11 @@ impl GroupCoordinator {
         now: Now,
         group: &GroupId,
         from: &CountsFrom,
-        is_read: impl Fn(&str) -> bool,
+        is_subscribed: impl Fn(&str) -> bool,
     ) -> Vec<TopicPartition> {
         let mut expired = Vec::new();
         for (topic, partitions) in self.offsets.of_group(group.as_str()).into_iter().flatten() {
-            if is_read(topic.as_str()) {
+            if is_subscribed(topic.as_str()) {
                 continue;
             }
             // A transaction that is still open may renew the offset.

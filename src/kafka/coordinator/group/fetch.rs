@@ -9,7 +9,7 @@ use kafka_protocol::messages::{
 
 use super::{
     Effect, GroupCoordinator, OffsetsVisible, Request,
-    writes::{Answer, Deferred, WaitReason},
+    writes::{Deferred, DeferredResponse, WaitReason},
 };
 use crate::{prelude::*, records::OffsetValue};
 
@@ -25,16 +25,16 @@ impl GroupCoordinator {
         visible: OffsetsVisible,
         effects: &mut Vec<Effect>,
     ) {
-        let answer = Answer::Fetch(request.body, visible);
+        let reply = DeferredResponse::Fetch(request.body, visible);
         match visible {
             OffsetsVisible::Committed => {
-                let response = self.read(answer);
+                let response = self.read(reply);
                 effects.push(Effect::Reply { request: request.token, response });
             }
             OffsetsVisible::Stable => {
                 let deferred =
-                    Deferred { request: request.token, answer, reason: WaitReason::Order };
-                self.answer_in_order(deferred, effects);
+                    Deferred { request: request.token, reply, reason: WaitReason::Order };
+                self.reply_in_order(deferred, effects);
             }
         }
     }

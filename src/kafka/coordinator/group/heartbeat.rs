@@ -13,35 +13,30 @@ impl GroupCoordinator {
     ) {
         if self.is_consumer_input(&request.body.group_id) {
             let group = GroupId::from(request.body.group_id.as_str());
-            return self.take_input(
-                now,
-                &group,
-                Input::ClassicHeartbeat(Box::new(request)),
-                effects,
-            );
+            return self.on_input(now, &group, Input::ClassicHeartbeat(Box::new(request)), effects);
         }
         let token = request.token;
         let body = request.body;
-        let refused = if body.group_id.is_empty() {
+        let rejected = if body.group_id.is_empty() {
             ResponseError::InvalidGroupId
-        } else if let Some(mut turn) = self.turn(&body.group_id, now, effects) {
+        } else if let Some(mut context) = self.context(&body.group_id, now, effects) {
             let instance = body.group_instance_id.as_ref();
-            match turn.group.validate_member(&body.member_id, instance) {
+            match context.group.validate_member(&body.member_id, instance) {
                 Err(error) => error,
-                Ok(()) if body.generation_id != turn.group.generation.0 => {
+                Ok(()) if body.generation_id != context.group.generation.0 => {
                     ResponseError::IllegalGeneration
                 }
                 Ok(()) => {
-                    turn.renew_session(&body.member_id);
-                    let rebalancing = turn.group.state == GroupState::PreparingRebalance;
+                    context.renew_session(&body.member_id);
+                    let rebalancing = context.group.state == GroupState::PreparingRebalance;
                     let error = rebalancing.then_some(ResponseError::RebalanceInProgress);
-                    return turn.reply_in_order(token, GroupResponse::heartbeat(error));
+                    return context.reply_in_order(token, GroupResponse::heartbeat(error));
                 }
             }
         } else {
             ResponseError::UnknownMemberId
         };
-        let response = GroupResponse::heartbeat(Some(refused));
+        let response = GroupResponse::heartbeat(Some(rejected));
         effects.push(Effect::Reply { request: token, response });
     }
 }

@@ -3,11 +3,11 @@
 use super::{
     Effect, GroupCoordinator, GroupResponse, GroupState, Now, Request, RequestToken,
     consumer::Input,
+    context::GroupContext,
     effect::wire_id,
     group_state::{Group, JoinWait},
     member::{Member, millis},
-    turn::Turn,
-    writes::{Skipping, StaticRejoin, Write},
+    writes::{SkipAssignment, StaticRejoin, Write},
 };
 use crate::prelude::*;
 use crate::{
@@ -34,7 +34,7 @@ impl GroupCoordinator {
         effects: &mut Vec<Effect>,
     ) {
         let token = request.token;
-        if let Some(error) = self.refusal(&request) {
+        if let Some(error) = self.validate_join(&request) {
             let response = GroupResponse::join_error(&request.body.member_id, error);
             return effects.push(Effect::Reply { request: token, response });
         }
@@ -42,7 +42,7 @@ impl GroupCoordinator {
             request.body.rebalance_timeout_ms = request.body.session_timeout_ms;
         }
         let group = GroupId::from(request.body.group_id.as_str());
-        self.take_input(now, &group, Input::Join(Box::new(request), new_member), effects);
+        self.on_input(now, &group, Input::Join(Box::new(request), new_member), effects);
     }
 
     /// Handles a valid JoinGroup of a group that is classic, new or empty.
@@ -62,19 +62,20 @@ impl GroupCoordinator {
                 let response = GroupResponse::join_error(&request.body.member_id, error);
                 return effects.push(Effect::Reply { request: token, response });
             }
-            self.give_way(now, &group, effects);
+            self.delete_empty_consumer_group(now, &group, effects);
             self.groups.insert(group.clone(), Group::new(group.clone(), now));
         }
-        let mut turn =
-            self.turn(group.as_str(), now, effects).expect("the group exists or was just created");
-        turn.join(request, new_member);
+        let mut context = self
+            .context(group.as_str(), now, effects)
+            .expect("the group exists or was just created");
+        context.join(request, new_member);
         if is_new_group {
-            turn.write_new_group(now);
+            context.write_new_group(now);
         }
     }
 
     /// Deletes an empty consumer group, so that a classic group can take its name.
-    fn give_way(&mut self, now: Now, id: &GroupId, effects: &mut Vec<Effect>) {
+    fn delete_empty_consumer_group(&mut self, now: Now, id: &GroupId, effects: &mut Vec<Effect>) {
         let Some(group) = self.consumer_groups.remove(id) else { return };
         let records = group.tombstones().iter().map(|record| record.encode(id)).collect();
         // A failure of this append is harmless: on replay, the classic group's record replaces the consumer group.
@@ -83,7 +84,7 @@ impl GroupCoordinator {
     }
 
     /// Validates a request before it is dispatched to its group, and returns the error, if any.
-    fn refusal(&self, request: &Request<JoinGroupRequest>) -> Option<ResponseError> {
+    fn validate_join(&self, request: &Request<JoinGroupRequest>) -> Option<ResponseError> {
         let body = &request.body;
         if self.share_groups.contains_key(body.group_id.as_str()) {
             return Some(ResponseError::InconsistentGroupProtocol);
@@ -104,7 +105,7 @@ impl GroupCoordinator {
     }
 }
 
-impl Turn<'_> {
+impl GroupContext<'_> {
     fn join(&mut self, request: Request<JoinGroupRequest>, new_member: Uuid) {
         let token = request.token;
         let member = request.body.member_id.clone();
@@ -184,8 +185,10 @@ impl Turn<'_> {
                 self.update_member(request, &id, |id| format!("{id} joined again"));
             }
             // The member may have missed the response to its first JoinGroup.
-            GroupState::CompletingRebalance if same => self.tell_current(token, &id),
-            GroupState::Stable if same && !leads => self.tell_current(token, &id),
+            GroupState::CompletingRebalance if same => {
+                self.reply_with_current_generation(token, &id)
+            }
+            GroupState::Stable if same && !leads => self.reply_with_current_generation(token, &id),
             // The leader may have seen changes that are not in its metadata, such as new partitions.
             GroupState::Stable if leads => {
                 self.update_member(request, &id, |id| format!("the leader {id} joined again"));
@@ -200,7 +203,7 @@ impl Turn<'_> {
         }
     }
 
-    fn tell_current(&mut self, token: RequestToken, id: &MemberId) {
+    fn reply_with_current_generation(&mut self, token: RequestToken, id: &MemberId) {
         let response = self.join_response(id);
         self.reply(token, GroupResponse::Join(response));
     }
@@ -241,11 +244,11 @@ impl Turn<'_> {
         id: &MemberId,
         reason: impl FnOnce(&MemberId) -> String,
     ) {
-        let said = request.body.reason.clone().filter(|said| !said.is_empty());
+        let reported = request.body.reason.clone().filter(|reported| !reported.is_empty());
         self.update(id, &request.body);
         self.await_join(id.as_str(), request.token);
-        self.rebalance_or_complete_join(|| match said {
-            Some(said) => format!("{}: {said}", reason(id)),
+        self.rebalance_or_complete_join(|| match reported {
+            Some(reported) => format!("{}: {reported}", reason(id)),
             None => reason(id),
         });
     }
@@ -264,9 +267,9 @@ impl Turn<'_> {
         let leader_before = self.group.leader.clone();
         let before = self.rename(&old, &new);
         let skipping = if request.caller.api_version >= SKIPS_ASSIGNMENT {
-            Skipping::Known
+            SkipAssignment::Supported
         } else {
-            Skipping::Unknown
+            SkipAssignment::Unsupported
         };
         let rejoin = StaticRejoin {
             group: self.group.id.clone(),
@@ -326,7 +329,7 @@ impl Turn<'_> {
 
     /// Responds to a static member once its new id is durable. If a rebalance has begun since, the member waits for
     /// that instead.
-    pub(super) fn static_rejoin_written(&mut self, rejoin: StaticRejoin) {
+    pub(super) fn on_static_rejoin_written(&mut self, rejoin: StaticRejoin) {
         if self.group.state != GroupState::Stable || self.group.generation != rejoin.generation {
             return;
         }
@@ -334,11 +337,11 @@ impl Turn<'_> {
         let Some(request) = member.awaiting_join.take() else { return };
         let mut response = self.join_response(&rejoin.new);
         match rejoin.skipping {
-            Skipping::Known => {
+            SkipAssignment::Supported => {
                 response.skip_assignment = self.group.is_leader(rejoin.new.as_str());
             }
             // An old client that believes it leads would assign partitions, so it gets the leader's old id.
-            Skipping::Unknown => {
+            SkipAssignment::Unsupported => {
                 response.members = Vec::new();
                 response.leader = wire_id(rejoin.leader_before.as_ref());
             }
@@ -348,7 +351,7 @@ impl Turn<'_> {
     }
 
     /// Restores a static member after the record of its new id was lost.
-    pub(super) fn static_rejoin_failed(&mut self, rejoin: StaticRejoin, error: ResponseError) {
+    pub(super) fn on_static_rejoin_failed(&mut self, rejoin: StaticRejoin, error: ResponseError) {
         let Some(member) = self.group.members.get_mut(&rejoin.new) else { return };
         if member.awaiting_join != Some(rejoin.request) {
             return;

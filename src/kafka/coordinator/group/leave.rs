@@ -5,7 +5,8 @@ use kafka_protocol::messages::{
 };
 
 use super::{
-    Effect, GroupCoordinator, GroupResponse, GroupState, Now, Request, consumer::Input, turn::Turn,
+    Effect, GroupCoordinator, GroupResponse, GroupState, Now, Request, consumer::Input,
+    context::GroupContext,
 };
 use crate::prelude::*;
 
@@ -31,19 +32,22 @@ impl GroupCoordinator {
             LeaveGroupResponse::default().with_error_code(code)
         } else if self.is_consumer_input(&request.body.group_id) {
             let group = GroupId::from(request.body.group_id.as_str());
-            return self.take_input(now, &group, Input::Leave(Box::new(request)), effects);
-        } else if let Some(mut turn) = self.turn(&request.body.group_id, now, effects) {
-            return turn.leave(request);
+            return self.on_input(now, &group, Input::Leave(Box::new(request)), effects);
+        } else if let Some(mut context) = self.context(&request.body.group_id, now, effects) {
+            return context.leave(request);
         } else {
             let unknown = Err(ResponseError::UnknownMemberId);
-            answer(request.body.members.into_iter().map(|member| (member, unknown)), version)
+            leave_response(
+                request.body.members.into_iter().map(|member| (member, unknown)),
+                version,
+            )
         };
         let response = GroupResponse::Leave(response);
         effects.push(Effect::Reply { request: token, response });
     }
 }
 
-impl Turn<'_> {
+impl GroupContext<'_> {
     fn leave(&mut self, request: Request<LeaveGroupRequest>) {
         let mut results = Vec::with_capacity(request.body.members.len());
         let mut left = Vec::new();
@@ -65,7 +69,7 @@ impl Turn<'_> {
                 GroupState::Empty => {}
             }
         }
-        let response = answer(results.into_iter(), request.caller.api_version);
+        let response = leave_response(results.into_iter(), request.caller.api_version);
         let response = GroupResponse::Leave(response);
         if self.writes.next_token() == first_append {
             self.reply_in_order(request.token, response);
@@ -90,13 +94,13 @@ impl Turn<'_> {
         if !member.member_id.is_empty() {
             self.group.validate_member(id.as_str(), instance)?;
         }
-        let said = member.reason.as_deref().filter(|said| !said.is_empty());
-        self.remove_member(id.as_str(), RemovalReason::Left(said.map(Into::into)));
+        let reported = member.reason.as_deref().filter(|reported| !reported.is_empty());
+        self.remove_member(id.as_str(), RemovalReason::Left(reported.map(Into::into)));
         Ok(id)
     }
 }
 
-pub(super) fn answer(
+pub(super) fn leave_response(
     results: impl Iterator<Item = (MemberIdentity, Result<(), ResponseError>)>,
     version: i16,
 ) -> LeaveGroupResponse {

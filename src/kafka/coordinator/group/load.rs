@@ -1,8 +1,8 @@
 //! Loads the state from the log, when this broker becomes the coordinator.
 
 use super::{
-    Effect, GroupCoordinator, GroupState, Now, consumer::ConsumerGroup, group_state::Group,
-    turn::Deadline,
+    Effect, GroupCoordinator, GroupState, Now, consumer::ConsumerGroup, context::Deadline,
+    group_state::Group,
 };
 use crate::prelude::*;
 use crate::records::{GroupRecord, consumer::ConsumerRecord};
@@ -60,19 +60,19 @@ impl GroupCoordinator {
         let ids: Vec<GroupId> = self.groups.keys().cloned().collect();
         for id in ids {
             let offsets = self.offsets.loaded(id.as_str());
-            let Some(mut turn) = self.turn(id.as_str(), now, effects) else { continue };
-            let members: Vec<_> = turn.group.members.keys().cloned().collect();
+            let Some(mut context) = self.context(id.as_str(), now, effects) else { continue };
+            let members: Vec<_> = context.group.members.keys().cloned().collect();
             reached!(!members.is_empty(), "groups: loads a classic group with members");
             for member in &members {
-                turn.renew_session(member.as_str());
+                context.renew_session(member.as_str());
             }
-            turn.observe(GroupChange::Loaded {
-                generation: turn.group.generation.0,
-                members: turn.group.clients(),
+            context.observe(GroupChange::Loaded {
+                generation: context.group.generation.0,
+                members: context.group.clients(),
                 offsets,
             });
-            if members.len() > turn.config.max_size {
-                turn.prepare_rebalance("the group is larger than group.max.size".into());
+            if members.len() > context.config.max_size {
+                context.prepare_rebalance("the group is larger than group.max.size".into());
             }
         }
     }

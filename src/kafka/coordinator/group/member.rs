@@ -55,7 +55,7 @@ impl Member {
     pub(super) fn client(&self) -> Arc<str> {
         match self.client_host.strip_prefix('/') {
             Some(host) if host == &*self.client_id => Arc::clone(&self.client_id),
-            _ => machine(&self.client_host),
+            _ => host_name(&self.client_host),
         }
     }
 
@@ -65,7 +65,7 @@ impl Member {
 }
 
 /// Extracts the host from an address as groups store it: `/10.0.0.7`.
-pub(super) fn machine(host: &str) -> Arc<str> {
+pub(super) fn host_name(host: &str) -> Arc<str> {
     host.trim_start_matches('/').into()
 }
 

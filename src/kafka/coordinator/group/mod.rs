@@ -19,7 +19,7 @@
 //! | `coordinator`, `effect`, `load` | the state, its outputs, and loading it from the log |
 //! | `group_state`, `member`, `subscription` | one classic group, its members, and their embedded consumer protocol |
 //! | `join`, `rebalance`, `sync`, `heartbeat`, `leave` | the classic protocol |
-//! | `turn`, `writes` | the context of one input; appends in flight |
+//! | `context`, `writes` | the context of one input; appends in flight |
 //! | `offsets`, `commit`, `transaction`, `fetch`, `expiry` | committed offsets |
 //! | `admin` | listing, describing and deleting groups |
 //! | `config`, `policy` | settings; switches for historical bugs |
@@ -28,6 +28,7 @@ mod admin;
 mod commit;
 mod config;
 pub mod consumer;
+mod context;
 mod coordinator;
 mod effect;
 mod expiry;
@@ -45,7 +46,6 @@ pub mod share;
 mod subscription;
 mod sync;
 mod transaction;
-mod turn;
 mod writes;
 
 #[cfg(test)]

@@ -11,7 +11,7 @@ pub(super) type TopicOffsets = SortedMap<TopicName, SortedMap<i32, Stored>>;
 pub(super) struct Stored {
     pub value: OffsetValue,
     /// Increases with each offset record in the log.
-    place: u64,
+    position: u64,
 }
 
 /// The offsets by group, topic and partition. Groups and topics without offsets are not in it.
@@ -23,7 +23,7 @@ pub(super) struct Offsets {
     committed: ByGroup,
     /// The offsets of open transactions (`OffsetMetadataManager.pendingTransactionalOffsets`).
     pending: SortedMap<ProducerId, ByGroup>,
-    next_place: u64,
+    next_position: u64,
 }
 
 impl ByGroup {
@@ -95,8 +95,8 @@ impl Offsets {
         partition: &TopicPartition,
         value: OffsetValue,
     ) {
-        let stored = Stored { value, place: self.next_place };
-        self.next_place += 1;
+        let stored = Stored { value, position: self.next_position };
+        self.next_position += 1;
         let offsets = match producer {
             None => &mut self.committed,
             Some(producer) => self.pending.entry(producer).or_default(),
@@ -131,7 +131,7 @@ impl Offsets {
                     let offset = stored.value.offset;
                     if result == TransactionResult::Commit {
                         let known = self.committed.get(group.as_str(), topic.as_str(), number);
-                        if known.is_some_and(|known| known.place > stored.place) {
+                        if known.is_some_and(|known| known.position > stored.position) {
                             continue;
                         }
                         self.committed.put(&group, &partition, stored);

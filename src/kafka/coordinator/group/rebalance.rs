@@ -2,15 +2,15 @@
 
 use super::{
     GroupResponse, GroupState,
+    context::{Deadline, GroupContext},
     effect::wire_id,
     group_state::JoinWait,
     policy::{FirstSession, SyncTimer},
-    turn::{Deadline, Turn},
     writes::Write,
 };
 use crate::{prelude::*, records::Record};
 
-impl Turn<'_> {
+impl GroupContext<'_> {
     pub(super) fn rebalance_or_complete_join(&mut self, reason: impl FnOnce() -> String) {
         if self.group.can_rebalance() {
             self.prepare_rebalance(reason());
@@ -55,7 +55,7 @@ impl Turn<'_> {
     }
 
     /// Handles the end of a wait for joining members, unless it is an initial wait that is extended.
-    pub(super) fn join_wait_ended(&mut self) {
+    pub(super) fn on_join_timeout(&mut self) {
         if self.group.state != GroupState::PreparingRebalance {
             return;
         }
@@ -106,11 +106,11 @@ impl Turn<'_> {
             let record = Record::group(&group, Some(&value));
             self.append(Write::EmptyGeneration { group }, vec![record]);
         } else {
-            self.tell_generation();
+            self.complete_joins();
         }
     }
 
-    fn tell_generation(&mut self) {
+    fn complete_joins(&mut self) {
         let ids: Vec<MemberId> = self.group.members.keys().cloned().collect();
         for id in &ids {
             let response = self.join_response(id);
@@ -146,7 +146,7 @@ impl Turn<'_> {
     }
 
     /// Removes members that joined, but did not send SyncGroup in time.
-    pub(super) fn sync_wait_ended(&mut self) {
+    pub(super) fn on_sync_timeout(&mut self) {
         let group = &self.group;
         let waits = matches!(group.state, GroupState::CompletingRebalance | GroupState::Stable);
         if !waits || group.pending_syncs.is_empty() {
@@ -170,17 +170,17 @@ impl Turn<'_> {
         for member in self.group.members.values_mut() {
             member.assignment = Bytes::new();
         }
-        self.answer_syncs(Some(error));
+        self.complete_syncs(Some(error));
     }
 
     /// Completes every pending SyncGroup, and restarts these members' sessions, which may have expired during the wait.
-    pub(super) fn answer_syncs(&mut self, error: Option<ResponseError>) {
+    pub(super) fn complete_syncs(&mut self, error: Option<ResponseError>) {
         let (kind, name) = match error {
             None => (self.group.protocol_type.clone(), self.group.protocol.clone()),
             Some(_) => (None, None),
         };
         let code = error.map_or(0, |error| error.code());
-        let mut answered = Vec::new();
+        let mut replies = Vec::new();
         for member in self.group.members.values_mut() {
             if let Some(request) = member.awaiting_sync.take() {
                 let response = SyncGroupResponse::default()
@@ -188,17 +188,17 @@ impl Turn<'_> {
                     .with_protocol_name(name.clone())
                     .with_assignment(member.assignment.clone())
                     .with_error_code(code);
-                answered.push((member.id.clone(), request, response));
+                replies.push((member.id.clone(), request, response));
             }
         }
-        for (member, request, response) in answered {
+        for (member, request, response) in replies {
             self.reply(request, GroupResponse::Sync(response));
             self.renew_session(member.as_str());
         }
     }
 
     /// Handles the expiry of a session. It is ignored for a member that is waiting for the coordinator.
-    pub(super) fn session_ended(&mut self, id: &MemberId) {
+    pub(super) fn on_session_expired(&mut self, id: &MemberId) {
         if self.group.is_pending(id.as_str()) {
             self.remove_pending(id.as_str());
             self.complete_join_if_all_joined();
@@ -224,7 +224,7 @@ impl Turn<'_> {
     }
 
     /// Empties a group whose first record was lost. Its members get an error and join again.
-    pub(super) fn unmake(&mut self, error: ResponseError) {
+    pub(super) fn abort_creation(&mut self, error: ResponseError) {
         let members: Vec<MemberId> = self.group.members.keys().cloned().collect();
         for id in members {
             let Some(member) = self.group.remove(id.as_str()) else { continue };

@@ -3,8 +3,8 @@
 use super::{
     Effect, GroupCoordinator, GroupResponse, GroupState, Now, Request,
     consumer::Input,
+    context::{Deadline, GroupContext},
     subscription::assigned_partitions,
-    turn::{Deadline, Turn},
     writes::Write,
 };
 use crate::{prelude::*, records::Record};
@@ -22,11 +22,11 @@ impl GroupCoordinator {
             ResponseError::InvalidGroupId
         } else if self.is_consumer_input(&request.body.group_id) {
             let group = GroupId::from(request.body.group_id.as_str());
-            return self.take_input(now, &group, Input::Sync(Box::new(request)), effects);
+            return self.on_input(now, &group, Input::Sync(Box::new(request)), effects);
         } else {
-            match self.turn(&request.body.group_id, now, effects) {
-                Some(mut turn) if turn.group.state != GroupState::Empty => {
-                    return turn.sync(request);
+            match self.context(&request.body.group_id, now, effects) {
+                Some(mut context) if context.group.state != GroupState::Empty => {
+                    return context.sync(request);
                 }
                 _ => ResponseError::UnknownMemberId,
             }
@@ -35,7 +35,7 @@ impl GroupCoordinator {
     }
 }
 
-impl Turn<'_> {
+impl GroupContext<'_> {
     fn sync(&mut self, request: Request<SyncGroupRequest>) {
         let token = request.token;
         if let Err(error) = self.validate_sync(&request.body) {
@@ -49,13 +49,13 @@ impl Turn<'_> {
             }
             GroupState::CompletingRebalance => {
                 self.await_sync(member, token);
-                self.has_synced(member);
+                self.on_member_synced(member);
                 if self.group.is_leader(member) {
                     self.write_assignment(request.body);
                 }
             }
             GroupState::Stable => {
-                self.has_synced(member);
+                self.on_member_synced(member);
                 let assignment = self.group.members[member.as_str()].assignment.clone();
                 let response = SyncGroupResponse::default()
                     .with_protocol_type(self.group.protocol_type.clone())
@@ -81,7 +81,7 @@ impl Turn<'_> {
     }
 
     /// Records that this member has sent SyncGroup.
-    fn has_synced(&mut self, member: &str) {
+    fn on_member_synced(&mut self, member: &str) {
         self.group.pending_syncs.remove(member);
         if self.group.pending_syncs.is_empty() {
             self.deadlines.cancel(&Deadline::Sync(self.group.id.clone()));
@@ -108,7 +108,7 @@ impl Turn<'_> {
 
     /// Applies the leader's assignment once it is durable, or starts a rebalance if it was lost. If members joined or
     /// left meanwhile, a rebalance is already in progress, and the result does not matter.
-    pub(super) fn assignment_written(
+    pub(super) fn on_assignment_written(
         &mut self,
         generation: GenerationId,
         mut assignment: SortedMap<MemberId, Bytes>,
@@ -129,7 +129,7 @@ impl Turn<'_> {
         }
         self.group.transition(GroupState::Stable, self.now);
         self.observe_assignment();
-        self.answer_syncs(None);
+        self.complete_syncs(None);
     }
 
     pub(super) fn observe_assignment(&mut self) {
@@ -153,6 +153,6 @@ impl Turn<'_> {
 }
 
 /// True if a request names another protocol than the group has. Old clients do not name it.
-fn differs(asked: &Option<StrBytes>, own: &Option<StrBytes>) -> bool {
-    asked.as_ref().zip(own.as_ref()).is_some_and(|(asked, own)| asked != own)
+fn differs(requested: &Option<StrBytes>, own: &Option<StrBytes>) -> bool {
+    requested.as_ref().zip(own.as_ref()).is_some_and(|(requested, own)| requested != own)
 }

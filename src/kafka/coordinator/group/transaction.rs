@@ -4,13 +4,13 @@ use kafka_protocol::messages::{
     offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic},
     txn_offset_commit_response::{TxnOffsetCommitResponsePartition, TxnOffsetCommitResponseTopic},
 };
-use retrial_events::OffsetReach;
+use retrial_events::PartitionOffset;
 use retrial_protocol::later_versions::{topic_id, with_topic_id};
 
 use super::{
     Effect, GroupCoordinator, GroupResponse, Now, Request, RequestToken,
     effect::observe,
-    writes::{Answer, Deferred, WaitReason, Write},
+    writes::{Deferred, DeferredResponse, WaitReason, Write},
 };
 use crate::{interface::Content, prelude::*};
 
@@ -41,20 +41,20 @@ impl GroupCoordinator {
         effects: &mut Vec<Effect>,
     ) {
         let write = Write::EndTransaction { producer, result: marker.result };
-        let answer = Answer::Ready(GroupResponse::EndTransaction(Ok(())));
-        let promise = Deferred { request, answer, reason: WaitReason::Promise };
+        let reply = DeferredResponse::Ready(GroupResponse::EndTransaction(Ok(())));
+        let promise = Deferred { request, reply, reason: WaitReason::Promise };
         let content = Content::EndOfTransaction(producer, marker);
         self.append(now, write, content, Some(promise), effects);
     }
 
-    pub(super) fn transaction_ended(
+    pub(super) fn on_transaction_ended(
         &mut self,
         producer: ProducerIdAndEpoch,
         result: TransactionResult,
         effects: &mut Vec<Effect>,
     ) {
         for (group, offsets) in self.offsets.end_transaction(producer.id, result) {
-            let offsets = offsets.into_iter().map(OffsetReach::from).collect();
+            let offsets = offsets.into_iter().map(PartitionOffset::from).collect();
             reached!(
                 result == TransactionResult::Abort,
                 "groups: drops the offsets of an aborted transaction"

@@ -54,14 +54,14 @@ pub(super) struct StaticRejoin {
     pub protocols_before: Vec<JoinGroupRequestProtocol>,
     pub rebalance_timeout_ms_before: i32,
     pub session_timeout_ms_before: i32,
-    pub skipping: Skipping,
+    pub skipping: SkipAssignment,
 }
 
 /// Whether the client supports `SkipAssignment` (JoinGroup version 9, KIP-814).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Skipping {
-    Known,
-    Unknown,
+pub(super) enum SkipAssignment {
+    Supported,
+    Unsupported,
 }
 
 #[derive(Debug)]
@@ -76,7 +76,7 @@ pub(super) struct Commit {
 
 impl Write {
     /// True if the write still takes effect when it is committed after its timeout.
-    pub(super) fn may_end_late(&self) -> bool {
+    pub(super) fn survives_timeout(&self) -> bool {
         matches!(
             self,
             Write::Commit(_)
@@ -127,7 +127,7 @@ pub(super) enum WaitReason {
 }
 
 #[derive(Debug)]
-pub(super) enum Answer {
+pub(super) enum DeferredResponse {
     Ready(GroupResponse),
     /// An OffsetFetch, evaluated when the append completes.
     Fetch(OffsetFetchRequestGroup, OffsetsVisible),
@@ -136,14 +136,14 @@ pub(super) enum Answer {
 #[derive(Debug)]
 pub(super) struct Deferred {
     pub request: RequestToken,
-    pub answer: Answer,
+    pub reply: DeferredResponse,
     pub reason: WaitReason,
 }
 
 impl Deferred {
     /// Creates a reply that fails if its append fails.
     pub(super) fn promise(request: RequestToken, response: GroupResponse) -> Self {
-        Deferred { request, answer: Answer::Ready(response), reason: WaitReason::Promise }
+        Deferred { request, reply: DeferredResponse::Ready(response), reason: WaitReason::Promise }
     }
 }
 

@@ -103,7 +103,7 @@ fn a_group_is_written_as_kafka_writes_it() {
 }
 
 #[test]
-fn records_of_other_kinds_are_passed_over() {
+fn records_of_other_kinds_are_skipped() {
     let key = Bytes::from_static(&[0, 9, 0, 1, b'g']);
     assert_eq!(GroupRecord::decode(key, None), Ok(GroupRecord::Other { key_version: 9 }));
     let offset =
@@ -221,7 +221,7 @@ proptest! {
     }
 
     #[test]
-    fn arbitrary_bytes_are_decoded_or_refused(
+    fn arbitrary_bytes_are_decoded_or_rejected(
         kind in 0..20_u8,
         key in vec(any::<u8>(), 0..40),
         version in 0..6_u8,

@@ -22,7 +22,7 @@ pub struct LogBatch {
 /// How many records a member requests.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[allow(missing_docs)]
-pub struct Wish {
+pub struct AcquireLimit {
     pub max_records: i64,
     /// True if `max_records` is a strict limit. Otherwise the member also gets the rest of the last batch (KIP-1206).
     pub is_exact: bool,
@@ -33,11 +33,11 @@ impl SharePartition {
     /// (`share.partition.max.record.locks`).
     pub fn next_offset(&self) -> Option<Offset> {
         let available = self.runs.iter().find(|run| run.status == Status::Available);
-        let new = (self.room() > 0).then(|| self.end());
+        let new = (self.available_locks() > 0).then(|| self.end());
         available.map(|run| run.first).or(new).map(Offset)
     }
 
-    fn room(&self) -> i64 {
+    fn available_locks(&self) -> i64 {
         self.config.max_locks - (self.end() - self.start)
     }
 
@@ -47,31 +47,32 @@ impl SharePartition {
         now: Instant,
         holder: &Holder,
         batches: &[LogBatch],
-        wish: Wish,
+        limit: AcquireLimit,
     ) -> Vec<SharedRecords> {
         let Some(Offset(mut next)) = self.next_offset() else { return Vec::new() };
         let lock = Lock { holder: holder.clone(), until: now + self.config.lock_duration };
         let mut taken: Vec<Run> = Vec::new();
-        let mut left = wish.max_records;
+        let mut left = limit.max_records;
         for batch in batches {
             let end = batch.last + 1;
-            if left <= 0 || (batch.first >= self.end() && self.room() <= 0) {
+            if left <= 0 || (batch.first >= self.end() && self.available_locks() <= 0) {
                 break;
             }
             // Compaction leaves gaps between batches.
             self.skip(next, if batch.is_aborted { end } else { batch.first });
             let first = next.max(batch.first);
             next = next.max(end);
-            let room = if wish.is_exact { self.room().min(left) } else { i64::MAX };
-            self.extend_to(end.min(self.end().saturating_add(room)));
+            let available_locks =
+                if limit.is_exact { self.available_locks().min(left) } else { i64::MAX };
+            self.extend_to(end.min(self.end().saturating_add(available_locks)));
             let mut index = self.split_at(first);
             self.split_at(end);
             while self.runs.get(index).is_some_and(|run| run.first < end) {
                 if self.runs[index].status == Status::Available {
-                    let most = if wish.is_exact { left } else { i64::MAX };
-                    let goes_on = self.take(index, &lock, most, &mut taken);
-                    left = if goes_on { left - self.runs[index].len() } else { 0 };
-                    if !goes_on {
+                    let most = if limit.is_exact { left } else { i64::MAX };
+                    let continues = self.take(index, &lock, most, &mut taken);
+                    left = if continues { left - self.runs[index].len() } else { 0 };
+                    if !continues {
                         break;
                     }
                 }
@@ -79,20 +80,20 @@ impl SharePartition {
             }
         }
         let acquired = self.announce(holder, taken);
-        self.tidy();
+        self.normalize();
         acquired
     }
 
     /// Locks at most `most` offsets of an available run. Returns false if the member must get no further ones.
     fn take(&mut self, index: usize, lock: &Lock, most: i64, taken: &mut Vec<Run>) -> bool {
-        let Run { first, deliveries, companions, .. } = self.runs[index];
+        let Run { first, deliveries, first_delivery_size, .. } = self.runs[index];
         let limit = self.config.delivery_limit;
         let beyond = deliveries.saturating_sub((limit - limit / 2).max(2));
         let portion = match beyond {
             ..0 => i64::MAX,
             _ if !taken.is_empty() => 0,
             _ if deliveries >= limit - 1 => 1,
-            _ => (companions >> (beyond + 1).min(62)).max(1),
+            _ => (first_delivery_size >> (beyond + 1).min(62)).max(1),
         };
         let count = self.runs[index].len().min(most).min(portion);
         if count <= 0 {
@@ -114,7 +115,7 @@ impl SharePartition {
     fn announce(&mut self, holder: &Holder, taken: Vec<Run>) -> Vec<SharedRecords> {
         for new in taken.iter().filter(|run| run.deliveries == 1) {
             for index in self.split_at(new.first)..self.split_at(new.last + 1) {
-                self.runs[index].companions = new.len();
+                self.runs[index].first_delivery_size = new.len();
             }
         }
         let acquired: Vec<SharedRecords> = taken.iter().map(|run| self.records(run)).collect();

@@ -17,7 +17,7 @@ use super::{
 use crate::prelude::*;
 use crate::{
     fields::{RecordError, fits_record},
-    group::consumer::Refusal,
+    group::consumer::Rejection,
     interface::{
         AppendToken, Content, Coordinator, Effect, Effects, Now, RequestToken, client_error,
     },
@@ -43,7 +43,7 @@ pub enum StateOperation {
 }
 
 /// The state after an operation.
-pub type StateResult = Result<ShareState, Refusal>;
+pub type StateResult = Result<ShareState, Rejection>;
 
 /// The two steps that the broker performs for the share coordinator to delete old records of `__share_group_state`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -125,7 +125,9 @@ impl ShareCoordinator {
         match self.decide(now, &key, operation) {
             Ok(Some(record)) => self.change(now, key.clone(), record, effects),
             Ok(None) => {}
-            Err(refusal) => return effects.push(Effect::Reply { request, response: Err(refusal) }),
+            Err(rejection) => {
+                return effects.push(Effect::Reply { request, response: Err(rejection) });
+            }
         }
         let state = self.latest(&key).unwrap_or_default().snapshot.state;
         match self.pending.iter_mut().rfind(|pending| pending.key == key) {
@@ -145,7 +147,7 @@ impl ShareCoordinator {
         now: Now,
         key: &ShareKey,
         operation: StateOperation,
-    ) -> Result<Option<StateRecord>, Refusal> {
+    ) -> Result<Option<StateRecord>, Rejection> {
         let known = self.latest(key);
         let needs_state =
             matches!(operation, StateOperation::Read { .. } | StateOperation::Write(_));
@@ -178,10 +180,10 @@ impl ShareCoordinator {
         }
     }
 
-    fn check(&self, key: &ShareKey) -> Result<(), Refusal> {
+    fn check(&self, key: &ShareKey) -> Result<(), Rejection> {
         if key.partition < 0 {
             let message = "The partition id cannot be a negative number.";
-            return Err(Refusal::new(ResponseError::InvalidRequest, message));
+            return Err(Rejection::new(ResponseError::InvalidRequest, message));
         }
         if !fits_record(key.group.as_str()) {
             return Err(ResponseError::InvalidRequest.into());
@@ -196,7 +198,7 @@ impl ShareCoordinator {
         now: Now,
         known: Stored,
         mut change: ShareState,
-    ) -> Result<Option<StateRecord>, Refusal> {
+    ) -> Result<Option<StateRecord>, Rejection> {
         let mut state = known.snapshot.state.clone();
         if change.leader_epoch != -1 && change.leader_epoch < state.leader_epoch {
             reached!("share coordinator: refuses a write of a former leader");
@@ -286,14 +288,14 @@ fn applied(stored: Option<Stored>, record: &StateRecord) -> Option<Stored> {
 }
 
 impl Pending {
-    fn answer(
+    fn complete(
         &mut self,
         result: Result<(), ResponseError>,
         effects: &mut Effects<ShareCoordinator>,
     ) {
         self.deadline = Instant::FAR_FUTURE;
         for (request, state) in self.replies.drain(..) {
-            let response = result.map(|()| state).map_err(Refusal::from);
+            let response = result.map(|()| state).map_err(Rejection::from);
             effects.push(Effect::Reply { request, response });
         }
     }
@@ -324,7 +326,7 @@ impl Coordinator for ShareCoordinator {
 
     fn resign(mut self, effects: &mut Effects<Self>) {
         for pending in &mut self.pending {
-            pending.answer(Err(ResponseError::NotCoordinator), effects);
+            pending.complete(Err(ResponseError::NotCoordinator), effects);
         }
     }
 
@@ -335,7 +337,7 @@ impl Coordinator for ShareCoordinator {
     fn handle_deadline(&mut self, now: Now, effects: &mut Effects<Self>) {
         // The record still takes effect if it is committed later.
         for pending in self.pending.iter_mut().filter(|it| it.deadline <= now.instant) {
-            pending.answer(Err(ResponseError::CoordinatorNotAvailable), effects);
+            pending.complete(Err(ResponseError::CoordinatorNotAvailable), effects);
         }
         if self.prune_at <= now.instant {
             self.prune(now, effects);
@@ -351,7 +353,7 @@ impl Coordinator for ShareCoordinator {
     ) {
         let mut pending = self.pending.pop_front().expect("a completed append was in flight");
         assert_eq!(pending.append, append, "appends complete in order");
-        pending.answer(result.map_err(client_error), effects);
+        pending.complete(result.map_err(client_error), effects);
         if result.is_err() {
             self.prunes_after = None;
             return;
@@ -363,7 +365,7 @@ impl Coordinator for ShareCoordinator {
     }
 }
 
-fn uninitialized<T>(what: &str) -> Result<T, Refusal> {
+fn uninitialized<T>(what: &str) -> Result<T, Rejection> {
     let message = format!("{what} operation on uninitialized share partition not allowed.");
-    Err(Refusal::new(ResponseError::InvalidRequest, message))
+    Err(Rejection::new(ResponseError::InvalidRequest, message))
 }

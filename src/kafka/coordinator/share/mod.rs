@@ -17,7 +17,7 @@ mod state;
 #[cfg(test)]
 pub(crate) mod tests;
 
-pub use acquire::{LogBatch, Wish};
+pub use acquire::{AcquireLimit, LogBatch};
 pub use coordinator::{Pruning, ShareCoordinator, StateOperation, StateResult};
 pub use partition::{Acknowledgement, Holder, SharePartition, WriteToken};
 pub use state::{ACKNOWLEDGED, AVAILABLE, ShareKey, ShareState, StateBatch};

@@ -10,7 +10,7 @@ use retrial_config::ShareGroupConfig;
 use retrial_events::{Settlement, SharedRecords};
 
 use super::state::{ACKNOWLEDGED, ARCHIVED, AVAILABLE, ShareState, StateBatch, combine};
-use crate::{group::consumer::Refusal, prelude::*};
+use crate::{group::consumer::Rejection, prelude::*};
 
 /// `AcknowledgeType`, by its number; `None` renews the lock (KIP-1222).
 const TYPES: [Option<Settlement>; 5] = [
@@ -79,7 +79,7 @@ pub(super) struct Run {
     pub status: Status,
     pub deliveries: i16,
     /// The size of the range in which these offsets were first delivered.
-    pub companions: i64,
+    pub first_delivery_size: i64,
 }
 
 /// One partition as one share group sees it.
@@ -100,7 +100,7 @@ pub struct SharePartition {
 
 impl Run {
     pub(super) fn new(first: i64, last: i64, status: Status, deliveries: i16) -> Self {
-        Run { first, last, status, deliveries, companions: last - first + 1 }
+        Run { first, last, status, deliveries, first_delivery_size: last - first + 1 }
     }
 
     pub(super) fn len(&self) -> i64 {
@@ -139,7 +139,7 @@ impl SharePartition {
                 if batch.state == AVAILABLE { Status::Available } else { Status::Finished };
             partition.runs.push(Run::new(batch.first, batch.last, status, batch.deliveries));
         }
-        partition.tidy();
+        partition.normalize();
         partition
     }
 
@@ -185,7 +185,7 @@ impl SharePartition {
         for index in self.split_at(first)..self.split_at(end) {
             if self.runs[index].status == Status::Available {
                 self.runs[index].status = Status::Finished;
-                self.store(index, ARCHIVED);
+                self.queue_write(index, ARCHIVED);
             }
         }
     }
@@ -194,7 +194,7 @@ impl SharePartition {
     pub fn handle_log_start(&mut self, log_start: Offset) {
         if log_start.0 > self.start {
             self.skip(self.start, log_start.0);
-            self.tidy();
+            self.normalize();
         }
     }
 
@@ -209,8 +209,8 @@ impl SharePartition {
         now: Instant,
         member: &MemberId,
         acknowledgements: &[Acknowledgement],
-    ) -> Result<(), Refusal> {
-        check_form(acknowledgements)?;
+    ) -> Result<(), Rejection> {
+        validate_acknowledgements(acknowledgements)?;
         let mut parts = Vec::new();
         // Records before the start are finished, whichever member did that.
         for it in acknowledgements.iter().filter(|it| it.last >= self.start) {
@@ -224,7 +224,7 @@ impl SharePartition {
         }
         if !self.config.may_renew && parts.iter().any(|(.., how)| how.is_none()) {
             let message = "Renewing acquisition locks is not enabled for the group.";
-            return Err(Refusal::new(ResponseError::InvalidRecordState, message));
+            return Err(Rejection::new(ResponseError::InvalidRecordState, message));
         }
         for (first, end, how) in parts {
             for index in self.split_at(first)..self.split_at(end) {
@@ -234,17 +234,17 @@ impl SharePartition {
                         Status::Acquired(Lock { until: now + self.config.lock_duration, ..lock })
                     }
                     Some(how) => {
-                        self.store(index, self.state_after(index, how));
+                        self.queue_write(index, self.state_after(index, how));
                         Status::Settling(lock, how, self.next_write)
                     }
                 };
             }
         }
-        self.tidy();
+        self.normalize();
         Ok(())
     }
 
-    fn check_held(&self, member: &MemberId, it: &Acknowledgement) -> Result<(), Refusal> {
+    fn check_held(&self, member: &MemberId, it: &Acknowledgement) -> Result<(), Rejection> {
         if self.runs.is_empty() {
             return invalid(
                 "Batch record not found. The request batch offsets are not found in the cache.",
@@ -255,7 +255,7 @@ impl SharePartition {
             let message = format!(
                 "Batch record not found. The {which} offset in request is past acquired records."
             );
-            return Err(Refusal::new(ResponseError::InvalidRequest, message));
+            return Err(Rejection::new(ResponseError::InvalidRequest, message));
         }
         let runs = &self.runs[self.runs.partition_point(|run| run.last < it.first)..];
         for run in runs.iter().take_while(|run| run.first <= it.last) {
@@ -276,14 +276,14 @@ impl SharePartition {
     fn state_after(&self, index: usize, how: Settlement) -> i8 {
         match how {
             Settlement::Accepted => ACKNOWLEDGED,
-            _ if how.gives_back() && self.runs[index].deliveries < self.config.delivery_limit => {
+            _ if how.releases() && self.runs[index].deliveries < self.config.delivery_limit => {
                 AVAILABLE
             }
             _ => ARCHIVED,
         }
     }
 
-    fn store(&mut self, index: usize, state: i8) {
+    fn queue_write(&mut self, index: usize, state: i8) {
         let Run { first, last, deliveries, .. } = self.runs[index];
         self.unwritten.push(StateBatch { first, last, state, deliveries });
     }
@@ -296,7 +296,7 @@ impl SharePartition {
             client: Arc::clone(&holder.client),
             records: self.records(&self.runs[index]),
             how,
-            is_given_up: is_finished && how.gives_back(),
+            is_archived: is_finished && how.releases(),
         });
     }
 
@@ -308,11 +308,11 @@ impl SharePartition {
                     how == Settlement::LockExpired,
                     "share partition: takes back records whose lock has expired"
                 );
-                self.store(index, self.state_after(index, how));
+                self.queue_write(index, self.state_after(index, how));
                 self.settle(index, &lock.holder, how);
             }
         }
-        self.tidy();
+        self.normalize();
     }
 
     /// Releases the records of a member whose share session has ended.
@@ -366,7 +366,7 @@ impl SharePartition {
                 _ => {}
             }
         }
-        self.tidy();
+        self.normalize();
     }
 
     /// Returns the events since the last call.
@@ -375,7 +375,7 @@ impl SharePartition {
     }
 
     /// Advances the start offset past finished records, and merges adjacent runs in the same state.
-    pub(super) fn tidy(&mut self) {
+    pub(super) fn normalize(&mut self) {
         let finished = self.runs.iter().take_while(|run| run.status == Status::Finished).count();
         if let Some(last) = self.runs.drain(..finished).next_back() {
             self.start = last.last + 1;
@@ -386,7 +386,7 @@ impl SharePartition {
             let is_same = (&run.status, run.deliveries) == (&next.status, next.deliveries);
             if is_same {
                 run.last = next.last;
-                run.companions = run.companions.max(next.companions);
+                run.first_delivery_size = run.first_delivery_size.max(next.first_delivery_size);
             }
             is_same
         });
@@ -404,7 +404,7 @@ impl SharePartition {
 
 /// Checks that acknowledgements are in ascending order and have known types
 /// (`KafkaApis.validateAcknowledgementBatches`).
-fn check_form(acknowledgements: &[Acknowledgement]) -> Result<(), Refusal> {
+fn validate_acknowledgements(acknowledgements: &[Acknowledgement]) -> Result<(), Rejection> {
     let mut before = -1;
     for Acknowledgement { first, last, types } in acknowledgements {
         let is_valid = before < *first
@@ -419,6 +419,6 @@ fn check_form(acknowledgements: &[Acknowledgement]) -> Result<(), Refusal> {
     Ok(())
 }
 
-fn invalid(message: &str) -> Result<(), Refusal> {
-    Err(Refusal::new(ResponseError::InvalidRecordState, message))
+fn invalid(message: &str) -> Result<(), Rejection> {
+    Err(Rejection::new(ResponseError::InvalidRecordState, message))
 }

@@ -22,15 +22,15 @@ fn at(seconds: u64) -> Instant {
 }
 
 /// A share partition over a log of batches with ten records each, and its stored state.
-struct Bench {
+struct Harness {
     share: SharePartition,
     stored: ShareState,
 }
 
-impl Bench {
+impl Harness {
     fn new(config: ShareGroupConfig) -> Self {
         let stored = ShareState { start: 0, ..ShareState::default() };
-        Bench { share: SharePartition::new(TopicPartition::new("t", 0), config, &stored), stored }
+        Harness { share: SharePartition::new(TopicPartition::new("t", 0), config, &stored), stored }
     }
 
     /// Returns first offset, last offset and delivery of what the member gets.
@@ -45,20 +45,22 @@ impl Bench {
         let batches =
             (from..30).map(|it| LogBatch { first: it * 10, last: it * 10 + 9, is_aborted: false });
         let holder = Holder { member: member.into(), client: member.into() };
-        let wish = Wish { max_records, is_exact };
-        let got = self.share.acquire(at(now), &holder, &batches.collect::<Vec<_>>(), wish);
+        let limit = AcquireLimit { max_records, is_exact };
+        let got = self.share.acquire(at(now), &holder, &batches.collect::<Vec<_>>(), limit);
         got.iter().map(|it| (it.first.0, it.last.0, it.delivery)).collect()
     }
 
-    fn say(
+    fn acknowledge(
         &mut self,
         now: u64,
         member: &str,
         (first, last): (i64, i64),
         how: i8,
     ) -> Result<(), ResponseError> {
-        let said = [Acknowledgement { first, last, types: vec![how] }];
-        self.share.handle_acknowledgements(at(now), &member.into(), &said).map_err(|it| it.error)
+        let reported = [Acknowledgement { first, last, types: vec![how] }];
+        self.share
+            .handle_acknowledgements(at(now), &member.into(), &reported)
+            .map_err(|it| it.error)
     }
 
     fn write(&mut self, succeeds: bool) {
@@ -76,62 +78,73 @@ impl Bench {
 }
 
 #[test]
-fn members_get_whole_batches_unless_they_ask_for_a_limit() {
-    let mut bench = Bench::new(ShareGroupConfig { max_locks: 25, ..config().group });
-    assert_eq!(bench.fetch(0, "a", 3, false), [(0, 9, 1)]);
-    assert_eq!(bench.fetch(0, "b", 3, true), [(10, 12, 1)]);
-    assert_eq!(bench.fetch(0, "b", 500, true), [(13, 24, 1)]);
-    assert_eq!(bench.share.next_offset(), None, "the limit of locks is reached");
-    bench.say(0, "a", (0, 9), ACCEPT).unwrap();
-    assert_eq!(bench.share.next_offset(), None, "the acknowledgement is not stored yet");
-    bench.write(true);
-    assert_eq!(bench.fetch(0, "a", 500, false), [(25, 39, 1)]);
+fn members_get_whole_batches_unless_they_request_a_limit() {
+    let mut harness = Harness::new(ShareGroupConfig { max_locks: 25, ..config().group });
+    assert_eq!(harness.fetch(0, "a", 3, false), [(0, 9, 1)]);
+    assert_eq!(harness.fetch(0, "b", 3, true), [(10, 12, 1)]);
+    assert_eq!(harness.fetch(0, "b", 500, true), [(13, 24, 1)]);
+    assert_eq!(harness.share.next_offset(), None, "the limit of locks is reached");
+    harness.acknowledge(0, "a", (0, 9), ACCEPT).unwrap();
+    assert_eq!(harness.share.next_offset(), None, "the acknowledgement is not stored yet");
+    harness.write(true);
+    assert_eq!(harness.fetch(0, "a", 500, false), [(25, 39, 1)]);
 }
 
 #[test]
-fn a_lock_runs_out_unless_it_is_renewed() {
-    let mut bench = Bench::new(config().group);
-    bench.fetch(0, "a", 1, false);
-    bench.say(20, "a", (0, 4), RENEW).unwrap();
-    bench.share.handle_deadline(at(30));
-    assert_eq!(bench.share.next_deadline(), Some(at(50)));
-    assert_eq!(bench.fetch(30, "b", 1, false), [(5, 9, 2)]);
-    assert_eq!(bench.say(31, "a", (0, 9), ACCEPT), Err(ResponseError::InvalidRecordState));
-    assert_eq!(bench.say(31, "a", (0, 4), ACCEPT), Ok(()), "the rejected request changed nothing");
+fn a_lock_expires_unless_it_is_renewed() {
+    let mut harness = Harness::new(config().group);
+    harness.fetch(0, "a", 1, false);
+    harness.acknowledge(20, "a", (0, 4), RENEW).unwrap();
+    harness.share.handle_deadline(at(30));
+    assert_eq!(harness.share.next_deadline(), Some(at(50)));
+    assert_eq!(harness.fetch(30, "b", 1, false), [(5, 9, 2)]);
+    assert_eq!(
+        harness.acknowledge(31, "a", (0, 9), ACCEPT),
+        Err(ResponseError::InvalidRecordState)
+    );
+    assert_eq!(
+        harness.acknowledge(31, "a", (0, 4), ACCEPT),
+        Ok(()),
+        "the rejected request changed nothing"
+    );
 }
 
 #[test]
 fn an_acknowledgement_that_is_not_stored_leaves_the_lock() {
-    let mut bench = Bench::new(config().group);
-    bench.fetch(0, "a", 1, false);
-    bench.say(0, "a", (0, 9), ACCEPT).unwrap();
-    bench.write(false);
-    bench.share.handle_session_ended(&"a".into());
-    assert_eq!(bench.fetch(0, "b", 1, false), [(0, 9, 2)]);
+    let mut harness = Harness::new(config().group);
+    harness.fetch(0, "a", 1, false);
+    harness.acknowledge(0, "a", (0, 9), ACCEPT).unwrap();
+    harness.write(false);
+    harness.share.handle_session_ended(&"a".into());
+    assert_eq!(harness.fetch(0, "b", 1, false), [(0, 9, 2)]);
 }
 
 #[test]
-fn records_that_keep_coming_back_go_in_smaller_portions_and_are_given_up() {
-    let mut bench = Bench::new(config().group);
+fn redelivered_records_go_in_smaller_batches_and_are_finally_archived() {
+    let mut harness = Harness::new(config().group);
     let mut portions = Vec::new();
     for _ in 0..6 {
-        let got = bench.fetch(0, "a", 1, false)[0];
+        let got = harness.fetch(0, "a", 1, false)[0];
         portions.push(got);
-        bench.say(0, "a", (got.0, got.1), RELEASE).unwrap();
-        bench.write(true);
+        harness.acknowledge(0, "a", (got.0, got.1), RELEASE).unwrap();
+        harness.write(true);
     }
     assert_eq!(portions, [(0, 9, 1), (0, 9, 2), (0, 9, 3), (0, 4, 4), (0, 0, 5), (1, 1, 5)]);
 }
 
 #[test]
-fn gaps_aborted_batches_and_deleted_records_are_passed_over() {
-    let mut bench = Bench::new(config().group);
-    bench.share.handle_log_start(Offset(3));
+fn gaps_aborted_batches_and_deleted_records_are_skipped() {
+    let mut harness = Harness::new(config().group);
+    harness.share.handle_log_start(Offset(3));
     let batches = [(0, 4, false), (8, 9, true), (20, 21, false)];
     let batches = batches.map(|(first, last, is_aborted)| LogBatch { first, last, is_aborted });
     let holder = Holder { member: "a".into(), client: "a".into() };
-    let got =
-        bench.share.acquire(at(0), &holder, &batches, Wish { max_records: 9, is_exact: false });
+    let got = harness.share.acquire(
+        at(0),
+        &holder,
+        &batches,
+        AcquireLimit { max_records: 9, is_exact: false },
+    );
     assert_eq!(got.iter().map(ToString::to_string).collect::<Vec<_>>(), ["t-0@3..4", "t-0@20..21"]);
 }
 
@@ -142,33 +155,33 @@ proptest! {
     fn accepted_records_stay_done_and_others_come_again(
         steps in prop::collection::vec((0..8_u8, 0..2_usize, -2..40_i64, 0..12_i64, any::<bool>()), 0..80),
     ) {
-        let mut bench = Bench::new(ShareGroupConfig { max_locks: 25, ..config().group });
+        let mut harness = Harness::new(ShareGroupConfig { max_locks: 25, ..config().group });
         let mut accepted = SortedSet::new();
         let mut deliveries = [0; 300];
         for (now, (kind, member, first, count, flag)) in (0..).step_by(4).zip(steps) {
             let member = ["a", "b"][member];
             match kind {
-                0..=2 => for (first, last, delivery) in bench.fetch(now, member, count, flag) {
+                0..=2 => for (first, last, delivery) in harness.fetch(now, member, count, flag) {
                     for offset in first..=last {
                         prop_assert!(!accepted.contains(&offset) && delivery <= 5);
                         deliveries[offset as usize] = delivery.max(deliveries[offset as usize]);
                     }
                 },
                 3 | 4 => {
-                    let first = first.max(bench.share.start);
+                    let first = first.max(harness.share.start);
                     let how = if kind == 3 { ACCEPT } else { RELEASE };
-                    let is_taken = bench.say(now, member, (first, first + count), how).is_ok();
-                    bench.write(flag);
+                    let is_taken = harness.acknowledge(now, member, (first, first + count), how).is_ok();
+                    harness.write(flag);
                     if is_taken && flag && how == ACCEPT {
                         accepted.extend(first..=first + count);
                     }
                 }
-                5 => bench.share.handle_deadline(at(now)),
-                6 => bench.share.handle_session_ended(&member.into()),
-                _ => bench.move_leader(),
+                5 => harness.share.handle_deadline(at(now)),
+                6 => harness.share.handle_session_ended(&member.into()),
+                _ => harness.move_leader(),
             }
-            bench.write(true);
-            for offset in 0..bench.share.start {
+            harness.write(true);
+            for offset in 0..harness.share.start {
                 prop_assert!(accepted.contains(&offset) || deliveries[offset as usize] == 5);
             }
         }
@@ -217,11 +230,11 @@ impl Store {
     }
 
     /// Commits all appends, and returns the last response.
-    fn carry_out(&mut self, mut effects: Effects<ShareCoordinator>) -> Option<StateResult> {
-        let mut answer = None;
+    fn execute(&mut self, mut effects: Effects<ShareCoordinator>) -> Option<StateResult> {
+        let mut reply = None;
         while !effects.is_empty() {
             match effects.remove(0) {
-                Effect::Reply { response, .. } => answer = Some(response),
+                Effect::Reply { response, .. } => reply = Some(response),
                 Effect::Append { append, content: Content::Records(records) } => {
                     self.log.extend(records);
                     self.coordinator.handle_append_done(Self::NOW, append, Ok(()), &mut effects);
@@ -231,21 +244,21 @@ impl Store {
                 other => panic!("{other:?}"),
             }
         }
-        answer
+        reply
     }
 
-    fn ask(&mut self, operation: StateOperation) -> Result<ShareState, ResponseError> {
+    fn send(&mut self, operation: StateOperation) -> Result<ShareState, ResponseError> {
         let mut effects = Vec::new();
         self.coordinator.handle(Self::NOW, RequestToken(0), key(), operation, &mut effects);
-        self.carry_out(effects).unwrap().map_err(|refusal| refusal.error)
+        self.execute(effects).unwrap().map_err(|rejection| rejection.error)
     }
 }
 
 #[test]
-fn a_coordinator_answers_as_a_replay_of_its_pruned_log_and_fences_old_leaders() {
+fn a_coordinator_matches_a_replay_of_its_pruned_log_and_fences_old_leaders() {
     let mut store = Store::of(Vec::new());
-    store.ask(StateOperation::Initialize { state_epoch: 2, start: -1 }).unwrap();
-    store.ask(StateOperation::Read { leader_epoch: 1 }).unwrap();
+    store.send(StateOperation::Initialize { state_epoch: 2, start: -1 }).unwrap();
+    store.send(StateOperation::Read { leader_epoch: 1 }).unwrap();
     let change = |leader_epoch, state_epoch, first| {
         let batches = vec![StateBatch { first, last: first, state: 2, deliveries: 1 }];
         StateOperation::Write(ShareState {
@@ -257,17 +270,17 @@ fn a_coordinator_answers_as_a_replay_of_its_pruned_log_and_fences_old_leaders() 
         })
     };
     for first in [1, 2, 5, 9, 3] {
-        let state = store.ask(change(1, 2, first));
-        assert_eq!(Store::of(store.log.clone()).ask(StateOperation::Summarize), state);
+        let state = store.send(change(1, 2, first));
+        assert_eq!(Store::of(store.log.clone()).send(StateOperation::Summarize), state);
     }
-    assert_eq!(store.ask(change(0, 2, 7)), Err(ResponseError::FencedLeaderEpoch));
-    assert_eq!(store.ask(change(1, 1, 7)), Err(ResponseError::FencedStateEpoch));
+    assert_eq!(store.send(change(0, 2, 7)), Err(ResponseError::FencedLeaderEpoch));
+    assert_eq!(store.send(change(1, 1, 7)), Err(ResponseError::FencedStateEpoch));
     let mut effects = Vec::new();
     let later = Now { instant: store.coordinator.next_deadline(), ..Store::NOW };
     store.coordinator.handle_deadline(later, &mut effects);
-    store.carry_out(effects);
+    store.execute(effects);
     assert_eq!((store.log.len(), store.coordinator.next_deadline()), (1, Instant::FAR_FUTURE));
-    let state = Store::of(store.log).ask(StateOperation::Summarize).unwrap();
+    let state = Store::of(store.log).send(StateOperation::Summarize).unwrap();
     let ranges: Vec<_> = state.batches.iter().map(|it| (it.first, it.last)).collect();
     assert_eq!(ranges, [(1, 3), (5, 5), (9, 9)]);
 }

@@ -3,7 +3,7 @@
 use retrial_config::TransactionConfig;
 
 use super::{
-    effect::{Answer, Effect, MarkersToSend, TransactionResponse},
+    effect::{Effect, MarkersToSend, PendingReply, TransactionResponse},
     events::{observe, of_change},
     metadata::TransactionMetadata,
     policy::TransactionPolicy,
@@ -38,14 +38,14 @@ pub(super) struct Transaction {
     /// The partitions whose marker still has to be sent, or resent after an error.
     pub unsent: SortedSet<TopicPartition>,
     /// The last error of each marker that had to be sent again.
-    pub refusals: SortedMap<TopicPartition, ResponseError>,
+    pub marker_errors: SortedMap<TopicPartition, ResponseError>,
 }
 
 impl Transaction {
     pub(super) fn new(metadata: TransactionMetadata) -> Self {
         let is_prepared = metadata.state.prepared().is_some();
         let unsent = if is_prepared { metadata.partitions.clone() } else { SortedSet::new() };
-        Transaction { metadata, is_appending: false, unsent, refusals: SortedMap::new() }
+        Transaction { metadata, is_appending: false, unsent, marker_errors: SortedMap::new() }
     }
 
     /// True while a state transition is in progress (`pendingTransitionInProgress`).
@@ -80,7 +80,7 @@ pub(super) struct Change {
     pub next: TransactionMetadata,
     /// Matters only if the change ends a transaction.
     pub reason: DecisionReason,
-    pub answer: Option<Answer>,
+    pub reply: Option<PendingReply>,
 }
 
 /// The transactional ids of one partition of `__transaction_state`.
@@ -132,29 +132,29 @@ impl TransactionCoordinator {
 
     /// Responds to a request from `producer`: immediately on an error or if nothing changes, otherwise once the next
     /// state is committed.
-    pub(super) fn answer(
+    pub(super) fn respond(
         &mut self,
         now: Now,
         id: TransactionalId,
         producer: ProducerIdAndEpoch,
-        answer: Answer,
+        reply: PendingReply,
         next: Result<Option<TransactionMetadata>, ResponseError>,
         effects: &mut Vec<Effect>,
     ) {
         match next {
-            Ok(None) => effects.push(answer.succeeded()),
+            Ok(None) => effects.push(reply.succeeded()),
             Ok(Some(next)) => {
-                let reason = match answer.response {
+                let reason = match reply.response {
                     TransactionResponse::InitProducerId(_) => DecisionReason::Replaced,
-                    _ => DecisionReason::Asked,
+                    _ => DecisionReason::Requested,
                 };
-                self.append(now, Change { id, next, reason, answer: Some(answer) }, effects);
+                self.append(now, Change { id, next, reason, reply: Some(reply) }, effects);
             }
             Err(error) => {
                 if error == ResponseError::ProducerFenced {
                     effects.push(observe(&id, TransactionChange::Fenced { producer }));
                 }
-                effects.push(answer.failed(error));
+                effects.push(reply.failed(error));
             }
         }
     }
@@ -162,13 +162,13 @@ impl TransactionCoordinator {
     /// Appends the next state of a transactional id. As in Kafka, the client waits for at most the transaction timeout.
     /// The state still changes if the append takes longer.
     pub(super) fn append(&mut self, now: Now, change: Change, effects: &mut Vec<Effect>) {
-        let Change { id, next, answer, .. } = &change;
+        let Change { id, next, reply, .. } = &change;
         let transaction = self.transactions.get_mut(id).expect("only known ids change");
         transaction.metadata.check_next(id, next);
         transaction.is_appending = true;
         let record = records::encode(id, Some(next), self.policy.transaction_version);
         let timeout = Duration::from_millis(u64::try_from(next.timeout_ms).unwrap_or(0));
-        let is_awaited = answer.is_some();
+        let is_awaited = reply.is_some();
         let append = self.begin(Write::Change(Box::new(change)), vec![record], effects);
         if is_awaited {
             self.deadlines.set(Deadline::Append(append), now.instant + timeout);
@@ -201,14 +201,14 @@ impl TransactionCoordinator {
         append
     }
 
-    fn change_written(
+    fn on_change_written(
         &mut self,
         now: Now,
         change: Change,
         result: Result<(), ResponseError>,
         effects: &mut Vec<Effect>,
     ) {
-        let Change { id, next, reason, answer } = change;
+        let Change { id, next, reason, reply } = change;
         let transaction = self.transactions.get_mut(&id).expect("an id is kept during its append");
         if let Err(error) = result {
             transaction.is_appending = false;
@@ -217,13 +217,13 @@ impl TransactionCoordinator {
             } else if transaction.metadata.state.prepared().is_some() {
                 self.deadlines.set(Deadline::Resume(id.clone()), now.instant + RETRY_BACKOFF);
             }
-            effects.extend(answer.map(|answer| answer.failed(client_error(error))));
+            effects.extend(reply.map(|reply| reply.failed(client_error(error))));
             return self.check_invariants(&id);
         }
         let changes = of_change(&transaction.metadata, &next, reason);
         *transaction = Transaction::new(next);
         effects.extend(changes.into_iter().map(|change| observe(&id, change)));
-        effects.extend(answer.map(Answer::succeeded));
+        effects.extend(reply.map(PendingReply::succeeded));
         self.resume(now, &id, effects);
         self.check_invariants(&id);
     }
@@ -236,14 +236,14 @@ impl TransactionCoordinator {
         let unsent = unsent.len();
         let due = state.prepared().map_or(0, |_| metadata.partitions.len());
         assert!(unsent <= due, "{id} is {state} with {unsent} unsent markers of {due}");
-        let waits_for_nobody = state.prepared().is_some() && due == 0 && !is_appending;
-        if unsent > 0 || waits_for_nobody {
-            let goes_on = self.deadlines.contains(&Deadline::Resume(id.clone()));
-            assert!(goes_on, "{id} is {state}, and nothing will complete it");
+        let awaits_completion = state.prepared().is_some() && due == 0 && !is_appending;
+        if unsent > 0 || awaits_completion {
+            let continues = self.deadlines.contains(&Deadline::Resume(id.clone()));
+            assert!(continues, "{id} is {state}, and nothing will complete it");
         }
     }
 
-    fn tombstones_written(
+    fn on_tombstones_written(
         &mut self,
         ids: Vec<TransactionalId>,
         result: Result<(), ResponseError>,
@@ -309,8 +309,8 @@ impl Coordinator for TransactionCoordinator {
         reached!(!self.writes.is_empty(), "transactions: resigns while a change is being written");
         for write in self.writes.into_values() {
             if let Write::Change(change) = write {
-                let answer = change.answer;
-                effects.extend(answer.map(|answer| answer.failed(ResponseError::NotCoordinator)));
+                let reply = change.reply;
+                effects.extend(reply.map(|reply| reply.failed(ResponseError::NotCoordinator)));
             }
         }
     }
@@ -325,7 +325,7 @@ impl Coordinator for TransactionCoordinator {
                 Deadline::Append(append) => {
                     if let Some(Write::Change(change)) = self.writes.get_mut(&append) {
                         let error = ResponseError::CoordinatorNotAvailable;
-                        effects.extend(change.answer.take().map(|answer| answer.failed(error)));
+                        effects.extend(change.reply.take().map(|reply| reply.failed(error)));
                     }
                 }
                 Deadline::Resume(id) => self.resume(now, &id, effects),
@@ -344,8 +344,8 @@ impl Coordinator for TransactionCoordinator {
     ) {
         self.deadlines.cancel(&Deadline::Append(append));
         match self.writes.remove(&append) {
-            Some(Write::Change(change)) => self.change_written(now, *change, result, effects),
-            Some(Write::Tombstones(ids)) => self.tombstones_written(ids, result, effects),
+            Some(Write::Change(change)) => self.on_change_written(now, *change, result, effects),
+            Some(Write::Tombstones(ids)) => self.on_tombstones_written(ids, result, effects),
             None => {}
         }
     }

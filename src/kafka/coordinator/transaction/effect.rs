@@ -79,17 +79,17 @@ pub(super) fn producer(id: WireProducerId, epoch: i16) -> ProducerIdAndEpoch {
 
 /// A pending request, with the response that it gets on success.
 #[derive(Debug)]
-pub(super) struct Answer {
+pub(super) struct PendingReply {
     pub request: RequestToken,
     pub api_version: i16,
     pub response: TransactionResponse,
 }
 
-impl Answer {
+impl PendingReply {
     /// Changes the response to CONCURRENT_TRANSACTIONS, so that the client retries after the append.
     pub(super) fn retry_later(self) -> Self {
         let error = ResponseError::ConcurrentTransactions;
-        Answer { response: self.response.failed(error, self.api_version), ..self }
+        PendingReply { response: self.response.failed(error, self.api_version), ..self }
     }
 
     pub(super) fn succeeded(self) -> Effect {

@@ -2,7 +2,7 @@
 
 use super::{
     coordinator::{Transaction, TransactionCoordinator},
-    effect::{Answer, Effect, TransactionResponse, producer},
+    effect::{Effect, PendingReply, TransactionResponse, producer},
     metadata::{LAST_EPOCH, TransactionMetadata},
     policy::TransactionVersion,
 };
@@ -30,17 +30,17 @@ impl TransactionCoordinator {
             _ => TransactionVersion::V0,
         };
         let response = TransactionResponse::EndTxn(EndTxnResponse::default());
-        let mut answer = Answer { request: token, api_version: caller.api_version, response };
+        let mut reply = PendingReply { request: token, api_version: caller.api_version, response };
         let next = self.end(now, &id, producer, result, version).map(|(next, producer_after)| {
             if version.increments_epoch() {
                 let response = EndTxnResponse::default()
                     .with_producer_id(WireProducerId(producer_after.id.0))
                     .with_producer_epoch(producer_after.epoch.0);
-                answer.response = TransactionResponse::EndTxn(response);
+                reply.response = TransactionResponse::EndTxn(response);
             }
             next
         });
-        self.answer(now, id, producer, answer, next, effects);
+        self.respond(now, id, producer, reply, next, effects);
     }
 
     /// Returns the next state, or `None` for a retry, and the producer's id and epoch after the transaction.
@@ -76,7 +76,7 @@ impl TransactionCoordinator {
         result: TransactionResult,
         version: TransactionVersion,
     ) -> Result<TransactionMetadata, ResponseError> {
-        let needs_id = version.increments_epoch() && metadata.has_used_up_epochs();
+        let needs_id = version.increments_epoch() && metadata.is_epoch_exhausted();
         let next_id = needs_id.then(|| self.new_producer_id()).transpose()?;
         Ok(metadata.prepared(result, version, next_id, now.timestamp()))
     }

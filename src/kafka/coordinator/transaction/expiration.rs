@@ -35,7 +35,7 @@ impl TransactionCoordinator {
                 id: id.clone(),
                 next,
                 reason: DecisionReason::Timeout,
-                answer: None,
+                reply: None,
             }));
         }
         for change in changes {

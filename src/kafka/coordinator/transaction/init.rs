@@ -2,7 +2,7 @@
 
 use super::{
     coordinator::{Transaction, TransactionCoordinator},
-    effect::{Answer, Effect, TransactionResponse, producer},
+    effect::{Effect, PendingReply, TransactionResponse, producer},
     metadata::{NO_TIMEOUT_MS, TransactionMetadata},
 };
 use crate::prelude::*;
@@ -25,15 +25,15 @@ impl TransactionCoordinator {
         let id = body.transactional_id.as_ref().map_or("", |id| id.as_str());
         let id = TransactionalId::from(id);
         let response = TransactionResponse::InitProducerId(InitProducerIdResponse::default());
-        let mut answer = Answer { request: token, api_version: caller.api_version, response };
+        let mut reply = PendingReply { request: token, api_version: caller.api_version, response };
         let next = self.initialize(now, &id, &body);
         match &next {
-            Ok(next) if next.state.prepared().is_some() => answer = answer.retry_later(),
-            Ok(next) => answer.response = TransactionResponse::initialized(next.producer),
+            Ok(next) if next.state.prepared().is_some() => reply = reply.retry_later(),
+            Ok(next) => reply.response = TransactionResponse::initialized(next.producer),
             Err(_) => {}
         }
         let producer = producer(body.producer_id, body.producer_epoch);
-        self.answer(now, id, producer, answer, next.map(Some), effects);
+        self.respond(now, id, producer, reply, next.map(Some), effects);
     }
 
     fn initialize(
@@ -61,7 +61,7 @@ impl TransactionCoordinator {
             return self.fence(now, metadata);
         }
         let expected = expected.map(|expected| expected.epoch);
-        if metadata.has_used_up_epochs()
+        if metadata.is_epoch_exhausted()
             && expected.is_none_or(|expected| expected == metadata.producer.epoch)
         {
             let new_id = self.new_producer_id()?;

@@ -22,7 +22,7 @@ impl TransactionCoordinator {
         if metadata.partitions.is_empty() {
             let next = metadata.completed(now.timestamp());
             let change =
-                Change { id: id.clone(), next, reason: DecisionReason::Asked, answer: None };
+                Change { id: id.clone(), next, reason: DecisionReason::Requested, reply: None };
             return self.append(now, change, effects);
         }
         let partitions: Vec<_> = std::mem::take(&mut transaction.unsent).into_iter().collect();
@@ -65,7 +65,7 @@ impl TransactionCoordinator {
             | Err(ResponseError::UnsupportedForMessageFormat | ResponseError::UnsupportedVersion) =>
             {
                 metadata.partitions.remove(partition);
-                if transaction.refusals.remove(partition).is_some() {
+                if transaction.marker_errors.remove(partition).is_some() {
                     let partition = partition.clone();
                     effects.push(observe(id, TransactionChange::MarkerWritten { partition }));
                 }
@@ -77,11 +77,11 @@ impl TransactionCoordinator {
                 ResponseError::InvalidProducerEpoch | ResponseError::TransactionCoordinatorFenced,
             ) => {}
             Err(error) => {
-                if transaction.refusals.insert(partition.clone(), error) != Some(error) {
+                if transaction.marker_errors.insert(partition.clone(), error) != Some(error) {
                     let error = exception_of(error).into();
                     let partition = partition.clone();
                     effects
-                        .push(observe(id, TransactionChange::MarkerRefused { partition, error }));
+                        .push(observe(id, TransactionChange::MarkerRejected { partition, error }));
                 }
                 reached!(
                     result == Err(ResponseError::NotLeaderOrFollower),

@@ -60,7 +60,7 @@ impl TransactionMetadata {
         self.state == TransactionState::Ongoing
     }
 
-    pub(super) fn has_used_up_epochs(&self) -> bool {
+    pub(super) fn is_epoch_exhausted(&self) -> bool {
         self.producer.epoch >= LAST_EPOCH
     }
 

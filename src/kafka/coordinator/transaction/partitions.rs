@@ -9,7 +9,7 @@ use kafka_protocol::messages::{
 
 use super::{
     coordinator::TransactionCoordinator,
-    effect::{Answer, Effect, TransactionResponse, producer},
+    effect::{Effect, PendingReply, TransactionResponse, producer},
     metadata::TransactionMetadata,
     policy::TransactionVersion,
 };
@@ -35,11 +35,11 @@ impl TransactionCoordinator {
         let id = TransactionalId::from(body.transactional_id.as_str());
         let producer = producer(body.producer_id, body.producer_epoch);
         let response = TransactionResponse::AddPartitions(results(&body, |_| true));
-        let mut answer = Answer { request: token, api_version: caller.api_version, response };
+        let mut reply = PendingReply { request: token, api_version: caller.api_version, response };
         let next = if body.verify_only {
             self.partitions_of(&id, producer).map(|added| {
                 let results = results(&body, |partition| added.contains(partition));
-                answer.response = TransactionResponse::AddPartitions(results);
+                reply.response = TransactionResponse::AddPartitions(results);
                 None
             })
         } else {
@@ -53,7 +53,7 @@ impl TransactionCoordinator {
             });
             self.add(now, &id, producer, partitions.collect(), version)
         };
-        self.answer(now, id, producer, answer, next, effects);
+        self.respond(now, id, producer, reply, next, effects);
     }
 
     /// Adds the partition of `__consumer_offsets` that has the offsets of the request's group.
@@ -68,10 +68,10 @@ impl TransactionCoordinator {
         let id = TransactionalId::from(body.transactional_id.as_str());
         let producer = producer(body.producer_id, body.producer_epoch);
         let response = TransactionResponse::AddOffsets(AddOffsetsToTxnResponse::default());
-        let answer = Answer { request: token, api_version: caller.api_version, response };
+        let reply = PendingReply { request: token, api_version: caller.api_version, response };
         let partitions = SortedSet::from([TopicPartition::new(OFFSETS_TOPIC, offsets_partition)]);
         let next = self.add(now, &id, producer, partitions, TransactionVersion::V0);
-        self.answer(now, id, producer, answer, next, effects);
+        self.respond(now, id, producer, reply, next, effects);
     }
 
     /// Returns the state with more partitions, or `None` if it has them all already. The order of the checks is

@@ -109,15 +109,15 @@ fn decode_value(bytes: Bytes) -> Result<TransactionMetadata, RecordError> {
     for (tag, mut field) in value.end_struct()? {
         match usize::try_from(tag) {
             Ok(PREVIOUS_PRODUCER_ID) => {
-                let id = field.try_get_i64().map_err(|_| RecordError::CutOff)?;
+                let id = field.try_get_i64().map_err(|_| RecordError::Truncated)?;
                 metadata.previous_producer_id = producer_id(id);
             }
             Ok(NEXT_PRODUCER_ID) => {
-                let id = field.try_get_i64().map_err(|_| RecordError::CutOff)?;
+                let id = field.try_get_i64().map_err(|_| RecordError::Truncated)?;
                 metadata.next_producer_id = producer_id(id);
             }
             Ok(CLIENT_VERSION) => {
-                let level = field.try_get_i16().map_err(|_| RecordError::CutOff)?;
+                let level = field.try_get_i16().map_err(|_| RecordError::Truncated)?;
                 metadata.client_version = TransactionVersion::from_level(level);
             }
             _ => {}

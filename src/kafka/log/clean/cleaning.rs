@@ -106,8 +106,8 @@ impl Log {
         limits: CleanerLimits,
         now: WallTime,
     ) -> Option<Cleaning> {
-        let is_cut = self.flush.truncations() != cleanable.truncations;
-        if is_cut || self.recovery_point() < cleanable.upto {
+        let was_truncated = self.flush.truncations() != cleanable.truncations;
+        if was_truncated || self.recovery_point() < cleanable.upto {
             return None;
         }
         let upto = cleanable.upto;
@@ -141,7 +141,7 @@ impl Log {
 
     /// True if the log has not been truncated since the cleaning began. Otherwise the caller must abort the cleaning,
     /// because the truncation may affect segments it has read (`LogCleanerManager.abortAndPauseCleaning`).
-    pub fn is_as_cleaned(&self, cleaning: &Cleaning) -> bool {
+    pub fn can_continue_cleaning(&self, cleaning: &Cleaning) -> bool {
         self.flush.truncations() == cleaning.truncations
     }
 }
@@ -269,14 +269,14 @@ impl Cleaning {
             let last = ends_group && scan.position() == u64::from(source.size);
             let marker = marker_in(&batch.header, &batch.bytes)
                 .map_err(|error| source.corrupt(&found, error))?;
-            let role = self.transactions.pass(&batch.header, marker);
+            let role = self.transactions.on_batch(&batch.header, marker);
             if role == Role::NeededMarker {
                 filling.aborted.extend(self.transactions.aborted_by(&batch.header));
             }
             let kept = filter.apply(&batch, role, last);
             match kept.map_err(|error| source.corrupt(&found, error))? {
                 FilteredBatch::Nothing => {}
-                FilteredBatch::AsItWas => append(&mut filling.into, &batch.bytes)?,
+                FilteredBatch::Unchanged => append(&mut filling.into, &batch.bytes)?,
                 FilteredBatch::Changed(bytes) => append(&mut filling.into, &bytes)?,
             }
         }

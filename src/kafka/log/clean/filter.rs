@@ -18,7 +18,7 @@ pub(super) struct Filter<'a> {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) enum FilteredBatch {
     Nothing,
-    AsItWas,
+    Unchanged,
     Changed(Bytes),
 }
 
@@ -36,15 +36,15 @@ impl Filter<'_> {
         let keep_empty = keep_offsets || self.has_last_record(header);
         reached!(role == Role::Aborted, "cleaner: removes the records of an aborted transaction");
         reached!(
-            role == Role::SpentMarker && is_past,
+            role == Role::ObsoleteMarker && is_past,
             "cleaner: removes a marker after delete.retention.ms"
         );
         match role {
-            Role::NeededMarker => return Ok(FilteredBatch::AsItWas),
-            Role::SpentMarker if header.record_count > 0 && !is_past => {
+            Role::NeededMarker => return Ok(FilteredBatch::Unchanged),
+            Role::ObsoleteMarker if header.record_count > 0 && !is_past => {
                 return self.with_horizon(batch);
             }
-            Role::Aborted | Role::SpentMarker => return Ok(without_records(batch, keep_empty)),
+            Role::Aborted | Role::ObsoleteMarker => return Ok(without_records(batch, keep_empty)),
             Role::Records => {}
         }
         let mut kept = Vec::new();
@@ -53,7 +53,7 @@ impl Filter<'_> {
         for record in batch.records()? {
             let record = record?;
             count += 1;
-            if self.keeps(header, &record) {
+            if self.should_retain(header, &record) {
                 tombstones |= record.value.is_none();
                 kept.push(record);
             }
@@ -64,7 +64,7 @@ impl Filter<'_> {
         let new_horizon =
             (tombstones && header.delete_horizon().is_none()).then(|| self.new_horizon());
         if kept.len() == count && new_horizon.is_none() {
-            return Ok(FilteredBatch::AsItWas);
+            return Ok(FilteredBatch::Unchanged);
         }
         Ok(FilteredBatch::Changed(retain(header, &kept, new_horizon)?))
     }
@@ -72,7 +72,7 @@ impl Filter<'_> {
     /// Retains a marker and sets its delete horizon, unless it has one.
     fn with_horizon(&self, batch: &Batch) -> Result<FilteredBatch, BatchError> {
         if batch.header.delete_horizon().is_some() {
-            return Ok(FilteredBatch::AsItWas);
+            return Ok(FilteredBatch::Unchanged);
         }
         let records: Vec<_> = batch.records()?.collect::<Result<_, _>>()?;
         Ok(FilteredBatch::Changed(retain(&batch.header, &records, Some(self.new_horizon()))?))
@@ -98,7 +98,7 @@ impl Filter<'_> {
     }
 
     /// True if the record is kept, as in `Cleaner.shouldRetainRecord`. A record without a key is removed.
-    fn keeps(&self, header: &BatchHeader, record: &Record) -> bool {
+    fn should_retain(&self, header: &BatchHeader, record: &Record) -> bool {
         if record.offset > self.map.latest() {
             return true;
         }
@@ -107,7 +107,7 @@ impl Filter<'_> {
             record.value.is_none() && self.is_past_horizon(header),
             "cleaner: removes a tombstone after delete.retention.ms"
         );
-        !self.map.outdates(key, record.offset)
+        !self.map.supersedes(key, record.offset)
             && (record.value.is_some() || !self.is_past_horizon(header))
     }
 }
@@ -116,7 +116,7 @@ fn without_records(batch: &Batch, keep: bool) -> FilteredBatch {
     if !keep {
         FilteredBatch::Nothing
     } else if batch.header.record_count == 0 {
-        FilteredBatch::AsItWas
+        FilteredBatch::Unchanged
     } else {
         FilteredBatch::Changed(retain_none(&batch.header))
     }

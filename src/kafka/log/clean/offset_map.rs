@@ -14,7 +14,7 @@ const ENTRY_BYTES: u64 = 24;
 #[derive(Debug)]
 pub(super) struct OffsetMap {
     offsets: BTreeMap<u128, Offset>,
-    most: usize,
+    capacity: usize,
     latest: Offset,
 }
 
@@ -27,13 +27,13 @@ impl OffsetMap {
     pub(super) fn new(memory: u64, load_factor: f64) -> Self {
         let slots = memory.min(i32::MAX as u64) / ENTRY_BYTES;
         // With a capacity of zero a cleaning would never finish. Kafka fails to start with such a configuration.
-        let most = ((slots as f64 * load_factor) as usize).max(1);
-        OffsetMap { offsets: BTreeMap::new(), most, latest: Offset(-1) }
+        let capacity = ((slots as f64 * load_factor) as usize).max(1);
+        OffsetMap { offsets: BTreeMap::new(), capacity, latest: Offset(-1) }
     }
 
     /// Records that `key` occurs at `offset`. As in Kafka, a full map rejects even a key that it already contains.
     pub(super) fn put(&mut self, key: &[u8], offset: Offset) -> Result<(), Full> {
-        if self.offsets.len() >= self.most {
+        if self.offsets.len() >= self.capacity {
             return Err(Full);
         }
         self.offsets.insert(xxh3_128(key), offset);
@@ -42,7 +42,7 @@ impl OffsetMap {
     }
 
     /// True if the map has a later record of the key than the one at `offset`.
-    pub(super) fn outdates(&self, key: &[u8], offset: Offset) -> bool {
+    pub(super) fn supersedes(&self, key: &[u8], offset: Offset) -> bool {
         self.offsets.get(&xxh3_128(key)).is_some_and(|&last| offset < last)
     }
 
@@ -61,14 +61,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_last_offset_of_a_key_counts() {
+    fn the_latest_offset_of_a_key_wins() {
         let mut map = OffsetMap::new(1 << 20, 0.9);
         map.put(b"a", Offset(1)).unwrap();
         map.put(b"b", Offset(2)).unwrap();
         map.put(b"a", Offset(5)).unwrap();
-        assert!(map.outdates(b"a", Offset(1)) && map.outdates(b"a", Offset(4)));
-        assert!(!map.outdates(b"a", Offset(5)) && !map.outdates(b"b", Offset(2)));
-        assert!(!map.outdates(b"c", Offset(0)));
+        assert!(map.supersedes(b"a", Offset(1)) && map.supersedes(b"a", Offset(4)));
+        assert!(!map.supersedes(b"a", Offset(5)) && !map.supersedes(b"b", Offset(2)));
+        assert!(!map.supersedes(b"c", Offset(0)));
         assert_eq!(map.latest(), Offset(5));
     }
 

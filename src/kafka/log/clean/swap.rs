@@ -80,12 +80,12 @@ impl Cleaned {
 
 impl Log {
     /// Adds the stored segment to the log, and renames the files of the segments that it replaces to `.deleted`.
-    /// [`Log::is_as_cleaned`] must be true.
+    /// [`Log::can_continue_cleaning`] must be true.
     pub fn swap_in(&mut self, cleaned: Cleaned) -> Result<Swap> {
         let Cleaned { disk, dir, mut segment, replaced, .. } = cleaned;
         let base = segment.base;
         let suffixes = segment.suffixes();
-        self.changing(|log| {
+        self.mutate(|log| {
             let first = log.slot_of(base);
             let old = first..first + replaced.len();
             let bases = log.segments[old.clone()].iter().map(|segment| segment.base);
@@ -137,12 +137,12 @@ pub(crate) async fn finish_interrupted(
         return Ok(names);
     }
     for name in temporary {
-        if !is_whole_swap(name, &names) {
+        if !is_complete_swap(name, &names) {
             remove(disk, dir, name)?;
         }
     }
     for base in names.iter().filter_map(|name| swapped_log(name)) {
-        if !is_whole_swap(&swap_name(base, SUFFIXES[0]), &names) {
+        if !is_complete_swap(&swap_name(base, SUFFIXES[0]), &names) {
             continue;
         }
         reached!("recovery: finishes the swap of a cleaned segment");
@@ -180,7 +180,7 @@ fn swapped_log(name: &str) -> Option<Offset> {
 
 /// True if the file belongs to a complete copy: its log is a `.swap`, and none of its files is still a `.cleaned`
 /// (KAFKA-6264). An index alone does not count, because loading rebuilds missing indexes.
-fn is_whole_swap(name: &str, names: &[String]) -> bool {
+fn is_complete_swap(name: &str, names: &[String]) -> bool {
     let Some(plain) = name.strip_suffix(SWAP) else { return false };
     let Some(base) = SUFFIXES.iter().find_map(|suffix| offset_of(plain, suffix)) else {
         return false;

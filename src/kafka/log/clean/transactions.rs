@@ -15,14 +15,14 @@ pub(super) enum Role {
     /// A marker whose transaction still had a batch, or another control batch.
     NeededMarker,
     /// A marker whose transaction has no batches left.
-    SpentMarker,
+    ObsoleteMarker,
 }
 
 pub(super) struct CleanedTransactions {
     /// By producer and offset of the marker.
     aborted: BTreeMap<(ProducerId, Offset), AbortedTransaction>,
     /// Producers for which a batch was seen after their last marker.
-    begun: BTreeSet<ProducerId>,
+    ongoing: BTreeSet<ProducerId>,
 }
 
 impl CleanedTransactions {
@@ -30,7 +30,7 @@ impl CleanedTransactions {
         let by_marker = aborted
             .into_iter()
             .map(|aborted| ((aborted.producer_id, aborted.last_offset), aborted));
-        CleanedTransactions { aborted: by_marker.collect(), begun: BTreeSet::new() }
+        CleanedTransactions { aborted: by_marker.collect(), ongoing: BTreeSet::new() }
     }
 
     pub(super) fn is_aborted(&self, batch: &BatchHeader) -> bool {
@@ -42,26 +42,26 @@ impl CleanedTransactions {
     }
 
     /// Processes the next batch in offset order, and returns its role.
-    pub(super) fn pass(
+    pub(super) fn on_batch(
         &mut self,
         batch: &BatchHeader,
         marker: Option<EndTransactionMarker>,
     ) -> Role {
         let producer = batch.producer_id;
         if marker.is_some() {
-            return if self.begun.remove(&producer) {
+            return if self.ongoing.remove(&producer) {
                 Role::NeededMarker
             } else {
-                Role::SpentMarker
+                Role::ObsoleteMarker
             };
         }
         if batch.attributes.is_control() {
             // An empty control batch is a marker whose record an earlier cleaning removed.
             let is_empty = batch.record_count == 0;
-            return if is_empty { Role::SpentMarker } else { Role::NeededMarker };
+            return if is_empty { Role::ObsoleteMarker } else { Role::NeededMarker };
         }
         if batch.attributes.is_transactional() {
-            self.begun.insert(producer);
+            self.ongoing.insert(producer);
         }
         if self.is_aborted(batch) { Role::Aborted } else { Role::Records }
     }

@@ -32,7 +32,7 @@ fn a_batch_is_stored_byte_for_byte() {
 }
 
 #[test]
-fn unsound_batches_are_refused() {
+fn invalid_batches_are_rejected() {
     let mut log = Fixture::new();
     let sound = batch(&[b"a"]);
     let changed = |at: usize, value: u8| {
@@ -40,30 +40,30 @@ fn unsound_batches_are_refused() {
         bytes[at] = value;
         bytes
     };
-    let refused = |log: &mut Fixture, bytes: &[u8]| log.append(bytes).unwrap_err();
-    assert!(matches!(refused(&mut log, &changed(64, 99)), AppendError::Corrupt(_)));
-    assert!(matches!(refused(&mut log, &changed(16, 1)), AppendError::InvalidRecord(_)));
-    assert!(matches!(refused(&mut log, &changed(7, 1)), AppendError::InvalidRecord(_)));
-    assert!(matches!(refused(&mut log, b""), AppendError::InvalidRecord(_)));
-    assert!(matches!(refused(&mut log, &sound[..40]), AppendError::InvalidRecord(_)));
+    let rejected = |log: &mut Fixture, bytes: &[u8]| log.append(bytes).unwrap_err();
+    assert!(matches!(rejected(&mut log, &changed(64, 99)), AppendError::Corrupt(_)));
+    assert!(matches!(rejected(&mut log, &changed(16, 1)), AppendError::InvalidRecord(_)));
+    assert!(matches!(rejected(&mut log, &changed(7, 1)), AppendError::InvalidRecord(_)));
+    assert!(matches!(rejected(&mut log, b""), AppendError::InvalidRecord(_)));
+    assert!(matches!(rejected(&mut log, &sound[..40]), AppendError::InvalidRecord(_)));
     let two = [&sound[..], &sound[..]].concat();
-    assert!(matches!(refused(&mut log, &two), AppendError::InvalidRecord(_)));
+    assert!(matches!(rejected(&mut log, &two), AppendError::InvalidRecord(_)));
     let control = build(5, &[b"a"], &BatchOptions { control: true, ..BatchOptions::default() });
-    assert!(matches!(refused(&mut log, &control), AppendError::InvalidRecord(_)));
+    assert!(matches!(rejected(&mut log, &control), AppendError::InvalidRecord(_)));
     let id = ProducerId(3);
     let negative = build(5, &[b"a"], &BatchOptions { producer_id: id, ..BatchOptions::default() });
-    assert!(matches!(refused(&mut log, &negative), AppendError::InvalidRecord(_)));
+    assert!(matches!(rejected(&mut log, &negative), AppendError::InvalidRecord(_)));
     assert_eq!(log.end_offset(), Offset(0));
 }
 
 /// Such a batch would block every consumer that reaches it.
 #[test]
-fn batches_that_no_consumer_can_read_are_refused() {
+fn batches_that_no_consumer_can_read_are_rejected() {
     const ATTRIBUTES: usize = 22;
     const LAST_OFFSET_DELTA: usize = 26;
     const RECORD_COUNT: usize = 60;
     let mut log = Fixture::new();
-    let mut refused = |changes: &[(usize, u8)]| {
+    let mut rejected = |changes: &[(usize, u8)]| {
         let mut bytes = BytesMut::from(&batch(&[b"a", b"b", b"c"])[..]);
         changes.iter().for_each(|(at, value)| bytes[*at] = *value);
         // Recomputes the checksum.
@@ -71,15 +71,15 @@ fn batches_that_no_consumer_can_read_are_refused() {
         log.append(&bytes).unwrap_err()
     };
     for count in [2, 4] {
-        let error = refused(&[(LAST_OFFSET_DELTA, count - 1), (RECORD_COUNT, count)]);
+        let error = rejected(&[(LAST_OFFSET_DELTA, count - 1), (RECORD_COUNT, count)]);
         assert!(matches!(error, AppendError::InvalidRecord(_)), "{error}");
     }
     for codec in 1..=7 {
-        let error = refused(&[(ATTRIBUTES, codec)]);
+        let error = rejected(&[(ATTRIBUTES, codec)]);
         assert!(matches!(error, AppendError::Unreadable(_)), "codec {codec}: {error}");
     }
     // The offset delta of the second record, zigzag.
-    let error = refused(&[(61 + 8 + 3, 0)]);
+    let error = rejected(&[(61 + 8 + 3, 0)]);
     assert!(matches!(error, AppendError::Unreadable(_)), "{error}");
     assert_eq!(log.end_offset(), Offset(0));
 }
@@ -90,11 +90,11 @@ fn the_largest_timestamp_is_that_of_the_records() {
     let mut bytes = BytesMut::from(&batch_at(5, &[b"a"])[..]);
     set_max_timestamp(&mut bytes, Timestamp(900));
     log.append(&bytes).unwrap();
-    assert_eq!(log.find(WantedTime::AtLeast(Timestamp(6))), None);
+    assert_eq!(log.find(TimestampQuery::AtLeast(Timestamp(6))), None);
 }
 
 #[test]
-fn batches_over_the_limits_are_refused() {
+fn batches_over_the_limits_are_rejected() {
     let mut log = Fixture::with(TopicConfig { max_message_bytes: 100, ..config() });
     let large = batch(&[&[0; 100]]);
     assert!(matches!(log.append(&large), Err(AppendError::MessageTooLarge { max: 100, .. })));
@@ -103,12 +103,12 @@ fn batches_over_the_limits_are_refused() {
 }
 
 #[test]
-fn a_compacted_topic_wants_keys() {
+fn a_compacted_topic_requires_keys() {
     let compacted = TopicConfig { cleanup_policy: CleanupPolicy::Compact, ..config() };
     let mut log = Fixture::with(compacted);
-    let refused = log.append(&batch(&[b"a", b"b"])).unwrap_err();
-    let AppendError::RefusedRecords { records, for_timestamp: false } = refused else {
-        panic!("{refused}")
+    let rejected = log.append(&batch(&[b"a", b"b"])).unwrap_err();
+    let AppendError::RejectedRecords { records, for_timestamp: false } = rejected else {
+        panic!("{rejected}")
     };
     assert_eq!(records.iter().map(|record| record.index).collect::<Vec<_>>(), [0, 1]);
 }
@@ -120,15 +120,15 @@ fn log_append_time_is_the_leaders() {
     assert_eq!(info.log_append_time, Timestamp(7_000));
     // The checksum was recomputed.
     assert_eq!(log.contents().len(), 1);
-    let found = log.find(WantedTime::AtLeast(Timestamp(6_999))).unwrap();
+    let found = log.find(TimestampQuery::AtLeast(Timestamp(6_999))).unwrap();
     assert_eq!((found.offset, found.timestamp), (Offset(0), Timestamp(7_000)));
 }
 
 #[test]
-fn timestamps_far_ahead_of_the_broker_are_refused() {
+fn timestamps_far_ahead_of_the_broker_are_rejected() {
     let mut log = Fixture::new();
-    let refused = log.append_at(&batch_at(3_601_001, &[b"a"]), 1_000).unwrap_err();
-    assert!(matches!(refused, AppendError::RefusedRecords { for_timestamp: true, .. }));
+    let rejected = log.append_at(&batch_at(3_601_001, &[b"a"]), 1_000).unwrap_err();
+    assert!(matches!(rejected, AppendError::RejectedRecords { for_timestamp: true, .. }));
     log.append_at(&batch_at(3_601_000, &[b"a"]), 1_000).unwrap();
     let mut log = Fixture::with(TopicConfig { timestamp_before_max_ms: 10, ..config() });
     assert!(log.append_at(&batch_at(989, &[b"a"]), 1_000).is_err());
@@ -136,7 +136,7 @@ fn timestamps_far_ahead_of_the_broker_are_refused() {
 }
 
 #[test]
-fn a_topic_may_want_another_compression() {
+fn a_batch_is_recompressed_with_the_topics_codec() {
     let mut log = Fixture::with(TopicConfig { compression: "lz4".into(), ..config() });
     let value = [7; 500];
     let info = log.append(&batch(&[&value, &value])).unwrap();
@@ -148,7 +148,7 @@ fn a_topic_may_want_another_compression() {
 }
 
 #[test]
-fn a_repeated_batch_is_answered_with_its_old_offsets() {
+fn a_duplicate_batch_returns_its_original_offsets() {
     let mut log = Fixture::new();
     log.fill_in_sequence(7);
     for sequence in 2..7 {
@@ -238,8 +238,8 @@ fn a_failed_write_poisons_the_log() {
     let failed = log.append(&batch(&[b"y"])).unwrap_err();
     assert!(matches!(failed, AppendError::Log(LogError::Io { .. })));
     *log.disk.fail_writes.lock() = false;
-    let refused = log.append(&batch(&[b"y"])).unwrap_err();
-    assert!(matches!(refused, AppendError::Log(LogError::Poisoned { .. })));
+    let rejected = log.append(&batch(&[b"y"])).unwrap_err();
+    assert!(matches!(rejected, AppendError::Log(LogError::Poisoned { .. })));
     assert!(log.read(Offset(0), 1, Offset(1), MinOneMessage::Yes).is_err());
 }
 

@@ -30,7 +30,7 @@ fn put(log: &mut Fixture, entries: &[Entry]) {
 }
 
 /// Begins a new segment, commits and flushes, so that everything so far can be cleaned.
-pub fn ripen(log: &mut Fixture) {
+pub fn make_cleanable(log: &mut Fixture) {
     log.roll(WallTime(500)).unwrap();
     log.commit_all();
     log.flush();
@@ -75,7 +75,7 @@ fn the_last_record_of_each_key_stays_at_its_offset() {
     put(&mut log, &[(1, Some("a")), (2, Some("b"))]);
     put(&mut log, &[(1, Some("c"))]);
     put(&mut log, &[(3, Some("d")), (2, Some("e"))]);
-    ripen(&mut log);
+    make_cleanable(&mut log);
     put(&mut log, &[(3, Some("in the active segment"))]);
     assert_eq!(clean(&mut log, 600), Offset(5));
     // 3 is written again later, but the active segment is not cleaned.
@@ -86,14 +86,14 @@ fn the_last_record_of_each_key_stays_at_its_offset() {
 
 /// Each rewritten segment ends in a batch, with or without records.
 #[test]
-fn a_consumer_begins_behind_batches_without_records() {
+fn a_consumer_begins_after_batches_without_records() {
     let mut log = Fixture::with(compacted());
     for _ in 0..4 {
         put(&mut log, &[(1, Some("old")), (1, Some("old"))]);
-        ripen(&mut log);
+        make_cleanable(&mut log);
     }
     put(&mut log, &[(1, Some("new"))]);
-    ripen(&mut log);
+    make_cleanable(&mut log);
     clean(&mut log, 600);
     assert_eq!(shown(&log), [(8, 1)]);
     let begin = |from, upto| log.skip_empty_batches(Offset(from), Offset(upto)).unwrap();
@@ -107,7 +107,7 @@ fn a_truncation_during_a_cleaning_aborts_it() {
     let mut log = Fixture::with(compacted());
     put(&mut log, &[(1, Some("a")), (2, Some("b"))]);
     put(&mut log, &[(1, Some("c"))]);
-    ripen(&mut log);
+    make_cleanable(&mut log);
     let cleanable = log.cleanable(Some(Offset(0)), WallTime(600)).unwrap();
     let mut cleaning = log.begin_cleaning(&cleanable, LIMITS, WallTime(600)).unwrap();
     let mut cleaned = loop {
@@ -116,9 +116,9 @@ fn a_truncation_during_a_cleaning_aborts_it() {
         }
     };
     now(cleaned.store()).unwrap();
-    assert!(log.is_as_cleaned(&cleaning));
+    assert!(log.can_continue_cleaning(&cleaning));
     log.truncate_to(Offset(2), WallTime(600)).unwrap();
-    assert!(!log.is_as_cleaned(&cleaning));
+    assert!(!log.can_continue_cleaning(&cleaning));
     now(cleaned.discard()).unwrap();
     let left = [(0, 1), (1, 2)];
     assert_eq!(shown(&log), left);
@@ -131,7 +131,7 @@ fn a_cleaning_planned_before_a_truncation_does_not_begin() {
     let fill = |log: &mut Fixture| {
         put(log, &[(1, Some("a")), (2, Some("b"))]);
         put(log, &[(1, Some("c"))]);
-        ripen(log);
+        make_cleanable(log);
     };
     fill(&mut log);
     let begins = |log: &Fixture, cleanable| log.begin_cleaning(cleanable, LIMITS, WallTime(600));
@@ -148,7 +148,7 @@ fn every_offset_leads_to_the_next_record_there_is() {
     for round in 0..40 {
         put(&mut log, &[(round % 7, Some("x")), (200, Some("y"))]);
     }
-    ripen(&mut log);
+    make_cleanable(&mut log);
     clean(&mut log, 600);
     let left = all(&log);
     for from in 0..80 {
@@ -173,7 +173,7 @@ fn small_segments_are_merged_and_each_ends_where_the_next_begins() {
     for _ in 0..60 {
         put(&mut log, &[(1, Some("some value that takes its room"))]);
     }
-    ripen(&mut log);
+    make_cleanable(&mut log);
     let before = log.segment_bases().len();
     clean(&mut log, 600);
     // Each segment keeps only the header of its last batch.
@@ -192,7 +192,7 @@ fn tombstones_are_removed_delete_retention_ms_after_their_first_cleaning() {
     let mut log = Fixture::with(compacted());
     put(&mut log, &[(1, Some("a")), (2, Some("b"))]);
     put(&mut log, &[(1, None)]);
-    ripen(&mut log);
+    make_cleanable(&mut log);
     clean(&mut log, 2_000);
     assert_eq!(shown(&log), [(1, 2), (2, 1)]);
     // `delete.retention.ms` is 1000, and counts from the cleaning at 2000, however many cleanings follow.
@@ -217,7 +217,7 @@ fn a_tombstone_removes_what_it_deletes_at_once() {
     let mut log = Fixture::with(compacted());
     put(&mut log, &[(1, Some("a"))]);
     put(&mut log, &[(1, None), (1, Some("b")), (1, None)]);
-    ripen(&mut log);
+    make_cleanable(&mut log);
     clean(&mut log, 2_000);
     assert_eq!(shown(&log), [(3, 1)]);
     clean(&mut log, 3_000);
@@ -235,7 +235,7 @@ fn a_batch_that_loses_nothing_keeps_its_bytes_and_another_its_codec() {
         log.append(&batch(&[(1, Some("a")), (2, Some("b"))])).unwrap();
         log.append(&batch(&[(3, Some("c")), (4, Some("d"))])).unwrap();
         log.append(&batch(&[(1, Some("e"))])).unwrap();
-        ripen(&mut log);
+        make_cleanable(&mut log);
         let read = |log: &Fixture| {
             let read = log.read(Offset(0), 1 << 10, log.end_offset(), MinOneMessage::Yes).unwrap();
             Batches::new(read.records).map(Result::unwrap).collect::<Vec<_>>()
@@ -252,14 +252,14 @@ fn a_batch_that_loses_nothing_keeps_its_bytes_and_another_its_codec() {
 }
 
 #[test]
-fn a_full_map_ends_a_cleaning_early_and_the_next_goes_on() {
+fn a_full_map_ends_a_cleaning_early_and_the_next_resumes() {
     let mut log = Fixture::with(compacted());
     for round in 0..3 {
         for key in 0..20 {
             put(&mut log, &[(key, Some(["x", "y", "z"][round]))]);
         }
     }
-    ripen(&mut log);
+    make_cleanable(&mut log);
     let eight_keys = CleanerLimits { memory: 8 * 24, load_factor: 1.0, ..LIMITS };
     let (mut end, mut cleanings) = (Offset(0), 0);
     while end < Offset(60) {
@@ -284,7 +284,7 @@ fn producers_are_known_after_a_cleaning_and_a_restart() {
     }
     // Another producer supersedes this producer's last record.
     put(&mut log, &[(1, Some("y"))]);
-    ripen(&mut log);
+    make_cleanable(&mut log);
     clean(&mut log, 600);
     clean(&mut log, 600);
     assert_eq!(shown(&log), [(20, 1)]);
@@ -303,26 +303,26 @@ fn young_uncommitted_and_active_segments_are_not_cleaned() {
     let lag = Duration::from_millis(100);
     let mut log = Fixture::with(TopicConfig { min_compaction_lag: lag, ..compacted() });
     put(&mut log, &[(1, Some("a"))]);
-    ripen(&mut log);
+    make_cleanable(&mut log);
     put(&mut log, &[(1, Some("b"))]);
     let upto = |log: &Fixture, at| log.cleanable(None, WallTime(at)).unwrap().upto;
     // The records' timestamp is 500.
     assert_eq!((upto(&log, 599), upto(&log, 600)), (Offset(0), Offset(1)));
-    ripen(&mut log);
+    make_cleanable(&mut log);
     assert_eq!(upto(&log, 600), Offset(2));
     log.set_high_watermark(Offset(1));
     assert_eq!(upto(&log, 600), Offset(1));
 }
 
 #[test]
-fn a_log_is_due_by_its_share_of_dirty_bytes_or_by_its_age() {
+fn a_log_is_due_by_dirty_ratio_or_by_age() {
     let most = Some(Duration::from_millis(1_000));
     let ratio = TopicConfig { min_cleanable_ratio: 0.5, max_compaction_lag: most, ..compacted() };
     let mut log = Fixture::with(ratio);
     for _ in 0..10 {
         put(&mut log, &[(1, Some("a"))]);
     }
-    ripen(&mut log);
+    make_cleanable(&mut log);
     let at = |log: &Fixture, clean, now| log.cleanable(Some(Offset(clean)), WallTime(now)).unwrap();
     assert!(at(&log, 0, 600).is_due());
     assert!((at(&log, 0, 600).ratio() - 1.0).abs() < f64::EPSILON);
@@ -373,7 +373,7 @@ proptest! {
                 }
                 Act::Clean { pause } => {
                     time += pause;
-                    ripen(&mut log);
+                    make_cleanable(&mut log);
                     clean_to = clean_with(&mut log, clean_to, time, limits).0;
                 }
                 Act::Reopen => log = log.reopen(),

@@ -2,7 +2,7 @@
 
 use proptest::prelude::*;
 
-use super::cleaning::{LIMITS, clean, clean_with, compacted, keyed, ripen};
+use super::cleaning::{LIMITS, clean, clean_with, compacted, keyed, make_cleanable};
 use super::*;
 
 fn record(producer: i64, sequence: i32, key: u8, value: Option<&'static str>) -> Bytes {
@@ -53,7 +53,7 @@ fn compaction_removes_aborted_records_and_keeps_markers_until_their_horizon() {
     let mut log = two_transactions();
     // Expire the producers' state.
     log.remove_expired_producers(WallTime(90_000_000));
-    ripen(&mut log);
+    make_cleanable(&mut log);
     assert_eq!(batches(&log), "0:k1 1:k2 2:C 3:k1 4:k2 5:A 6:k1 7:C");
     clean(&mut log, 2_000);
     assert_eq!(batches(&log), "1:k2 2:C 5:A 6:k1 7:C");
@@ -75,7 +75,7 @@ fn the_last_batch_and_the_last_marker_of_a_known_producer_stay() {
     let next = ProducerIdAndEpoch { epoch: ProducerEpoch(1), ..pid(3) };
     log.append(&record(3, 1, 9, Some("x"))).unwrap_err();
     log.mark(next, Commit).unwrap();
-    ripen(&mut log);
+    make_cleanable(&mut log);
     for at in [2_000, 4_000, 6_000, 8_000] {
         clean(&mut log, at);
     }
@@ -91,7 +91,7 @@ fn the_last_batch_and_the_last_marker_of_a_known_producer_stay() {
 #[test]
 fn a_cleaned_segment_has_the_index_of_its_markers() {
     let mut log = two_transactions();
-    ripen(&mut log);
+    make_cleanable(&mut log);
     let index = format!("{DIR}/{:020}.txnindex", 0);
     let before = log.disk.bytes(&index);
     clean(&mut log, 2_000);
@@ -106,10 +106,10 @@ fn a_cleaned_segment_has_the_index_of_its_markers() {
 }
 
 #[test]
-fn nothing_behind_an_open_transaction_is_cleaned() {
+fn nothing_after_an_open_transaction_is_cleaned() {
     let mut log = Fixture::with(compacted());
     let upto = |log: &mut Fixture| {
-        ripen(log);
+        make_cleanable(log);
         log.cleanable(None, WallTime(600)).unwrap().upto
     };
     log.append_verified(&record(1, 0, 1, Some("a"))).unwrap();
@@ -198,7 +198,7 @@ proptest! {
                 }
                 Act::Clean { pause } => {
                     time += pause;
-                    ripen(&mut log);
+                    make_cleanable(&mut log);
                     let cleanable = log.cleanable(Some(Offset(clean_to)), WallTime(time)).unwrap();
                     if cleanable.dirty_bytes > 0 {
                         clean_to = clean_with(&mut log, clean_to, time, limits).0;

@@ -153,7 +153,7 @@ impl Fixture {
     }
 
     /// Returns the offset of a record by its timestamp, as ListOffsets does.
-    pub fn find(&self, wanted: WantedTime) -> Option<FoundOffset> {
+    pub fn find(&self, wanted: TimestampQuery) -> Option<FoundOffset> {
         let mut from = self.start_offset();
         while let Some(batch) = self.find_by_time(wanted, from).unwrap() {
             let record = batch.record().unwrap();
@@ -198,7 +198,7 @@ impl Fixture {
 
     pub fn finish(&mut self, pending: PendingFlush) {
         let result = now(pending.sync());
-        self.log.flush_done(pending, result, Instant::default()).unwrap();
+        self.log.complete_flush(pending, result, Instant::default()).unwrap();
     }
 
     /// Returns the records from `from` on that a `read_committed` consumer delivers, following Java's `CompletedFetch`.

@@ -20,7 +20,7 @@ fn flush_due(log: &mut Fixture) -> Offset {
 fn flush_all(log: &mut Fixture, time: Instant) -> Offset {
     let pending = log.begin_flush();
     let result = now(pending.sync());
-    log.flush_done(pending, result, time).unwrap();
+    log.complete_flush(pending, result, time).unwrap();
     log.recovery_point()
 }
 
@@ -30,7 +30,7 @@ fn nothing_but_epochs_is_flushed_by_default() {
     log.append(&batch(&[b"x"])).unwrap();
     assert!(log.needs_flush());
     assert_eq!(flush_due(&mut log), Offset(0));
-    assert!(!log.needs_flush() && !log.has_waited_for_flush(Instant::FAR_FUTURE));
+    assert!(!log.needs_flush() && !log.flush_interval_elapsed(Instant::FAR_FUTURE));
 }
 
 #[test]
@@ -74,13 +74,13 @@ fn flush_messages_counts_in_a_follower() {
 fn flush_ms_counts_from_the_last_flush() {
     let interval = Some(Duration::from_millis(50));
     let mut log = Fixture::with(TopicConfig { flush_interval: interval, ..config() });
-    assert!(!log.has_waited_for_flush(at(60)), "there is nothing to flush");
+    assert!(!log.flush_interval_elapsed(at(60)), "there is nothing to flush");
     flush_all(&mut log, at(10));
     log.append(&batch(&[b"x"])).unwrap();
-    assert!(!log.has_waited_for_flush(at(59)));
-    assert!(log.has_waited_for_flush(at(60)));
+    assert!(!log.flush_interval_elapsed(at(59)));
+    assert!(log.flush_interval_elapsed(at(60)));
     flush_all(&mut log, at(60));
-    assert!(!log.has_waited_for_flush(at(200)));
+    assert!(!log.flush_interval_elapsed(at(200)));
 }
 
 #[test]
@@ -110,7 +110,7 @@ fn a_flush_covers_the_unfinished_work_of_an_earlier_one() {
 }
 
 #[test]
-fn an_append_behind_one_that_is_being_synced_is_synced_too() {
+fn an_append_after_one_that_is_being_synced_is_synced_too() {
     let mut log = Fixture::with(TopicConfig { flush_messages: Some(3), ..config() });
     assert!(log.append(&batch(&[b"x", b"y", b"z"])).unwrap().must_flush);
     let first = log.begin_flush();
@@ -193,7 +193,7 @@ fn a_failed_sync_poisons_the_log() {
         path: "orders-0/00000000000000000000.log".into(),
         source: std::io::Error::other("no"),
     };
-    assert!(log.flush_done(pending, Err(failed), at(0)).is_err());
+    assert!(log.complete_flush(pending, Err(failed), at(0)).is_err());
     assert!(log.append(&batch(&[b"x"])).is_err());
     assert_eq!(log.recovery_point(), Offset(0));
 }

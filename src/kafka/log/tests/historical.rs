@@ -41,22 +41,22 @@ fn append(log: &mut Log, epoch: i32, count: usize) {
 pub async fn flush(log: &mut Log) {
     let pending = log.begin_flush();
     let synced = pending.sync().await;
-    log.flush_done(pending, synced, Instant::default()).unwrap();
+    log.complete_flush(pending, synced, Instant::default()).unwrap();
 }
 
 /// Performs the flushes that the broker's storage task would perform.
 pub async fn flush_due(log: &mut Log) {
     while let Some(pending) = log.due_flush() {
         let synced = pending.sync().await;
-        log.flush_done(pending, synced, Instant::default()).unwrap();
+        log.complete_flush(pending, synced, Instant::default()).unwrap();
     }
 }
 
-/// Runs `story` followed by a power loss under many seeds, and collects what `seen` returns for the recovered logs. The
+/// Runs `actions` followed by a power loss under many seeds, and collects what `seen` returns for the recovered logs. The
 /// seed determines which unsynced pages and directory entries survive.
 pub fn after_power_loss<T: Ord>(
     policy: LogPolicy,
-    story: impl AsyncFn(&mut Log),
+    actions: impl AsyncFn(&mut Log),
     seen: impl Fn(&Log) -> T,
 ) -> SortedSet<T> {
     let one = |seed| {
@@ -64,7 +64,7 @@ pub fn after_power_loss<T: Ord>(
             world.add_machine("m", MachineOptions::default());
             let env = boot(&world).await;
             let mut log = open(&env, policy, 0).await;
-            story(&mut log).await;
+            actions(&mut log).await;
             let recovery_point = log.recovery_point().0;
             drop(log);
             world.power_loss("m");
@@ -84,7 +84,7 @@ fn unsynced() -> LogPolicy {
 /// 18: the log's end was truncated, as a follower's is, and `leader-epoch-checkpoint` was written again.
 #[test]
 fn an_unsynced_epoch_checkpoint_loses_leader_epochs() {
-    let story = async |log: &mut Log| {
+    let actions = async |log: &mut Log| {
         append(log, 1, 3);
         append(log, 2, 3);
         flush(log).await;
@@ -93,14 +93,14 @@ fn an_unsynced_epoch_checkpoint_loses_leader_epochs() {
     };
     let epoch = |log: &Log| (log.end_offset() >= Offset(3)).then(|| log.epoch_for(Offset(0)));
     let known = Some(Some(LeaderEpoch(1)));
-    assert_eq!(after_power_loss(unsynced(), story, epoch), SortedSet::from([Some(None), known]));
-    assert_eq!(after_power_loss(LogPolicy::default(), story, epoch), SortedSet::from([known]));
+    assert_eq!(after_power_loss(unsynced(), actions, epoch), SortedSet::from([Some(None), known]));
+    assert_eq!(after_power_loss(LogPolicy::default(), actions, epoch), SortedSet::from([known]));
 }
 
 /// 18: the same when DeleteRecords moves the log's start.
 #[test]
-fn an_epoch_checkpoint_cut_at_its_beginning_is_not_synced_either() {
-    let story = async |log: &mut Log| {
+fn an_epoch_checkpoint_truncated_from_the_start_is_not_synced_either() {
+    let actions = async |log: &mut Log| {
         append(log, 1, 3);
         append(log, 2, 4);
         flush(log).await;
@@ -110,14 +110,14 @@ fn an_epoch_checkpoint_cut_at_its_beginning_is_not_synced_either() {
     };
     let epoch = |log: &Log| log.epoch_for(Offset(1));
     let known = Some(LeaderEpoch(1));
-    assert_eq!(after_power_loss(unsynced(), story, epoch), SortedSet::from([None, known]));
-    assert_eq!(after_power_loss(LogPolicy::default(), story, epoch), SortedSet::from([known]));
+    assert_eq!(after_power_loss(unsynced(), actions, epoch), SortedSet::from([None, known]));
+    assert_eq!(after_power_loss(LogPolicy::default(), actions, epoch), SortedSet::from([known]));
 }
 
 /// A new epoch makes the file durable, including earlier removals.
 #[test]
 fn a_new_epoch_is_synced_under_either_policy() {
-    let story = async |log: &mut Log| {
+    let actions = async |log: &mut Log| {
         append(log, 1, 3);
         append(log, 2, 3);
         flush(log).await;
@@ -128,13 +128,13 @@ fn a_new_epoch_is_synced_under_either_policy() {
     };
     let epochs = |log: &Log| (log.epoch_for(Offset(0)), log.epoch_for(Offset(3)));
     let known = (Some(LeaderEpoch(1)), Some(LeaderEpoch(3)));
-    assert_eq!(after_power_loss(unsynced(), story, epochs), SortedSet::from([known]));
+    assert_eq!(after_power_loss(unsynced(), actions, epochs), SortedSet::from([known]));
 }
 
 /// 18: three segments, each synced, but the names of some are not.
 #[test]
 fn a_segment_whose_name_is_not_synced_vanishes_whole() {
-    let story = async |log: &mut Log| {
+    let actions = async |log: &mut Log| {
         append(log, 1, 9);
         flush(log).await;
         assert_eq!(log.recovery_point(), Offset(9));
@@ -149,12 +149,12 @@ fn a_segment_whose_name_is_not_synced_vanishes_whole() {
     };
     let off = SegmentDirFsync::Off;
     let old = LogPolicy { segment_dir_fsync: off, ..LogPolicy::default() };
-    let found = after_power_loss(old, story, missing);
+    let found = after_power_loss(old, actions, missing);
     assert!(found.contains(&vec![]), "sometimes all survive: {found:?}");
     assert!(found.contains(&vec![6, 7, 8]), "the last segment: {found:?}");
     assert!(found.contains(&vec![3, 4, 5]), "a hole in the middle: {found:?}");
     let whole = SortedSet::from([vec![]]);
-    assert_eq!(after_power_loss(LogPolicy::default(), story, missing), whole);
+    assert_eq!(after_power_loss(LogPolicy::default(), actions, missing), whole);
 }
 
 fn with_policy(policy: LogPolicy) -> Fixture {
@@ -173,12 +173,12 @@ fn the_first_batch_of_a_new_partition_may_be_shut_out_by_the_second() {
     let mut log = first_sequence(FirstSequenceOnEmptyState::Any);
     log.append(&second).unwrap();
     let out_of_order = |log: &mut Fixture, batch, known| {
-        let refused = log.append(batch);
+        let rejected = log.append(batch);
         let last = |error: &AppendError| match error {
             AppendError::OutOfOrderSequence { last, .. } => Some(*last),
             _ => None,
         };
-        assert_eq!(refused.as_ref().err().and_then(last), Some(Sequence(known)), "{refused:?}");
+        assert_eq!(rejected.as_ref().err().and_then(last), Some(Sequence(known)), "{rejected:?}");
     };
     out_of_order(&mut log, &first, 1);
     out_of_order(&mut log, &first, 1);
@@ -224,7 +224,7 @@ fn a_log_that_held_records_takes_any_first_sequence() {
 
 /// 3 (KAFKA-1647): the replica's tests show the consequence.
 #[test]
-fn a_high_watermark_may_be_forgotten_by_a_start() {
+fn a_restart_may_reset_the_high_watermark() {
     let restored = |rule| {
         let policy = LogPolicy { high_watermark_checkpoint: rule, ..LogPolicy::default() };
         let mut log = with_policy(policy);
@@ -237,7 +237,7 @@ fn a_high_watermark_may_be_forgotten_by_a_start() {
 
 /// 27: the responses to two batches were lost, and the producer retries both.
 #[test]
-fn a_log_that_knows_only_the_last_batch_refuses_the_one_before() {
+fn a_log_that_knows_only_the_last_batch_rejects_the_one_before() {
     let repeated = |window| {
         let policy = LogPolicy { duplicate_window: window, ..LogPolicy::default() };
         let mut log = with_policy(policy);
@@ -269,7 +269,7 @@ fn a_producer_that_was_fenced_may_write_again_when_records_are_deleted() {
 
 /// 33: a batch is delayed until its transaction has been aborted.
 #[test]
-fn a_late_batch_may_begin_a_transaction_that_nobody_ends() {
+fn a_late_batch_may_start_a_hanging_transaction() {
     let hidden = |verification| {
         let policy = LogPolicy { transaction_verification: verification, ..LogPolicy::default() };
         let mut log = with_policy(policy);

@@ -29,5 +29,6 @@ use self::fixture::*;
 use crate::prelude::*;
 use crate::{
     AbortedTransaction, AppendError, AppendInfo, AppendOrigin, CleanerLimits, Log, LogError,
-    LogPolicy, MinOneMessage, OpenOptions, Outcome, PendingFlush, Recovery, Shutdown, WantedTime,
+    LogPolicy, MinOneMessage, OpenOptions, Outcome, PendingFlush, Recovery, Shutdown,
+    TimestampQuery,
 };

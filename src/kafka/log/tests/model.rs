@@ -118,7 +118,7 @@ proptest! {
                         Step::Restart => log.reopen(),
                         _ => log.reopen_clean(),
                     };
-                    prop_assert_eq!(again.recovery.cut, None);
+                    prop_assert_eq!(again.recovery.truncated, None);
                     // The broker would read this from its checkpoint.
                     again.set_high_watermark(Offset(model.end()));
                     again.advance_start_offset(start).unwrap();
@@ -133,7 +133,7 @@ proptest! {
             prop_assert_eq!(log.start_offset().0, model.start);
             prop_assert_eq!(log.contents(), model.contents());
         }
-        let found = log.find(WantedTime::AtLeast(Timestamp(500)));
+        let found = log.find(TimestampQuery::AtLeast(Timestamp(500)));
         let first = (model.start < model.end()).then_some(model.start);
         prop_assert_eq!(found.map(|found| found.offset.0), first);
     }

@@ -50,23 +50,23 @@ fn offsets_outside_of_the_log_are_out_of_range() {
     log.advance_start_offset(Offset(3)).unwrap();
     for (asked, sound) in [(2, false), (3, true), (50, true), (51, false)] {
         let read = log.read(Offset(asked), 9, Offset(50), MinOneMessage::Yes);
-        let refused = matches!(read, Err(ReadError::OutOfRange { start: Offset(3), .. }));
-        assert_eq!(refused, !sound, "{asked}");
+        let rejected = matches!(read, Err(ReadError::OutOfRange { start: Offset(3), .. }));
+        assert_eq!(rejected, !sound, "{asked}");
     }
 }
 
 #[test]
 fn timestamps_lead_to_offsets() {
     for log in [filled(), filled().reopen_clean(), filled().reopen()] {
-        let ask = |timestamp| {
-            let found = log.find(WantedTime::AtLeast(Timestamp(timestamp)));
+        let verify = |timestamp| {
+            let found = log.find(TimestampQuery::AtLeast(Timestamp(timestamp)));
             found.map(|found| (found.offset.0, found.timestamp.0))
         };
-        assert_eq!(ask(0), Some((0, 1_000)));
-        assert_eq!(ask(1_007), Some((14, 1_007)));
-        assert_eq!(ask(1_024), Some((48, 1_024)));
-        assert_eq!(ask(1_025), None);
-        let latest = log.find(WantedTime::Largest).unwrap();
+        assert_eq!(verify(0), Some((0, 1_000)));
+        assert_eq!(verify(1_007), Some((14, 1_007)));
+        assert_eq!(verify(1_024), Some((48, 1_024)));
+        assert_eq!(verify(1_025), None);
+        let latest = log.find(TimestampQuery::Largest).unwrap();
         assert_eq!((latest.offset, latest.leader_epoch), (Offset(48), LeaderEpoch(0)));
         assert_eq!(log.earliest(), (Offset(0), Some(LeaderEpoch(0))));
     }
@@ -77,13 +77,13 @@ fn a_timestamp_before_the_start_leads_to_the_start() {
     let mut log = filled();
     log.set_high_watermark(Offset(50));
     log.advance_start_offset(Offset(7)).unwrap();
-    let found = log.find(WantedTime::AtLeast(Timestamp(0))).unwrap();
+    let found = log.find(TimestampQuery::AtLeast(Timestamp(0))).unwrap();
     assert_eq!(found.offset, Offset(7));
 }
 
 #[test]
 fn an_empty_log_has_no_timestamps() {
     let log = Fixture::new();
-    assert_eq!(log.find(WantedTime::AtLeast(Timestamp(0))), None);
-    assert_eq!(log.find(WantedTime::Largest), None);
+    assert_eq!(log.find(TimestampQuery::AtLeast(Timestamp(0))), None);
+    assert_eq!(log.find(TimestampQuery::Largest), None);
 }

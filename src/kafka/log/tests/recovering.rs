@@ -1,7 +1,7 @@
 //! Reopening a log after a clean shutdown, after a kill, and with corrupt files.
 
 use super::*;
-use crate::Cut;
+use crate::TruncatedTail;
 
 const LOG: &str = "orders-0/00000000000000000000.log";
 const INDEX: &str = "orders-0/00000000000000000000.index";
@@ -26,7 +26,7 @@ fn a_clean_log_is_not_scanned() {
 }
 
 #[test]
-fn a_torn_tail_is_cut_at_the_last_whole_batch() {
+fn a_torn_tail_is_truncated_to_the_last_complete_batch() {
     let mut log = Fixture::new();
     for _ in 0..3 {
         log.append(&batch(&[b"x", b"y"])).unwrap();
@@ -36,15 +36,15 @@ fn a_torn_tail_is_cut_at_the_last_whole_batch() {
         let copy = Fixture { disk: log.disk.copy(), ..Fixture::new() };
         copy.disk.edit(LOG, |bytes| bytes.truncate(2 * size + torn));
         let copy = copy.reopen();
-        let cut = Some(Cut { offset: Offset(4), upto: Offset(4), bytes: torn as u64 });
-        assert_eq!((copy.recovery.cut, copy.end_offset()), (cut, Offset(4)));
+        let cut = Some(TruncatedTail { offset: Offset(4), upto: Offset(4), bytes: torn as u64 });
+        assert_eq!((copy.recovery.truncated, copy.end_offset()), (cut, Offset(4)));
         assert_eq!(copy.disk.bytes(LOG).len(), 2 * size);
         assert_eq!(copy.contents().len(), 4);
     }
 }
 
 #[test]
-fn everything_behind_damage_is_cut() {
+fn everything_after_corruption_is_truncated() {
     let mut log = Fixture::with(rolling());
     log.fill(9);
     let size = batch(&[b"x"]).len();
@@ -52,8 +52,8 @@ fn everything_behind_damage_is_cut() {
     let log = log.reopen();
     assert_eq!(log.end_offset(), Offset(4));
     assert_eq!(log.recovery.segments_deleted, 1);
-    let cut = Cut { offset: Offset(4), upto: Offset(9), bytes: 5 * size as u64 };
-    assert_eq!(log.recovery.cut, Some(cut));
+    let cut = TruncatedTail { offset: Offset(4), upto: Offset(9), bytes: 5 * size as u64 };
+    assert_eq!(log.recovery.truncated, Some(cut));
     assert_eq!(log.segment_bases().collect::<Vec<_>>(), [Offset(0), Offset(3)]);
     assert_eq!(log.contents().len(), 4);
 }
@@ -71,7 +71,7 @@ fn only_segments_past_the_recovery_point_are_scanned() {
 }
 
 #[test]
-fn a_segment_behind_a_torn_one_may_have_an_index_without_its_batches() {
+fn a_segment_after_a_torn_one_may_have_an_index_without_its_batches() {
     let mut log = Fixture::with(rolling());
     log.fill_in_sequence(6);
     log.disk.edit(LOG, |bytes| bytes.truncate(bytes.len() - 1));
@@ -105,7 +105,7 @@ fn a_compacted_log_is_truncated_at_a_lost_write() {
 }
 
 #[test]
-fn a_gap_that_a_follower_has_copied_is_no_lost_write() {
+fn a_replicated_gap_is_not_a_lost_write() {
     let log = copied(&[0, 1, 2, 7, 8]);
     assert_eq!(log.segment_bases().collect::<Vec<_>>(), [Offset(0), Offset(3)]);
     let log = Fixture::open(log.disk.clone(), compacted(), &options(0, Shutdown::Unclean));
@@ -275,7 +275,7 @@ fn a_lying_sync_loses_only_the_tail_of_the_log() {
         log.disk.edit("orders-0/00000000000000000003.log", |bytes| bytes[size..].fill(0));
         log.disk.edit("orders-0/00000000000000000006.log", |bytes| bytes.fill(0));
         let log = Fixture::open(log.disk.clone(), rolling(), &options(9, shutdown));
-        assert!(log.recovery.trust_was_misplaced);
+        assert!(log.recovery.corrupt_before_recovery_point);
         assert_eq!((log.end_offset(), log.recovery_point().0), (Offset(4), log.end_offset().0));
         assert_eq!(log.contents().len(), 4);
     }

@@ -37,8 +37,8 @@ fn known(log: &Log) -> Known {
 }
 
 #[test]
-fn a_power_loss_takes_markers_and_index_together() {
-    let story = async |log: &mut Log| {
+fn markers_and_index_agree_after_a_power_loss() {
+    let actions = async |log: &mut Log| {
         let [one, two] = [1, 2].map(pid);
         for round in 0..8 {
             write(log, &transactional(one, round, b"x"));
@@ -54,7 +54,7 @@ fn a_power_loss_takes_markers_and_index_together() {
             }
         }
     };
-    let found = after_power_loss(LogPolicy::default(), story, |log| {
+    let found = after_power_loss(LogPolicy::default(), actions, |log| {
         assert_eq!(known(log), written(log));
         (log.end_offset(), known(log).0.len())
     });

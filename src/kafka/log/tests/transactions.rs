@@ -107,23 +107,23 @@ fn the_index_has_kafkas_bytes_and_only_when_it_is_needed() {
 fn a_transaction_begins_only_after_its_verification() {
     let mut log = Fixture::new();
     let first = transactional(one(), 0, b"a");
-    let refused = |log: &mut Fixture, origin| {
+    let rejected = |log: &mut Fixture, origin| {
         let error = append(log, &first, origin).unwrap_err();
         assert!(matches!(error, AppendError::InvalidTransactionState { .. }), "{error}");
     };
-    refused(&mut log, AppendOrigin::Client);
+    rejected(&mut log, AppendOrigin::Client);
     let begin = |log: &mut Fixture, producer, sequence, bumps| {
         log.start_verification(producer, Sequence(sequence), bumps, NOW).unwrap()
     };
     let guard = begin(&mut log, one(), 0, false).unwrap();
     assert_eq!(begin(&mut log, one(), 0, false), Some(guard), "it joins the one under way");
-    refused(&mut log, AppendOrigin::Client);
+    rejected(&mut log, AppendOrigin::Client);
     // A marker for a transaction without records here arrives before the coordinator's response.
     log.mark(one(), Abort).unwrap();
-    refused(&mut log, AppendOrigin::Verified(guard));
+    rejected(&mut log, AppendOrigin::Verified(guard));
     let next = begin(&mut log, one(), 0, false).unwrap();
     assert_ne!(next, guard);
-    refused(&mut log, AppendOrigin::Verified(guard));
+    rejected(&mut log, AppendOrigin::Verified(guard));
     append(&mut log, &first, AppendOrigin::Verified(next)).unwrap();
     // From now on the transaction is open.
     assert_eq!(begin(&mut log, one(), 1, false), None);
@@ -174,7 +174,7 @@ fn no_batch_overtakes_one_that_is_being_verified() {
 }
 
 #[test]
-fn offsets_are_verified_if_the_coordinator_asks_for_it() {
+fn offsets_are_verified_if_the_coordinator_requests_it() {
     let mut log = Fixture::new();
     let offsets = transactional(one(), -1, b"offset");
     append(&mut log, &offsets, AppendOrigin::Coordinator).unwrap();
@@ -192,12 +192,12 @@ fn offsets_are_verified_if_the_coordinator_asks_for_it() {
 fn a_verification_with_an_impossible_sequence_affects_no_other_producer() {
     let mut log = Fixture::new();
     log.start_verification(one(), Sequence(i32::MIN), false, NOW).unwrap();
-    let refused = log.append(&sequenced(1, 0, 0, b"a")).unwrap_err();
-    assert!(matches!(refused, AppendError::OutOfOrderSequence { .. }));
+    let rejected = log.append(&sequenced(1, 0, 0, b"a")).unwrap_err();
+    assert!(matches!(rejected, AppendError::OutOfOrderSequence { .. }));
 }
 
 #[test]
-fn markers_of_older_epochs_are_refused() {
+fn markers_of_older_epochs_are_rejected() {
     let mut log = Fixture::new();
     log.append_verified(&transactional(pid(1, 4), 0, b"a")).unwrap();
     let mut mark = |epoch, coordinator_epoch, origin| {
@@ -251,7 +251,7 @@ fn a_follower_has_the_same_transactions() {
 }
 
 #[test]
-fn a_damaged_index_is_made_again_from_the_log() {
+fn a_corrupt_index_is_rebuilt_from_the_log() {
     let mut log = Fixture::with(TopicConfig { segment_bytes: 250, ..config() });
     for sequence in 0..6 {
         log.append_verified(&transactional(one(), sequence, b"a")).unwrap();

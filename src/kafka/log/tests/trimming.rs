@@ -30,7 +30,7 @@ fn a_truncated_log_continues_where_it_ends() {
 }
 
 #[test]
-fn truncation_inside_of_a_batch_takes_the_batch() {
+fn truncation_inside_a_batch_removes_the_whole_batch() {
     let mut log = Fixture::new();
     log.append(&batch(&[b"a"])).unwrap();
     log.append(&batch(&[b"b", b"c", b"d"])).unwrap();
@@ -96,7 +96,7 @@ fn retention_keeps_uncommitted_records() {
 }
 
 #[test]
-fn deleted_records_are_out_of_reach_at_once() {
+fn deleted_records_are_unreadable_immediately() {
     let mut log = filled(rolling());
     assert!(log.advance_start_offset(Offset(11)).is_err());
     log.advance_start_offset(Offset(7)).unwrap();
@@ -120,6 +120,6 @@ fn a_deletion_that_a_power_loss_half_undid_leaves_no_hole() {
     let options = OpenOptions { log_start: Offset(6), ..options(0, Shutdown::Unclean) };
     let log = Fixture::open(disk, config, &options);
     assert_eq!((log.start_offset(), log.end_offset()), (Offset(6), Offset(10)));
-    assert_eq!(log.recovery.cut, None);
+    assert_eq!(log.recovery.truncated, None);
     assert_eq!(log.segment_bases().next(), Some(Offset(6)));
 }

@@ -45,7 +45,7 @@ impl MetadataRecord {
             }
             (kind, version) => return Err(RecordError::Unknown { kind, version }),
         };
-        if input.is_empty() { Ok(record) } else { Err(RecordError::Stray(input.len())) }
+        if input.is_empty() { Ok(record) } else { Err(RecordError::TrailingBytes(input.len())) }
     }
 }
 
@@ -53,15 +53,15 @@ impl MetadataRecord {
 fn take_simple(input: &mut &[u8], kind: u32) -> Result<MetadataRecord, RecordError> {
     Ok(match kind {
         kind::UNREGISTER_BROKER => {
-            let (id, epoch) = take_incarnation(input)?;
+            let (id, epoch) = take_broker_and_epoch(input)?;
             MetadataRecord::UnregisterBroker { id, epoch }
         }
         kind::FENCE_BROKER => {
-            let (id, epoch) = take_incarnation(input)?;
+            let (id, epoch) = take_broker_and_epoch(input)?;
             MetadataRecord::FenceBroker { id, epoch }
         }
         kind::UNFENCE_BROKER => {
-            let (id, epoch) = take_incarnation(input)?;
+            let (id, epoch) = take_broker_and_epoch(input)?;
             MetadataRecord::UnfenceBroker { id, epoch }
         }
         kind::TOPIC => {
@@ -85,7 +85,7 @@ fn take_simple(input: &mut &[u8], kind: u32) -> Result<MetadataRecord, RecordErr
             MetadataRecord::ClientQuota { entity: entity.into_iter().collect(), name, value }
         }
         kind::PRODUCER_IDS => {
-            let (broker, epoch) = take_incarnation(input)?;
+            let (broker, epoch) = take_broker_and_epoch(input)?;
             MetadataRecord::ProducerIds { broker, epoch, next: ProducerId(take_i64(input)?) }
         }
         kind::FEATURE_LEVEL => {
@@ -137,7 +137,7 @@ fn take_code<T>(
     read(value).ok_or(RecordError::Value { field, value })
 }
 
-fn take_incarnation(input: &mut &[u8]) -> Result<(BrokerId, BrokerEpoch), RecordError> {
+fn take_broker_and_epoch(input: &mut &[u8]) -> Result<(BrokerId, BrokerEpoch), RecordError> {
     Ok((BrokerId(take_i32(input)?), BrokerEpoch(take_i64(input)?)))
 }
 
@@ -198,7 +198,7 @@ fn take_broker(input: &mut &[u8], version: u32) -> Result<MetadataRecord, Record
 }
 
 fn take_registration_change(input: &mut &[u8]) -> Result<MetadataRecord, RecordError> {
-    let (id, epoch) = take_incarnation(input)?;
+    let (id, epoch) = take_broker_and_epoch(input)?;
     let mut change = RegistrationChange::default();
     take_tags(input, |tag, value| {
         match tag {

@@ -65,9 +65,9 @@ impl MetadataRecord {
             MetadataRecord::RegisterBroker(broker) => return register(out, broker),
             MetadataRecord::UnregisterBroker { id, epoch }
             | MetadataRecord::FenceBroker { id, epoch }
-            | MetadataRecord::UnfenceBroker { id, epoch } => put_incarnation(out, *id, *epoch),
+            | MetadataRecord::UnfenceBroker { id, epoch } => put_broker_and_epoch(out, *id, *epoch),
             MetadataRecord::RegistrationChange { id, epoch, change } => {
-                put_incarnation(out, *id, *epoch);
+                put_broker_and_epoch(out, *id, *epoch);
                 return registration_change(change);
             }
             MetadataRecord::Topic { name, id } => {
@@ -104,7 +104,7 @@ impl MetadataRecord {
                 out.put_u8(value.is_none().into());
             }
             MetadataRecord::ProducerIds { broker, epoch, next } => {
-                put_incarnation(out, *broker, *epoch);
+                put_broker_and_epoch(out, *broker, *epoch);
                 out.put_i64(next.0);
             }
             MetadataRecord::FeatureLevel { name, level } => {
@@ -130,7 +130,7 @@ impl MetadataRecord {
     }
 }
 
-fn put_incarnation(out: &mut BytesMut, id: BrokerId, epoch: BrokerEpoch) {
+fn put_broker_and_epoch(out: &mut BytesMut, id: BrokerId, epoch: BrokerEpoch) {
     out.put_i32(id.0);
     out.put_i64(epoch.0);
 }

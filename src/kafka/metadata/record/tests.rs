@@ -201,7 +201,7 @@ pub fn records() -> impl Strategy<Value = MetadataRecord> {
 }
 
 /// True if the record keeps names and ids unique, as the controller does.
-pub fn is_sound(record: &MetadataRecord, image: &Image) -> bool {
+pub fn is_consistent(record: &MetadataRecord, image: &Image) -> bool {
     match record {
         MetadataRecord::Topic { name, id } => {
             image.topic(name.as_str()).is_none() && image.topic_by_id(*id).is_none()
@@ -214,7 +214,7 @@ pub fn is_sound(record: &MetadataRecord, image: &Image) -> bool {
 
 proptest! {
     #[test]
-    fn a_record_survives_the_log(record in records()) {
+    fn a_record_round_trips(record in records()) {
         prop_assert_eq!(MetadataRecord::decode(&record.encode()), Ok(record));
     }
 
@@ -233,10 +233,10 @@ proptest! {
     }
 
     #[test]
-    fn a_snapshot_adds_up_to_its_image(log in vec(records(), 0..60)) {
+    fn a_snapshot_reproduces_its_image(log in vec(records(), 0..60)) {
         let mut image = Image::default();
         for record in log {
-            if is_sound(&record, &image) {
+            if is_consistent(&record, &image) {
                 image.apply(record);
             }
         }

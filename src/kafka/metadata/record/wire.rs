@@ -10,14 +10,14 @@ pub(super) use retrial_protocol::unsigned_varint::put as put_varint;
 
 /// Bounds an element count by the remaining input, so that a corrupt count cannot cause a huge allocation.
 fn check_count(count: usize, element: usize, input: &[u8]) -> Result<usize, RecordError> {
-    if count > input.len() / element { Err(RecordError::CutOff) } else { Ok(count) }
+    if count > input.len() / element { Err(RecordError::Truncated) } else { Ok(count) }
 }
 
 pub(super) fn take<'a, T, E>(
     input: &mut &'a [u8],
     get: impl Fn(&mut &'a [u8]) -> Result<T, E>,
 ) -> Result<T, RecordError> {
-    get(input).map_err(|_| RecordError::CutOff)
+    get(input).map_err(|_| RecordError::Truncated)
 }
 
 pub(super) fn take_i8(input: &mut &[u8]) -> Result<i8, RecordError> {
@@ -41,7 +41,7 @@ pub(super) fn take_bool(input: &mut &[u8]) -> Result<bool, RecordError> {
 }
 
 pub(super) fn take_varint(input: &mut &[u8]) -> Result<u32, RecordError> {
-    unsigned_varint::take(input).ok_or(RecordError::CutOff)
+    unsigned_varint::take(input).ok_or(RecordError::Truncated)
 }
 
 /// Writes a compact string: its length plus one, then its bytes.
@@ -58,7 +58,7 @@ pub(super) fn put_nullable_text(out: &mut BytesMut, text: Option<&str>) {
 
 pub(super) fn take_nullable_text(input: &mut &[u8]) -> Result<Option<String>, RecordError> {
     let Some(text) = take_nullable_bytes(input)? else { return Ok(None) };
-    let text = str::from_utf8(text).map_err(|_| RecordError::NotText)?;
+    let text = str::from_utf8(text).map_err(|_| RecordError::InvalidUtf8)?;
     Ok(Some(text.to_owned()))
 }
 
@@ -70,21 +70,21 @@ pub(super) fn put_bytes(out: &mut BytesMut, bytes: &[u8]) {
 
 fn take_nullable_bytes<'a>(input: &mut &'a [u8]) -> Result<Option<&'a [u8]>, RecordError> {
     let Some(length) = take_varint(input)?.checked_sub(1) else { return Ok(None) };
-    let (bytes, rest) = input.split_at_checked(length as usize).ok_or(RecordError::CutOff)?;
+    let (bytes, rest) = input.split_at_checked(length as usize).ok_or(RecordError::Truncated)?;
     *input = rest;
     Ok(Some(bytes))
 }
 
 pub(super) fn take_bytes(input: &mut &[u8]) -> Result<Vec<u8>, RecordError> {
-    take_nullable_bytes(input)?.map(<[u8]>::to_vec).ok_or(RecordError::CutOff)
+    take_nullable_bytes(input)?.map(<[u8]>::to_vec).ok_or(RecordError::Truncated)
 }
 
 pub(super) fn take_text(input: &mut &[u8]) -> Result<String, RecordError> {
-    take_nullable_text(input)?.ok_or(RecordError::CutOff)
+    take_nullable_text(input)?.ok_or(RecordError::Truncated)
 }
 
 pub(super) fn take_id(input: &mut &[u8]) -> Result<Uuid, RecordError> {
-    let (id, rest) = input.split_first_chunk().ok_or(RecordError::CutOff)?;
+    let (id, rest) = input.split_first_chunk().ok_or(RecordError::Truncated)?;
     *input = rest;
     Ok(Uuid::from_bytes(*id))
 }
@@ -115,7 +115,7 @@ pub(super) fn take_array<T>(
     element: usize,
     take: impl FnMut(&mut &[u8]) -> Result<T, RecordError>,
 ) -> Result<Vec<T>, RecordError> {
-    take_nullable_array(input, element, take)?.ok_or(RecordError::CutOff)
+    take_nullable_array(input, element, take)?.ok_or(RecordError::Truncated)
 }
 
 pub(super) fn put_brokers(out: &mut BytesMut, ids: &[BrokerId]) {
@@ -171,7 +171,7 @@ pub(super) fn take_tags(
     for _ in 0..take_varint(input)? {
         let tag = take_varint(input)?;
         let size = take_varint(input)? as usize;
-        let (mut value, rest) = input.split_at_checked(size).ok_or(RecordError::CutOff)?;
+        let (mut value, rest) = input.split_at_checked(size).ok_or(RecordError::Truncated)?;
         read(tag, &mut value)?;
         *input = rest;
     }

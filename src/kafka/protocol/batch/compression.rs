@@ -17,9 +17,9 @@ use super::error::BatchError;
 
 /// The decompressed size that is always allowed. It covers the largest batch under the default `max.message.bytes`, at
 /// the best compression ratio of realistic records.
-const PLAIN_BYTES: usize = 128 << 20;
+const MAX_DECOMPRESSED_BYTES: usize = 128 << 20;
 /// The maximum compression ratio, for batches that need more than that.
-const PLAIN_PER_PACKED: usize = 128;
+const MAX_COMPRESSION_RATIO: usize = 128;
 /// `ZstdCompression.DEFAULT_LEVEL`, which is also zstd's default.
 const ZSTD_LEVEL: i32 = 3;
 /// The header of `SnappyOutputStream`: magic, version 1, compatible version 1.
@@ -73,7 +73,7 @@ impl Compression {
 
     /// Appends the compressed form of `plain` to `out`.
     pub(super) fn compress(self, plain: BytesMut, out: &mut BytesMut) {
-        let packed = match self {
+        let compressed = match self {
             Compression::None => {
                 out.unsplit(plain);
                 Ok(())
@@ -82,7 +82,7 @@ impl Compression {
                 let mut encoder = GzEncoder::new(out.writer(), flate2::Compression::default());
                 encoder.write_all(&plain).and_then(|()| encoder.finish().map(drop))
             }
-            Compression::Snappy => pack_snappy(&plain, out),
+            Compression::Snappy => compress_snappy(&plain, out),
             // The encoder's blocks are independent by default, which Java's reader requires.
             Compression::Lz4 => {
                 let mut encoder = FrameEncoder::new(out.writer());
@@ -90,76 +90,82 @@ impl Compression {
             }
             Compression::Zstd => zstd::stream::copy_encode(&plain[..], out.writer(), ZSTD_LEVEL),
         };
-        packed.expect("in-memory compression cannot fail");
+        compressed.expect("in-memory compression cannot fail");
     }
 
-    /// Decompresses `packed`. Fails if the result exceeds `most` bytes. An uncompressed payload is returned without a
+    /// Decompresses `compressed`. Fails if the result exceeds `max_bytes` bytes. An uncompressed payload is returned without a
     /// copy.
-    pub(super) fn decompress(self, packed: Bytes, most: usize) -> Result<Bytes, BatchError> {
+    pub(super) fn decompress(
+        self,
+        compressed: Bytes,
+        max_bytes: usize,
+    ) -> Result<Bytes, BatchError> {
         let plain = match self {
-            Compression::None if packed.len() > most => return Err(BatchError::TooLarge { most }),
-            Compression::None => return Ok(packed),
-            Compression::Gzip => read_within(GzDecoder::new(&packed[..]), most),
-            Compression::Snappy => unpack_snappy(packed, most),
-            Compression::Lz4 => read_within(FrameDecoder::new(&packed[..]), most),
-            Compression::Zstd => zstd::stream::read::Decoder::with_buffer(&packed[..])
-                .and_then(|decoder| read_within(decoder, most)),
+            Compression::None if compressed.len() > max_bytes => {
+                return Err(BatchError::TooLarge { max_bytes });
+            }
+            Compression::None => return Ok(compressed),
+            Compression::Gzip => read_within(GzDecoder::new(&compressed[..]), max_bytes),
+            Compression::Snappy => decompress_snappy(compressed, max_bytes),
+            Compression::Lz4 => read_within(FrameDecoder::new(&compressed[..]), max_bytes),
+            Compression::Zstd => zstd::stream::read::Decoder::with_buffer(&compressed[..])
+                .and_then(|decoder| read_within(decoder, max_bytes)),
         };
         plain.map(Bytes::from).map_err(|error| match error.kind() {
-            io::ErrorKind::FileTooLarge => BatchError::TooLarge { most },
+            io::ErrorKind::FileTooLarge => BatchError::TooLarge { max_bytes },
             _ => BatchError::BadCompression { codec: self.name(), reason: error.to_string() },
         })
     }
 }
 
-/// Returns the limit on the decompressed size of a payload of `packed` bytes.
-pub(super) fn most_bytes(packed: usize) -> usize {
-    PLAIN_BYTES.max(PLAIN_PER_PACKED.saturating_mul(packed))
+/// Returns the limit on the decompressed size of a payload of `compressed` bytes.
+pub(super) fn max_decompressed_bytes(compressed: usize) -> usize {
+    MAX_DECOMPRESSED_BYTES.max(MAX_COMPRESSION_RATIO.saturating_mul(compressed))
 }
 
 fn too_large() -> io::Error {
     io::ErrorKind::FileTooLarge.into()
 }
 
-fn read_within(decoder: impl Read, most: usize) -> io::Result<Vec<u8>> {
+fn read_within(decoder: impl Read, max_bytes: usize) -> io::Result<Vec<u8>> {
     let mut plain = Vec::new();
-    decoder.take(most as u64 + 1).read_to_end(&mut plain)?;
-    if plain.len() > most { Err(too_large()) } else { Ok(plain) }
+    decoder.take(max_bytes as u64 + 1).read_to_end(&mut plain)?;
+    if plain.len() > max_bytes { Err(too_large()) } else { Ok(plain) }
 }
 
 /// Writes the Xerial framing that Java uses: a header, then blocks prefixed with their compressed length.
-fn pack_snappy(plain: &[u8], out: &mut BytesMut) -> io::Result<()> {
+fn compress_snappy(plain: &[u8], out: &mut BytesMut) -> io::Result<()> {
     out.put_slice(XERIAL_HEADER);
     for block in plain.chunks(XERIAL_BLOCK) {
-        let packed = snap::raw::Encoder::new().compress_vec(block)?;
-        out.put_u32(packed.len() as u32);
-        out.put_slice(&packed);
+        let compressed = snap::raw::Encoder::new().compress_vec(block)?;
+        out.put_u32(compressed.len() as u32);
+        out.put_slice(&compressed);
     }
     Ok(())
 }
 
 /// Decompresses either the Xerial framing or a single raw block. Each block declares its uncompressed length.
-fn unpack_snappy(mut packed: Bytes, most: usize) -> io::Result<Vec<u8>> {
+fn decompress_snappy(mut compressed: Bytes, max_bytes: usize) -> io::Result<Vec<u8>> {
     let mut plain = Vec::new();
-    if packed.len() < XERIAL_HEADER.len() || !packed.starts_with(XERIAL_MAGIC) {
-        unpack_snappy_block(&packed, most, &mut plain)?;
+    if compressed.len() < XERIAL_HEADER.len() || !compressed.starts_with(XERIAL_MAGIC) {
+        decompress_snappy_block(&compressed, max_bytes, &mut plain)?;
         return Ok(plain);
     }
-    packed.advance(XERIAL_HEADER.len());
-    while !packed.is_empty() {
-        let length = packed.try_get_u32()? as usize;
-        let block = packed.get(..length).ok_or(io::ErrorKind::UnexpectedEof)?;
-        unpack_snappy_block(block, most, &mut plain)?;
-        packed.advance(length);
+    compressed.advance(XERIAL_HEADER.len());
+    while !compressed.is_empty() {
+        let length = compressed.try_get_u32()? as usize;
+        let block = compressed.get(..length).ok_or(io::ErrorKind::UnexpectedEof)?;
+        decompress_snappy_block(block, max_bytes, &mut plain)?;
+        compressed.advance(length);
     }
     Ok(plain)
 }
 
-/// Decompresses a block onto the end of `plain`, which must not grow beyond `most` bytes.
-fn unpack_snappy_block(block: &[u8], most: usize, plain: &mut Vec<u8>) -> io::Result<()> {
+/// Decompresses a block onto the end of `plain`, which must not grow beyond `max_bytes` bytes.
+fn decompress_snappy_block(block: &[u8], max_bytes: usize, plain: &mut Vec<u8>) -> io::Result<()> {
     let start = plain.len();
     let length = snap::raw::decompress_len(block)?;
-    if length > most - start {
+    if length > max_bytes - start {
         return Err(too_large());
     }
     plain.resize(start + length, 0);
@@ -188,7 +194,7 @@ impl FromStr for Compression {
 mod tests {
     use super::*;
 
-    fn packed(codec: Compression, plain: &[u8]) -> Bytes {
+    fn compressed(codec: Compression, plain: &[u8]) -> Bytes {
         let mut out = BytesMut::new();
         codec.compress(plain.into(), &mut out);
         out.freeze()
@@ -197,25 +203,25 @@ mod tests {
     #[test]
     fn a_payload_is_decompressed_up_to_its_bound_and_no_further() {
         for codec in &Compression::ALL[1..] {
-            let packed = packed(*codec, &[0; 200_000]);
-            let plain = codec.decompress(packed.clone(), 200_000).unwrap();
+            let compressed = compressed(*codec, &[0; 200_000]);
+            let plain = codec.decompress(compressed.clone(), 200_000).unwrap();
             assert_eq!(plain.len(), 200_000);
-            let error = codec.decompress(packed, 199_999).unwrap_err();
-            assert_eq!(error, BatchError::TooLarge { most: 199_999 });
+            let error = codec.decompress(compressed, 199_999).unwrap_err();
+            assert_eq!(error, BatchError::TooLarge { max_bytes: 199_999 });
         }
     }
 
     #[test]
-    fn a_small_payload_cannot_ask_for_gigabytes() {
-        let bomb = packed(Compression::Zstd, &vec![0; PLAIN_BYTES + 1]);
-        let most = most_bytes(bomb.len());
-        assert!(bomb.len() < 100_000 && Compression::Zstd.decompress(bomb, most).is_err());
+    fn a_decompression_bomb_is_rejected() {
+        let bomb = compressed(Compression::Zstd, &vec![0; MAX_DECOMPRESSED_BYTES + 1]);
+        let max_bytes = max_decompressed_bytes(bomb.len());
+        assert!(bomb.len() < 100_000 && Compression::Zstd.decompress(bomb, max_bytes).is_err());
         let announced = Bytes::from_static(&[255, 255, 255, 255, 15, 0]);
-        assert!(Compression::Snappy.decompress(announced, most).is_err());
+        assert!(Compression::Snappy.decompress(announced, max_bytes).is_err());
     }
 
     #[test]
-    fn a_single_block_of_snappy_is_opened_as_well() {
+    fn a_raw_snappy_block_is_decompressed_too() {
         let block = snap::raw::Encoder::new().compress_vec(&[7; 100]).unwrap();
         let plain = Compression::Snappy.decompress(block.into(), 100).unwrap();
         assert_eq!(plain, [7; 100][..]);

@@ -16,8 +16,8 @@ pub enum BatchError {
     UnknownCompression(i16),
     #[error("{codec} payload cannot be opened: {reason}")]
     BadCompression { codec: &'static str, reason: String },
-    #[error("the records unpack to more than {most} bytes")]
-    TooLarge { most: usize },
+    #[error("the records unpack to more than {max_bytes} bytes")]
+    TooLarge { max_bytes: usize },
     #[error("record {index} is malformed: {reason}")]
     BadRecord { index: i32, reason: &'static str },
 }

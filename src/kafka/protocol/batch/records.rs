@@ -5,7 +5,7 @@ use kafka_protocol::protocol::StrBytes;
 use retrial_types::{Offset, Sequence, Timestamp};
 
 use super::{
-    compression::most_bytes,
+    compression::max_decompressed_bytes,
     error::BatchError,
     header::{Batch, BatchHeader, HEADER_LEN, TimestampType},
     varint,
@@ -46,13 +46,13 @@ impl Batch {
     /// Decompresses the payload and returns an iterator over its records. Verify the checksum first unless the bytes
     /// are trusted. Fails if the codec is unknown or the payload is corrupt or too large.
     pub fn records(&self) -> Result<Records, BatchError> {
-        self.records_within(most_bytes(self.bytes.len() - HEADER_LEN))
+        self.records_within(max_decompressed_bytes(self.bytes.len() - HEADER_LEN))
     }
 
-    /// Like [`Self::records`], but fails with [`BatchError::TooLarge`] if the records exceed `most` bytes.
-    pub fn records_within(&self, most: usize) -> Result<Records, BatchError> {
+    /// Like [`Self::records`], but fails with [`BatchError::TooLarge`] if the records exceed `max_bytes` bytes.
+    pub fn records_within(&self, max_bytes: usize) -> Result<Records, BatchError> {
         let codec = self.header.attributes.compression()?;
-        let payload = codec.decompress(self.bytes.slice(HEADER_LEN..), most)?;
+        let payload = codec.decompress(self.bytes.slice(HEADER_LEN..), max_bytes)?;
         Ok(Records { header: self.header, payload, position: 0, index: 0 })
     }
 }

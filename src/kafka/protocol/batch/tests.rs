@@ -113,7 +113,7 @@ proptest! {
         inputs in vec(input(), 1..8), codec in codec(), options in options(),
     ) {
         let mut bytes = build(&inputs, codec, &options);
-        let unpack = |packed: &mut Bytes, _| Ok(codec.decompress(std::mem::take(packed), 1 << 20).unwrap());
+        let unpack = |compressed: &mut Bytes, _| Ok(codec.decompress(std::mem::take(compressed), 1 << 20).unwrap());
         let set = reference::RecordBatchDecoder::decode_with_custom_compression(
             &mut bytes,
             Some(unpack),
@@ -269,7 +269,7 @@ fn iteration_ends_before_a_partial_batch() {
 }
 
 #[test]
-fn older_formats_are_refused() {
+fn older_formats_are_rejected() {
     let mut bytes = BytesMut::from(&simple(b"v")[..]);
     bytes[16] = 1;
     assert_eq!(BatchHeader::parse(&bytes), Err(BatchError::UnsupportedMagic(1)));

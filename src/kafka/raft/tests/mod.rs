@@ -1,14 +1,14 @@
 //! Tests of the quorum: transcripts of a few replicas on a small network, and a simulation with random faults.
 
-mod answers;
+mod fetch_responses;
+mod invariants;
 mod memory_log;
 mod observers;
 mod quorum_state;
 mod show;
 mod simulation;
-mod stories;
+mod transcripts;
 mod votes;
-mod watcher;
 mod wire;
 mod world;
 
@@ -24,5 +24,5 @@ use crate::{
     Ballot, BeginQuorumEpochRequest, Correlation, Effect, ElectionState, Fault, FetchOutcome,
     FetchRequest, FetchResponse, FetchSnapshotResponse, Jitter, Now, OffsetAndEpoch, PreVote,
     Quorum, QuorumConfig, QuorumFlush, QuorumLog, QuorumPolicies, ReplicaKey, Request,
-    RequestToken, Response, RoleName, SnapshotPart, Standing, VoteRequest,
+    RequestToken, Response, ResponseStatus, RoleName, SnapshotPart, VoteRequest,
 };

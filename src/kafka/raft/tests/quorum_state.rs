@@ -14,7 +14,7 @@ fn state(epoch: i32, leader: Option<i32>, voted: Option<(i32, u128)>) -> Electio
 }
 
 #[test]
-fn the_file_is_kafkas() {
+fn the_format_matches_kafka() {
     // The directory id in the form of Kafka's `Uuid.toString`.
     let id = 0x9d2c_7a58_11e4_4f3f_8a6b_00ff_10fe_dcba;
     let voted = state(7, None, Some((3, id)));
@@ -33,8 +33,8 @@ fn a_file_from_before_directory_ids_is_read() {
 }
 
 #[test]
-fn a_malformed_quorum_state_is_refused_with_a_reason() {
-    let told = |text: &str| ElectionState::from_json(text.as_bytes()).unwrap_err().to_string();
+fn a_malformed_quorum_state_is_rejected_with_a_reason() {
+    let line = |text: &str| ElectionState::from_json(text.as_bytes()).unwrap_err().to_string();
     insta::assert_snapshot!([
         "",
         "\n",
@@ -48,7 +48,7 @@ fn a_malformed_quorum_state_is_refused_with_a_reason() {
         r#"{"data_version":1,"leaderEpoch":3,"leaderId":4294967296,"votedId":-1}"#,
         r#"{"data_version":1,"leaderEpoch":3,"leaderId":1,"votedId":-1,"votedDirectoryId":"?"}"#,
     ]
-    .map(told)
+    .map(line)
     .join("\n"));
 }
 
@@ -64,7 +64,7 @@ proptest! {
     }
 
     #[test]
-    fn any_bytes_are_read_or_refused(bytes in prop::collection::vec(any::<u8>(), 0..200)) {
+    fn any_bytes_are_read_or_rejected(bytes in prop::collection::vec(any::<u8>(), 0..200)) {
         if let Ok(state) = ElectionState::from_json(&bytes) {
             prop_assert!(state.epoch.0 >= 0);
         }

@@ -25,10 +25,10 @@ pub fn request(request: &Request) -> String {
     }
 }
 
-fn standing(standing: &Standing) -> String {
-    let leader = standing.leader.map_or_else(|| "nobody".into(), |id| id.to_string());
-    let shown = format!("epoch {} led by {leader}", standing.epoch);
-    match standing.error {
+fn status(status: &ResponseStatus) -> String {
+    let leader = status.leader.map_or_else(|| "nobody".into(), |id| id.to_string());
+    let shown = format!("epoch {} led by {leader}", status.epoch);
+    match status.error {
         None => shown,
         Some(error) => format!("{error:?}, {shown}"),
     }
@@ -36,11 +36,11 @@ fn standing(standing: &Standing) -> String {
 
 pub fn response(response: &Response) -> String {
     match response {
-        Response::Refused(error) => format!("rejected: {error:?}"),
-        Response::Vote { standing: it, granted } => {
-            format!("{}, {}", if *granted { "granted" } else { "not granted" }, standing(it))
+        Response::Rejected(error) => format!("rejected: {error:?}"),
+        Response::Vote { status: it, granted } => {
+            format!("{}, {}", if *granted { "granted" } else { "not granted" }, status(it))
         }
-        Response::BeginQuorumEpoch(it) | Response::EndQuorumEpoch(it) => standing(it),
+        Response::BeginQuorumEpoch(it) | Response::EndQuorumEpoch(it) => status(it),
         Response::Fetch(fetch) => {
             let known = fetch.high_watermark.map_or(Offset(-1), |known| known);
             let shown = match &fetch.outcome {
@@ -48,10 +48,10 @@ pub fn response(response: &Response) -> String {
                 FetchOutcome::Diverging(end) => format!("diverging at {end}"),
                 FetchOutcome::Snapshot(snapshot) => format!("see snapshot {snapshot}"),
             };
-            format!("{shown} hw {known}, {}", standing(&fetch.standing))
+            format!("{shown} hw {known}, {}", status(&fetch.status))
         }
         Response::FetchSnapshot(fetch) => match &fetch.part {
-            None => standing(&fetch.standing),
+            None => status(&fetch.status),
             Some(part) => {
                 let end = part.position + part.bytes.len() as u64;
                 format!(
@@ -73,9 +73,9 @@ fn election(state: &ElectionState) -> String {
 pub fn effect(effect: &Effect) -> Option<String> {
     Some(match effect {
         Effect::Send { .. }
-        | Effect::Answer { .. }
-        | Effect::AnswerWithRecords { .. }
-        | Effect::AnswerWithSnapshot { .. }
+        | Effect::Respond { .. }
+        | Effect::RespondWithRecords { .. }
+        | Effect::RespondWithSnapshot { .. }
         | Effect::SyncLog(_)
         | Effect::LeaderChanged { .. } => return None,
         Effect::Persist(state) => format!("persist {}", election(state)),

@@ -3,30 +3,30 @@
 
 use proptest::prelude::*;
 
-use super::{watcher::Violation, world::Weather, *};
+use super::{invariants::Violation, world::NetworkFaults, *};
 use crate::CommitRule;
 
 /// The parameters and fault rates of a run. Rates are per million steps.
 #[derive(Clone, Debug)]
-struct Climate {
+struct FaultProfile {
     voters: i32,
     observers: i32,
-    weather: Weather,
+    network: NetworkFaults,
     power_loss: u32,
     /// Only the leader loses power.
     leader_loss: u32,
     restart: u32,
-    sever: u32,
-    mend: u32,
+    network_partition: u32,
+    heal: u32,
     append: u32,
     snapshot: u32,
     resign: u32,
     seed: u64,
 }
 
-fn climate() -> impl Strategy<Value = Climate> {
-    let weather = (1..5_usize, 0..100_000_u32, 0..50_000_u32, 1_000..100_000_u64, 0..5_000_u32)
-        .prop_map(|(fetch_records, lost, late, sync, mid_call_crash)| Weather {
+fn profile() -> impl Strategy<Value = FaultProfile> {
+    let network = (1..5_usize, 0..100_000_u32, 0..50_000_u32, 1_000..100_000_u64, 0..5_000_u32)
+        .prop_map(|(fetch_records, lost, late, sync, mid_call_crash)| NetworkFaults {
             latency: (500, 20_000),
             late,
             lost,
@@ -39,19 +39,19 @@ fn climate() -> impl Strategy<Value = Climate> {
     let faults = (0..3_000_u32, 0..3_000_u32, 5_000..40_000_u32, 0..8_000_u32, 2_000..20_000_u32);
     let load = (10_000..200_000_u32, 0..10_000_u32, 0..2_000_u32);
     let sizes = (prop::sample::select(vec![3, 5]), 0..2_i32, any::<u64>());
-    (weather, faults, load, sizes).prop_map(|(weather, faults, load, sizes)| {
-        let (power_loss, leader_loss, restart, sever, mend) = faults;
+    (network, faults, load, sizes).prop_map(|(network, faults, load, sizes)| {
+        let (power_loss, leader_loss, restart, network_partition, heal) = faults;
         let (append, snapshot, resign) = load;
         let (voters, observers, seed) = sizes;
-        Climate {
+        FaultProfile {
             voters,
             observers,
-            weather,
+            network,
             power_loss,
             leader_loss,
             restart,
-            sever,
-            mend,
+            network_partition,
+            heal,
             append,
             snapshot,
             resign,
@@ -62,7 +62,7 @@ fn climate() -> impl Strategy<Value = Climate> {
 
 /// Counts the events that a run covered, to detect a search that exercises nothing.
 #[derive(Clone, Copy, Default, Debug)]
-struct Met {
+struct Coverage {
     steps: u64,
     leaders: usize,
     committed: usize,
@@ -70,45 +70,45 @@ struct Met {
     installs: u64,
 }
 
-fn befall(world: &mut World, climate: &Climate) {
-    let any = |world: &mut World| world.dice.below(world.nodes.len() as u64) as usize;
-    if world.dice.hits(climate.power_loss) {
+fn inject_faults(world: &mut World, profile: &FaultProfile) {
+    let any = |world: &mut World| world.rng.below(world.nodes.len() as u64) as usize;
+    if world.rng.hits(profile.power_loss) {
         let at = any(world);
         // Some processes are only killed: unsynced records remain, still unsynced.
-        if world.dice.below(4) == 0 {
+        if world.rng.below(4) == 0 {
             world.crash(at, usize::MAX);
         } else {
             world.lose_power(at);
         }
     }
-    if world.dice.hits(climate.leader_loss)
+    if world.rng.hits(profile.leader_loss)
         && let Some(leader) = world.leader()
     {
         world.lose_power(leader);
     }
-    if world.dice.hits(climate.restart) {
+    if world.rng.hits(profile.restart) {
         let at = any(world);
         if world.nodes[at].quorum.is_none() {
             world.start(at);
         }
     }
-    if world.dice.hits(climate.sever) {
-        let (at, way) = (any(world), world.dice.below(3));
-        world.nodes[at].severed = [way != 0, way != 1];
+    if world.rng.hits(profile.network_partition) {
+        let (at, way) = (any(world), world.rng.below(3));
+        world.nodes[at].partitioned = [way != 0, way != 1];
     }
-    if world.dice.hits(climate.mend) {
+    if world.rng.hits(profile.heal) {
         let at = any(world);
-        world.nodes[at].severed = [false; 2];
+        world.nodes[at].partitioned = [false; 2];
     }
-    if world.dice.hits(climate.append) {
+    if world.rng.hits(profile.append) {
         let at = any(world);
         world.append(at);
     }
-    if world.dice.hits(climate.snapshot) {
+    if world.rng.hits(profile.snapshot) {
         let at = any(world);
         world.snapshot(at);
     }
-    if world.dice.hits(climate.resign)
+    if world.rng.hits(profile.resign)
         && let Some(leader) = world.leader()
     {
         world.resign(leader);
@@ -116,18 +116,22 @@ fn befall(world: &mut World, climate: &Climate) {
 }
 
 /// Returns the violation, if one happens within `steps`.
-fn search(climate: &Climate, policies: QuorumPolicies, steps: u64) -> (World, Option<Violation>) {
-    let mut world = World::new(climate.voters, climate.observers, policies, climate.seed);
-    world.weather = climate.weather.clone();
+fn search(
+    profile: &FaultProfile,
+    policies: QuorumPolicies,
+    steps: u64,
+) -> (World, Option<Violation>) {
+    let mut world = World::new(profile.voters, profile.observers, policies, profile.seed);
+    world.network = profile.network.clone();
     for at in 0..world.nodes.len() {
         world.start(at);
     }
     for _ in 0..steps {
-        befall(&mut world, climate);
+        inject_faults(&mut world, profile);
         if world.next_event() < retrial_env::Instant::FAR_FUTURE {
             world.step();
         }
-        if let Some(violation) = world.watcher.violation.take() {
+        if let Some(violation) = world.checker.violation.take() {
             return (world, Some(violation));
         }
     }
@@ -136,9 +140,9 @@ fn search(climate: &Climate, policies: QuorumPolicies, steps: u64) -> (World, Op
 
 /// Clears all faults. Within a minute there must be a leader, and all logs must be equal.
 fn heal(world: &mut World) -> Result<(), String> {
-    world.weather = Weather::FINE;
+    world.network = NetworkFaults::NONE;
     for at in 0..world.nodes.len() {
-        world.nodes[at].severed = [false; 2];
+        world.nodes[at].partitioned = [false; 2];
         if world.nodes[at].quorum.is_none() {
             world.start(at);
         }
@@ -147,7 +151,7 @@ fn heal(world: &mut World) -> Result<(), String> {
         world.run_for(Duration::from_secs(1));
         let appended = world.leader().is_some_and(|leader| world.append(leader));
         world.run_for(Duration::from_secs(1));
-        if appended && world.is_level() {
+        if appended && world.has_converged() {
             return Ok(());
         }
     }
@@ -159,45 +163,45 @@ fn heal(world: &mut World) -> Result<(), String> {
     Err(format!("not level at {}: {roles:?}", world.now))
 }
 
-fn met(world: &World) -> Met {
-    Met {
+fn coverage_of(world: &World) -> Coverage {
+    Coverage {
         steps: world.steps,
-        leaders: world.watcher.leaders(),
-        committed: world.watcher.committed.len(),
+        leaders: world.checker.leaders(),
+        committed: world.checker.committed.len(),
         truncations: world.truncations,
         installs: world.installs,
     }
 }
 
-fn holds(climate: &Climate, policies: QuorumPolicies, steps: u64) -> Met {
-    let (mut world, violation) = search(climate, policies, steps);
+fn holds(profile: &FaultProfile, policies: QuorumPolicies, steps: u64) -> Coverage {
+    let (mut world, violation) = search(profile, policies, steps);
     assert_eq!(violation, None, "after {} steps, at {}", world.steps, world.now);
     let healed = heal(&mut world);
-    assert_eq!((healed, world.watcher.violation.take()), (Ok(()), None));
-    met(&world)
+    assert_eq!((healed, world.checker.violation.take()), (Ok(()), None));
+    coverage_of(&world)
 }
 
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(96))]
 
     #[test]
-    fn committed_records_survive_and_the_quorum_recovers(climate in climate()) {
-        holds(&climate, QuorumPolicies::default(), 4_000);
+    fn committed_records_survive_and_the_quorum_recovers(profile in profile()) {
+        holds(&profile, QuorumPolicies::default(), 4_000);
     }
 
     #[test]
-    fn the_quorum_is_as_safe_without_pre_vote(climate in climate()) {
+    fn the_quorum_is_as_safe_without_pre_vote(profile in profile()) {
         let policies = QuorumPolicies { pre_vote: PreVote::Off, ..QuorumPolicies::default() };
-        holds(&climate, policies, 2_000);
+        holds(&profile, policies, 2_000);
     }
 }
 
 /// Returns a profile with every kind of fault enabled.
-fn rough(voters: i32, seed: u64) -> Climate {
-    Climate {
+fn all_faults(voters: i32, seed: u64) -> FaultProfile {
+    FaultProfile {
         voters,
         observers: 1,
-        weather: Weather {
+        network: NetworkFaults {
             latency: (500, 20_000),
             late: 20_000,
             lost: 20_000,
@@ -210,8 +214,8 @@ fn rough(voters: i32, seed: u64) -> Climate {
         power_loss: 2_000,
         leader_loss: 2_000,
         restart: 20_000,
-        sever: 6_000,
-        mend: 15_000,
+        network_partition: 6_000,
+        heal: 15_000,
         append: 50_000,
         snapshot: 3_000,
         resign: 500,
@@ -221,14 +225,14 @@ fn rough(voters: i32, seed: u64) -> Climate {
 
 #[test]
 fn random_faults_reach_every_kind_of_event() {
-    let mut sum = Met::default();
+    let mut sum = Coverage::default();
     for seed in 0..20 {
-        let met = holds(&rough(3, seed), QuorumPolicies::default(), 5_000);
-        sum.steps += met.steps;
-        sum.leaders += met.leaders;
-        sum.committed += met.committed;
-        sum.truncations += met.truncations;
-        sum.installs += met.installs;
+        let coverage = holds(&all_faults(3, seed), QuorumPolicies::default(), 5_000);
+        sum.steps += coverage.steps;
+        sum.leaders += coverage.leaders;
+        sum.committed += coverage.committed;
+        sum.truncations += coverage.truncations;
+        sum.installs += coverage.installs;
     }
     let enough =
         sum.leaders > 200 && sum.committed > 500 && sum.truncations > 20 && sum.installs > 20;
@@ -238,7 +242,7 @@ fn random_faults_reach_every_kind_of_event() {
 /// Regression test from the random search: the checker once mistook such a leader for one that had lost records.
 #[test]
 fn a_leader_that_late_votes_elect_does_no_harm() {
-    let weather = Weather {
+    let network = NetworkFaults {
         latency: (500, 20_000),
         late: 37_037,
         lost: 92_132,
@@ -248,34 +252,34 @@ fn a_leader_that_late_votes_elect_does_no_harm() {
         fetch_records: 3,
         snapshot_bytes: 25,
     };
-    let climate = Climate {
+    let profile = FaultProfile {
         voters: 5,
         observers: 1,
-        weather,
+        network,
         power_loss: 21,
         leader_loss: 2_015,
         restart: 33_032,
-        sever: 112,
-        mend: 14_022,
+        network_partition: 112,
+        heal: 14_022,
         append: 190_020,
         snapshot: 77,
         resign: 453,
         seed: 4_300_101_647_946_833_133,
     };
-    let (mut world, violation) = search(&climate, QuorumPolicies::default(), 4_000);
-    assert_eq!((violation, world.watcher.overtaken_leaders), (None, 1));
-    assert_eq!((heal(&mut world), world.watcher.violation), (Ok(()), None));
+    let (mut world, violation) = search(&profile, QuorumPolicies::default(), 4_000);
+    assert_eq!((violation, world.checker.overtaken_leaders), (None, 1));
+    assert_eq!((heal(&mut world), world.checker.violation), (Ok(()), None));
 }
 
 /// Tries seeds from 0 on, and returns the first violation with its seed.
 fn seeds_to_violation(
-    climate: impl Fn(u64) -> Climate,
+    profile: impl Fn(u64) -> FaultProfile,
     policies: QuorumPolicies,
     steps: u64,
     most: u64,
 ) -> (u64, Violation) {
     for seed in 0..most {
-        if let (_, Some(violation)) = search(&climate(seed), policies, steps) {
+        if let (_, Some(violation)) = search(&profile(seed), policies, steps) {
             return (seed, violation);
         }
     }
@@ -296,32 +300,32 @@ fn is_loss(violation: &Violation) -> bool {
 #[test]
 fn acknowledging_before_fsync_loses_committed_records() {
     let policies = QuorumPolicies { quorum_flush: QuorumFlush::Never, ..QuorumPolicies::default() };
-    let (_, violation) = seeds_to_violation(|seed| rough(3, seed), policies, 5_000, 200);
+    let (_, violation) = seeds_to_violation(|seed| all_faults(3, seed), policies, 5_000, 200);
     assert!(is_loss(&violation), "{violation:?}");
     for seed in 0..10 {
-        holds(&rough(3, seed), QuorumPolicies::default(), 5_000);
+        holds(&all_faults(3, seed), QuorumPolicies::default(), 5_000);
     }
 }
 
 /// Returns a profile in which leaders rarely survive until their first record is replicated. Syncs are immediate.
-fn short_reigns(seed: u64) -> Climate {
-    Climate {
-        weather: Weather {
+fn short_leaderships(seed: u64) -> FaultProfile {
+    FaultProfile {
+        network: NetworkFaults {
             sync: (100, 500),
             first_commit_crash: 500_000,
             fetch_records: 1,
-            ..rough(3, seed).weather
+            ..all_faults(3, seed).network
         },
         observers: 0,
         power_loss: 0,
         leader_loss: 15_000,
         restart: 30_000,
-        sever: 5_000,
-        mend: 20_000,
+        network_partition: 5_000,
+        heal: 20_000,
         append: 100_000,
         snapshot: 0,
         resign: 0,
-        ..rough(3, seed)
+        ..all_faults(3, seed)
     }
 }
 
@@ -330,10 +334,10 @@ fn short_reigns(seed: u64) -> Climate {
 fn committing_before_an_own_record_loses_committed_records() {
     let policies =
         QuorumPolicies { commit_rule: CommitRule::EpochStart, ..QuorumPolicies::default() };
-    let (_, violation) = seeds_to_violation(short_reigns, policies, 5_000, 200);
+    let (_, violation) = seeds_to_violation(short_leaderships, policies, 5_000, 200);
     assert!(is_loss(&violation), "{violation:?}");
     for seed in 0..10 {
-        holds(&short_reigns(seed), QuorumPolicies::default(), 5_000);
+        holds(&short_leaderships(seed), QuorumPolicies::default(), 5_000);
     }
 }
 
@@ -341,7 +345,7 @@ fn committing_before_an_own_record_loses_committed_records() {
 #[test]
 fn committing_records_of_any_epoch_loses_more() {
     let under = |commit_rule| QuorumPolicies { commit_rule, ..QuorumPolicies::default() };
-    let five = |seed| Climate { voters: 5, ..short_reigns(seed) };
+    let five = |seed| FaultProfile { voters: 5, ..short_leaderships(seed) };
     let lost =
         |seed, rule| search(&five(seed), under(rule), 5_000).1.is_some_and(|it| is_loss(&it));
     let found = (0..200)

@@ -29,14 +29,14 @@ fn vote(candidate: ReplicaKey, epoch: i32, last: (i64, i32), ballot: Ballot) -> 
     }
 }
 
-fn answer(quorum: &mut Quorum, log: &MemoryLog, request: VoteRequest) -> String {
+fn respond(quorum: &mut Quorum, log: &MemoryLog, request: VoteRequest) -> String {
     let mut effects = Vec::new();
     quorum.handle_request(NOW, log, RequestToken(0), Request::Vote(request), &mut effects);
-    let told = effects.iter().find_map(|effect| match effect {
-        Effect::Answer { response, .. } => Some(show::response(response)),
+    let line = effects.iter().find_map(|effect| match effect {
+        Effect::Respond { response, .. } => Some(show::response(response)),
         _ => None,
     });
-    told.expect("Vote gets an immediate response")
+    line.expect("Vote gets an immediate response")
 }
 
 #[test]
@@ -59,8 +59,8 @@ fn each_role_grants_or_rejects_votes_by_its_rules() {
                 [("same epoch", 5, (1, 4)), ("later epoch", 6, (1, 4)), ("short log", 6, (9, 3))]
             {
                 let (mut quorum, log) = replica(local, leader, voted);
-                let told = answer(&mut quorum, &log, vote(key(2), epoch, last, ballot));
-                shown += &format!("    {ballot:?} of 2, {what}: {told}\n");
+                let line = respond(&mut quorum, &log, vote(key(2), epoch, last, ballot));
+                shown += &format!("    {ballot:?} of 2, {what}: {line}\n");
             }
         }
     }
@@ -71,27 +71,27 @@ fn each_role_grants_or_rejects_votes_by_its_rules() {
 fn a_vote_goes_to_one_directory_only() {
     let (mut quorum, log) = replica(key(1), None, Some(2));
     let wiped = ReplicaKey::new(BrokerId(2), uuid::Uuid::from_u128(77));
-    let told = answer(&mut quorum, &log, vote(wiped, 5, (1, 4), Ballot::Vote));
-    assert_eq!(told, "not granted, epoch 5 led by nobody");
-    let told = answer(&mut quorum, &log, vote(key(2), 5, (1, 4), Ballot::Vote));
-    assert_eq!(told, "granted, epoch 5 led by nobody");
+    let line = respond(&mut quorum, &log, vote(wiped, 5, (1, 4), Ballot::Vote));
+    assert_eq!(line, "not granted, epoch 5 led by nobody");
+    let line = respond(&mut quorum, &log, vote(key(2), 5, (1, 4), Ballot::Vote));
+    assert_eq!(line, "granted, epoch 5 led by nobody");
 }
 
 #[test]
-fn requests_for_others_are_refused() {
+fn requests_for_others_are_rejected() {
     let (mut quorum, log) = replica(key(1), None, None);
     let request = vote(key(2), 6, (1, 4), Ballot::Vote);
     let other = VoteRequest { cluster_id: Some("d".into()), ..request.clone() };
-    assert_eq!(answer(&mut quorum, &log, other), "rejected: InconsistentClusterId");
+    assert_eq!(respond(&mut quorum, &log, other), "rejected: InconsistentClusterId");
     let wiped = ReplicaKey::new(BrokerId(1), uuid::Uuid::from_u128(77));
     let other = VoteRequest { voter: Some(wiped), ..request.clone() };
-    let told = answer(&mut quorum, &log, other);
-    assert_eq!(told, "not granted, InvalidVoterKey, epoch 6 led by nobody");
+    let line = respond(&mut quorum, &log, other);
+    assert_eq!(line, "not granted, InvalidVoterKey, epoch 6 led by nobody");
     let stale = VoteRequest { epoch: LeaderEpoch(5), ..request.clone() };
-    let told = answer(&mut quorum, &log, stale);
-    assert_eq!(told, "not granted, FencedLeaderEpoch, epoch 6 led by nobody");
-    let told = answer(&mut quorum, &log, vote(key(2), 7, (1, 7), Ballot::Vote));
-    assert_eq!(told, "not granted, InvalidRequest, epoch 6 led by nobody");
+    let line = respond(&mut quorum, &log, stale);
+    assert_eq!(line, "not granted, FencedLeaderEpoch, epoch 6 led by nobody");
+    let line = respond(&mut quorum, &log, vote(key(2), 7, (1, 7), Ballot::Vote));
+    assert_eq!(line, "not granted, InvalidRequest, epoch 6 led by nobody");
 }
 
 /// `quorum-state` is lost or older than the log, so the replica's vote in the log's epoch is unknown.
@@ -109,7 +109,7 @@ fn a_replica_is_never_in_an_earlier_epoch_than_its_log() {
 
 /// Replica 3 won the election in which this one voted for itself. Its next request makes this replica follow it again.
 #[test]
-fn a_candidate_that_starts_again_follows_the_winner() {
+fn a_restarted_candidate_follows_the_winner() {
     let (mut quorum, log) = replica(key(1), Some(3), Some(1));
     assert_eq!((quorum.role(), quorum.leader()), (RoleName::Candidate, None));
     let request = BeginQuorumEpochRequest {
@@ -124,8 +124,8 @@ fn a_candidate_that_starts_again_follows_the_winner() {
 }
 
 #[test]
-fn the_last_epoch_is_refused() {
+fn the_last_epoch_is_rejected() {
     let (mut quorum, log) = replica(key(1), None, None);
-    let told = answer(&mut quorum, &log, vote(key(2), i32::MAX, (1, 4), Ballot::Vote));
-    assert_eq!(told, "not granted, InvalidRequest, epoch 5 led by nobody");
+    let line = respond(&mut quorum, &log, vote(key(2), i32::MAX, (1, 4), Ballot::Vote));
+    assert_eq!(line, "not granted, InvalidRequest, epoch 5 led by nobody");
 }

@@ -5,16 +5,16 @@
 
 use super::*;
 use super::{
+    invariants::{Durability, InvariantChecker},
     memory_log::offset,
-    watcher::{Durability, Watcher},
 };
 use crate::SyncToken;
 
 /// SplitMix64: fast, and identical on every platform.
 #[derive(Clone, Debug)]
-pub struct Dice(pub u64);
+pub struct Rng(pub u64);
 
-impl Dice {
+impl Rng {
     pub fn next(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mut z = self.0;
@@ -35,7 +35,7 @@ impl Dice {
 
 /// Network and process faults. Rates are per million.
 #[derive(Clone, Debug)]
-pub struct Weather {
+pub struct NetworkFaults {
     /// Range of the usual message latency, in microseconds.
     pub latency: (u64, u64),
     /// Rate of messages that are delayed by up to three seconds.
@@ -53,8 +53,8 @@ pub struct Weather {
     pub snapshot_bytes: usize,
 }
 
-impl Weather {
-    pub const FINE: Weather = Weather {
+impl NetworkFaults {
+    pub const NONE: NetworkFaults = NetworkFaults {
         latency: (1000, 1000),
         late: 0,
         lost: 0,
@@ -67,7 +67,7 @@ impl Weather {
 }
 
 #[derive(Debug)]
-enum Happening {
+enum Event {
     Request { from: usize, life: u32, to: usize, correlation: Correlation, request: Request },
     Response { from: usize, to: usize, life: u32, correlation: Correlation, response: Response },
     Failure { at: usize, life: u32, to: usize, correlation: Correlation },
@@ -75,7 +75,7 @@ enum Happening {
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Asker {
+struct Requester {
     node: usize,
     life: u32,
     correlation: Correlation,
@@ -90,10 +90,10 @@ pub struct Node {
     pub log: MemoryLog,
     pub quorum_state: Option<Vec<u8>>,
     life: u32,
-    asked: SortedMap<RequestToken, Asker>,
+    requests: SortedMap<RequestToken, Requester>,
     next_deadline: Instant,
     /// True if packets from (0) or to (1) it are dropped.
-    pub severed: [bool; 2],
+    pub partitioned: [bool; 2],
     /// True while the controller knows that this replica leads.
     pub active: bool,
     pub jitter: Option<u32>,
@@ -102,14 +102,14 @@ pub struct Node {
 pub struct World {
     pub now: Instant,
     pub nodes: Vec<Node>,
-    queue: SortedMap<(Instant, u64), Happening>,
+    queue: SortedMap<(Instant, u64), Event>,
     next: u64,
     next_value: u32,
-    pub dice: Dice,
-    pub weather: Weather,
-    pub watcher: Watcher,
+    pub rng: Rng,
+    pub network: NetworkFaults,
+    pub checker: InvariantChecker,
     /// The events so far, for transcripts.
-    pub told: Option<Vec<String>>,
+    pub transcript: Option<Vec<String>>,
     pub steps: u64,
     spinning: u32,
     pub truncations: u64,
@@ -133,9 +133,9 @@ impl World {
             log: MemoryLog::default(),
             quorum_state: None,
             life: 0,
-            asked: SortedMap::new(),
+            requests: SortedMap::new(),
             next_deadline: Instant::FAR_FUTURE,
-            severed: [false; 2],
+            partitioned: [false; 2],
             active: false,
             jitter: None,
         };
@@ -145,10 +145,10 @@ impl World {
             queue: SortedMap::new(),
             next: 0,
             next_value: 0,
-            dice: Dice(seed),
-            weather: Weather::FINE,
-            watcher: Watcher::new(durability),
-            told: None,
+            rng: Rng(seed),
+            network: NetworkFaults::NONE,
+            checker: InvariantChecker::new(durability),
+            transcript: None,
             steps: 0,
             spinning: 0,
             truncations: 0,
@@ -157,23 +157,23 @@ impl World {
     }
 
     fn now(&mut self, at: usize) -> Now {
-        let drawn = (self.dice.next() >> 32) as u32;
-        Now { instant: self.now, jitter: Jitter(self.nodes[at].jitter.unwrap_or(drawn)) }
+        let generated = (self.rng.next() >> 32) as u32;
+        Now { instant: self.now, jitter: Jitter(self.nodes[at].jitter.unwrap_or(generated)) }
     }
 
-    fn tell(&mut self, at: usize, what: impl FnOnce() -> String) {
-        if let Some(told) = &mut self.told {
-            told.push(format!("{} {}: {}", self.now, at + 1, what()));
+    fn trace(&mut self, at: usize, what: impl FnOnce() -> String) {
+        if let Some(line) = &mut self.transcript {
+            line.push(format!("{} {}: {}", self.now, at + 1, what()));
         }
     }
 
-    fn schedule(&mut self, delay: u64, happening: Happening) {
+    fn schedule(&mut self, delay: u64, event: Event) {
         self.next += 1;
-        self.queue.insert((self.now + Duration::from_micros(delay), self.next), happening);
+        self.queue.insert((self.now + Duration::from_micros(delay), self.next), event);
     }
 
     fn delay(&mut self, (least, most): (u64, u64)) -> u64 {
-        least + self.dice.below(most - least + 1)
+        least + self.rng.below(most - least + 1)
     }
 
     pub fn start(&mut self, at: usize) {
@@ -195,16 +195,16 @@ impl World {
         node.quorum = None;
         node.life += 1;
         node.active = false;
-        node.asked.clear();
+        node.requests.clear();
         node.next_deadline = Instant::FAR_FUTURE;
         node.log.lose(surviving);
-        self.watcher.crashed(BrokerId(at as i32 + 1));
+        self.checker.crashed(BrokerId(at as i32 + 1));
     }
 
     /// Simulates a power loss: some of the unsynced records survive.
     pub fn lose_power(&mut self, at: usize) {
         let end = self.nodes[at].log.entries.len() as u64 + 1;
-        let surviving = self.dice.below(end) as usize;
+        let surviving = self.rng.below(end) as usize;
         self.crash(at, surviving);
     }
 
@@ -231,12 +231,12 @@ impl World {
                 let crash = match effect {
                     // The leader's first commit, before its controller is active.
                     Effect::HighWatermarkMoved(_) if leads && !node.active => {
-                        self.weather.first_commit_crash
+                        self.network.first_commit_crash
                     }
-                    _ => self.weather.mid_call_crash,
+                    _ => self.network.mid_call_crash,
                 };
                 changed |= self.perform(at, effect);
-                if self.dice.hits(crash) {
+                if self.rng.hits(crash) {
                     self.lose_power(at);
                 }
                 if self.nodes[at].quorum.is_none() {
@@ -257,16 +257,16 @@ impl World {
         node.next_deadline = quorum.next_deadline();
         if quorum.role() == RoleName::Leader {
             let epoch = quorum.epoch();
-            self.watcher.leads(BrokerId(at as i32 + 1), epoch, &node.log);
+            self.checker.leads(BrokerId(at as i32 + 1), epoch, &node.log);
         }
     }
 
     /// Performs an effect; returns true if the log changed.
     fn perform(&mut self, at: usize, effect: Effect) -> bool {
-        if self.told.is_some()
+        if self.transcript.is_some()
             && let Some(shown) = show::effect(&effect)
         {
-            self.tell(at, || shown);
+            self.trace(at, || shown);
         }
         let id = BrokerId(at as i32 + 1);
         match effect {
@@ -274,30 +274,30 @@ impl World {
                 let bytes = state.to_json();
                 assert_eq!(ElectionState::from_json(&bytes), Ok(state));
                 self.nodes[at].quorum_state = Some(bytes);
-                self.watcher.persisted(id, state);
+                self.checker.persisted(id, state);
             }
             Effect::Send { to, correlation, request } => {
                 let (from, life, to) = (at, self.nodes[at].life, to.0 as usize - 1);
-                self.transmit(at, to, Happening::Request { from, life, to, correlation, request });
+                self.transmit(at, to, Event::Request { from, life, to, correlation, request });
             }
-            Effect::Answer { request, response } => self.answer(at, request, response),
-            Effect::AnswerWithRecords { request, from, response, .. } => {
-                let records = self.nodes[at].log.read(index(from), self.weather.fetch_records);
+            Effect::Respond { request, response } => self.respond(at, request, response),
+            Effect::RespondWithRecords { request, from, response, .. } => {
+                let records = self.nodes[at].log.read(index(from), self.network.fetch_records);
                 let outcome = FetchOutcome::Records(records);
                 let response = Response::Fetch(super::super::FetchResponse { outcome, ..response });
-                self.answer(at, request, response);
+                self.respond(at, request, response);
             }
-            Effect::AnswerWithSnapshot { request, standing, snapshot, size, position, .. } => {
-                let bytes = (size - position).min(self.weather.snapshot_bytes as u64) as usize;
+            Effect::RespondWithSnapshot { request, status, snapshot, size, position, .. } => {
+                let bytes = (size - position).min(self.network.snapshot_bytes as u64) as usize;
                 let bytes = Bytes::from(vec![0; bytes]);
                 let part = Some(SnapshotPart { snapshot, size, position, bytes });
-                let response = FetchSnapshotResponse { standing, part };
-                self.answer(at, request, Response::FetchSnapshot(response));
+                let response = FetchSnapshotResponse { status, part };
+                self.respond(at, request, Response::FetchSnapshot(response));
             }
             Effect::SyncLog(sync) => {
                 let (life, end) = (self.nodes[at].life, self.nodes[at].log.entries.len());
-                let delay = self.delay(self.weather.sync);
-                self.schedule(delay, Happening::Synced { at, life, sync, end });
+                let delay = self.delay(self.network.sync);
+                self.schedule(delay, Event::Synced { at, life, sync, end });
             }
             Effect::WriteSnapshot { .. } => {}
             Effect::AppendFetched { .. }
@@ -308,13 +308,13 @@ impl World {
                 return true;
             }
             Effect::HighWatermarkMoved(to) => {
-                self.watcher.committed(id, to, &self.nodes[at].log);
+                self.checker.committed(id, to, &self.nodes[at].log);
             }
             Effect::LeaderChanged { .. } => {}
             Effect::BecameLeader { .. } => self.nodes[at].active = true,
             Effect::LostLeadership { .. } => self.nodes[at].active = false,
             Effect::Halt(fault) => {
-                self.watcher.halted(id, fault);
+                self.checker.halted(id, fault);
                 let all = self.nodes[at].log.entries.len();
                 self.crash(at, all);
             }
@@ -335,14 +335,14 @@ impl World {
                 self.nodes[at].log.truncate(index(to));
                 self.forget_syncs(at, index(to));
                 self.truncations += 1;
-                self.watcher.truncated(BrokerId(at as i32 + 1), index(to));
+                self.checker.truncated(BrokerId(at as i32 + 1), index(to));
             }
             Effect::InstallSnapshot { snapshot } => {
                 let end = index(snapshot.offset);
-                assert!(end <= self.watcher.committed.len(), "only what is committed is installed");
+                assert!(end <= self.checker.committed.len(), "only what is committed is installed");
                 self.forget_syncs(at, end);
                 self.installs += 1;
-                self.nodes[at].log.install(snapshot, &self.watcher.committed);
+                self.nodes[at].log.install(snapshot, &self.checker.committed);
             }
             other => panic!("{other:?} changes no log"),
         }
@@ -350,8 +350,8 @@ impl World {
 
     /// Excludes records appended after a truncation from pending syncs.
     fn forget_syncs(&mut self, node: usize, to: usize) {
-        for happening in self.queue.values_mut() {
-            if let Happening::Synced { at, end, .. } = happening
+        for event in self.queue.values_mut() {
+            if let Event::Synced { at, end, .. } = event
                 && *at == node
             {
                 *end = to.min(*end);
@@ -364,30 +364,30 @@ impl World {
         self.next_value
     }
 
-    fn answer(&mut self, at: usize, token: RequestToken, response: Response) {
-        let asker = self.nodes[at].asked.remove(&token).expect("one response per request");
-        let Asker { node: to, life, correlation, ballot } = asker;
+    fn respond(&mut self, at: usize, token: RequestToken, response: Response) {
+        let requester = self.nodes[at].requests.remove(&token).expect("one response per request");
+        let Requester { node: to, life, correlation, ballot } = requester;
         if let (Response::Vote { granted: true, .. }, Some((epoch, candidate))) =
             (&response, ballot)
         {
             let bytes = self.nodes[at].quorum_state.as_deref().expect("a vote is durable");
             let stored = ElectionState::from_json(bytes).unwrap();
             assert_eq!((stored.epoch, stored.voted), (epoch, Some(candidate)), "a vote is durable");
-            self.watcher.voted(BrokerId(at as i32 + 1), epoch, candidate);
+            self.checker.voted(BrokerId(at as i32 + 1), epoch, candidate);
         }
-        self.transmit(at, to, Happening::Response { from: at, to, life, correlation, response });
+        self.transmit(at, to, Event::Response { from: at, to, life, correlation, response });
     }
 
-    fn transmit(&mut self, from: usize, to: usize, packet: Happening) {
-        if self.dice.hits(self.weather.lost) {
+    fn transmit(&mut self, from: usize, to: usize, packet: Event) {
+        if self.rng.hits(self.network.lost) {
             return;
         }
-        if self.nodes[from].severed[0] || self.nodes[to].severed[1] {
+        if self.nodes[from].partitioned[0] || self.nodes[to].partitioned[1] {
             return;
         }
         let most =
-            if self.dice.hits(self.weather.late) { 3_000_000 } else { self.weather.latency.1 };
-        let delay = self.delay((self.weather.latency.0, most));
+            if self.rng.hits(self.network.late) { 3_000_000 } else { self.network.latency.1 };
+        let delay = self.delay((self.network.latency.0, most));
         self.schedule(delay, packet);
     }
 
@@ -409,8 +409,8 @@ impl World {
         if let Some(late) = self.nodes.iter().position(|node| node.next_deadline <= self.now) {
             self.call(late, |quorum, now, log, effects| quorum.handle_deadline(now, log, effects));
         } else {
-            let (_, happening) = self.queue.pop_first().expect("it is the next event");
-            self.happen(happening);
+            let (_, event) = self.queue.pop_first().expect("it is the next event");
+            self.dispatch(event);
         }
         self.check();
     }
@@ -418,17 +418,17 @@ impl World {
     fn check(&mut self) {
         let voters = self.nodes[0].config.voters.len();
         let logs = self.nodes[..voters].iter().map(|node| &node.log);
-        self.watcher.check_durable(voters / 2 + 1, logs);
+        self.checker.check_durable(voters / 2 + 1, logs);
     }
 
-    fn happen(&mut self, happening: Happening) {
-        match happening {
-            Happening::Request { from, life, to, correlation, request } => {
+    fn dispatch(&mut self, event: Event) {
+        match event {
+            Event::Request { from, life, to, correlation, request } => {
                 if self.nodes[to].quorum.is_none() {
-                    let failure = Happening::Failure { at: from, life, to, correlation };
+                    let failure = Event::Failure { at: from, life, to, correlation };
                     return self.schedule(1000, failure);
                 }
-                self.tell(to, || format!("<- {} {}", from + 1, show::request(&request)));
+                self.trace(to, || format!("<- {} {}", from + 1, show::request(&request)));
                 let token = RequestToken(self.next);
                 self.next += 1;
                 let ballot = match &request {
@@ -437,22 +437,24 @@ impl World {
                     }
                     _ => None,
                 };
-                self.nodes[to].asked.insert(token, Asker { node: from, life, correlation, ballot });
+                self.nodes[to]
+                    .requests
+                    .insert(token, Requester { node: from, life, correlation, ballot });
                 self.call(to, |quorum, now, log, effects| {
                     quorum.handle_request(now, log, token, request, effects);
                 });
             }
-            Happening::Response { from, to, life, correlation, response } => {
+            Event::Response { from, to, life, correlation, response } => {
                 if self.nodes[to].life != life {
                     return;
                 }
-                self.tell(to, || format!("<- {} {}", from + 1, show::response(&response)));
+                self.trace(to, || format!("<- {} {}", from + 1, show::response(&response)));
                 let from = BrokerId(from as i32 + 1);
                 self.call(to, |quorum, now, log, effects| {
                     quorum.handle_response(now, log, from, correlation, response, effects);
                 });
             }
-            Happening::Failure { at, life, to, correlation } => {
+            Event::Failure { at, life, to, correlation } => {
                 if self.nodes[at].life == life {
                     let to = BrokerId(to as i32 + 1);
                     self.call(at, |quorum, now, log, effects| {
@@ -460,7 +462,7 @@ impl World {
                     });
                 }
             }
-            Happening::Synced { at, life, sync, end } => {
+            Event::Synced { at, life, sync, end } => {
                 if self.nodes[at].life == life {
                     let log = &mut self.nodes[at].log;
                     log.synced = log.synced.max(end);
@@ -514,7 +516,7 @@ impl World {
     }
 
     /// True if all logs are equal, and all replicas know them to be committed.
-    pub fn is_level(&self) -> bool {
+    pub fn has_converged(&self) -> bool {
         let Some(leader) = self.leader() else { return false };
         let end = offset(self.nodes[leader].log.entries.len());
         self.nodes.iter().all(|node| {

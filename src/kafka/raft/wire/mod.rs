@@ -7,7 +7,7 @@
 mod requests;
 mod responses;
 
-pub use requests::Unfit;
+pub use requests::InvalidMessage;
 pub use responses::{
     to_begin_quorum_epoch_response, to_end_quorum_epoch_response, to_fetch_response,
     to_fetch_snapshot_response, to_vote_response,

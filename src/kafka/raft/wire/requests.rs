@@ -23,7 +23,7 @@ use crate::prelude::*;
 /// Why a decoded message is not a valid message for the metadata partition.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 #[allow(missing_docs)]
-pub enum Unfit {
+pub enum InvalidMessage {
     #[error("message does not name exactly one partition")]
     NotOnePartition,
     #[error("message names a partition other than the metadata partition")]
@@ -32,7 +32,7 @@ pub enum Unfit {
     OutOfRange(&'static str),
 }
 
-impl Unfit {
+impl InvalidMessage {
     /// Returns the top-level error for the sender.
     pub fn code(self) -> ResponseError {
         ResponseError::InvalidRequest
@@ -43,13 +43,13 @@ pub(super) fn topic() -> WireTopic {
     text(METADATA_TOPIC).into()
 }
 
-pub(super) fn only<T>(list: Vec<T>) -> Result<T, Unfit> {
-    <[T; 1]>::try_from(list).map(|[only]| only).map_err(|_| Unfit::NotOnePartition)
+pub(super) fn only<T>(list: Vec<T>) -> Result<T, InvalidMessage> {
+    <[T; 1]>::try_from(list).map(|[only]| only).map_err(|_| InvalidMessage::NotOnePartition)
 }
 
-pub(super) fn check(name: &WireTopic, partition: i32) -> Result<(), Unfit> {
+pub(super) fn check(name: &WireTopic, partition: i32) -> Result<(), InvalidMessage> {
     let known = name.as_str() == METADATA_TOPIC && partition == 0;
-    if known { Ok(()) } else { Err(Unfit::OtherPartition) }
+    if known { Ok(()) } else { Err(InvalidMessage::OtherPartition) }
 }
 
 fn cluster(id: Option<StrBytes>) -> Option<String> {
@@ -70,8 +70,8 @@ fn voter(id: WireBroker, directory: Uuid) -> Option<ReplicaKey> {
 }
 
 fn wire_voter(voter: Option<ReplicaKey>) -> (WireBroker, Uuid) {
-    let nobody = ReplicaKey::new(BrokerId(-1), Uuid::nil());
-    let voter = voter.unwrap_or(nobody);
+    let none = ReplicaKey::new(BrokerId(-1), Uuid::nil());
+    let voter = voter.unwrap_or(none);
     (WireBroker(voter.id.0), voter.directory)
 }
 
@@ -96,9 +96,9 @@ impl From<&VoteRequest> for messages::VoteRequest {
 }
 
 impl TryFrom<messages::VoteRequest> for VoteRequest {
-    type Error = Unfit;
+    type Error = InvalidMessage;
 
-    fn try_from(request: messages::VoteRequest) -> Result<Self, Unfit> {
+    fn try_from(request: messages::VoteRequest) -> Result<Self, InvalidMessage> {
         let topic = only(request.topics)?;
         let partition = only(topic.partitions)?;
         check(&topic.topic_name, partition.partition_index)?;
@@ -133,9 +133,9 @@ impl From<&BeginQuorumEpochRequest> for messages::BeginQuorumEpochRequest {
 }
 
 impl TryFrom<messages::BeginQuorumEpochRequest> for BeginQuorumEpochRequest {
-    type Error = Unfit;
+    type Error = InvalidMessage;
 
-    fn try_from(request: messages::BeginQuorumEpochRequest) -> Result<Self, Unfit> {
+    fn try_from(request: messages::BeginQuorumEpochRequest) -> Result<Self, InvalidMessage> {
         let topic = only(request.topics)?;
         let partition = only(topic.partitions)?;
         check(&topic.topic_name, partition.partition_index)?;
@@ -168,9 +168,9 @@ impl From<&EndQuorumEpochRequest> for messages::EndQuorumEpochRequest {
 }
 
 impl TryFrom<messages::EndQuorumEpochRequest> for EndQuorumEpochRequest {
-    type Error = Unfit;
+    type Error = InvalidMessage;
 
-    fn try_from(request: messages::EndQuorumEpochRequest) -> Result<Self, Unfit> {
+    fn try_from(request: messages::EndQuorumEpochRequest) -> Result<Self, InvalidMessage> {
         let topic = only(request.topics)?;
         let partition = only(topic.partitions)?;
         check(&topic.topic_name, partition.partition_index)?;
@@ -216,16 +216,17 @@ impl From<&FetchRequest> for messages::FetchRequest {
 }
 
 impl TryFrom<messages::FetchRequest> for FetchRequest {
-    type Error = Unfit;
+    type Error = InvalidMessage;
 
-    fn try_from(request: messages::FetchRequest) -> Result<Self, Unfit> {
+    fn try_from(request: messages::FetchRequest) -> Result<Self, InvalidMessage> {
         let topic = only(request.topics)?;
         let partition = only(topic.partitions)?;
         // Versions from 13 on name the topic by id, earlier ones by name.
         if topic.topic_id != METADATA_TOPIC_ID || partition.partition != 0 {
             check(&topic.topic, partition.partition)?;
         }
-        let wait = u64::try_from(request.max_wait_ms).map_err(|_| Unfit::OutOfRange("max wait"))?;
+        let wait = u64::try_from(request.max_wait_ms)
+            .map_err(|_| InvalidMessage::OutOfRange("max wait"))?;
         // Versions before 15 have the replica id in a field of its own.
         let id = request.replica_state.replica_id.0.max(request.replica_id.0);
         Ok(FetchRequest {
@@ -262,9 +263,9 @@ impl From<&FetchSnapshotRequest> for messages::FetchSnapshotRequest {
 }
 
 impl TryFrom<messages::FetchSnapshotRequest> for FetchSnapshotRequest {
-    type Error = Unfit;
+    type Error = InvalidMessage;
 
-    fn try_from(request: messages::FetchSnapshotRequest) -> Result<Self, Unfit> {
+    fn try_from(request: messages::FetchSnapshotRequest) -> Result<Self, InvalidMessage> {
         let topic = only(request.topics)?;
         let partition = only(topic.partitions)?;
         check(&topic.name, partition.partition)?;

@@ -10,11 +10,11 @@ use kafka_protocol::messages::{
 
 use super::{
     super::{
-        FetchOutcome, FetchResponse, FetchSnapshotResponse, OffsetAndEpoch, Response, SnapshotPart,
-        Standing,
+        FetchOutcome, FetchResponse, FetchSnapshotResponse, OffsetAndEpoch, Response,
+        ResponseStatus, SnapshotPart,
     },
     METADATA_TOPIC_ID,
-    requests::{Unfit, check, only, topic},
+    requests::{InvalidMessage, check, only, topic},
 };
 use crate::prelude::*;
 
@@ -22,54 +22,54 @@ fn code(error: Option<ResponseError>) -> i16 {
     error.map_or(0, |error| error.code())
 }
 
-fn wire_leader(standing: &Standing) -> WireBroker {
-    WireBroker(standing.leader.map_or(-1, |leader| leader.0))
+fn wire_leader(status: &ResponseStatus) -> WireBroker {
+    WireBroker(status.leader.map_or(-1, |leader| leader.0))
 }
 
-fn standing(error: i16, epoch: i32, leader: WireBroker) -> Standing {
-    Standing {
+fn status(error: i16, epoch: i32, leader: WireBroker) -> ResponseStatus {
+    ResponseStatus {
         error: ResponseError::try_from_code(error),
         epoch: LeaderEpoch(epoch),
         leader: (leader.0 >= 0).then_some(BrokerId(leader.0)),
     }
 }
 
-fn mixed_up(response: &Response, wanted: &str) -> ! {
+fn wrong_response(response: &Response, wanted: &str) -> ! {
     panic!("{response:?} is not a response to {wanted}")
 }
 
 /// Converts a Vote response to Kafka's message.
 pub fn to_vote_response(response: &Response) -> messages::VoteResponse {
-    let answer = messages::VoteResponse::default();
+    let message = messages::VoteResponse::default();
     match response {
-        Response::Refused(error) => answer.with_error_code(error.code()),
-        Response::Vote { standing, granted } => {
+        Response::Rejected(error) => message.with_error_code(error.code()),
+        Response::Vote { status, granted } => {
             let partition = vote::PartitionData::default()
-                .with_error_code(code(standing.error))
-                .with_leader_id(wire_leader(standing))
-                .with_leader_epoch(standing.epoch.0)
+                .with_error_code(code(status.error))
+                .with_leader_id(wire_leader(status))
+                .with_leader_epoch(status.epoch.0)
                 .with_vote_granted(*granted);
             let topic = vote::TopicData::default()
                 .with_topic_name(topic())
                 .with_partitions(vec![partition]);
-            answer.with_topics(vec![topic])
+            message.with_topics(vec![topic])
         }
-        other => mixed_up(other, "Vote"),
+        other => wrong_response(other, "Vote"),
     }
 }
 
 impl TryFrom<messages::VoteResponse> for Response {
-    type Error = Unfit;
+    type Error = InvalidMessage;
 
-    fn try_from(answer: messages::VoteResponse) -> Result<Self, Unfit> {
-        if let Some(error) = ResponseError::try_from_code(answer.error_code) {
-            return Ok(Response::Refused(error));
+    fn try_from(message: messages::VoteResponse) -> Result<Self, InvalidMessage> {
+        if let Some(error) = ResponseError::try_from_code(message.error_code) {
+            return Ok(Response::Rejected(error));
         }
-        let topic = only(answer.topics)?;
+        let topic = only(message.topics)?;
         let partition = only(topic.partitions)?;
         check(&topic.topic_name, partition.partition_index)?;
         Ok(Response::Vote {
-            standing: standing(partition.error_code, partition.leader_epoch, partition.leader_id),
+            status: status(partition.error_code, partition.leader_epoch, partition.leader_id),
             granted: partition.vote_granted,
         })
     }
@@ -82,7 +82,7 @@ macro_rules! answers_to_leaders {
         pub fn $write(response: &Response) -> messages::$message {
             let answer = messages::$message::default();
             match response {
-                Response::Refused(error) => answer.with_error_code(error.code()),
+                Response::Rejected(error) => answer.with_error_code(error.code()),
                 Response::$kind(standing) => {
                     let partition = $words::PartitionData::default()
                         .with_error_code(code(standing.error))
@@ -93,23 +93,23 @@ macro_rules! answers_to_leaders {
                         .with_partitions(vec![partition]);
                     answer.with_topics(vec![topic])
                 }
-                other => mixed_up(other, stringify!($kind)),
+                other => wrong_response(other, stringify!($kind)),
             }
         }
 
         impl TryFrom<messages::$message> for Response {
-            type Error = Unfit;
+            type Error = InvalidMessage;
 
-            fn try_from(answer: messages::$message) -> Result<Self, Unfit> {
+            fn try_from(answer: messages::$message) -> Result<Self, InvalidMessage> {
                 if let Some(error) = ResponseError::try_from_code(answer.error_code) {
-                    return Ok(Response::Refused(error));
+                    return Ok(Response::Rejected(error));
                 }
                 let topic = only(answer.topics)?;
                 let partition = only(topic.partitions)?;
                 check(&topic.topic_name, partition.partition_index)?;
                 let epoch = partition.leader_epoch;
                 let leader = partition.leader_id;
-                Ok(Response::$kind(standing(partition.error_code, epoch, leader)))
+                Ok(Response::$kind(status(partition.error_code, epoch, leader)))
             }
         }
     )+ };
@@ -122,16 +122,16 @@ answers_to_leaders! {
 
 /// Converts a Fetch response to Kafka's message.
 pub fn to_fetch_response(response: &Response) -> messages::FetchResponse {
-    let answer = messages::FetchResponse::default();
+    let message = messages::FetchResponse::default();
     match response {
-        Response::Refused(error) => answer.with_error_code(error.code()),
+        Response::Rejected(error) => message.with_error_code(error.code()),
         Response::Fetch(response) => {
-            let standing = &response.standing;
+            let status = &response.status;
             let leader = fetch::LeaderIdAndEpoch::default()
-                .with_leader_id(wire_leader(standing))
-                .with_leader_epoch(standing.epoch.0);
+                .with_leader_id(wire_leader(status))
+                .with_leader_epoch(status.epoch.0);
             let partition = fetch::PartitionData::default()
-                .with_error_code(code(standing.error))
+                .with_error_code(code(status.error))
                 .with_high_watermark(response.high_watermark.map_or(-1, |known| known.0))
                 .with_log_start_offset(response.log_start.0)
                 .with_current_leader(leader);
@@ -152,20 +152,20 @@ pub fn to_fetch_response(response: &Response) -> messages::FetchResponse {
                 .with_topic(topic())
                 .with_topic_id(METADATA_TOPIC_ID)
                 .with_partitions(vec![partition]);
-            answer.with_responses(vec![topic])
+            message.with_responses(vec![topic])
         }
-        other => mixed_up(other, "Fetch"),
+        other => wrong_response(other, "Fetch"),
     }
 }
 
 impl TryFrom<messages::FetchResponse> for Response {
-    type Error = Unfit;
+    type Error = InvalidMessage;
 
-    fn try_from(answer: messages::FetchResponse) -> Result<Self, Unfit> {
-        if let Some(error) = ResponseError::try_from_code(answer.error_code) {
-            return Ok(Response::Refused(error));
+    fn try_from(message: messages::FetchResponse) -> Result<Self, InvalidMessage> {
+        if let Some(error) = ResponseError::try_from_code(message.error_code) {
+            return Ok(Response::Rejected(error));
         }
-        let topic = only(answer.responses)?;
+        let topic = only(message.responses)?;
         let partition = only(topic.partitions)?;
         if topic.topic_id != METADATA_TOPIC_ID || partition.partition_index != 0 {
             check(&topic.topic, partition.partition_index)?;
@@ -181,7 +181,7 @@ impl TryFrom<messages::FetchResponse> for Response {
         };
         let leader = &partition.current_leader;
         Ok(Response::Fetch(FetchResponse {
-            standing: standing(partition.error_code, leader.leader_epoch, leader.leader_id),
+            status: status(partition.error_code, leader.leader_epoch, leader.leader_id),
             high_watermark: (partition.high_watermark >= 0)
                 .then_some(Offset(partition.high_watermark)),
             log_start: Offset(partition.log_start_offset),
@@ -190,25 +190,25 @@ impl TryFrom<messages::FetchResponse> for Response {
     }
 }
 
-fn position(offset: i64, epoch: i32) -> Result<OffsetAndEpoch, Unfit> {
+fn position(offset: i64, epoch: i32) -> Result<OffsetAndEpoch, InvalidMessage> {
     if offset < 0 || epoch < 0 {
-        return Err(Unfit::OutOfRange("offset or epoch"));
+        return Err(InvalidMessage::OutOfRange("offset or epoch"));
     }
     Ok(OffsetAndEpoch::new(Offset(offset), LeaderEpoch(epoch)))
 }
 
 /// Converts a FetchSnapshot response to Kafka's message.
 pub fn to_fetch_snapshot_response(response: &Response) -> messages::FetchSnapshotResponse {
-    let answer = messages::FetchSnapshotResponse::default();
+    let message = messages::FetchSnapshotResponse::default();
     match response {
-        Response::Refused(error) => answer.with_error_code(error.code()),
+        Response::Rejected(error) => message.with_error_code(error.code()),
         Response::FetchSnapshot(response) => {
-            let standing = &response.standing;
+            let status = &response.status;
             let leader = snapshot::LeaderIdAndEpoch::default()
-                .with_leader_id(wire_leader(standing))
-                .with_leader_epoch(standing.epoch.0);
+                .with_leader_id(wire_leader(status))
+                .with_leader_epoch(status.epoch.0);
             let mut partition = snapshot::PartitionSnapshot::default()
-                .with_error_code(code(standing.error))
+                .with_error_code(code(status.error))
                 .with_current_leader(leader);
             if let Some(part) = &response.part {
                 let id = snapshot::SnapshotId::default()
@@ -223,34 +223,35 @@ pub fn to_fetch_snapshot_response(response: &Response) -> messages::FetchSnapsho
             let topic = snapshot::TopicSnapshot::default()
                 .with_name(topic())
                 .with_partitions(vec![partition]);
-            answer.with_topics(vec![topic])
+            message.with_topics(vec![topic])
         }
-        other => mixed_up(other, "FetchSnapshot"),
+        other => wrong_response(other, "FetchSnapshot"),
     }
 }
 
 impl TryFrom<messages::FetchSnapshotResponse> for Response {
-    type Error = Unfit;
+    type Error = InvalidMessage;
 
-    fn try_from(answer: messages::FetchSnapshotResponse) -> Result<Self, Unfit> {
-        if let Some(error) = ResponseError::try_from_code(answer.error_code) {
-            return Ok(Response::Refused(error));
+    fn try_from(message: messages::FetchSnapshotResponse) -> Result<Self, InvalidMessage> {
+        if let Some(error) = ResponseError::try_from_code(message.error_code) {
+            return Ok(Response::Rejected(error));
         }
-        let topic = only(answer.topics)?;
+        let topic = only(message.topics)?;
         let partition = only(topic.partitions)?;
         check(&topic.name, partition.index)?;
         let leader = &partition.current_leader;
-        let standing = standing(partition.error_code, leader.leader_epoch, leader.leader_id);
-        let part = if standing.error.is_some() { None } else { Some(part(partition)?) };
-        Ok(Response::FetchSnapshot(FetchSnapshotResponse { standing, part }))
+        let status = status(partition.error_code, leader.leader_epoch, leader.leader_id);
+        let part = if status.error.is_some() { None } else { Some(part(partition)?) };
+        Ok(Response::FetchSnapshot(FetchSnapshotResponse { status, part }))
     }
 }
 
-fn part(partition: snapshot::PartitionSnapshot) -> Result<SnapshotPart, Unfit> {
+fn part(partition: snapshot::PartitionSnapshot) -> Result<SnapshotPart, InvalidMessage> {
     Ok(SnapshotPart {
         snapshot: position(partition.snapshot_id.end_offset, partition.snapshot_id.epoch)?,
-        size: u64::try_from(partition.size).map_err(|_| Unfit::OutOfRange("size"))?,
-        position: u64::try_from(partition.position).map_err(|_| Unfit::OutOfRange("position"))?,
+        size: u64::try_from(partition.size).map_err(|_| InvalidMessage::OutOfRange("size"))?,
+        position: u64::try_from(partition.position)
+            .map_err(|_| InvalidMessage::OutOfRange("position"))?,
         bytes: partition.unaligned_records,
     })
 }

@@ -4,4 +4,4 @@ mod phase;
 mod state;
 mod truncation;
 
-pub use state::{Answer, Follower, FollowerRequest, Question};
+pub use state::{Follower, FollowerRequest, LeaderQuery, LeaderResponse};

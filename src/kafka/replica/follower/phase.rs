@@ -12,10 +12,10 @@ pub(super) enum Phase {
     Leaderless,
     Fetching,
     /// Using OffsetForLeaderEpoch to find the truncation point before fetching.
-    AskingEpochEnd(EpochEnds),
+    QueryingEpochEnd(EpochEnds),
     /// A fetch returned OFFSET_OUT_OF_RANGE, so the follower looks up the leader's offsets.
-    AskingLatest,
-    AskingEarliest,
+    QueryingLatest,
+    QueryingEarliest,
     /// The leader has a newer epoch, so the follower waits for the metadata.
     Fenced,
 }
@@ -42,7 +42,7 @@ impl Default for Start {
 }
 
 impl Start {
-    pub(super) fn under(truncation: Truncation, log: &dyn LogView) -> Self {
+    pub(super) fn new(truncation: Truncation, log: &dyn LogView) -> Self {
         let mut start = Start::default();
         if truncation != Truncation::OnFetch {
             start.divergence = DivergenceCheck::Before;
@@ -55,10 +55,10 @@ impl Start {
         }
         match truncation {
             Truncation::LeaderEpochKip101 => {
-                start.phase = Phase::AskingEpochEnd(EpochEnds::OffsetAlone);
+                start.phase = Phase::QueryingEpochEnd(EpochEnds::OffsetAlone);
             }
             Truncation::LeaderEpochKip279 => {
-                start.phase = Phase::AskingEpochEnd(EpochEnds::EpochAndOffset);
+                start.phase = Phase::QueryingEpochEnd(EpochEnds::EpochAndOffset);
             }
             Truncation::HighWatermark | Truncation::OnFetch => {}
         }

@@ -16,13 +16,13 @@ use crate::prelude::*;
 pub struct FollowerRequest {
     pub leader: BrokerId,
     pub current_leader_epoch: Option<LeaderEpoch>,
-    pub question: Question,
+    pub query: LeaderQuery,
 }
 
 /// The API and arguments of a follower's next request.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[allow(missing_docs)]
-pub enum Question {
+pub enum LeaderQuery {
     /// Fetch, with the log's start offset at the time of sending.
     Fetch { offset: Offset, last_fetched_epoch: Option<LeaderEpoch> },
     /// OffsetForLeaderEpoch.
@@ -33,10 +33,10 @@ pub enum Question {
     EarliestOffset,
 }
 
-/// The leader's response to a [`Question`].
+/// The leader's response to a [`LeaderQuery`].
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[allow(missing_docs)]
-pub enum Answer {
+pub enum LeaderResponse {
     /// A successful Fetch. The shell keeps the records, if there are any.
     Fetched { high_watermark: Offset, log_start: Offset },
     /// A Fetch response that reports a diverging epoch.
@@ -63,13 +63,13 @@ pub struct Follower {
     divergence: DivergenceCheck,
     delayed_until: Option<Instant>,
     /// A delayed truncation: its time and the new end of the log.
-    cut_later: Option<(Instant, Offset)>,
+    delayed_truncation: Option<(Instant, Offset)>,
 }
 
 /// Delay of the truncation under [`FollowerApplies::HighWatermarkThenTruncate`]. Kafka's fetcher processes all
 /// partitions of a response before it truncates (`AbstractFetcherThread.truncateOnFetchResponse`), and clients can read
 /// in between.
-const TURN: Duration = Duration::from_millis(1);
+const TRUNCATION_DELAY: Duration = Duration::from_millis(1);
 
 impl Follower {
     /// Begins to follow in a new leader epoch.
@@ -83,7 +83,7 @@ impl Follower {
         let epoch = metadata.leader_epoch;
         effects.push(Effect::BecomeFollower { leader, epoch });
         let start = match leader {
-            Some(_) => Start::under(config.policy.truncation, context.log),
+            Some(_) => Start::new(config.policy.truncation, context.log),
             None => Start { phase: Phase::Leaderless, ..Start::default() },
         };
         effects.extend(start.truncate_to.map(Effect::TruncateTo));
@@ -95,7 +95,7 @@ impl Follower {
             phase: start.phase,
             divergence: start.divergence,
             delayed_until: None,
-            cut_later: None,
+            delayed_truncation: None,
         }
     }
 
@@ -119,7 +119,9 @@ impl Follower {
         &self,
         context: ReplicaContext<'_>,
     ) -> Option<FollowerRequest> {
-        if self.delayed_until.is_some_and(|until| context.now < until) || self.cut_later.is_some() {
+        if self.delayed_until.is_some_and(|until| context.now < until)
+            || self.delayed_truncation.is_some()
+        {
             return None;
         }
         self.request(context.log)
@@ -127,52 +129,57 @@ impl Follower {
 
     fn request(&self, log: &dyn LogView) -> Option<FollowerRequest> {
         let latest = log.latest_epoch();
-        let question = match self.phase {
+        let query = match self.phase {
             Phase::Leaderless | Phase::Fenced => return None,
-            Phase::Fetching => Question::Fetch {
+            Phase::Fetching => LeaderQuery::Fetch {
                 offset: log.end_offset(),
                 last_fetched_epoch: match self.divergence {
                     DivergenceCheck::ByFetch => latest,
                     DivergenceCheck::Before => None,
                 },
             },
-            Phase::AskingEpochEnd(_) => match latest {
-                Some(latest) => Question::EpochEnd(latest),
+            Phase::QueryingEpochEnd(_) => match latest {
+                Some(latest) => LeaderQuery::EpochEnd(latest),
                 // Truncation has removed every epoch, so there is none to look up.
-                None => Question::Fetch { offset: log.end_offset(), last_fetched_epoch: None },
+                None => LeaderQuery::Fetch { offset: log.end_offset(), last_fetched_epoch: None },
             },
-            Phase::AskingLatest => Question::LatestOffset,
-            Phase::AskingEarliest => Question::EarliestOffset,
+            Phase::QueryingLatest => LeaderQuery::LatestOffset,
+            Phase::QueryingEarliest => LeaderQuery::EarliestOffset,
         };
         let current_leader_epoch = match self.policy.fetch_epoch_check {
             FetchEpochCheck::Off => None,
             FetchEpochCheck::Kip320 => Some(self.epoch),
         };
-        Some(FollowerRequest { leader: self.leader?, current_leader_epoch, question })
+        Some(FollowerRequest { leader: self.leader?, current_leader_epoch, query })
     }
 
     /// Handles a response, unless its request differs from the one that the follower would send now. Kafka compares
     /// only the fetch offset, and so accepts a response from before an epoch change if the leader stayed the same.
-    pub(in super::super) fn handle_answer(
+    pub(in super::super) fn handle_response(
         &mut self,
         context: ReplicaContext<'_>,
         request: &FollowerRequest,
-        answer: Result<Answer, ResponseError>,
+        response: Result<LeaderResponse, ResponseError>,
         effects: &mut Vec<Effect>,
     ) {
         if self.request(context.log).as_ref() != Some(request) {
             return;
         }
-        match answer {
-            Ok(answer) => self.take(context, answer, effects),
-            Err(error) => self.failed(context.now, request, error),
+        match response {
+            Ok(response) => self.on_response(context, response, effects),
+            Err(error) => self.on_error(context.now, request, error),
         }
     }
 
-    fn take(&mut self, context: ReplicaContext<'_>, answer: Answer, effects: &mut Vec<Effect>) {
+    fn on_response(
+        &mut self,
+        context: ReplicaContext<'_>,
+        response: LeaderResponse,
+        effects: &mut Vec<Effect>,
+    ) {
         let log = context.log;
-        match answer {
-            Answer::Fetched { high_watermark, log_start } => {
+        match response {
+            LeaderResponse::Fetched { high_watermark, log_start } => {
                 self.phase = Phase::Fetching;
                 effects.push(Effect::AppendFetched);
                 // The leader's high watermark applies even if it is lower, within the limits of this log.
@@ -185,14 +192,14 @@ impl Follower {
                     effects.push(Effect::RaiseLogStart(log_start));
                 }
             }
-            Answer::Diverging { epoch, end, high_watermark } => {
+            LeaderResponse::Diverging { epoch, end, high_watermark } => {
                 // If the logs still diverge, the next fetch shows it.
-                let (Truncated::Further(to) | Truncated::Enough(to)) =
+                let (Truncated::Incomplete(to) | Truncated::Complete(to)) =
                     truncation_by_epoch_end(log, Some((Some(epoch), end)));
                 match self.policy.follower_applies {
                     FollowerApplies::HighWatermarkThenTruncate => {
                         effects.push(Effect::SetHighWatermark(high_watermark));
-                        self.cut_later = Some((context.now + TURN, to));
+                        self.delayed_truncation = Some((context.now + TRUNCATION_DELAY, to));
                     }
                     // Until the truncation, local records below the leader's high watermark may be wrong. Truncate
                     // immediately, so that no consumer can see them.
@@ -201,24 +208,24 @@ impl Follower {
                     }
                 }
             }
-            Answer::EpochEnd(epoch_end) => self.take_epoch_end(log, epoch_end, effects),
-            Answer::Offset(offset) => self.take_offset(log, offset, effects),
+            LeaderResponse::EpochEnd(epoch_end) => self.on_epoch_end(log, epoch_end, effects),
+            LeaderResponse::Offset(offset) => self.on_list_offsets(log, offset, effects),
         }
     }
 
-    fn take_epoch_end(
+    fn on_epoch_end(
         &mut self,
         log: &dyn LogView,
         epoch_end: Option<(LeaderEpoch, Offset)>,
         effects: &mut Vec<Effect>,
     ) {
-        let Phase::AskingEpochEnd(ends) = self.phase else { return };
+        let Phase::QueryingEpochEnd(ends) = self.phase else { return };
         let to = match ends.truncation(log, epoch_end) {
-            Truncated::Enough(to) => {
+            Truncated::Complete(to) => {
                 self.phase = Phase::Fetching;
                 to
             }
-            Truncated::Further(to) => to,
+            Truncated::Incomplete(to) => to,
         };
         effects.push(Effect::TruncateTo(to));
     }
@@ -226,32 +233,32 @@ impl Follower {
     /// Handles an offset outside the leader's range. A log that ends beyond the leader's is truncated to the leader's
     /// end (after an unclean election). A log that ends before the leader's start is emptied and starts there.
     /// Otherwise fetching continues.
-    fn take_offset(&mut self, log: &dyn LogView, offset: Offset, effects: &mut Vec<Effect>) {
+    fn on_list_offsets(&mut self, log: &dyn LogView, offset: Offset, effects: &mut Vec<Effect>) {
         match self.phase {
-            Phase::AskingLatest if offset < log.end_offset() => {
+            Phase::QueryingLatest if offset < log.end_offset() => {
                 self.phase = Phase::Fetching;
                 effects.push(Effect::TruncateTo(offset));
             }
-            Phase::AskingLatest => self.phase = Phase::AskingEarliest,
-            Phase::AskingEarliest => {
+            Phase::QueryingLatest => self.phase = Phase::QueryingEarliest,
+            Phase::QueryingEarliest => {
                 self.phase = Phase::Fetching;
                 if offset > log.end_offset() {
                     reached!("follower: starts again at its leader's log start");
                     effects.push(Effect::TruncateFullyAndStartAt(offset));
                 }
             }
-            Phase::Leaderless | Phase::Fetching | Phase::AskingEpochEnd(_) | Phase::Fenced => {}
+            Phase::Leaderless | Phase::Fetching | Phase::QueryingEpochEnd(_) | Phase::Fenced => {}
         }
     }
 
-    fn failed(&mut self, now: Instant, request: &FollowerRequest, error: ResponseError) {
-        let is_fetch = matches!(request.question, Question::Fetch { .. });
+    fn on_error(&mut self, now: Instant, request: &FollowerRequest, error: ResponseError) {
+        let is_fetch = matches!(request.query, LeaderQuery::Fetch { .. });
         match error {
-            ResponseError::OffsetOutOfRange if is_fetch => self.phase = Phase::AskingLatest,
+            ResponseError::OffsetOutOfRange if is_fetch => self.phase = Phase::QueryingLatest,
             ResponseError::FencedLeaderEpoch => self.phase = Phase::Fenced,
             // After another error the follower starts again with a Fetch, as in `handleOutOfRangeError`.
             _ => {
-                if matches!(self.phase, Phase::AskingLatest | Phase::AskingEarliest) {
+                if matches!(self.phase, Phase::QueryingLatest | Phase::QueryingEarliest) {
                     self.phase = Phase::Fetching;
                 }
                 self.back_off(now);
@@ -265,13 +272,13 @@ impl Follower {
     }
 
     pub(in super::super) fn next_deadline(&self) -> Instant {
-        let cut = self.cut_later.map(|(at, _)| at);
-        self.delayed_until.into_iter().chain(cut).min().unwrap_or(Instant::FAR_FUTURE)
+        let truncation = self.delayed_truncation.map(|(at, _)| at);
+        self.delayed_until.into_iter().chain(truncation).min().unwrap_or(Instant::FAR_FUTURE)
     }
 
     pub(in super::super) fn handle_deadline(&mut self, now: Instant, effects: &mut Vec<Effect>) {
         self.delayed_until = self.delayed_until.filter(|until| now < *until);
-        if let Some((_, to)) = self.cut_later.take_if(|(at, _)| *at <= now) {
+        if let Some((_, to)) = self.delayed_truncation.take_if(|(at, _)| *at <= now) {
             effects.push(Effect::TruncateTo(to));
         }
     }

@@ -14,9 +14,9 @@ pub(super) enum EpochEnds {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Truncated {
     /// The log agrees with the leader's up to here.
-    Enough(Offset),
+    Complete(Offset),
     /// The log must be truncated at least to here. Then the follower looks up an older epoch.
-    Further(Offset),
+    Incomplete(Offset),
 }
 
 impl EpochEnds {
@@ -42,17 +42,17 @@ pub(super) fn truncation_by_epoch_end(
 ) -> Truncated {
     // If the leader knows no such epoch, the follower truncates to its high watermark.
     let Some((epoch, leaders_end)) = leaders else {
-        return Truncated::Enough(log.high_watermark());
+        return Truncated::Complete(log.high_watermark());
     };
     let known = epoch.and_then(|epoch| Some((epoch, log.end_offset_for_epoch(epoch)?)));
     match known {
         Some((epoch, (own_epoch, own_end))) if own_epoch != epoch => {
             reached!("follower: truncates for an epoch that it never had");
-            Truncated::Further(own_end.min(log.end_offset()))
+            Truncated::Incomplete(own_end.min(log.end_offset()))
         }
         Some((_, (_, own_end))) => {
-            Truncated::Enough(own_end.min(leaders_end).min(log.end_offset()))
+            Truncated::Complete(own_end.min(leaders_end).min(log.end_offset()))
         }
-        None => Truncated::Enough(leaders_end.min(log.end_offset())),
+        None => Truncated::Complete(leaders_end.min(log.end_offset())),
     }
 }

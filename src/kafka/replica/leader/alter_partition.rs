@@ -25,7 +25,7 @@ impl Leader {
     ) {
         let must_wait = match self.policy.alter_response_match {
             AlterResponseMatch::Loose => false,
-            AlterResponseMatch::SentState => self.unanswered.is_some(),
+            AlterResponseMatch::SentState => self.in_flight.is_some(),
         };
         if must_wait {
             return;
@@ -44,14 +44,14 @@ impl Leader {
             Change::Shrink(leaving) => (Vec::new(), names_of(leaving.iter().copied())),
         };
         let partition_epoch = self.partition_epoch.0;
-        let asked = ReplicaChange::IsrChangeAsked { joining, leaving, partition_epoch };
-        effects.push(Effect::Observe(asked));
+        let requested = ReplicaChange::IsrChangeRequested { joining, leaving, partition_epoch };
+        effects.push(Effect::Observe(requested));
         self.isr.propose(change, request.clone());
         self.send(request, effects);
     }
 
     fn send(&mut self, request: AlterPartition, effects: &mut Vec<Effect>) {
-        self.unanswered = Some(request.clone());
+        self.in_flight = Some(request.clone());
         effects.push(Effect::AlterPartition(request));
     }
 
@@ -71,17 +71,17 @@ impl Leader {
         response: Result<AlteredPartition, ResponseError>,
         effects: &mut Vec<Effect>,
     ) {
-        self.unanswered = None;
+        self.in_flight = None;
         // Only one request is in flight at a time, so this is the response to the pending change. If none is pending,
         // newer metadata has replaced it, and the result will arrive as metadata too.
         let Some(pending) = self.isr.pending_request().cloned() else { return };
         match response {
-            Ok(altered) => self.isr_altered(context, altered, effects),
-            Err(error) => self.alter_failed(pending, error, effects),
+            Ok(altered) => self.on_isr_altered(context, altered, effects),
+            Err(error) => self.on_alter_failed(pending, error, effects),
         }
     }
 
-    fn isr_altered(
+    fn on_isr_altered(
         &mut self,
         context: ReplicaContext<'_>,
         altered: AlteredPartition,
@@ -100,7 +100,7 @@ impl Leader {
         self.maybe_increment_high_watermark(context, effects);
     }
 
-    fn alter_failed(
+    fn on_alter_failed(
         &mut self,
         request: AlterPartition,
         error: ResponseError,
@@ -111,7 +111,7 @@ impl Leader {
             ResponseError::OperationNotAttempted | ResponseError::IneligibleReplica => {
                 reached!("leader: withdraws an ISR change that the controller refused");
                 self.isr.withdraw();
-                effects.push(Effect::Observe(ReplicaChange::IsrChangeRefused));
+                effects.push(Effect::Observe(ReplicaChange::IsrChangeRejected));
             }
             // The controller is ahead, or this broker no longer leads. The change stays pending until the metadata
             // shows its result.

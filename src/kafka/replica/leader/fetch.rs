@@ -2,7 +2,7 @@
 
 use super::{
     super::{
-        BrokerStanding, DivergingFetch, Effect, FetchBrokerEpoch, LogView, ReplicaContext,
+        BrokerStatus, DivergingFetch, Effect, FetchBrokerEpoch, LogView, ReplicaContext,
         context::diverging, remote::Progress,
     },
     Leader,
@@ -26,7 +26,7 @@ pub struct FollowerFetch {
 /// The result of a follower's fetch. The high watermark is read before the fetch is processed, so a follower learns of
 /// a commit with its next fetch.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct FetchAnswer {
+pub struct FetchResult {
     pub high_watermark: Offset,
     pub log_start: Offset,
     pub outcome: FetchOutcome,
@@ -47,7 +47,7 @@ impl Leader {
         &self,
         log: &dyn LogView,
         fetch: &FollowerFetch,
-    ) -> Result<FetchAnswer, ResponseError> {
+    ) -> Result<FetchResult, ResponseError> {
         if !self.remotes.contains_key(&fetch.follower) {
             // The follower knows of an assignment that this broker's metadata does not have yet.
             return Err(match fetch.current_leader_epoch {
@@ -55,14 +55,14 @@ impl Leader {
                 None => ResponseError::NotLeaderOrFollower,
             });
         }
-        let parting = diverging(log, fetch.last_fetched_epoch, fetch.fetch_offset)?;
+        let divergence = diverging(log, fetch.last_fetched_epoch, fetch.fetch_offset)?;
         let within = log.start_offset()..=log.end_offset();
-        if parting.is_none() && !within.contains(&fetch.fetch_offset) {
+        if divergence.is_none() && !within.contains(&fetch.fetch_offset) {
             return Err(ResponseError::OffsetOutOfRange);
         }
-        let outcome = parting
+        let outcome = divergence
             .map_or(FetchOutcome::Records, |(epoch, end)| FetchOutcome::Diverging { epoch, end });
-        Ok(FetchAnswer {
+        Ok(FetchResult {
             high_watermark: log.high_watermark(),
             log_start: log.start_offset(),
             outcome,
@@ -74,19 +74,19 @@ impl Leader {
         context: ReplicaContext<'_>,
         fetch: &FollowerFetch,
         effects: &mut Vec<Effect>,
-    ) -> Result<FetchAnswer, ResponseError> {
-        let answer = self.check_fetch(context.log, fetch)?;
-        let tells = match answer.outcome {
+    ) -> Result<FetchResult, ResponseError> {
+        let response = self.check_fetch(context.log, fetch)?;
+        let counts_as_progress = match response.outcome {
             FetchOutcome::Records => true,
             // The follower is about to truncate its log, so its offset says nothing about its progress.
             FetchOutcome::Diverging { .. } => {
                 self.policy.diverging_fetch == DivergingFetch::CountsAsProgress
             }
         };
-        if tells {
+        if counts_as_progress {
             self.record(context, fetch, effects)?;
         }
-        Ok(answer)
+        Ok(response)
     }
 
     /// Fast path for a fetch identical to the last one: records only its time. Returns false if it needs full handling.
@@ -95,7 +95,7 @@ impl Leader {
         context: ReplicaContext<'_>,
         fetch: &FollowerFetch,
     ) -> bool {
-        let broker_epoch = self.incarnation(fetch);
+        let broker_epoch = self.fetch_broker_epoch(fetch);
         let may_join = !self.isr.is_pending() && !self.isr.members().contains(&fetch.follower);
         let Some(remote) = self.remotes.get_mut(&fetch.follower) else { return false };
         let is_same = remote.log_start == fetch.log_start
@@ -104,11 +104,11 @@ impl Leader {
         if may_join || !is_same || fetch.fetch_offset != context.log.end_offset() {
             return false;
         }
-        remote.fetched(progress(context, fetch, broker_epoch));
+        remote.on_fetch(progress(context, fetch, broker_epoch));
         true
     }
 
-    fn incarnation(&self, fetch: &FollowerFetch) -> BrokerEpoch {
+    fn fetch_broker_epoch(&self, fetch: &FollowerFetch) -> BrokerEpoch {
         match self.policy.fetch_broker_epoch {
             // -1 matches any broker epoch, here and at the controller.
             FetchBrokerEpoch::Off => BrokerEpoch(-1),
@@ -122,9 +122,9 @@ impl Leader {
         fetch: &FollowerFetch,
         effects: &mut Vec<Effect>,
     ) -> Result<(), ResponseError> {
-        let broker_epoch = self.incarnation(fetch);
+        let broker_epoch = self.fetch_broker_epoch(fetch);
         let registered = context.brokers.broker(fetch.follower);
-        let alive = registered.filter(|broker| broker.standing != BrokerStanding::Fenced);
+        let alive = registered.filter(|broker| broker.status != BrokerStatus::Fenced);
         let is_newer = alive.is_some_and(|broker| broker.epoch > broker_epoch);
         if broker_epoch != BrokerEpoch(-1) && is_newer {
             reached!("leader: refuses a fetch of a follower's earlier process");
@@ -134,7 +134,7 @@ impl Leader {
         let remote = self.remotes.get_mut(&fetch.follower).expect("check_fetch found the follower");
         let start_before = remote.log_start;
         let end_before = remote.log_end;
-        remote.fetched(progress(context, fetch, broker_epoch));
+        remote.on_fetch(progress(context, fetch, broker_epoch));
         let end = remote.log_end;
         self.maybe_expand_isr(context, fetch.follower, effects);
         if end != end_before {

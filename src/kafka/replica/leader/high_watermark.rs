@@ -2,8 +2,7 @@
 
 use super::{
     super::{
-        BrokerStanding, Effect, HighWatermarkOver, ReplicaContext, UnderMinIsr,
-        remote::RemoteReplica,
+        BrokerStatus, Effect, HighWatermarkOver, ReplicaContext, UnderMinIsr, remote::RemoteReplica,
     },
     Leader,
 };
@@ -51,7 +50,7 @@ impl Leader {
         match self.policy.high_watermark_over {
             HighWatermarkOver::CommittedIsr => self.isr.members().contains(&broker),
             HighWatermarkOver::MaximalIsr => {
-                self.isr.may_hold(broker)
+                self.isr.maximal_contains(broker)
                     || (remote.is_caught_up(leader_end, context.now, self.lag_time_max)
                         && self.is_eligible(context, broker, remote))
             }
@@ -64,7 +63,7 @@ impl Leader {
         let mut lowest = context.log.start_offset();
         for (broker, remote) in &self.remotes {
             let broker = context.brokers.broker(*broker);
-            if broker.is_some_and(|broker| broker.standing != BrokerStanding::Fenced) {
+            if broker.is_some_and(|broker| broker.status != BrokerStatus::Fenced) {
                 lowest = lowest.min(remote.log_start);
             }
         }

@@ -2,7 +2,7 @@
 
 use super::{
     super::{
-        BrokerStanding, Effect, IsrJoinGate, ReplicaContext, isr::Change, remote::RemoteReplica,
+        BrokerStatus, Effect, IsrJoinGate, ReplicaContext, isr::Change, remote::RemoteReplica,
     },
     Leader,
 };
@@ -20,7 +20,7 @@ impl Leader {
             return;
         }
         let Some(remote) = self.remotes.get(&follower) else { return };
-        if self.is_eligible(context, follower, remote) && self.has_come_far_enough(context, remote)
+        if self.is_eligible(context, follower, remote) && self.is_follower_in_sync(context, remote)
         {
             self.propose(context, Change::Expand(follower), effects);
         }
@@ -28,7 +28,7 @@ impl Leader {
 
     /// True if the follower has reached the high watermark and the start of the epoch. A new leader's high watermark
     /// may be too low, with committed records between it and the epoch's start (KAFKA-7128).
-    fn has_come_far_enough(&self, context: ReplicaContext<'_>, remote: &RemoteReplica) -> bool {
+    fn is_follower_in_sync(&self, context: ReplicaContext<'_>, remote: &RemoteReplica) -> bool {
         let gate = match self.policy.isr_join_gate {
             IsrJoinGate::HighWatermark => context.log.high_watermark(),
             IsrJoinGate::EpochStart => context.log.high_watermark().max(self.epoch_start),
@@ -50,7 +50,7 @@ impl Leader {
     ) -> bool {
         let Some(fetched_as) = remote.broker_epoch else { return false };
         context.brokers.broker(broker).is_some_and(|broker| {
-            broker.standing == BrokerStanding::Active
+            broker.status == BrokerStatus::Active
                 && (fetched_as == BrokerEpoch(-1) || fetched_as == broker.epoch)
         })
     }

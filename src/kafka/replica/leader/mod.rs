@@ -9,6 +9,6 @@ mod preferred;
 mod state;
 
 pub use acks::{AcksState, RequiredAcks};
-pub(crate) use fetch::FetchAnswer;
+pub(crate) use fetch::FetchResult;
 pub use fetch::{FetchOutcome, FollowerFetch};
 pub use state::Leader;

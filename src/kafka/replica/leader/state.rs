@@ -30,7 +30,7 @@ pub struct Leader {
     replication_factor: usize,
     pub(super) next_isr_check: Instant,
     /// The AlterPartition request in flight, which blocks further ones.
-    pub(super) unanswered: Option<AlterPartition>,
+    pub(super) in_flight: Option<AlterPartition>,
     /// The high watermark at the last check, to assert that it never decreases.
     pub(super) seen_high_watermark: Offset,
 }
@@ -40,7 +40,7 @@ impl Leader {
         config: &ReplicaConfig,
         context: ReplicaContext<'_>,
         metadata: &PartitionMetadata,
-        unanswered: Option<AlterPartition>,
+        in_flight: Option<AlterPartition>,
         effects: &mut Vec<Effect>,
     ) -> Self {
         let mut leader = Leader {
@@ -54,7 +54,7 @@ impl Leader {
             remotes: SortedMap::new(),
             replication_factor: 0,
             next_isr_check: Instant::FAR_FUTURE,
-            unanswered,
+            in_flight,
             seen_high_watermark: context.log.high_watermark(),
         };
         leader.schedule_isr_check(context.now);
@@ -97,7 +97,7 @@ impl Leader {
             for (broker, remote) in &mut self.remotes {
                 let membership = membership(metadata, *broker);
                 if knows_all {
-                    remote.reelected(context.now, end, membership);
+                    remote.on_reelection(context.now, end, membership);
                 } else {
                     *remote = RemoteReplica::at_election(context.now, membership);
                 }
@@ -160,8 +160,8 @@ impl Leader {
         self.isr.maximal()
     }
 
-    pub(in super::super) fn take_unanswered(&mut self) -> Option<AlterPartition> {
-        self.unanswered.take()
+    pub(in super::super) fn take_in_flight(&mut self) -> Option<AlterPartition> {
+        self.in_flight.take()
     }
 
     pub(in super::super) fn next_deadline(&self) -> Instant {
@@ -182,8 +182,8 @@ impl Leader {
     /// Schedules the next check after half of `replica.lag.time.max.ms`, as Kafka's task `isr-expiration`. All
     /// partitions of a broker have the same schedule, so they are checked together.
     fn schedule_isr_check(&mut self, now: Instant) {
-        let beat = u64::try_from((self.lag_time_max / 2).as_nanos()).unwrap_or(u64::MAX).max(1);
-        let next = (now.as_nanos() / beat).saturating_add(1).saturating_mul(beat);
+        let interval = u64::try_from((self.lag_time_max / 2).as_nanos()).unwrap_or(u64::MAX).max(1);
+        let next = (now.as_nanos() / interval).saturating_add(1).saturating_mul(interval);
         self.next_isr_check = Instant::from_nanos(next);
     }
 }

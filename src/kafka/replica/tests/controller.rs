@@ -4,7 +4,7 @@
 use retrial_types::SortedMap;
 
 use super::*;
-use crate::{BrokerStanding, PartitionMetadata};
+use crate::{BrokerStatus, PartitionMetadata};
 
 #[derive(Clone, Debug)]
 pub struct Image {
@@ -40,7 +40,7 @@ impl Controller {
     pub fn new(brokers: i32, min_isr: usize, mode: Elr) -> Self {
         let ids: Vec<BrokerId> = (0..brokers).map(BrokerId).collect();
         let context =
-            |_: &BrokerId| KnownBroker { epoch: BrokerEpoch(0), standing: BrokerStanding::Active };
+            |_: &BrokerId| KnownBroker { epoch: BrokerEpoch(0), status: BrokerStatus::Active };
         let image = Image {
             brokers: ids.iter().map(|id| (*id, context(id))).collect(),
             partition: PartitionMetadata {
@@ -81,7 +81,7 @@ impl Controller {
     /// Elects the first assigned replica that is active and in the ISR; with an empty ISR, an eligible one.
     fn elect_if_needed(&mut self) {
         let latest = self.latest();
-        let active = |id: &BrokerId| latest.brokers[id].standing == BrokerStanding::Active;
+        let active = |id: &BrokerId| latest.brokers[id].status == BrokerStatus::Active;
         let partition = &latest.partition;
         if partition.leader.is_some_and(|leader| active(&leader)) {
             return;
@@ -108,7 +108,7 @@ impl Controller {
 
     pub fn fence(&mut self, id: BrokerId) {
         self.write(|image| {
-            image.brokers.get_mut(&id).unwrap().standing = BrokerStanding::Fenced;
+            image.brokers.get_mut(&id).unwrap().status = BrokerStatus::Fenced;
         });
         let mut isr = self.latest().partition.isr.clone();
         // Without eligible replicas the last member of the ISR stays in it.
@@ -120,7 +120,7 @@ impl Controller {
 
     pub fn unfence(&mut self, id: BrokerId) {
         self.write(|image| {
-            image.brokers.get_mut(&id).unwrap().standing = BrokerStanding::Active;
+            image.brokers.get_mut(&id).unwrap().status = BrokerStatus::Active;
         });
         self.elect_if_needed();
     }
@@ -138,14 +138,14 @@ impl Controller {
 
     pub fn shut_down(&mut self, id: BrokerId) {
         self.write(|image| {
-            image.brokers.get_mut(&id).unwrap().standing = BrokerStanding::InControlledShutdown;
+            image.brokers.get_mut(&id).unwrap().status = BrokerStatus::InControlledShutdown;
         });
     }
 
     /// Elects the broker as ElectLeaders does, if it may lead.
     pub fn elect(&mut self, id: BrokerId) {
         let Image { partition, brokers } = self.latest();
-        let active = brokers[&id].standing == BrokerStanding::Active;
+        let active = brokers[&id].status == BrokerStatus::Active;
         if active && partition.isr.contains(&id) && partition.leader != Some(id) {
             self.write(|image| {
                 image.partition.leader = Some(id);
@@ -183,7 +183,7 @@ impl Controller {
         let isr: SortedSet<BrokerId> = request.new_isr.iter().map(|(id, _)| *id).collect();
         let ineligible = |(id, epoch): &(BrokerId, BrokerEpoch)| {
             let broker = &brokers[id];
-            broker.standing != BrokerStanding::Active
+            broker.status != BrokerStatus::Active
                 || (*epoch != BrokerEpoch(-1) && *epoch != broker.epoch)
         };
         let error = if request.leader_epoch < partition.leader_epoch {

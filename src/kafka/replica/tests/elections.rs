@@ -103,7 +103,7 @@ fn logs_that_diverge_twice_are_truncated_in_two_steps() {
 
 /// b0's metadata is late: epoch 1 had another leader. Its followers must fetch again before it commits.
 #[test]
-fn a_leader_that_missed_an_epoch_asks_nobody_but_its_followers() {
+fn a_leader_that_missed_an_epoch_waits_for_new_fetches() {
     cluster().with_one_record_fetched().plays(expect![[r#"
         elect b1
         elect b0
@@ -154,7 +154,7 @@ fn a_follower_without_a_leader_does_not_fetch() {
 
 /// The record was committed. An unclean election loses it, and the high watermark of b0 falls.
 #[test]
-fn an_unclean_leader_cuts_the_logs_of_the_others() {
+fn an_unclean_election_truncates_the_other_logs() {
     cluster().plays(expect![[r#"
         fence b2
         see b0 b1 b2

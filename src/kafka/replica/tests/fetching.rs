@@ -8,7 +8,7 @@ fn truncating(truncation: Truncation) -> Setup {
 }
 
 #[test]
-fn a_follower_ahead_of_its_leader_asks_again_later() {
+fn a_follower_ahead_of_its_leader_retries_later() {
     cluster().plays(expect![[r#"
         elect b1
         see b2
@@ -88,7 +88,7 @@ fn a_lost_fetch_is_sent_again() {
 }
 
 #[test]
-fn a_broker_out_of_the_assignment_is_refused() {
+fn a_broker_out_of_the_assignment_is_rejected() {
     cluster().plays(expect![[r#"
         reassign b0 b1
         see b0
@@ -158,7 +158,7 @@ fn a_follower_below_the_leaders_log_start_truncates_fully() {
 /// The leader wrote more records before the follower looked up its end offset. The logs diverge, and without an epoch
 /// in the fetch the follower cannot detect it.
 #[test]
-fn a_follower_in_range_again_goes_on() {
+fn a_follower_back_in_range_resumes_fetching() {
     World::new(truncating(Truncation::HighWatermark)).after_an_unclean_election().plays(expect![[
         r#"
         produce b2 acks=1
@@ -186,7 +186,7 @@ fn a_follower_in_range_again_goes_on() {
 }
 
 #[test]
-fn a_follower_above_the_leaders_end_is_cut() {
+fn a_follower_above_the_leaders_end_truncates() {
     World::new(truncating(Truncation::HighWatermark)).after_an_unclean_election().plays(expect![[
         r#"
         fetch b1
@@ -204,7 +204,7 @@ fn a_follower_above_the_leaders_end_is_cut() {
 }
 
 #[test]
-fn epochs_may_be_asked_for_before_fetching() {
+fn epochs_may_be_queried_before_fetching() {
     World::new(truncating(Truncation::LeaderEpochKip279)).with_one_record_fetched().plays(expect![
         [r#"
         produce b0 acks=1
@@ -285,13 +285,14 @@ fn a_divergence_below_the_leaders_log_start_truncates_fully() {
 /// Sends b1's fetch to b0, and returns true if b0 handles it as a repetition.
 fn repeats(world: &mut World) -> bool {
     world.send(1).unwrap();
-    let Some(Body::Ask { fetch: Some(fetch), .. }) = world.net.pop().map(|sent| sent.body) else {
+    let Some(Body::Request { fetch: Some(fetch), .. }) = world.net.pop().map(|sent| sent.body)
+    else {
         panic!("b1 fetches");
     };
-    takes_for_known(world, &fetch)
+    is_repeated_fetch(world, &fetch)
 }
 
-fn takes_for_known(world: &mut World, fetch: &FollowerFetch) -> bool {
+fn is_repeated_fetch(world: &mut World, fetch: &FollowerFetch) -> bool {
     world.act(0, |replica, context, _| replica.handle_repeated_fetch(context, fetch)).unwrap()
 }
 
@@ -311,9 +312,10 @@ fn a_repeated_fetch_is_distinguished_from_others() {
     play(&mut world, "tick 20000");
     play(&mut world, "produce b0 acks=1");
     play(&mut world, "tick 1");
-    let leaves = |told: &String| told.contains("should leave the ISR");
-    let told: Vec<_> = world.told.iter().filter(|told| leaves(told)).collect();
-    assert_eq!(told, ["b0: * [b2] should leave the ISR"]);
+    let leaves = |transcript: &String| transcript.contains("should leave the ISR");
+    let transcript: Vec<_> =
+        world.transcript.iter().filter(|transcript| leaves(transcript)).collect();
+    assert_eq!(transcript, ["b0: * [b2] should leave the ISR"]);
     play(&mut world, "elect b2");
     play(&mut world, "elect b0");
     play(&mut world, "see b0");

@@ -10,13 +10,13 @@ use crate::{
 const LACKS: &str = "may lead and lacks what was committed";
 const OTHER: &str = "below its high watermark is not what was committed";
 
-/// Checks that the schedule's first violation under the old policy is `breach`, and that there is none under the new
+/// Checks that the schedule's first violation under the old policy is `violation`, and that there is none under the new
 /// one.
 #[track_caller]
-fn only_under(old: Setup, new: Setup, schedule: &str, breach: &str) {
+fn only_under(old: Setup, new: Setup, schedule: &str, violation: &str) {
     let broken = run(old, schedule).violations;
     let first = broken.first().map_or("", String::as_str);
-    assert!(first.contains(breach), "under {:?}: {broken:?}", old.policy);
+    assert!(first.contains(violation), "under {:?}: {broken:?}", old.policy);
     let World { violations, .. } = run(new, schedule);
     assert!(violations.is_empty(), "under {:?}: {violations:?}", new.policy);
 }
@@ -28,9 +28,9 @@ fn never_under(policy: ReplicaPolicy, schedule: &str) {
 }
 
 #[track_caller]
-fn only_under_policy(policy: ReplicaPolicy, schedule: &str, breach: &str) {
+fn only_under_policy(policy: ReplicaPolicy, schedule: &str, violation: &str) {
     let old = Setup { policy, ..Setup::default() };
-    only_under(old, Setup::default(), schedule, breach);
+    only_under(old, Setup::default(), schedule, violation);
 }
 
 /// 3: the record is committed, but b1 does not know that when another leader is elected.
@@ -113,7 +113,7 @@ fn truncating_to_ones_own_high_watermark_keeps_too_much() {
 
 /// 5: b0 is elected again before it learns of epoch 1, and b2 has a record of that epoch.
 #[test]
-fn an_epochs_end_without_its_epoch_leaves_a_fork() {
+fn an_end_offset_without_its_epoch_lets_logs_diverge() {
     let policy = ReplicaPolicy { truncation: Truncation::LeaderEpochKip101, ..Default::default() };
     let schedule = "
         produce b0 acks=1
@@ -136,7 +136,7 @@ fn an_epochs_end_without_its_epoch_leaves_a_fork() {
 
 /// 6: b2 misses epoch 1 and fetches from b0, which has truncated records that b2 still has.
 #[test]
-fn a_follower_of_an_old_epoch_forks() {
+fn a_follower_of_an_old_epoch_diverges() {
     let policy = ReplicaPolicy {
         fetch_epoch_check: FetchEpochCheck::Off,
         truncation: Truncation::LeaderEpochKip279,
@@ -221,7 +221,7 @@ fn a_high_watermark_over_the_old_isr_alone_loses_records() {
 
 /// A variant of 9 (KAFKA-12686): the leader mistakes the response to the shrink for the response to the expansion.
 #[test]
-fn an_answer_to_an_older_request_shrinks_the_isr() {
+fn a_response_to_an_older_request_shrinks_the_isr() {
     let alter_response_match = AlterResponseMatch::Loose;
     let policy = ReplicaPolicy { alter_response_match, ..Default::default() };
     let schedule = "
@@ -268,7 +268,7 @@ fn counting_a_diverging_fetch_commits_unreplicated_records() {
 
 /// 12: b2 caught up, was wiped and came back. A request for its previous incarnation adds it to the ISR.
 #[test]
-fn an_isr_of_ids_takes_in_a_wiped_broker() {
+fn an_isr_without_broker_epochs_admits_a_wiped_broker() {
     let policy = ReplicaPolicy { fetch_broker_epoch: FetchBrokerEpoch::Off, ..Default::default() };
     let schedule = "
         fence b2
@@ -290,7 +290,7 @@ fn an_isr_of_ids_takes_in_a_wiped_broker() {
 
 /// 13: b0 learns that offset 0 is committed, but has another record there, which it must still truncate.
 #[test]
-fn a_high_watermark_before_truncation_shows_doomed_records() {
+fn a_high_watermark_before_truncation_exposes_divergent_records() {
     let follower_applies = FollowerApplies::HighWatermarkThenTruncate;
     let policy = ReplicaPolicy { follower_applies, ..Default::default() };
     let schedule = "

@@ -115,7 +115,7 @@ fn a_replica_that_is_joining_the_isr_counts_for_the_high_watermark() {
 }
 
 #[test]
-fn acks_all_is_refused_below_the_minimum_isr() {
+fn acks_all_is_rejected_below_the_minimum_isr() {
     cluster().plays(expect![[r#"
         fence b1
         fence b2
@@ -164,7 +164,7 @@ fn a_write_can_be_committed_with_too_few_in_sync() {
 }
 
 #[test]
-fn a_replica_the_controller_refuses_is_proposed_again() {
+fn a_replica_the_controller_rejects_is_proposed_again() {
     cluster().plays(expect![[r#"
         fence b2
         see b0 b1

@@ -7,7 +7,7 @@ mod fetching;
 mod historical;
 mod isr_changes;
 mod memory_log;
-mod openings;
+mod preambles;
 mod reading;
 mod script;
 mod show;
@@ -25,7 +25,7 @@ use self::{
 };
 use crate::prelude::*;
 use crate::{
-    AlterPartition, AlteredPartition, Answer, DivergingFetch, Effect, FollowerApplies,
-    FollowerFetch, FollowerRequest, KnownBroker, LogView, Question, ReadFrom, ReplicaPolicy,
+    AlterPartition, AlteredPartition, DivergingFetch, Effect, FollowerApplies, FollowerFetch,
+    FollowerRequest, KnownBroker, LeaderQuery, LeaderResponse, LogView, ReadFrom, ReplicaPolicy,
     RequiredAcks, Truncation, UnderMinIsr, Visibility,
 };

@@ -130,7 +130,7 @@ fn a_reader_is_sent_to_a_replica_in_its_rack() {
 }
 
 #[test]
-fn the_end_of_an_epoch_is_told_by_the_leader() {
+fn the_leader_reports_the_end_of_an_epoch() {
     cluster().with_one_record_fetched().plays(expect![[r#"
         elect b1
         see b1

@@ -16,9 +16,9 @@ impl Player for World {
     /// Invariant violations appear in the transcript as effects.
     fn play(&mut self, input: &Input<'_>) -> Vec<String> {
         let known = self.violations.len();
-        carry_out(self, input);
+        execute(self, input);
         let broken = self.violations.iter().skip(known).map(|violation| format!("! {violation}"));
-        self.told.drain(..).chain(broken).collect()
+        self.transcript.drain(..).chain(broken).collect()
     }
 }
 
@@ -31,11 +31,11 @@ pub fn run(setup: Setup, script: &str) -> World {
 
 pub fn play(world: &mut World, line: &str) {
     if let Some(input) = Input::parse(line) {
-        carry_out(world, &input);
+        execute(world, &input);
     }
 }
 
-fn carry_out(world: &mut World, input: &Input<'_>) {
+fn execute(world: &mut World, input: &Input<'_>) {
     let rest = &input.words[1..];
     let id = |at: usize| -> usize { rest[at].strip_prefix('b').unwrap().parse().unwrap() };
     let broker = |at: usize| BrokerId(i32::try_from(id(at)).unwrap());
@@ -45,17 +45,17 @@ fn carry_out(world: &mut World, input: &Input<'_>) {
             let acks =
                 if rest.contains(&"acks=1") { RequiredAcks::Leader } else { RequiredAcks::All };
             if let Err(error) = world.produce(id(0), acks) {
-                world.told.push(show::error_name(error));
+                world.transcript.push(show::error_name(error));
             }
         }
         "send" => {
             send(world, id(0));
         }
         "take" => deliver(world, |message| {
-            message.from == Some(broker(0)) && matches!(message.body, Body::Ask { .. })
+            message.from == Some(broker(0)) && matches!(message.body, Body::Request { .. })
         }),
         "give" => deliver(world, |message| {
-            message.to == Some(broker(0)) && matches!(message.body, Body::Answer { .. })
+            message.to == Some(broker(0)) && matches!(message.body, Body::Response { .. })
         }),
         "drop" => {
             let at = world.net.iter().position(|message| message.to == Some(broker(0)));
@@ -89,14 +89,14 @@ fn carry_out(world: &mut World, input: &Input<'_>) {
         "logs" => {
             for id in 0..world.nodes.len() {
                 let log = show::log(&world.nodes[id].log);
-                world.told.push(format!("b{id} {log}"));
+                world.transcript.push(format!("b{id} {log}"));
             }
         }
         "isr" => {
             let partition = &world.controller.latest().partition;
             let (isr, elr) = (show::ids(&partition.isr), show::ids(&world.controller.elr));
             let leader = partition.leader.map_or("none".to_owned(), |leader| format!("b{leader}"));
-            world.told.push(format!("leader {leader} ISR {isr} ELR {elr}"));
+            world.transcript.push(format!("leader {leader} ISR {isr} ELR {elr}"));
         }
         other => panic!("`{other}` is not a known verb"),
     }
@@ -106,7 +106,7 @@ fn carry_out(world: &mut World, input: &Input<'_>) {
 fn send(world: &mut World, id: usize) -> bool {
     let request = world.send(id);
     let text = request.as_ref().map_or("nothing".to_owned(), show::request);
-    world.told.push(format!("b{id} sends: {text}"));
+    world.transcript.push(format!("b{id} sends: {text}"));
     request.is_some()
 }
 
@@ -121,7 +121,7 @@ fn fetch(world: &mut World, name: &str) {
 
 /// Delivers the response to the last delivered message, if there is one.
 fn give_last(world: &mut World) {
-    if matches!(world.net.last(), Some(Message { body: Body::Answer { .. }, .. })) {
+    if matches!(world.net.last(), Some(Message { body: Body::Response { .. }, .. })) {
         let at = world.net.len() - 1;
         arrive(world, at);
     }
@@ -130,18 +130,18 @@ fn give_last(world: &mut World) {
 fn deliver(world: &mut World, which: impl Fn(&Message) -> bool) {
     match world.net.iter().position(which) {
         Some(at) => arrive(world, at),
-        None => world.told.push("nothing in flight".to_owned()),
+        None => world.transcript.push("nothing in flight".to_owned()),
     }
 }
 
 fn arrive(world: &mut World, at: usize) {
     let message = &world.net[at];
     match (&message.body, message.to) {
-        (Body::Answer { answer, records, .. }, Some(to)) => {
-            world.told.push(format!("b{to} receives: {}", show::answer(answer, records)));
+        (Body::Response { response, records, .. }, Some(to)) => {
+            world.transcript.push(format!("b{to} receives: {}", show::response(response, records)));
         }
         (Body::Altered(Err(error)), Some(to)) => {
-            world.told.push(format!("b{to} receives: {}", show::error_name(*error)));
+            world.transcript.push(format!("b{to} receives: {}", show::error_name(*error)));
         }
         _ => {}
     }
@@ -170,28 +170,31 @@ fn visibility(options: &[&str]) -> Visibility {
 /// Sends ListOffsets for the latest offset.
 fn latest(world: &mut World, id: usize, options: &[&str]) {
     let from = if options.contains(&"any") { ReadFrom::AnyReplica } else { ReadFrom::Leader };
-    let bound = world
-        .ask(id, |replica, context| replica.offset_bound(context, from, None, visibility(options)));
+    let bound = world.query(id, |replica, context| {
+        replica.offset_bound(context, from, None, visibility(options))
+    });
     let latest = bound.expect("it is up").and_then(|bound| bound.latest);
-    world.told.push(latest.map_or_else(show::error_name, |latest| latest.to_string()));
+    world.transcript.push(latest.map_or_else(show::error_name, |latest| latest.to_string()));
 }
 
 /// Sends a consumer's fetch to this broker, leader or follower.
 fn read(world: &mut World, id: usize, offset: Offset, options: &[&str]) {
-    let position = world.ask(id, |replica, context| {
+    let position = world.query(id, |replica, context| {
         let from = ReadFrom::AnyReplica;
         replica.check_read(context.log, from, None, offset, None, visibility(options))
     });
     let position = position.expect("it is up");
-    world.told.push(position.map_or_else(show::error_name, |position| format!("{position:?}")));
+    world
+        .transcript
+        .push(position.map_or_else(show::error_name, |position| format!("{position:?}")));
 }
 
 fn epoch_end(world: &mut World, id: usize, epoch: i32) {
-    let end = world.ask(id, |replica, context| {
+    let end = world.query(id, |replica, context| {
         replica.epoch_end(context.log, ReadFrom::Leader, None, LeaderEpoch(epoch))
     });
     let end = end.expect("it is up");
-    world.told.push(match end {
+    world.transcript.push(match end {
         Ok(Some((epoch, end))) => format!("epoch {epoch} ends at {end}"),
         Ok(None) => "unknown epoch".to_owned(),
         Err(error) => show::error_name(error),
@@ -200,10 +203,10 @@ fn epoch_end(world: &mut World, id: usize, epoch: i32) {
 
 /// Shows the replica to which a consumer in this rack is sent.
 fn near(world: &mut World, id: usize, rack: &str, offset: Offset) {
-    let near = world.ask(id, |replica, context| {
+    let near = world.query(id, |replica, context| {
         let leader = replica.leader().expect("it leads");
         leader.preferred_read_replica(context, rack, offset)
     });
     let text = near.expect("it is up").map_or("the leader".to_owned(), |id| format!("b{id}"));
-    world.told.push(text);
+    world.transcript.push(text);
 }

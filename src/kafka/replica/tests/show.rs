@@ -26,13 +26,13 @@ pub fn effect(node: &str, effect: &Effect, records: &[Entry]) -> String {
 
 fn observed(change: &ReplicaChange) -> String {
     match change {
-        ReplicaChange::IsrChangeAsked { joining, leaving, .. } if leaving.is_empty() => {
+        ReplicaChange::IsrChangeRequested { joining, leaving, .. } if leaving.is_empty() => {
             format!("{} may join the ISR", joining.join(" "))
         }
-        ReplicaChange::IsrChangeAsked { leaving, .. } => {
+        ReplicaChange::IsrChangeRequested { leaving, .. } => {
             format!("[{}] should leave the ISR", leaving.join(" "))
         }
-        ReplicaChange::IsrChangeRefused => "the ISR stays".to_owned(),
+        ReplicaChange::IsrChangeRejected => "the ISR stays".to_owned(),
         ReplicaChange::IsrConfirmed { isr, partition_epoch } => {
             format!("ISR [{}] as of partition epoch {partition_epoch}", isr.join(" "))
         }
@@ -53,33 +53,33 @@ fn alter(request: &AlterPartition) -> String {
 }
 
 pub fn request(request: &FollowerRequest) -> String {
-    let question = match &request.question {
-        Question::Fetch { offset, last_fetched_epoch: Some(epoch) } => {
+    let query = match &request.query {
+        LeaderQuery::Fetch { offset, last_fetched_epoch: Some(epoch) } => {
             format!("fetch from {offset} after epoch {epoch}")
         }
-        Question::Fetch { offset, last_fetched_epoch: None } => format!("fetch from {offset}"),
-        Question::EpochEnd(epoch) => format!("where does epoch {epoch} end"),
-        Question::LatestOffset => "where does the log end".to_owned(),
-        Question::EarliestOffset => "where does the log start".to_owned(),
+        LeaderQuery::Fetch { offset, last_fetched_epoch: None } => format!("fetch from {offset}"),
+        LeaderQuery::EpochEnd(epoch) => format!("where does epoch {epoch} end"),
+        LeaderQuery::LatestOffset => "where does the log end".to_owned(),
+        LeaderQuery::EarliestOffset => "where does the log start".to_owned(),
     };
     match request.current_leader_epoch {
-        Some(epoch) => format!("{question} (epoch {epoch})"),
-        None => question,
+        Some(epoch) => format!("{query} (epoch {epoch})"),
+        None => query,
     }
 }
 
-pub fn answer(answer: &Result<Answer, ResponseError>, records: &[Entry]) -> String {
-    match answer {
-        Ok(Answer::Fetched { high_watermark, .. }) => {
+pub fn response(response: &Result<LeaderResponse, ResponseError>, records: &[Entry]) -> String {
+    match response {
+        Ok(LeaderResponse::Fetched { high_watermark, .. }) => {
             let records = entries(records.iter().copied());
             format!("{records} with high watermark {high_watermark}")
         }
-        Ok(Answer::Diverging { epoch, end, .. }) => {
+        Ok(LeaderResponse::Diverging { epoch, end, .. }) => {
             format!("diverging: epoch {epoch} ends at {end}")
         }
-        Ok(Answer::EpochEnd(Some((epoch, end)))) => format!("epoch {epoch} ends at {end}"),
-        Ok(Answer::EpochEnd(None)) => "unknown epoch".to_owned(),
-        Ok(Answer::Offset(offset)) => format!("at {offset}"),
+        Ok(LeaderResponse::EpochEnd(Some((epoch, end)))) => format!("epoch {epoch} ends at {end}"),
+        Ok(LeaderResponse::EpochEnd(None)) => "unknown epoch".to_owned(),
+        Ok(LeaderResponse::Offset(offset)) => format!("at {offset}"),
         Err(error) => error_name(*error),
     }
 }

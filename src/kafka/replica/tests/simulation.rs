@@ -68,10 +68,10 @@ enum CoveredEvent {
     IsrShrank,
     IsrGrew,
     Truncated,
-    StartedAnew,
+    FullyTruncated,
     Acknowledged,
     PowerLost,
-    RequestRefused,
+    RequestRejected,
     Unavailable,
     Healed,
 }
@@ -106,13 +106,13 @@ impl Walk {
         let world = &mut self.world;
         match step {
             Step::Produce(id) => {
-                let _refused = world.produce(*id, RequiredAcks::All).is_err();
+                let _rejected = world.produce(*id, RequiredAcks::All).is_err();
             }
             Step::ProduceSomewhere(acks) => {
                 // Every other time this is an outdated leader, not the current one.
                 let leaders = self.leaders();
                 if let Some(id) = leaders.get(self.world.net.len() % leaders.len().max(1)) {
-                    let _refused = self.world.produce(*id, *acks).is_err();
+                    let _rejected = self.world.produce(*id, *acks).is_err();
                 }
             }
             Step::Send(id) => {
@@ -160,16 +160,16 @@ impl Walk {
     }
 
     fn note(&mut self) {
-        for told in self.world.told.drain(..) {
-            self.trace.push(told.clone());
-            let reached = match told.split_once(": ").map_or("", |(_, what)| what) {
+        for transcript in self.world.transcript.drain(..) {
+            self.trace.push(transcript.clone());
+            let reached = match transcript.split_once(": ").map_or("", |(_, what)| what) {
                 what if what.starts_with("leads") => CoveredEvent::LeaderChanged,
                 what if what.starts_with("truncates") => CoveredEvent::Truncated,
-                what if what.starts_with("empties") => CoveredEvent::StartedAnew,
+                what if what.starts_with("empties") => CoveredEvent::FullyTruncated,
                 what if what.ends_with("acknowledged") => CoveredEvent::Acknowledged,
                 what if what.ends_with("may join the ISR") => CoveredEvent::IsrGrew,
                 what if what.ends_with("should leave the ISR") => CoveredEvent::IsrShrank,
-                "* the ISR stays" => CoveredEvent::RequestRefused,
+                "* the ISR stays" => CoveredEvent::RequestRejected,
                 _ => continue,
             };
             self.reached.insert(reached);
@@ -195,7 +195,7 @@ impl Walk {
                 world.deliver(0);
             }
             world.tick(Duration::from_millis(1100));
-            if is_whole(world) {
+            if has_converged(world) {
                 self.reached.insert(CoveredEvent::Healed);
                 break;
             }
@@ -234,7 +234,7 @@ impl Walk {
 fn fetch(world: &mut World, id: usize) {
     if world.send(id).is_some() {
         world.deliver(world.net.len() - 1);
-        if matches!(world.net.last().map(|message| &message.body), Some(Body::Answer { .. })) {
+        if matches!(world.net.last().map(|message| &message.body), Some(Body::Response { .. })) {
             world.deliver(world.net.len() - 1);
         }
     }
@@ -243,12 +243,12 @@ fn fetch(world: &mut World, id: usize) {
 /// Drops a message, unless it is to or from the controller, because those are retried until they succeed.
 fn drop_message(world: &mut World, which: prop::sample::Index) {
     let at = which.index(world.net.len());
-    if matches!(world.net[at].body, Body::Ask { .. } | Body::Answer { .. }) {
+    if matches!(world.net[at].body, Body::Request { .. } | Body::Response { .. }) {
         world.net.remove(at);
     }
 }
 
-fn is_whole(world: &World) -> bool {
+fn has_converged(world: &World) -> bool {
     let partition = &world.controller.latest().partition;
     let (first, rest) = world.nodes.split_first().unwrap();
     let end = first.log.end_offset();
@@ -291,7 +291,7 @@ proptest! {
 
     /// KIP-279's truncation is as safe, only slower.
     #[test]
-    fn asking_for_epochs_before_fetching_is_as_safe(steps in walk()) {
+    fn querying_for_epochs_before_fetching_is_as_safe(steps in walk()) {
         let policy = ReplicaPolicy { truncation: Truncation::LeaderEpochKip279, ..Default::default() };
         holds(Setup { policy, ..Setup::default() }, &steps)?;
     }
@@ -317,10 +317,10 @@ fn random_walks_cover_all_kinds_of_events() {
         CoveredEvent::IsrShrank,
         CoveredEvent::IsrGrew,
         CoveredEvent::Truncated,
-        CoveredEvent::StartedAnew,
+        CoveredEvent::FullyTruncated,
         CoveredEvent::Acknowledged,
         CoveredEvent::PowerLost,
-        CoveredEvent::RequestRefused,
+        CoveredEvent::RequestRejected,
         CoveredEvent::Healed,
     ];
     let missing: Vec<_> = all.iter().filter(|one| !reached.contains(one)).collect();

@@ -8,7 +8,7 @@ use indexmap::IndexSet;
 use super::controller::{Controller, Image, Returning};
 use super::*;
 use crate::{
-    AcksState, Brokers, FetchAnswer, FetchOutcome, Replica, ReplicaConfig, ReplicaContext,
+    AcksState, Brokers, FetchOutcome, FetchResult, Replica, ReplicaConfig, ReplicaContext,
 };
 
 /// Records in one fetch: few, so that logs differ often.
@@ -16,9 +16,19 @@ const FETCHED_RECORDS: usize = 2;
 
 #[derive(Clone, Debug)]
 pub enum Body {
-    Ask { request: FollowerRequest, fetch: Option<FollowerFetch> },
-    Answer { request: FollowerRequest, answer: Result<Answer, ResponseError>, records: Vec<Entry> },
-    Alter { request: AlterPartition, epoch: BrokerEpoch },
+    Request {
+        request: FollowerRequest,
+        fetch: Option<FollowerFetch>,
+    },
+    Response {
+        request: FollowerRequest,
+        response: Result<LeaderResponse, ResponseError>,
+        records: Vec<Entry>,
+    },
+    Alter {
+        request: AlterPartition,
+        epoch: BrokerEpoch,
+    },
     Altered(Result<AlteredPartition, ResponseError>),
 }
 
@@ -28,7 +38,7 @@ pub struct Message {
     pub from: Option<BrokerId>,
     pub to: Option<BrokerId>,
     /// For a response: the incarnation of the broker that sent the request, which alone may receive it.
-    life: Option<u32>,
+    incarnation: Option<u32>,
     pub body: Body,
 }
 
@@ -41,7 +51,7 @@ pub struct Node {
     pub epoch: BrokerEpoch,
     /// The index of its latest metadata image.
     pub seen: usize,
-    life: u32,
+    incarnation: u32,
     checkpoint: Offset,
     pub synced: Offset,
     /// Set if it lost records and the controller does not know that yet.
@@ -75,7 +85,7 @@ pub struct World {
     pub acked: Vec<(Offset, u32)>,
     pub violations: IndexSet<String>,
     /// The events so far, for transcripts.
-    pub told: Vec<String>,
+    pub transcript: Vec<String>,
     setup: Setup,
     next_record: u32,
     lost_ever: SortedSet<BrokerId>,
@@ -83,7 +93,7 @@ pub struct World {
     /// a leader cannot compare deleted records.
     deleted: Offset,
     /// Epoch and leader of every leadership.
-    reigns: SortedSet<(LeaderEpoch, BrokerId)>,
+    leaderships: SortedSet<(LeaderEpoch, BrokerId)>,
 }
 
 struct Registered<'a> {
@@ -115,7 +125,7 @@ impl World {
             log: MemoryLog::new(setup.min_isr),
             epoch: BrokerEpoch(0),
             seen: 0,
-            life: 0,
+            incarnation: 0,
             checkpoint: Offset(0),
             synced: Offset(0),
             lost: None,
@@ -129,17 +139,17 @@ impl World {
             committed: Vec::new(),
             acked: Vec::new(),
             violations: IndexSet::new(),
-            told: Vec::new(),
+            transcript: Vec::new(),
             setup,
             next_record: 0,
             lost_ever: SortedSet::new(),
             deleted: Offset(0),
-            reigns: SortedSet::new(),
+            leaderships: SortedSet::new(),
         };
         for id in 0..world.nodes.len() {
             world.start(id);
         }
-        world.told.clear();
+        world.transcript.clear();
         world
     }
 
@@ -153,7 +163,7 @@ impl World {
         }));
         node.log.high_watermark = Offset(0);
         node.log.set_high_watermark(node.checkpoint);
-        node.life += 1;
+        node.incarnation += 1;
         self.see(id, usize::MAX);
     }
 
@@ -178,8 +188,8 @@ impl World {
         let mut effects = Vec::new();
         let result = input(node.replica.as_mut()?, context, &mut effects);
         for effect in effects {
-            self.told.push(super::show::effect(node_name(id), &effect, records));
-            self.carry_out(id, effect, records);
+            self.transcript.push(super::show::effect(node_name(id), &effect, records));
+            self.execute(id, effect, records);
             self.check();
         }
         self.acknowledge(id);
@@ -187,7 +197,7 @@ impl World {
     }
 
     /// Calls the replica without changing it.
-    pub fn ask<T>(
+    pub fn query<T>(
         &self,
         id: usize,
         input: impl FnOnce(&Replica, ReplicaContext<'_>) -> T,
@@ -198,7 +208,7 @@ impl World {
         Some(input(node.replica.as_ref()?, context))
     }
 
-    fn carry_out(&mut self, id: usize, effect: Effect, records: &[Entry]) {
+    fn execute(&mut self, id: usize, effect: Effect, records: &[Entry]) {
         let node = &mut self.nodes[id];
         match effect {
             Effect::BecomeLeader { epoch } => {
@@ -206,10 +216,10 @@ impl World {
                 let another = |(reign, leader): &(LeaderEpoch, BrokerId)| {
                     *reign == epoch && *leader != BrokerId(i32::try_from(id).unwrap())
                 };
-                if self.reigns.iter().any(another) {
+                if self.leaderships.iter().any(another) {
                     self.violations.insert(format!("epoch {epoch} has two leaders"));
                 }
-                self.reigns.insert((epoch, node.id));
+                self.leaderships.insert((epoch, node.id));
             }
             Effect::BecomeFollower { .. } => node.waiting.clear(),
             Effect::SetHighWatermark(offset) => {
@@ -231,8 +241,8 @@ impl World {
             }
             Effect::AlterPartition(request) => {
                 let body = Body::Alter { request, epoch: node.epoch };
-                let (from, life) = (Some(node.id), Some(node.life));
-                self.net.push(Message { from, to: None, life, body });
+                let (from, incarnation) = (Some(node.id), Some(node.incarnation));
+                self.net.push(Message { from, to: None, incarnation, body });
             }
             Effect::LowWatermarkMoved | Effect::Observe(_) => {}
         }
@@ -251,7 +261,7 @@ impl World {
                 false
             }
             AcksState::TooFewReplicas => {
-                self.told
+                self.transcript
                     .push(format!("b{id}: {} NOT_ENOUGH_REPLICAS_AFTER_APPEND", letter(*record)));
                 false
             }
@@ -261,7 +271,7 @@ impl World {
             self.violations.insert(format!("b{id} acknowledged with {in_sync:?} in sync"));
         }
         for (offset, record) in acked {
-            self.told.push(format!("b{id}: {} acknowledged", letter(record)));
+            self.transcript.push(format!("b{id}: {} acknowledged", letter(record)));
             for member in &in_sync {
                 let node = &self.nodes[usize::try_from(member.0).unwrap()];
                 let has = node.log.get(offset).is_some_and(|entry| entry.1 == record);
@@ -357,10 +367,10 @@ impl World {
 
     /// Sends the follower's next request.
     pub fn send(&mut self, id: usize) -> Option<FollowerRequest> {
-        let request = self.ask(id, |replica, context| replica.next_request(context))??;
+        let request = self.query(id, |replica, context| replica.next_request(context))??;
         let node = &self.nodes[id];
-        let fetch = match &request.question {
-            Question::Fetch { offset, last_fetched_epoch } => Some(FollowerFetch {
+        let fetch = match &request.query {
+            LeaderQuery::Fetch { offset, last_fetched_epoch } => Some(FollowerFetch {
                 follower: node.id,
                 broker_epoch: node.epoch,
                 current_leader_epoch: request.current_leader_epoch,
@@ -373,21 +383,21 @@ impl World {
         self.net.push(Message {
             from: Some(node.id),
             to: Some(request.leader),
-            life: Some(node.life),
-            body: Body::Ask { request, fetch },
+            incarnation: Some(node.incarnation),
+            body: Body::Request { request, fetch },
         });
         Some(request)
     }
 
     /// Delivers a message; it is lost if the receiver is down.
     pub fn deliver(&mut self, index: usize) {
-        let Message { from, to, life, body } = self.net.remove(index);
+        let Message { from, to, incarnation, body } = self.net.remove(index);
         let place = |broker: Option<BrokerId>| broker.map(|id| usize::try_from(id.0).unwrap());
-        let back = |body| Message { from: to, to: from, life, body };
+        let back = |body| Message { from: to, to: from, incarnation, body };
         match (body, place(to)) {
-            (Body::Ask { request, fetch }, Some(to)) => {
-                let Some((answer, records)) = self.answer(to, &request, fetch) else { return };
-                self.net.push(back(Body::Answer { request, answer, records }));
+            (Body::Request { request, fetch }, Some(to)) => {
+                let Some((response, records)) = self.respond(to, &request, fetch) else { return };
+                self.net.push(back(Body::Response { request, response, records }));
             }
             (Body::Alter { request, epoch }, _) => {
                 let from = from.expect("the sender is a broker");
@@ -396,15 +406,15 @@ impl World {
                 }
                 self.check();
             }
-            (Body::Answer { request, answer, records }, Some(to)) => {
-                if life == Some(self.nodes[to].life) {
+            (Body::Response { request, response, records }, Some(to)) => {
+                if incarnation == Some(self.nodes[to].incarnation) {
                     self.act_with(to, &records, |replica, context, effects| {
-                        replica.handle_answer(context, &request, answer, effects);
+                        replica.handle_response(context, &request, response, effects);
                     });
                 }
             }
             (Body::Altered(response), Some(to)) => {
-                if life == Some(self.nodes[to].life) {
+                if incarnation == Some(self.nodes[to].incarnation) {
                     self.act(to, |replica, context, effects| {
                         replica.handle_alter_partition_response(context, response, effects);
                     });
@@ -414,12 +424,12 @@ impl World {
         }
     }
 
-    fn answer(
+    fn respond(
         &mut self,
         id: usize,
         request: &FollowerRequest,
         fetch: Option<FollowerFetch>,
-    ) -> Option<(Result<Answer, ResponseError>, Vec<Entry>)> {
+    ) -> Option<(Result<LeaderResponse, ResponseError>, Vec<Entry>)> {
         // The leader reads the records before it handles the fetch.
         let readable = fetch.and_then(|fetch| {
             let log = &self.nodes[id].log;
@@ -432,38 +442,41 @@ impl World {
             replica.offset_bound(context, ReadFrom::Leader, epoch, Visibility::LogEnd)
         };
         let mut records = Vec::new();
-        let answer = match &request.question {
-            Question::Fetch { .. } => {
+        let response = match &request.query {
+            LeaderQuery::Fetch { .. } => {
                 let fetch = fetch.expect("a fetch says where it stands");
-                let answer = self.act(id, |replica, context, effects| {
+                let response = self.act(id, |replica, context, effects| {
                     handle_fetch(replica, context, &fetch, effects)
                 })?;
-                answer.map(|answer| match answer.outcome {
+                response.map(|response| match response.outcome {
                     FetchOutcome::Records => {
                         records = readable.expect("its offset is in range");
-                        let (high_watermark, log_start) = (answer.high_watermark, answer.log_start);
-                        Answer::Fetched { high_watermark, log_start }
+                        let (high_watermark, log_start) =
+                            (response.high_watermark, response.log_start);
+                        LeaderResponse::Fetched { high_watermark, log_start }
                     }
-                    FetchOutcome::Diverging { epoch, end } => {
-                        Answer::Diverging { epoch, end, high_watermark: answer.high_watermark }
-                    }
+                    FetchOutcome::Diverging { epoch, end } => LeaderResponse::Diverging {
+                        epoch,
+                        end,
+                        high_watermark: response.high_watermark,
+                    },
                 })
             }
-            Question::EpochEnd(asked) => self
-                .ask(id, |replica, context| {
+            LeaderQuery::EpochEnd(asked) => self
+                .query(id, |replica, context| {
                     replica.epoch_end(context.log, ReadFrom::Leader, epoch, *asked)
                 })?
-                .map(Answer::EpochEnd),
-            Question::LatestOffset => self
-                .ask(id, |replica, context| bound(replica, context)?.latest)?
-                .map(Answer::Offset),
-            Question::EarliestOffset => self
-                .ask(id, |replica, context| {
+                .map(LeaderResponse::EpochEnd),
+            LeaderQuery::LatestOffset => self
+                .query(id, |replica, context| bound(replica, context)?.latest)?
+                .map(LeaderResponse::Offset),
+            LeaderQuery::EarliestOffset => self
+                .query(id, |replica, context| {
                     bound(replica, context).map(|_| context.log.start_offset())
                 })?
-                .map(Answer::Offset),
+                .map(LeaderResponse::Offset),
         };
-        Some((answer, records))
+        Some((response, records))
     }
 
     /// Kills the process; the page cache survives.
@@ -552,17 +565,17 @@ fn handle_fetch(
     context: ReplicaContext<'_>,
     fetch: &FollowerFetch,
     effects: &mut Vec<Effect>,
-) -> Result<FetchAnswer, ResponseError> {
-    let nothing_else = |answer: FetchAnswer| answer.outcome == FetchOutcome::Records;
+) -> Result<FetchResult, ResponseError> {
+    let nothing_else = |response: FetchResult| response.outcome == FetchOutcome::Records;
     let may_repeat = replica.check_fetch(context.log, fetch).is_ok_and(nothing_else);
     let repeats = may_repeat && replica.handle_repeated_fetch(context, fetch);
     let noted = repeats.then(|| format!("{replica:?}"));
-    let answer = replica.handle_fetch(context, fetch, effects);
+    let response = replica.handle_fetch(context, fetch, effects);
     // Otherwise the metadata has changed, which the shell notices.
-    if let (Some(noted), Ok(_)) = (noted, &answer) {
+    if let (Some(noted), Ok(_)) = (noted, &response) {
         assert_eq!((noted, &effects[..]), (format!("{replica:?}"), &[][..]));
     }
-    answer
+    response
 }
 
 pub fn node_name(id: usize) -> &'static str {

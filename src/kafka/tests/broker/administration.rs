@@ -24,8 +24,8 @@ async fn roles(env: &Env) -> (i32, i32, i32) {
 }
 
 async fn partitions(wire: &mut Wire, name: &str) -> Vec<MetadataResponsePartition> {
-    let answer = wire.ask(9, &MetadataRequest::default().with_topics(None)).await;
-    let mut topics = answer.topics.into_iter();
+    let response = wire.call(9, &MetadataRequest::default().with_topics(None)).await;
+    let mut topics = response.topics.into_iter();
     topics.find(|topic| topic.name.as_ref().unwrap().as_str() == name).unwrap().partitions
 }
 
@@ -35,13 +35,13 @@ async fn t_becomes(
     wire: &mut Wire,
     wanted: impl Fn(&MetadataResponsePartition) -> bool,
 ) {
-    let given_up = env.clock.now() + Duration::from_secs(120);
+    let deadline = env.clock.now() + Duration::from_secs(120);
     loop {
-        let told = partitions(wire, "t").await.remove(0);
-        if wanted(&told) {
+        let reported = partitions(wire, "t").await.remove(0);
+        if wanted(&reported) {
             return;
         }
-        assert!(env.clock.now() < given_up, "{told:?}");
+        assert!(env.clock.now() < deadline, "{reported:?}");
         pause(env, Duration::from_millis(10)).await;
     }
 }
@@ -50,19 +50,19 @@ async fn t_becomes(
 fn elect_leaders_elects_the_preferred_replica_or_returns_its_error() {
     SHAPE.run(|world, env| async move {
         let (controller, ..) = roles(&env).await;
-        let asked = if controller == 3 { 2 } else { 3 };
-        let mut wire = Wire::open_node(&env, asked).await;
+        let requested = if controller == 3 { 2 } else { 3 };
+        let mut wire = Wire::open_node(&env, requested).await;
         t_becomes(&env, &mut wire, |t| t.leader_id.0 == 1 && t.isr_nodes.len() == 2).await;
         world.kill("b1");
         t_becomes(&env, &mut wire, |t| t.leader_id.0 == 2).await;
         // The controller may have been on the first broker, which is down now.
         let code = async |wire: &mut Wire, request: ElectLeadersRequest| {
-            let answer = wire.ask(2, &request).await;
-            let result = answer.replica_election_results.first();
-            result.map_or(answer.error_code, |topic| topic.partition_result[0].error_code)
+            let response = wire.call(2, &request).await;
+            let result = response.replica_election_results.first();
+            result.map_or(response.error_code, |topic| topic.partition_result[0].error_code)
         };
-        let refused = ResponseError::PreferredLeaderNotAvailable.code();
-        assert_eq!(code(&mut wire, election(0, "t", 0)).await, refused);
+        let rejected = ResponseError::PreferredLeaderNotAvailable.code();
+        assert_eq!(code(&mut wire, election(0, "t", 0)).await, rejected);
         SHAPE.start(&world, 1);
         t_becomes(&env, &mut wire, |t| t.isr_nodes.len() == 2).await;
         assert_eq!(code(&mut wire, election(0, "t", 0)).await, 0);
@@ -80,9 +80,9 @@ fn elect_leaders_elects_the_preferred_replica_or_returns_its_error() {
 }
 
 async fn reassigned(wire: &mut Wire, request: AlterPartitionReassignmentsRequest) -> i16 {
-    let answer = wire.ask(0, &request).await;
-    assert_eq!(answer.error_code, 0);
-    answer.responses[0].partitions[0].error_code
+    let response = wire.call(0, &request).await;
+    assert_eq!(response.error_code, 0);
+    response.responses[0].partitions[0].error_code
 }
 
 type Ongoing = Vec<(Vec<i32>, Vec<i32>, Vec<i32>)>;
@@ -90,16 +90,16 @@ type Ongoing = Vec<(Vec<i32>, Vec<i32>, Vec<i32>)>;
 /// Returns the replicas, the ones being added, and the ones being removed.
 async fn ongoing(wire: &mut Wire) -> Ongoing {
     let request = ListPartitionReassignmentsRequest::default().with_topics(None);
-    let answer = wire.ask(0, &request).await;
+    let response = wire.call(0, &request).await;
     let ids = |ids: &[BrokerId]| ids.iter().map(|id| id.0).collect();
-    let partitions = answer.topics.iter().flat_map(|topic| &topic.partitions);
+    let partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
     partitions
         .map(|it| (ids(&it.replicas), ids(&it.adding_replicas), ids(&it.removing_replicas)))
         .collect()
 }
 
 #[test]
-fn a_partition_moves_the_move_can_be_watched_and_called_off() {
+fn a_reassignment_can_be_listed_and_cancelled() {
     SHAPE.run(|world, env| async move {
         let mut wire = Wire::open_node(&env, 1).await;
         t_becomes(&env, &mut wire, |t| t.isr_nodes.len() == 2).await;
@@ -144,8 +144,8 @@ fn a_topic_grows_and_never_shrinks() {
         let (controller, other, _) = roles(&env).await;
         assert_eq!(make(&mut Wire::open_node(&env, other).await, "x").await, 0);
         // First the controller gets the request, and then another broker that forwards it.
-        for (asked, count) in [(controller, 2), (other, 3)] {
-            let mut wire = Wire::open_node(&env, asked).await;
+        for (requested, count) in [(controller, 2), (other, 3)] {
+            let mut wire = Wire::open_node(&env, requested).await;
             let try_only = grow("x", count, None).with_validate_only(true);
             for (request, error) in [
                 (try_only, 0),
@@ -154,27 +154,27 @@ fn a_topic_grows_and_never_shrinks() {
                 (grow("x", count, Some(9)), ResponseError::InvalidReplicaAssignment.code()),
                 (grow("nowhere", 5, None), ResponseError::UnknownTopicOrPartition.code()),
             ] {
-                assert_eq!(wire.ask(3, &request).await.results[0].error_code, error);
+                assert_eq!(wire.call(3, &request).await.results[0].error_code, error);
                 assert_eq!(partitions(&mut wire, "x").await.len(), count as usize - 1);
             }
-            assert_eq!(wire.ask(3, &grow("x", count, Some(3))).await.results[0].error_code, 0);
+            assert_eq!(wire.call(3, &grow("x", count, Some(3))).await.results[0].error_code, 0);
             until!(env, "it grows", partitions(&mut wire, "x").await.len() == count as usize);
         }
     });
 }
 
 #[test]
-fn a_request_that_no_controller_answers_in_time_loses_its_connection() {
+fn a_request_that_no_controller_handles_in_time_loses_its_connection() {
     SHAPE.run(|world, env| async move {
         let (_, one, other) = roles(&env).await;
         let mut wire = Wire::open_node(&env, one).await;
         let alone = [1, 2, 3].into_iter().filter(|id| *id != one);
         alone.for_each(|id| world.kill(&machine(id)));
         pause(&env, Duration::from_secs(10)).await;
-        let asked = env.clock.now();
+        let requested = env.clock.now();
         wire.send(3, &grow("t", 2, None)).await;
         assert!(wire.is_closed().await);
-        assert_eq!((env.clock.now() - asked).as_secs(), 30);
+        assert_eq!((env.clock.now() - requested).as_secs(), 30);
         SHAPE.start(&world, other);
         let mut wire = Wire::open_node(&env, one).await;
         assert_eq!(partitions(&mut wire, "t").await.len(), 1);
@@ -187,19 +187,25 @@ fn the_quorum_is_described_by_its_one_partition_alone() {
     shape.run(|_, env| async move {
         let mut wire = Wire::open_node(&env, 2).await;
         for (name, index) in [("t", 0), ("__cluster_metadata", 1)] {
-            let answer = wire.ask(2, &describe_quorum(name, index)).await;
-            let code = answer.topics[0].partitions[0].error_code;
+            let response = wire.call(2, &describe_quorum(name, index)).await;
+            let code = response.topics[0].partitions[0].error_code;
             assert_eq!(code, ResponseError::UnknownTopicOrPartition.code());
         }
-        let answer = wire.ask(2, &describe_quorum("__cluster_metadata", 0)).await;
-        let told = &answer.topics[0].partitions[0];
+        let response = wire.call(2, &describe_quorum("__cluster_metadata", 0)).await;
+        let reported = &response.topics[0].partitions[0];
         let ids = |replicas: &[QuorumReplica]| {
             replicas.iter().map(|it| it.replica_id.0).collect::<Vec<_>>()
         };
-        assert_eq!((told.error_code, told.leader_id.0), (0, 3001));
-        assert_eq!((ids(&told.current_voters), ids(&told.observers)), (vec![3001], vec![1, 2, 3]));
+        assert_eq!((reported.error_code, reported.leader_id.0), (0, 3001));
+        assert_eq!(
+            (ids(&reported.current_voters), ids(&reported.observers)),
+            (vec![3001], vec![1, 2, 3])
+        );
         assert!(
-            told.observers.iter().all(|it| (1..=told.high_watermark).contains(&it.log_end_offset))
+            reported
+                .observers
+                .iter()
+                .all(|it| (1..=reported.high_watermark).contains(&it.log_end_offset))
         );
     });
 }
@@ -211,17 +217,17 @@ fn a_stopped_broker_can_be_unregistered() {
         let mut wire = Wire::open_node(&env, one).await;
         let ids = async |wire: &mut Wire, fenced: bool| {
             let request = DescribeClusterRequest::default().with_include_fenced_brokers(fenced);
-            let told = wire.ask(2, &request).await.brokers;
-            told.iter().map(|it| (it.broker_id.0, it.is_fenced)).collect::<Vec<_>>()
+            let reported = wire.call(2, &request).await.brokers;
+            reported.iter().map(|it| (it.broker_id.0, it.is_fenced)).collect::<Vec<_>>()
         };
         world.kill(&machine(gone));
         until!(env, "it is fenced", ids(&mut wire, false).await.len() == 2);
         assert!(ids(&mut wire, true).await.contains(&(gone, true)));
         let forget = |id: i32| UnregisterBrokerRequest::default().with_broker_id(BrokerId(id));
-        assert_eq!(wire.ask(0, &forget(gone)).await.error_code, 0);
+        assert_eq!(wire.call(0, &forget(gone)).await.error_code, 0);
         until!(env, "it is forgotten", ids(&mut wire, true).await.len() == 2);
         for id in [gone, 77] {
-            let code = wire.ask(0, &forget(id)).await.error_code;
+            let code = wire.call(0, &forget(id)).await.error_code;
             assert_eq!(code, ResponseError::BrokerIdNotRegistered.code());
         }
         // It returns as a new broker.
@@ -232,19 +238,19 @@ fn a_stopped_broker_can_be_unregistered() {
 }
 
 #[test]
-fn other_nodes_answer_requests_for_the_controller_with_not_controller() {
+fn other_nodes_return_not_controller() {
     SHAPE.run(|_, env| async move {
         let (_, one, other) = roles(&env).await;
         let not_controller = ResponseError::NotController.code();
         for id in [one, other] {
             let mut wire = Wire::open_node(&env, id).await;
-            let answer = wire.ask(4, &BrokerRegistrationRequest::default()).await;
-            assert_eq!((answer.error_code, answer.broker_epoch), (not_controller, -1));
-            let code = wire.ask(1, &BrokerHeartbeatRequest::default()).await.error_code;
+            let response = wire.call(4, &BrokerRegistrationRequest::default()).await;
+            assert_eq!((response.error_code, response.broker_epoch), (not_controller, -1));
+            let code = wire.call(1, &BrokerHeartbeatRequest::default()).await.error_code;
             assert_eq!(code, not_controller);
-            let code = wire.ask(3, &AlterPartitionRequest::default()).await.error_code;
+            let code = wire.call(3, &AlterPartitionRequest::default()).await.error_code;
             assert_eq!(code, not_controller);
-            let code = wire.ask(0, &AllocateProducerIdsRequest::default()).await.error_code;
+            let code = wire.call(0, &AllocateProducerIdsRequest::default()).await.error_code;
             assert_eq!(code, not_controller);
         }
     });
@@ -260,7 +266,7 @@ fn envelope(content: Bytes) -> EnvelopeRequest {
 }
 
 #[test]
-fn an_envelope_with_anything_but_a_request_for_the_controller_is_refused_and_harms_nobody() {
+fn an_envelope_with_anything_but_a_request_for_the_controller_is_rejected_and_does_no_harm() {
     SHAPE.run(|_, env| async move {
         let (controller, other, _) = roles(&env).await;
         let mut wire = Wire::open_node(&env, controller).await;
@@ -279,27 +285,27 @@ fn an_envelope_with_anything_but_a_request_for_the_controller_is_refused_and_har
             enclosed(0, &envelope(wanted.clone())),
         ];
         for content in contents {
-            let answer = wire.ask(0, &envelope(content.clone())).await;
-            let (code, expected) = (answer.error_code, ResponseError::InvalidRequest.code());
-            assert_eq!((code, answer.response_data), (expected, None), "{:?}", content.get(..20));
+            let response = wire.call(0, &envelope(content.clone())).await;
+            let (code, expected) = (response.error_code, ResponseError::InvalidRequest.code());
+            assert_eq!((code, response.response_data), (expected, None), "{:?}", content.get(..20));
         }
-        let answer = Wire::open_node(&env, other).await.ask(0, &envelope(wanted.clone())).await;
-        assert_eq!(answer.error_code, ResponseError::NotController.code());
+        let response = Wire::open_node(&env, other).await.call(0, &envelope(wanted.clone())).await;
+        assert_eq!(response.error_code, ResponseError::NotController.code());
         // An envelope above the request size limit closes the connection before its body has arrived.
         let mut huge = Wire::open_node(&env, controller).await;
         huge.send_bytes(&(200_i32 << 20).to_be_bytes()).await;
         assert!(huge.is_closed().await);
-        let answer = wire.ask(0, &envelope(wanted)).await;
-        assert_eq!(answer.error_code, 0);
+        let response = wire.call(0, &envelope(wanted)).await;
+        assert_eq!(response.error_code, 0);
         until!(env, "it grows", partitions(&mut wire, "t").await.len() == 2);
         assert_eq!(topics(&mut wire).await, ["t"]);
     });
 }
 
 #[test]
-fn features_go_up_and_down_as_far_as_every_broker_knows_them() {
+fn features_change_within_the_range_that_every_broker_supports() {
     let secured = |node: &mut NodeConfig| node.security = Some(std::sync::Arc::default());
-    with_a_changed(secured, |_, env, mut wire| async move {
+    with_a_changed_broker(secured, |_, env, mut wire| async move {
         let update = |name: &'static str, level: i16, kind: i8| {
             let update = FeatureUpdateKey::default()
                 .with_feature(text(name))
@@ -318,18 +324,18 @@ fn features_go_up_and_down_as_far_as_every_broker_knows_them() {
             (version, 1, 2, 0),
             ("group.version", 0, 2, 0),
         ] {
-            let answer = wire.ask(2, &update(name, level, kind)).await;
-            assert_eq!(answer.error_code, code, "{name} {level} {kind}: {answer:?}");
+            let response = wire.call(2, &update(name, level, kind)).await;
+            assert_eq!(response.error_code, code, "{name} {level} {kind}: {response:?}");
         }
         pause(&env, Duration::from_secs(1)).await;
-        let told = wire.ask(3, &api_versions()).await.finalized_features;
-        let level = |name: &str| told.iter().find(|one| one.name.as_str() == name);
+        let reported = wire.call(3, &api_versions()).await.finalized_features;
+        let level = |name: &str| reported.iter().find(|one| one.name.as_str() == name);
         assert_eq!(level(version).unwrap().max_version_level, 1);
         assert!(level("metadata.version").is_some());
         let describe =
             ConsumerGroupDescribeRequest::default().with_group_ids(vec![GroupId(text("g"))]);
-        let refused = wire.ask(1, &describe).await.groups.remove(0);
-        assert_eq!(refused.error_code, ResponseError::UnsupportedVersion.code());
+        let rejected = wire.call(1, &describe).await.groups.remove(0);
+        assert_eq!(rejected.error_code, ResponseError::UnsupportedVersion.code());
     });
 }
 
@@ -339,21 +345,21 @@ fn the_levels_of_kafka_4_4_allow_subnets_in_acls_and_no_topic_for_dead_letters()
         let authorizer = Some(Authorizer { allow_if_no_acl: true, ..Authorizer::default() });
         node.security = Some(Arc::new(Security { authorizer, ..Security::default() }));
     };
-    with_a_changed(secured, |_, _, mut wire| async move {
-        let refused = wire.ask(3, &allow_from("10.0.0.0/8")).await.results.remove(0);
-        assert_eq!(refused.error_code, ResponseError::UnsupportedVersion.code());
+    with_a_changed_broker(secured, |_, _, mut wire| async move {
+        let rejected = wire.call(3, &allow_from("10.0.0.0/8")).await.results.remove(0);
+        assert_eq!(rejected.error_code, ResponseError::UnsupportedVersion.code());
         let updates = [("metadata.version", 33), ("share.version", 2)].map(|(name, level)| {
             FeatureUpdateKey::default().with_feature(text(name)).with_max_version_level(level)
         });
         let upgrade = UpdateFeaturesRequest::default().with_feature_updates(updates.into());
-        assert_eq!(wire.ask(2, &upgrade).await.error_code, 0);
+        assert_eq!(wire.call(2, &upgrade).await.error_code, 0);
         let invalid = ResponseError::InvalidRequest.code();
         for (host, code) in [("10.0.0.0/8", 0), ("10.0.0.0/33", invalid), ("", invalid)] {
-            assert_eq!(wire.ask(3, &allow_from(host)).await.results[0].error_code, code, "{host}");
+            assert_eq!(wire.call(3, &allow_from(host)).await.results[0].error_code, code, "{host}");
         }
         let change = [("errors.deadletterqueue.topic.name", 0, Some("dlq.g"))];
-        let refused = wire.ask(1, &adjust((32, "g"), &change)).await.responses.remove(0);
-        assert_eq!(refused.error_code, ResponseError::InvalidConfig.code());
+        let rejected = wire.call(1, &adjust((32, "g"), &change)).await.responses.remove(0);
+        assert_eq!(rejected.error_code, ResponseError::InvalidConfig.code());
     });
 }
 

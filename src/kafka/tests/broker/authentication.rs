@@ -17,7 +17,7 @@ fn with_short_sessions(node: &mut NodeConfig) {
 const SESSION: Duration = Duration::from_secs(60);
 
 fn with_sessions(node: &mut NodeConfig, max_session: Option<Duration>) {
-    listen_apart(node);
+    add_node_listener(node);
     let users = "PlainLoginModule required user_alice=\"secret\" user_bob=\"secret\";";
     let plain = PlainUsers::from_jaas(users).unwrap();
     let mechanisms = vec![Mechanism::Plain];
@@ -37,7 +37,7 @@ async fn shake_hands(env: &Env) -> Wire {
 
 async fn begin(wire: &mut Wire) {
     let wanted = SaslHandshakeRequest::default().with_mechanism(text("PLAIN"));
-    assert_eq!(wire.ask(1, &wanted).await.error_code, 0);
+    assert_eq!(wire.call(1, &wanted).await.error_code, 0);
 }
 
 fn password(message: &'static [u8]) -> SaslAuthenticateRequest {
@@ -45,8 +45,8 @@ fn password(message: &'static [u8]) -> SaslAuthenticateRequest {
 }
 
 #[test]
-fn no_request_is_answered_before_the_password() {
-    beside_a_broker(LONG, with_passwords, |_, env| async move {
+fn no_request_is_served_before_authentication() {
+    with_a_broker_for(LONG, with_passwords, |_, env| async move {
         let first = [ApiKey::ApiVersions, ApiKey::SaslHandshake];
         for api in SERVED.iter().filter(|api| !first.contains(&api.key)) {
             let head = [api.key as i16, api.served.min].map(i16::to_be_bytes).concat();
@@ -65,23 +65,23 @@ fn no_request_is_answered_before_the_password() {
 
 #[test]
 fn the_right_password_authenticates_and_a_wrong_one_closes_the_connection() {
-    beside_a_broker(LONG, with_passwords, |_, env| async move {
+    with_a_broker_for(LONG, with_passwords, |_, env| async move {
         let mut wire = shake_hands(&env).await;
-        assert_eq!(wire.ask(2, &password(b"\0alice\0secret")).await.error_code, 0);
-        assert_eq!(wire.ask(12, &MetadataRequest::default()).await.brokers.len(), 1);
-        let again = wire.ask(2, &password(b"\0alice\0secret")).await;
+        assert_eq!(wire.call(2, &password(b"\0alice\0secret")).await.error_code, 0);
+        assert_eq!(wire.call(12, &MetadataRequest::default()).await.brokers.len(), 1);
+        let again = wire.call(2, &password(b"\0alice\0secret")).await;
         assert_eq!(again.error_code, ResponseError::IllegalSaslState.code());
 
         let mut wire = shake_hands(&env).await;
-        let refused = wire.ask(2, &password(b"\0alice\0guessed")).await;
-        assert_eq!(refused.error_code, ResponseError::SaslAuthenticationFailed.code());
+        let rejected = wire.call(2, &password(b"\0alice\0guessed")).await;
+        assert_eq!(rejected.error_code, ResponseError::SaslAuthenticationFailed.code());
         assert!(wire.is_closed().await);
     });
 }
 
 #[test]
 fn silent_and_large_clients_are_closed() {
-    beside_a_broker(LONG, with_passwords, |_, env| async move {
+    with_a_broker_for(LONG, with_passwords, |_, env| async move {
         let mut wire = shake_hands(&env).await;
         wire.send_bytes(&1001_i32.to_be_bytes()).await;
         assert!(wire.is_closed().await);
@@ -94,17 +94,17 @@ fn silent_and_large_clients_are_closed() {
 
 /// KIP-368, as observed on Apache Kafka 4.4.
 #[test]
-fn a_client_proves_itself_again_before_its_session_ends() {
-    beside_a_broker(LONG, with_short_sessions, |_, env| async move {
+fn a_client_reauthenticates_before_its_session_expires() {
+    with_a_broker_for(LONG, with_short_sessions, |_, env| async move {
         let alice = password(b"\0alice\0secret");
         let metadata = MetadataRequest::default();
         let mut wire = shake_hands(&env).await;
-        assert_eq!(wire.ask(2, &alice).await.session_lifetime_ms, 60_000);
+        assert_eq!(wire.call(2, &alice).await.session_lifetime_ms, 60_000);
         for _ in 0..3 {
             pause(&env, SESSION * 2 / 3).await;
             begin(&mut wire).await;
-            assert_eq!(wire.ask(2, &alice).await.session_lifetime_ms, 60_000);
-            assert_eq!(wire.ask(12, &metadata).await.brokers.len(), 1);
+            assert_eq!(wire.call(2, &alice).await.session_lifetime_ms, 60_000);
+            assert_eq!(wire.call(12, &metadata).await.brokers.len(), 1);
         }
         pause(&env, SESSION).await;
         wire.send(12, &metadata).await;
@@ -112,14 +112,14 @@ fn a_client_proves_itself_again_before_its_session_ends() {
 
         // It may still re-authenticate after that, but only as the same user.
         let mut wire = shake_hands(&env).await;
-        wire.ask(2, &alice).await;
+        wire.call(2, &alice).await;
         pause(&env, SESSION).await;
         begin(&mut wire).await;
-        assert_eq!(wire.ask(2, &alice).await.error_code, 0);
+        assert_eq!(wire.call(2, &alice).await.error_code, 0);
         begin(&mut wire).await;
-        let refused = wire.ask(2, &password(b"\0bob\0secret")).await;
+        let rejected = wire.call(2, &password(b"\0bob\0secret")).await;
         let message = "Cannot change principals during re-authentication from User.alice: User.bob";
-        assert_eq!(refused.error_message.as_deref(), Some(message));
+        assert_eq!(rejected.error_message.as_deref(), Some(message));
         assert!(wire.is_closed().await);
     });
 }

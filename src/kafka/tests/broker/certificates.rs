@@ -2,7 +2,7 @@
 
 use std::{io, sync::atomic::AtomicU32};
 
-use retrial_broker::{Tls, TlsMaker};
+use retrial_broker::{Tls, TlsFactory};
 use retrial_env::{Handshake, Secured};
 
 use super::*;
@@ -16,8 +16,8 @@ static SHOWN: AtomicU32 = AtomicU32::new(0);
 /// A fake key store that holds only a serial number.
 struct KeyStore;
 
-impl TlsMaker for KeyStore {
-    fn make(&self, settings: &Settings) -> Result<Tls, String> {
+impl TlsFactory for KeyStore {
+    fn create(&self, settings: &Settings) -> Result<Tls, String> {
         let subject = match settings.text("ssl.keystore.location") {
             "missing.pem" => return Err("there is no such file".into()),
             "another.pem" => "CN=another",
@@ -33,12 +33,12 @@ struct Certificate(u32);
 impl Handshake for Certificate {
     fn accept(&self, stream: Stream) -> BoxFuture<'static, io::Result<Secured>> {
         SHOWN.store(self.0, Ordering::Relaxed);
-        Box::pin(std::future::ready(Ok(Secured { stream, client: None })))
+        Box::pin(std::future::ready(Ok(Secured { stream, client_subject: None })))
     }
 }
 
 fn secured(node: &mut NodeConfig) {
-    listen_apart(node);
+    add_node_listener(node);
     node.security = Some(Arc::new(Security {
         listener: "SECURE".into(),
         protocol: SecurityProtocol::Ssl,
@@ -55,7 +55,7 @@ async fn shown(env: &Env) -> u32 {
 
 /// Sets the key store's location. Returns the error, if any.
 async fn set(wire: &mut Wire, name: &'static str, location: &'static str) -> Option<String> {
-    let answer = wire.ask(1, &adjust((BROKER, "1"), &[(name, 0, Some(location))])).await;
+    let answer = wire.call(1, &adjust((BROKER, "1"), &[(name, 0, Some(location))])).await;
     let response = &answer.responses[0];
     (response.error_code != 0).then(|| response.error_message.as_deref().unwrap().to_owned())
 }
@@ -63,7 +63,7 @@ async fn set(wire: &mut Wire, name: &'static str, location: &'static str) -> Opt
 /// As observed on Apache Kafka 4.4.
 #[test]
 fn a_key_store_is_read_again_when_its_path_is_set_even_to_the_same() {
-    with_a_changed(secured, |_, env, mut wire| async move {
+    with_a_changed_broker(secured, |_, env, mut wire| async move {
         assert_eq!(shown(&env).await, 1);
         STORED.store(2, Ordering::Relaxed);
         assert_eq!(shown(&env).await, 1, "no reload was requested");
@@ -74,12 +74,12 @@ fn a_key_store_is_read_again_when_its_path_is_set_even_to_the_same() {
         assert_eq!(shown(&env).await, 3);
 
         STORED.store(4, Ordering::Relaxed);
-        let refused = set(&mut wire, LOCATION, "missing.pem").await.unwrap();
-        assert!(refused.contains("SSLFactory failed: there is no such file"), "{refused}");
-        let refused = set(&mut wire, LOCATION, "another.pem").await.unwrap();
-        assert!(refused.contains("DistinguishedName does not match"), "{refused}");
-        let refused = set(&mut wire, "ssl.keystore.location", "broker.pem").await.unwrap();
-        assert!(refused.contains("only per-listener"), "{refused}");
+        let rejected = set(&mut wire, LOCATION, "missing.pem").await.unwrap();
+        assert!(rejected.contains("SSLFactory failed: there is no such file"), "{rejected}");
+        let rejected = set(&mut wire, LOCATION, "another.pem").await.unwrap();
+        assert!(rejected.contains("DistinguishedName does not match"), "{rejected}");
+        let rejected = set(&mut wire, "ssl.keystore.location", "broker.pem").await.unwrap();
+        assert!(rejected.contains("only per-listener"), "{rejected}");
         assert_eq!(shown(&env).await, 3);
     });
 }

@@ -51,18 +51,18 @@ impl Shape {
     }
 
     /// Starts a node whose startup must fail, and returns the error.
-    pub async fn refusal(self, world: &World, env: &Env, id: i32) -> String {
-        let said = Arc::new(Mutex::new(None));
-        let (hears, config) = (Arc::clone(&said), self.config(id));
+    pub async fn startup_error(self, world: &World, env: &Env, id: i32) -> String {
+        let message = Arc::new(Mutex::new(None));
+        let (hears, config) = (Arc::clone(&message), self.config(id));
         world.start(&machine(id), move |env| {
             Box::pin(async move {
-                let started = Node::start(env, config, Arc::new(Deaf)).await;
+                let started = Node::start(env, config, Arc::new(NullObserver)).await;
                 let error = started.map(drop).expect_err("the node starts");
                 *hears.lock().unwrap() = Some(error.to_string());
             })
         });
         loop {
-            if let Some(error) = said.lock().unwrap().take() {
+            if let Some(error) = message.lock().unwrap().take() {
                 return error;
             }
             pause(env, Duration::from_millis(10)).await;
@@ -87,6 +87,6 @@ impl Shape {
             }
             world.add_machine("client", MachineOptions::default());
         };
-        run_beside(5, "client", setup, body);
+        run_client(5, "client", setup, body);
     }
 }

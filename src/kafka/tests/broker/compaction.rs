@@ -15,15 +15,15 @@ fn batch(env: &Env, key: u8, value: Option<u8>) -> Bytes {
 }
 
 async fn put(env: &Env, wire: &mut Wire, key: u8, value: Option<u8>) {
-    assert_eq!(code(&wire.ask(9, &produce_batch(-1, "t", batch(env, key, value))).await), 0);
+    assert_eq!(code(&wire.call(9, &produce_batch(-1, "t", batch(env, key, value))).await), 0);
 }
 
 /// Returns offset, key and value of all remaining records of `t-0`, fetched as a consumer does.
 async fn consume(wire: &mut Wire) -> Vec<(i64, u8, Option<u8>)> {
     let (mut from, mut found) = (0, Vec::new());
     loop {
-        let answer = wire.ask(12, &fetch(from, 1, Duration::ZERO)).await;
-        let data = &answer.responses[0].partitions[0];
+        let response = wire.call(12, &fetch(from, 1, Duration::ZERO)).await;
+        let data = &response.responses[0].partitions[0];
         assert_eq!(data.error_code, 0);
         for batch in Batches::new(data.records.clone().unwrap()).map(Result::unwrap) {
             from = batch.header.next_offset().0;
@@ -51,7 +51,7 @@ fn compacted(node: &mut NodeConfig) {
 
 #[test]
 fn a_consumer_finds_the_last_value_of_each_key() {
-    with_a_changed(compacted, |world, env, mut wire| async move {
+    with_a_changed_broker(compacted, |world, env, mut wire| async move {
         for value in 0..30 {
             put(&env, &mut wire, value % 3, Some(value)).await;
         }
@@ -98,7 +98,7 @@ fn compacted_on_both(node: &mut NodeConfig) {
 /// Records that replace truncated ones are dirty, even if the log was clean past that offset before. This must hold
 /// whether the broker keeps running or is killed before its next cleaning.
 #[test]
-fn a_log_that_was_cut_is_dirty_from_there() {
+fn a_truncated_log_is_dirty_from_the_truncation_point() {
     for is_killed in [false, true] {
         let shape = Shape { brokers: 2, controllers: 1, change: compacted_on_both };
         shape.run(move |world, env| async move {
@@ -149,7 +149,7 @@ fn a_log_that_is_compacted_and_deleted_from_loses_its_oldest_segments() {
         let more = [setting("cleanup.policy", "compact,delete"), setting("retention.ms", "60000")];
         node.topics[0].config.extend(more);
     };
-    with_a_changed(both, |_, env, mut wire| async move {
+    with_a_changed_broker(both, |_, env, mut wire| async move {
         for key in 0..6 {
             put(&env, &mut wire, key, Some(key)).await;
         }
@@ -172,13 +172,13 @@ fn small_offsets_topic(node: &mut NodeConfig) {
 }
 
 async fn commit(wire: &mut Wire, partition: i32, offset: i64) {
-    let answer = wire.ask(7, &commit_offset("g", partition, offset)).await;
-    assert_eq!(answer.topics[0].partitions[0].error_code, 0);
+    let response = wire.call(7, &commit_offset("g", partition, offset)).await;
+    assert_eq!(response.topics[0].partitions[0].error_code, 0);
 }
 
 async fn committed(wire: &mut Wire) -> Vec<i64> {
-    let answer = wire.ask(7, &fetch_offsets("g", &[0, 1])).await;
-    answer.topics[0].partitions.iter().map(|partition| partition.committed_offset).collect()
+    let response = wire.call(7, &fetch_offsets("g", &[0, 1])).await;
+    response.topics[0].partitions.iter().map(|partition| partition.committed_offset).collect()
 }
 
 fn bytes_of_offsets_topic(world: &World) -> usize {
@@ -191,7 +191,7 @@ fn bytes_of_offsets_topic(world: &World) -> usize {
 
 #[test]
 fn a_coordinator_finds_its_offsets_in_a_compacted_topic() {
-    with_a_changed(small_offsets_topic, |world, env, mut wire| async move {
+    with_a_changed_broker(small_offsets_topic, |world, env, mut wire| async move {
         find_coordinator(&mut wire, &env).await;
         for offset in 0..200 {
             commit(&mut wire, (offset % 2) as i32, offset).await;
@@ -210,29 +210,29 @@ fn a_coordinator_finds_its_offsets_in_a_compacted_topic() {
 }
 
 /// Deletes and recreates the topic.
-async fn make_again(env: &Env, wire: &mut Wire) {
+async fn recreate(env: &Env, wire: &mut Wire) {
     let doomed = DeleteTopicState::default().with_name(Some(topic("t")));
     let delete = DeleteTopicsRequest::default().with_topics(vec![doomed]).with_timeout_ms(600_000);
-    assert_eq!(wire.ask(6, &delete).await.responses[0].error_code, 0);
+    assert_eq!(wire.call(6, &delete).await.responses[0].error_code, 0);
     let config = [("cleanup.policy", "compact"), ("segment.bytes", "150")].map(|(key, value)| {
         CreatableTopicConfig::default().with_name(text(key)).with_value(Some(text(value)))
     });
     let topic = new_topic("t", 1).with_configs(config.into());
     let create = CreateTopicsRequest::default().with_topics(vec![topic]).with_timeout_ms(600_000);
-    assert_eq!(wire.ask(5, &create).await.topics[0].error_code, 0);
+    assert_eq!(wire.call(5, &create).await.topics[0].error_code, 0);
     // The broker needs some syncs for each partition's directory.
     pause(env, Duration::from_secs(20)).await;
 }
 
 #[test]
-fn a_topic_made_again_during_a_cleaning_keeps_all_of_its_own_and_nothing_else() {
+fn a_topic_recreated_during_a_cleaning_keeps_all_of_its_own_and_nothing_else() {
     let mut during = 0;
     // Each sync takes a second and a cleaning many syncs, so each topic is deleted at a different point of the
     // cleaning.
     for second in 14..40 {
         let met = Arc::new(AtomicBool::new(false));
         let meet = Arc::clone(&met);
-        with_a_changed(compacted, move |world, env, mut wire| async move {
+        with_a_changed_broker(compacted, move |world, env, mut wire| async move {
             for value in 0..30 {
                 put(&env, &mut wire, value % 3, Some(value)).await;
             }
@@ -240,7 +240,7 @@ fn a_topic_made_again_during_a_cleaning_keeps_all_of_its_own_and_nothing_else() 
             pause(&env, Duration::from_secs(second)).await;
             let cleaned = |path: &String| path.ends_with(".cleaned") || path.ends_with(".swap");
             meet.store(world.disk("b1").files().iter().any(cleaned), Ordering::Relaxed);
-            make_again(&env, &mut wire).await;
+            recreate(&env, &mut wire).await;
             for key in 100..110 {
                 put(&env, &mut wire, key, Some(key)).await;
             }
@@ -260,7 +260,7 @@ fn a_topic_made_again_during_a_cleaning_keeps_all_of_its_own_and_nothing_else() 
 
 /// An unclean election may truncate the log like this, below the committed records.
 #[test]
-fn a_cleaning_of_a_log_that_is_cut_meanwhile_is_given_up() {
+fn a_cleaning_is_aborted_if_the_log_is_truncated() {
     let topic = [("cleanup.policy", "compact"), ("segment.bytes", "150")];
     for state in [".cleaned", ".swap"] {
         with_replicas(&topic, move |world, env, brokers| async move {
@@ -268,7 +268,7 @@ fn a_cleaning_of_a_log_that_is_cut_meanwhile_is_given_up() {
             for value in 0..30 {
                 put(&env, &mut wire, value % 3, Some(value)).await;
             }
-            cut_from_brokers(&world, "b2");
+            isolate_from_brokers(&world, "b2");
             world.disk("b2").set_sync_latency(Latency::Constant(Duration::from_secs(1)));
             let has = |end: &str| world.disk("b2").files().iter().any(|path| path.ends_with(end));
             until!(env, "it is cleaned", has(state));

@@ -26,7 +26,7 @@ async fn described(
         .with_resources(vec![resource])
         .with_include_synonyms(true)
         .with_include_documentation(version >= 3);
-    wire.ask(version, &request).await.results.remove(0)
+    wire.call(version, &request).await.results.remove(0)
 }
 
 async fn one(wire: &mut Wire, key: &'static str) -> DescribeConfigsResourceResult {
@@ -69,13 +69,13 @@ fn replace(configs: &[(&'static str, Option<&'static str>)]) -> AlterConfigsRequ
 }
 
 #[test]
-fn every_value_says_where_it_comes_from() {
+fn every_value_reports_its_source() {
     with_a_broker(|_, _, mut wire| async move {
         let entry = one(&mut wire, "retention.ms").await;
         assert_eq!(value(&entry), ("604800000", 5));
         assert!(!entry.read_only && entry.documentation.is_some() && entry.config_type == 5);
         let change = adjust((TOPIC, "t"), &[("retention.ms", 0, Some("5"))]);
-        assert_eq!(wire.ask(1, &change).await.responses[0].error_code, 0);
+        assert_eq!(wire.call(1, &change).await.responses[0].error_code, 0);
         let entry = one(&mut wire, "retention.ms").await;
         assert_eq!(value(&entry), ("5", 1));
         let names: Vec<_> = entry.synonyms.iter().map(|s| (s.name.as_str(), s.source)).collect();
@@ -100,7 +100,7 @@ fn every_value_says_where_it_comes_from() {
 }
 
 #[test]
-fn describe_configs_refuses_unknown_resources() {
+fn describe_configs_rejects_unknown_resources() {
     with_a_broker(|_, _, mut wire| async move {
         let cases = [
             ((TOPIC, "nowhere"), ResponseError::UnknownTopicOrPartition),
@@ -117,18 +117,18 @@ fn describe_configs_refuses_unknown_resources() {
 }
 
 #[test]
-fn a_changed_setting_counts_at_once_and_after_a_power_loss() {
+fn a_changed_setting_applies_immediately_and_after_a_power_loss() {
     with_a_broker(|world, env, mut wire| async move {
         let produced = async |wire: &mut Wire| {
-            let answer = wire.ask(9, &produce(1, "t", "a record of some length")).await;
-            answer.responses[0].partition_responses[0].error_code
+            let response = wire.call(9, &produce(1, "t", "a record of some length")).await;
+            response.responses[0].partition_responses[0].error_code
         };
         assert_eq!(produced(&mut wire).await, 0);
         let change = adjust((TOPIC, "t"), &[("max.message.bytes", 0, Some("20"))]);
         let harmless = change.clone().with_validate_only(true);
-        assert_eq!(wire.ask(0, &harmless).await.responses[0].error_code, 0);
+        assert_eq!(wire.call(0, &harmless).await.responses[0].error_code, 0);
         assert_eq!(produced(&mut wire).await, 0);
-        assert_eq!(wire.ask(0, &change).await.responses[0].error_code, 0);
+        assert_eq!(wire.call(0, &change).await.responses[0].error_code, 0);
         let too_large = ResponseError::MessageTooLarge.code();
         assert_eq!(produced(&mut wire).await, too_large);
         world.power_loss("b1");
@@ -136,11 +136,11 @@ fn a_changed_setting_counts_at_once_and_after_a_power_loss() {
         let mut wire = Wire::open(&env).await;
         assert_eq!(produced(&mut wire).await, too_large);
         let harmless = replace(&[("flush.ms", Some("9"))]).with_validate_only(true);
-        assert_eq!(wire.ask(2, &harmless).await.responses[0].error_code, 0);
+        assert_eq!(wire.call(2, &harmless).await.responses[0].error_code, 0);
         assert_eq!(produced(&mut wire).await, too_large);
         // All settings that the request does not name return to their defaults.
-        let answer = wire.ask(2, &replace(&[("flush.ms", Some("9"))])).await;
-        assert_eq!(answer.responses[0].error_code, 0);
+        let response = wire.call(2, &replace(&[("flush.ms", Some("9"))])).await;
+        assert_eq!(response.responses[0].error_code, 0);
         assert_eq!(produced(&mut wire).await, 0);
         assert_eq!(value(&one(&mut wire, "flush.ms").await), ("9", 1));
     });
@@ -168,30 +168,31 @@ fn a_change_that_cannot_be_made_changes_nothing() {
             (twice, request),
         ];
         for (change, code) in cases {
-            let answer = wire.ask(1, &change).await;
-            let is_refused = answer.responses.iter().all(|r| r.error_code == code);
-            assert!(is_refused, "{change:?}: {answer:?}");
+            let response = wire.call(1, &change).await;
+            let is_rejected = response.responses.iter().all(|r| r.error_code == code);
+            assert!(is_rejected, "{change:?}: {response:?}");
         }
-        let answer = wire.ask(1, &replace(&[("flush.ms", None)])).await;
-        assert_eq!(answer.responses[0].error_code, request);
+        let response = wire.call(1, &replace(&[("flush.ms", None)])).await;
+        assert_eq!(response.responses[0].error_code, request);
         assert_eq!(value(&one(&mut wire, "flush.ms").await).1, 5);
     });
 }
 
 #[test]
-fn refused_resources_keep_their_place_in_the_response() {
+fn rejected_resources_keep_their_place_in_the_response() {
     with_a_broker(|_, _, mut wire| async move {
         let fixed = adjust((BROKER, "1"), &[("num.partitions", 0, Some("1"))]);
         let mut change = adjust((TOPIC, "t"), &[("flush.ms", 0, Some("8"))]);
         let whole_cluster = adjust((BROKER, ""), &[("num.partitions", 0, Some("1"))]);
         change.resources.insert(0, fixed.resources[0].clone());
         change.resources.insert(1, whole_cluster.resources[0].clone());
-        let answer = wire.ask(1, &change).await;
-        let told = answer.responses.iter();
-        let told = told.map(|it| (it.resource_type, it.resource_name.as_str(), it.error_code));
-        let refused = ResponseError::InvalidRequest.code();
-        let expected = [(BROKER, "1", refused), (BROKER, "", refused), (TOPIC, "t", 0)];
-        assert_eq!(told.collect::<Vec<_>>(), expected);
+        let response = wire.call(1, &change).await;
+        let reported = response.responses.iter();
+        let reported =
+            reported.map(|it| (it.resource_type, it.resource_name.as_str(), it.error_code));
+        let rejected = ResponseError::InvalidRequest.code();
+        let expected = [(BROKER, "1", rejected), (BROKER, "", rejected), (TOPIC, "t", 0)];
+        assert_eq!(reported.collect::<Vec<_>>(), expected);
         assert_eq!(value(&one(&mut wire, "flush.ms").await), ("8", 1));
 
         let mut change = replace(&[("flush.ms", Some("9"))]);
@@ -199,21 +200,21 @@ fn refused_resources_keep_their_place_in_the_response() {
         (fixed.resource_type, fixed.resource_name) = (BROKER, text("1"));
         fixed.configs[0].name = text("num.partitions");
         change.resources.insert(0, fixed);
-        let answer = wire.ask(2, &change).await;
-        let told = answer.responses.iter().map(|it| (it.resource_type, it.error_code));
-        assert_eq!(told.collect::<Vec<_>>(), [(BROKER, refused), (TOPIC, 0)]);
+        let response = wire.call(2, &change).await;
+        let reported = response.responses.iter().map(|it| (it.resource_type, it.error_code));
+        assert_eq!(reported.collect::<Vec<_>>(), [(BROKER, rejected), (TOPIC, 0)]);
         assert_eq!(value(&one(&mut wire, "flush.ms").await), ("9", 1));
     });
 }
 
 #[test]
 fn any_broker_changes_and_describes_a_topic() {
-    beside_a_broker(LONG, two_brokers, |world, env| async move {
+    with_a_broker_for(LONG, two_brokers, |world, env| async move {
         start_second(&world, LONG);
         let mut second = Wire::open_to(&env, "b2").await;
         find_coordinator(&mut second, &env).await;
         let change = adjust((TOPIC, "t"), &[("flush.ms", 0, Some("7"))]);
-        assert_eq!(second.ask(1, &change).await.responses[0].error_code, 0);
+        assert_eq!(second.call(1, &change).await.responses[0].error_code, 0);
         let mut first = Wire::open(&env).await;
         assert_eq!(value(&one(&mut first, "flush.ms").await), ("7", 1));
         // The other broker applies the change a moment later.
@@ -226,8 +227,8 @@ fn topic_defaults_change_while_the_broker_runs() {
     with_a_broker(|_, env, mut wire| async move {
         let inherited = ("log.retention.ms", 0, Some("100"));
         for (resource, source) in [((BROKER, ""), 3), ((BROKER, "1"), 2)] {
-            let answer = wire.ask(1, &adjust(resource, &[inherited])).await;
-            assert_eq!(answer.responses[0].error_code, 0, "{answer:?}");
+            let response = wire.call(1, &adjust(resource, &[inherited])).await;
+            assert_eq!(response.responses[0].error_code, 0, "{response:?}");
             pause(&env, Duration::from_secs(1)).await;
             assert_eq!(value(&one(&mut wire, "retention.ms").await), ("100", source));
         }
@@ -236,10 +237,10 @@ fn topic_defaults_change_while_the_broker_runs() {
 
         // The logs apply the change: records are deleted once their segment is old enough.
         let small = adjust((TOPIC, "t"), &[("segment.ms", 0, Some("1000"))]);
-        wire.ask(1, &small).await;
-        wire.ask(9, &produce(-1, "t", "old")).await;
+        wire.call(1, &small).await;
+        wire.call(9, &produce(-1, "t", "old")).await;
         pause(&env, Duration::from_secs(2)).await;
-        wire.ask(9, &produce(-1, "t", "new")).await;
+        wire.call(9, &produce(-1, "t", "new")).await;
         pause(&env, Duration::from_secs(1000)).await;
         let mut wire = Wire::open(&env).await;
         assert!(start_offset(&mut wire).await > 0);
@@ -247,13 +248,13 @@ fn topic_defaults_change_while_the_broker_runs() {
         // Deleting a setting that has no value is accepted, as `ReassignPartitionsCommand --verify` expects.
         let gone =
             ["leader.replication.throttled.rate", "log.retention.ms"].map(|it| (it, 1, None));
-        let answer = wire.ask(1, &adjust((BROKER, "1"), &gone)).await;
-        assert_eq!(answer.responses[0].error_code, 0, "{answer:?}");
+        let response = wire.call(1, &adjust((BROKER, "1"), &gone)).await;
+        assert_eq!(response.responses[0].error_code, 0, "{response:?}");
         pause(&env, Duration::from_secs(1)).await;
         assert_eq!(value(&one(&mut wire, "retention.ms").await), ("100", 3));
         let wrong = adjust((BROKER, "1"), &[("log.retention.ms", 0, Some("x"))]);
-        let answer = wire.ask(1, &wrong).await;
-        assert_eq!(answer.responses[0].error_code, ResponseError::InvalidRequest.code());
+        let response = wire.call(1, &wrong).await;
+        assert_eq!(response.responses[0].error_code, ResponseError::InvalidRequest.code());
     });
 }
 
@@ -261,13 +262,13 @@ fn topic_defaults_change_while_the_broker_runs() {
 fn limits_of_a_broker_change_while_it_runs() {
     with_a_broker(|_, env, mut wire| async move {
         let few = adjust((BROKER, "1"), &[("max.connections.per.ip", 0, Some("1"))]);
-        assert_eq!(wire.ask(1, &few).await.responses[0].error_code, 0);
+        assert_eq!(wire.call(1, &few).await.responses[0].error_code, 0);
         assert!(Wire::connect_to(&env, "b1").await.is_closed().await);
         let none = adjust((BROKER, "1"), &[("max.connections.per.ip", 0, Some("0"))]);
-        let told = wire.ask(1, &none).await.responses.remove(0);
-        assert_eq!(told.error_code, ResponseError::InvalidRequest.code());
+        let reported = wire.call(1, &none).await.responses.remove(0);
+        assert_eq!(reported.error_code, ResponseError::InvalidRequest.code());
         let as_before = adjust((BROKER, "1"), &[("max.connections.per.ip", 1, None)]);
-        assert_eq!(wire.ask(1, &as_before).await.responses[0].error_code, 0);
+        assert_eq!(wire.call(1, &as_before).await.responses[0].error_code, 0);
         Wire::open(&env).await;
     });
 }
@@ -282,21 +283,21 @@ fn a_listener_is_added_and_removed_while_the_broker_runs() {
             ("listeners", 0, Some("PLAINTEXT://b1:9092,NEW://b1:9999")),
             ("listener.security.protocol.map", 0, Some(map)),
         ];
-        let answer = wire.ask(1, &adjust((BROKER, "1"), &change)).await;
-        assert_eq!(answer.responses[0].error_code, 0, "{answer:?}");
+        let response = wire.call(1, &adjust((BROKER, "1"), &change)).await;
+        assert_eq!(response.responses[0].error_code, 0, "{response:?}");
         until!(env, "it listens there", env.network.connect(new.clone()).await.is_ok());
         let mut there = Wire::over(env.network.connect(new.clone()).await.unwrap());
         assert_eq!(value(&one(&mut there, "flush.ms").await).1, 5);
 
         let as_before = adjust((BROKER, "1"), &[("listeners", 1, None)]);
-        assert_eq!(wire.ask(1, &as_before).await.responses[0].error_code, 0);
+        assert_eq!(wire.call(1, &as_before).await.responses[0].error_code, 0);
         until!(env, "the port is closed", env.network.connect(new.clone()).await.is_err());
         assert!(there.is_closed().await);
     });
 }
 
 #[test]
-fn a_full_listener_keeps_its_newcomer_and_holds_up_no_other() {
+fn a_full_listener_keeps_its_newcomer_and_blocks_no_other() {
     with_a_broker(|_, env, mut wire| async move {
         let map = "PLAINTEXT:PLAINTEXT,A:PLAINTEXT,B:PLAINTEXT";
         let change = [
@@ -304,8 +305,8 @@ fn a_full_listener_keeps_its_newcomer_and_holds_up_no_other() {
             ("listener.security.protocol.map", 0, Some(map)),
             ("max.connections", 0, Some("1")),
         ];
-        let answer = wire.ask(1, &adjust((BROKER, "1"), &change)).await;
-        assert_eq!(answer.responses[0].error_code, 0, "{answer:?}");
+        let response = wire.call(1, &adjust((BROKER, "1"), &change)).await;
+        assert_eq!(response.responses[0].error_code, 0, "{response:?}");
         let [a, b] = [9998, 9999].map(|port| Address::new("b1", port));
         until!(env, "it listens there", env.network.connect(b.clone()).await.is_ok());
 
@@ -324,13 +325,13 @@ fn a_group_has_settings_of_its_own() {
     with_a_broker(|world, env, mut wire| async move {
         let timeout = "consumer.session.timeout.ms";
         let set = |value| adjust((GROUP, "g"), &[(timeout, 0, Some(value))]);
-        assert_eq!(wire.ask(1, &set("50000")).await.responses[0].error_code, 0);
-        let told = wire.ask(1, &set("5")).await.responses.remove(0);
+        assert_eq!(wire.call(1, &set("50000")).await.responses[0].error_code, 0);
+        let reported = wire.call(1, &set("5")).await.responses.remove(0);
         let range = "consumer.session.timeout.ms must be in the range 45000 to 60000 inclusive.";
-        assert_eq!(told.error_message.as_deref(), Some(range));
+        assert_eq!(reported.error_message.as_deref(), Some(range));
         let unknown = adjust((GROUP, "g"), &[("nonsense", 0, Some("1"))]);
-        let told = wire.ask(1, &unknown).await.responses.remove(0);
-        assert_eq!(told.error_message.as_deref(), Some("Unknown group config name: nonsense"));
+        let reported = wire.call(1, &unknown).await.responses.remove(0);
+        assert_eq!(reported.error_message.as_deref(), Some("Unknown group config name: nonsense"));
         world.power_loss("b1");
         start_broker(&world, LONG);
         let mut wire = Wire::open(&env).await;
@@ -344,14 +345,14 @@ fn a_group_has_settings_of_its_own() {
 #[test]
 fn only_trials_have_segments_below_a_mebibyte() {
     let served = |node: &mut NodeConfig| node.security = Some(Arc::default());
-    with_a_changed(served, |_, _, mut wire| async move {
+    with_a_changed_broker(served, |_, _, mut wire| async move {
         let small = adjust((TOPIC, "t"), &[("segment.bytes", 0, Some("1048575"))]);
-        let told = wire.ask(1, &small).await.responses.remove(0);
+        let reported = wire.call(1, &small).await.responses.remove(0);
         let problem =
             "Invalid value 1048575 for configuration segment.bytes: Value must be at least 1048576";
-        assert_eq!(told.error_message.as_deref(), Some(problem));
+        assert_eq!(reported.error_message.as_deref(), Some(problem));
         let internal = adjust((TOPIC, "t"), &[("internal.segment.bytes", 0, Some("100"))]);
-        assert_eq!(wire.ask(1, &internal).await.responses[0].error_code, 0);
+        assert_eq!(wire.call(1, &internal).await.responses[0].error_code, 0);
     });
 }
 
@@ -361,8 +362,8 @@ fn names_that_no_broker_has_are_kept_for_plug_ins() {
     with_a_broker(|_, _, mut wire| async move {
         let of_listener = "listener.name.other.max.connections";
         let change = [("my.plugin.setting", 0, Some("5")), (of_listener, 0, Some("50"))];
-        let answer = wire.ask(1, &adjust((BROKER, "1"), &change)).await;
-        assert_eq!(answer.responses[0].error_code, 0);
+        let response = wire.call(1, &adjust((BROKER, "1"), &change)).await;
+        assert_eq!(response.responses[0].error_code, 0);
         let names = Some(&["my.plugin.setting", of_listener][..]);
         let mut kept = described(&mut wire, 4, (BROKER, "1"), names).await.configs;
         kept.sort_by_key(|entry| entry.name.to_string());

@@ -6,10 +6,10 @@ use super::*;
 
 /// The boundary versions: the first with sessions, the last with topic names (also the first flexible one), the first
 /// with topic ids, and the latest.
-const BORDERS: [i16; 4] = [7, 12, 13, 17];
+const BOUNDARY_VERSIONS: [i16; 4] = [7, 12, 13, 17];
 
 async fn id_of(wire: &mut Wire, name: &'static str) -> Uuid {
-    wire.ask(12, &metadata_of(name)).await.topics[0].topic_id
+    wire.call(12, &metadata_of(name)).await.topics[0].topic_id
 }
 
 /// Requests partitions of topic `t` from these offsets.
@@ -24,12 +24,12 @@ fn request(version: i16, id: Uuid, session: (i32, i32), partitions: &[(i32, i64)
         13.. => FetchTopic::default().with_topic_id(id),
         _ => FetchTopic::default().with_topic(topic("t")),
     };
-    let asked = named.with_partitions(partitions.iter().map(partition).collect());
+    let requested = named.with_partitions(partitions.iter().map(partition).collect());
     FetchRequest::default()
         .with_session_id(session.0)
         .with_session_epoch(session.1)
         .with_max_bytes(1 << 20)
-        .with_topics(if partitions.is_empty() { vec![] } else { vec![asked] })
+        .with_topics(if partitions.is_empty() { vec![] } else { vec![requested] })
 }
 
 fn forget(request: FetchRequest, version: i16, id: Uuid, partition: i32) -> FetchRequest {
@@ -41,9 +41,9 @@ fn forget(request: FetchRequest, version: i16, id: Uuid, partition: i32) -> Fetc
 }
 
 /// Returns each partition in the response with the size of its records.
-fn sizes(answer: &FetchResponse) -> Vec<(i32, usize)> {
-    assert_eq!(answer.error_code, 0);
-    let partitions = answer.responses.iter().flat_map(|topic| &topic.partitions);
+fn sizes(response: &FetchResponse) -> Vec<(i32, usize)> {
+    assert_eq!(response.error_code, 0);
+    let partitions = response.responses.iter().flat_map(|topic| &topic.partitions);
     partitions
         .map(|data| {
             assert_eq!(data.error_code, 0);
@@ -52,33 +52,33 @@ fn sizes(answer: &FetchResponse) -> Vec<(i32, usize)> {
         .collect()
 }
 
-fn answered(answer: &FetchResponse) -> Vec<i32> {
-    sizes(answer).into_iter().map(|(partition, _)| partition).collect()
+fn partitions_in(response: &FetchResponse) -> Vec<i32> {
+    sizes(response).into_iter().map(|(partition, _)| partition).collect()
 }
 
 #[test]
 fn a_session_names_its_partitions_once_in_every_version_that_has_sessions() {
-    for version in BORDERS {
+    for version in BOUNDARY_VERSIONS {
         with_a_broker(move |_, _, mut wire| async move {
             let id = id_of(&mut wire, "t").await;
             let full = request(version, id, (0, 0), &[(0, 0), (1, 0)]);
-            let answer = wire.ask(version, &full).await;
-            let session = answer.session_id;
+            let response = wire.call(version, &full).await;
+            let session = response.session_id;
             assert!(session > 0, "version {version}");
-            assert_eq!(answered(&answer), [0, 1]);
-            wire.ask(9, &produce(1, "t", "a")).await;
+            assert_eq!(partitions_in(&response), [0, 1]);
+            wire.call(9, &produce(1, "t", "a")).await;
             let next = |epoch, partitions: &[_]| request(version, id, (session, epoch), partitions);
-            let answer = wire.ask(version, &next(1, &[])).await;
-            let [(0, bytes)] = sizes(&answer)[..] else { panic!("{answer:?}") };
+            let response = wire.call(version, &next(1, &[])).await;
+            let [(0, bytes)] = sizes(&response)[..] else { panic!("{response:?}") };
             assert!(bytes > 0);
-            assert_eq!(answer.session_id, session);
+            assert_eq!(response.session_id, session);
             // The client has read the record and fetches the next one.
-            assert!(answered(&wire.ask(version, &next(2, &[(0, 1)])).await).is_empty());
+            assert!(partitions_in(&wire.call(version, &next(2, &[(0, 1)])).await).is_empty());
             // A partition with a new offset returns the records from there.
-            assert_eq!(answered(&wire.ask(version, &next(3, &[(0, 0)])).await), [0]);
+            assert_eq!(partitions_in(&wire.call(version, &next(3, &[(0, 0)])).await), [0]);
             // A forgotten partition returns none.
             let forgets = forget(next(4, &[]), version, id, 0);
-            assert!(answered(&wire.ask(version, &forgets).await).is_empty());
+            assert!(partitions_in(&wire.call(version, &forgets).await).is_empty());
         });
     }
 }
@@ -88,17 +88,17 @@ fn versions_without_sessions_and_clients_without_one_get_none() {
     with_a_broker(|_, _, mut wire| async move {
         let id = id_of(&mut wire, "t").await;
         for version in [4, 6, 7, 12, 13, 17] {
-            let answer = wire.ask(version, &request(version, id, (0, -1), &[(0, 0)])).await;
-            assert_eq!((answer.session_id, answered(&answer)), (0, vec![0]));
+            let response = wire.call(version, &request(version, id, (0, -1), &[(0, 0)])).await;
+            assert_eq!((response.session_id, partitions_in(&response)), (0, vec![0]));
         }
     });
 }
 
 #[test]
-fn requests_that_do_not_fit_their_session_are_refused_by_kafkas_codes() {
+fn requests_that_do_not_fit_their_session_are_rejected_by_kafkas_codes() {
     with_a_broker(|_, _, mut wire| async move {
         let id = id_of(&mut wire, "t").await;
-        let session = wire.ask(12, &request(12, id, (0, 0), &[(0, 0)])).await.session_id;
+        let session = wire.call(12, &request(12, id, (0, 0), &[(0, 0)])).await.session_id;
         let cases = [
             (12, (session ^ 1, 1), ResponseError::FetchSessionIdNotFound),
             (12, (0, 1), ResponseError::FetchSessionIdNotFound),
@@ -106,63 +106,63 @@ fn requests_that_do_not_fit_their_session_are_refused_by_kafkas_codes() {
             (13, (session, 1), ResponseError::FetchSessionTopicIdError),
         ];
         for (version, of, code) in cases {
-            let answer = wire.ask(version, &request(version, id, of, &[(1, 0)])).await;
-            assert_eq!((answer.error_code, answer.session_id), (code.code(), 0));
-            assert!(answer.responses.is_empty());
+            let response = wire.call(version, &request(version, id, of, &[(1, 0)])).await;
+            assert_eq!((response.error_code, response.session_id), (code.code(), 0));
+            assert!(response.responses.is_empty());
         }
         // None of these requests changed the session; a full request ends it.
-        assert_eq!(wire.ask(12, &request(12, id, (session, 1), &[])).await.error_code, 0);
-        wire.ask(12, &request(12, id, (session, -1), &[(0, 0)])).await;
-        let answer = wire.ask(12, &request(12, id, (session, 2), &[])).await;
-        assert_eq!(answer.error_code, ResponseError::FetchSessionIdNotFound.code());
+        assert_eq!(wire.call(12, &request(12, id, (session, 1), &[])).await.error_code, 0);
+        wire.call(12, &request(12, id, (session, -1), &[(0, 0)])).await;
+        let response = wire.call(12, &request(12, id, (session, 2), &[])).await;
+        assert_eq!(response.error_code, ResponseError::FetchSessionIdNotFound.code());
     });
 }
 
 #[test]
 fn a_followers_fetch_takes_the_only_slot_from_a_client() {
     let one_slot = |node: &mut NodeConfig| node.broker.max_fetch_sessions = 1;
-    with_a_changed(one_slot, |_, _, mut wire| async move {
+    with_a_changed_broker(one_slot, |_, _, mut wire| async move {
         let id = id_of(&mut wire, "t").await;
         for version in [12, 17] {
             let full = request(version, id, (0, 0), &[(0, 0)]);
-            let mine = wire.ask(version, &full).await.session_id;
+            let mine = wire.call(version, &full).await.session_id;
             assert!(mine > 0);
-            assert_eq!(wire.ask(version, &full).await.session_id, 0);
+            assert_eq!(wire.call(version, &full).await.session_id, 0);
             let replica = match version {
                 17 => full
                     .with_replica_state(ReplicaState::default().with_replica_id(WireBrokerId(2))),
                 _ => full.with_replica_id(WireBrokerId(2)),
             };
-            let theirs = wire.ask(version, &replica).await.session_id;
+            let theirs = wire.call(version, &replica).await.session_id;
             assert!(theirs > 0);
-            let answer = wire.ask(version, &request(version, id, (mine, 1), &[])).await;
-            assert_eq!(answer.error_code, ResponseError::FetchSessionIdNotFound.code());
-            wire.ask(version, &request(version, id, (theirs, -1), &[])).await;
+            let response = wire.call(version, &request(version, id, (mine, 1), &[])).await;
+            assert_eq!(response.error_code, ResponseError::FetchSessionIdNotFound.code());
+            wire.call(version, &request(version, id, (theirs, -1), &[])).await;
         }
     });
 }
 
 #[test]
-fn a_waiting_request_overtaken_within_its_session_answers_nothing() {
+fn a_waiting_request_overtaken_within_its_session_returns_nothing() {
     with_a_broker(|_, env, mut first| async move {
         let mut second = Wire::open(&env).await;
         let id = id_of(&mut first, "t").await;
-        let session = first.ask(12, &request(12, id, (0, 0), &[(0, 0)])).await.session_id;
+        let session = first.call(12, &request(12, id, (0, 0), &[(0, 0)])).await.session_id;
         let waits = request(12, id, (session, 1), &[]).with_min_bytes(1).with_max_wait_ms(5000);
-        let asked = first.send(12, &waits).await;
+        let requested = first.send(12, &waits).await;
         pause(&env, Duration::from_secs(1)).await;
-        assert_eq!(second.ask(12, &request(12, id, (session, 2), &[])).await.error_code, 0);
-        let answer = first.receive::<FetchRequest>(asked, 12).await;
+        assert_eq!(second.call(12, &request(12, id, (session, 2), &[])).await.error_code, 0);
+        let response = first.receive::<FetchRequest>(requested, 12).await;
         let code = ResponseError::InvalidFetchSessionEpoch.code();
-        assert_eq!((answer.error_code, answer.session_id), (code, session));
-        assert!(answer.responses.is_empty());
+        assert_eq!((response.error_code, response.session_id), (code, session));
+        assert!(response.responses.is_empty());
     });
 }
 
 async fn waited(env: &Env, wire: &mut Wire, request: &FetchRequest) -> (Duration, FetchResponse) {
     let start = env.clock.now();
-    let answer = wire.ask(12, request).await;
-    (env.clock.now() - start, answer)
+    let response = wire.call(12, request).await;
+    (env.clock.now() - start, response)
 }
 
 #[test]
@@ -174,18 +174,18 @@ fn an_unknown_partition_does_not_end_the_wait_of_a_fetch() {
             request.with_min_bytes(1).with_max_wait_ms(5000)
         };
         let unknown = ResponseError::UnknownTopicOrPartition.code();
-        let (time, answer) = waited(&env, &mut wire, &waits(&[(9, 0), (0, 0)])).await;
-        let partitions = answer.responses[0].partitions.iter();
+        let (time, response) = waited(&env, &mut wire, &waits(&[(9, 0), (0, 0)])).await;
+        let partitions = response.responses[0].partitions.iter();
         let codes: Vec<_> =
             partitions.map(|data| (data.partition_index, data.error_code)).collect();
         assert_eq!(codes, [(0, 0), (9, unknown)]);
         assert!(time >= wait, "{time:?}");
         // An unknown partition alone has no records to wait for.
-        let (time, answer) = waited(&env, &mut wire, &waits(&[(9, 0)])).await;
-        assert_eq!(answer.responses[0].partitions[0].error_code, unknown);
+        let (time, response) = waited(&env, &mut wire, &waits(&[(9, 0)])).await;
+        assert_eq!(response.responses[0].partitions[0].error_code, unknown);
         assert!(time < Duration::from_secs(1), "{time:?}");
         // The broker does not wait for more bytes than the response may have.
-        wire.ask(9, &produce(1, "t", "a")).await;
+        wire.call(9, &produce(1, "t", "a")).await;
         let small = waits(&[(0, 0)]).with_min_bytes(1 << 20).with_max_bytes(1);
         let (time, _) = waited(&env, &mut wire, &small).await;
         assert!(time < Duration::from_secs(1), "{time:?}");
@@ -196,33 +196,33 @@ fn an_unknown_partition_does_not_end_the_wait_of_a_fetch() {
 fn a_session_reports_a_deleted_topic_in_each_response() {
     with_a_broker(|_, env, mut wire| async move {
         let id = id_of(&mut wire, "t").await;
-        let session = wire.ask(17, &request(17, id, (0, 0), &[(0, 0)])).await.session_id;
+        let session = wire.call(17, &request(17, id, (0, 0), &[(0, 0)])).await.session_id;
         let gone = DeleteTopicState::default().with_name(Some(topic("t")));
         let delete = DeleteTopicsRequest::default().with_topics(vec![gone]).with_timeout_ms(1000);
-        assert_eq!(wire.ask(6, &delete).await.responses[0].error_code, 0);
+        assert_eq!(wire.call(6, &delete).await.responses[0].error_code, 0);
         pause(&env, Duration::from_secs(1)).await;
         for epoch in 1..3 {
-            let answer = wire.ask(17, &request(17, id, (session, epoch), &[])).await;
-            assert_eq!((answer.error_code, answer.responses[0].topic_id), (0, id));
-            assert_eq!(fetch_code(&answer), ResponseError::UnknownTopicId.code());
+            let response = wire.call(17, &request(17, id, (session, epoch), &[])).await;
+            assert_eq!((response.error_code, response.responses[0].topic_id), (0, id));
+            assert_eq!(fetch_code(&response), ResponseError::UnknownTopicId.code());
         }
     });
 }
 
 #[test]
-fn an_answer_larger_than_what_is_sent_at_once_has_all_its_records_in_their_places() {
+fn a_response_sent_in_several_writes_is_intact() {
     with_a_broker(|_, _, mut wire| async move {
         let id = id_of(&mut wire, "t").await;
         let values = [90_000, 300_000].map(|size| -> &'static str { "v".repeat(size).leak() });
         for (partition, value) in (0..).zip(values) {
             let mut request = produce(-1, "t", value);
             request.topic_data[0].partition_data[0].index = partition;
-            wire.ask(9, &request).await;
+            wire.call(9, &request).await;
         }
-        for version in BORDERS {
+        for version in BOUNDARY_VERSIONS {
             let request = request(version, id, (0, -1), &[(0, 0), (1, 0), (0, 0)]);
-            let answer = wire.ask(version, &request).await;
-            let partitions = answer.responses.iter().flat_map(|topic| &topic.partitions);
+            let response = wire.call(version, &request).await;
+            let partitions = response.responses.iter().flat_map(|topic| &topic.partitions);
             let got: Vec<_> = partitions
                 .map(|data| (data.partition_index, data.records.clone().unwrap()))
                 .collect();
@@ -242,13 +242,13 @@ fn a_topic_has_its_batches_compressed_whatever_the_producer_does() {
         let value: &'static str = "v".repeat(5_000).leak();
         for codec in ["gzip", "snappy", "lz4", "zstd", "uncompressed"] {
             let changes = [("compression.type", 0, Some(codec))];
-            let changed = wire.ask(1, &adjust((TOPIC, "t"), &changes)).await;
+            let changed = wire.call(1, &adjust((TOPIC, "t"), &changes)).await;
             assert_eq!(changed.responses[0].error_code, 0, "{codec}");
             pause(&env, Duration::from_secs(1)).await;
-            let written = wire.ask(9, &produce(-1, "t", value)).await;
+            let written = wire.call(9, &produce(-1, "t", value)).await;
             let offset = written.responses[0].partition_responses[0].base_offset;
-            let answer = wire.ask(13, &request(13, id, (0, -1), &[(0, offset)])).await;
-            let records = answer.responses[0].partitions[0].records.clone().unwrap();
+            let response = wire.call(13, &request(13, id, (0, -1), &[(0, offset)])).await;
+            let records = response.responses[0].partitions[0].records.clone().unwrap();
             let batch = Batches::new(records).next().unwrap().unwrap();
             let stored = batch.header.attributes.compression().unwrap();
             assert_eq!(stored.name(), codec.replace("uncompressed", "none"));

@@ -28,8 +28,8 @@ async fn join(wire: &mut Wire, env: &Env) -> (StrBytes, i32) {
         .with_rebalance_timeout_ms(60_000)
         .with_protocol_type(text("consumer"))
         .with_protocols(vec![protocol]);
-    let member = wire.ask(5, &ask).await.member_id;
-    let joined = wire.ask(5, &ask.with_member_id(member.clone())).await;
+    let member = wire.call(5, &ask).await.member_id;
+    let joined = wire.call(5, &ask.with_member_id(member.clone())).await;
     assert_eq!((joined.error_code, &joined.leader), (0, &member));
     let assignment = SyncGroupRequestAssignment::default()
         .with_member_id(member.clone())
@@ -39,7 +39,7 @@ async fn join(wire: &mut Wire, env: &Env) -> (StrBytes, i32) {
         .with_generation_id(joined.generation_id)
         .with_member_id(member.clone())
         .with_assignments(vec![assignment]);
-    assert_eq!(wire.ask(3, &sync).await.error_code, 0);
+    assert_eq!(wire.call(3, &sync).await.error_code, 0);
     (member, joined.generation_id)
 }
 
@@ -48,7 +48,7 @@ async fn commit(wire: &mut Wire, name: &'static str, member: Option<&(StrBytes, 
     let (id, generation) = member.cloned().unwrap_or((StrBytes::default(), -1));
     let request =
         commit_offset(name, 0, 7).with_member_id(id).with_generation_id_or_member_epoch(generation);
-    assert_eq!(wire.ask(8, &request).await.topics[0].partitions[0].error_code, 0);
+    assert_eq!(wire.call(8, &request).await.topics[0].partitions[0].error_code, 0);
 }
 
 async fn list(
@@ -61,9 +61,9 @@ async fn list(
     let request = ListGroupsRequest::default()
         .with_states_filter(texts(states))
         .with_types_filter(texts(types));
-    let answer = wire.ask(version, &request).await;
-    assert_eq!(answer.error_code, 0);
-    let mut groups: Vec<_> = answer
+    let response = wire.call(version, &request).await;
+    assert_eq!(response.error_code, 0);
+    let mut groups: Vec<_> = response
         .groups
         .iter()
         .map(|g| format!("{} {} {}", g.group_id.as_str(), g.group_state, g.group_type))
@@ -76,14 +76,15 @@ async fn describe(wire: &mut Wire, version: i16, name: &'static str) -> Describe
     let request = DescribeGroupsRequest::default()
         .with_groups(vec![group(name)])
         .with_include_authorized_operations(version >= 3);
-    wire.ask(version, &request).await.groups.remove(0)
+    wire.call(version, &request).await.groups.remove(0)
 }
 
 async fn delete(wire: &mut Wire, version: i16, names: &[&'static str]) -> Vec<(String, i16)> {
     let names = names.iter().map(|name| group(name)).collect();
-    let answer = wire.ask(version, &DeleteGroupsRequest::default().with_groups_names(names)).await;
+    let response =
+        wire.call(version, &DeleteGroupsRequest::default().with_groups_names(names)).await;
     let mut results: Vec<_> =
-        answer.results.iter().map(|r| (r.group_id.to_string(), r.error_code)).collect();
+        response.results.iter().map(|r| (r.group_id.to_string(), r.error_code)).collect();
     results.sort();
     results
 }
@@ -142,7 +143,7 @@ fn only_empty_groups_are_deleted_and_they_stay_so() {
         let expected = [("g", not_empty), ("nobody", unknown), ("simple", 0)];
         assert_eq!(results, expected.map(|(name, code)| (name.to_owned(), code)));
         let leave = LeaveGroupRequest::default().with_group_id(group("g")).with_member_id(member);
-        assert_eq!(wire.ask(1, &leave).await.error_code, 0);
+        assert_eq!(wire.call(1, &leave).await.error_code, 0);
         assert_eq!(committed(&mut wire, "g").await, 7);
         assert_eq!(delete(&mut wire, 0, &["g"]).await, [("g".to_owned(), 0)]);
         assert_eq!(committed(&mut wire, "g").await, -1);
@@ -155,19 +156,24 @@ fn only_empty_groups_are_deleted_and_they_stay_so() {
 }
 
 /// Returns the request's error code, or that of its only partition.
-async fn forget(wire: &mut Wire, name: &'static str, topic: &'static str, partition: i32) -> i16 {
+async fn delete_offset(
+    wire: &mut Wire,
+    name: &'static str,
+    topic: &'static str,
+    partition: i32,
+) -> i16 {
     let partition = OffsetDeleteRequestPartition::default().with_partition_index(partition);
     let topic = OffsetDeleteRequestTopic::default()
         .with_name(TopicName(text(topic)))
         .with_partitions(vec![partition]);
     let request =
         OffsetDeleteRequest::default().with_group_id(group(name)).with_topics(vec![topic]);
-    let answer = wire.ask(0, &request).await;
-    answer.topics.first().map_or(answer.error_code, |topic| topic.partitions[0].error_code)
+    let response = wire.call(0, &request).await;
+    response.topics.first().map_or(response.error_code, |topic| topic.partitions[0].error_code)
 }
 
 #[test]
-fn offsets_are_forgotten_unless_somebody_reads_the_topic() {
+fn offsets_are_deleted_unless_the_group_subscribes_to_the_topic() {
     with_a_broker(|_, env, mut wire| async move {
         let member = join(&mut wire, &env).await;
         commit(&mut wire, "g", Some(&member)).await;
@@ -181,7 +187,11 @@ fn offsets_are_forgotten_unless_somebody_reads_the_topic() {
             ("simple", "t", 0, 0),
         ];
         for (name, topic, partition, code) in cases {
-            assert_eq!(forget(&mut wire, name, topic, partition).await, code, "{name} {topic}");
+            assert_eq!(
+                delete_offset(&mut wire, name, topic, partition).await,
+                code,
+                "{name} {topic}"
+            );
         }
         assert_eq!(
             (committed(&mut wire, "g").await, committed(&mut wire, "simple").await),
@@ -191,34 +201,34 @@ fn offsets_are_forgotten_unless_somebody_reads_the_topic() {
 }
 
 #[test]
-fn a_broker_that_does_not_coordinate_a_group_says_so() {
-    beside_a_broker(LONG, two_brokers, |world, env| async move {
+fn a_broker_that_does_not_coordinate_a_group_reports_it() {
+    with_a_broker_for(LONG, two_brokers, |world, env| async move {
         start_second(&world, LONG);
         let mut wires = [Wire::open(&env).await, Wire::open_to(&env, "b2").await];
         for wire in &mut wires {
             find_coordinator(wire, &env).await;
         }
         let not_here = ResponseError::NotCoordinator.code();
-        let mut refused = 0;
+        let mut rejected = 0;
         for wire in &mut wires {
             let described = describe(wire, 6, "g").await.error_code;
             let deleted = delete(wire, 2, &["g"]).await[0].1;
-            let forgotten = forget(wire, "g", "t", 0).await;
+            let forgotten = delete_offset(wire, "g", "t", 0).await;
             let codes = [described, deleted, forgotten].map(|code| code == not_here);
             assert!(codes == [true; 3] || codes == [false; 3], "{codes:?}");
-            refused += usize::from(codes[0]);
+            rejected += usize::from(codes[0]);
         }
-        assert_eq!(refused, 1);
+        assert_eq!(rejected, 1);
     });
 }
 
 #[test]
-fn offsets_of_a_group_nobody_uses_expire_and_do_not_come_back() {
+fn offsets_of_an_unused_group_expire_permanently() {
     let soon = |node: &mut NodeConfig| {
         node.broker.offsets_retention = Duration::from_secs(3600);
         node.broker.offsets_retention_check_interval = Duration::from_secs(600);
     };
-    with_a_changed(soon, move |world, env, mut wire| async move {
+    with_a_changed_broker(soon, move |world, env, mut wire| async move {
         let member = join(&mut wire, &env).await;
         commit(&mut wire, "g", Some(&member)).await;
         commit(&mut wire, "simple", None).await;

@@ -12,7 +12,7 @@ use kafka_protocol::messages::{
     offset_fetch_request::OffsetFetchRequestTopic,
 };
 
-use super::bench::{Wire, batch, pause};
+use super::fixture::{Wire, batch, pause};
 use super::*;
 
 pub(super) fn topic(name: &str) -> WireTopicName {
@@ -34,14 +34,14 @@ pub(super) fn api_versions() -> ApiVersionsRequest {
 }
 
 pub(super) fn metadata_of(name: &str) -> MetadataRequest {
-    let asked = MetadataRequestTopic::default().with_name(Some(topic(name)));
-    MetadataRequest::default().with_topics(Some(vec![asked]))
+    let requested = MetadataRequestTopic::default().with_name(Some(topic(name)));
+    MetadataRequest::default().with_topics(Some(vec![requested]))
 }
 
 /// Returns the names of all topics.
 pub(super) async fn topics(wire: &mut Wire) -> Vec<String> {
-    let answer = wire.ask(9, &MetadataRequest::default().with_topics(None)).await;
-    answer.topics.iter().map(|topic| topic.name.as_ref().unwrap().to_string()).collect()
+    let response = wire.call(9, &MetadataRequest::default().with_topics(None)).await;
+    response.topics.iter().map(|topic| topic.name.as_ref().unwrap().to_string()).collect()
 }
 
 pub(super) fn produce(acks: i16, name: &str, value: &'static str) -> ProduceRequest {
@@ -54,8 +54,8 @@ pub(super) fn produce_batch(acks: i16, name: &str, batch: Bytes) -> ProduceReque
     ProduceRequest::default().with_acks(acks).with_timeout_ms(1000).with_topic_data(vec![topic])
 }
 
-pub(super) fn code(answer: &ProduceResponse) -> i16 {
-    answer.responses[0].partition_responses[0].error_code
+pub(super) fn code(response: &ProduceResponse) -> i16 {
+    response.responses[0].partition_responses[0].error_code
 }
 
 pub(super) fn fetch(from: i64, min_bytes: i32, wait: Duration) -> FetchRequest {
@@ -69,13 +69,13 @@ pub(super) fn fetch(from: i64, min_bytes: i32, wait: Duration) -> FetchRequest {
         .with_topics(vec![topic])
 }
 
-pub(super) fn fetch_code(answer: &FetchResponse) -> i16 {
-    answer.responses[0].partitions[0].error_code
+pub(super) fn fetch_code(response: &FetchResponse) -> i16 {
+    response.responses[0].partitions[0].error_code
 }
 
-pub(super) fn values(answer: &FetchResponse) -> Vec<String> {
-    assert_eq!(fetch_code(answer), 0);
-    let records = Batches::new(answer.responses[0].partitions[0].records.clone().unwrap());
+pub(super) fn values(response: &FetchResponse) -> Vec<String> {
+    assert_eq!(fetch_code(response), 0);
+    let records = Batches::new(response.responses[0].partitions[0].records.clone().unwrap());
     let records = records.flat_map(|batch| batch.unwrap().records().unwrap());
     let values = records.map(|record| record.unwrap().value.unwrap());
     values.map(|value| String::from_utf8(value.to_vec()).unwrap()).collect()
@@ -106,7 +106,7 @@ pub(super) fn create_topic(name: &str, partitions: i32) -> CreateTopicsRequest {
 
 /// Creates a topic of one partition, and returns the error code.
 pub(super) async fn make(wire: &mut Wire, name: &str) -> i16 {
-    wire.ask(7, &create_topic(name, 1)).await.topics[0].error_code
+    wire.call(7, &create_topic(name, 1)).await.topics[0].error_code
 }
 
 fn broker_ids(ids: &[i32]) -> Vec<WireBrokerId> {
@@ -135,28 +135,30 @@ pub(super) fn reassignment(
     let partition = ReassignablePartition::default()
         .with_partition_index(partition)
         .with_replicas(replicas.map(broker_ids));
-    let asked =
+    let requested =
         ReassignableTopic::default().with_name(topic(name)).with_partitions(vec![partition]);
-    AlterPartitionReassignmentsRequest::default().with_topics(vec![asked])
+    AlterPartitionReassignmentsRequest::default().with_topics(vec![requested])
 }
 
 /// Builds an ElectLeaders request: `kind` 0 is a preferred election, 1 an unclean one.
 pub(super) fn election(kind: i8, name: &str, partition: i32) -> ElectLeadersRequest {
-    let asked = TopicPartitions::default().with_topic(topic(name)).with_partitions(vec![partition]);
+    let requested =
+        TopicPartitions::default().with_topic(topic(name)).with_partitions(vec![partition]);
     let request = ElectLeadersRequest::default().with_election_type(kind);
-    request.with_topic_partitions(Some(vec![asked])).with_timeout_ms(1000)
+    request.with_topic_partitions(Some(vec![requested])).with_timeout_ms(1000)
 }
 
 pub(super) fn describe_quorum(name: &str, partition: i32) -> DescribeQuorumRequest {
     let partition = PartitionData::default().with_partition_index(partition);
-    let asked = TopicData::default().with_topic_name(topic(name)).with_partitions(vec![partition]);
-    DescribeQuorumRequest::default().with_topics(vec![asked])
+    let requested =
+        TopicData::default().with_topic_name(topic(name)).with_partitions(vec![partition]);
+    DescribeQuorumRequest::default().with_topics(vec![requested])
 }
 
 /// Waits until there is a coordinator for group `g`.
 pub(super) async fn find_coordinator(wire: &mut Wire, env: &Env) {
     let find = FindCoordinatorRequest::default().with_key(text("g"));
-    while wire.ask(3, &find).await.error_code != 0 {
+    while wire.call(3, &find).await.error_code != 0 {
         pause(env, Duration::from_millis(100)).await;
     }
 }
@@ -180,7 +182,7 @@ pub(super) fn fetch_offsets(name: &str, partitions: &[i32]) -> OffsetFetchReques
 
 /// Returns a group's offset of `t-0`.
 pub(super) async fn committed(wire: &mut Wire, name: &str) -> i64 {
-    wire.ask(7, &fetch_offsets(name, &[0])).await.topics[0].partitions[0].committed_offset
+    wire.call(7, &fetch_offsets(name, &[0])).await.topics[0].partitions[0].committed_offset
 }
 
 pub(super) fn first_producer_id() -> InitProducerIdRequest {
@@ -191,11 +193,11 @@ pub(super) fn first_producer_id() -> InitProducerIdRequest {
 /// Waits until the broker has an id for an idempotent producer.
 pub(super) async fn producer_id(env: &Env, wire: &mut Wire) -> i64 {
     loop {
-        let answer = wire.ask(4, &first_producer_id()).await;
-        if answer.error_code == 0 {
-            return answer.producer_id.0;
+        let response = wire.call(4, &first_producer_id()).await;
+        if response.error_code == 0 {
+            return response.producer_id.0;
         }
-        assert_eq!(answer.error_code, ResponseError::CoordinatorLoadInProgress.code());
+        assert_eq!(response.error_code, ResponseError::CoordinatorLoadInProgress.code());
         pause(env, Duration::from_millis(50)).await;
     }
 }

@@ -1,30 +1,30 @@
 //! Black-box tests of the broker, using raw requests in the simulator.
 
+mod acls;
 mod administration;
-mod apart;
 mod authentication;
-pub(crate) mod bench;
 mod certificates;
-mod checking;
 mod cluster;
 mod compaction;
 mod configs;
-mod damage;
+mod corruption;
+mod decompression;
+mod dedicated_controllers;
 mod descriptions;
 mod fetching;
+pub(crate) mod fixture;
 mod groups;
 mod idle_partitions;
 mod lifecycle;
 mod messages;
+mod partition_deletion;
 mod quorum;
 mod quotas;
 mod replicas;
 mod replication;
 mod requests;
-mod retirement;
-mod rights;
+mod shutdown;
 mod snapshots;
-mod stopping;
 mod storage;
 mod topics;
 mod transactions;
@@ -75,18 +75,18 @@ use retrial_protocol::{
     codecs::Request,
     message::{decode_response, encode_request, text},
 };
-use retrial_sim::{Latency, LinkControl, MachineOptions, World, run_beside};
+use retrial_sim::{Latency, LinkControl, MachineOptions, World, run_client};
 use retrial_types::{BrokerId, Offset, ProducerEpoch, ProducerId, Sequence, Timestamp};
 use uuid::Uuid;
 
 use self::{
-    bench::*,
     cluster::{Shape, set},
     configs::{BROKER, TOPIC, adjust},
+    fixture::*,
     messages::*,
     replicas::{
-        LAG, ROUNDS, cut_from_brokers, describe, isr, leader_after_a_round, open, reassign, send,
-        until, with_replicas, with_settings,
+        LAG, ROUNDS, describe, isolate_from_brokers, isr, leader_after_a_round, open, reassign,
+        send, until, with_replicas, with_settings,
     },
     storage::start_offset,
 };

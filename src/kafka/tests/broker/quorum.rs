@@ -4,10 +4,10 @@ use super::*;
 
 /// Returns the leader, its epoch and the high watermark, and the id and log end offset of each voter.
 pub(super) async fn quorum(wire: &mut Wire) -> (i32, i32, i64, Vec<(i32, i64)>) {
-    let answer = wire.ask(2, &describe_quorum(METADATA_TOPIC, 0)).await;
-    assert_eq!(answer.error_code, 0);
-    assert_eq!(answer.nodes.iter().map(|node| node.node_id.0).collect::<Vec<_>>(), [1, 2, 3]);
-    let partition = &answer.topics[0].partitions[0];
+    let response = wire.call(2, &describe_quorum(METADATA_TOPIC, 0)).await;
+    assert_eq!(response.error_code, 0);
+    assert_eq!(response.nodes.iter().map(|node| node.node_id.0).collect::<Vec<_>>(), [1, 2, 3]);
+    let partition = &response.topics[0].partitions[0];
     assert_eq!(partition.error_code, 0);
     let voters = partition.current_voters.iter();
     let voters = voters.map(|voter| (voter.replica_id.0, voter.log_end_offset)).collect();
@@ -21,8 +21,8 @@ fn another(id: i32) -> i32 {
 
 #[test]
 fn voters_agree_on_a_leader_and_any_broker_describes_the_quorum() {
-    beside_a_quorum(|_, env| async move {
-        let mut told = Vec::new();
+    with_a_quorum(|_, env| async move {
+        let mut reported = Vec::new();
         for id in 1..=3 {
             let (leader, epoch, high_watermark, voters) =
                 quorum(&mut Wire::open_node(&env, id).await).await;
@@ -30,16 +30,16 @@ fn voters_agree_on_a_leader_and_any_broker_describes_the_quorum() {
             assert_eq!(ids, [1, 2, 3]);
             let reached = voters.iter().filter(|(_, end)| *end >= high_watermark).count();
             assert!(reached >= 2, "{high_watermark} {voters:?}");
-            told.push((leader, epoch));
+            reported.push((leader, epoch));
         }
-        assert!(told.iter().all(|one| *one == told[0]), "{told:?}");
-        assert!((1..=3).contains(&told[0].0));
+        assert!(reported.iter().all(|one| *one == reported[0]), "{reported:?}");
+        assert!((1..=3).contains(&reported[0].0));
     });
 }
 
 #[test]
 fn committed_metadata_survives_a_change_of_leader() {
-    beside_a_quorum(|world, env| async move {
+    with_a_quorum(|world, env| async move {
         let (first, epoch, ..) = quorum(&mut Wire::open_node(&env, 1).await).await;
         let mut wire = Wire::open_node(&env, another(first)).await;
         assert_eq!(make(&mut wire, "before").await, 0);
@@ -58,17 +58,17 @@ fn committed_metadata_survives_a_change_of_leader() {
 
 #[test]
 fn without_a_majority_nothing_is_decided() {
-    beside_a_quorum(|world, env| async move {
+    with_a_quorum(|world, env| async move {
         let (leader, ..) = quorum(&mut Wire::open_node(&env, 1).await).await;
         let mut wire = Wire::open_node(&env, leader).await;
         let lost: Vec<_> = (1..=3).filter(|id| *id != leader).collect();
         lost.iter().for_each(|id| world.kill(&machine(*id)));
-        let asked = wire.send(7, &create_topic("never", 1)).await;
+        let requested = wire.send(7, &create_topic("never", 1)).await;
         pause(&env, Duration::from_secs(20)).await;
         assert_eq!(topics(&mut Wire::connect_to(&env, &machine(leader)).await).await, ["t"]);
         lost.iter().for_each(|id| start_voter(&world, *id, LONG));
-        let answer = wire.receive::<CreateTopicsRequest>(asked, 7).await;
-        let code = answer.topics[0].error_code;
+        let response = wire.receive::<CreateTopicsRequest>(requested, 7).await;
+        let code = response.topics[0].error_code;
         // If the topic was appended before the majority was lost, the repeated request finds it.
         assert!([0, 36].contains(&code), "{code}");
         pause(&env, Duration::from_secs(5)).await;
@@ -78,7 +78,7 @@ fn without_a_majority_nothing_is_decided() {
 
 #[test]
 fn no_request_waits_longer_for_the_controller_because_of_others() {
-    beside_a_quorum(|world, env| async move {
+    with_a_quorum(|world, env| async move {
         let (leader, ..) = quorum(&mut Wire::open_node(&env, 1).await).await;
         let mut wires = Vec::new();
         for _ in 0..3 {
@@ -87,8 +87,8 @@ fn no_request_waits_longer_for_the_controller_because_of_others() {
         let lost = (1..=3).filter(|id| *id != leader);
         lost.for_each(|id| world.kill(&machine(id)));
         // The broker has no producer id block yet, and keeps requesting one.
-        let answer = wires[0].ask(4, &first_producer_id()).await;
-        assert_eq!(answer.error_code, ResponseError::CoordinatorLoadInProgress.code());
+        let response = wires[0].call(4, &first_producer_id()).await;
+        assert_eq!(response.error_code, ResponseError::CoordinatorLoadInProgress.code());
         for wire in &mut wires {
             wire.send(7, &CreateTopicsRequest::default()).await;
         }
@@ -112,7 +112,7 @@ const PATIENT: Shape = Shape {
 };
 
 async fn unfenced(wire: &mut Wire) -> Vec<i32> {
-    let cluster = wire.ask(2, &DescribeClusterRequest::default()).await;
+    let cluster = wire.call(2, &DescribeClusterRequest::default()).await;
     cluster.brokers.iter().map(|broker| broker.broker_id.0).collect()
 }
 

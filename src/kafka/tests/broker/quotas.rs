@@ -9,7 +9,7 @@ use super::*;
 
 /// Clients have a listener of their own, as with `retrial serve`.
 fn served(node: &mut NodeConfig) {
-    listen_apart(node);
+    add_node_listener(node);
     node.security = Some(Arc::default());
 }
 
@@ -26,97 +26,108 @@ fn quota(
 }
 
 async fn set(wire: &mut Wire, request: AlterClientQuotasRequest) {
-    assert_eq!(wire.ask(1, &request).await.entries[0].error_code, 0);
+    assert_eq!(wire.call(1, &request).await.entries[0].error_code, 0);
 }
 
 /// Returns how long the broker keeps the connection muted.
 async fn silence(env: &Env, wire: &mut Wire) -> Duration {
     let before = env.clock.now();
-    wire.ask(4, &HeartbeatRequest::default()).await;
+    wire.call(4, &HeartbeatRequest::default()).await;
     env.clock.now() - before
 }
 
 #[test]
-fn a_producer_over_its_quota_is_told_so_and_not_read() {
-    with_a_changed(served, |_, env, mut wire| async move {
+fn a_producer_over_its_quota_is_throttled_and_muted() {
+    with_a_changed_broker(served, |_, env, mut wire| async move {
         let wire = &mut wire;
         let request = produce(1, "t", "some bytes of a record");
-        assert_eq!(wire.ask(9, &request).await.throttle_time_ms, 0);
+        assert_eq!(wire.call(9, &request).await.throttle_time_ms, 0);
         set(wire, quota(("client-id", None), "producer_byte_rate", 10.0)).await;
-        let told = wire.ask(9, &request).await;
-        assert_eq!(told.responses[0].partition_responses[0].error_code, 0);
-        assert!(told.throttle_time_ms > 0);
-        let told = Duration::from_millis(told.throttle_time_ms.unsigned_abs().into());
+        let response = wire.call(9, &request).await;
+        assert_eq!(response.responses[0].partition_responses[0].error_code, 0);
+        assert!(response.throttle_time_ms > 0);
+        let response = Duration::from_millis(response.throttle_time_ms.unsigned_abs().into());
         let silence = silence(&env, wire).await;
-        assert!(silence >= told && silence < told + Duration::from_secs(1), "{silence:?} {told:?}");
+        assert!(
+            silence >= response && silence < response + Duration::from_secs(1),
+            "{silence:?} {response:?}"
+        );
         // A client with another id is not throttled, and one with acks=0 is not notified of its throttling.
         set(wire, quota(("client-id", Some("wire")), "producer_byte_rate", 1e9)).await;
-        assert_eq!(wire.ask(9, &request).await.throttle_time_ms, 0);
+        assert_eq!(wire.call(9, &request).await.throttle_time_ms, 0);
     });
 }
 
 #[test]
 fn a_consumer_over_its_quota_comes_back_for_the_records() {
-    with_a_changed(served, |_, env, mut wire| async move {
+    with_a_changed_broker(served, |_, env, mut wire| async move {
         let wire = &mut wire;
         for _ in 0..3 {
-            wire.ask(9, &produce(1, "t", "some bytes of a record")).await;
+            wire.call(9, &produce(1, "t", "some bytes of a record")).await;
         }
         let request = fetch(0, 1, Duration::ZERO);
-        let bytes = |told: &kafka_protocol::messages::FetchResponse| {
-            let parts = told.responses.iter().flat_map(|topic| &topic.partitions);
+        let bytes = |response: &kafka_protocol::messages::FetchResponse| {
+            let parts = response.responses.iter().flat_map(|topic| &topic.partitions);
             parts.map(|part| part.records.as_ref().map_or(0, |records| records.len())).sum()
         };
-        let all: usize = bytes(&wire.ask(12, &request).await);
+        let all: usize = bytes(&wire.call(12, &request).await);
         // One fetch returns at most ten seconds' worth of quota: one batch.
         let most = all / 3;
         let rate = most as f64 / 10.0;
         set(wire, quota(("user", Some("ANONYMOUS")), "consumer_byte_rate", rate)).await;
-        let told = wire.ask(12, &request).await;
-        assert_eq!((bytes(&told), told.throttle_time_ms), (most, 0));
-        let told = wire.ask(12, &request).await;
-        assert_eq!(bytes(&told), 0);
-        assert!(told.throttle_time_ms > 5000, "{}", told.throttle_time_ms);
+        let response = wire.call(12, &request).await;
+        assert_eq!((bytes(&response), response.throttle_time_ms), (most, 0));
+        let response = wire.call(12, &request).await;
+        assert_eq!(bytes(&response), 0);
+        assert!(response.throttle_time_ms > 5000, "{}", response.throttle_time_ms);
         pause(&env, Duration::from_secs(11)).await;
-        assert_eq!(bytes(&wire.ask(12, &request).await), most);
+        assert_eq!(bytes(&wire.call(12, &request).await), most);
     });
 }
 
 #[test]
-fn a_client_that_makes_too_many_partitions_is_refused() {
-    with_a_changed(served, |_, _, mut wire| async move {
+fn a_client_that_makes_too_many_partitions_is_rejected() {
+    with_a_changed_broker(served, |_, _, mut wire| async move {
         let wire = &mut wire;
         set(wire, quota(("user", None), "controller_mutation_rate", 1.0)).await;
-        let told = wire.ask(7, &create_topic("a", 20)).await;
-        assert_eq!((told.topics[0].error_code, told.throttle_time_ms), (0, 0));
-        let told = wire.ask(7, &create_topic("b", 1)).await;
-        assert_eq!(told.topics[0].error_code, ResponseError::ThrottlingQuotaExceeded.code());
-        assert!((8000..=9000).contains(&told.throttle_time_ms), "{}", told.throttle_time_ms);
+        let response = wire.call(7, &create_topic("a", 20)).await;
+        assert_eq!((response.topics[0].error_code, response.throttle_time_ms), (0, 0));
+        let response = wire.call(7, &create_topic("b", 1)).await;
+        assert_eq!(response.topics[0].error_code, ResponseError::ThrottlingQuotaExceeded.code());
+        assert!(
+            (8000..=9000).contains(&response.throttle_time_ms),
+            "{}",
+            response.throttle_time_ms
+        );
         // An older client does not know the error, so its topic is created and it is throttled for longer.
-        let told = wire.ask(5, &create_topic("b", 5)).await;
-        assert_eq!(told.topics[0].error_code, 0);
-        assert!((4000..=5000).contains(&told.throttle_time_ms), "{}", told.throttle_time_ms);
+        let response = wire.call(5, &create_topic("b", 5)).await;
+        assert_eq!(response.topics[0].error_code, 0);
+        assert!(
+            (4000..=5000).contains(&response.throttle_time_ms),
+            "{}",
+            response.throttle_time_ms
+        );
     });
 }
 
 #[test]
 fn an_address_that_connects_too_often_is_closed() {
-    with_a_changed(served, |_, env, mut wire| async move {
+    with_a_changed_broker(served, |_, env, mut wire| async move {
         let wire = &mut wire;
         set(wire, quota(("ip", None), "connection_creation_rate", 1.0)).await;
-        let mut refused = 0;
+        let mut rejected = 0;
         for _ in 0..15 {
             let mut wire = Wire::connect_to(&env, "b1").await;
             wire.send(4, &HeartbeatRequest::default()).await;
-            refused += usize::from(wire.frame().await.is_none());
+            rejected += usize::from(wire.frame().await.is_none());
         }
-        assert!((3..=5).contains(&refused), "{refused}");
+        assert!((3..=5).contains(&rejected), "{rejected}");
     });
 }
 
 #[test]
 fn quotas_are_described_as_they_were_set() {
-    with_a_changed(served, |_, _, mut wire| async move {
+    with_a_changed_broker(served, |_, _, mut wire| async move {
         let wire = &mut wire;
         set(wire, quota(("user", Some("bob")), "producer_byte_rate", 5.0)).await;
         set(wire, quota(("user", None), "request_percentage", 0.5)).await;
@@ -130,9 +141,9 @@ fn quotas_are_described_as_they_were_set() {
             (user, rate, 0.5, "producer_byte_rate cannot be a fractional value."),
             (nowhere, "connection_creation_rate", 1.0, no_host),
         ] {
-            let told = wire.ask(1, &quota(entity, name, value)).await.entries.remove(0);
-            assert_eq!(told.error_code, ResponseError::InvalidRequest.code());
-            assert_eq!(told.error_message.as_deref(), Some(problem));
+            let response = wire.call(1, &quota(entity, name, value)).await.entries.remove(0);
+            assert_eq!(response.error_code, ResponseError::InvalidRequest.code());
+            assert_eq!(response.error_message.as_deref(), Some(problem));
         }
         let mut described = async |match_type: i8, name: Option<&'static str>, strict: bool| {
             let user = ComponentData::default()
@@ -142,7 +153,7 @@ fn quotas_are_described_as_they_were_set() {
             let request = DescribeClientQuotasRequest::default()
                 .with_components(vec![user])
                 .with_strict(strict);
-            let entries = wire.ask(1, &request).await.entries.unwrap_or_default();
+            let entries = wire.call(1, &request).await.entries.unwrap_or_default();
             let values = entries.iter().flat_map(|entry| &entry.values);
             values.map(|value| (value.key.to_string(), value.value)).collect::<Vec<_>>()
         };
@@ -158,9 +169,9 @@ async fn copy(env: &Env, throttle: &[(&'static str, &'static str, &'static str)]
     let mut controller = Wire::open_to(env, "b1").await;
     for (rate, replicas, which) in throttle {
         let all = adjust((BROKER, ""), &[(rate, 0, Some("100"))]);
-        assert_eq!(controller.ask(1, &all).await.responses[0].error_code, 0);
+        assert_eq!(controller.call(1, &all).await.responses[0].error_code, 0);
         let named = adjust((TOPIC, "t"), &[(replicas, 0, Some(which))]);
-        assert_eq!(controller.ask(1, &named).await.responses[0].error_code, 0);
+        assert_eq!(controller.call(1, &named).await.responses[0].error_code, 0);
     }
     let wire = &mut open(env, "b2").await;
     reassign(env, "t", &[2, 3]).await;

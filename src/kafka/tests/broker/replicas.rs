@@ -23,12 +23,12 @@ pub(super) struct Replicas {
     topic_settings: Vec<(&'static str, &'static str)>,
 }
 
-struct Told {
+struct BrokerObserver {
     broker: i32,
     brokers: Arc<Replicas>,
 }
 
-impl Observer for Told {
+impl Observer for BrokerObserver {
     fn observe(&self, event: Event) {
         self.brokers.events.lock().unwrap().push((self.broker, event));
     }
@@ -55,12 +55,13 @@ impl Replicas {
         let brokers = Arc::clone(self);
         world.start(&format!("b{id}"), move |env| {
             Box::pin(async move {
-                let told = Arc::new(Told { broker: id, brokers: Arc::clone(&brokers) });
+                let observer =
+                    Arc::new(BrokerObserver { broker: id, brokers: Arc::clone(&brokers) });
                 let mut config = brokers.config(id);
                 config.listen.port = port;
                 let own = config.brokers.iter_mut().find(|broker| broker.id == BrokerId(id));
                 own.expect("it is one of them").advertised.port = port;
-                let node = Node::start(env, config, told).await.unwrap();
+                let node = Node::start(env, config, observer).await.unwrap();
                 brokers.brokers.lock().unwrap().insert(id, node.inspector());
                 node.run(std::future::pending()).await.unwrap();
             })
@@ -137,20 +138,20 @@ pub(super) fn with_settings<F: Test>(
         }
         (1..=3).for_each(|id| started.start(world, id));
     };
-    run_beside(3, "c1", setup, |world, env| body(world, env, brokers))
+    run_client(3, "c1", setup, |world, env| body(world, env, brokers))
 }
 
 /// Starts a network partition between a broker and the two others. Clients can still reach it.
-pub(super) fn cut_from_brokers(world: &World, broker: &str) {
+pub(super) fn isolate_from_brokers(world: &World, broker: &str) {
     for other in BROKERS.into_iter().filter(|other| *other != broker) {
-        world.links(broker, other).iter().for_each(LinkControl::sever);
+        world.links(broker, other).iter().for_each(LinkControl::start_network_partition);
     }
 }
 
 /// Connects to a broker once it knows the topic.
 pub(super) async fn open(env: &Env, broker: &str) -> Wire {
     let mut wire = Wire::open_to(env, broker).await;
-    while wire.ask(12, &metadata_of("t")).await.topics[0].error_code != 0 {
+    while wire.call(12, &metadata_of("t")).await.topics[0].error_code != 0 {
         pause(env, Duration::from_millis(50)).await;
     }
     wire
@@ -172,12 +173,12 @@ pub(super) async fn leader_after_a_round(env: &Env) -> Wire {
 
 /// Produces one record and returns the error code.
 pub(super) async fn send(wire: &mut Wire, acks: i16, value: &'static str) -> i16 {
-    code(&wire.ask(11, &produce(acks, "t", value)).await)
+    code(&wire.call(11, &produce(acks, "t", value)).await)
 }
 
 /// Returns the partition from a broker's metadata, with a sorted ISR.
 pub(super) async fn describe(wire: &mut Wire) -> MetadataResponsePartition {
-    let mut partition = wire.ask(12, &metadata_of("t")).await.topics[0].partitions[0].clone();
+    let mut partition = wire.call(12, &metadata_of("t")).await.topics[0].partitions[0].clone();
     partition.isr_nodes.sort();
     partition
 }
@@ -188,26 +189,26 @@ pub(super) async fn isr(wire: &mut Wire) -> Vec<i32> {
 
 /// Returns all records that a consumer reads from this broker, and the high watermark.
 pub(super) async fn seen(wire: &mut Wire) -> (Vec<String>, i64) {
-    let answer = wire.ask(12, &fetch(0, 1, Duration::ZERO)).await;
-    (values(&answer), answer.responses[0].partitions[0].high_watermark)
+    let response = wire.call(12, &fetch(0, 1, Duration::ZERO)).await;
+    (values(&response), response.responses[0].partitions[0].high_watermark)
 }
 
 /// Reassigns the one partition of a topic.
 pub(super) async fn reassign(env: &Env, name: &'static str, replicas: &[i32]) {
     let mut controller = Wire::open_to(env, "b1").await;
     let request = reassignment(name, 0, Some(replicas)).with_timeout_ms(10_000);
-    let answer = controller.ask(0, &request).await;
-    let code = answer.responses[0].partitions[0].error_code;
-    assert_eq!((answer.error_code, code), (0, 0));
+    let response = controller.call(0, &request).await;
+    let code = response.responses[0].partitions[0].error_code;
+    assert_eq!((response.error_code, code), (0, 0));
 }
 
 /// Makes `leader` the preferred replica for the one partition of a topic, and elects it.
 pub(super) async fn elect(env: &Env, name: &'static str, leader: i32) {
     reassign(env, name, &[leader, leader % 3 + 1, (leader + 1) % 3 + 1]).await;
     let mut controller = Wire::open_to(env, "b1").await;
-    let answer = controller.ask(2, &election(0, name, 0).with_timeout_ms(10_000)).await;
-    let code = answer.replica_election_results[0].partition_result[0].error_code;
-    assert_eq!((answer.error_code, code), (0, 0));
+    let response = controller.call(2, &election(0, name, 0).with_timeout_ms(10_000)).await;
+    let code = response.replica_election_results[0].partition_result[0].error_code;
+    assert_eq!((response.error_code, code), (0, 0));
 }
 
 /// Waits until a condition is true, for a minute at most.
@@ -216,7 +217,7 @@ macro_rules! until {
         let deadline = $env.clock.now() + std::time::Duration::from_secs(60);
         while !$is_so {
             assert!($env.clock.now() < deadline, "not in a minute: {}", $what);
-            super::bench::pause(&$env, std::time::Duration::from_millis(50)).await;
+            super::fixture::pause(&$env, std::time::Duration::from_millis(50)).await;
         }
     };
 }

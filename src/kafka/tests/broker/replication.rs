@@ -31,7 +31,7 @@ fn a_record_is_visible_once_it_is_on_every_replica() {
 }
 
 #[test]
-fn a_follower_that_is_cut_off_holds_the_high_watermark_until_it_leaves_the_isr() {
+fn a_follower_that_is_isolated_holds_the_high_watermark_until_it_leaves_the_isr() {
     with_replicas(&[], |world, env, _| async move {
         let mut leader = leader_after_a_round(&env).await;
         world.isolate("b3");
@@ -53,17 +53,17 @@ fn a_follower_that_is_cut_off_holds_the_high_watermark_until_it_leaves_the_isr()
 }
 
 #[test]
-fn a_change_of_the_isr_is_asked_for_until_the_controller_answers() {
+fn an_isr_change_is_retried_until_the_controller_responds() {
     // No broker is fenced for missing heartbeats: only the leader's request shrinks the ISR.
     let settings = [("request.timeout.ms", "1000"), ("broker.session.timeout.ms", "600000")];
     with_settings(&settings, &[], |world, env, brokers| async move {
         let mut leader = leader_after_a_round(&env).await;
         world.isolate("b3");
         // The controller is on b1.
-        world.links("b1", "b2").iter().for_each(LinkControl::sever);
+        world.links("b1", "b2").iter().for_each(LinkControl::start_network_partition);
         assert_eq!(send(&mut leader, 1, "b").await, 0);
-        let asked = |change: &ReplicaChange| matches!(change, ReplicaChange::IsrChangeAsked { leaving, .. } if !leaving.is_empty());
-        until!(env, "the leader requests the change", brokers.changes(2).iter().any(asked));
+        let requested = |change: &ReplicaChange| matches!(change, ReplicaChange::IsrChangeRequested { leaving, .. } if !leaving.is_empty());
+        until!(env, "the leader requests the change", brokers.changes(2).iter().any(requested));
         pause(&env, LAG).await;
         assert_eq!(isr(&mut leader).await, [1, 2, 3]);
         world.links("b1", "b2").iter().for_each(LinkControl::heal);
@@ -72,7 +72,7 @@ fn a_change_of_the_isr_is_asked_for_until_the_controller_answers() {
 }
 
 #[test]
-fn acks_all_is_refused_below_min_insync_replicas() {
+fn acks_all_is_rejected_below_min_insync_replicas() {
     with_replicas(&[("min.insync.replicas", "3")], |world, env, _| async move {
         let mut leader = leader_with_a_record(&env).await;
         world.kill("b3");
@@ -121,7 +121,7 @@ fn a_replica_that_comes_back_knows_what_was_committed() {
         pause(&env, Duration::from_secs(7)).await;
         world.kill("b3");
         // The leader cannot send it the high watermark.
-        world.links("b2", "b3").iter().for_each(LinkControl::sever);
+        world.links("b2", "b3").iter().for_each(LinkControl::start_network_partition);
         brokers.start(&world, 3);
         let mut follower = open(&env, "b3").await;
         assert_eq!(seen(&mut follower).await, (texts(&["a", "b"]), 2));
@@ -132,11 +132,11 @@ fn a_replica_that_comes_back_knows_what_was_committed() {
 }
 
 #[test]
-fn a_deposed_leader_gives_up_what_nobody_else_has() {
+fn a_deposed_leader_truncates_unreplicated_records() {
     with_replicas(&[], |world, env, brokers| async move {
         let mut old = leader_after_a_round(&env).await;
         // The client's link to b2 stays.
-        cut_from_brokers(&world, "b2");
+        isolate_from_brokers(&world, "b2");
         assert_eq!(send(&mut old, 1, "lost").await, 0);
         let mut new = open(&env, "b3").await;
         until!(env, "b3 leads", send(&mut new, -1, "b").await == 0);
@@ -186,7 +186,7 @@ fn a_truncation_lowers_the_recovery_point_before_the_epoch_checkpoint_changes() 
     let topic = [("flush.messages", "1"), ("retention.ms", "-1")];
     with_settings(&settings, &topic, |world, env, _| async move {
         let mut old = leader_with_a_record(&env).await;
-        cut_from_brokers(&world, "b2");
+        isolate_from_brokers(&world, "b2");
         assert_eq!(send(&mut old, 1, "lost").await, 0);
         let mut new = open(&env, "b3").await;
         until!(env, "b3 leads", send(&mut new, -1, "b").await == 0);
@@ -206,10 +206,10 @@ fn a_truncation_lowers_the_recovery_point_before_the_epoch_checkpoint_changes() 
 }
 
 #[test]
-fn a_write_that_waits_for_replicas_is_refused_when_its_leader_is_deposed() {
+fn a_write_that_waits_for_replicas_is_rejected_when_its_leader_is_deposed() {
     with_replicas(&[], |world, env, _| async move {
         let mut leader = leader_with_a_record(&env).await;
-        world.links("b2", "b3").iter().for_each(LinkControl::sever);
+        world.links("b2", "b3").iter().for_each(LinkControl::start_network_partition);
         let mut request = produce(-1, "t", "b");
         request.timeout_ms = 30_000;
         let correlation = leader.send(11, &request).await;
@@ -217,19 +217,19 @@ fn a_write_that_waits_for_replicas_is_refused_when_its_leader_is_deposed() {
         let before = env.clock.now();
         // The old leader cannot reach the new one, and learns only from the metadata that it leads no longer.
         elect(&env, "t", 3).await;
-        let answer =
+        let response =
             leader.receive::<kafka_protocol::messages::ProduceRequest>(correlation, 11).await;
-        assert_eq!(code(&answer), ResponseError::NotLeaderOrFollower.code());
+        assert_eq!(code(&response), ResponseError::NotLeaderOrFollower.code());
         assert!(env.clock.now() - before < Duration::from_secs(2));
     });
 }
 
 /// The record was truncated and another one took its offset, which does not acknowledge the first one.
 #[test]
-fn a_write_of_a_former_leadership_is_refused_though_its_leader_leads_again() {
+fn a_write_of_a_former_leadership_is_rejected_though_its_leader_leads_again() {
     with_replicas(&[], |world, env, brokers| async move {
         let mut b2 = leader_after_a_round(&env).await;
-        cut_from_brokers(&world, "b2");
+        isolate_from_brokers(&world, "b2");
         let partition = brokers.broker(2).partition("t", 0).unwrap();
         let written = partition.write(&batch("lost"));
         assert_eq!(partition.is_acknowledged(&written), Ok(false));
@@ -241,40 +241,40 @@ fn a_write_of_a_former_leadership_is_refused_though_its_leader_leads_again() {
         until!(env, "b2 leads again", send(&mut b2, -1, "c").await == 0);
         let (there, _) = seen(&mut b2).await;
         assert!(there.len() > 2 && !there.contains(&"lost".into()), "{there:?}");
-        let refused = Err(ResponseError::NotLeaderOrFollower);
-        assert_eq!(partition.is_acknowledged(&written), refused);
+        let rejected = Err(ResponseError::NotLeaderOrFollower);
+        assert_eq!(partition.is_acknowledged(&written), rejected);
     });
 }
 
 /// Fetches the partition from its end in b3's name, and waits for up to a minute.
-pub(super) async fn ask_as_follower(leader: &mut Wire) -> i32 {
+pub(super) async fn fetch_as_follower(leader: &mut Wire) -> i32 {
     let partition = FetchPartition::default()
         .with_current_leader_epoch(0)
         .with_fetch_offset(1)
         .with_last_fetched_epoch(0)
         .with_partition_max_bytes(1 << 20);
     let id = describe_id(leader).await;
-    let asked = FetchTopic::default().with_topic_id(id).with_partitions(vec![partition]);
+    let requested = FetchTopic::default().with_topic_id(id).with_partitions(vec![partition]);
     let state = ReplicaState::default().with_replica_id(WireBrokerId(3)).with_replica_epoch(-1);
     let request = FetchRequest::default()
         .with_max_wait_ms(60_000)
         .with_min_bytes(1)
         .with_max_bytes(1 << 20)
         .with_replica_state(state)
-        .with_topics(vec![asked]);
+        .with_topics(vec![requested]);
     leader.send(17, &request).await
 }
 
 #[test]
-fn a_fetch_that_waits_is_refused_when_its_leader_is_deposed() {
+fn a_fetch_that_waits_is_rejected_when_its_leader_is_deposed() {
     with_replicas(&[], |_, env, _| async move {
         let mut leader = leader_with_a_record(&env).await;
-        let correlation = ask_as_follower(&mut leader).await;
+        let correlation = fetch_as_follower(&mut leader).await;
         pause(&env, ROUNDS).await;
         let before = env.clock.now();
         elect(&env, "t", 3).await;
-        let answer = leader.receive::<FetchRequest>(correlation, 17).await;
-        assert_eq!(fetch_code(&answer), ResponseError::FencedLeaderEpoch.code());
+        let response = leader.receive::<FetchRequest>(correlation, 17).await;
+        assert_eq!(fetch_code(&response), ResponseError::FencedLeaderEpoch.code());
         assert!(env.clock.now() - before < Duration::from_secs(2));
     });
 }
@@ -285,7 +285,7 @@ fn a_follower_whose_fetch_got_lost_begins_a_new_session() {
     with_settings(&[("replica.socket.timeout.ms", "1000")], &[], |world, env, _| async move {
         let mut leader = leader_after_a_round(&env).await;
         // Responses to earlier requests of b3 still arrive.
-        world.link("b3", "b2").sever();
+        world.link("b3", "b2").start_network_partition();
         assert_eq!(send(&mut leader, 1, "b").await, 0);
         pause(&env, Duration::from_secs(2)).await;
         world.heal_all();
@@ -316,7 +316,7 @@ fn a_leader_that_comes_back_elsewhere_is_found_there() {
 }
 
 #[test]
-fn a_follower_that_is_sent_damaged_records_waits_before_it_asks_again() {
+fn a_follower_that_is_sent_corrupt_records_waits_before_it_retries() {
     with_replicas(&[], |world, env, brokers| async move {
         let mut leader = leader_after_a_round(&env).await;
         world.kill("b3");
@@ -329,8 +329,8 @@ fn a_follower_that_is_sent_damaged_records_waits_before_it_asks_again() {
         pause(&env, Duration::from_secs(5)).await;
         let before = world.trace().messages();
         pause(&env, Duration::from_secs(10)).await;
-        let said = world.trace().messages() - before;
-        assert!(said < 1000, "{said}");
+        let messages = world.trace().messages() - before;
+        assert!(messages < 1000, "{messages}");
         assert_eq!(isr(&mut leader).await, [1, 2]);
     });
 }
@@ -339,31 +339,35 @@ fn a_follower_that_is_sent_damaged_records_waits_before_it_asks_again() {
 fn a_follower_names_the_current_leader_in_its_errors() {
     with_replicas(&[], |_, env, _| async move {
         let mut follower = open(&env, "b1").await;
-        let answer = follower.ask(11, &produce(1, "t", "a")).await;
-        let told = &answer.responses[0].partition_responses[0];
-        assert_eq!(told.error_code, ResponseError::NotLeaderOrFollower.code());
-        assert_eq!((told.current_leader.leader_id.0, told.current_leader.leader_epoch), (2, 0));
-        let host = &answer.node_endpoints[0];
+        let response = follower.call(11, &produce(1, "t", "a")).await;
+        let reported = &response.responses[0].partition_responses[0];
+        assert_eq!(reported.error_code, ResponseError::NotLeaderOrFollower.code());
+        assert_eq!(
+            (reported.current_leader.leader_id.0, reported.current_leader.leader_epoch),
+            (2, 0)
+        );
+        let host = &response.node_endpoints[0];
         assert_eq!((host.node_id.0, host.host.as_str(), host.port), (2, "b2", 9092));
         // Before KIP-392 consumers did not read from followers.
-        let refused = follower.ask(10, &fetch(0, 1, Duration::ZERO)).await;
-        assert_eq!(fetch_code(&refused), ResponseError::NotLeaderOrFollower.code());
+        let rejected = follower.call(10, &fetch(0, 1, Duration::ZERO)).await;
+        assert_eq!(fetch_code(&rejected), ResponseError::NotLeaderOrFollower.code());
         let id = describe_id(&mut follower).await;
         let partition = FetchPartition::default().with_partition_max_bytes(1 << 20);
-        let asked = FetchTopic::default().with_topic_id(id).with_partitions(vec![partition]);
+        let requested = FetchTopic::default().with_topic_id(id).with_partitions(vec![partition]);
         let state = ReplicaState::default().with_replica_id(WireBrokerId(3));
-        let request = FetchRequest::default().with_replica_state(state).with_topics(vec![asked]);
-        let answer = follower.ask(17, &request).await;
-        let told = &answer.responses[0].partitions[0];
-        assert_eq!(told.error_code, ResponseError::NotLeaderOrFollower.code());
-        assert_eq!(told.current_leader.leader_id.0, 2);
-        assert_eq!(answer.node_endpoints[0].host.as_str(), "b2");
+        let request =
+            FetchRequest::default().with_replica_state(state).with_topics(vec![requested]);
+        let response = follower.call(17, &request).await;
+        let reported = &response.responses[0].partitions[0];
+        assert_eq!(reported.error_code, ResponseError::NotLeaderOrFollower.code());
+        assert_eq!(reported.current_leader.leader_id.0, 2);
+        assert_eq!(response.node_endpoints[0].host.as_str(), "b2");
     });
 }
 
 async fn describe_id(wire: &mut Wire) -> uuid::Uuid {
     let request = kafka_protocol::messages::MetadataRequest::default().with_topics(None);
-    wire.ask(12, &request).await.topics[0].topic_id
+    wire.call(12, &request).await.topics[0].topic_id
 }
 
 #[test]
@@ -373,14 +377,14 @@ fn a_consumer_is_sent_to_the_replica_in_its_rack_where_that_is_wanted() {
         with_settings(&settings, &[], move |_, env, _| async move {
             let mut leader = leader_with_a_record(&env).await;
             let request = fetch(0, 1, Duration::ZERO).with_rack_id(text("r3"));
-            let answer = leader.ask(12, &request).await;
-            assert_eq!(answer.responses[0].partitions[0].preferred_read_replica.0, near);
+            let response = leader.call(12, &request).await;
+            assert_eq!(response.responses[0].partitions[0].preferred_read_replica.0, near);
         });
     }
 }
 
 #[test]
-fn deleted_records_are_gone_everywhere_before_the_answer() {
+fn deleted_records_are_gone_everywhere_before_the_response() {
     with_replicas(&[], |world, env, _| async move {
         let mut leader = open(&env, "b2").await;
         for value in ["a", "b", "c"] {
@@ -388,37 +392,37 @@ fn deleted_records_are_gone_everywhere_before_the_answer() {
         }
         pause(&env, ROUNDS).await;
         let delete = |offset| delete_records("t", offset).with_timeout_ms(3000);
-        let answer = leader.ask(2, &delete(2)).await;
-        let result = &answer.topics[0].partitions[0];
+        let response = leader.call(2, &delete(2)).await;
+        let result = &response.topics[0].partitions[0];
         assert_eq!((result.error_code, result.low_watermark), (0, 2));
         for broker in ["b1", "b3"] {
             let mut wire = open(&env, broker).await;
-            let answer = wire.ask(12, &fetch(2, 1, Duration::ZERO)).await;
-            assert_eq!(answer.responses[0].partitions[0].log_start_offset, 2, "{broker}");
+            let response = wire.call(12, &fetch(2, 1, Duration::ZERO)).await;
+            assert_eq!(response.responses[0].partitions[0].log_start_offset, 2, "{broker}");
         }
         world.isolate("b3");
-        let answer = leader.ask(2, &delete(3)).await;
+        let response = leader.call(2, &delete(3)).await;
         let timed_out = ResponseError::RequestTimedOut.code();
-        assert_eq!(answer.topics[0].partitions[0].error_code, timed_out);
+        assert_eq!(response.topics[0].partitions[0].error_code, timed_out);
     });
 }
 
 /// Commits an offset of `t-0` for group g, and returns the error code.
 async fn commit(wire: &mut Wire, offset: i64) -> i16 {
-    wire.ask(8, &commit_offset("g", 0, offset)).await.topics[0].partitions[0].error_code
+    wire.call(8, &commit_offset("g", 0, offset)).await.topics[0].partitions[0].error_code
 }
 
 /// Returns the coordinator of group g, once there is one.
 async fn coordinator(env: &Env) -> String {
     let mut wire = open(env, "b1").await;
     find_coordinator(&mut wire, env).await;
-    wire.ask(3, &FindCoordinatorRequest::default().with_key(text("g"))).await.host.to_string()
+    wire.call(3, &FindCoordinatorRequest::default().with_key(text("g"))).await.host.to_string()
 }
 
 async fn committed(wire: &mut Wire) -> (i16, i64) {
-    let answer = wire.ask(7, &fetch_offsets("g", &[0])).await;
-    let offset = answer.topics.first().map_or(-2, |topic| topic.partitions[0].committed_offset);
-    (answer.error_code, offset)
+    let response = wire.call(7, &fetch_offsets("g", &[0])).await;
+    let offset = response.topics.first().map_or(-2, |topic| topic.partitions[0].committed_offset);
+    (response.error_code, offset)
 }
 
 #[test]
@@ -430,7 +434,7 @@ fn a_coordinator_follows_its_partition_and_a_commit_waits_for_replicas() {
         pause(&env, ROUNDS).await;
         // The new coordinator can still reach the controller.
         let next = ["b2", "b3"].into_iter().find(|name| *name != first).unwrap();
-        cut_from_brokers(&world, &first);
+        isolate_from_brokers(&world, &first);
         assert_ne!(commit(&mut wire, 8).await, 0, "it is not replicated");
         world.heal_all();
         elect(&env, "__consumer_offsets", next[1..].parse().unwrap()).await;
@@ -443,7 +447,7 @@ fn a_coordinator_follows_its_partition_and_a_commit_waits_for_replicas() {
     });
 }
 
-async fn story(world: World, env: Env, brokers: Arc<Replicas>) {
+async fn timeline(world: World, env: Env, brokers: Arc<Replicas>) {
     let mut leader = leader_with_a_record(&env).await;
     world.kill("b3");
     assert_eq!(send(&mut leader, 1, "b").await, 0);
@@ -455,5 +459,5 @@ async fn story(world: World, env: Env, brokers: Arc<Replicas>) {
 
 #[test]
 fn the_same_seed_gives_the_same_events() {
-    assert_eq!(with_replicas(&[], story), with_replicas(&[], story));
+    assert_eq!(with_replicas(&[], timeline), with_replicas(&[], timeline));
 }

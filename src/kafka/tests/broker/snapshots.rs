@@ -188,7 +188,7 @@ fn a_topic_of_the_plan_that_was_deleted_stays_away_after_a_start_from_a_snapshot
     shape.run(move |world, env| async move {
         let mut wire = Wire::open_node(&env, 1).await;
         let delete = DeleteTopicsRequest::default().with_topic_names(vec![topic("t")]);
-        assert_eq!(wire.ask(4, &delete).await.responses[0].error_code, 0);
+        assert_eq!(wire.call(4, &delete).await.responses[0].error_code, 0);
         pause(&env, Duration::from_secs(600)).await;
         assert!(offset(&files(&world, 1, ".log")[0]) > 100);
         world.power_loss("b1");
@@ -201,11 +201,11 @@ fn a_topic_of_the_plan_that_was_deleted_stays_away_after_a_start_from_a_snapshot
 }
 
 /// Waits for a metadata log file with this suffix, and then a little longer. Returns false if none appears within
-/// `patience`.
-async fn catch(world: &World, env: &Env, ending: &str, patience: Duration) -> bool {
-    let given_up = env.clock.now() + patience;
+/// `timeout`.
+async fn catch(world: &World, env: &Env, ending: &str, timeout: Duration) -> bool {
+    let deadline = env.clock.now() + timeout;
     while files(world, 1, ending).is_empty() {
-        if env.clock.now() >= given_up {
+        if env.clock.now() >= deadline {
             return false;
         }
         pause(env, Duration::from_millis(1)).await;

@@ -7,8 +7,8 @@ pub(super) type Named = (Option<&'static str>, Uuid);
 
 /// Returns error code, id and number of partitions.
 async fn look(wire: &mut Wire, topic: &'static str) -> (i16, Uuid, usize) {
-    let answer = wire.ask(12, &metadata_of(topic).with_allow_auto_topic_creation(false)).await;
-    let topic = &answer.topics[0];
+    let response = wire.call(12, &metadata_of(topic).with_allow_auto_topic_creation(false)).await;
+    let topic = &response.topics[0];
     (topic.error_code, topic.topic_id, topic.partitions.len())
 }
 
@@ -24,20 +24,20 @@ fn delete(topics: &[Named]) -> DeleteTopicsRequest {
 }
 
 pub(super) async fn delete_code(wire: &mut Wire, topics: &[Named]) -> Vec<i16> {
-    let answer = wire.ask(6, &delete(topics)).await;
-    answer.responses.iter().map(|result| result.error_code).collect()
+    let response = wire.call(6, &delete(topics)).await;
+    response.responses.iter().map(|result| result.error_code).collect()
 }
 
 async fn produced(wire: &mut Wire, topic: &'static str) -> (i16, i64) {
-    let answer = wire.ask(9, &produce(1, topic, "a")).await;
-    let result = &answer.responses[0].partition_responses[0];
+    let response = wire.call(9, &produce(1, topic, "a")).await;
+    let result = &response.responses[0].partition_responses[0];
     (result.error_code, result.base_offset)
 }
 
 const UNKNOWN: i16 = ResponseError::UnknownTopicOrPartition.code();
 
 #[test]
-fn a_topic_made_again_has_a_new_id_and_none_of_the_old_records() {
+fn a_topic_recreated_has_a_new_id_and_none_of_the_old_records() {
     with_a_broker(|world, env, mut wire| async move {
         assert_eq!(produced(&mut wire, "t").await, (0, 0));
         assert_eq!(produced(&mut wire, "t").await, (0, 1));
@@ -45,8 +45,8 @@ fn a_topic_made_again_has_a_new_id_and_none_of_the_old_records() {
         assert_eq!(delete_code(&mut wire, &[(Some("t"), Uuid::nil())]).await, [0]);
         assert_eq!(look(&mut wire, "t").await.0, UNKNOWN);
         assert_eq!(produced(&mut wire, "t").await, (UNKNOWN, -1));
-        let answer = wire.ask(7, &create("t")).await;
-        assert_eq!(answer.topics[0].error_code, 0);
+        let response = wire.call(7, &create("t")).await;
+        assert_eq!(response.topics[0].error_code, 0);
         assert_ne!(look(&mut wire, "t").await.1, old);
         assert_eq!(produced(&mut wire, "t").await, (0, 0));
         // The old files are kept for a minute under another name.
@@ -76,40 +76,40 @@ fn topics_are_deleted_by_name_or_id_once_each() {
         }
         // Old versions name topics in another field.
         let old = DeleteTopicsRequest::default().with_topic_names(vec![topic("t")]);
-        assert_eq!(wire.ask(1, &old).await.responses[0].error_code, UNKNOWN);
+        assert_eq!(wire.call(1, &old).await.responses[0].error_code, UNKNOWN);
     });
 }
 
 #[test]
-fn topics_are_made_and_deleted_in_every_version() {
+fn topics_are_created_and_deleted_in_every_version() {
     with_a_broker(|_, _, mut wire| async move {
         for version in 2..=7 {
-            let answer = wire.ask(version, &create("new")).await;
-            assert_eq!(answer.topics[0].error_code, 0, "CreateTopics {version}");
+            let response = wire.call(version, &create("new")).await;
+            assert_eq!(response.topics[0].error_code, 0, "CreateTopics {version}");
             let version = version - 1;
             let request = match version {
                 6 => delete(&[(Some("new"), Uuid::nil())]),
                 _ => DeleteTopicsRequest::default().with_topic_names(vec![topic("new")]),
             };
-            let answer = wire.ask(version, &request).await;
-            assert_eq!(answer.responses[0].error_code, 0, "DeleteTopics {version}");
+            let response = wire.call(version, &request).await;
+            assert_eq!(response.responses[0].error_code, 0, "DeleteTopics {version}");
         }
         for version in 0..=3 {
-            let answer =
-                wire.ask(version, &more_partitions("t", 3 + i32::from(version), None)).await;
-            assert_eq!(answer.results[0].error_code, 0, "CreatePartitions {version}");
+            let response =
+                wire.call(version, &more_partitions("t", 3 + i32::from(version), None)).await;
+            assert_eq!(response.results[0].error_code, 0, "CreatePartitions {version}");
         }
     });
 }
 
 #[test]
-fn a_broker_that_forbids_deletion_says_so() {
+fn a_broker_that_forbids_deletion_reports_it() {
     let forbid = |node: &mut NodeConfig| node.broker.delete_topics = false;
-    with_a_changed(forbid, |_, _, mut wire| async move {
+    with_a_changed_broker(forbid, |_, _, mut wire| async move {
         let disabled = ResponseError::TopicDeletionDisabled.code();
         assert_eq!(delete_code(&mut wire, &[(Some("t"), Uuid::nil())]).await, [disabled]);
         let old = DeleteTopicsRequest::default().with_topic_names(vec![topic("t")]);
-        let code = wire.ask(1, &old).await.responses[0].error_code;
+        let code = wire.call(1, &old).await.responses[0].error_code;
         assert_eq!(code, ResponseError::InvalidRequest.code());
         assert_eq!(look(&mut wire, "t").await.0, 0);
     });
@@ -119,18 +119,18 @@ fn a_broker_that_forbids_deletion_says_so() {
 fn a_fetch_that_waits_learns_at_once_that_its_topic_is_gone() {
     with_a_broker(|_, env, mut wire| async move {
         let mut waiting = Wire::open(&env).await;
-        let asked = waiting.send(12, &fetch(0, 1, Duration::from_secs(60))).await;
+        let requested = waiting.send(12, &fetch(0, 1, Duration::from_secs(60))).await;
         pause(&env, Duration::from_secs(1)).await;
         let start = env.clock.now();
         assert_eq!(delete_code(&mut wire, &[(Some("t"), Uuid::nil())]).await, [0]);
-        let answer = waiting.receive::<FetchRequest>(asked, 12).await;
-        assert_eq!(answer.responses[0].partitions[0].error_code, UNKNOWN);
+        let response = waiting.receive::<FetchRequest>(requested, 12).await;
+        assert_eq!(response.responses[0].partitions[0].error_code, UNKNOWN);
         assert!(env.clock.now() - start < Duration::from_secs(5));
     });
 }
 
 #[test]
-fn a_consumer_that_waits_meets_neither_old_records_nor_old_offsets_in_a_topic_made_again() {
+fn a_consumer_that_waits_meets_neither_old_records_nor_old_offsets_in_a_topic_recreated() {
     with_a_broker(|_, env, mut wire| async move {
         let mut waiting = Wire::open(&env).await;
         produced(&mut wire, "t").await;
@@ -142,21 +142,21 @@ fn a_consumer_that_waits_meets_neither_old_records_nor_old_offsets_in_a_topic_ma
             request.topics[0].topic = TopicName::default();
             request
         };
-        let asked = waiting.send(13, &by_id(2, Duration::from_secs(60))).await;
+        let requested = waiting.send(13, &by_id(2, Duration::from_secs(60))).await;
         pause(&env, Duration::from_secs(1)).await;
         // Both at once, so that the waiting fetch may check only after the new topic exists.
         wire.send(6, &delete(&[(Some("t"), Uuid::nil())])).await;
         wire.send(7, &create("t")).await;
-        let answer = waiting.receive::<FetchRequest>(asked, 13).await;
-        assert_eq!(answer.responses[0].partitions[0].error_code, UNKNOWN);
+        let response = waiting.receive::<FetchRequest>(requested, 13).await;
+        assert_eq!(response.responses[0].partitions[0].error_code, UNKNOWN);
         wire.frame().await.unwrap();
         wire.frame().await.unwrap();
         // This gives the broker time to apply the metadata.
         pause(&env, Duration::from_secs(1)).await;
-        let again = wire.ask(13, &by_id(2, Duration::ZERO)).await;
+        let again = wire.call(13, &by_id(2, Duration::ZERO)).await;
         assert_eq!(fetch_code(&again), ResponseError::UnknownTopicId.code());
         // A fetch by name alone finds that its offset no longer exists.
-        let again = wire.ask(12, &fetch(2, 1, Duration::ZERO)).await;
+        let again = wire.call(12, &fetch(2, 1, Duration::ZERO)).await;
         assert_eq!(fetch_code(&again), ResponseError::OffsetOutOfRange.code());
     });
 }
@@ -170,7 +170,7 @@ fn a_topic_stays_deleted_over_a_power_loss() {
         start_broker(&world, LONG);
         let mut wire = Wire::open(&env).await;
         assert_eq!(look(&mut wire, "t").await.0, UNKNOWN);
-        assert_eq!(wire.ask(7, &create("t")).await.topics[0].error_code, 0);
+        assert_eq!(wire.call(7, &create("t")).await.topics[0].error_code, 0);
         assert_eq!(produced(&mut wire, "t").await, (0, 0));
         // The new process deletes the remaining files.
         pause(&env, Duration::from_secs(61)).await;
@@ -185,7 +185,7 @@ fn offsets_of_a_deleted_topic_are_forgotten() {
         produced(&mut wire, "t").await;
         find_coordinator(&mut wire, &env).await;
         let commit = commit_offset("g", 0, 1);
-        assert_eq!(wire.ask(8, &commit).await.topics[0].partitions[0].error_code, 0);
+        assert_eq!(wire.call(8, &commit).await.topics[0].partitions[0].error_code, 0);
         assert_eq!(committed(&mut wire, "g").await, 1);
         assert_eq!(delete_code(&mut wire, &[(Some("t"), Uuid::nil())]).await, [0]);
         assert_eq!(committed(&mut wire, "g").await, -1);
@@ -212,33 +212,33 @@ fn a_topic_gets_more_partitions_and_never_fewer() {
             (more_partitions("t", 3, None).with_validate_only(true), 0),
         ];
         for (request, code) in cases {
-            assert_eq!(wire.ask(3, &request).await.results[0].error_code, code, "{request:?}");
+            assert_eq!(wire.call(3, &request).await.results[0].error_code, code, "{request:?}");
         }
         assert_eq!(look(&mut wire, "t").await.2, 2);
         assert_eq!(
-            wire.ask(0, &more_partitions("t", 3, Some(&[&[1]]))).await.results[0].error_code,
+            wire.call(0, &more_partitions("t", 3, Some(&[&[1]]))).await.results[0].error_code,
             0
         );
-        assert_eq!(wire.ask(3, &more_partitions("t", 5, None)).await.results[0].error_code, 0);
+        assert_eq!(wire.call(3, &more_partitions("t", 5, None)).await.results[0].error_code, 0);
         assert_eq!(look(&mut wire, "t").await.2, 5);
         let mut request = produce(1, "t", "a");
         request.topic_data[0].partition_data[0].index = 4;
-        assert_eq!(code(&wire.ask(9, &request).await), 0);
+        assert_eq!(code(&wire.call(9, &request).await), 0);
     });
 }
 
 #[test]
 fn any_broker_forwards_changes_of_topics_to_the_controller() {
-    beside_a_broker(LONG, two_brokers, |world, env| async move {
+    with_a_broker_for(LONG, two_brokers, |world, env| async move {
         start_second(&world, LONG);
         let mut second = Wire::open_to(&env, "b2").await;
         for version in [2, 7] {
             let topic = if version == 2 { "old" } else { "new" };
-            let answer = second.ask(version, &create(topic)).await;
-            assert_eq!(answer.topics[0].error_code, 0);
+            let response = second.call(version, &create(topic)).await;
+            assert_eq!(response.topics[0].error_code, 0);
         }
-        let answer = second.ask(3, &more_partitions("new", 3, None)).await;
-        assert_eq!(answer.results[0].error_code, 0);
+        let response = second.call(3, &more_partitions("new", 3, None)).await;
+        assert_eq!(response.results[0].error_code, 0);
         assert_eq!(delete_code(&mut second, &[(Some("old"), Uuid::nil())]).await, [0]);
         let mut first = Wire::open(&env).await;
         assert_eq!(look(&mut first, "new").await.2, 3);

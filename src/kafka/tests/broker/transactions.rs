@@ -30,7 +30,7 @@ async fn coordinator(wire: &mut Wire, env: &Env) -> String {
     let find =
         FindCoordinatorRequest::default().with_key_type(1).with_coordinator_keys(vec![text("id")]);
     loop {
-        let found = wire.ask(4, &find).await.coordinators.remove(0);
+        let found = wire.call(4, &find).await.coordinators.remove(0);
         if found.error_code == 0 {
             return found.host.to_string();
         }
@@ -43,10 +43,10 @@ async fn init(wire: &mut Wire, env: &Env) -> Producer {
         .with_transactional_id(Some(id("id")))
         .with_transaction_timeout_ms(60_000);
     loop {
-        let answer = wire.ask(4, &request).await;
-        match ResponseError::try_from_code(answer.error_code) {
+        let response = wire.call(4, &request).await;
+        match ResponseError::try_from_code(response.error_code) {
             None => {
-                let (id, epoch) = (answer.producer_id.0, answer.producer_epoch);
+                let (id, epoch) = (response.producer_id.0, response.producer_epoch);
                 return Producer { id, epoch, sequence: 0 };
             }
             Some(
@@ -92,8 +92,8 @@ impl Producer {
 
     /// Sends one record to `t-0`.
     async fn send(&mut self, wire: &mut Wire, version: i16, value: &'static str) -> i16 {
-        let answer = wire.ask(version, &self.write(value)).await;
-        let code = answer.responses[0].partition_responses[0].error_code;
+        let response = wire.call(version, &self.write(value)).await;
+        let code = response.responses[0].partition_responses[0].error_code;
         self.sequence += i32::from(code == 0);
         code
     }
@@ -106,8 +106,8 @@ impl Producer {
             .with_v3_and_below_producer_id(WireProducerId(self.id))
             .with_v3_and_below_producer_epoch(self.epoch)
             .with_v3_and_below_topics(vec![partitions]);
-        let answer = wire.ask(3, &request).await;
-        answer.results_by_topic_v3_and_below[0].results_by_partition[0].partition_error_code
+        let response = wire.call(3, &request).await;
+        response.results_by_topic_v3_and_below[0].results_by_partition[0].partition_error_code
     }
 
     async fn add_offsets(&self, wire: &mut Wire, name: &str) -> i16 {
@@ -116,7 +116,7 @@ impl Producer {
             .with_producer_id(WireProducerId(self.id))
             .with_producer_epoch(self.epoch)
             .with_group_id(group(name));
-        wire.ask(3, &request).await.error_code
+        wire.call(3, &request).await.error_code
     }
 
     /// Returns the marker that aborts its transaction in `t-0`.
@@ -135,7 +135,7 @@ impl Producer {
             .with_producer_id(WireProducerId(self.id))
             .with_producer_epoch(self.epoch)
             .with_committed(commit);
-        wire.ask(version, &request).await
+        wire.call(version, &request).await
     }
 }
 
@@ -143,8 +143,8 @@ impl Producer {
 /// transactions.
 async fn seen(wire: &mut Wire, isolation: i8) -> (i64, usize, Option<Vec<i64>>) {
     let request = fetch(0, 1, Duration::ZERO).with_isolation_level(isolation);
-    let answer = wire.ask(12, &request).await;
-    let found = &answer.responses[0].partitions[0];
+    let response = wire.call(12, &request).await;
+    let found = &response.responses[0].partitions[0];
     assert_eq!(found.error_code, 0);
     let aborted = found.aborted_transactions.as_ref();
     let aborted = aborted.map(|all| all.iter().map(|one| one.first_offset).collect());
@@ -154,7 +154,7 @@ async fn seen(wire: &mut Wire, isolation: i8) -> (i64, usize, Option<Vec<i64>>) 
 async fn latest(wire: &mut Wire, isolation: i8) -> i64 {
     let request =
         list_offsets(-1).with_replica_id(WireBrokerId(-1)).with_isolation_level(isolation);
-    wire.ask(5, &request).await.topics[0].partitions[0].offset
+    wire.call(5, &request).await.topics[0].partitions[0].offset
 }
 
 /// Waits until all transactions in `t-0` have ended before this offset.
@@ -166,7 +166,7 @@ async fn await_stable(wire: &mut Wire, env: &Env, upto: i64) {
 
 #[test]
 fn read_committed_sees_a_transaction_once_it_is_committed() {
-    with_a_changed(small, |_, env, mut wire| async move {
+    with_a_changed_broker(small, |_, env, mut wire| async move {
         let producer = producer_in_transaction(&mut wire, &env).await;
         assert_eq!(seen(&mut wire, 1).await, (0, 0, Some(vec![])));
         assert_eq!((latest(&mut wire, 1).await, latest(&mut wire, 0).await), (0, 1));
@@ -184,25 +184,26 @@ fn read_committed_sees_a_transaction_once_it_is_committed() {
 
 #[test]
 fn a_fetch_of_committed_records_waits_for_the_marker() {
-    with_a_changed(small, |_, env, mut wire| async move {
+    with_a_changed_broker(small, |_, env, mut wire| async move {
         let producer = producer_in_transaction(&mut wire, &env).await;
         let mut other = Wire::open(&env).await;
         let request = fetch(0, 1, Duration::from_secs(600)).with_isolation_level(1);
         let (began, correlation) = (env.clock.now(), other.send(12, &request).await);
         pause(&env, Duration::from_secs(5)).await;
         assert_eq!(producer.end(&mut wire, 3, true).await.error_code, 0);
-        let answer = other.receive::<kafka_protocol::messages::FetchRequest>(correlation, 12).await;
-        assert_eq!(answer.responses[0].partitions[0].last_stable_offset, 2);
+        let response =
+            other.receive::<kafka_protocol::messages::FetchRequest>(correlation, 12).await;
+        assert_eq!(response.responses[0].partitions[0].last_stable_offset, 2);
         let waited = env.clock.now().since(began);
         assert!((Duration::from_secs(5)..Duration::from_secs(6)).contains(&waited), "{waited:?}");
     });
 }
 
 #[test]
-fn readers_are_told_of_aborted_transactions() {
-    with_a_changed(small, |_, env, mut wire| async move {
+fn fetches_list_aborted_transactions() {
+    with_a_changed_broker(small, |_, env, mut wire| async move {
         let mut producer = first_producer(&mut wire, &env).await;
-        wire.ask(9, &produce(-1, "t", "before")).await;
+        wire.call(9, &produce(-1, "t", "before")).await;
         producer.add_partition(&mut wire).await;
         assert_eq!(producer.send(&mut wire, ADDED_BY_CLIENT, "a").await, 0);
         assert_eq!(producer.end(&mut wire, 3, false).await.error_code, 0);
@@ -215,8 +216,8 @@ fn readers_are_told_of_aborted_transactions() {
 
 #[test]
 fn since_version_2_partitions_are_added_by_produce_and_each_transaction_has_its_epoch() {
-    with_a_changed(small, |_, env, mut wire| async move {
-        let features = wire.ask(4, &api_versions()).await.finalized_features;
+    with_a_changed_broker(small, |_, env, mut wire| async move {
+        let features = wire.call(4, &api_versions()).await.finalized_features;
         let level = features.iter().find(|one| one.name.as_str() == "transaction.version");
         assert_eq!(level.map(|one| one.max_version_level), Some(2));
         let mut producer = first_producer(&mut wire, &env).await;
@@ -234,25 +235,25 @@ fn since_version_2_partitions_are_added_by_produce_and_each_transaction_has_its_
 }
 
 #[test]
-fn a_batch_outside_of_a_transaction_is_refused() {
-    with_a_changed(small, |_, env, mut wire| async move {
+fn a_batch_outside_of_a_transaction_is_rejected() {
+    with_a_changed_broker(small, |_, env, mut wire| async move {
         let mut producer = first_producer(&mut wire, &env).await;
         // Clients learn of TRANSACTION_ABORTABLE with version 11.
-        let told =
+        let reported =
             [producer.send(&mut wire, 10, "a").await, producer.send(&mut wire, 11, "a").await];
         let errors = [ResponseError::InvalidTxnState, ResponseError::TransactionAbortable];
-        assert_eq!(told, errors.map(|error| error.code()));
+        assert_eq!(reported, errors.map(|error| error.code()));
         let nameless = producer.write("a").with_transactional_id(None);
-        let answer = wire.ask(9, &nameless).await;
-        let refused = answer.responses[0].partition_responses[0].error_code;
-        assert_eq!(refused, ResponseError::TransactionalIdAuthorizationFailed.code());
+        let response = wire.call(9, &nameless).await;
+        let rejected = response.responses[0].partition_responses[0].error_code;
+        assert_eq!(rejected, ResponseError::TransactionalIdAuthorizationFailed.code());
         assert_eq!(latest(&mut wire, 0).await, 0, "nothing hangs");
     });
 }
 
 #[test]
 fn a_new_producer_fences_the_old_one_and_aborts_its_transaction() {
-    with_a_changed(small, |_, env, mut wire| async move {
+    with_a_changed_broker(small, |_, env, mut wire| async move {
         let mut old = producer_in_transaction(&mut wire, &env).await;
         let new = init(&mut wire, &env).await;
         assert!((new.id, new.epoch) > (old.id, old.epoch));
@@ -281,22 +282,23 @@ fn commit_offset(producer: Producer) -> TxnOffsetCommitRequest {
 }
 
 async fn committed(wire: &mut Wire, require_stable: bool) -> (i16, i64) {
-    let answer = wire.ask(7, &fetch_offsets("g", &[0]).with_require_stable(require_stable)).await;
-    let partition = &answer.topics[0].partitions[0];
+    let response =
+        wire.call(7, &fetch_offsets("g", &[0]).with_require_stable(require_stable)).await;
+    let partition = &response.topics[0].partitions[0];
     (partition.error_code, partition.committed_offset)
 }
 
 #[test]
 fn offsets_count_once_their_transaction_is_committed() {
-    with_a_changed(small, |_, env, mut wire| async move {
+    with_a_changed_broker(small, |_, env, mut wire| async move {
         find_coordinator(&mut wire, &env).await;
         let producer = first_producer(&mut wire, &env).await;
-        let refused =
-            wire.ask(3, &commit_offset(producer)).await.topics[0].partitions[0].error_code;
-        assert_eq!(refused, ResponseError::InvalidTxnState.code(), "the group was not added");
+        let rejected =
+            wire.call(3, &commit_offset(producer)).await.topics[0].partitions[0].error_code;
+        assert_eq!(rejected, ResponseError::InvalidTxnState.code(), "the group was not added");
         assert_eq!(producer.add_offsets(&mut wire, "g").await, 0);
-        let answer = wire.ask(3, &commit_offset(producer)).await;
-        assert_eq!(answer.topics[0].partitions[0].error_code, 0);
+        let response = wire.call(3, &commit_offset(producer)).await;
+        assert_eq!(response.topics[0].partitions[0].error_code, 0);
         assert_eq!(committed(&mut wire, false).await, (0, -1));
         let unstable = ResponseError::UnstableOffsetCommit.code();
         assert_eq!(committed(&mut wire, true).await, (unstable, -1));
@@ -310,26 +312,28 @@ fn offsets_count_once_their_transaction_is_committed() {
 
 #[test]
 fn an_administrator_finds_a_transaction_and_ends_it() {
-    with_a_changed(small, |_, env, mut wire| async move {
+    with_a_changed_broker(small, |_, env, mut wire| async move {
         let producer = producer_in_transaction(&mut wire, &env).await;
-        let listed = wire.ask(1, &ListTransactionsRequest::default()).await.transaction_states;
+        let listed = wire.call(1, &ListTransactionsRequest::default()).await.transaction_states;
         let listed: Vec<_> =
             listed.iter().map(|one| (one.producer_id.0, one.transaction_state.as_str())).collect();
         assert_eq!(listed, [(producer.id, "Ongoing")]);
         let describe = DescribeTransactionsRequest::default()
             .with_transactional_ids(vec![id("id"), id("unknown")]);
-        let described = wire.ask(0, &describe).await.transaction_states;
+        let described = wire.call(0, &describe).await.transaction_states;
         let topics = &described[0].topics;
         assert_eq!((topics[0].topic.as_str(), &topics[0].partitions), ("t", &vec![0]));
         assert_eq!(described[1].error_code, ResponseError::TransactionalIdNotFound.code());
-        let asked = TopicRequest::default().with_name(topic("t")).with_partition_indexes(vec![0]);
-        let describe = DescribeProducersRequest::default().with_topics(vec![asked]);
-        let open = wire.ask(0, &describe).await.topics[0].partitions[0].active_producers[0].clone();
+        let requested =
+            TopicRequest::default().with_name(topic("t")).with_partition_indexes(vec![0]);
+        let describe = DescribeProducersRequest::default().with_topics(vec![requested]);
+        let open =
+            wire.call(0, &describe).await.topics[0].partitions[0].active_producers[0].clone();
         assert_eq!((open.producer_id.0, open.current_txn_start_offset), (producer.id, 0));
         let marker = producer.marker().with_coordinator_epoch(open.coordinator_epoch.max(0));
         let request = WriteTxnMarkersRequest::default().with_markers(vec![marker]);
-        let answer = wire.ask(1, &request).await;
-        assert_eq!(answer.markers[0].topics[0].partitions[0].error_code, 0);
+        let response = wire.call(1, &request).await;
+        assert_eq!(response.markers[0].topics[0].partitions[0].error_code, 0);
         assert_eq!(seen(&mut wire, 1).await.2, Some(vec![0]));
     });
 }
@@ -337,7 +341,7 @@ fn an_administrator_finds_a_transaction_and_ends_it() {
 /// A client that adds offsets looks up the group's coordinator only afterwards, which creates the offsets topic.
 #[test]
 fn offsets_are_added_before_there_is_an_offsets_topic() {
-    with_a_changed(small, |_, env, mut wire| async move {
+    with_a_changed_broker(small, |_, env, mut wire| async move {
         let producer = first_producer(&mut wire, &env).await;
         assert_eq!(producer.add_offsets(&mut wire, "a-first-group").await, 0);
     });
@@ -346,14 +350,14 @@ fn offsets_are_added_before_there_is_an_offsets_topic() {
 /// With transaction version 2 a marker has a later epoch than the records of its transaction.
 #[test]
 fn a_marker_of_the_last_transaction_does_not_end_the_open_one() {
-    with_a_changed(small, |_, env, mut wire| async move {
+    with_a_changed_broker(small, |_, env, mut wire| async move {
         let producer = producer_in_transaction(&mut wire, &env).await;
         for (version, error) in [(2, ResponseError::InvalidProducerEpoch.code()), (1, 0)] {
             let tag = [(0, Bytes::copy_from_slice(&[0, version]))];
             let marker = producer.marker().with_unknown_tagged_fields(tag.into());
             let request = WriteTxnMarkersRequest::default().with_markers(vec![marker]);
-            let answer = wire.ask(1, &request).await;
-            assert_eq!(answer.markers[0].topics[0].partitions[0].error_code, error);
+            let response = wire.call(1, &request).await;
+            assert_eq!(response.markers[0].topics[0].partitions[0].error_code, error);
         }
     });
 }

@@ -16,37 +16,37 @@ fn frame(key: i16, version: i16, rest: &[u8]) -> BytesMut {
 }
 
 #[test]
-fn api_versions_of_the_future_are_answered_in_version_0() {
+fn api_versions_of_the_future_get_responses_in_version_0() {
     with_a_broker(|_, _, mut wire| async move {
         let mut rest = BytesMut::new();
         rest.put_i16(-1);
         rest.put_slice(&[0, 9, 9, 9]);
         wire.send_bytes(&frame(ApiKey::ApiVersions as i16, 99, &rest)).await;
-        let answer = wire.frame().await.unwrap();
-        let answer: ApiVersionsResponse = decode_response(answer, 77, 0).unwrap();
-        assert_eq!(answer.error_code, 35);
-        let apis = answer.api_keys.iter();
+        let response = wire.frame().await.unwrap();
+        let response: ApiVersionsResponse = decode_response(response, 77, 0).unwrap();
+        assert_eq!(response.error_code, 35);
+        let apis = response.api_keys.iter();
         let own: Vec<_> = apis.map(|api| (api.api_key, api.min_version, api.max_version)).collect();
         assert_eq!(own, [(18, 0, 4)]);
         // The client retries on the same connection, with a supported version.
-        let answer = wire.ask(0, &ApiVersionsRequest::default()).await;
-        let produce = answer.api_keys.iter().find(|api| api.api_key == 0).unwrap();
-        assert_eq!((answer.error_code, produce.min_version), (0, 0));
+        let response = wire.call(0, &ApiVersionsRequest::default()).await;
+        let produce = response.api_keys.iter().find(|api| api.api_key == 0).unwrap();
+        assert_eq!((response.error_code, produce.min_version), (0, 0));
     });
 }
 
 /// librdkafka before 2.2 skips one byte too few of each tagged field. It can still parse a response with the fields
 /// that Kafka sends.
 #[test]
-fn old_clients_can_pass_over_the_features() {
+fn old_clients_can_skip_the_features() {
     with_a_broker(|_, _, mut wire| async move {
         for version in [3, 4] {
             wire.send(version, &api_versions()).await;
-            let answer = wire.frame().await.unwrap();
+            let response = wire.frame().await.unwrap();
             // The response has a correlation id, an error code, and an array whose elements have no tagged fields. Then
             // come the throttle time and the tagged fields.
-            let count = usize::from(answer[6]) - 1;
-            let mut rest = answer.slice(6 + 1 + count * 7 + 4..);
+            let count = usize::from(response[6]) - 1;
+            let mut rest = response.slice(6 + 1 + count * 7 + 4..);
             for _ in 0..rest.get_u8() {
                 let (_tag, length) = (rest.get_u8(), usize::from(rest.get_u8()));
                 rest.advance(length.saturating_sub(1));
@@ -68,13 +68,13 @@ fn an_unsupported_request_closes_only_its_connection() {
             let mut wire = Wire::open(&env).await;
             wire.send_bytes(&bytes).await;
             assert!(wire.is_closed().await, "{bytes:?}");
-            other.ask(1, &MetadataRequest::default()).await;
+            other.call(1, &MetadataRequest::default()).await;
         }
     });
 }
 
 #[test]
-fn random_frames_harm_nobody() {
+fn random_frames_do_no_harm() {
     with_a_broker(|_, env, mut other| async move {
         let mut rng = env.rng.stream("garbage");
         let keys = [0, 1, 2, 3, 8, 9, 10, 11, 12, 13, 14, 18, 19, 22, 67];
@@ -90,13 +90,13 @@ fn random_frames_harm_nobody() {
             let mut wire = Wire::open(&env).await;
             wire.send_bytes(&frame(key, (rng.next_u32() % 12) as i16, &rest)).await;
         }
-        let answer = other.ask(9, &MetadataRequest::default()).await;
-        assert_eq!(answer.brokers.len(), 1);
+        let response = other.call(9, &MetadataRequest::default()).await;
+        assert_eq!(response.brokers.len(), 1);
     });
 }
 
 #[test]
-fn pipelined_requests_are_answered_in_their_order() {
+fn pipelined_requests_get_responses_in_their_order() {
     with_a_broker(|_, _, mut wire| async move {
         let mut sent = Vec::new();
         for _ in 0..5 {

@@ -36,24 +36,24 @@ pub(super) const PORT: u16 = 9092;
 
 /// A fault to inject into the n-th Produce request, counted from 1.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Trouble {
+pub(super) enum Fault {
     /// Appends, then closes the connection without a response.
-    LoseAnswer,
+    LoseResponse,
     /// Closes the connection without reading more.
     LoseRequest,
     /// Appends nothing and returns the error.
-    Refuse(ResponseError),
+    Reject(ResponseError),
     /// Neither appends nor responds.
     Silence,
 }
 
 #[derive(Clone, Default)]
 pub(super) struct Script {
-    pub produce: BTreeMap<u32, Trouble>,
+    pub produce: BTreeMap<u32, Fault>,
     /// The first sequence number that the broker accepts from a producer; `None` accepts any.
     pub first_sequence: Option<i32>,
     /// How many ListOffsets requests fail first, as at a broker that is no longer the leader.
-    pub refused_offsets: u32,
+    pub rejected_offsets: u32,
     /// The coordinator's host in FindCoordinator responses, if it is not this broker.
     pub coordinator: Option<&'static str>,
     /// The first offset of an open transaction, if there is one.
@@ -77,11 +77,11 @@ struct Group {
     heartbeats: u32,
     lookups: u32,
     /// Number of ListOffsets requests.
-    offsets_asked: u32,
+    list_offsets_requests: u32,
     /// Number of OffsetFetch requests.
-    committed_asked: u32,
+    offset_fetch_requests: u32,
     /// Number of OffsetForLeaderEpoch requests.
-    epochs_asked: u32,
+    epoch_requests: u32,
 }
 
 #[derive(Default)]
@@ -154,8 +154,8 @@ impl ScriptedBroker {
     }
 
     /// Returns the number of OffsetForLeaderEpoch requests.
-    pub(super) fn epochs_asked(&self) -> u32 {
-        self.state.lock().unwrap().group.epochs_asked
+    pub(super) fn epoch_requests(&self) -> u32 {
+        self.state.lock().unwrap().group.epoch_requests
     }
 
     pub(super) fn generation(&self) -> i32 {
@@ -163,7 +163,7 @@ impl ScriptedBroker {
     }
 
     /// Deletes the beginning of a log.
-    pub(super) fn cut_start(&self, partition: usize, start: i64) {
+    pub(super) fn advance_log_start(&self, partition: usize, start: i64) {
         self.state.lock().unwrap().logs[partition].start = start;
     }
 
@@ -197,8 +197,8 @@ impl ScriptedBroker {
         let mut reader = FrameReader::new(1 << 24);
         while let Ok(Some(mut frame)) = reader.next(&mut stream).await {
             let head = RequestHead::take(&mut frame).unwrap();
-            match self.answer(&head, frame, &clock).await {
-                Outcome::Answer(bytes) => {
+            match self.respond(&head, frame, &clock).await {
+                Outcome::Response(bytes) => {
                     if stream.write_all(&bytes).await.is_err() {
                         return;
                     }
@@ -210,7 +210,7 @@ impl ScriptedBroker {
         }
     }
 
-    async fn answer(&self, head: &RequestHead, body: Bytes, clock: &Arc<dyn Clock>) -> Outcome {
+    async fn respond(&self, head: &RequestHead, body: Bytes, clock: &Arc<dyn Clock>) -> Outcome {
         match ApiKey::try_from(head.api_key).unwrap() {
             ApiKey::ApiVersions => reply(head, &versions()),
             ApiKey::Metadata => reply(head, &self.metadata()),
@@ -279,18 +279,18 @@ impl ScriptedBroker {
     fn produce(&self, head: &RequestHead, request: ProduceRequest) -> Outcome {
         let mut state = self.state.lock().unwrap();
         state.produced += 1;
-        let trouble = self.script.produce.get(&state.produced).copied();
-        match trouble {
-            Some(Trouble::LoseRequest) => return Outcome::Close,
-            Some(Trouble::Silence) => return Outcome::Silence,
+        let fault = self.script.produce.get(&state.produced).copied();
+        match fault {
+            Some(Fault::LoseRequest) => return Outcome::Close,
+            Some(Fault::Silence) => return Outcome::Silence,
             _ => {}
         }
         let mut response = ProduceResponse::default();
         for topic in request.topic_data {
             let mut answered = TopicProduceResponse::default().with_name(topic.name);
             for part in topic.partition_data {
-                let result = match trouble {
-                    Some(Trouble::Refuse(error)) => Err(error),
+                let result = match fault {
+                    Some(Fault::Reject(error)) => Err(error),
                     _ => state.logs[part.index as usize]
                         .append(part.records.unwrap(), self.script.first_sequence),
                 };
@@ -305,8 +305,8 @@ impl ScriptedBroker {
             response.responses.push(answered);
         }
         state.wake();
-        match trouble {
-            Some(Trouble::LoseAnswer) => Outcome::Close,
+        match fault {
+            Some(Fault::LoseResponse) => Outcome::Close,
             _ if request.acks == 0 => Outcome::Nothing,
             _ => reply(head, &response),
         }
@@ -355,9 +355,9 @@ impl ScriptedBroker {
 
     fn list_offsets(&self, request: &ListOffsetsRequest) -> ListOffsetsResponse {
         let mut state = self.state.lock().unwrap();
-        let is_refused = state.group.offsets_asked < self.script.refused_offsets;
-        state.group.offsets_asked += 1;
-        let code = if is_refused { ResponseError::NotLeaderOrFollower.code() } else { 0 };
+        let is_rejected = state.group.list_offsets_requests < self.script.rejected_offsets;
+        state.group.list_offsets_requests += 1;
+        let code = if is_rejected { ResponseError::NotLeaderOrFollower.code() } else { 0 };
         let topics = request.topics.iter().map(|topic| {
             let partitions = topic.partitions.iter().map(|part| {
                 let log = &state.logs[part.partition_index as usize];
@@ -382,7 +382,7 @@ impl ScriptedBroker {
         request: &OffsetForLeaderEpochRequest,
     ) -> OffsetForLeaderEpochResponse {
         let mut state = self.state.lock().unwrap();
-        state.group.epochs_asked += 1;
+        state.group.epoch_requests += 1;
         let topics = request.topics.iter().map(|topic| {
             let partitions = topic.partitions.iter().map(|part| {
                 let log = &state.logs[part.partition as usize];
@@ -517,9 +517,9 @@ impl ScriptedBroker {
 
     fn fetch_offsets(&self, request: &OffsetFetchRequest) -> OffsetFetchResponse {
         let mut state = self.state.lock().unwrap();
-        let unstable = state.group.committed_asked < self.script.unstable_offsets;
+        let unstable = state.group.offset_fetch_requests < self.script.unstable_offsets;
         let unstable = unstable && request.require_stable;
-        state.group.committed_asked += 1;
+        state.group.offset_fetch_requests += 1;
         let code = if unstable { ResponseError::UnstableOffsetCommit.code() } else { 0 };
         let group = &request.groups[0];
         let topics = group.topics.iter().flatten().map(|topic| {
@@ -586,7 +586,7 @@ impl Group {
 }
 
 enum Outcome {
-    Answer(BytesMut),
+    Response(BytesMut),
     Nothing,
     /// The connection stays open, but the broker reads no more from it.
     Silence,
@@ -598,7 +598,7 @@ fn read<M: Codec>(head: &RequestHead, body: Bytes) -> M {
 }
 
 fn reply<M: Codec + HeaderVersion>(head: &RequestHead, body: &M) -> Outcome {
-    Outcome::Answer(encode_response(head.correlation_id, head.version, body).unwrap())
+    Outcome::Response(encode_response(head.correlation_id, head.version, body).unwrap())
 }
 
 /// The versions that Kafka 4 supports, for the requests handled here.

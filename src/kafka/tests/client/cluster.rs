@@ -6,7 +6,7 @@ use retrial_sim::LinkControl;
 use retrial_types::{BrokerId, GroupId, SortedMap};
 
 use super::*;
-use crate::broker::bench::{Deaf, PORT, config, node_among};
+use crate::broker::fixture::{NullObserver, PORT, config, node_among};
 
 fn broker(id: i32) -> NodeConfig {
     let mut node = node_among(id, 2);
@@ -19,7 +19,7 @@ fn broker(id: i32) -> NodeConfig {
 fn start_broker(world: &World, id: i32) {
     world.start(&format!("b{id}"), move |env| {
         Box::pin(async move {
-            let node = Node::start(env, broker(id), Arc::new(Deaf)).await.unwrap();
+            let node = Node::start(env, broker(id), Arc::new(NullObserver)).await.unwrap();
             node.run(std::future::pending()).await.unwrap();
         })
     });
@@ -34,7 +34,7 @@ fn with_cluster<F: Test>(body: impl FnOnce(World, Env) -> F + Send + 'static) {
         start_broker(world, 1);
         start_broker(world, 2);
     };
-    run_beside(11, "c1", setup, body);
+    run_client(11, "c1", setup, body);
 }
 
 fn bootstrap() -> Vec<Address> {
@@ -61,7 +61,7 @@ fn consumer(env: &Env) -> Consumer {
 fn member(env: &Env, library: ClientLibrary, name: &str) -> Consumer {
     let pairs = [("group.id", "g"), ("auto.offset.reset", "earliest")];
     let settings = Settings::from_pairs(Side::Consumer, pairs).unwrap();
-    let config = ConsumerConfig::from_settings(&settings.read_by(library)).unwrap();
+    let config = ConsumerConfig::from_settings(&settings.with_library(library)).unwrap();
     Consumer::new(&child(env, name), &bootstrap(), config, None).unwrap()
 }
 
@@ -182,8 +182,8 @@ fn records_and_a_group_are_deleted_by_an_operator() {
         let mut consumer = member(&env, ClientLibrary::Java, "t");
         consumer.subscribe([TopicName::from("t")], None).await.unwrap();
         assert_eq!(read(&mut consumer, 5).await, [0, 1, 2, 3, 4]);
-        let refused = admin.delete_group(&group).await.unwrap_err();
-        assert_eq!(refused, ClientError::Broker(ResponseError::NonEmptyGroup));
+        let rejected = admin.delete_group(&group).await.unwrap_err();
+        assert_eq!(rejected, ClientError::Broker(ResponseError::NonEmptyGroup));
         consumer.close(ms(5000)).await;
         admin.delete_group(&group).await.unwrap();
         admin.delete_records(&partition, Some(Offset(3))).await.unwrap();
@@ -212,7 +212,7 @@ fn librdkafka_waits_for_its_topic_and_does_not_create_it() {
 
 /// KIP-899: all brokers in the metadata may be unreachable while others are available again.
 #[test]
-fn a_client_that_reaches_no_broker_it_knows_starts_over_with_the_addresses_it_was_given() {
+fn a_client_that_reaches_no_known_broker_rebootstraps() {
     for (strategy, arrives) in [("rebootstrap", true), ("none", false)] {
         with_cluster(move |world, env| async move {
             let clock = env.clock.clone();
@@ -232,7 +232,7 @@ fn a_client_that_reaches_no_broker_it_knows_starts_over_with_the_addresses_it_wa
             world.kill("b2");
             // Its session expires, and then the metadata has only b1.
             sleep(12_000).await;
-            world.links("c1", "b1").iter().for_each(LinkControl::sever);
+            world.links("c1", "b1").iter().for_each(LinkControl::start_network_partition);
             start_broker(&world, 2);
             sleep(5_000).await;
             let record = ProducerRecord { partition: Some(1), ..keyed(2) };

@@ -6,8 +6,8 @@ use super::*;
 
 pub(super) const EARLIEST: (&str, &str) = ("auto.offset.reset", "earliest");
 
-pub(super) async fn fill(bench: &Bench, values: std::ops::Range<u32>) {
-    let (producer, _) = bench.producer(&[]);
+pub(super) async fn fill(fixture: &Fixture, values: std::ops::Range<u32>) {
+    let (producer, _) = fixture.producer(&[]);
     for value in values {
         producer.send(record(&value.to_string())).await.unwrap();
     }
@@ -31,22 +31,22 @@ pub(super) fn numbers(range: std::ops::Range<u32>) -> Vec<String> {
 
 #[test]
 fn records_sent_are_consumed_once() {
-    with_broker(1, Script::default(), |bench| async move {
-        let (mut consumer, _) = bench.member("c", &[("group.id", "g"), EARLIEST]).await;
-        fill(&bench, 0..30).await;
+    with_broker(1, Script::default(), |fixture| async move {
+        let (mut consumer, _) = fixture.member("c", &[("group.id", "g"), EARLIEST]).await;
+        fill(&fixture, 0..30).await;
         assert_eq!(read(&mut consumer, 30).await, numbers(0..30));
         assert!(consumer.poll(ms(300)).await.unwrap().is_empty());
         consumer.close(ms(5000)).await;
-        assert_eq!(bench.broker.committed(0), Some(30));
+        assert_eq!(fixture.broker.committed(0), Some(30));
     });
 }
 
 #[test]
 fn max_poll_records_bounds_each_poll_and_loses_nothing() {
-    with_broker(1, Script::default(), |bench| async move {
-        fill(&bench, 0..25).await;
+    with_broker(1, Script::default(), |fixture| async move {
+        fill(&fixture, 0..25).await;
         let settings = [EARLIEST, ("max.poll.records", "10"), ("enable.auto.commit", "false")];
-        let mut consumer = bench.reader("c", &settings).await;
+        let mut consumer = fixture.reader("c", &settings).await;
         let mut counts = Vec::new();
         while counts.iter().sum::<usize>() < 25 {
             counts.push(consumer.poll(ms(5000)).await.unwrap().count());
@@ -57,27 +57,28 @@ fn max_poll_records_bounds_each_poll_and_loses_nothing() {
 }
 
 #[test]
-fn a_position_that_was_refused_is_asked_for_again_soon() {
-    let script = Script { refused_offsets: 2, ..Script::default() };
-    with_broker(1, script, |bench| async move {
-        let mut consumer = bench.reader("c", &[EARLIEST, ("default.api.timeout.ms", "2000")]).await;
+fn a_position_that_was_rejected_is_retried_soon() {
+    let script = Script { rejected_offsets: 2, ..Script::default() };
+    with_broker(1, script, |fixture| async move {
+        let mut consumer =
+            fixture.reader("c", &[EARLIEST, ("default.api.timeout.ms", "2000")]).await;
         assert_eq!(consumer.position(&tp(0)).await.unwrap(), Offset(0));
     });
 }
 
 #[test]
 fn a_group_goes_on_where_it_committed() {
-    with_broker(1, Script::default(), |bench| async move {
-        fill(&bench, 0..10).await;
+    with_broker(1, Script::default(), |fixture| async move {
+        fill(&fixture, 0..10).await;
         let manual = ("enable.auto.commit", "false");
         let settings = [("group.id", "g"), EARLIEST, manual, ("max.poll.records", "4")];
-        let (mut consumer, _) = bench.member("c1", &settings).await;
+        let (mut consumer, _) = fixture.member("c1", &settings).await;
         assert_eq!(read(&mut consumer, 4).await, numbers(0..4));
         consumer.commit_sync(None).await.unwrap();
         assert_eq!(read(&mut consumer, 4).await, numbers(4..8));
         consumer.close(ms(5000)).await;
-        assert_eq!(bench.broker.committed(0), Some(4), "the second poll was not committed");
-        let (mut consumer, observed) = bench.member("c2", &settings).await;
+        assert_eq!(fixture.broker.committed(0), Some(4), "the second poll was not committed");
+        let (mut consumer, observed) = fixture.member("c2", &settings).await;
         assert_eq!(read(&mut consumer, 6).await, numbers(4..10));
         let restored = |event: &ClientEvent| {
             let why = PositionReason::Committed;
@@ -89,51 +90,51 @@ fn a_group_goes_on_where_it_committed() {
 
 #[test]
 fn auto_commit_covers_what_earlier_polls_returned_not_what_this_one_does() {
-    with_broker(1, Script::default(), |bench| async move {
-        fill(&bench, 0..6).await;
+    with_broker(1, Script::default(), |fixture| async move {
+        fill(&fixture, 0..6).await;
         let settings = [("group.id", "g"), EARLIEST, ("max.poll.records", "2")];
-        let (mut consumer, _) = bench.member("c", &settings).await;
+        let (mut consumer, _) = fixture.member("c", &settings).await;
         assert_eq!(read(&mut consumer, 2).await, numbers(0..2));
-        bench.sleep(6000).await;
-        assert_eq!(bench.broker.committed(0), None, "only polls commit");
+        fixture.sleep(6000).await;
+        assert_eq!(fixture.broker.committed(0), None, "only polls commit");
         assert_eq!(read(&mut consumer, 2).await, numbers(2..4));
-        bench.sleep(100).await;
-        assert_eq!(bench.broker.committed(0), Some(2));
+        fixture.sleep(100).await;
+        assert_eq!(fixture.broker.committed(0), Some(2));
         drop(consumer);
-        bench.sleep(10_000).await;
-        assert_eq!(bench.broker.committed(0), Some(2), "dropping commits nothing");
+        fixture.sleep(10_000).await;
+        assert_eq!(fixture.broker.committed(0), Some(2), "dropping commits nothing");
     });
 }
 
 #[test]
 fn closing_with_auto_commit_commits_what_polls_returned() {
-    with_broker(1, Script::default(), |bench| async move {
-        fill(&bench, 0..6).await;
+    with_broker(1, Script::default(), |fixture| async move {
+        fill(&fixture, 0..6).await;
         let settings = [("group.id", "g"), EARLIEST, ("max.poll.records", "3")];
-        let (mut consumer, _) = bench.member("c", &settings).await;
+        let (mut consumer, _) = fixture.member("c", &settings).await;
         assert_eq!(read(&mut consumer, 3).await, numbers(0..3));
         consumer.close(ms(5000)).await;
-        assert_eq!(bench.broker.committed(0), Some(3));
+        assert_eq!(fixture.broker.committed(0), Some(3));
     });
 }
 
 #[test]
 fn a_new_group_at_latest_sees_only_what_comes_later() {
-    with_broker(1, Script::default(), |bench| async move {
-        fill(&bench, 0..10).await;
-        let (mut consumer, _) = bench.member("c", &[("group.id", "g")]).await;
+    with_broker(1, Script::default(), |fixture| async move {
+        fill(&fixture, 0..10).await;
+        let (mut consumer, _) = fixture.member("c", &[("group.id", "g")]).await;
         assert!(consumer.poll(ms(2000)).await.unwrap().is_empty());
-        fill(&bench, 10..12).await;
+        fill(&fixture, 10..12).await;
         assert_eq!(read(&mut consumer, 2).await, numbers(10..12));
     });
 }
 
 #[test]
 fn a_position_outside_of_the_log_is_reset_or_reported() {
-    with_broker(1, Script::default(), |bench| async move {
-        fill(&bench, 0..10).await;
-        bench.broker.cut_start(0, 4);
-        let (mut consumer, observed) = bench.consumer("c1", &[EARLIEST]);
+    with_broker(1, Script::default(), |fixture| async move {
+        fill(&fixture, 0..10).await;
+        fixture.broker.advance_log_start(0, 4);
+        let (mut consumer, observed) = fixture.consumer("c1", &[EARLIEST]);
         consumer.assign([tp(0)]).await.unwrap();
         consumer.seek(&tp(0), Offset(1)).unwrap();
         let records = consumer.poll(ms(5000)).await.unwrap();
@@ -141,7 +142,7 @@ fn a_position_outside_of_the_log_is_reset_or_reported() {
         assert_eq!(records.partitions[0].records[0].offset, Offset(4));
         let out = |event: &ClientEvent| matches!(event, ClientEvent::Error { name, .. } if &**name == OUT_OF_RANGE);
         assert_eq!(observed.count(out), 1);
-        let mut consumer = bench.reader("c2", &[("auto.offset.reset", "none")]).await;
+        let mut consumer = fixture.reader("c2", &[("auto.offset.reset", "none")]).await;
         let error = consumer.poll(ms(5000)).await.unwrap_err();
         assert_eq!(error, ClientError::NoOffsetForPartition(vec![tp(0)]));
         consumer.seek(&tp(0), Offset(1)).unwrap();
@@ -154,9 +155,9 @@ fn a_position_outside_of_the_log_is_reset_or_reported() {
 #[test]
 fn a_member_waits_for_offsets_of_open_transactions() {
     let script = Script { unstable_offsets: 3, ..Script::default() };
-    with_broker(1, script, |bench| async move {
-        fill(&bench, 0..3).await;
-        let (mut consumer, _) = bench.member("c", &[("group.id", "g"), EARLIEST]).await;
+    with_broker(1, script, |fixture| async move {
+        fill(&fixture, 0..3).await;
+        let (mut consumer, _) = fixture.member("c", &[("group.id", "g"), EARLIEST]).await;
         assert_eq!(read(&mut consumer, 3).await, numbers(0..3));
         assert_eq!(consumer.committed(&[tp(0)]).await.unwrap()[&tp(0)], None);
     });
@@ -165,11 +166,11 @@ fn a_member_waits_for_offsets_of_open_transactions() {
 #[test]
 fn an_open_transaction_is_the_end_for_read_committed() {
     let script = Script { last_stable_offset: Some(4), ..Script::default() };
-    with_broker(1, script, |bench| async move {
-        fill(&bench, 0..10).await;
+    with_broker(1, script, |fixture| async move {
+        fill(&fixture, 0..10).await;
         for (level, end) in [("read_committed", 4), ("read_uncommitted", 10)] {
             let settings = [EARLIEST, ("isolation.level", level), ("max.poll.records", "3")];
-            let mut consumer = bench.reader(level, &settings).await;
+            let mut consumer = fixture.reader(level, &settings).await;
             assert_eq!(consumer.end_offsets(&[tp(0)]).await.unwrap()[&tp(0)], Offset(end));
             assert_eq!(read(&mut consumer, 3).await, numbers(0..3));
             assert_eq!(consumer.lag(&tp(0)), Some(end - 3), "{level}");
@@ -179,9 +180,9 @@ fn an_open_transaction_is_the_end_for_read_committed() {
 
 #[test]
 fn seeking_and_pausing_decide_what_is_returned() {
-    with_broker(2, Script::default(), |bench| async move {
-        fill(&bench, 0..10).await;
-        let (mut consumer, _) = bench.consumer("c", &[EARLIEST]);
+    with_broker(2, Script::default(), |fixture| async move {
+        fill(&fixture, 0..10).await;
+        let (mut consumer, _) = fixture.consumer("c", &[EARLIEST]);
         consumer.assign([tp(0), tp(1)]).await.unwrap();
         assert_eq!(read(&mut consumer, 10).await, numbers(0..10));
         consumer.seek(&tp(0), Offset(7)).unwrap();
@@ -200,46 +201,46 @@ fn seeking_and_pausing_decide_what_is_returned() {
 /// `ConsumerCoordinator.poll` looks for the coordinator until the time is up. Then the poll returns buffered records.
 #[test]
 fn without_a_broker_the_polls_of_a_member_block() {
-    with_broker(1, Script::default(), |bench| async move {
-        fill(&bench, 0..3).await;
+    with_broker(1, Script::default(), |fixture| async move {
+        fill(&fixture, 0..3).await;
         let settings = [("group.id", "g"), EARLIEST, ("max.poll.records", "1")];
-        let (mut member, _) = bench.member("c1", &settings).await;
-        let mut manual = bench.reader("c2", &settings).await;
+        let (mut member, _) = fixture.member("c1", &settings).await;
+        let mut manual = fixture.reader("c2", &settings).await;
         for consumer in [&mut member, &mut manual] {
             assert_eq!(read(consumer, 1).await, numbers(0..1));
         }
-        bench.world.kill("b1");
-        bench.sleep(2000).await;
+        fixture.world.kill("b1");
+        fixture.sleep(2000).await;
         for (consumer, waits) in [(&mut member, 2000), (&mut manual, 0)] {
-            let before = bench.env.clock.now();
+            let before = fixture.env.clock.now();
             assert_eq!(consumer.poll(ms(2000)).await.unwrap().count(), 1);
-            assert_eq!(bench.env.clock.now().since(before).as_millis(), waits);
+            assert_eq!(fixture.env.clock.now().since(before).as_millis(), waits);
         }
     });
 }
 
 #[test]
 fn a_wakeup_ends_a_waiting_poll() {
-    with_broker(1, Script::default(), |bench| async move {
-        let mut consumer = bench.reader("c", &[EARLIEST]).await;
+    with_broker(1, Script::default(), |fixture| async move {
+        let mut consumer = fixture.reader("c", &[EARLIEST]).await;
         let handle = consumer.wakeup_handle();
-        let clock = bench.env.clock.clone();
+        let clock = fixture.env.clock.clone();
         let waker = async move {
             clock.sleep_until(clock.now() + ms(700)).await;
             handle.wakeup();
         };
-        bench.env.tasks.spawn("waker", Box::pin(waker));
-        let before = bench.env.clock.now();
+        fixture.env.tasks.spawn("waker", Box::pin(waker));
+        let before = fixture.env.clock.now();
         assert_eq!(consumer.poll(ms(60_000)).await.unwrap_err(), ClientError::Wakeup);
-        let waited = bench.env.clock.now().since(before);
+        let waited = fixture.env.clock.now().since(before);
         assert!((ms(700)..ms(701)).contains(&waited), "{waited:?}");
     });
 }
 
 #[test]
-fn a_poll_without_a_subscription_is_refused() {
-    with_broker(1, Script::default(), |bench| async move {
-        let (mut consumer, _) = bench.consumer("c", &[]);
+fn a_poll_without_a_subscription_is_rejected() {
+    with_broker(1, Script::default(), |fixture| async move {
+        let (mut consumer, _) = fixture.consumer("c", &[]);
         let error = consumer.poll(ms(10)).await.unwrap_err();
         assert_eq!(error.exception_name(), "IllegalStateException");
         let topics = [TopicName::from("t")];

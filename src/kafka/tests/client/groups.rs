@@ -8,7 +8,7 @@ const SETTINGS: [(&str, &str); 3] =
     [("group.id", "g"), ("auto.offset.reset", "earliest"), ("enable.auto.commit", "false")];
 
 /// Polls the consumers in turn until they have these numbers of partitions.
-async fn settle(bench: &Bench, consumers: &mut [Consumer], counts: &[usize]) {
+async fn settle(fixture: &Fixture, consumers: &mut [Consumer], counts: &[usize]) {
     for _ in 0..200 {
         for consumer in consumers.iter_mut() {
             consumer.poll(ms(0)).await.unwrap();
@@ -18,23 +18,23 @@ async fn settle(bench: &Bench, consumers: &mut [Consumer], counts: &[usize]) {
         if held == counts {
             return;
         }
-        bench.sleep(100).await;
+        fixture.sleep(100).await;
     }
     let held: Vec<_> = consumers.iter().map(Consumer::assignment).collect();
     panic!("expected {counts:?} partitions, found {held:?}");
 }
 
 #[derive(Clone, Default)]
-struct Told(Arc<Mutex<Vec<String>>>);
+struct CallbackLog(Arc<Mutex<Vec<String>>>);
 
-impl Told {
+impl CallbackLog {
     fn note(&self, what: &str, partitions: &[TopicPartition]) {
         let names: Vec<String> = partitions.iter().map(ToString::to_string).collect();
         self.0.lock().unwrap().push(format!("{what} {}", names.join(" ")));
     }
 }
 
-impl RebalanceListener for Told {
+impl RebalanceListener for CallbackLog {
     fn on_revoked<'a>(
         &'a mut self,
         consumer: &'a mut Consumer,
@@ -66,17 +66,17 @@ impl RebalanceListener for Told {
 
 #[test]
 fn a_second_member_takes_half_and_gives_it_back_when_it_leaves() {
-    with_broker(4, Script::default(), |bench| async move {
-        let told = Told::default();
-        let (mut first, _) = bench.consumer("c1", &SETTINGS);
-        first.subscribe([TopicName::from("t")], Some(Box::new(told.clone()))).await.unwrap();
+    with_broker(4, Script::default(), |fixture| async move {
+        let callbacks = CallbackLog::default();
+        let (mut first, _) = fixture.consumer("c1", &SETTINGS);
+        first.subscribe([TopicName::from("t")], Some(Box::new(callbacks.clone()))).await.unwrap();
         let mut members = vec![first];
-        settle(&bench, &mut members, &[4]).await;
-        let (second, _) = bench.member("c2", &SETTINGS).await;
+        settle(&fixture, &mut members, &[4]).await;
+        let (second, _) = fixture.member("c2", &SETTINGS).await;
         members.push(second);
-        settle(&bench, &mut members, &[2, 2]).await;
+        settle(&fixture, &mut members, &[2, 2]).await;
         members.pop().unwrap().close(ms(5000)).await;
-        settle(&bench, &mut members, &[4]).await;
+        settle(&fixture, &mut members, &[4]).await;
         let expected = [
             "assigned t-0 t-1 t-2 t-3",
             "revoked t-0 t-1 t-2 t-3",
@@ -84,83 +84,86 @@ fn a_second_member_takes_half_and_gives_it_back_when_it_leaves() {
             "revoked t-0 t-1",
             "assigned t-0 t-1 t-2 t-3",
         ];
-        assert_eq!(*told.0.lock().unwrap(), expected);
+        assert_eq!(*callbacks.0.lock().unwrap(), expected);
     });
 }
 
 #[test]
 fn a_dead_member_is_replaced() {
-    with_broker(2, Script::default(), |bench| async move {
-        let (first, _) = bench.member("c1", &SETTINGS).await;
-        let (second, _) = bench.member("c2", &SETTINGS).await;
+    with_broker(2, Script::default(), |fixture| async move {
+        let (first, _) = fixture.member("c1", &SETTINGS).await;
+        let (second, _) = fixture.member("c2", &SETTINGS).await;
         let mut members = vec![first, second];
-        settle(&bench, &mut members, &[1, 1]).await;
+        settle(&fixture, &mut members, &[1, 1]).await;
         let dead = members.pop().unwrap();
         let (member, _) = dead.membership().unwrap();
         drop(dead);
-        bench.sleep(1000).await;
-        bench.broker.expire_member(member.as_str());
-        settle(&bench, &mut members, &[2]).await;
+        fixture.sleep(1000).await;
+        fixture.broker.expire_member(member.as_str());
+        settle(&fixture, &mut members, &[2]).await;
     });
 }
 
 #[test]
 fn a_member_that_does_not_poll_leaves_and_its_commit_fails() {
-    with_broker(1, Script::default(), |bench| async move {
-        let (producer, _) = bench.producer(&[]);
+    with_broker(1, Script::default(), |fixture| async move {
+        let (producer, _) = fixture.producer(&[]);
         producer.send(record("a")).await.unwrap().await.unwrap();
         let mut settings = SETTINGS.to_vec();
         settings.push(("max.poll.interval.ms", "10000"));
-        let told = Told::default();
-        let (mut consumer, observed) = bench.consumer("c", &settings);
-        consumer.subscribe([TopicName::from("t")], Some(Box::new(told.clone()))).await.unwrap();
+        let callbacks = CallbackLog::default();
+        let (mut consumer, observed) = fixture.consumer("c", &settings);
+        consumer
+            .subscribe([TopicName::from("t")], Some(Box::new(callbacks.clone())))
+            .await
+            .unwrap();
         assert_eq!(consumer.poll(ms(5000)).await.unwrap().count(), 1);
-        bench.sleep(12_000).await;
+        fixture.sleep(12_000).await;
         let left = ClientEvent::LeftGroup { reason: LeaveReason::PollTimeout };
         assert_eq!(observed.count(|event| *event == left), 1);
         let error = consumer.commit_sync(None).await.unwrap_err();
         assert_eq!(error, ClientError::CommitFailed);
-        assert_eq!(bench.broker.committed(0), None);
+        assert_eq!(fixture.broker.committed(0), None);
         // The next polls join the group again and return the record again.
         assert_eq!(consumer.poll(ms(5000)).await.unwrap().count(), 1);
-        assert_eq!(*told.0.lock().unwrap(), ["assigned t-0", "lost t-0", "assigned t-0"]);
+        assert_eq!(*callbacks.0.lock().unwrap(), ["assigned t-0", "lost t-0", "assigned t-0"]);
     });
 }
 
 #[test]
 fn a_member_expired_by_the_coordinator_learns_it_from_its_commit_and_rejoins() {
-    with_broker(1, Script::default(), |bench| async move {
-        let (consumer, _) = bench.member("c", &SETTINGS).await;
+    with_broker(1, Script::default(), |fixture| async move {
+        let (consumer, _) = fixture.member("c", &SETTINGS).await;
         let mut members = vec![consumer];
-        settle(&bench, &mut members, &[1]).await;
+        settle(&fixture, &mut members, &[1]).await;
         let consumer = &mut members[0];
         let (member, _) = consumer.membership().unwrap();
-        bench.broker.expire_member(member.as_str());
+        fixture.broker.expire_member(member.as_str());
         let offsets = [(tp(0), retrial_types::Offset(0))].into_iter().collect();
         let error = consumer.commit_sync(Some(offsets)).await.unwrap_err();
         assert_eq!(error.exception_name(), "CommitFailedException");
-        settle(&bench, &mut members, &[1]).await;
+        settle(&fixture, &mut members, &[1]).await;
         assert_ne!(members[0].membership().unwrap().0, member);
-        assert!(bench.broker.generation() >= 2);
+        assert!(fixture.broker.generation() >= 2);
     });
 }
 
 #[test]
-fn a_commit_during_a_rebalance_says_so() {
-    with_broker(1, Script::default(), |bench| async move {
-        let (first, _) = bench.member("c1", &SETTINGS).await;
+fn a_commit_during_a_rebalance_reports_it() {
+    with_broker(1, Script::default(), |fixture| async move {
+        let (first, _) = fixture.member("c1", &SETTINGS).await;
         let mut members = vec![first];
-        settle(&bench, &mut members, &[1]).await;
-        let (mut second, _) = bench.member("c2", &SETTINGS).await;
+        settle(&fixture, &mut members, &[1]).await;
+        let (mut second, _) = fixture.member("c2", &SETTINGS).await;
         for _ in 0..20 {
             second.poll(ms(50)).await.unwrap();
         }
         // The second member has joined and waits for the first. The first learns of the rebalance from a heartbeat, and
         // revokes its partition in its next poll. Then the second one dies, so that the rebalance does not end.
-        bench.sleep(4000).await;
+        fixture.sleep(4000).await;
         drop(second);
         members[0].poll(ms(0)).await.unwrap();
-        bench.sleep(10).await;
+        fixture.sleep(10).await;
         let offsets = [(tp(0), retrial_types::Offset(0))].into_iter().collect();
         let outcome = members[0].commit_sync(Some(offsets)).await;
         assert_eq!(outcome.unwrap_err(), ClientError::RebalanceInProgress);
@@ -170,15 +173,15 @@ fn a_commit_during_a_rebalance_says_so() {
 /// `AbstractCoordinator.ensureCoordinatorReady`: a client looks up an unreachable coordinator again after pauses, which
 /// grow from `retry.backoff.ms` to `retry.backoff.max.ms`.
 #[test]
-fn a_coordinator_out_of_reach_is_not_asked_for_again_at_once() {
+fn a_coordinator_out_of_reach_is_not_retried_at_once() {
     let script = Script { coordinator: Some("nowhere"), ..Script::default() };
-    with_broker(1, script, |bench| async move {
-        let (mut consumer, _) = bench.member("c", &SETTINGS).await;
+    with_broker(1, script, |fixture| async move {
+        let (mut consumer, _) = fixture.member("c", &SETTINGS).await;
         for _ in 0..10 {
             consumer.poll(ms(1000)).await.unwrap();
         }
         // The pauses are 100, 200, 400, 800 and then 1,000 ms, with a jitter of a fifth.
-        let lookups = bench.broker.lookups();
+        let lookups = fixture.broker.lookups();
         assert!((10..=16).contains(&lookups), "{lookups} in 10 s");
     });
 }

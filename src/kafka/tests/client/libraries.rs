@@ -1,59 +1,59 @@
 //! Differences of librdkafka and kafkajs from the Java client.
 
-use super::{broker::Trouble, *};
+use super::{broker::Fault, *};
 
 const GROUP: (&str, &str) = ("group.id", "g");
 
-async fn joined(bench: &Bench, library: ClientLibrary, settings: &[(&str, &str)]) -> Consumer {
+async fn joined(fixture: &Fixture, library: ClientLibrary, settings: &[(&str, &str)]) -> Consumer {
     let settings = [&[GROUP, EARLIEST], settings].concat();
-    let (mut consumer, _) = bench.consumer_of(library, "c", &settings);
+    let (mut consumer, _) = fixture.consumer_of(library, "c", &settings);
     consumer.subscribe([TopicName::from("t")], None).await.unwrap();
     consumer
 }
 
 /// confluent-kafka raises `KafkaException: Local: No offset stored` when a timer has committed everything already.
 #[test]
-fn librdkafka_refuses_to_commit_if_it_returned_nothing_new() {
-    with_broker(1, Script::default(), |bench| async move {
-        fill(&bench, 0..2).await;
+fn librdkafka_rejects_to_commit_if_it_returned_nothing_new() {
+    with_broker(1, Script::default(), |fixture| async move {
+        fill(&fixture, 0..2).await;
         let settings = [("enable.auto.commit", "false")];
-        let mut consumer = joined(&bench, ClientLibrary::Librdkafka, &settings).await;
+        let mut consumer = joined(&fixture, ClientLibrary::Librdkafka, &settings).await;
         assert_eq!(read(&mut consumer, 2).await, numbers(0..2));
         consumer.commit_sync(None).await.unwrap();
         assert_eq!(consumer.commit_sync(None).await, Err(ClientError::NoOffset));
-        assert_eq!(bench.broker.committed(0), Some(2));
+        assert_eq!(fixture.broker.committed(0), Some(2));
     });
 }
 
 #[test]
-fn librdkafka_commits_what_its_program_stored_if_told_so() {
-    with_broker(1, Script::default(), |bench| async move {
-        fill(&bench, 0..3).await;
+fn librdkafka_commits_what_its_program_stored_if_configured() {
+    with_broker(1, Script::default(), |fixture| async move {
+        fill(&fixture, 0..3).await;
         let settings = [("enable.auto.offset.store", "false"), ("auto.commit.interval.ms", "1000")];
-        let mut consumer = joined(&bench, ClientLibrary::Librdkafka, &settings).await;
+        let mut consumer = joined(&fixture, ClientLibrary::Librdkafka, &settings).await;
         assert_eq!(read(&mut consumer, 3).await, numbers(0..3));
-        bench.sleep(2000).await;
-        assert_eq!(bench.broker.committed(0), None);
+        fixture.sleep(2000).await;
+        assert_eq!(fixture.broker.committed(0), None);
         consumer.store_offsets([(tp(0), Offset(2))].into());
-        bench.sleep(2000).await;
-        assert_eq!(bench.broker.committed(0), Some(2));
+        fixture.sleep(2000).await;
+        assert_eq!(fixture.broker.committed(0), Some(2));
     });
 }
 
 #[test]
-fn librdkafka_refuses_a_record_at_once_if_its_queue_is_full() {
-    with_broker(1, Script::default(), |bench| async move {
+fn librdkafka_rejects_a_record_at_once_if_its_queue_is_full() {
+    with_broker(1, Script::default(), |fixture| async move {
         let pairs = [("queue.buffering.max.messages", "2")];
         let settings = Settings::from_pairs(Side::Producer, pairs).unwrap();
-        let settings = settings.read_by(ClientLibrary::Librdkafka);
+        let settings = settings.with_library(ClientLibrary::Librdkafka);
         let config = ProducerConfig::from_settings(&settings).unwrap();
-        let producer = Producer::new(&bench.env, &bench.bootstrap(), config, None);
+        let producer = Producer::new(&fixture.env, &fixture.bootstrap(), config, None);
         let first = producer.send(record("0")).await.unwrap();
         let second = producer.send(record("1")).await.unwrap();
-        let before = bench.env.clock.now();
-        let error = producer.send(record("2")).await.err().map(|refused| refused.error);
+        let before = fixture.env.clock.now();
+        let error = producer.send(record("2")).await.err().map(|rejected| rejected.error);
         assert_eq!(error, Some(ClientError::QueueFull));
-        assert_eq!(bench.env.clock.now(), before);
+        assert_eq!(fixture.env.clock.now(), before);
         first.await.unwrap();
         second.await.unwrap();
         assert!(producer.send(record("3")).await.is_ok());
@@ -64,51 +64,51 @@ fn librdkafka_refuses_a_record_at_once_if_its_queue_is_full() {
 /// expires.
 #[test]
 fn a_static_member_that_polls_too_late_only_stops_its_heartbeats() {
-    with_broker(1, Script::default(), |bench| async move {
+    with_broker(1, Script::default(), |fixture| async move {
         let settings =
             [GROUP, EARLIEST, ("group.instance.id", "pod-1"), ("max.poll.interval.ms", "10000")];
-        let (mut consumer, observed) = bench.member("c", &settings).await;
+        let (mut consumer, observed) = fixture.member("c", &settings).await;
         while consumer.assignment().is_empty() {
             consumer.poll(ms(1000)).await.unwrap();
         }
-        let generation = bench.broker.generation();
-        bench.sleep(12_000).await;
+        let generation = fixture.broker.generation();
+        fixture.sleep(12_000).await;
         let silent = ClientEvent::WentSilent { reason: LeaveReason::PollTimeout };
         assert_eq!(observed.count(|event| *event == silent), 1);
         assert_eq!(observed.count(|event| matches!(event, ClientEvent::LeftGroup { .. })), 0);
-        assert_eq!(bench.broker.generation(), generation);
+        assert_eq!(fixture.broker.generation(), generation);
     });
 }
 
 /// kafkajs has one loop for its handler and its heartbeats.
 #[test]
 fn kafkajs_sends_heartbeats_only_while_its_program_calls_it() {
-    with_broker(1, Script::default(), |bench| async move {
+    with_broker(1, Script::default(), |fixture| async move {
         let settings = [
             ("partition.assignment.strategy", "range"),
             ("session.timeout.ms", "10000"),
             ("heartbeat.interval.ms", "3000"),
         ];
-        let mut consumer = joined(&bench, ClientLibrary::Kafkajs, &settings).await;
+        let mut consumer = joined(&fixture, ClientLibrary::Kafkajs, &settings).await;
         while consumer.assignment().is_empty() {
             consumer.poll(ms(1000)).await.unwrap();
         }
-        let before = bench.broker.heartbeats();
-        bench.sleep(9000).await;
-        assert_eq!(bench.broker.heartbeats(), before);
+        let before = fixture.broker.heartbeats();
+        fixture.sleep(9000).await;
+        assert_eq!(fixture.broker.heartbeats(), before);
         consumer.heartbeat().await.unwrap();
-        assert_eq!(bench.broker.heartbeats(), before + 1);
+        assert_eq!(fixture.broker.heartbeats(), before + 1);
     });
 }
 
 /// Sends a record. Returns the number of records in each partition, and the partition of the acknowledgement.
-async fn retried_by_kafkajs(bench: &Bench, record: ProducerRecord) -> (Vec<usize>, i32) {
-    let settings = Settings::new(Side::Producer).read_by(ClientLibrary::Kafkajs);
+async fn retried_by_kafkajs(fixture: &Fixture, record: ProducerRecord) -> (Vec<usize>, i32) {
+    let settings = Settings::new(Side::Producer).with_library(ClientLibrary::Kafkajs);
     let config = ProducerConfig::from_settings(&settings).unwrap();
-    let producer = Producer::new(&bench.env, &bench.bootstrap(), config, None);
-    let told = producer.send(record).await.unwrap().await.unwrap().partition;
-    assert!(!bench.broker.values(told.partition as usize).is_empty());
-    ((0..2).map(|partition| bench.broker.values(partition).len()).collect(), told.partition)
+    let producer = Producer::new(&fixture.env, &fixture.bootstrap(), config, None);
+    let reported = producer.send(record).await.unwrap().await.unwrap().partition;
+    assert!(!fixture.broker.values(reported.partition as usize).is_empty());
+    ((0..2).map(|partition| fixture.broker.values(partition).len()).collect(), reported.partition)
 }
 
 #[test]
@@ -116,11 +116,11 @@ fn kafkajs_chooses_the_partition_again_for_a_retry() {
     for (key, partition, moves) in
         [(None, None, true), (Some("k"), None, false), (None, Some(1), false)]
     {
-        let script = Script { produce: [(1, Trouble::LoseAnswer)].into(), ..Script::default() };
-        with_broker(2, script, move |bench| async move {
+        let script = Script { produce: [(1, Fault::LoseResponse)].into(), ..Script::default() };
+        with_broker(2, script, move |fixture| async move {
             let record = ProducerRecord { key: key.map(Bytes::from), partition, ..record("0") };
-            let (counts, told) = retried_by_kafkajs(&bench, record).await;
-            assert_eq!(counts[told as usize], if moves { 1 } else { 2 });
+            let (counts, reported) = retried_by_kafkajs(&fixture, record).await;
+            assert_eq!(counts[reported as usize], if moves { 1 } else { 2 });
             assert_eq!(counts.iter().sum::<usize>(), 2);
         });
     }

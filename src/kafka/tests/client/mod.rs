@@ -3,10 +3,10 @@
 //! [`broker::ScriptedBroker`] keeps logs in memory and responds as Kafka does, but a script can make it drop a response
 //! or return an error, which a real broker rarely does.
 
-mod bench;
 mod broker;
 mod cluster;
 mod consume;
+mod fixture;
 mod groups;
 mod libraries;
 mod log;
@@ -29,12 +29,12 @@ use retrial_config::{
 use retrial_env::{Address, BoxFuture, Env};
 use retrial_events::{ClientEvent, LeaveReason, PositionReason};
 use retrial_protocol::batch::Batches;
-use retrial_sim::{MachineOptions, World, run_beside};
+use retrial_sim::{MachineOptions, World, run_client};
 use retrial_types::{Offset, TopicName, TopicPartition};
 
 use self::{
-    bench::{Bench, ms, record, text, tp, with_broker},
     broker::Script,
     consume::{EARLIEST, fill, numbers, read},
+    fixture::{Fixture, ms, record, text, tp, with_broker},
 };
-use crate::broker::bench::Test;
+use crate::broker::fixture::Test;

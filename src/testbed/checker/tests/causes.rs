@@ -1,28 +1,28 @@
 //! Tests that the first event that led to a violation is its cause, and that each group and producer gets its own.
 
-use super::judge_stories;
+use super::check_cases;
 
 #[test]
 fn a_repeated_record_has_the_cause_that_ended_the_first_assignment() {
-    judge_stories(AGAIN);
+    check_cases(REPEATED);
 }
 
 #[test]
-fn a_group_that_does_not_go_on_has_a_reason_that_is_still_there() {
-    judge_stories(BEHIND);
+fn a_group_that_does_not_progress_has_a_reason_that_is_still_there() {
+    check_cases(STALLED);
 }
 
 #[test]
 fn records_that_were_not_accepted_have_a_cause() {
-    judge_stories(REFUSED);
+    check_cases(REJECTED);
 }
 
 #[test]
 fn records_that_never_return_are_lost() {
-    judge_stories(LOST);
+    check_cases(LOST);
 }
 
-const AGAIN: &str = "
+const REPEATED: &str = "
     # a member that is too slow loses its partition, then its commit fails, and then its program dies
     billing/1 joins 1 orders-0
     billing/1 starts 0 reset-to-earliest
@@ -230,7 +230,7 @@ const AGAIN: &str = "
     = holds billing positions-follow-commits
     ";
 
-const BEHIND: &str = "
+const STALLED: &str = "
     # a handler fails on a record each time, and its program dies of that
     shop acks 0..2
     billing/1 joins 1 orders-0
@@ -328,7 +328,7 @@ const BEHIND: &str = "
     = unexplained billing lag-drains 1@0
     ";
 
-const REFUSED: &str = "
+const REJECTED: &str = "
     # a program that was paused could not send in time
     shop sends shop#0
     shop pauses

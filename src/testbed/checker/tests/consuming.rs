@@ -1,13 +1,13 @@
 //! Tests the processing, effects and commits of one group.
 
-use super::judge_stories;
+use super::check_cases;
 
 #[test]
-fn a_groups_work_is_judged_by_its_own_calls() {
-    judge_stories(STORIES);
+fn a_groups_work_is_checked_by_its_own_calls() {
+    check_cases(CASES);
 }
 
-const STORIES: &str = "
+const CASES: &str = "
     # a commit before processing, then a crash, breaks at least once
     shop acks 0..5
     billing/1 joins 1 orders-0

@@ -2,21 +2,21 @@
 
 use retrial_plan::Exemption;
 
-use super::judge_stories;
+use super::check_cases;
 
 #[test]
 fn a_verdict_counts_what_it_leaves_out() {
-    judge_stories(STORIES);
+    check_cases(CASES);
 }
 
 #[test]
-fn every_exemption_of_the_guarantees_has_a_story() {
+fn every_exemption_of_the_guarantees_has_a_case() {
     for exemption in Exemption::ALL.iter().take_while(|it| **it != Exemption::UncleanElection) {
-        assert!(STORIES.contains(&format!("excluded ({exemption})")), "{exemption}");
+        assert!(CASES.contains(&format!("excluded ({exemption})")), "{exemption}");
     }
 }
 
-const STORIES: &str = "
+const CASES: &str = "
     # compaction
     compacts-orders
     c makes b1

@@ -5,8 +5,8 @@ use retrial_plan::{
 };
 use serde_json::json;
 
-use super::{super::judge, history_of};
-use crate::Judgement;
+use super::history_of;
+use crate::{ExpectationResult, check_expectations};
 
 const LOST: &str = "
     shop acks 0..3
@@ -33,8 +33,8 @@ fn fact(fact: FactKind, of: &str, name: Option<&str>) -> Expectation {
     serde_json::from_value(json!({ "fact": fact })).unwrap()
 }
 
-fn judged(expectation: Expectation) -> Judgement {
-    judge(&plan(expectation), &history_of(LOST)).remove(0)
+fn result_of(expectation: Expectation) -> ExpectationResult {
+    check_expectations(&plan(expectation), &history_of(LOST)).remove(0)
 }
 
 /// True if at-least-once of billing is as expected. `None` expects nothing.
@@ -46,7 +46,7 @@ fn expect(
 ) -> bool {
     let records =
         records.map(|records| records.iter().map(|record| record.parse().unwrap()).collect());
-    let judgement = judged(Expectation::Guarantee {
+    let result = result_of(Expectation::Guarantee {
         except: Vec::new(),
         guarantee: Guarantee::ProcessedAtLeastOnce,
         of: "billing".into(),
@@ -57,8 +57,8 @@ fn expect(
         over: Tolerance::EverySeed,
         say: None,
     });
-    assert_eq!(judgement.actual, "violated: orders-0@2..3 (committed-before-processing)");
-    judgement.met
+    assert_eq!(result.actual, "violated: orders-0@2..3 (committed-before-processing)");
+    result.met
 }
 
 #[test]
@@ -99,7 +99,7 @@ fn a_guarantee_that_broke_for_two_reasons_is_expected_with_both() {
             "verdict": "violated",
             "cause": causes,
         } });
-        judge(&plan(serde_json::from_value(expected).unwrap()), &history).remove(0).met
+        check_expectations(&plan(serde_json::from_value(expected).unwrap()), &history).remove(0).met
     };
     assert!(is_met(json!(["skipped-after-error", "committed-before-processing"])));
     assert!(is_met(json!([])));
@@ -109,7 +109,7 @@ fn a_guarantee_that_broke_for_two_reasons_is_expected_with_both() {
 
 #[test]
 fn facts_are_counted() {
-    let fact = |kind, of: &str, name: Option<&str>| judged(fact(kind, of, name)).actual;
+    let fact = |kind, of: &str, name: Option<&str>| result_of(fact(kind, of, name)).actual;
     let table = [
         (FactKind::Partitions, "orders", "2"),
         (FactKind::LogStart, "orders-0", "0"),
@@ -146,7 +146,7 @@ fn facts_are_counted() {
 #[test]
 fn facts_of_leadership_come_from_the_controllers_events() {
     let fact = |kind, of: &str, lines: &str| {
-        judge(&plan(fact(kind, of, None)), &history_of(lines)).remove(0).actual
+        check_expectations(&plan(fact(kind, of, None)), &history_of(lines)).remove(0).actual
     };
     let begun = "
         c makes b1,b2,b3

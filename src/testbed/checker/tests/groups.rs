@@ -1,13 +1,13 @@
 //! Tests polls, the owners of partitions, and whether groups settle.
 
-use super::judge_stories;
+use super::check_cases;
 
 #[test]
-fn a_group_is_judged_by_its_positions_and_owners() {
-    judge_stories(STORIES);
+fn a_group_is_checked_by_its_positions_and_owners() {
+    check_cases(CASES);
 }
 
-const STORIES: &str = "
+const CASES: &str = "
     # an offset below the last one is a nonmonotonic poll
     billing/1 starts 0 committed
     billing/1 polls 0..2

@@ -1,12 +1,12 @@
 //! Tests the final logs: survival, duplicates, order, agreement.
 
-use super::judge_stories;
+use super::check_cases;
 
 #[test]
-fn logs_are_judged_by_acks_deliveries_and_sends() {
-    judge_stories(SURVIVAL);
-    judge_stories(ORDER);
-    judge_stories(AGREEMENT);
+fn logs_are_checked_by_acks_deliveries_and_sends() {
+    check_cases(SURVIVAL);
+    check_cases(ORDER);
+    check_cases(AGREEMENT);
 }
 
 const SURVIVAL: &str = "

@@ -1,10 +1,10 @@
 //! Tests the protocol violations of group members and coordinators that a later rebalance would hide.
 
-use super::judge_stories;
+use super::check_cases;
 
 #[test]
-fn a_member_that_was_removed_gives_its_partitions_up() {
-    judge_stories(
+fn a_member_that_was_removed_revokes_its_partitions() {
+    check_cases(
         "
         # a member learns of its removal, and rejoins
         shop acks 0
@@ -25,7 +25,7 @@ fn a_member_that_was_removed_gives_its_partitions_up() {
 
 #[test]
 fn a_stable_group_rebalances_when_it_loses_a_member() {
-    judge_stories(
+    check_cases(
         "
         # a session ends, and the member returns later
         shop acks 0
@@ -41,7 +41,7 @@ fn a_stable_group_rebalances_when_it_loses_a_member() {
 
 #[test]
 fn a_commit_does_not_outlive_its_generation() {
-    judge_stories(
+    check_cases(
         "
         # a copy of a commit arrives late
         shop acks 0
@@ -63,7 +63,7 @@ fn a_commit_does_not_outlive_its_generation() {
 
 #[test]
 fn an_offset_does_not_outlive_its_topic() {
-    judge_stories(
+    check_cases(
         "
         # the coordinator learns of a deletion
         shop acks 0
@@ -87,7 +87,7 @@ fn an_offset_does_not_outlive_its_topic() {
 
 #[test]
 fn a_member_that_has_a_partition_gets_its_records() {
-    judge_stories(
+    check_cases(
         "
         # the trial stalls
         shop acks 0..1
@@ -117,7 +117,7 @@ fn a_member_that_has_a_partition_gets_its_records() {
 
 #[test]
 fn a_partition_that_a_member_keeps_has_its_position_and_its_offset() {
-    judge_stories(
+    check_cases(
         "
         # a member keeps its partition in a rebalance
         c makes b1,b2,b3
@@ -141,8 +141,8 @@ fn a_partition_that_a_member_keeps_has_its_position_and_its_offset() {
 }
 
 #[test]
-fn a_partition_moves_only_when_its_owner_has_given_it_up() {
-    judge_stories(
+fn a_partition_moves_only_when_its_owner_has_revoked_it() {
+    check_cases(
         "
         # a group of KIP-848 gets a second member
         shop acks 0
@@ -162,7 +162,7 @@ fn a_partition_moves_only_when_its_owner_has_given_it_up() {
 
 #[test]
 fn a_new_coordinator_loads_what_was_stored() {
-    judge_stories(
+    check_cases(
         "
         # a generation and a commit
         shop acks 0
@@ -203,7 +203,7 @@ fn a_new_coordinator_loads_what_was_stored() {
 
 #[test]
 fn the_offsets_of_a_transaction_are_left_unless_it_is_aborted() {
-    judge_stories(
+    check_cases(
         "
         # the coordinator dies before it can report the end
         billing/1 initialises till

@@ -2,20 +2,20 @@
 
 mod causes;
 mod consuming;
+mod coverage;
+mod every_guarantee;
 mod exemptions;
 mod expectations;
 mod faults;
 mod groups;
 mod logs;
 mod members;
-mod mistakes;
 mod mutations;
-mod owed;
 mod programs;
-mod reached;
+mod protocol_violations;
 mod rebalances;
-mod red;
 mod replicas;
+mod required;
 mod transactions;
 mod truncation;
 mod writes;
@@ -24,10 +24,10 @@ use retrial_plan::{Cause, Guarantee, RecordAt};
 use retrial_script::history_of;
 use serde_json::from_value;
 
-use super::{Judge, Verdict, Violation};
+use super::{Checker, Verdict, Violation};
 
 fn verdict(guarantee: Guarantee, of: &str, lines: &str) -> Verdict {
-    Judge::of(&history_of(lines)).check(guarantee, of)
+    Checker::of(&history_of(lines)).check(guarantee, of)
 }
 
 /// Runs test cases. A case is a title after `#`, the lines of its history, and its verdicts:
@@ -39,34 +39,34 @@ fn verdict(guarantee: Guarantee, of: &str, lines: &str) -> Verdict {
 /// - the log holds orders-0@1..2          its evidence; `...` stands for any
 /// * log 0..1 => log 0; log orders-1@     changes the history for the verdicts below, until the next changes
 /// ```
-fn judge_stories(stories: &str) {
+fn check_cases(cases: &str) {
     let mut failed = Vec::new();
-    for story in stories.split("# ").skip(1) {
-        let mut lines = story.lines().map(str::trim).peekable();
+    for script in cases.split("# ").skip(1) {
+        let mut lines = script.lines().map(str::trim).peekable();
         let title = lines.next().unwrap();
         let mut history = Vec::new();
         while let Some(line) = lines.next_if(|line| !line.starts_with("= ")) {
             history.push(line);
         }
         let original = history.join("\n");
-        let (mut changed, mut is_judged) = (original.clone(), false);
+        let (mut changed, mut is_checked) = (original.clone(), false);
         while let Some(line) = lines.next() {
             if let Some((old, new)) =
                 line.strip_prefix("* ").and_then(|line| line.split_once(" =>"))
             {
-                if std::mem::take(&mut is_judged) {
+                if std::mem::take(&mut is_checked) {
                     changed.clone_from(&original);
                 }
                 let [old, new] = [old, new.trim()].map(|lines| lines.replace("; ", "\n"));
                 assert!(changed.contains(&old), "there is no `{old}` to change");
                 changed = changed.replace(&old, &new);
             } else if let Some(verdict) = line.strip_prefix("= ") {
-                is_judged = true;
-                let mut told = Vec::new();
+                is_checked = true;
+                let mut expected = Vec::new();
                 while let Some(line) = lines.next_if(|line| line.starts_with(['!', '-'])) {
-                    told.push(line);
+                    expected.push(line);
                 }
-                if std::panic::catch_unwind(|| judge_line(verdict, &told, &changed)).is_err() {
+                if std::panic::catch_unwind(|| check_line(verdict, &expected, &changed)).is_err() {
                     failed.push(format!("{title}: {verdict}, in\n{changed}"));
                 }
             }
@@ -76,7 +76,7 @@ fn judge_stories(stories: &str) {
 }
 
 /// Checks a history against a line such as `holds billing no-skip`.
-fn judge_line(line: &str, told: &[&str], history: &str) {
+fn check_line(line: &str, told: &[&str], history: &str) {
     let mut words = line.split_whitespace();
     let (expected, of) = (words.next().unwrap(), words.next().unwrap());
     let (records, guarantees): (Vec<_>, Vec<_>) = words.partition(|word| word.contains('@'));
@@ -107,13 +107,13 @@ fn judge_line(line: &str, told: &[&str], history: &str) {
         }
         let is_ascending = violation.why.is_sorted_by(|a, b| a.event <= b.event);
         assert!(is_ascending && !violation.why.is_empty(), "{violation:?}");
-        is_told(&violation, told);
+        assert_description(&violation, told);
     }
 }
 
 /// Asserts a violation's description and evidence, given as the `!` and `-` lines of a case.
-fn is_told(violation: &Violation, told: &[&str]) {
-    let of_kind = |sign| told.iter().filter_map(move |line| line.strip_prefix(sign));
+fn assert_description(violation: &Violation, expected: &[&str]) {
+    let of_kind = |marker| expected.iter().filter_map(move |line| line.strip_prefix(marker));
     assert!(of_kind("! ").all(|what| *violation.what == *what), "{violation:?}");
     let chain: Vec<&str> = of_kind("- ").collect();
     let said: Vec<&str> = violation.why.iter().map(|evidence| &*evidence.says).collect();

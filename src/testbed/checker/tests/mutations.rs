@@ -3,11 +3,11 @@
 
 use proptest::prelude::*;
 
-use super::judge_line;
+use super::check_line;
 
 /// A group that reads `batches` in turn, as lines that can be edited: a batch has three of them.
 #[derive(Clone, Debug)]
-struct Story {
+struct EditableHistory {
     lines: Vec<String>,
     batches: Vec<(i64, i64)>,
 }
@@ -15,8 +15,8 @@ struct Story {
 /// Lines before the first batch.
 const PROLOGUE: usize = 4;
 
-impl Story {
-    fn of(sizes: &[i64]) -> Story {
+impl EditableHistory {
+    fn of(sizes: &[i64]) -> EditableHistory {
         let mut batches = Vec::new();
         let mut next = 0;
         for size in sizes {
@@ -38,7 +38,7 @@ impl Story {
         lines.push(format!("log {}", offsets.join(" ")));
         lines.push(format!("left committed {next}"));
         lines.push("left state Stable".to_owned());
-        Story { lines, batches }
+        EditableHistory { lines, batches }
     }
 
     fn edit_log(&mut self, edit: impl FnOnce(&mut Vec<String>)) {
@@ -50,22 +50,22 @@ impl Story {
 
     /// Checks it against lines such as `violated billing no-skip`.
     fn is(&self, verdicts: &[&str]) {
-        verdicts.iter().for_each(|verdict| judge_line(verdict, &[], &self.lines.join("\n")));
+        verdicts.iter().for_each(|verdict| check_line(verdict, &[], &self.lines.join("\n")));
     }
 }
 
 /// Returns a history of at least two batches, and the index of the one to change, never the last.
-fn stories() -> impl Strategy<Value = (Story, usize)> {
+fn histories() -> impl Strategy<Value = (EditableHistory, usize)> {
     proptest::collection::vec(1..6i64, 2..8)
-        .prop_flat_map(|sizes| (Just(Story::of(&sizes)), 0..sizes.len() - 1))
+        .prop_flat_map(|sizes| (Just(EditableHistory::of(&sizes)), 0..sizes.len() - 1))
 }
 
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
 
     #[test]
-    fn a_sound_history_satisfies_every_guarantee((story, _) in stories()) {
-        story.is(&[
+    fn a_valid_history_satisfies_every_guarantee((script, _) in histories()) {
+        script.is(&[
             "holds billing processed-at-most-once processed-at-least-once processed-exactly-once",
             "holds billing effect-at-most-once effect-at-least-once effect-exactly-once",
             "holds billing no-commit-passes-unprocessed monotonic-polls one-owner no-skip",
@@ -76,64 +76,64 @@ proptest! {
     }
 
     #[test]
-    fn dropping_the_processing_of_a_batch_breaks_at_least_once((mut story, batch) in stories()) {
-        story.lines.remove(PROLOGUE + 3 * batch + 1);
-        story.is(&[
+    fn dropping_the_processing_of_a_batch_breaks_at_least_once((mut script, batch) in histories()) {
+        script.lines.remove(PROLOGUE + 3 * batch + 1);
+        script.is(&[
             "violated billing processed-at-least-once effect-at-least-once",
             "violated billing no-commit-passes-unprocessed",
         ]);
     }
 
     #[test]
-    fn doubling_the_processing_of_a_batch_breaks_at_most_once((mut story, batch) in stories()) {
+    fn duplicating_the_processing_of_a_batch_breaks_at_most_once((mut script, batch) in histories()) {
         let line = PROLOGUE + 3 * batch + 1;
-        story.lines.insert(line, story.lines[line].clone());
-        story.is(&["violated billing processed-at-most-once effect-exactly-once"]);
+        script.lines.insert(line, script.lines[line].clone());
+        script.is(&["violated billing processed-at-most-once effect-exactly-once"]);
     }
 
     #[test]
-    fn a_commit_moved_before_its_processing_is_ahead((mut story, batch) in stories()) {
+    fn a_commit_moved_before_its_processing_is_ahead((mut script, batch) in histories()) {
         let line = PROLOGUE + 3 * batch;
-        story.lines.swap(line + 1, line + 2);
-        story.is(&[
+        script.lines.swap(line + 1, line + 2);
+        script.is(&[
             "violated billing no-commit-passes-unprocessed",
             "holds billing processed-exactly-once",
         ]);
     }
 
     #[test]
-    fn dropping_a_poll_is_a_skip_and_swapping_two_is_not_monotone((story, batch) in stories()) {
-        let mut dropped = story.clone();
+    fn dropping_a_poll_is_a_skip_and_swapping_two_is_not_monotonic((script, batch) in histories()) {
+        let mut dropped = script.clone();
         dropped.lines.drain(PROLOGUE + 3 * batch..PROLOGUE + 3 * batch + 2);
         dropped.is(&["violated billing no-skip"]);
-        let mut swapped = story;
+        let mut swapped = script;
         swapped.lines.swap(PROLOGUE + 3 * batch, PROLOGUE + 3 * batch + 3);
         swapped.is(&["violated billing monotonic-polls"]);
     }
 
     #[test]
-    fn a_record_missing_from_the_log_was_lost((mut story, batch) in stories()) {
-        let (first, _) = story.batches[batch];
-        story.edit_log(|words| {
+    fn a_record_missing_from_the_log_was_lost((mut script, batch) in histories()) {
+        let (first, _) = script.batches[batch];
+        script.edit_log(|words| {
             words.remove(first as usize);
         });
-        story.is(&["violated shop acked-records-survive"]);
+        script.is(&["violated shop acked-records-survive"]);
     }
 
     #[test]
-    fn a_record_twice_in_the_log_is_a_duplicate((mut story, batch) in stories()) {
-        let (first, _) = story.batches[batch];
-        story.edit_log(|words| words.push(format!("{}=shop#{first}", words.len())));
-        story.is(&["violated orders no-duplicate-append", "violated billing lag-drains"]);
+    fn a_record_twice_in_the_log_is_a_duplicate((mut script, batch) in histories()) {
+        let (first, _) = script.batches[batch];
+        script.edit_log(|words| words.push(format!("{}=shop#{first}", words.len())));
+        script.is(&["violated orders no-duplicate-append", "violated billing lag-drains"]);
     }
 
     #[test]
-    fn two_records_in_each_others_place_are_reordered((mut story, batch) in stories()) {
-        let (first, last) = (story.batches[batch].0, story.batches[batch + 1].0);
-        story.edit_log(|words| {
+    fn two_records_in_each_others_place_are_reordered((mut script, batch) in histories()) {
+        let (first, last) = (script.batches[batch].0, script.batches[batch + 1].0);
+        script.edit_log(|words| {
             words[first as usize] = format!("{first}=shop#{last}");
             words[last as usize] = format!("{last}=shop#{first}");
         });
-        story.is(&["violated orders partition-order offsets-agree"]);
+        script.is(&["violated orders partition-order offsets-agree"]);
     }
 }

@@ -1,20 +1,20 @@
 //! Tests verdicts and causes for real programs: several effects, retry topics, outputs, cut-offs and blind spots.
 
-use super::judge_stories;
+use super::check_cases;
 
 #[test]
 fn a_record_is_done_by_all_required_effects_or_by_an_alternative() {
-    judge_stories(EFFECTS);
+    check_cases(EFFECTS);
 }
 
 #[test]
 fn what_cannot_be_known_is_unknown() {
-    judge_stories(UNKNOWN);
+    check_cases(UNKNOWN);
 }
 
 #[test]
 fn the_cause_is_the_first_thing_that_went_wrong() {
-    judge_stories(CAUSES);
+    check_cases(CAUSES);
 }
 
 #[test]

@@ -3,15 +3,15 @@
 use retrial_plan::FactKind::{self, LongestStall, Moves, Overlap, Unowned};
 use retrial_script::history_of;
 
-use super::judge_stories;
-use crate::{Judge, facts::measure};
+use super::check_cases;
+use crate::{Checker, facts::measure};
 
 #[test]
-fn a_rebalance_is_judged_by_what_members_give_up_get_back_and_commit() {
-    judge_stories(STORIES);
+fn a_rebalance_is_checked_by_what_members_revoke_get_back_and_commit() {
+    check_cases(CASES);
 }
 
-const STORIES: &str = "
+const CASES: &str = "
     # an eager member revokes a partition that it keeps
     b1 generation 1 billing/1=orders-0 billing/1=orders-1
     billing/1 joins 1 orders-0 orders-1
@@ -96,7 +96,7 @@ const STORIES: &str = "
     = unknown billing static-members-keep-partitions";
 
 #[test]
-fn the_times_between_and_beside_owners_are_measured() {
+fn gaps_and_overlaps_in_ownership_are_measured() {
     let history = history_of(
         "billing/1 joins 1 orders-0 orders-1
         billing/1 processes 0 orders-1@0
@@ -109,7 +109,7 @@ fn the_times_between_and_beside_owners_are_measured() {
         billing/1 loses orders-0
         billing/2 processes 1",
     );
-    let index = Judge::of(&history);
+    let index = Checker::of(&history);
     let fact = |fact: FactKind, of: &str| measure(&index.model, fact, of, None, None).unwrap();
     assert_eq!([Unowned, Overlap, Moves].map(|it| fact(it, "billing")), [500, 3000, 2]);
     assert_eq!([Unowned, Overlap, Moves].map(|it| fact(it, "billing orders-0")), [0, 3000, 1]);

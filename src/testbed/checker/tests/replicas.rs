@@ -2,26 +2,26 @@
 
 use retrial_plan::Cause;
 
-use super::{history_of, is_told, judge_stories};
-use crate::{Invariant, Judge};
+use super::{assert_description, check_cases, history_of};
+use crate::{Checker, Invariant};
 use retrial_invariants::InvariantViolation;
 
-fn broke(lines: &str) -> Vec<InvariantViolation> {
+fn violations(lines: &str) -> Vec<InvariantViolation> {
     let history = history_of(lines);
-    Judge::of(&history).invariants.replicas.violations().to_vec()
+    Checker::of(&history).invariants.replicas.violations().to_vec()
 }
 
 /// Returns the violated invariants, each with its cause, and with a `!` if it has no exemption.
-fn told(lines: &str) -> Vec<String> {
-    let tell = |breach: &InvariantViolation| {
-        let sign = if breach.exemption.is_some() { "" } else { "!" };
-        format!("{sign}{} {:?}", breach.invariant, breach.violation.cause)
+fn violated(lines: &str) -> Vec<String> {
+    let describe = |violation: &InvariantViolation| {
+        let marker = if violation.exemption.is_some() { "" } else { "!" };
+        format!("{marker}{} {:?}", violation.invariant, violation.violation.cause)
     };
-    broke(lines).iter().map(tell).collect()
+    violations(lines).iter().map(describe).collect()
 }
 
-/// Checks histories that start with `begin`. After `=>` come the violated invariants, in the format of [`told`].
-fn judge(begin: &str, cases: &str) {
+/// Checks histories that start with `begin`. After `=>` come the violated invariants, in the format of [`violated`].
+fn check_histories(begin: &str, cases: &str) {
     let mut history = begin.to_owned();
     for line in cases.lines().filter(|line| !line.trim_start().starts_with('#')) {
         let (lines, broken) = match line.split_once("=>") {
@@ -30,7 +30,7 @@ fn judge(begin: &str, cases: &str) {
         };
         history.extend([&lines.replace(';', "\n"), "\n"]);
         if let Some(broken) = broken {
-            assert_eq!(told(&history).join(", "), broken, "{history}");
+            assert_eq!(violated(&history).join(", "), broken, "{history}");
             begin.clone_into(&mut history);
         }
     }
@@ -52,7 +52,7 @@ const BEGIN: &str = "
 
 #[test]
 fn replicas_keep_their_invariants_or_break_them() {
-    judge(BEGIN, REPLICAS);
+    check_histories(BEGIN, REPLICAS);
 }
 
 #[test]
@@ -73,7 +73,7 @@ fn a_replica_knows_of_its_producers_what_its_log_says() {
         # A marker that the replica has had still ends its transaction.
         b1 compacts 5; b1 rebuilds 7=3~3 8=1~1 => !producers-follow-log Unexplained
     ";
-    judge("c makes b1\n b1 takes 7@0 8@1 7@2:abort 7@3 8@4:commit\n", cases);
+    check_histories("c makes b1\n b1 takes 7@0 8@1 7@2:abort 7@3 8@4:commit\n", cases);
 }
 
 const REPLICAS: &str = "
@@ -206,7 +206,7 @@ const REPLICAS: &str = "
 
 #[test]
 fn the_quorum_keeps_its_invariants_or_breaks_them() {
-    judge("", QUORUM);
+    check_histories("", QUORUM);
 }
 
 const QUORUM: &str = "
@@ -255,12 +255,15 @@ const QUORUM: &str = "
 fn a_follower_with_other_records_is_divergent_unless_they_are_compacted() {
     // The leader could count it as a copy of its own record.
     let other = BEGIN.replace("b3 copies 0..1 0", "b3 copies 0 0\n b3 copies 1 0 =7");
-    judge(&other, "=> !high-watermark-within-isr Unexplained, !replicas-agree Unexplained");
-    judge(&other.replace("b3 copies 0 0", "b1 compacts 2\n b3 copies 0 0"), "=>");
+    check_histories(
+        &other,
+        "=> !high-watermark-within-isr Unexplained, !replicas-agree Unexplained",
+    );
+    check_histories(&other.replace("b3 copies 0 0", "b1 compacts 2\n b3 copies 0 0"), "=>");
 }
 
 #[test]
-fn an_unclean_election_excuses_its_losses_and_their_consequences() {
+fn an_unclean_election_exempts_its_losses_and_their_consequences() {
     let lines = "
         b2 recovers 1
         c elects b2 unclean
@@ -268,9 +271,9 @@ fn an_unclean_election_excuses_its_losses_and_their_consequences() {
         b2 writes 1 1 =5
         b2 shows 2
         b3 shows 2";
-    let told = told(&format!("{BEGIN}{lines}"));
-    assert_eq!(told[0], "committed-stays UncleanElection");
-    assert!(told.iter().all(|told| !told.starts_with('!')), "{told:?}");
+    let expected = violated(&format!("{BEGIN}{lines}"));
+    assert_eq!(expected[0], "committed-stays UncleanElection");
+    assert!(expected.iter().all(|expected| !expected.starts_with('!')), "{expected:?}");
 }
 
 /// b2 leads with a different record at offset 2 than b1, and has exposed it as committed.
@@ -294,11 +297,11 @@ fn a_divergence_names_the_omission_of_the_follower() {
         b1 copies 2 1 =5 => !replicas-agree ShownBeforeTruncation
         b1 shows 3; b2 writes 3 1; b3 copies 3 1; b1 copies 3 1; c grows b1,b2,b3; b2 shows 4
         trial checks => !replicas-agree NotTruncated, !heals NotTruncated";
-    judge(&format!("{BEGIN}{DEPOSED}"), cases);
+    check_histories(&format!("{BEGIN}{DEPOSED}"), cases);
 }
 
 #[test]
-fn a_follower_that_sleeps_through_epochs_is_a_stale_one() {
+fn a_follower_that_misses_epochs_is_stale() {
     let lines = "
         b1 writes 2 0
         b3 copies 2 0
@@ -319,10 +322,10 @@ fn a_follower_that_sleeps_through_epochs_is_a_stale_one() {
         b3 copies 3 2
         b3 shows 4";
     let history = history_of(&format!("{BEGIN}{lines}"));
-    let breaches = Judge::of(&history).invariants.replicas.violations().to_vec();
-    let [breach] = &breaches[..] else { panic!("{breaches:?}") };
-    assert_eq!(breach.violation.cause, Cause::StaleFollower);
-    let told = [
+    let violations = Checker::of(&history).invariants.replicas.violations().to_vec();
+    let [violation] = &violations[..] else { panic!("{violations:?}") };
+    assert_eq!(violation.violation.cause, Cause::StaleFollower);
+    let expected = [
         "- b3 follows b1 in epoch 0, and does not know a later one",
         "- b3 has its record at 2",
         "- b1 truncates 3 to 2",
@@ -330,7 +333,7 @@ fn a_follower_that_sleeps_through_epochs_is_a_stale_one() {
         "- b3 takes a record of epoch 2 at 3, after its own",
         "- b3's high watermark rises to 4",
     ];
-    is_told(&breach.violation, &told);
+    assert_description(&violation.violation, &expected);
 }
 
 /// Records that a new leader lacked are compared again, also on replicas that exposed them long ago.
@@ -347,20 +350,20 @@ fn a_replica_that_came_back_with_more_is_compared_again() {
         b1 follows b2 1
         b1 copies 2 1
         b1 shows 3";
-    let told = told(&format!("{BEGIN}{lines}"));
-    assert_eq!(told[0], "!committed-stays TruncatedAfterElection");
-    assert!(told.contains(&"!replicas-agree NotTruncated".to_owned()), "{told:?}");
+    let expected = violated(&format!("{BEGIN}{lines}"));
+    assert_eq!(expected[0], "!committed-stays TruncatedAfterElection");
+    assert!(expected.contains(&"!replicas-agree NotTruncated".to_owned()), "{expected:?}");
 }
 
 #[test]
 fn guarantees_about_replicas_have_their_evidence() {
-    judge_stories(STORIES);
+    check_cases(CASES);
     // The record was never committed.
-    let story: Vec<_> = STORIES.lines().skip(2).take_while(|line| !line.contains("= ")).collect();
-    assert_eq!(told(&story.join("\n")), [""; 0]);
+    let script: Vec<_> = CASES.lines().skip(2).take_while(|line| !line.contains("= ")).collect();
+    assert_eq!(violated(&script.join("\n")), [""; 0]);
 }
 
-const STORIES: &str = "
+const CASES: &str = "
     # the record that is lost by an election, as in lesson 20
     c makes b1,b2,b3
     c elects b1

@@ -1,11 +1,11 @@
 //! Tests why transactions go wrong, and what a group's transactions leave in its output topic.
 
-use super::judge_stories;
+use super::check_cases;
 
 #[test]
-fn transactions_and_their_effects_are_judged_by_the_logs() {
-    judge_stories(PIPELINES);
-    judge_stories(PRODUCERS);
+fn transactions_and_their_effects_are_checked_by_the_logs() {
+    check_cases(PIPELINES);
+    check_cases(PRODUCERS);
 }
 
 const PIPELINES: &str = "

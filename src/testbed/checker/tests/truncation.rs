@@ -1,13 +1,13 @@
 //! Tests the verdicts for a group whose log was truncated below its committed offset.
 
-use super::judge_stories;
+use super::check_cases;
 
 #[test]
 fn a_commit_from_before_a_truncation_passes_no_later_record() {
-    judge_stories(STORIES);
+    check_cases(CASES);
 }
 
-const STORIES: &str = "
+const CASES: &str = "
     # the log grows past the committed offset again, and the group goes back
     c makes b1,b2
     c elects b1

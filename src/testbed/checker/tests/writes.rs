@@ -1,13 +1,13 @@
 //! Tests whether a producer's records were accepted, and programs that share an identity.
 
-use super::judge_stories;
+use super::check_cases;
 
 #[test]
 fn records_are_accepted_or_have_a_cause() {
-    judge_stories(LEFT);
-    judge_stories(REFUSED);
-    judge_stories(UNCOMMITTED);
-    judge_stories(SHARED);
+    check_cases(LEFT);
+    check_cases(REJECTED);
+    check_cases(UNCOMMITTED);
+    check_cases(SHARED);
 }
 
 const LEFT: &str = "
@@ -57,7 +57,7 @@ const LEFT: &str = "
     = never-sent shop writes-accepted
     ";
 
-const REFUSED: &str = "
+const REJECTED: &str = "
     # a record that is queued after rejected batches has their cause
     shop sends shop#0
     shop retries orders-0 0 NotEnoughReplicasException

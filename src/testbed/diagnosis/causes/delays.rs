@@ -24,7 +24,7 @@ struct Retries<'a> {
 }
 
 /// How soon after a pause a client expires its old batches, in nanoseconds.
-const AT_ONCE: u64 = 1_000_000_000;
+const EXPIRY_AFTER_PAUSE: u64 = 1_000_000_000;
 
 /// The last pause of the program, with its times in nanoseconds.
 #[derive(Clone, Copy)]
@@ -60,11 +60,11 @@ pub(crate) struct Delays<'a> {
 }
 
 impl<'a> Delays<'a> {
-    pub(crate) fn take(&mut self, event: &'a Event, producer: &str) {
+    pub(crate) fn apply(&mut self, event: &'a Event, producer: &str) {
         use LogChange::{Appended, Deduplicated};
         use PartitionChange::{Created, Elected};
         if *event.node == *producer {
-            self.retries.take(event);
+            self.retries.apply(event);
             match event.kind.machine() {
                 Some(MachineEvent::Paused) => {
                     self.pause = Some(Pause { event: event.id, from: event.at, to: event.at });
@@ -91,10 +91,10 @@ impl<'a> Delays<'a> {
             }
             EventKind::Log { partition, change: Appended { base_offset, records, .. } } => {
                 self.failed_disks.remove(&event.node);
-                self.reach(event, partition, *base_offset + i64::from(*records));
+                self.on_append(event, partition, *base_offset + i64::from(*records));
             }
             EventKind::Log { partition, change: Deduplicated { .. } } => {
-                self.reach(event, partition, Offset(0))
+                self.on_append(event, partition, Offset(0))
             }
             EventKind::Replica { partition, change: ReplicaChange::HighWatermark { offset } } => {
                 let leader = self.leaders.get_mut(partition);
@@ -126,7 +126,7 @@ impl<'a> Delays<'a> {
     }
 
     /// Handles a batch that reached the leader.
-    fn reach(&mut self, event: &Event, partition: &TopicPartition, end: Offset) {
+    fn on_append(&mut self, event: &Event, partition: &TopicPartition, end: Offset) {
         let leader = self.leaders.get_mut(partition);
         let Some(leader) = leader.filter(|leader| *leader.node == event.node) else { return };
         leader.end = leader.end.max(end);
@@ -162,7 +162,7 @@ impl<'a> Delays<'a> {
         let length = pause.to - pause.from;
         let is_reason = match sent.id < pause.event {
             true => length * 2 > ended.at - sent.at,
-            false => ended.at - pause.to < AT_ONCE,
+            false => ended.at - pause.to < EXPIRY_AFTER_PAUSE,
         };
         is_reason.then(|| Evidence::new(pause.event, format!("{} was paused", ended.node)))
     }
@@ -195,7 +195,7 @@ impl<'a> Delays<'a> {
 }
 
 impl<'a> Retries<'a> {
-    fn take(&mut self, event: &'a Event) {
+    fn apply(&mut self, event: &'a Event) {
         match &event.kind {
             EventKind::Client(ClientEvent::BatchRetried { partition, error, .. }) => {
                 self.last.insert(partition, Retry { event: event.id, error });

@@ -15,7 +15,7 @@ use retrial_model::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC, damage_before};
 use retrial_plan::Cause;
 use retrial_types::{Offset, TopicPartition};
 
-use super::words::{reason, said, shown};
+use super::evidence::{describe_event, evidence_of, reason};
 use crate::case::Case;
 
 /// The loss of a record.
@@ -84,7 +84,7 @@ fn cut_short(
         why.push(Evidence::new(lie, says));
     }
     let damage = damage_before(case, partition, offset, Some(node)).filter(|_| power.is_none());
-    why.extend(damage.map(|event| Evidence::new(event.id, said(case, event))));
+    why.extend(damage.map(|event| Evidence::new(event.id, describe_event(case, event))));
     let says = format!("{node} came back with {partition} ending at {end}");
     why.push(Evidence::new(recovery, says));
     let cause = match (lie, power, damage) {
@@ -155,11 +155,11 @@ pub(super) fn loss_of_commit<'a>(
     });
     if let Some(deleted) = deleted {
         let steps = case.history.setup.groups.get(group).map_or(&[][..], |it| &it.deleted_by);
-        let is_ordered = between.iter().take_while(|event| event.id < deleted.id).any(|event| {
+        let is_requested = between.iter().take_while(|event| event.id < deleted.id).any(|event| {
             matches!(event.kind.trial(), Some(TrialEvent::Step { step, .. }) if steps.contains(step))
         });
         return Some((
-            if is_ordered { Cause::OffsetsReset } else { Cause::OffsetsExpired },
+            if is_requested { Cause::OffsetsReset } else { Cause::OffsetsExpired },
             deleted,
         ));
     }
@@ -208,8 +208,8 @@ pub(crate) fn or_earlier_loss(case: &Case<'_>, violation: Violation) -> Violatio
     if violation.cause != Cause::Unexplained {
         return violation;
     }
-    let breaches = case.invariants.replicas.violations().iter();
-    let mut losses = breaches.filter(|breach| breach.invariant == Invariant::CommittedStays);
+    let violations = case.invariants.replicas.violations().iter();
+    let mut losses = violations.filter(|breach| breach.invariant == Invariant::CommittedStays);
     let found = losses.find_map(|loss| {
         let evidence = loss.violation.why.last()?;
         let is_earlier = violation.why.iter().any(|it| it.event > evidence.event);
@@ -238,11 +238,11 @@ pub(super) fn loss_of_identity(
     let mut initialised = case.transactions.initialised.iter().rev();
     let (since, ..) = initialised.find(|(event, by, _)| *event < then && *by == producer)?;
     let state = TopicPartition::new(TRANSACTIONS_TOPIC, 0);
-    let replicas = case.incarnations.at(&state, then).replicas().iter();
+    let replicas = case.partitions.at(&state, then).replicas().iter();
     let losses: Option<Vec<EventId>> =
         replicas.map(|node| power_loss_between(case, node, *since, then)).collect();
     let last = case.history.event(losses?.into_iter().max()?);
-    Some((Cause::UnflushedPowerLoss, shown(case, last)))
+    Some((Cause::UnflushedPowerLoss, evidence_of(case, last)))
 }
 
 /// Returns the last time between `from` and `to` that the machine lost power.

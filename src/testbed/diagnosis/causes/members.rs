@@ -6,7 +6,7 @@ use retrial_model::MachineState;
 use retrial_plan::Cause;
 use retrial_types::SortedMap;
 
-use super::words::shown;
+use super::evidence::evidence_of;
 use crate::case::Case;
 
 /// Checks whether a member died before its first assignment, and was never removed.
@@ -61,7 +61,7 @@ pub(super) fn absent_static_member(case: &Case<'_>, group: &str) -> Option<Reaso
 /// Checks whether a coordinator removed a running program for its missing heartbeats, and the program never joined again.
 pub(super) fn silent_member(case: &Case<'_>, group: &str) -> Option<Reason> {
     let log = case.group(group);
-    log.decisions.iter().rev().find_map(|removal| {
+    log.coordinator_events.iter().rev().find_map(|removal| {
         let GroupChange::MemberLeft { client, reason: RemovalReason::SessionTimeout, .. } =
             case.decided(removal, group)?
         else {
@@ -80,7 +80,7 @@ pub(super) fn silent_member(case: &Case<'_>, group: &str) -> Option<Reason> {
         is_silent.then(|| {
             Reason::new(
                 Cause::HeartbeatsStopped,
-                [shown(case, joined), Evidence::new(removal.id, says)],
+                [evidence_of(case, joined), Evidence::new(removal.id, says)],
             )
         })
     })

@@ -9,7 +9,7 @@ use crate::case::Case;
 
 /// Returns why the log, or a group's sink, has both of these attempts at a record. If they are equal, a single attempt
 /// was duplicated.
-pub(crate) fn why_doubled(
+pub(crate) fn why_duplicated(
     case: &Case<'_>,
     [one, other]: [&RecordId; 2],
     retry: Option<&Event>,

@@ -2,19 +2,19 @@
 //! sent, and from its effects.
 
 use retrial_guarantees::{CopyRepeated, DoneOutOfOrder, Place};
-use retrial_history::{Event, EventId, Fate, ProgramEvent, RecordId};
+use retrial_history::{Event, EventId, ProgramEvent, RecordId, TransactionOutcome};
 use retrial_invariants::{Evidence, Reason, at};
-use retrial_model::{Commit, END, Entry, Promise, Transaction};
+use retrial_model::{Commit, END, Entry, ReportedOutcome, Transaction};
 use retrial_plan::{Cause, EffectKind};
 
-use super::again::{Doing, Repetition, why_again};
-use super::refused::{cut_off, each_given_up, why_given_up, why_never_sent};
-use super::words::{said_stopped, shown};
+use super::evidence::{describe_stopped, evidence_of};
+use super::failed_sends::{each_failed_send, link_fault, why_never_sent, why_send_failed};
+use super::repeated::{Completion, Repetition, why_repeated_work};
 use super::{
     lost::why_lost,
-    never::{Missed, why_passed},
-    order::why_doubled,
-    transactions::why_it_is_aborted,
+    order::why_duplicated,
+    transactions::why_aborted_despite_commit,
+    unprocessed::{Missed, why_passed},
 };
 use crate::case::Case;
 
@@ -26,7 +26,7 @@ pub(crate) fn why_output_missing(
     entry: &Entry,
     commit: Option<EventId>,
 ) -> Option<Reason> {
-    let output = entry.outputs.iter().rfind(|output| !counts(case, output))?;
+    let output = entry.outputs.iter().rfind(|output| !is_visible(case, output))?;
     let sent = case.history.event(case.sent(output)?);
     let transaction = case.transactions.of_record(output);
     let lost = case.ack_of(output).filter(|acked| acked.offset.0 >= 0 && !case.is_in_log(acked));
@@ -50,11 +50,14 @@ pub(crate) fn why_output_missing(
 }
 
 /// True if the output is in a log and visible to `read_committed` consumers.
-fn counts(case: &Case<'_>, output: &RecordId) -> bool {
+fn is_visible(case: &Case<'_>, output: &RecordId) -> bool {
     let mut places = case.transactions.places(output).iter();
     case.is_logged(output)
         && !places.any(|(partition, offset)| {
-            matches!(case.fates.of_record(partition, *offset), Some(Fate::Aborted | Fate::Open))
+            matches!(
+                case.transaction_outcomes.of_record(partition, *offset),
+                Some(TransactionOutcome::Aborted | TransactionOutcome::Open)
+            )
         })
 }
 
@@ -64,30 +67,31 @@ fn why_aborted(
     transaction: &Transaction<'_>,
     commit: EventId,
 ) -> Reason {
-    if transaction.promise() == Promise::Committed {
-        return why_it_is_aborted(case, transaction);
+    if transaction.reported_outcome() == ReportedOutcome::Committed {
+        return why_aborted_despite_commit(case, transaction);
     }
     let mut calls = case.group(group).commit_calls.iter();
-    let is_apart =
+    let is_outside_transaction =
         calls.any(|call| call.invoked < commit && call.ended.is_none_or(|(end, _)| commit <= end));
-    let cause = if is_apart { Cause::OffsetsOutsideTransaction } else { Cause::NotRewound };
+    let cause =
+        if is_outside_transaction { Cause::OffsetsOutsideTransaction } else { Cause::NotRewound };
     let says = format!("{} ended without a commit", transaction.name());
-    Reason::new(cause, [Evidence::new(transaction.over, says)])
+    Reason::new(cause, [Evidence::new(transaction.last_event, says)])
 }
 
 /// Returns why a record that the program sent is in no log.
 fn why_unaccepted(case: &Case<'_>, output: &RecordId, sent: &Event) -> Option<Reason> {
     let mut found = None;
-    each_given_up(case, &output.producer, |record, given_up| {
+    each_failed_send(case, &output.producer, |record, failed_send| {
         if record == output {
-            let mut reason = why_given_up(case, given_up);
-            let failed = format!("the send of {output} failed with {}", given_up.error);
-            reason.why.extend(given_up.said_obstacle(case, reason.cause));
-            reason.why.push(Evidence::new(given_up.event.id, failed));
+            let mut reason = why_send_failed(case, failed_send);
+            let failed = format!("the send of {output} failed with {}", failed_send.error);
+            reason.why.extend(failed_send.describe_obstacle(case, reason.cause));
+            reason.why.push(Evidence::new(failed_send.event.id, failed));
             found = Some(reason);
         }
     });
-    let fault = || cut_off(case, &sent.node, sent.id, sent.id).map(|it| shown(case, it));
+    let fault = || link_fault(case, &sent.node, sent.id, sent.id).map(|it| evidence_of(case, it));
     found
         .or_else(|| Some(Reason::new(Cause::NoLeader, [fault()?])))
         .or_else(|| Some(why_never_sent(case.history.event(case.stop_after(&sent.node, sent.id)?))))
@@ -112,7 +116,7 @@ pub(crate) fn why_dropped_by_program(
     let place = at(partition, offset);
     let stop = case.stop_after(node, poll.id).unwrap_or(END);
     // A process that finishes records received after the commit has moved on.
-    let has_moved_on = case.ledgers.seen_by(group).any(|later| {
+    let has_moved_on = case.consumption.seen_by(group).any(|later| {
         let mut done =
             later.entry.processed.iter().filter(|it| case.history.event(**it).node == *node);
         later.partition == partition
@@ -146,10 +150,10 @@ pub(crate) fn why_dropped_by_program(
     } else if let Some((first, stop)) = interrupted {
         why[0].says = format!("{node} received {place} again, and did not work on it").into();
         why.push(Evidence::new(first.id, format!("{} received {place}", first.node)));
-        why.push(Evidence::new(stop, said_stopped(case, case.history.event(stop))));
+        why.push(Evidence::new(stop, describe_stopped(case, case.history.event(stop))));
         Cause::SkippedAsDuplicate
-    } else if let Some(fault) = cut_off(case, node, poll.id, commit).filter(|_| writes) {
-        why.push(shown(case, fault));
+    } else if let Some(fault) = link_fault(case, node, poll.id, commit).filter(|_| writes) {
+        why.push(evidence_of(case, fault));
         why[1].says = format!("{node} committed past {place}, whose output never left it").into();
         Cause::NeverSent
     } else {
@@ -168,7 +172,7 @@ fn deduplicated_call<'a>(
     commit: EventId,
 ) -> Option<&'a Event> {
     let mut turn = poll.id..commit;
-    for seen in case.ledgers.seen_by(group).filter(|it| it.partition == partition) {
+    for seen in case.consumption.seen_by(group).filter(|it| it.partition == partition) {
         for done in seen.entry.processed.iter().filter(|it| (poll.id..commit).contains(it)) {
             match seen.offset < offset {
                 true => turn.start = turn.start.max(*done),
@@ -176,7 +180,7 @@ fn deduplicated_call<'a>(
             }
         }
     }
-    let has_failed = case.doings.get(&*poll.node)?.failures.iter().any(|it| turn.contains(it));
+    let has_failed = case.activity.get(&*poll.node)?.failures.iter().any(|it| turn.contains(it));
     let mut during = case.history.events.get(turn.start.0 as usize..turn.end.0 as usize)?.iter();
     during.find(|event| {
         matches!(event.kind.program(), Some(ProgramEvent::Called { caller, has_worked: false, .. })
@@ -211,15 +215,15 @@ pub(crate) fn why_committed(
 pub(crate) fn why_copies_done(case: &Case<'_>, group: &str, anomaly: &CopyRepeated<'_>) -> Reason {
     let ids =
         anomaly.copies.map(|(it, _)| it.entry.record.as_ref().expect("copies have an identity"));
-    let originals = ids.map(|id| case.ledgers.original(group, id));
+    let originals = ids.map(|id| case.consumption.original(group, id));
     let retry = case.retry_of(ids[1], anomaly.copies[1].0.partition);
     if (&ids[0].producer, ids[0].number) == (&ids[1].producer, ids[1].number) {
-        return why_doubled(case, ids, retry);
+        return why_duplicated(case, ids, retry);
     }
     if originals[0] != originals[1] {
-        return why_doubled(case, originals, None);
+        return why_duplicated(case, originals, None);
     }
-    let mut seen = case.ledgers.seen_by(group);
+    let mut seen = case.consumption.seen_by(group);
     let Some(original) = seen.find(|it| it.entry.record.as_ref() == Some(originals[0])) else {
         return Cause::Unexplained.into();
     };
@@ -229,10 +233,10 @@ pub(crate) fn why_copies_done(case: &Case<'_>, group: &str, anomaly: &CopyRepeat
         _ => anomaly.copies[copy].1,
     });
     done.sort_unstable();
-    let done = done.map(|event| Doing::of(case, original.entry, event));
+    let done = done.map(|event| Completion::of(case, original.entry, event));
     let partition = original.partition;
     let offset = original.offset;
-    why_again(case, Repetition { group, partition, offset, done }).reason(case, group)
+    why_repeated_work(case, Repetition { group, partition, offset, done }).reason(case, group)
 }
 
 /// Returns why a group finished a record after a later one.
@@ -240,12 +244,12 @@ pub(crate) fn why_done_late(case: &Case<'_>, group: &str, anomaly: &DoneOutOfOrd
     let DoneOutOfOrder { late: (record, done), overtaking: (_, overtaking) } = *anomaly;
     let place = at(record.partition, record.offset);
     let mut copies =
-        record.entry.outputs.iter().filter(|it| case.ledgers.original(group, it) != *it);
+        record.entry.outputs.iter().filter(|it| case.consumption.original(group, it) != *it);
     if let Some(sent) = copies.find_map(|copy| case.sent(copy)) {
         let says = format!("{} sent {place} to a retry topic", case.history.event(sent).node);
         return Reason::new(Cause::RetryTopic, [Evidence::new(sent, says)]);
     }
-    let poll = case.history.event(Doing::of(case, record.entry, done).poll);
+    let poll = case.history.event(Completion::of(case, record.entry, done).poll);
     let cause = if case.failed.contains_key(&(group, record.partition, record.offset)) {
         Cause::HandlerFails
     } else if poll.id > overtaking {

@@ -11,22 +11,22 @@ use retrial_history::{
     TrialEvent,
 };
 use retrial_invariants::{Evidence, Reason, ranges};
-use retrial_model::{A_MINUTE, Hold, ShareGroup};
+use retrial_model::{A_MINUTE, RecordLock, ShareGroup};
 use retrial_plan::Cause;
 use retrial_types::{Offset, TopicPartition};
 
-use super::never::{Missed, lost_before, why_lost_first};
-use super::{behind::why_behind, words::said};
+use super::unprocessed::{Missed, lost_before, why_lost_first};
+use super::{evidence::describe_event, stalled::why_stalled};
 use crate::case::Case;
 
 /// A share group, with the rest of the model.
-pub(crate) struct Queue<'i, 'a> {
+pub(crate) struct ShareCase<'i, 'a> {
     pub case: &'i Case<'a>,
     pub group: &'i str,
     deliveries: &'i ShareGroup<'a>,
 }
 
-impl<'a> Deref for Queue<'_, 'a> {
+impl<'a> Deref for ShareCase<'_, 'a> {
     type Target = ShareGroup<'a>;
 
     fn deref(&self) -> &ShareGroup<'a> {
@@ -34,10 +34,10 @@ impl<'a> Deref for Queue<'_, 'a> {
     }
 }
 
-impl<'i, 'a> Queue<'i, 'a> {
+impl<'i, 'a> ShareCase<'i, 'a> {
     /// Returns `None` if the name is not that of a share group.
     pub(crate) fn of(case: &'i Case<'a>, group: &'i str) -> Option<Self> {
-        Some(Queue { case, group, deliveries: case.shares.get(group)? })
+        Some(ShareCase { case, group, deliveries: case.shares.get(group)? })
     }
 
     fn loads(&self, partition: &TopicPartition) -> Vec<&'a Event> {
@@ -53,30 +53,30 @@ impl<'i, 'a> Queue<'i, 'a> {
             cause,
             events
                 .into_iter()
-                .map(|event| Evidence::new(event.id, said_of_share(self.case, event))),
+                .map(|event| Evidence::new(event.id, describe_of_share(self.case, event))),
         )
     }
 
     /// Returns why the record was delivered again after the delivery that this poll returned.
-    pub(crate) fn why_again(
+    pub(crate) fn why_repeated_work(
         &self,
         partition: &TopicPartition,
         offset: Offset,
         poll: EventId,
     ) -> Reason {
-        let holds = self.holds_of(partition, offset);
+        let locks = self.locks_of(partition, offset);
         let member = &self.case.history.event(poll).node;
-        let own = holds.iter().rposition(|it| it.acquired.id < poll && *it.client == **member);
+        let own = locks.iter().rposition(|it| it.acquired.id < poll && *it.client == **member);
         // A member may get a record from its buffer after the next delivery has begun.
-        let Some(own) = own.map(|own| own.min(holds.len().saturating_sub(2))) else {
+        let Some(own) = own.map(|own| own.min(locks.len().saturating_sub(2))) else {
             return Cause::Unexplained.into();
         };
-        let Some(next) = holds.get(own + 1) else { return Cause::Unexplained.into() };
-        let hold = holds[own];
-        let new_load = next.load.filter(|load| Some(load.id) != hold.load.map(|it| it.id));
-        let stop = self.case.stop_after(hold.client, hold.acquired.id);
+        let Some(next) = locks.get(own + 1) else { return Cause::Unexplained.into() };
+        let lock = locks[own];
+        let new_load = next.load.filter(|load| Some(load.id) != lock.load.map(|it| it.id));
+        let stop = self.case.stop_after(lock.client, lock.acquired.id);
         let stop = stop.map(|stop| (Cause::ReprocessedAfterRestart, self.case.history.event(stop)));
-        let end = hold.end.and_then(|(event, how)| match how {
+        let end = lock.end.and_then(|(event, how)| match how {
             Settlement::LockExpired => Some((Cause::LockExpired, event)),
             Settlement::SessionEnded => Some((Cause::LockLost, event)),
             Settlement::Released => Some((Cause::Redelivered, event)),
@@ -84,19 +84,19 @@ impl<'i, 'a> Queue<'i, 'a> {
         });
         // A leader that was loaded after the acknowledgement must know of it.
         let is_open_at =
-            |load: &&Event| hold.end.is_none_or(|(end, how)| how.gives_back() || load.id < end.id);
+            |load: &&Event| lock.end.is_none_or(|(end, how)| how.releases() || load.id < end.id);
         let moved = new_load.filter(is_open_at).map(|load| (Cause::LockLost, load));
-        let is_accepted = hold.end.is_some_and(|(_, how)| !how.gives_back());
+        let is_accepted = lock.end.is_some_and(|(_, how)| !how.releases());
         let stop = stop.filter(|(_, stop)| stop.id < next.acquired.id && !is_accepted);
         let first = [stop, end, moved].into_iter().flatten().min_by_key(|(_, event)| event.id);
-        match first.or_else(|| Some((Cause::OffsetsReset, self.order_before(new_load?)?))) {
-            Some((cause, event)) => self.reason(cause, [hold.acquired, event, next.acquired]),
-            None => self.reason(Cause::Unexplained, [hold.acquired, next.acquired]),
+        match first.or_else(|| Some((Cause::OffsetsReset, self.reset_step_before(new_load?)?))) {
+            Some((cause, event)) => self.reason(cause, [lock.acquired, event, next.acquired]),
+            None => self.reason(Cause::Unexplained, [lock.acquired, next.acquired]),
         }
     }
 
     /// Returns the last step before a load in which an operator deleted or set the group's offsets.
-    pub(crate) fn order_before(&self, load: &Event) -> Option<&'a Event> {
+    pub(crate) fn reset_step_before(&self, load: &Event) -> Option<&'a Event> {
         let steps = &self.case.history.setup.groups.get(self.group)?.deleted_by;
         self.case.history.events[..load.id.0 as usize].iter().rfind(|event| {
             matches!(event.kind.trial(), Some(TrialEvent::Step { step, .. }) if steps.contains(step))
@@ -104,7 +104,7 @@ impl<'i, 'a> Queue<'i, 'a> {
     }
 
     /// Returns why the group never completed the record.
-    pub(crate) fn why_never(&self, required: Required<'a>) -> Reason {
+    pub(crate) fn why_unprocessed(&self, required: Required<'a>) -> Reason {
         let case = self.case;
         if let Some(lost) = why_lost_first(case, required, &Missed::default()) {
             return lost;
@@ -112,15 +112,15 @@ impl<'i, 'a> Queue<'i, 'a> {
         let place @ (partition, offset) = (required.acked.partition, required.acked.offset);
         let failure =
             case.failed.get(&(self.group, partition, offset)).map(|id| case.history.event(*id));
-        let holds = self.holds_of(partition, offset);
-        if let Some(Hold { acquired, end, .. }) = holds.iter().find(|hold| hold.is_given_up) {
+        let locks = self.locks_of(partition, offset);
+        if let Some(RecordLock { acquired, end, .. }) = locks.iter().find(|lock| lock.is_archived) {
             let events = [Some(*acquired), failure, end.map(|(event, _)| event)];
             return self.reason(Cause::DeliveryLimit, events.into_iter().flatten());
         }
-        let ends = holds.iter().filter_map(|hold| hold.end).filter(|(_, how)| !how.gives_back());
-        let told =
+        let ends = locks.iter().filter_map(|lock| lock.end).filter(|(_, how)| !how.releases());
+        let reported =
             self.finals.get(&place).into_iter().flatten().map(|(event, how, _)| (*event, *how));
-        if let Some((end, how)) = ends.chain(told).next() {
+        if let Some((end, how)) = ends.chain(reported).next() {
             // That delivery had another record, which the log has lost.
             if let Some(lost) = lost_before(case, required.acked, end.id) {
                 return self.reason(lost.cause, [end]);
@@ -131,7 +131,7 @@ impl<'i, 'a> Queue<'i, 'a> {
                 (Settlement::Accepted, None) => Cause::CommittedBeforeProcessing,
                 _ => Cause::Unexplained,
             };
-            let stop = holds.last().and_then(|hold| case.stop_after(hold.client, hold.acquired.id));
+            let stop = locks.last().and_then(|lock| case.stop_after(lock.client, lock.acquired.id));
             let stop = stop.filter(|_| cause == Cause::CommittedBeforeProcessing);
             let events = [Some(end), failure, stop.map(|stop| case.history.event(stop))];
             return self.reason(cause, events.into_iter().flatten());
@@ -145,14 +145,14 @@ impl<'i, 'a> Queue<'i, 'a> {
             (None, Some(deleted)) => {
                 self.reason(Cause::DeletedBeforeRead, [case.history.event(deleted)])
             }
-            (None, None) => self.why_behind(partition, offset),
+            (None, None) => self.why_stalled(partition, offset),
         }
     }
 
     /// Returns why the group does not reach the record. Share groups commit no offsets, and their rebalances do not
     /// stop consumption.
-    pub(crate) fn why_behind(&self, partition: &TopicPartition, offset: Offset) -> Reason {
-        let reason = why_behind(self.case, self.group, (partition, offset));
+    pub(crate) fn why_stalled(&self, partition: &TopicPartition, offset: Offset) -> Reason {
+        let reason = why_stalled(self.case, self.group, (partition, offset));
         match reason.cause {
             Cause::NotCommitted | Cause::RebalanceLoop => Cause::Unexplained.into(),
             Cause::HandlerFails if self.is_idle() => Cause::Unexplained.into(),
@@ -164,7 +164,7 @@ impl<'i, 'a> Queue<'i, 'a> {
     /// earlier should have been redelivered or archived by then.
     fn is_idle(&self) -> bool {
         let history = self.case.history;
-        let Some(end) = self.case.stood_still.map(|end| history.event(end)) else { return false };
+        let Some(end) = self.case.stalled.map(|end| history.event(end)) else { return false };
         let earlier = history.events[..end.id.0 as usize].iter().rev();
         let mut last_minute = earlier.take_while(|event| end.at - event.at < A_MINUTE);
         !self.case.has_no_member(self.group)
@@ -174,7 +174,7 @@ impl<'i, 'a> Queue<'i, 'a> {
 }
 
 /// Describes an event of a share group.
-fn said_of_share(case: &Case<'_>, event: &Event) -> String {
+fn describe_of_share(case: &Case<'_>, event: &Event) -> String {
     let node = &event.node;
     match &event.kind {
         EventKind::Group { group, change: GroupChange::ShareLoaded { partition, start, why } } => {
@@ -185,10 +185,10 @@ fn said_of_share(case: &Case<'_>, event: &Event) -> String {
             format!("{node} locked {records} for {client}, delivery {}", records.delivery)
         }
         EventKind::Group {
-            change: GroupChange::Settled { client, records, how, is_given_up },
+            change: GroupChange::Settled { client, records, how, is_archived },
             ..
         } => {
-            let end = if *is_given_up { ", and the delivery limit is reached" } else { "" };
+            let end = if *is_archived { ", and the delivery limit is reached" } else { "" };
             format!("{client} no longer has {records}: {how}{end}")
         }
         EventKind::Client(ClientEvent::Acknowledged { partition, offsets, how, .. }) => {
@@ -197,6 +197,6 @@ fn said_of_share(case: &Case<'_>, event: &Event) -> String {
                 ranges(offsets.iter().map(|it| it.0))
             )
         }
-        _ => said(case, event),
+        _ => describe_event(case, event),
     }
 }

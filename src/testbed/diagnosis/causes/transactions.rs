@@ -2,18 +2,18 @@
 //! group.
 
 use retrial_history::{
-    ClientEvent, DecisionReason, Event, EventId, Fate, NodeName, TransactionChange,
+    ClientEvent, DecisionReason, Event, EventId, NodeName, TransactionChange, TransactionOutcome,
     TransactionResult,
 };
 use retrial_invariants::{Evidence, Reason, at, may_forget_producer};
-use retrial_model::{Promise, Transaction};
+use retrial_model::{ReportedOutcome, Transaction};
 use retrial_plan::Cause;
 use retrial_types::{Offset, TopicPartition};
 
 use crate::case::Case;
 
 /// Returns why a record is visible, or keeps its transaction open, although its program never committed it.
-pub(crate) fn why_it_counts(
+pub(crate) fn why_visible(
     case: &Case<'_>,
     transaction: &Transaction<'_>,
     (partition, offset): (&TopicPartition, Offset),
@@ -27,14 +27,14 @@ pub(crate) fn why_it_counts(
                 let node = &case.history.event(event).node;
                 let id = transaction.transactional_id;
                 let says = format!("{node} became the producer with transactional.id {id}");
-                let may_forget = case.incarnations.have_deletions()
+                let may_forget = case.partitions.have_deletions()
                     || may_forget_producer(case, partition, case.history.event(late).at);
                 let cause = if may_forget { Cause::ProducerForgotten } else { Cause::LateAppend };
                 Some((cause, event, says))
             }
-            None if late > transaction.over => {
+            None if late > transaction.last_event => {
                 let says = format!("{} was over", transaction.name());
-                Some((Cause::LateAppend, transaction.over, says))
+                Some((Cause::LateAppend, transaction.last_event, says))
             }
             None => None,
         };
@@ -52,19 +52,21 @@ pub(crate) fn why_it_counts(
                 format!("{node} committed {name}, although its program had not requested that");
             (Cause::LateEnd, event, says)
         }
-        None => (Cause::Unexplained, transaction.over, format!("{} was over", transaction.name())),
+        None => {
+            (Cause::Unexplained, transaction.last_event, format!("{} was over", transaction.name()))
+        }
     };
     Reason::new(cause, [Evidence::new(event, says)])
 }
 
 /// Returns why a record is not visible, although the commit of its transaction succeeded.
-pub(crate) fn why_it_is_aborted(case: &Case<'_>, transaction: &Transaction<'_>) -> Reason {
+pub(crate) fn why_aborted_despite_commit(case: &Case<'_>, transaction: &Transaction<'_>) -> Reason {
     let Some((event, reason)) = decision(case, transaction, TransactionResult::Abort) else {
         return Cause::Unexplained.into();
     };
     let cause = match reason {
         DecisionReason::Timeout => Cause::TransactionTimeout,
-        DecisionReason::Asked => Cause::LateEnd,
+        DecisionReason::Requested => Cause::LateEnd,
         DecisionReason::Replaced => Cause::Unexplained,
     };
     let node = &case.history.event(event).node;
@@ -87,9 +89,9 @@ fn decision(
     transaction: &Transaction<'_>,
     wanted: TransactionResult,
 ) -> Option<(EventId, DecisionReason)> {
-    let until = match (wanted, transaction.commit_asked) {
-        (TransactionResult::Commit, Some(asked)) => asked,
-        _ => transaction.over,
+    let until = match (wanted, transaction.commit_requested) {
+        (TransactionResult::Commit, Some(requested)) => requested,
+        _ => transaction.last_event,
     };
     // The coordinator aborts the open transaction before the new process has the id.
     let until = match wanted {
@@ -113,20 +115,20 @@ fn decision(
 
 /// Returns the event that separated the work on a record from its offset commit: their transaction was aborted, or was
 /// committed without the offset. `done` is the event that completed the record.
-pub(super) fn parted_from_offset<'a>(
+pub(super) fn separated_from_offset<'a>(
     case: &Case<'a>,
     (partition, offset): (&TopicPartition, Offset),
     done: EventId,
 ) -> Option<(Cause, &'a Event)> {
     let transaction = case.transactions.at(&case.history.event(done).node, done)?;
-    if case.transactions.is_committed(transaction, &case.fates) {
-        let over = case.history.event(transaction.over);
+    if case.transactions.is_committed(transaction, &case.transaction_outcomes) {
+        let over = case.history.event(transaction.last_event);
         return (!transaction.covers(partition, offset))
             .then_some((Cause::OffsetsOutsideTransaction, over));
     }
     let decided = decision(case, transaction, TransactionResult::Abort).map(|(event, _)| event);
-    let told = transaction.told.map(|(end, _)| end);
-    let ended = decided.into_iter().chain(told).min()?;
+    let reported = transaction.confirmed_end.map(|(end, _)| end);
+    let ended = decided.into_iter().chain(reported).min()?;
     Some((Cause::ReprocessedAfterAbort, case.history.event(ended)))
 }
 
@@ -139,7 +141,7 @@ pub(super) fn is_pending(
 ) -> bool {
     let transaction = case.transactions.at(&case.history.event(done).node, done);
     transaction.is_some_and(|transaction| {
-        case.transactions.is_committed(transaction, &case.fates)
+        case.transactions.is_committed(transaction, &case.transaction_outcomes)
             && transaction.covers(partition, offset)
             && case.transactions.has_sent_offsets(transaction, position)
     })
@@ -154,24 +156,24 @@ pub(super) fn why_without_effect(
 ) -> Option<(Cause, EventId)> {
     let node = &case.history.event(delivered).node;
     let transaction = case.transactions.of_delivery(node, delivered, partition, offset)?;
-    if transaction.promise() == Promise::Committed {
-        let Reason { cause, why } = why_it_is_aborted(case, transaction);
-        return Some((cause, why.first().map_or(transaction.over, |first| first.event)));
+    if transaction.reported_outcome() == ReportedOutcome::Committed {
+        let Reason { cause, why } = why_aborted_despite_commit(case, transaction);
+        return Some((cause, why.first().map_or(transaction.last_event, |first| first.event)));
     }
     let passed = passed?;
     let mut later = case.transactions.all.iter().filter(|other| other.begun > transaction.begun);
     let Some(covering) = later.find(|other| other.covers(partition, offset)) else {
-        return Some((Cause::OffsetsOutsideTransaction, transaction.over.min(passed)));
+        return Some((Cause::OffsetsOutsideTransaction, transaction.last_event.min(passed)));
     };
-    Some(match rewound_behind(case, (partition, offset), transaction, covering) {
+    Some(match rewound_past(case, (partition, offset), transaction, covering) {
         Some(position) => (Cause::WrongCommittedOffset, position),
-        None => (Cause::NotRewound, transaction.over.min(passed)),
+        None => (Cause::NotRewound, transaction.last_event.min(passed)),
     })
 }
 
 /// Returns the position that a member got from its coordinator between the two transactions, if it is past the record.
 /// In that case the program rewound correctly, and the committed offset was wrong.
-fn rewound_behind(
+fn rewound_past(
     case: &Case<'_>,
     (partition, offset): (&TopicPartition, Offset),
     aborted: &Transaction<'_>,
@@ -179,12 +181,12 @@ fn rewound_behind(
 ) -> Option<EventId> {
     let group = case.group_of(covering.node)?;
     let positions = case.positions.get(&(group, partition))?.iter();
-    let mut own = positions.filter(|it| it.node == *covering.node && it.id < covering.over);
+    let mut own = positions.filter(|it| it.node == *covering.node && it.id < covering.last_event);
     let last = own.next_back().filter(|it| it.id > aborted.begun)?;
-    let is_behind = matches!(last.kind.client(), Some(ClientEvent::PositionSet { offset: at, why, .. })
+    let is_past = matches!(last.kind.client(), Some(ClientEvent::PositionSet { offset: at, why, .. })
         if *at > offset && !why.is_reset());
     let is_simulated = !case.history.setup.groups.get(group)?.program;
-    (is_behind && is_simulated).then_some(last.id)
+    (is_past && is_simulated).then_some(last.id)
 }
 
 /// Returns why Kafka fenced a process: a coordinator ended its transaction, or another program took its
@@ -224,7 +226,7 @@ fn ended_before(case: &Case<'_>, node: &NodeName, error: EventId) -> Option<(Cau
         DecisionReason::Timeout => {
             (Cause::TransactionTimeout, "its transaction was aborted after its timeout")
         }
-        DecisionReason::Asked => {
+        DecisionReason::Requested => {
             (Cause::LateEnd, "a delayed EndTxn request for the previous transaction ended this one")
         }
         DecisionReason::Replaced => return None,
@@ -238,7 +240,11 @@ pub(crate) fn why_unreadable(
     partition: &TopicPartition,
     offset: Offset,
 ) -> Option<Reason> {
-    let mut open = case.fates.batches(partition).iter().filter(|(_, fate)| *fate == Fate::Open);
+    let mut open = case
+        .transaction_outcomes
+        .batches(partition)
+        .iter()
+        .filter(|(_, outcome)| *outcome == TransactionOutcome::Open);
     let (first, _) = open.next().filter(|(batch, _)| batch.base <= offset)?;
     Some(why_open(case, partition, first.base))
 }
@@ -246,7 +252,7 @@ pub(crate) fn why_unreadable(
 /// Returns why no marker follows the record.
 pub(crate) fn why_open(case: &Case<'_>, partition: &TopicPartition, offset: Offset) -> Reason {
     match case.transaction_at(partition, offset) {
-        Some(transaction) => why_it_counts(case, transaction, (partition, offset)),
+        Some(transaction) => why_visible(case, transaction, (partition, offset)),
         None => Cause::Unexplained.into(),
     }
 }

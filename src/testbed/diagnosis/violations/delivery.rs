@@ -4,16 +4,18 @@ use retrial_guarantees::{CommitAhead, CopyRepeated, Measure, Repeated, Unprocess
 use retrial_history::MachineEvent;
 use retrial_history::TransactionChange::Decided;
 use retrial_history::{ClientEvent, EventId, EventKind, GroupChange, LogChange, ProgramEvent};
-use retrial_invariants::{Breaches, Evidence, Reason, Violation, at, lost_by_election, ranges};
+use retrial_invariants::{
+    Evidence, GroupedViolations, Reason, Violation, at, lost_by_election, ranges,
+};
 use retrial_model::{Acked, Commit};
 use retrial_plan::Cause;
 use retrial_types::{Offset, SortedMap, TopicPartition};
 
 use crate::case::Case;
 use crate::causes::{
-    Again, Doing, Missed, Repetition, said, said_end, said_stopped, shown, why_again, why_behind,
-    why_committed, why_copies_done, why_dropped_by_program, why_lost_first, why_never,
-    why_output_missing,
+    Completion, Missed, Repetition, RepetitionCause, describe_end, describe_event,
+    describe_stopped, evidence_of, why_committed, why_copies_done, why_dropped_by_program,
+    why_lost_first, why_output_missing, why_repeated_work, why_stalled, why_unprocessed,
 };
 
 pub(super) fn verb(measure: Measure) -> &'static str {
@@ -35,7 +37,7 @@ struct Describer<'i, 'a> {
 struct Repetitions<'i, 'a> {
     offsets: Vec<Offset>,
     first: Repetition<'i>,
-    why: Again<'i, 'a>,
+    why: RepetitionCause<'i, 'a>,
 }
 
 pub(super) fn repeated(case: &Case<'_>, group: &str, all: &[Repeated<'_>]) -> Vec<Violation> {
@@ -44,9 +46,9 @@ pub(super) fn repeated(case: &Case<'_>, group: &str, all: &[Repeated<'_>]) -> Ve
     for &Repeated { record, done, .. } in all {
         let partition = record.partition;
         let offset = record.offset;
-        let done = done.map(|event| Doing::of(case, record.entry, event));
+        let done = done.map(|event| Completion::of(case, record.entry, event));
         let first = Repetition { group, partition, offset, done };
-        let why = why_again(case, first);
+        let why = why_repeated_work(case, first);
         let key = (partition, why.cause, done[1].poll);
         groups
             .entry(key)
@@ -63,11 +65,11 @@ pub(super) fn copies_repeated(
     group: &str,
     all: &[CopyRepeated<'_>],
 ) -> Vec<Violation> {
-    let mut breaches = Breaches::new();
+    let mut grouped = GroupedViolations::new();
     for anomaly @ &CopyRepeated { measure, copies } in all {
         let reason = why_copies_done(case, group, anomaly);
         let [earlier, again] = copies.map(|(it, _)| at(it.partition, it.offset));
-        breaches.add((copies[1].0.partition, reason.cause), again.clone(), || {
+        grouped.add((copies[1].0.partition, reason.cause), again.clone(), || {
             let verb = verb(measure);
             let ids =
                 copies.map(|(it, _)| it.entry.record.as_ref().expect("copies have an identity"));
@@ -78,12 +80,12 @@ pub(super) fn copies_repeated(
                     format!("{node} {verb} {}@{}, which is {id}", it.partition, it.offset),
                 )
             });
-            let work = case.ledgers.original(group, ids[0]);
+            let work = case.consumption.original(group, ids[0]);
             let what = format!("{group} {verb} {work} twice, from {earlier} and {again}");
             Violation::new("duplicate", what, reason).of([again]).with(done)
         });
     }
-    breaches.into_violations()
+    grouped.into_violations()
 }
 
 pub(super) fn unprocessed<'a>(
@@ -97,8 +99,8 @@ pub(super) fn unprocessed<'a>(
     let mut others: SortedMap<_, (Vec<Offset>, Reason)> = SortedMap::new();
     for &Unprocessed { record, effect, .. } in all {
         let Acked { partition, offset, record: id, .. } = *record.acked;
-        let entry = case.ledgers.entry(group, partition, offset, Some(id));
-        let (missed, became) = why_never(case, group, record, entry);
+        let entry = case.consumption.entry(group, partition, offset, Some(id));
+        let (missed, became) = why_unprocessed(case, group, record, entry);
         let own = why_lost_first(case, record, &missed)
             .or_else(|| why_output_missing(case, group, entry?, missed.passed))
             .or_else(|| why_dropped_by_program(case, group, (partition, offset), entry?, &missed));
@@ -141,7 +143,7 @@ pub(super) fn commit_ahead(
     let mut by_cause: SortedMap<Cause, (Vec<Offset>, Reason)> = SortedMap::new();
     for offset in offsets.iter().copied() {
         let id = case.logs[partition].at(offset).and_then(|record| record.id.as_ref());
-        let entry = case.ledgers.entry(group, partition, offset, id);
+        let entry = case.consumption.entry(group, partition, offset, id);
         let reason = why_committed(case, group, (partition, offset), entry, commit);
         by_cause.entry(reason.cause).or_insert((Vec::new(), reason)).0.push(offset);
     }
@@ -175,7 +177,7 @@ impl<'i, 'a> Describer<'i, 'a> {
         let Repetitions { offsets, first: Repetition { partition, done, .. }, why } = repeated;
         let reason = why.reason(self.case, self.group);
         let lost = ranges(offsets.iter().map(|offset| offset.0));
-        let [first, again] = done.map(|doing| self.case.history.event(doing.event));
+        let [first, again] = done.map(|completion| self.case.history.event(completion.event));
         let what = format!("{} {} {partition}@{lost} more than once", self.group, self.verb);
         Violation::new("duplicate", what, reason)
             .of(offsets.iter().map(|offset| at(partition, *offset)))
@@ -194,18 +196,18 @@ impl<'i, 'a> Describer<'i, 'a> {
         let Missed { cause, delivered, passed, by, replaced } = missed;
         let Reason { cause, mut why } = match cause {
             Some(cause) => cause.into(),
-            None => why_behind(self.case, self.group, (partition, offsets[0])),
+            None => why_stalled(self.case, self.group, (partition, offsets[0])),
         };
         if let Some(delivered) = delivered {
-            why.push(Evidence::new(delivered, self.said_delivery(delivered, partition)));
+            why.push(Evidence::new(delivered, self.describe_delivery(delivered, partition)));
         }
         if let Some(became) = became {
-            why.push(Evidence::new(became, self.said_passing(became, partition, &lost, None)));
+            why.push(Evidence::new(became, self.describe_passing(became, partition, &lost, None)));
         }
         if let Some(passed) = passed {
             // The commit covered the records that were at these offsets earlier, not these.
             let lost = if replaced { "" } else { &*lost };
-            why.push(Evidence::new(passed, self.said_passing(passed, partition, lost, by)));
+            why.push(Evidence::new(passed, self.describe_passing(passed, partition, lost, by)));
             let last = passed.max(delivered.unwrap_or(passed));
             why.extend(self.replacement(partition, last, missed));
         }
@@ -216,12 +218,12 @@ impl<'i, 'a> Describer<'i, 'a> {
             why.sort_by_key(|evidence| evidence.event);
         }
         if let Some(passed) = passed.filter(|_| cause == Cause::TopicDeleted) {
-            let created = self.case.incarnations.at(partition, passed).created();
-            why.insert(0, shown(self.case, self.case.history.event(created)));
+            let created = self.case.partitions.at(partition, passed).created();
+            why.insert(0, evidence_of(self.case, self.case.history.event(created)));
         }
         let is_old = passed
             .or(delivered)
-            .is_some_and(|then| self.case.incarnations.at(partition, then).is_deleted());
+            .is_some_and(|then| self.case.partitions.at(partition, then).is_deleted());
         if let Some(log) = self.case.logs.get(partition).filter(|_| !is_old) {
             let held = ranges(offsets.iter().filter(|it| log.at(**it).is_some()).map(|it| it.0));
             if !held.is_empty() {
@@ -242,15 +244,16 @@ impl<'i, 'a> Describer<'i, 'a> {
         let Some(stop) = stop.filter(|_| missed.cause != Some(Cause::ResetToLatest)) else {
             return Vec::new();
         };
-        let mut why = vec![Evidence::new(stop, self.said_stop(stop, missed.delivered, partition))];
+        let mut why =
+            vec![Evidence::new(stop, self.describe_stop(stop, missed.delivered, partition))];
         let positions = self.case.positions.get(&(self.group, partition)).into_iter().flatten();
         if let Some(position) = positions.copied().find(|event| event.id > stop) {
-            why.push(shown(self.case, position));
+            why.push(evidence_of(self.case, position));
         }
         why
     }
 
-    fn said_delivery(&self, id: EventId, partition: &TopicPartition) -> String {
+    fn describe_delivery(&self, id: EventId, partition: &TopicPartition) -> String {
         let event = self.case.history.event(id);
         let Some(ProgramEvent::Polled { records }) = event.kind.program() else {
             return String::new();
@@ -260,7 +263,7 @@ impl<'i, 'a> Describer<'i, 'a> {
         format!("{} received {partition}@{offsets}", event.node)
     }
 
-    fn said_passing(
+    fn describe_passing(
         &self,
         id: EventId,
         partition: &TopicPartition,
@@ -295,21 +298,21 @@ impl<'i, 'a> Describer<'i, 'a> {
                 format!("{node} {result} the transaction with {partition}@{lost}: {reason}")
             }
             EventKind::Machine(MachineEvent::Stopped { loss }) => {
-                format!("{node} {} with the transaction open", said_end(*loss))
+                format!("{node} {} with the transaction open", describe_end(*loss))
             }
-            _ => said(self.case, event),
+            _ => describe_event(self.case, event),
         }
     }
 
     /// Describes a stop: `billing/1 crashed after it had processed orders-0@0..1`.
-    fn said_stop(
+    fn describe_stop(
         &self,
         stop: EventId,
         delivered: Option<EventId>,
         partition: &TopicPartition,
     ) -> String {
         let event = self.case.history.event(stop);
-        let ended = said_stopped(self.case, event);
+        let ended = describe_stopped(self.case, event);
         let delivery = delivered.map(|delivered| &self.case.history.event(delivered).kind);
         let Some(EventKind::Program(ProgramEvent::Polled { records })) = delivery else {
             return ended;
@@ -317,7 +320,7 @@ impl<'i, 'a> Describer<'i, 'a> {
         let done =
             records.iter().filter(|record| record.partition == *partition).filter(|record| {
                 let id = record.record.as_ref();
-                let entry = self.case.ledgers.entry(self.group, partition, record.offset, id);
+                let entry = self.case.consumption.entry(self.group, partition, record.offset, id);
                 entry.is_some_and(|entry| self.measure.of(entry).iter().any(|id| *id < stop))
             });
         let done = ranges(done.map(|record| record.offset.0));

@@ -1,10 +1,10 @@
 //! Passes each kind of anomaly to the module that describes it.
 
 use retrial_guarantees::Anomalies;
-use retrial_invariants::{Breaches, Violation};
+use retrial_invariants::{GroupedViolations, Violation};
 
 use super::{delivery, groups, logs, reads, shares, transactions, writes};
-use crate::{case::Case, causes::Queue};
+use crate::{case::Case, causes::ShareCase};
 
 pub(crate) fn describe<'a>(
     case: &Case<'a>,
@@ -13,12 +13,12 @@ pub(crate) fn describe<'a>(
 ) -> Vec<Violation> {
     let mut violations = Vec::new();
     // The records that Kafka did not accept share a violation for each cause, however they failed.
-    let mut rejected = Breaches::new();
+    let mut rejected = GroupedViolations::new();
     for anomalies in all {
         match anomalies {
             Anomalies::SendFailed(all) => writes::failed(case, of, all, &mut rejected),
             Anomalies::NeverSent(all) => writes::never_sent(all, &mut rejected),
-            Anomalies::AbortedUnasked(all) => writes::aborted(case, of, all, &mut rejected),
+            Anomalies::AbortedUnrequested(all) => writes::aborted(case, of, all, &mut rejected),
             _ => violations.extend(of_one_kind(case, of, anomalies)),
         }
     }
@@ -28,8 +28,8 @@ pub(crate) fn describe<'a>(
 
 fn of_one_kind<'a>(case: &Case<'a>, of: &'a str, anomalies: &'a Anomalies<'a>) -> Vec<Violation> {
     use Anomalies::*;
-    if let Some(queue) = Queue::of(case, of)
-        && let Some(violations) = shares::describe(&queue, anomalies)
+    if let Some(share) = ShareCase::of(case, of)
+        && let Some(violations) = shares::describe(&share, anomalies)
     {
         return violations;
     }
@@ -55,7 +55,7 @@ fn of_one_kind<'a>(case: &Case<'a>, of: &'a str, anomalies: &'a Anomalies<'a>) -
         OwnedTwice(all) => all.iter().map(|it| groups::owned_twice(case, of, it)).collect(),
         RevokedLate(all) => groups::revoked_late(all),
         ZombieCommit(all) => all.iter().map(groups::zombie_commit).collect(),
-        NeedlessStop(all) => groups::needless_stops(case, of, all),
+        NeedlessRevocation(all) => groups::needless_revocations(case, of, all),
         StaticRebalance(all) => all.iter().map(|it| groups::static_rebalance(case, it)).collect(),
         LostWrite(all) => logs::lost(case, all),
         DeletedEarly(all) => logs::deleted_early(case, all),
@@ -66,13 +66,15 @@ fn of_one_kind<'a>(case: &Case<'a>, of: &'a str, anomalies: &'a Anomalies<'a>) -
         NotStarted(all) => all.iter().map(|it| writes::not_started(case, it)).collect(),
         CommittedWithFailure(all) => all.iter().map(transactions::with_failure).collect(),
         Torn(all) => all.iter().map(|it| transactions::torn(case, it)).collect(),
-        AbortedCounts(all) => all.iter().map(|it| transactions::aborted_counts(case, it)).collect(),
+        AbortedButVisible(all) => {
+            all.iter().map(|it| transactions::aborted_counts(case, it)).collect()
+        }
         DirtyRead(all) => transactions::dirty_reads(case, of, all),
         TransactionOvertaken(all) => transactions::overtaken(case, all),
         Hanging(all) => transactions::hanging(case, all),
         StuckStableOffset(all) => all.iter().map(|it| transactions::stuck(case, it)).collect(),
         Cycle(all) => all.iter().map(transactions::cycle).collect(),
-        SendFailed(_) | NeverSent(_) | AbortedUnasked(_) => unreachable!("`describe` has them"),
+        SendFailed(_) | NeverSent(_) | AbortedUnrequested(_) => unreachable!("`describe` has them"),
         LockedTwice(_) | Redelivered(_) => unreachable!("only share groups have locks"),
     }
 }

@@ -1,15 +1,15 @@
 //! Describes anomalies of commits, ownership and rebalances.
 
 use retrial_guarantees::{
-    AssignedTwice, CommitLost, ForeignCommit, Lagging, NeedlessStop, OwnedTwice, RevokedLate,
+    AssignedTwice, CommitLost, ForeignCommit, Lagging, NeedlessRevocation, OwnedTwice, RevokedLate,
     StaticRebalance, Unsettled, ZombieCommit,
 };
 use retrial_history::{ClientEvent, GroupChange};
-use retrial_invariants::{Breaches, Evidence, Violation, at};
+use retrial_invariants::{Evidence, GroupedViolations, Violation, at};
 use retrial_plan::Cause;
 
 use crate::case::Case;
-use crate::causes::{said_instance, shown, why_behind, why_commit_lost, why_unsettled};
+use crate::causes::{describe_instance, evidence_of, why_commit_lost, why_stalled, why_unsettled};
 
 pub(super) fn foreign_commit(group: &str, anomaly: &ForeignCommit<'_>) -> Violation {
     let event = anomaly.write.event;
@@ -43,7 +43,7 @@ pub(super) fn lagging(case: &Case<'_>, group: &str, anomaly: &Lagging<'_>) -> Vi
     let log = &case.logs[&partition];
     let what =
         format!("{group} committed up to {reached} of {partition}, which ends at {}", log.end);
-    Violation::new("lag", what, why_behind(case, group, next))
+    Violation::new("lag", what, why_stalled(case, group, next))
         .because(log.event, format!("{partition} ends at {}", log.end))
         .of([at(partition, reached)])
 }
@@ -72,7 +72,7 @@ pub(super) fn assigned_twice(anomaly: &AssignedTwice<'_>) -> Violation {
 pub(super) fn owned_twice(case: &Case<'_>, group: &str, anomaly: &OwnedTwice<'_>) -> Violation {
     let OwnedTwice { partition, joins } = *anomaly;
     let [one, other] = joins.map(|join| &*join.event.node);
-    let shared = said_instance(case, group, [one, other]);
+    let shared = describe_instance(case, group, [one, other]);
     let cause = shared.as_ref().map_or(Cause::Unexplained, |_| Cause::Fenced);
     let owns = joins.map(|join| {
         let says = format!("{} owns {partition} in {}", join.event.node, join.generation);
@@ -84,17 +84,17 @@ pub(super) fn owned_twice(case: &Case<'_>, group: &str, anomaly: &OwnedTwice<'_>
 }
 
 pub(super) fn revoked_late(all: &[RevokedLate<'_>]) -> Vec<Violation> {
-    let mut breaches = Breaches::new();
+    let mut grouped = GroupedViolations::new();
     for &RevokedLate { partition, assigned, generation, owner, revoked } in all {
         let node = &revoked.node;
-        breaches.add(revoked.id, None, || {
+        grouped.add(revoked.id, None, || {
             let what = format!("{owner} was given {partition} while {node} had it");
             Violation::new("two-owners", what, Cause::NotRevoked)
                 .because(assigned, format!("generation {generation} gave it to {owner}"))
                 .because(revoked.id, format!("{node} revoked it only then"))
         });
     }
-    breaches.into_violations()
+    grouped.into_violations()
 }
 
 pub(super) fn zombie_commit(anomaly: &ZombieCommit<'_>) -> Violation {
@@ -107,31 +107,31 @@ pub(super) fn zombie_commit(anomaly: &ZombieCommit<'_>) -> Violation {
         .because(accepted.id, "the commit was accepted")
 }
 
-pub(super) fn needless_stops(
+pub(super) fn needless_revocations(
     case: &Case<'_>,
     group: &str,
-    all: &[NeedlessStop<'_>],
+    all: &[NeedlessRevocation<'_>],
 ) -> Vec<Violation> {
-    let mut breaches = Breaches::new();
-    for &NeedlessStop { partition, revoked, next } in all {
+    let mut grouped = GroupedViolations::new();
+    for &NeedlessRevocation { partition, revoked, next } in all {
         let member = &revoked.node;
-        let mut holdings = case.group(group).holdings.values().flatten();
-        let keeps_any = holdings.any(|it| it.began.node == *member && it.includes(revoked.id));
+        let mut ownerships = case.group(group).ownerships.values().flatten();
+        let keeps_any = ownerships.any(|it| it.began.node == *member && it.includes(revoked.id));
         let cause = if keeps_any { Cause::Unexplained } else { Cause::EagerRebalance };
-        breaches.add((member, cause), None, || {
+        grouped.add((member, cause), None, || {
             let time = (next.began.at - revoked.at) / 1_000_000;
             let what = format!("{member} stopped {partition} for {time}ms although it kept it");
             Violation::new("needless-revocation", what, cause)
-                .with([shown(case, revoked)])
+                .with([evidence_of(case, revoked)])
                 .because(next.began.id, format!("{member} got {partition} back"))
         });
     }
-    breaches.into_violations()
+    grouped.into_violations()
 }
 
 pub(super) fn static_rebalance(case: &Case<'_>, anomaly: &StaticRebalance<'_>) -> Violation {
     let StaticRebalance { before, stop, after } = *anomaly;
     let what = format!("{} did not get its assignment back after its restart", stop.node);
     Violation::new("static-rebalance", what, Cause::Unexplained)
-        .with([before, stop, after].map(|event| shown(case, event)))
+        .with([before, stop, after].map(|event| evidence_of(case, event)))
 }

@@ -5,19 +5,19 @@ use retrial_guarantees::{
     SequenceGap,
 };
 use retrial_history::{Event, RecordId};
-use retrial_invariants::{Breaches, Evidence, Violation, at, deleted_too_early};
+use retrial_invariants::{Evidence, GroupedViolations, Violation, at, deleted_too_early};
 use retrial_model::Acked;
 use retrial_plan::{Cause, RecordAt};
 
 use crate::case::Case;
-use crate::causes::{Loss, why_doubled, why_lost, why_out_of_order, wiped};
+use crate::causes::{Loss, why_duplicated, why_lost, why_out_of_order, wiped};
 
 pub(super) fn place_of(record: Logged<'_>) -> RecordAt {
     at(record.place.0, record.place.1)
 }
 
 /// Describes the content of a log at the offset where a record was expected.
-pub(super) fn instead((partition, offset): Place<'_>, there: Option<&RecordId>) -> String {
+pub(super) fn actual_content((partition, offset): Place<'_>, there: Option<&RecordId>) -> String {
     match there {
         Some(other) => format!("{partition}@{offset} holds {other}"),
         None => format!("{partition} holds nothing at {offset}"),
@@ -25,16 +25,16 @@ pub(super) fn instead((partition, offset): Place<'_>, there: Option<&RecordId>) 
 }
 
 pub(super) fn lost(case: &Case<'_>, all: &[LostWrite<'_>]) -> Vec<Violation> {
-    let mut breaches = Breaches::new();
+    let mut grouped = GroupedViolations::new();
     for &Acked { record, partition, offset, event } in all.iter().map(|it| it.acked) {
         let log = case.logs.get(partition);
         let wipe = log.is_none().then(|| wiped(case, partition, event)).flatten();
         let Loss { reason, by } = wipe.unwrap_or_else(|| why_lost(case, partition, offset, event));
         let place = at(partition, offset);
-        breaches.add((partition, reason.cause, by), place.clone(), || {
+        grouped.add((partition, reason.cause, by), place.clone(), || {
             let end = log.map(|log| {
                 let there = log.at(offset).and_then(|record| record.id.as_ref());
-                Evidence::new(log.event, instead((partition, offset), there))
+                Evidence::new(log.event, actual_content((partition, offset), there))
             });
             let what = format!("{record} was acked at {place} and is not in the log");
             Violation::new("lost-write", what, reason)
@@ -43,7 +43,7 @@ pub(super) fn lost(case: &Case<'_>, all: &[LostWrite<'_>]) -> Vec<Violation> {
                 .of([place])
         });
     }
-    breaches.into_violations()
+    grouped.into_violations()
 }
 
 pub(super) fn deleted_early(case: &Case<'_>, all: &[DeletedEarly<'_>]) -> Vec<Violation> {
@@ -53,16 +53,16 @@ pub(super) fn deleted_early(case: &Case<'_>, all: &[DeletedEarly<'_>]) -> Vec<Vi
 }
 
 pub(super) fn duplicates(case: &Case<'_>, all: &[DuplicateAppend<'_>]) -> Vec<Violation> {
-    let mut breaches = Breaches::new();
+    let mut grouped = GroupedViolations::new();
     for &DuplicateAppend { first, again } in all {
         let id = again.id;
         let partition = again.place.0;
         let retry = case.retry_of(id, partition);
         let [one, other] = [first, again].map(place_of);
         let key = (partition, first.id == id, retry.map(|event| event.id));
-        breaches.add(key, other.clone(), || {
+        grouped.add(key, other.clone(), || {
             let what = format!("{} is at {one} and at {other}", first.id);
-            Violation::new("duplicate", what, why_doubled(case, [first.id, id], retry))
+            Violation::new("duplicate", what, why_duplicated(case, [first.id, id], retry))
                 .because(
                     case.logs[&partition].event,
                     format!("the log holds it at {one} and {other}"),
@@ -70,18 +70,18 @@ pub(super) fn duplicates(case: &Case<'_>, all: &[DuplicateAppend<'_>]) -> Vec<Vi
                 .of([other])
         });
     }
-    breaches.into_violations()
+    grouped.into_violations()
 }
 
 pub(super) fn out_of_order(case: &Case<'_>, all: &[AppendedOutOfOrder<'_>]) -> Vec<Violation> {
-    let mut breaches = Breaches::new();
+    let mut grouped = GroupedViolations::new();
     for anomaly @ &AppendedOutOfOrder { late, overtaking } in all {
         let partition = late.place.0;
         let (cause, retry) = why_out_of_order(case, partition, late.id, overtaking.id);
         let key = (partition, &*late.id.producer, cause, retry.map(|event| event.id));
-        breaches.add(key, place_of(late), || overtaken(case, anomaly, cause, retry));
+        grouped.add(key, place_of(late), || overtaken(case, anomaly, cause, retry));
     }
-    breaches.into_violations()
+    grouped.into_violations()
 }
 
 /// Returns the attempt whose send determines the record's position in the send order.
@@ -114,29 +114,29 @@ fn overtaken(
 }
 
 pub(super) fn gaps(all: &[SequenceGap<'_>]) -> Vec<Violation> {
-    let mut breaches = Breaches::new();
-    for &SequenceGap { missing, sent, given_up, later: acked } in all {
+    let mut grouped = GroupedViolations::new();
+    for &SequenceGap { missing, sent, failed_at, later: acked } in all {
         let Acked { record: later, partition, offset, event } = *acked;
         let place = at(partition, offset);
-        breaches.add((partition, &*missing.producer), place.clone(), || {
+        grouped.add((partition, &*missing.producer), place.clone(), || {
             let what = format!("{missing} is missing before {later} in {partition}");
             Violation::new("gap", what, Cause::SequenceGap)
                 .because(sent, format!("{missing} was sent before {later}"))
                 .because(event, format!("{later} was acked at {place}"))
-                .because(given_up, format!("{missing} failed, and is in no log"))
+                .because(failed_at, format!("{missing} failed, and is in no log"))
                 .of([place])
         });
     }
-    breaches.into_violations()
+    grouped.into_violations()
 }
 
 pub(super) fn split_keys(case: &Case<'_>, all: &[KeySplit<'_>]) -> Vec<Violation> {
-    let mut breaches = Breaches::new();
+    let mut grouped = GroupedViolations::new();
     for &KeySplit { key, home, other } in all {
         let first = home.place.0;
         let second = other.place.0;
         let place = place_of(other);
-        breaches.add((first, second), place.clone(), || {
+        grouped.add((first, second), place.clone(), || {
             let here = format!("and {}, with the same key, in {place}", other.id);
             Violation::new(
                 "key-split",
@@ -148,5 +148,5 @@ pub(super) fn split_keys(case: &Case<'_>, all: &[KeySplit<'_>]) -> Vec<Violation
             .of([place])
         });
     }
-    breaches.into_violations()
+    grouped.into_violations()
 }

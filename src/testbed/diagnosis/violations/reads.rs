@@ -5,13 +5,13 @@ use retrial_guarantees::{
     StartedPast,
 };
 use retrial_history::ClientEvent;
-use retrial_invariants::{Breaches, Evidence, Violation, at, ranges};
+use retrial_invariants::{Evidence, GroupedViolations, Violation, at, ranges};
 use retrial_model::Acked;
 use retrial_plan::Cause;
 
-use super::logs::{instead, original, place_of};
+use super::logs::{actual_content, original, place_of};
 use crate::case::Case;
-use crate::causes::{shown, why_begun_behind, why_done_late, why_out_of_order, why_vanished};
+use crate::causes::{evidence_of, why_done_late, why_out_of_order, why_started_past, why_vanished};
 
 pub(super) fn rewound(case: &Case<'_>, anomaly: &Rewound<'_>) -> Violation {
     let Rewound { poll, record, position: (next, since) } = *anomaly;
@@ -42,19 +42,19 @@ pub(super) fn started_past(
     group: &str,
     all: &[StartedPast<'_>],
 ) -> Vec<Violation> {
-    let mut breaches = Breaches::new();
+    let mut grouped = GroupedViolations::new();
     for &StartedPast { record, position } in all {
         let Some(&ClientEvent::PositionSet { offset: start, why, .. }) = position.kind.client()
         else {
             unreachable!("positions are such events")
         };
         let Acked { partition, offset, event: acked, .. } = *record.acked;
-        let cause = why_begun_behind(case, group, record, (position, start, why));
+        let cause = why_started_past(case, group, record, (position, start, why));
         let place = at(partition, offset);
-        breaches.add((partition, position.id, cause), place.clone(), || {
+        grouped.add((partition, position.id, cause), place.clone(), || {
             let turn = match cause {
                 Cause::DeletedBeforeRead => record.deleted(),
-                Cause::TopicDeleted => Some(case.incarnations.at(partition, acked).created()),
+                Cause::TopicDeleted => Some(case.partitions.at(partition, acked).created()),
                 _ => None,
             };
             let started =
@@ -62,15 +62,15 @@ pub(super) fn started_past(
             Violation::new("poll-skip", format!("{group} skipped {place}"), cause)
                 .because(acked, format!("{place} was acknowledged"))
                 .because(position.id, started)
-                .with(turn.map(|id| shown(case, case.history.event(id))))
+                .with(turn.map(|id| evidence_of(case, case.history.event(id))))
                 .of([place])
         });
     }
-    breaches.into_violations()
+    grouped.into_violations()
 }
 
 pub(super) fn offsets_reused(case: &Case<'_>, all: &[OffsetReused<'_>]) -> Vec<Violation> {
-    let mut breaches = Breaches::new();
+    let mut grouped = GroupedViolations::new();
     for &OffsetReused {
         place: (partition, offset),
         first: (first, since),
@@ -79,7 +79,7 @@ pub(super) fn offsets_reused(case: &Case<'_>, all: &[OffsetReused<'_>]) -> Vec<V
     {
         let reason = why_vanished(case, partition, offset, since);
         let place = at(partition, offset);
-        breaches.add((partition, reason.cause), place.clone(), || {
+        grouped.add((partition, reason.cause), place.clone(), || {
             Violation::new(
                 "inconsistent-offsets",
                 format!("{place} was {first}, then {second}"),
@@ -90,17 +90,17 @@ pub(super) fn offsets_reused(case: &Case<'_>, all: &[OffsetReused<'_>]) -> Vec<V
             .of([place])
         });
     }
-    breaches.into_violations()
+    grouped.into_violations()
 }
 
 pub(super) fn vanished(case: &Case<'_>, all: &[ReadVanished<'_>]) -> Vec<Violation> {
-    let mut breaches = Breaches::new();
+    let mut grouped = GroupedViolations::new();
     for &ReadVanished { read, poll, now: (there, then) } in all {
         let Logged { place: (partition, offset), id } = read;
-        let reason = why_vanished(case, partition, offset, case.there_since(id, poll.id));
+        let reason = why_vanished(case, partition, offset, case.present_since(id, poll.id));
         let place = place_of(read);
-        breaches.add((partition, reason.cause), place.clone(), || {
-            let now = instead(read.place, there);
+        grouped.add((partition, reason.cause), place.clone(), || {
+            let now = actual_content(read.place, there);
             Violation::new(
                 "inconsistent-offsets",
                 format!("{id} was read at {place}; {now}"),
@@ -111,21 +111,21 @@ pub(super) fn vanished(case: &Case<'_>, all: &[ReadVanished<'_>]) -> Vec<Violati
             .of([place])
         });
     }
-    breaches.into_violations()
+    grouped.into_violations()
 }
 
 pub(super) fn delivered_out_of_order(
     case: &Case<'_>,
     all: &[DeliveredOutOfOrder<'_>],
 ) -> Vec<Violation> {
-    let mut breaches = Breaches::new();
+    let mut grouped = GroupedViolations::new();
     for &DeliveredOutOfOrder { poll, late, overtaking } in all {
         let ((here, id), (there, first)) =
             ((late.place.0, late.id), (overtaking.place.0, overtaking.id));
         let (cause, _) = why_out_of_order(case, here, id, first);
         let cause =
             if here == there || cause == Cause::Resent { cause } else { Cause::SeveralPartitions };
-        breaches.add(cause, place_of(late), || {
+        grouped.add(cause, place_of(late), || {
             let sent = case.first_sent(id);
             let sends = [
                 (sent, format!("{} was sent", original(id, cause))),
@@ -142,7 +142,7 @@ pub(super) fn delivered_out_of_order(
             .because(poll.id, format!("{} got {id} after {first}", poll.node))
         });
     }
-    breaches.into_violations()
+    grouped.into_violations()
 }
 
 pub(super) fn done_out_of_order(
@@ -150,11 +150,11 @@ pub(super) fn done_out_of_order(
     group: &str,
     all: &[DoneOutOfOrder<'_>],
 ) -> Vec<Violation> {
-    let mut breaches = Breaches::new();
+    let mut grouped = GroupedViolations::new();
     for anomaly @ &DoneOutOfOrder { late, overtaking } in all {
         let reason = why_done_late(case, group, anomaly);
         let [place, later] = [late, overtaking].map(|(it, _)| at(it.partition, it.offset));
-        breaches.add((late.0.partition, reason.cause), place.clone(), || {
+        grouped.add((late.0.partition, reason.cause), place.clone(), || {
             let finished = [(overtaking.1, &later), (late.1, &place)].map(|(event, place)| {
                 Evidence::new(event, format!("{} finished {place}", case.history.event(event).node))
             });
@@ -163,5 +163,5 @@ pub(super) fn done_out_of_order(
                 .of([place])
         });
     }
-    breaches.into_violations()
+    grouped.into_violations()
 }

@@ -1,24 +1,24 @@
 //! Describes anomalies of transactions.
 
 use retrial_guarantees::{
-    AbortedCounts, CommittedWithFailure, Cycle, Dirty, DirtyRead, Hanging, Place,
+    AbortedButVisible, CommittedWithFailure, Cycle, DirtyRead, DirtyState, Hanging, Place,
     StuckStableOffset, Torn, TransactionOvertaken,
 };
 use retrial_history::{Delivery, TransactionResult};
-use retrial_invariants::{Breaches, Evidence, Reason, Violation, at};
-use retrial_model::{Promise, Transaction};
+use retrial_invariants::{Evidence, GroupedViolations, Reason, Violation, at};
+use retrial_model::{ReportedOutcome, Transaction};
 use retrial_plan::Cause;
 
 use crate::case::Case;
-use crate::causes::{why_it_counts, why_it_is_aborted, why_open, why_vanished};
+use crate::causes::{why_aborted_despite_commit, why_open, why_vanished, why_visible};
 
 /// Returns the start of a transaction, and its outcome as its program knows it.
 fn evidence(transaction: &Transaction<'_>) -> impl Iterator<Item = Evidence> {
     let began = Evidence::new(transaction.begun, format!("{} began", transaction.name()));
-    let told = transaction
-        .told
+    let reported = transaction
+        .confirmed_end
         .map(|(end, it)| Evidence::new(end, format!("the outcome reported to its program: {it}")));
-    [began].into_iter().chain(told)
+    [began].into_iter().chain(reported)
 }
 
 fn of_transaction(
@@ -40,33 +40,35 @@ pub(super) fn with_failure(anomaly: &CommittedWithFailure<'_>) -> Violation {
 
 pub(super) fn torn(case: &Case<'_>, Torn { transaction, missing }: &Torn<'_>) -> Violation {
     let (partition, offset) = missing[0];
-    let reason = match case.fates.of_record(partition, offset) {
-        Some(_) => why_it_is_aborted(case, transaction),
-        None => why_vanished(case, partition, offset, transaction.over),
+    let reason = match case.transaction_outcomes.of_record(partition, offset) {
+        Some(_) => why_aborted_despite_commit(case, transaction),
+        None => why_vanished(case, partition, offset, transaction.last_event),
     };
-    let what = match transaction.promise() {
-        Promise::Committed => ("lost-write", "was committed, but these records are missing"),
+    let what = match transaction.reported_outcome() {
+        ReportedOutcome::Committed => {
+            ("lost-write", "was committed, but these records are missing")
+        }
         _ => ("torn-transaction", "is visible without these records"),
     };
     of_transaction(transaction, what, missing, reason)
 }
 
-pub(super) fn aborted_counts(case: &Case<'_>, anomaly: &AbortedCounts<'_>) -> Violation {
-    let AbortedCounts { transaction, counted } = anomaly;
+pub(super) fn aborted_counts(case: &Case<'_>, anomaly: &AbortedButVisible<'_>) -> Violation {
+    let AbortedButVisible { transaction, counted } = anomaly;
     let what = ("aborted-read", "was not committed, but these records are visible");
-    of_transaction(transaction, what, counted, why_it_counts(case, transaction, counted[0]))
+    of_transaction(transaction, what, counted, why_visible(case, transaction, counted[0]))
 }
 
 pub(super) fn dirty_reads(case: &Case<'_>, group: &str, all: &[DirtyRead<'_>]) -> Vec<Violation> {
-    let mut breaches = Breaches::new();
+    let mut grouped = GroupedViolations::new();
     for read @ &DirtyRead { poll, record, transaction, state } in all {
         let (anomaly, state) = match state {
-            Dirty::Aborted => ("aborted-read", "is aborted"),
-            Dirty::NeverEnded => ("uncommitted-read", "was never committed"),
-            Dirty::StillOpen => ("uncommitted-read", "was still open"),
+            DirtyState::Aborted => ("aborted-read", "is aborted"),
+            DirtyState::NeverEnded => ("uncommitted-read", "was never committed"),
+            DirtyState::StillOpen => ("uncommitted-read", "was still open"),
         };
         let place = at(&record.partition, record.offset);
-        breaches.add((transaction.begun, anomaly), place.clone(), || {
+        grouped.add((transaction.begun, anomaly), place.clone(), || {
             let what = format!("{group} got {place}, but {} {state}", transaction.name());
             Violation::new(anomaly, what, why_read(case, group, read))
                 .with(evidence(transaction))
@@ -74,7 +76,7 @@ pub(super) fn dirty_reads(case: &Case<'_>, group: &str, all: &[DirtyRead<'_>]) -
                 .of([place])
         });
     }
-    breaches.into_violations()
+    grouped.into_violations()
 }
 
 fn why_read(case: &Case<'_>, group: &str, read: &DirtyRead<'_>) -> Reason {
@@ -82,9 +84,9 @@ fn why_read(case: &Case<'_>, group: &str, read: &DirtyRead<'_>) -> Reason {
     if !case.history.setup.groups.get(group).is_some_and(|it| it.read_committed) {
         return Cause::ReadUncommitted.into();
     }
-    let mut reason = why_it_counts(case, read.transaction, (partition, *offset));
+    let mut reason = why_visible(case, read.transaction, (partition, *offset));
     if reason.cause == Cause::Unexplained {
-        let marker = case.transactions.marker_behind(partition, *offset);
+        let marker = case.transactions.marker_after(partition, *offset);
         reason.cause = match marker.filter(|it| it.event < read.poll.id).and_then(|it| it.marker())
         {
             Some(TransactionResult::Abort) => Cause::AbortNotSkipped,
@@ -96,36 +98,36 @@ fn why_read(case: &Case<'_>, group: &str, read: &DirtyRead<'_>) -> Reason {
 }
 
 pub(super) fn overtaken(case: &Case<'_>, all: &[TransactionOvertaken<'_>]) -> Vec<Violation> {
-    let mut breaches = Breaches::new();
+    let mut grouped = GroupedViolations::new();
     for &TransactionOvertaken { late: (own, (partition, offset)), overtaking: (later, there) } in
         all
     {
         let [first, second] = [there, offset].map(|offset| at(partition, offset));
-        breaches.add((partition, own.begun), second.clone(), || {
+        grouped.add((partition, own.begun), second.clone(), || {
             let name = own.name();
             let other = later.name();
             let what = format!("{second} of {name} follows {first} of {other}, which began later");
-            Violation::new("reordered", what, why_it_counts(case, own, (partition, offset)))
+            Violation::new("reordered", what, why_visible(case, own, (partition, offset)))
                 .of([second])
                 .because(own.begun, format!("{name} began"))
                 .because(later.begun, format!("{other} began after it"))
         });
     }
-    breaches.into_violations()
+    grouped.into_violations()
 }
 
 pub(super) fn hanging(case: &Case<'_>, all: &[Hanging<'_>]) -> Vec<Violation> {
-    let mut breaches = Breaches::new();
+    let mut grouped = GroupedViolations::new();
     for &Hanging { place: (partition, offset), producer } in all {
         let place = at(partition, offset);
-        breaches.add((partition, producer), place.clone(), || {
+        grouped.add((partition, producer), place.clone(), || {
             let what = format!("the transaction with {place} never ended");
             Violation::new("hanging-transaction", what, why_open(case, partition, offset))
                 .because(case.last_stable[&partition].0, format!("no marker follows {place}"))
                 .of([place])
         });
     }
-    breaches.into_violations()
+    grouped.into_violations()
 }
 
 pub(super) fn stuck(case: &Case<'_>, anomaly: &StuckStableOffset<'_>) -> Violation {

@@ -1,44 +1,44 @@
 //! Describes records that Kafka did not accept. One chain of events explains all with the same cause.
 
-use retrial_guarantees::{AbortedUnasked, NeverSent, NotStarted, SendFailed};
-use retrial_invariants::{Breaches, Violation};
+use retrial_guarantees::{AbortedUnrequested, NeverSent, NotStarted, SendFailed};
+use retrial_invariants::{GroupedViolations, Violation};
 use retrial_plan::Cause;
 use rustc_hash::FxHashMap as HashMap;
 
 use crate::case::Case;
 use crate::causes::{
-    each_given_up, why_given_up, why_never_sent, why_not_started, why_uncommitted,
+    each_failed_send, why_never_sent, why_not_started, why_send_failed, why_uncommitted,
 };
 
 pub(super) fn failed(
     case: &Case<'_>,
     producer: &str,
     all: &[SendFailed<'_>],
-    breaches: &mut Breaches<Cause>,
+    grouped: &mut GroupedViolations<Cause>,
 ) {
-    each_given_up(case, producer, |record, given_up| {
-        if all.binary_search_by_key(&given_up.event.id, |it| it.event.id).is_err() {
+    each_failed_send(case, producer, |record, failed_send| {
+        if all.binary_search_by_key(&failed_send.event.id, |it| it.event.id).is_err() {
             return;
         }
-        let reason = why_given_up(case, given_up);
-        breaches.add(reason.cause, None, || {
-            let error = given_up.error;
-            let obstacle = given_up.said_obstacle(case, reason.cause);
+        let reason = why_send_failed(case, failed_send);
+        grouped.add(reason.cause, None, || {
+            let error = failed_send.error;
+            let obstacle = failed_send.describe_obstacle(case, reason.cause);
             Violation::new(
                 "rejected-write",
                 format!("{record} was not acknowledged: {error}"),
                 reason,
             )
-            .because(given_up.sent, format!("{record} was sent"))
+            .because(failed_send.sent, format!("{record} was sent"))
             .with(obstacle)
-            .because(given_up.event.id, format!("{producer} abandoned the send with {error}"))
+            .because(failed_send.event.id, format!("{producer} abandoned the send with {error}"))
         });
     });
 }
 
-pub(super) fn never_sent(all: &[NeverSent<'_>], breaches: &mut Breaches<Cause>) {
+pub(super) fn never_sent(all: &[NeverSent<'_>], grouped: &mut GroupedViolations<Cause>) {
     for &NeverSent { record, sent, end } in all {
-        breaches.add(Cause::NeverSent, None, || {
+        grouped.add(Cause::NeverSent, None, || {
             Violation::new(
                 "rejected-write",
                 format!("{record} never left the client"),
@@ -52,17 +52,17 @@ pub(super) fn never_sent(all: &[NeverSent<'_>], breaches: &mut Breaches<Cause>) 
 pub(super) fn aborted(
     case: &Case<'_>,
     producer: &str,
-    all: &[AbortedUnasked<'_>],
-    breaches: &mut Breaches<Cause>,
+    all: &[AbortedUnrequested<'_>],
+    grouped: &mut GroupedViolations<Cause>,
 ) {
     let mut rejected = HashMap::default();
-    each_given_up(case, producer, |record, it| {
-        _ = rejected.insert(record, why_given_up(case, it).cause)
+    each_failed_send(case, producer, |record, it| {
+        _ = rejected.insert(record, why_send_failed(case, it).cause)
     });
-    for AbortedUnasked { transaction, records } in all {
+    for AbortedUnrequested { transaction, records } in all {
         let reason = why_uncommitted(case, transaction, &rejected);
         for record in records {
-            breaches.add(reason.cause, None, || {
+            grouped.add(reason.cause, None, || {
                 let what =
                     format!("{record} is in {}, which was not committed", transaction.name());
                 Violation::new("rejected-write", what, reason.clone())

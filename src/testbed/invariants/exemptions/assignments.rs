@@ -9,10 +9,10 @@ use retrial_types::TopicPartition;
 use crate::violation::{Evidence, Violation};
 
 /// The two events that show an exemption.
-type Shown = Option<[Evidence; 2]>;
+type ExemptionEvidence = Option<[Evidence; 2]>;
 
 /// How long after a link was delayed a timed-out request may still arrive, in nanoseconds.
-const STILL_LATE: u64 = 10_000_000_000;
+const MAX_REQUEST_DELAY: u64 = 10_000_000_000;
 
 /// Returns why no member of the stable group gets the partition, if Kafka is known to do that.
 pub fn unassigned(
@@ -20,12 +20,12 @@ pub fn unassigned(
     group: &str,
     partition: &TopicPartition,
 ) -> Option<(Exemption, [Evidence; 2])> {
-    type Check = fn(&Model<'_>, &str, &TopicPartition) -> Shown;
+    type Check = fn(&Model<'_>, &str, &TopicPartition) -> ExemptionEvidence;
     let checks: [(Exemption, Check); 5] = [
         (Exemption::StaticLeaderMissedPartitions, added_unnoticed),
-        (Exemption::StaticMemberSkippedRejoin, never_handed_over),
+        (Exemption::StaticMemberSkippedRejoin, never_reassigned),
         (Exemption::DowngradeInterrupted, rebalance_forgotten),
-        (Exemption::AssignmentLost, told_to_late_heartbeat),
+        (Exemption::AssignmentLost, sent_to_late_heartbeat),
         (Exemption::PatternMatchedOnce, never_matched),
     ];
     checks
@@ -38,9 +38,13 @@ fn creation(event: &Event, partition: &TopicPartition) -> Evidence {
 }
 
 /// Checks whether a static member came back after the partition was created, and its group has not rebalanced since.
-fn added_unnoticed(model: &Model<'_>, group: &str, partition: &TopicPartition) -> Shown {
+fn added_unnoticed(
+    model: &Model<'_>,
+    group: &str,
+    partition: &TopicPartition,
+) -> ExemptionEvidence {
     let statics = &model.history.setup.groups.get(group)?.instance_ids;
-    let created = model.history.event(model.incarnations.last(partition).created());
+    let created = model.history.event(model.partitions.last(partition).created());
     created.kind.partition_change()?;
     let later = model.history.events[created.id.0 as usize..].iter();
     let mut returned = None;
@@ -64,13 +68,17 @@ fn last_changes<'a>(
     model: &Model<'a>,
     group: &str,
 ) -> impl Iterator<Item = (&'a Event, &'a GroupChange)> {
-    let events = model.group(group).decisions.iter().rev();
+    let events = model.group(group).coordinator_events.iter().rev();
     events.filter_map(move |event| Some((*event, model.decided(event, group)?)))
 }
 
 /// Checks whether a group was downgraded to the classic protocol with no owner for the partition, and its coordinator
 /// moved before the rebalance finished. The new coordinator loads that group as stable.
-fn rebalance_forgotten(model: &Model<'_>, group: &str, partition: &TopicPartition) -> Shown {
+fn rebalance_forgotten(
+    model: &Model<'_>,
+    group: &str,
+    partition: &TopicPartition,
+) -> ExemptionEvidence {
     let mut load = None;
     let mut rebalance = None;
     let (last, _) = last_changes(model, group).find_map(|(event, change)| {
@@ -92,7 +100,7 @@ fn rebalance_forgotten(model: &Model<'_>, group: &str, partition: &TopicPartitio
         Evidence::new(load.id, format!("{} loaded it as stable", load.node)),
     ];
     // The stored assignment may also name a member that never received it.
-    let held = &model.group(group).holdings;
+    let held = &model.group(group).ownerships;
     let is_read = held.get(partition).into_iter().flatten().any(|it| it.ended.is_none());
     (!is_read).then_some(why)
 }
@@ -100,7 +108,11 @@ fn rebalance_forgotten(model: &Model<'_>, group: &str, partition: &TopicPartitio
 /// Checks whether the last generation took the partition from a static member, and a new process replaced that member
 /// before it could rejoin. The new process has nothing to revoke, so the second phase of the cooperative rebalance
 /// never starts.
-fn never_handed_over(model: &Model<'_>, group: &str, partition: &TopicPartition) -> Shown {
+fn never_reassigned(
+    model: &Model<'_>,
+    group: &str,
+    partition: &TopicPartition,
+) -> ExemptionEvidence {
     let statics = &model.history.setup.groups.get(group).filter(|it| !it.is_eager)?.instance_ids;
     let mut changes = last_changes(model, group);
     let mut returns = Vec::new();
@@ -121,9 +133,9 @@ fn never_handed_over(model: &Model<'_>, group: &str, partition: &TopicPartition)
 }
 
 /// Checks whether the members had evaluated their subscription pattern before the partition's topic was created.
-fn never_matched(model: &Model<'_>, group: &str, partition: &TopicPartition) -> Shown {
+fn never_matched(model: &Model<'_>, group: &str, partition: &TopicPartition) -> ExemptionEvidence {
     model.history.setup.groups.get(group).filter(|it| it.matches_once)?;
-    let created = model.history.event(model.incarnations.last(partition).created());
+    let created = model.history.event(model.partitions.last(partition).created());
     let mut first = None;
     for event in model.history.events.iter().filter(|it| model.group_of(&it.node) == Some(group)) {
         let Some(ClientEvent::Joined { partitions, .. }) = event.kind.client() else { continue };
@@ -139,7 +151,11 @@ fn never_matched(model: &Model<'_>, group: &str, partition: &TopicPartition) -> 
 
 /// Checks whether a KIP-848 member never learnt of a partition that it was assigned soon after its link was delayed. A
 /// coordinator sends an assignment only once, even in response to a heartbeat that timed out long ago.
-fn told_to_late_heartbeat(model: &Model<'_>, group: &str, partition: &TopicPartition) -> Shown {
+fn sent_to_late_heartbeat(
+    model: &Model<'_>,
+    group: &str,
+    partition: &TopicPartition,
+) -> ExemptionEvidence {
     last_changes(model, group).find(|(_, it)| matches!(it, GroupChange::Reconciling { .. }))?;
     let owners = last_changes(model, group).filter_map(|(event, change)| {
         let owner = change.owners()?.iter().find(|(it, _)| it == partition);
@@ -152,7 +168,8 @@ fn told_to_late_heartbeat(model: &Model<'_>, group: &str, partition: &TopicParti
     let has_learnt = after.iter().any(|event| {
         matches!(event.kind.client(), Some(ClientEvent::Joined { partitions, .. }) if event.node == *member && partitions.contains(partition))
     });
-    let mut lately = before.iter().rev().take_while(|event| given.at - event.at < STILL_LATE);
+    let mut lately =
+        before.iter().rev().take_while(|event| given.at - event.at < MAX_REQUEST_DELAY);
     let slowed = lately.find_map(|event| match event.kind.machine()? {
         MachineEvent::Fault { fault: FaultKind::Delay, what } if event.node == *member => {
             Some(Evidence::new(event.id, &**what))
@@ -173,7 +190,7 @@ pub(crate) fn is_in_upgrade(model: &Model<'_>, group: &str, violation: &Violatio
     let (Some(first), Some(last)) = (violation.why.first(), violation.why.last()) else {
         return false;
     };
-    let decisions = model.group(group).decisions.iter();
+    let decisions = model.group(group).coordinator_events.iter();
     let changes = decisions.filter_map(|event| Some((*event, model.decided(event, group)?)));
     // The start of the rebalance in progress, and whether the group has reconciled since it was stable.
     let mut rebalance: Option<&Event> = None;

@@ -16,7 +16,7 @@ pub(crate) fn is_clock_skewed(model: &Model<'_>, event: EventId) -> bool {
 pub fn may_forget_producer(model: &Model<'_>, partition: &TopicPartition, idle: u64) -> bool {
     // Half of the expiration time is enough, because expiry is based on record timestamps.
     model.is_compacted(partition)
-        || model.incarnations.was_made_again(partition)
+        || model.partitions.was_recreated(partition)
         || u128::from(idle) >= model.history.setup.producer_id_expiration.as_nanos() / 2
         || model.has_fault(FaultKind::MovedClock)
 }

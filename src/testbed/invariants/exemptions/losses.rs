@@ -32,8 +32,8 @@ impl<'a> Losses<'a> {
             };
             let partition = &found.partition;
             // A lost marker or a lost newer value also affects the records before it.
-            let reaches_back =
-                model.is_compacted(partition) || !model.fates.batches(partition).is_empty();
+            let reaches_back = model.is_compacted(partition)
+                || !model.transaction_outcomes.batches(partition).is_empty();
             let first = found.violation.records.first().filter(|_| !reaches_back);
             let since = found.violation.why.first().map(|it| it.event).unwrap_or_default();
             let from = first.map_or(Offset(0), |record| record.offset);
@@ -47,10 +47,10 @@ impl<'a> Losses<'a> {
         // A single replica reports no high watermark, so `replicas` does not see its losses.
         for fault in model.history.events.iter().filter(|event| loses_data(event)) {
             for partition in replicas.partitions() {
-                let incarnation = model.incarnations.at(partition.id, fault.id);
-                let is_there = partition.has_replica(&fault.node)
-                    || incarnation.replicas().contains(&fault.node);
-                if incarnation.was_alone() && is_there && incarnation.has(fault.id) {
+                let timeline = model.partitions.at(partition.id, fault.id);
+                let is_there =
+                    partition.has_replica(&fault.node) || timeline.replicas().contains(&fault.node);
+                if timeline.had_single_replica() && is_there && timeline.existed_at(fault.id) {
                     all.push(PermittedLoss {
                         partition: partition.id,
                         from: Offset(0),

@@ -2,14 +2,14 @@
 //! exemptions, each with its scope and its source in Kafka.
 
 mod assignments;
-mod behaviours;
 mod expiry;
+mod historical_bugs;
 mod losses;
 mod stalls;
 
 pub(crate) use assignments::is_in_upgrade;
 pub use assignments::unassigned;
-pub(crate) use behaviours::is_historical;
+pub(crate) use historical_bugs::is_historical;
 pub(crate) use losses::Losses;
 pub use stalls::stale_commit;
 pub(crate) use stalls::{of_lag, of_ownership, of_producer, of_settling};

@@ -4,9 +4,9 @@
 //! blocks nothing.
 
 use retrial_history::{
-    ClientEvent, DecisionReason, Event, EventId, EventKind, Fate, GroupChange, LeaveReason,
-    MachineEvent, NO_ANSWER, NodeName, Outcome, PROGRAM_FAILED, PositionReason, ProgramEvent,
-    TransactionChange, TrialEvent,
+    ClientEvent, DecisionReason, Event, EventId, EventKind, GroupChange, LeaveReason, MachineEvent,
+    NO_RESPONSE, NodeName, Outcome, PROGRAM_FAILED, PositionReason, ProgramEvent,
+    TransactionChange, TransactionOutcome, TrialEvent,
 };
 use retrial_model::{A_MINUTE, Model, OFFSETS_TOPIC, TRANSACTIONS_TOPIC, withdrawal};
 use retrial_plan::{Cause, Exemption, RecordAt};
@@ -28,8 +28,9 @@ pub(crate) fn of_lag(
 ) -> Vec<Exemption> {
     let RecordAt { partition, offset } = record;
     let reads_committed = model.history.setup.groups.get(group).is_some_and(|it| it.read_committed);
-    let mut batches = model.fates.batches(partition).iter();
-    let is_blocked = batches.any(|(batch, fate)| *fate == Fate::Open && batch.base <= *offset);
+    let mut batches = model.transaction_outcomes.batches(partition).iter();
+    let is_blocked = batches
+        .any(|(batch, outcome)| *outcome == TransactionOutcome::Open && batch.base <= *offset);
     let mut all = of_ownership(model, replicas, group, partition);
     all.extend(applying([
         (reads_committed && is_blocked, Exemption::OpenTransaction),
@@ -53,7 +54,7 @@ fn may_have_lost_share_state(model: &Model<'_>, group: &str, partition: &TopicPa
     });
     model.shares.contains_key(group)
         && deletions.any(|deletion| {
-            let after = model.group(group).decisions.iter().filter(|it| it.id > deletion.id);
+            let after = model.group(group).coordinator_events.iter().filter(|it| it.id > deletion.id);
             let mut changes =
                 after.filter_map(|it| Some((it.at - deletion.at < A_MINUTE, it.kind.group()?.1)));
             changes.clone().any(|it| matches!(it, (true, GroupChange::MemberJoined { .. })))
@@ -142,9 +143,9 @@ fn lacks_leader(replicas: &Replicas<'_>, is_needed: impl Fn(&TopicPartition) -> 
 
 /// Returns the last commit that changed the group's offset. Auto-commit keeps committing the same offset.
 fn last_progress(model: &Model<'_>, group: &str, partition: &TopicPartition) -> EventId {
-    let incarnation = model.incarnations.last(partition);
-    let mut last = (incarnation.created(), Offset(0));
-    for commit in model.commits_in(group, partition, incarnation) {
+    let timeline = model.partitions.last(partition);
+    let mut last = (timeline.created(), Offset(0));
+    for commit in model.commits_in(group, partition, timeline) {
         if commit.upto != last.1 {
             last = (commit.event, commit.upto);
         }
@@ -161,8 +162,8 @@ fn has_failed(model: &Model<'_>, group: &str, since: EventId) -> bool {
 /// True if the event is a failure that keeps a member out of its group.
 fn keeps_out(model: &Model<'_>, group: &str, later: &[Event], event: &Event) -> bool {
     model.group_of(&event.node) == Some(group)
-        && (is_poll_timeout(event) && times_out_still(later, event)
-            || event.kind.is_error(PROGRAM_FAILED) && fails_still(later, &event.node))
+        && (is_poll_timeout(event) && still_times_out(later, event)
+            || event.kind.is_error(PROGRAM_FAILED) && still_fails(later, &event.node))
 }
 
 /// True if the event is a failure that keeps a member from making progress in its partitions.
@@ -179,14 +180,14 @@ fn blocks(model: &Model<'_>, group: &str, later: &[Event], event: &Event) -> boo
     match &event.kind {
         EventKind::Client(ClientEvent::Error { name, .. }) => match &**name {
             // The program may restart, or continue without the response.
-            PROGRAM_FAILED | NO_ANSWER => false,
+            PROGRAM_FAILED | NO_RESPONSE => false,
             // The member's transactions fail from then on, although it keeps reading.
             "InvalidProducerEpochException" | "ProducerFencedException" => true,
             _ => !later.iter().any(|it| it.node == event.node && has_received(it)),
         },
         EventKind::Program(ProgramEvent::ProcessingFailed { partition, offset, .. }) => {
             let mut since = model.history.events[event.id.0 as usize..].iter();
-            !is_overdue_in_queue(model, group, event) && !since.any(|it| {
+            !is_redelivery_overdue(model, group, event) && !since.any(|it| {
                 matches!(it.kind.program(), Some(ProgramEvent::Processed { partition: at, offset: done, .. })
                     if at == partition && done == offset)
             })
@@ -198,9 +199,9 @@ fn blocks(model: &Model<'_>, group: &str, later: &[Event], event: &Event) -> boo
 
 /// True if a member of a share group failed on a record a minute before the trial stalled. The record should have been
 /// delivered again since, or archived.
-fn is_overdue_in_queue(model: &Model<'_>, group: &str, failure: &Event) -> bool {
+fn is_redelivery_overdue(model: &Model<'_>, group: &str, failure: &Event) -> bool {
     model.history.setup.groups.get(group).is_some_and(|it| it.delivery_limit.is_some())
-        && model.stood_still.is_some_and(|end| failure.at + A_MINUTE <= model.history.event(end).at)
+        && model.stalled.is_some_and(|end| failure.at + A_MINUTE <= model.history.event(end).at)
 }
 
 fn is_poll_timeout(event: &Event) -> bool {
@@ -208,7 +209,7 @@ fn is_poll_timeout(event: &Event) -> bool {
 }
 
 /// False if `max.poll.interval.ms` expired only this once, and the member has rejoined.
-fn times_out_still(later: &[Event], timeout: &Event) -> bool {
+fn still_times_out(later: &[Event], timeout: &Event) -> bool {
     let mut own = later.iter().filter(|event| event.node == timeout.node && event.id > timeout.id);
     !own.any(is_join) || later.iter().filter(|event| is_poll_timeout(event)).count() > 1
 }
@@ -222,7 +223,7 @@ fn has_received(event: &Event) -> bool {
 }
 
 /// True if the member's program has received no record since it last failed.
-fn fails_still(events: &[Event], member: &NodeName) -> bool {
+fn still_fails(events: &[Event], member: &NodeName) -> bool {
     let mut own = events.iter().rev().filter(|event| event.node == *member);
     let last = own.find(|event| event.kind.is_error(PROGRAM_FAILED) || has_received(event));
     last.is_some_and(|event| !has_received(event))
@@ -245,7 +246,7 @@ fn joins_in_a_loop(model: &Model<'_>, group: &str) -> bool {
 /// timer.
 fn may_keep_member(model: &Model<'_>, group: &str) -> bool {
     let history = model.history;
-    let end = model.stood_still.or_else(|| model.logs.values().map(|log| log.event).min());
+    let end = model.stalled.or_else(|| model.logs.values().map(|log| log.event).min());
     let Some(end) = end.map(|end| history.event(end)) else { return false };
     let mut earlier = history.events[..end.id.0 as usize].iter().rev();
     let last = earlier.find(|event| match event.kind.group() {
@@ -258,20 +259,20 @@ fn may_keep_member(model: &Model<'_>, group: &str) -> bool {
 /// True if the group started a recreated topic at an offset committed for the old one, and has received no record
 /// since.
 fn is_at_deleted_topic(model: &Model<'_>, group: &str, partition: &TopicPartition) -> bool {
-    let incarnation = model.incarnations.last(partition);
-    let position = model.positions_in(group, partition, incarnation).last();
+    let timeline = model.partitions.last(partition);
+    let position = model.positions_in(group, partition, timeline).last();
     let mut polls = model.delivered_to(group).filter(|(_, it, _)| it.partition == *partition);
-    model.incarnations.was_made_again(partition)
+    model.partitions.was_recreated(partition)
         && matches!(position.and_then(|it| it.kind.client()),
             Some(ClientEvent::PositionSet { offset, why: PositionReason::Committed, .. }) if *offset > Offset(0))
-        && !polls.any(|(poll, ..)| incarnation.has(poll.id))
+        && !polls.any(|(poll, ..)| timeline.existed_at(poll.id))
 }
 
 /// Checks whether the last commit undid a higher one, although its sender had not read the partition since. If both are
 /// from the same member, a request was delayed.
 pub fn stale_commit(model: &Model<'_>, group: &str, partition: &TopicPartition) -> Option<Reason> {
     let commits: Vec<_> =
-        model.commits_in(group, partition, model.incarnations.last(partition)).collect();
+        model.commits_in(group, partition, model.partitions.last(partition)).collect();
     let last = commits.last()?;
     let undone = commits.iter().rfind(|commit| commit.upto > last.upto)?;
     let mut between =

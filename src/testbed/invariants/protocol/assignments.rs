@@ -7,17 +7,17 @@ use retrial_plan::Cause;
 use retrial_types::{Offset, TopicPartition};
 use rustc_hash::FxHashMap as HashMap;
 
-use super::finding::Findings;
+use super::violation::ProtocolViolations;
 use crate::violation::{Violation, at};
 
 /// The records that a leader has marked as accepted and whose member has no response yet, each with the leader's event.
 type Accepted<'a> = HashMap<(&'a str, &'a TopicPartition, i64), EventId>;
 
-pub(super) fn check(model: &Model<'_>, findings: &mut Findings) {
+pub(super) fn check(model: &Model<'_>, violations: &mut ProtocolViolations) {
     let mut accepted = Accepted::default();
     for event in &model.history.events {
-        if let Some(violation) = ended_otherwise(&mut accepted, event) {
-            findings.add(model.group_of(&event.node), violation);
+        if let Some(violation) = wrong_outcome(&mut accepted, event) {
+            violations.add(model.group_of(&event.node), violation);
         }
         let Some((group, change)) = event.kind.group() else { continue };
         match change {
@@ -35,18 +35,18 @@ pub(super) fn check(model: &Model<'_>, findings: &mut Findings) {
         }
         let Some(setup) = model.history.setup.groups.get(group) else { continue };
         // The group's leader computes the assignment.
-        if let Some(violation) = left_out(model, setup, event, change) {
-            findings.add(Some(group), violation).if_simulated(model, group);
+        if let Some(violation) = missing_partition(model, setup, event, change) {
+            violations.add(Some(group), violation).exempt_if_real(model, group);
         }
-        if let Some(violation) = given_up_early(setup, event, change) {
-            findings.add(Some(group), violation);
+        if let Some(violation) = archived_early(setup, event, change) {
+            violations.add(Some(group), violation);
         }
     }
 }
 
 /// Checks that a generation that assigns one partition of a topic assigns all of the topic's initial partitions. The
 /// group's leader may not yet know of a topic, or of added partitions.
-fn left_out(
+fn missing_partition(
     model: &Model<'_>,
     group: &GroupSetup,
     event: &Event,
@@ -59,8 +59,8 @@ fn left_out(
     let mut topics = model.history.setup.topics.iter();
     let partition = topics.find_map(|(name, topic)| {
         let (assigned, _) = owners.iter().find(|(partition, _)| partition.topic.0 == *name)?;
-        let incarnation = model.incarnations.at(assigned, event.id);
-        if model.incarnations.is_again(assigned, incarnation) {
+        let timeline = model.partitions.at(assigned, event.id);
+        if model.partitions.is_recreated(assigned, timeline) {
             return None;
         }
         let mut all =
@@ -72,8 +72,8 @@ fn left_out(
     Some(violation.of([at(&partition, Offset(0))]))
 }
 
-fn given_up_early(group: &GroupSetup, event: &Event, change: &GroupChange) -> Option<Violation> {
-    let GroupChange::Settled { records, is_given_up: true, .. } = change else { return None };
+fn archived_early(group: &GroupSetup, event: &Event, change: &GroupChange) -> Option<Violation> {
+    let GroupChange::Settled { records, is_archived: true, .. } = change else { return None };
     let limit = group.delivery_limit.filter(|limit| records.delivery < *limit)?;
     let what =
         format!("{} archived {records} after delivery {} of {limit}", event.node, records.delivery);
@@ -83,7 +83,7 @@ fn given_up_early(group: &GroupSetup, event: &Event, change: &GroupChange) -> Op
 
 /// Checks that no leader marked a record as accepted that its member only released. A leader also confirms
 /// acknowledgements that it ignores, so a missing release proves nothing.
-fn ended_otherwise<'a>(accepted: &mut Accepted<'a>, event: &'a Event) -> Option<Violation> {
+fn wrong_outcome<'a>(accepted: &mut Accepted<'a>, event: &'a Event) -> Option<Violation> {
     let ClientEvent::Acknowledged { partition, offsets, how, .. } = event.kind.client()? else {
         return None;
     };

@@ -3,7 +3,7 @@
 use retrial_model::Model;
 use retrial_plan::{Cause, Exemption};
 
-use super::finding::{Finding, Findings};
+use super::violation::{ProtocolViolation, ProtocolViolations};
 use super::{
     assignments, commits, copies, fencing, hangs, loading, markers, members, outcomes, reads,
     responses, shares, stuck, writes,
@@ -11,11 +11,11 @@ use super::{
 use crate::exemptions::{Losses, is_historical};
 use crate::replicas::Replicas;
 
-type Check = fn(&Model<'_>, &mut Findings);
+type Check = fn(&Model<'_>, &mut ProtocolViolations);
 
 /// The checks of a broker's individual actions, which no loss of records exempts. They need the internal state of our
 /// own brokers.
-const OF_MOMENTS: [Check; 3] = [responses::check, assignments::check, reads::committed_only];
+const OF_SINGLE_EVENTS: [Check; 3] = [responses::check, assignments::check, reads::committed_only];
 
 /// The other checks that need this state: every high watermark, and all that coordinators load and decide.
 const OF_BROKER_STATE: [Check; 8] = [
@@ -36,25 +36,26 @@ const OF_LOGS: [Check; 2] = [markers::check, writes::check];
 pub(crate) struct Protocol {
     pub examined: u64,
     /// Violations that individual events show.
-    pub in_events: Vec<Finding>,
+    pub in_events: Vec<ProtocolViolation>,
     /// Violations that the final state shows.
-    pub at_end: Vec<Finding>,
-    pub hangs: Vec<Finding>,
+    pub at_end: Vec<ProtocolViolation>,
+    pub hangs: Vec<ProtocolViolation>,
     /// One exemption for each check that did not run.
     pub skipped: Vec<Exemption>,
 }
 
 impl Protocol {
     pub(crate) fn of(model: &Model<'_>, replicas: &Replicas<'_>) -> Self {
-        let [mut moments, mut events, mut end, mut stalls] = <[Findings; 4]>::default();
+        let [mut moments, mut events, mut end, mut stalls] = <[ProtocolViolations; 4]>::default();
         let mut skipped = Vec::new();
         OF_LOGS.iter().for_each(|check| check(model, &mut events));
         hangs::check(model, replicas, &mut stalls);
         writes::at_end(model, replicas, &mut end);
         if model.history.setup.apache_kafka {
-            skipped = vec![Exemption::NotObservable; OF_MOMENTS.len() + OF_BROKER_STATE.len()];
+            skipped =
+                vec![Exemption::NotObservable; OF_SINGLE_EVENTS.len() + OF_BROKER_STATE.len()];
         } else {
-            OF_MOMENTS.iter().for_each(|check| check(model, &mut moments));
+            OF_SINGLE_EVENTS.iter().for_each(|check| check(model, &mut moments));
             OF_BROKER_STATE.iter().for_each(|check| check(model, &mut events));
             commits::at_end(model, &mut end);
             outcomes::check(model, &mut end);
@@ -63,16 +64,16 @@ impl Protocol {
             hangs::of_markers(model, &stalls, &mut end);
         }
         let losses = Losses::of(model, replicas);
-        let missed: Vec<Finding> = events.of_kind(Cause::MarkerMissed).cloned().collect();
-        for finding in [&mut events, &mut end, &mut stalls].into_iter().flat_map(|it| &mut it.all) {
-            let loss = losses.covering(finding.group.as_deref(), &finding.violation).next();
-            let follows = missed.iter().any(|marker| finding.may_follow_from_missed(marker));
-            finding.except(loss).unless(follows, Exemption::MarkerMissed);
+        let missed: Vec<ProtocolViolation> = events.of_kind(Cause::MarkerMissed).cloned().collect();
+        for found in [&mut events, &mut end, &mut stalls].into_iter().flat_map(|it| &mut it.all) {
+            let loss = losses.covering(found.group.as_deref(), &found.violation).next();
+            let follows = missed.iter().any(|marker| found.may_follow_from_missed(marker));
+            found.exempt_by(loss).exempt_if(follows, Exemption::MarkerMissed);
         }
         events.all.append(&mut moments.all);
-        for finding in [&mut events, &mut end, &mut stalls].into_iter().flat_map(|it| &mut it.all) {
-            let applies = is_historical(&model.history.setup, finding.violation.cause);
-            finding.unless(applies, Exemption::HistoricalBug);
+        for found in [&mut events, &mut end, &mut stalls].into_iter().flat_map(|it| &mut it.all) {
+            let applies = is_historical(&model.history.setup, found.violation.cause);
+            found.exempt_if(applies, Exemption::HistoricalBug);
         }
         Protocol {
             examined: moments.examined + events.examined,

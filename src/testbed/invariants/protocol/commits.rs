@@ -11,19 +11,20 @@ use retrial_model::{Model, OffsetWrite};
 use retrial_plan::{Cause, Exemption};
 use retrial_types::{Offset, TopicPartition};
 
-use super::finding::{Finding, Findings};
+use super::violation::{ProtocolViolation, ProtocolViolations};
 use crate::violation::{Violation, at};
 
 /// One partition of one group.
 type Key<'a> = (&'a str, &'a TopicPartition);
 
 /// Checks what coordinators load.
-pub(super) fn of_loads(model: &Model<'_>, findings: &mut Findings) {
+pub(super) fn of_loads(model: &Model<'_>, violations: &mut ProtocolViolations) {
     for key @ &(group, partition) in model.commits.keys() {
-        if model.incarnations.was_made_again(partition) {
+        if model.partitions.was_recreated(partition) {
             continue;
         }
-        for load in model.group(group).decisions.iter().filter(|it| !model.is_stale(it.id)) {
+        for load in model.group(group).coordinator_events.iter().filter(|it| !model.is_stale(it.id))
+        {
             let Some((_, GroupChange::Loaded { offsets: Some(loaded), .. })) = load.kind.group()
             else {
                 continue;
@@ -41,8 +42,8 @@ pub(super) fn of_loads(model: &Model<'_>, findings: &mut Findings) {
                     model,
                     *key,
                     last,
-                    (load.id, format!("{} loaded {}", load.node, shown(offset))),
-                    findings,
+                    (load.id, format!("{} loaded {}", load.node, format_offset(offset))),
+                    violations,
                 );
             }
         }
@@ -50,15 +51,15 @@ pub(super) fn of_loads(model: &Model<'_>, findings: &mut Findings) {
 }
 
 /// Checks which clients commit, where members start, and the final committed offsets.
-pub(super) fn at_end(model: &Model<'_>, findings: &mut Findings) {
+pub(super) fn at_end(model: &Model<'_>, violations: &mut ProtocolViolations) {
     for group in model.history.setup.groups.keys() {
         for write in &model.group(group).offset_writes {
-            of_committer(model, group, write, findings);
+            of_committer(model, group, write, violations);
         }
     }
     for (key, positions) in &model.positions {
         for position in positions {
-            of_position(model, *key, position, findings);
+            of_position(model, *key, position, violations);
         }
     }
     for (key @ &(group, partition), &(end, offset)) in &model.final_commits {
@@ -69,13 +70,24 @@ pub(super) fn at_end(model: &Model<'_>, findings: &mut Findings) {
             it == last.1 || model.may_be_committed_last(group, (partition, it), end)
         });
         if !is_right {
-            lost(model, *key, last, (end, format!("{} is left", shown(offset))), findings)
-                .since(last.0);
+            lost(
+                model,
+                *key,
+                last,
+                (end, format!("{} is left", format_offset(offset))),
+                violations,
+            )
+            .since(last.0);
         }
     }
 }
 
-fn of_committer(model: &Model<'_>, group: &str, write: &OffsetWrite<'_>, findings: &mut Findings) {
+fn of_committer(
+    model: &Model<'_>,
+    group: &str,
+    write: &OffsetWrite<'_>,
+    violations: &mut ProtocolViolations,
+) {
     let OffsetWrite { event, client, members } = *write;
     // A group without members accepts any client's commits, because tools and `assign()` need it.
     if members.is_empty() || members.iter().any(|member| **member == *client) {
@@ -83,7 +95,7 @@ fn of_committer(model: &Model<'_>, group: &str, write: &OffsetWrite<'_>, finding
     }
     // Committing these offsets in a transaction also publishes everything that the zombie wrote after its removal.
     let is_pending = matches!(event.kind.group(), Some((_, GroupChange::OffsetsPending { .. })));
-    let removal = model.group(group).decisions.iter().rfind(|it| {
+    let removal = model.group(group).coordinator_events.iter().rfind(|it| {
         matches!(it.kind.group(), Some((_, GroupChange::MemberLeft { client: left, .. }))
             if is_pending && it.id < event.id && **left == *client)
     });
@@ -91,19 +103,24 @@ fn of_committer(model: &Model<'_>, group: &str, write: &OffsetWrite<'_>, finding
     let violation = Violation::new("foreign-commit", what, Cause::UnfencedCommit)
         .because(event.id, format!("{} accepted it", event.node));
     // A real client may send the offsets of a transaction without its generation, as before KIP-447.
-    findings
+    violations
         .add(Some(group), violation)
         .since(removal.unwrap_or(&event).id)
-        .if_simulated(model, group);
+        .exempt_if_real(model, group);
 }
 
-fn of_position(model: &Model<'_>, key: Key<'_>, event: &Event, findings: &mut Findings) {
+fn of_position(
+    model: &Model<'_>,
+    key: Key<'_>,
+    event: &Event,
+    violations: &mut ProtocolViolations,
+) {
     let Some(ClientEvent::PositionSet { offset, why, .. }) = event.kind.client() else { return };
     if *why != PositionReason::Committed && !why.is_reset() {
         return;
     }
     // The consumer fetched the committed offset after it got its partitions.
-    let mut asked = EventId::default();
+    let mut requested = EventId::default();
     for earlier in
         model.history.events[..event.id.0 as usize].iter().rev().filter(|it| it.node == event.node)
     {
@@ -111,7 +128,7 @@ fn of_position(model: &Model<'_>, key: Key<'_>, event: &Event, findings: &mut Fi
             kind if why.is_reset() && kind.is_error(OUT_OF_RANGE) => return,
             EventKind::Client(ClientEvent::Joined { .. })
             | EventKind::Machine(MachineEvent::Started { .. }) => {
-                asked = earlier.id;
+                requested = earlier.id;
                 break;
             }
             _ => {}
@@ -119,7 +136,7 @@ fn of_position(model: &Model<'_>, key: Key<'_>, event: &Event, findings: &mut Fi
     }
     let (group, partition) = key;
     let accepted: Vec<_> = model.accepted_commits(group, partition, event.id).collect();
-    let before = accepted.partition_point(|(commit, _)| *commit <= asked);
+    let before = accepted.partition_point(|(commit, _)| *commit <= requested);
     let current = &accepted[before.saturating_sub(1)..];
     let Some(last) = current.last() else { return };
     let is_right = match why.is_reset() {
@@ -131,11 +148,11 @@ fn of_position(model: &Model<'_>, key: Key<'_>, event: &Event, findings: &mut Fi
     };
     if !is_right {
         let says = format!("{} started at {offset} ({why})", event.node);
-        lost(model, key, *last, (event.id, says), findings).if_simulated(model, group);
+        lost(model, key, *last, (event.id, says), violations).exempt_if_real(model, group);
     }
 }
 
-fn shown(offset: Option<Offset>) -> String {
+fn format_offset(offset: Option<Offset>) -> String {
     offset.map_or_else(|| "none".into(), |offset| offset.to_string())
 }
 
@@ -145,15 +162,15 @@ fn lost<'f>(
     (group, partition): Key<'_>,
     (since, last): (EventId, Offset),
     (then, says): (EventId, String),
-    findings: &'f mut Findings,
-) -> &'f mut Finding {
-    let is_removed = model.group(group).decisions.iter().any(|event| {
+    violations: &'f mut ProtocolViolations,
+) -> &'f mut ProtocolViolation {
+    let is_removed = model.group(group).coordinator_events.iter().any(|event| {
         matches!(event.kind.group(), Some((_, GroupChange::OffsetsRemoved { partitions }))
             if (since..then).contains(&event.id) && partitions.contains(partition))
     });
     // A coordinator may execute an operator's request and die before reporting it.
     let deletions = model.history.setup.groups.get(group).map_or(&[][..], |it| &it.deleted_by);
-    let is_asked = model.steps.iter().any(|event| {
+    let is_requested = model.steps.iter().any(|event| {
         matches!(event.kind.trial(), Some(TrialEvent::Step { step, .. }) if event.id < then && deletions.contains(step))
     });
     let what = format!("{group} committed offset {last} of {partition}, but {says}");
@@ -161,5 +178,7 @@ fn lost<'f>(
         .because(since, format!("{group}'s commit of offset {last} was accepted"))
         .because(then, says)
         .of([at(partition, last)]);
-    findings.add(Some(group), violation).unless(is_removed || is_asked, Exemption::OffsetsRemoved)
+    violations
+        .add(Some(group), violation)
+        .exempt_if(is_removed || is_requested, Exemption::OffsetsRemoved)
 }

@@ -10,32 +10,32 @@ use retrial_plan::{Cause, Exemption};
 use retrial_types::{Offset, TopicPartition};
 use rustc_hash::FxHashMap as HashMap;
 
-use super::finding::Findings;
+use super::violation::ProtocolViolations;
 use crate::exemptions::is_clock_skewed;
 use crate::violation::{Violation, at};
 
-pub(super) fn check(model: &Model<'_>, findings: &mut Findings) {
+pub(super) fn check(model: &Model<'_>, violations: &mut ProtocolViolations) {
     if model.cleanings.is_empty() {
         return;
     }
     let needed = needed_until(model);
     for event in &model.history.events {
         let Some((partition, LogChange::Found { batches })) = event.kind.log() else { continue };
-        let start = model.incarnations.last(partition).start_at(event.id);
+        let start = model.partitions.last(partition).start_at(event.id);
         for (acked, until) in needed.iter().filter(|(acked, _)| acked.partition == partition) {
             if (acked.event..*until).contains(&event.id) && acked.offset >= start {
-                findings.examined += 1;
+                violations.examined += 1;
                 if is_in_gap(batches, acked.offset) {
-                    findings
+                    violations
                         .add(None, lacking(event, acked))
-                        .if_simulated(model, &acked.record.producer);
+                        .exempt_if_real(model, &acked.record.producer);
                 }
             }
         }
-        if let Some(violation) = young_marker_gone(model, event, partition, batches) {
-            findings
+        if let Some(violation) = marker_removed_early(model, event, partition, batches) {
+            violations
                 .add(None, violation)
-                .unless(is_clock_skewed(model, event.id), Exemption::ClockSkew);
+                .exempt_if(is_clock_skewed(model, event.id), Exemption::ClockSkew);
         }
     }
 }
@@ -49,10 +49,10 @@ fn needed_until<'i, 'a>(model: &'i Model<'a>) -> Vec<(&'i Acked<'a>, EventId)> {
         }
     }
     let mut needed = Vec::new();
-    for acked in model.acked.iter().filter(|acked| is_judged(model, acked)) {
+    for acked in model.acked.iter().filter(|acked| is_checked(model, acked)) {
         let Some(key) = model.key_of(acked.record) else { continue };
         let mut of_key = sends.get(&(acked.partition.topic.as_str(), key)).into_iter().flatten();
-        let replaced = of_key.find(|(_, other)| may_be_behind(model, other, acked));
+        let replaced = of_key.find(|(_, other)| may_follow(model, other, acked));
         let ends = [replaced.map(|(sent, _)| *sent), tombstone_removal(model, acked)];
         needed.push((acked, ends.into_iter().flatten().min().unwrap_or(EventId(u32::MAX))));
     }
@@ -60,23 +60,23 @@ fn needed_until<'i, 'a>(model: &'i Model<'a>) -> Vec<(&'i Acked<'a>, EventId)> {
 }
 
 /// True for a committed record of a compacted topic that was never recreated.
-fn is_judged(model: &Model<'_>, acked: &Acked<'_>) -> bool {
+fn is_checked(model: &Model<'_>, acked: &Acked<'_>) -> bool {
     let producer = model.history.setup.producers.get(&acked.record.producer);
     model.is_compacted(acked.partition)
         && producer.is_some_and(|producer| &*producer.acks == "all")
-        && !model.incarnations.was_made_again(acked.partition)
+        && !model.partitions.was_recreated(acked.partition)
         && model.transactions.abort_of(acked).is_none()
 }
 
 /// True if the other record may follow the acknowledged one in the log. A retried record may be anywhere.
-fn may_be_behind(model: &Model<'_>, other: &RecordId, acked: &Acked<'_>) -> bool {
+fn may_follow(model: &Model<'_>, other: &RecordId, acked: &Acked<'_>) -> bool {
     model.retry_of(other, acked.partition).is_some()
         || model.ack_of(other).is_none_or(|it| it.offset > acked.offset || it.offset.0 < 0)
 }
 
 /// True if a replica that was compacted past the offset before the poll was found to lack it. The consumer may have
 /// fetched from that replica.
-pub(super) fn is_on_some_disk_gone(
+pub(super) fn is_missing_on_some_replica(
     model: &Model<'_>,
     partition: &TopicPartition,
     offset: Offset,
@@ -100,14 +100,14 @@ fn is_in_gap(batches: &[BatchAt], offset: Offset) -> bool {
 }
 
 /// Checks that the log has each marker for `delete.retention.ms`, so that a follower that was away still gets it.
-fn young_marker_gone(
+fn marker_removed_early(
     model: &Model<'_>,
     found: &Event,
     partition: &TopicPartition,
     batches: &[BatchAt],
 ) -> Option<Violation> {
-    let stays = model.history.setup.topics.get(&partition.topic.0)?.tombstones_stay?;
-    let start = model.incarnations.last(partition).start_at(found.id);
+    let stays = model.history.setup.topics.get(&partition.topic.0)?.tombstone_retention?;
+    let start = model.partitions.last(partition).start_at(found.id);
     let marker = model.transactions.uncompacted(partition).iter().find(|it| {
         let age = found.at.checked_sub(model.history.event(it.event).at);
         it.marker().is_some()

@@ -10,22 +10,22 @@ use retrial_model::{Append, Model, Transaction};
 use retrial_plan::{Cause, Exemption};
 use retrial_types::{SortedMap, TopicPartition};
 
-use super::finding::Findings;
+use super::violation::ProtocolViolations;
 use crate::exemptions::may_forget_producer;
 use crate::violation::{Evidence, Violation, at};
 
-pub(super) fn check(model: &Model<'_>, findings: &mut Findings) {
+pub(super) fn check(model: &Model<'_>, violations: &mut ProtocolViolations) {
     for transaction in &model.transactions.all {
-        findings.examined += 1;
+        violations.examined += 1;
         if let Some(violation) = not_fenced(model, transaction) {
-            findings.add(None, violation).if_simulated(model, transaction.node);
+            violations.add(None, violation).exempt_if_real(model, transaction.node);
         }
         let aborts =
             [aborted_in_same_epoch, committed_after_abort].map(|it| it(model, transaction));
         for violation in aborts.into_iter().flatten() {
-            findings
+            violations
                 .add(model.group_of(transaction.node), violation)
-                .if_simulated(model, transaction.node);
+                .exempt_if_real(model, transaction.node);
         }
     }
     for (partition, log) in &model.logs {
@@ -43,7 +43,9 @@ pub(super) fn check(model: &Model<'_>, findings: &mut Findings) {
                 };
                 let [since, taken] = [first, append].map(|it| model.history.event(it.event).at);
                 let may_forget = may_forget_producer(model, partition, taken - since);
-                findings.add(None, violation).unless(may_forget, Exemption::ProducerStateExpired);
+                violations
+                    .add(None, violation)
+                    .exempt_if(may_forget, Exemption::ProducerStateExpired);
             }
             if let Some(marker) = before.filter(|it| it.marker().is_some())
                 && let Some(record) = log.at(append.batch.base).and_then(|it| it.id.as_ref())
@@ -51,13 +53,13 @@ pub(super) fn check(model: &Model<'_>, findings: &mut Findings) {
                 && let Some(violation) =
                     after_its_marker(model, transaction, partition, [marker, append])
             {
-                findings
+                violations
                     .add(None, violation)
-                    .unless(
+                    .exempt_if(
                         model.history.setup.skips_verification,
                         Exemption::LateTransactionRequest,
                     )
-                    .if_simulated(model, transaction.node);
+                    .exempt_if_real(model, transaction.node);
             }
         }
     }
@@ -92,7 +94,7 @@ fn successor(model: &Model<'_>, transaction: &Transaction<'_>) -> Option<EventId
     let own = transaction.initialised;
     model.transactions.initialised.iter().find_map(|(event, node, id)| {
         let is_other = *event > own && *id == transaction.transactional_id;
-        if !is_other || *node == transaction.node || *event > transaction.over {
+        if !is_other || *node == transaction.node || *event > transaction.last_event {
             return None;
         }
         let mut between = model.history.events[own.0 as usize..event.0 as usize].iter();
@@ -110,9 +112,10 @@ fn not_fenced(model: &Model<'_>, transaction: &Transaction<'_>) -> Option<Violat
     {
         Some(acked) => (acked, acked.event, format!("{} was sent and acked", acked.record)),
         None => {
-            let (told, _) = transaction.told.filter(|(_, it)| *it == TransactionResult::Commit)?;
-            transaction.commit_asked.filter(|asked| *asked > replaced)?;
-            (acks.next()?, told, format!("{} was committed", transaction.name()))
+            let (reported, _) =
+                transaction.confirmed_end.filter(|(_, it)| *it == TransactionResult::Commit)?;
+            transaction.commit_requested.filter(|requested| *requested > replaced)?;
+            (acks.next()?, reported, format!("{} was committed", transaction.name()))
         }
     };
     let other = &model.history.event(replaced).node;
@@ -136,8 +139,8 @@ fn aborted_in_same_epoch(model: &Model<'_>, transaction: &Transaction<'_>) -> Op
     let marker = model.transactions.abort_of(&acked)?;
     let (decided, _, reason) = decisions(model, transaction, batch.event..marker.event).next()?;
     let is_same = batch.part?.producer_epoch == marker.part?.producer_epoch;
-    let is_known = !model.incarnations.was_made_again(acked.partition);
-    (is_same && is_known && reason != DecisionReason::Asked).then(|| {
+    let is_known = !model.partitions.was_recreated(acked.partition);
+    (is_same && is_known && reason != DecisionReason::Requested).then(|| {
         let what = format!("{} was aborted, and its producer keeps its epoch", transaction.name());
         Violation::new("zombie-write", &*what, Cause::NotFenced)
             .because(decided.id, format!("{} aborted it: {reason}", decided.node))
@@ -148,17 +151,18 @@ fn aborted_in_same_epoch(model: &Model<'_>, transaction: &Transaction<'_>) -> Op
 
 /// Checks that no commit is confirmed after the coordinator has aborted the transaction on its own.
 fn committed_after_abort(model: &Model<'_>, transaction: &Transaction<'_>) -> Option<Violation> {
-    let (told, _) = transaction.told.filter(|(_, result)| *result == TransactionResult::Commit)?;
+    let (reported, _) =
+        transaction.confirmed_end.filter(|(_, result)| *result == TransactionResult::Commit)?;
     let acked = transaction.sent.iter().find_map(|record| model.ack_of(record))?;
-    let (aborted, result, reason) = decisions(model, transaction, acked.event..told).last()?;
+    let (aborted, result, reason) = decisions(model, transaction, acked.event..reported).last()?;
     // A commit whose response is slow may be followed by the transaction of a successor.
     let mut processes = model.transactions.initialised.iter();
     let has_successor = processes.any(|(event, _, id)| {
         *event > transaction.initialised && *id == transaction.transactional_id
     });
     let is_aborted = result == TransactionResult::Abort
-        && reason != DecisionReason::Asked
-        && (transaction.commit_asked > Some(aborted.id) || !has_successor);
+        && reason != DecisionReason::Requested
+        && (transaction.commit_requested > Some(aborted.id) || !has_successor);
     // Records that were accepted after the abort started a new transaction, which the commit ends.
     let mut later = transaction.sent.iter().filter(|record| model.sent(record) > Some(aborted.id));
     let is_begun_again = later.any(|record| model.ack_of(record).is_some());
@@ -206,7 +210,7 @@ fn after_its_marker(
         other.transactional_id == transaction.transactional_id
             && other.begun != transaction.begun
             && other.begun < late.event
-            && other.over > decided.id
+            && other.last_event > decided.id
     });
     if is_another_open {
         return None;
@@ -224,8 +228,8 @@ fn after_its_marker(
 /// Returns the start of a transaction, and its outcome as its program knows it.
 pub(super) fn lifetime(transaction: &Transaction<'_>) -> impl Iterator<Item = Evidence> + use<> {
     let began = Evidence::new(transaction.begun, format!("{} began", transaction.name()));
-    let told = transaction.told;
-    let told = told
+    let reported = transaction.confirmed_end;
+    let reported = reported
         .map(|(end, it)| Evidence::new(end, format!("the outcome reported to its program: {it}")));
-    [began].into_iter().chain(told)
+    [began].into_iter().chain(reported)
 }

@@ -5,14 +5,18 @@ use retrial_model::Model;
 use retrial_plan::Cause;
 use retrial_types::SortedMap;
 
-use super::finding::{Findings, is_real};
+use super::violation::{ProtocolViolations, is_real};
 use super::{shares, stuck};
 use crate::exemptions::{of_lag, of_producer, of_settling};
 use crate::replicas::Replicas;
 use crate::violation::Violation;
 
-pub(super) fn check(model: &Model<'_>, replicas: &Replicas<'_>, findings: &mut Findings) {
-    let Some(end) = model.stood_still else { return };
+pub(super) fn check(
+    model: &Model<'_>,
+    replicas: &Replicas<'_>,
+    violations: &mut ProtocolViolations,
+) {
+    let Some(end) = model.stalled else { return };
     for (group, _) in model.history.setup.groups.iter().filter(|(_, it)| !it.reader) {
         for partition in model.logs.keys().filter(|it| model.topics_of(group).contains(&it.topic.0))
         {
@@ -24,18 +28,24 @@ pub(super) fn check(model: &Model<'_>, replicas: &Replicas<'_>, findings: &mut F
             let exemptions = of_lag(model, replicas, group, &next);
             let violation =
                 hang(end, format!("{group} never gets past {next}"), Cause::NoOwner).of([next]);
-            findings.add(Some(group), violation).if_simulated(model, group).except(exemptions);
+            violations
+                .add(Some(group), violation)
+                .exempt_if_real(model, group)
+                .exempt_by(exemptions);
         }
         if is_rebalancing(model, group) {
             let violation = hang(end, format!("{group} never ends its rebalance"), Cause::NoOwner);
             let exemption = of_settling(model, replicas, group);
-            findings.add(Some(group), violation).if_simulated(model, group).except(exemption);
+            violations
+                .add(Some(group), violation)
+                .exempt_if_real(model, group)
+                .exempt_by(exemption);
         }
     }
     for producer in unfinished_producers(model).filter(|it| model.group_of(it).is_none()) {
         let violation = hang(end, format!("{producer} never finishes"), Cause::SendStuck);
         let exemption = of_producer(model, replicas, producer);
-        findings.add(None, violation).if_simulated(model, producer).except(exemption);
+        violations.add(None, violation).exempt_if_real(model, producer).exempt_by(exemption);
     }
 }
 
@@ -54,39 +64,43 @@ fn unfinished_producers<'m>(model: &'m Model<'_>) -> impl Iterator<Item = &'m st
 }
 
 /// Checks that no producer waits, when the trial stalls, for a marker that a healthy partition has rejected.
-pub(super) fn of_markers(model: &Model<'_>, stalls: &Findings, findings: &mut Findings) {
-    let Some(end) = model.stood_still else { return };
+pub(super) fn of_markers(
+    model: &Model<'_>,
+    stalls: &ProtocolViolations,
+    violations: &mut ProtocolViolations,
+) {
+    let Some(end) = model.stalled else { return };
     if stalls.all.iter().all(|it| it.exemption.is_some()) {
         return;
     }
     for producer in unfinished_producers(model).filter(|it| !is_real(model, it)) {
-        let Some((rejection, error)) = refused_marker(model, producer, end) else { continue };
+        let Some((rejection, error)) = rejected_marker(model, producer, end) else { continue };
         let what = format!("a marker of {producer} was rejected with {error}, and never written");
         let violation = Violation::new("hanging-transaction", &*what, Cause::TransactionNotEnded);
-        findings.add(None, violation.because(rejection.id, what));
+        violations.add(None, violation.because(rejection.id, what));
     }
 }
 
 /// Returns the error that has kept the producer's previous transaction without a marker until `then`. The records of
 /// its next transaction have to wait for that marker.
-pub fn refused_marker<'a>(
+pub fn rejected_marker<'a>(
     model: &Model<'a>,
     node: &str,
     then: EventId,
 ) -> Option<(&'a Event, &'a Failure)> {
     let initialised = &model.transactions.initialised;
     let (.., id) = initialised.iter().rfind(|(event, by, _)| *event < then && ***by == *node)?;
-    let mut refused = SortedMap::new();
+    let mut rejected = SortedMap::new();
     for event in model.transactions.coordinated.iter().take_while(|event| event.id < then) {
         match event.kind.transaction().filter(|(of, _)| ***of == **id) {
-            Some((_, TransactionChange::MarkerRefused { partition, error })) => {
-                refused.insert(partition, (*event, error));
+            Some((_, TransactionChange::MarkerRejected { partition, error })) => {
+                rejected.insert(partition, (*event, error));
             }
             Some((_, TransactionChange::MarkerWritten { partition })) => {
-                refused.remove(partition);
+                rejected.remove(partition);
             }
             _ => {}
         }
     }
-    refused.into_values().min_by_key(|(event, _)| event.id)
+    rejected.into_values().min_by_key(|(event, _)| event.id)
 }

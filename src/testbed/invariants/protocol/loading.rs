@@ -9,7 +9,7 @@ use retrial_history::{Event, GroupChange, LoadedOffsets, ReplicaChange};
 use retrial_model::{Append, Model, OFFSETS_TOPIC};
 use retrial_plan::Cause;
 
-use super::finding::Findings;
+use super::violation::ProtocolViolations;
 use crate::violation::Violation;
 
 /// A generation that a coordinator has stored.
@@ -20,18 +20,18 @@ struct Stored<'a> {
     members: &'a [Arc<str>],
 }
 
-pub(super) fn check(model: &Model<'_>, findings: &mut Findings) {
+pub(super) fn check(model: &Model<'_>, violations: &mut ProtocolViolations) {
     let groups = model.history.setup.groups.iter();
     for (group, _) in groups.filter(|(_, it)| it.delivery_limit.is_none()) {
         if let Some(violation) = first_wrong_load(model, group) {
-            findings.add(Some(group), violation);
+            violations.add(Some(group), violation);
         }
     }
 }
 
 fn first_wrong_load(model: &Model<'_>, group: &str) -> Option<Violation> {
     let mut last = None;
-    model.group(group).decisions.iter().find_map(|event| {
+    model.group(group).coordinator_events.iter().find_map(|event| {
         match model.decided(event, group)? {
             GroupChange::Generation { generation, members, .. }
             | GroupChange::Reconciling { epoch: generation, members, .. } => {
@@ -68,13 +68,13 @@ fn other_generation(
     is_wrong.then(|| {
         let what = format!("{} has not loaded the last generation of {group}", loaded.event.node);
         Violation::new("lost-generation", what, Cause::GenerationForgotten)
-            .because(last.event.id, last.said("stored"))
-            .because(loaded.event.id, loaded.said("loaded"))
+            .because(last.event.id, last.describe("stored"))
+            .because(loaded.event.id, loaded.describe("loaded"))
     })
 }
 
 impl Stored<'_> {
-    fn said(&self, verb: &str) -> String {
+    fn describe(&self, verb: &str) -> String {
         let Stored { event, generation, members } = self;
         format!("{} {verb} generation {generation} with {{{}}}", event.node, members.join(","))
     }

@@ -12,18 +12,18 @@ use retrial_plan::Cause;
 use retrial_types::{Offset, SortedMap, TopicPartition};
 use rustc_hash::FxHashMap as HashMap;
 
-use super::finding::Findings;
+use super::violation::ProtocolViolations;
 use crate::violation::{Violation, at};
 
 /// For each offset, the events at which replicas appended a batch there, each with that batch. Compaction changes a
 /// batch's checksum.
 type Copies<'a> = HashMap<Offset, Vec<(&'a Event, BatchAt)>>;
 
-pub(super) fn check(model: &Model<'_>, findings: &mut Findings) {
+pub(super) fn check(model: &Model<'_>, violations: &mut ProtocolViolations) {
     for (partition, log) in &model.logs {
         let is_compacted = model.is_compacted(partition);
-        let is_again = model.incarnations.was_made_again(partition);
-        if !is_compacted || is_again || model.transactions.all.is_empty() {
+        let is_recreated = model.partitions.was_recreated(partition);
+        if !is_compacted || is_recreated || model.transactions.all.is_empty() {
             continue;
         }
         let copies = copies(model, partition);
@@ -38,7 +38,7 @@ pub(super) fn check(model: &Model<'_>, findings: &mut Findings) {
                 continue;
             }
             let Some(first) = open.remove(&append.producer) else { continue };
-            findings.examined += 1;
+            violations.examined += 1;
             let Some((cause, what)) = why_gone(model, partition, &copies, [first, append]) else {
                 continue;
             };
@@ -48,7 +48,7 @@ pub(super) fn check(model: &Model<'_>, findings: &mut Findings) {
             let violation = Violation::new("lost-marker", &*what, cause)
                 .because(append.event, says)
                 .because(log.event, what);
-            findings.add(None, violation.of([place])).since(first.event);
+            violations.add(None, violation.of([place])).since(first.event);
         }
     }
 }
@@ -79,14 +79,14 @@ fn why_gone(
             .iter()
             .find(|(copy, it)| copy.node == *replica && it.epoch == wanted.epoch)
     };
-    let is_left = !model.fates.is_marker(partition, marker.batch.base)
-        && model.fates.batches(partition).iter().any(|(batch, _)| {
+    let is_left = !model.transaction_outcomes.is_marker(partition, marker.batch.base)
+        && model.transaction_outcomes.batches(partition).iter().any(|(batch, _)| {
             batch.producer_id == first.producer
                 && (first.batch.base..marker.batch.base).contains(&batch.base)
         });
     let stays =
-        model.history.setup.topics.get(&partition.topic.0).and_then(|it| it.tombstones_stay);
-    let replicas = model.incarnations.last(partition).replicas().iter();
+        model.history.setup.topics.get(&partition.topic.0).and_then(|it| it.tombstone_retention);
+    let replicas = model.partitions.last(partition).replicas().iter();
     let away = replicas.filter(|replica| has(replica, first.batch).is_some()).find(|replica| {
         // A marker that compaction has rewritten may be an empty batch, once `delete.retention.ms` has elapsed.
         has(replica, marker.batch).is_none_or(|(copy, got)| {

@@ -5,22 +5,22 @@
 
 use retrial_history::{
     BrokerEvent, ClientEvent, ClusterEvent, CommitKind, Event, EventId, EventKind, GroupChange,
-    OffsetReach, Outcome, ReplicaChange,
+    Outcome, PartitionOffset, ReplicaChange,
 };
-use retrial_model::{Model, OFFSETS_TOPIC, changes_holdings, ends_holding};
+use retrial_model::{Model, OFFSETS_TOPIC, changes_ownerships, ends_ownership};
 use retrial_plan::Cause;
 use retrial_types::{Offset, SortedMap, SortedSet, TopicPartition};
 use rustc_hash::FxHashMap as HashMap;
 
-use super::finding::Findings;
+use super::violation::ProtocolViolations;
 use crate::violation::{Violation, at};
 
-pub(super) fn check(model: &Model<'_>, findings: &mut Findings) {
+pub(super) fn check(model: &Model<'_>, violations: &mut ProtocolViolations) {
     let groups = model.history.setup.groups.iter();
     for (group, _) in groups.filter(|(_, it)| !it.reader && it.delivery_limit.is_none()) {
         for check in [removal_without_rebalance, removal_of_offset_in_use] {
             if let Some(violation) = check(model, group) {
-                findings.add(Some(group), violation);
+                violations.add(Some(group), violation);
             }
         }
         // These rely on what members know, and on when their calls begin and end.
@@ -31,7 +31,7 @@ pub(super) fn check(model: &Model<'_>, findings: &mut Findings) {
             offset_of_deleted_topic,
         ] {
             if let Some(violation) = check(model, group) {
-                findings.add(Some(group), violation).if_simulated(model, group);
+                violations.add(Some(group), violation).exempt_if_real(model, group);
             }
         }
     }
@@ -40,11 +40,11 @@ pub(super) fn check(model: &Model<'_>, findings: &mut Findings) {
 /// Checks that a member that knows of its removal revokes its partitions before it rejoins.
 fn kept_partition(model: &Model<'_>, group: &str) -> Option<Violation> {
     let events = &model.history.events;
-    for (partition, holdings) in model.group(group).holdings.iter() {
-        for holding in holdings {
-            let member = &holding.began.node;
-            let end = holding.ended.map_or(events.len(), |ended| ended.id.0 as usize + 1);
-            let mut during = events[holding.began.id.0 as usize..end].iter();
+    for (partition, ownerships) in model.group(group).ownerships.iter() {
+        for ownership in ownerships {
+            let member = &ownership.began.node;
+            let end = ownership.ended.map_or(events.len(), |ended| ended.id.0 as usize + 1);
+            let mut during = events[ownership.began.id.0 as usize..end].iter();
             let Some(left) = during.find(|event| {
                 matches!(event.kind.client(), Some(ClientEvent::LeftGroup { .. }))
                     && event.node == *member
@@ -80,9 +80,9 @@ fn taken_from_its_owner(model: &Model<'_>, group: &str) -> Option<Violation> {
     let mut reading: SortedMap<(&str, &TopicPartition), EventId> = SortedMap::new();
     for event in &model.history.events {
         let node = &*event.node;
-        if changes_holdings(event) && model.group_of(node) == Some(group) {
+        if changes_ownerships(event) && model.group_of(node) == Some(group) {
             reading.retain(|(member, partition), _| {
-                *member != node || !ends_holding(event, partition)
+                *member != node || !ends_ownership(event, partition)
             });
             if let Some(ClientEvent::Joined { partitions, .. }) = event.kind.client() {
                 reading.extend(partitions.iter().map(|partition| ((node, partition), event.id)));
@@ -154,7 +154,7 @@ fn commit_of_earlier_generation(model: &Model<'_>, group: &str) -> Option<Violat
         return None;
     }
     // The number of open calls of each member with these offsets, and the end of the last one.
-    let mut calls: HashMap<(&str, &[OffsetReach]), (u32, EventId)> = HashMap::default();
+    let mut calls: HashMap<(&str, &[PartitionOffset]), (u32, EventId)> = HashMap::default();
     // For each coordinator: the start of the rebalance in progress, and of the one that led to its current generation.
     let mut rebalancing: SortedMap<&str, EventId> = SortedMap::new();
     let mut rebalanced: SortedMap<&str, EventId> = SortedMap::new();
@@ -220,8 +220,8 @@ fn removal_of_offset_in_use(model: &Model<'_>, group: &str) -> Option<Violation>
                 let Some(assigned) = assignments.get(&*event.node) else { continue };
                 let in_use = assigned.kind.group()?.1.owners()?.iter().find(|(it, _)| {
                     partitions.contains(it)
-                        && !model.incarnations.last(it).is_deleted()
-                        && !model.incarnations.was_made_again(it)
+                        && !model.partitions.last(it).is_deleted()
+                        && !model.partitions.was_recreated(it)
                 });
                 let Some((partition, owner)) = in_use else { continue };
                 let what = format!("{group} lost its offset of {partition}, which {owner} reads");

@@ -17,14 +17,13 @@
 //! | `stuck` | partitions without an owner, owners that never get the next record, and producers that never send again |
 //! | `writes` | acknowledged records that are gone, although no replica has lost them |
 //!
-//! `check` runs them all, `finding` defines their result, and `watermarks` tracks high watermarks for them.
+//! `check` runs them all, `violation` defines their result, and `watermarks` tracks high watermarks for them.
 
 mod assignments;
 mod check;
 mod commits;
 mod copies;
 mod fencing;
-mod finding;
 mod hangs;
 mod loading;
 mod markers;
@@ -34,10 +33,11 @@ mod reads;
 mod responses;
 mod shares;
 mod stuck;
+mod violation;
 mod watermarks;
 mod writes;
 
 pub(crate) use check::Protocol;
-pub use hangs::refused_marker;
+pub use hangs::rejected_marker;
 pub use reads::above_high_watermark;
 pub use writes::deleted_too_early;

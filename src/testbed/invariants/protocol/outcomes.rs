@@ -1,26 +1,26 @@
 //! Checks that each transaction ends, with the outcome that was reported to the application.
 
-use retrial_history::{DecisionReason, EventId, Fate, TransactionResult};
-use retrial_model::{Model, Promise, Transaction};
+use retrial_history::{DecisionReason, EventId, TransactionOutcome, TransactionResult};
+use retrial_model::{Model, ReportedOutcome, Transaction};
 use retrial_plan::{Cause, Exemption};
 use retrial_types::{Offset, TopicPartition};
 
 use super::fencing::{decisions, lifetime};
-use super::finding::{Findings, is_real};
+use super::violation::{ProtocolViolations, is_real};
 use crate::exemptions::may_forget_producer;
 use crate::violation::{Evidence, Violation, at};
 
 type Place<'a> = (&'a TopicPartition, Offset);
 
-pub(super) fn check(model: &Model<'_>, findings: &mut Findings) {
-    if model.no_end().is_some() {
+pub(super) fn check(model: &Model<'_>, violations: &mut ProtocolViolations) {
+    if model.missing_final_state().is_some() {
         return;
     }
     for (partition, (event, stable)) in &model.last_stable {
-        left_open(model, (partition, *stable), *event, findings);
+        left_open(model, (partition, *stable), *event, violations);
     }
     for transaction in &model.transactions.all {
-        ended_otherwise(model, transaction, findings);
+        wrong_outcome(model, transaction, violations);
     }
 }
 
@@ -29,17 +29,20 @@ fn left_open(
     model: &Model<'_>,
     (partition, stable): Place<'_>,
     end: EventId,
-    findings: &mut Findings,
+    violations: &mut ProtocolViolations,
 ) {
-    let batches = model.fates.batches(partition);
+    let batches = model.transaction_outcomes.batches(partition);
     let Some(log) = model.logs.get(partition).filter(|_| !batches.is_empty()) else { return };
-    let open = batches.iter().filter(|(_, fate)| *fate == Fate::Open).map(|(batch, _)| batch.base);
+    let open = batches
+        .iter()
+        .filter(|(_, outcome)| *outcome == TransactionOutcome::Open)
+        .map(|(batch, _)| batch.base);
     let open = open.chain([stable]).filter(|offset| *offset < log.end).map(|offset| {
         let record = log.at(offset).and_then(|record| record.id.as_ref());
         (offset, record.and_then(|record| model.transactions.of_record(record)))
     });
     // An application may still be busy with its transaction while the logs are read back.
-    let over = open.filter(|(_, it)| it.is_none_or(|it| it.over <= model.read_back));
+    let over = open.filter(|(_, it)| it.is_none_or(|it| it.last_event <= model.read_back));
     let Some((offset, transaction)) = over.min_by_key(|(offset, _)| *offset) else { return };
     let place = at(partition, offset);
     let late = transaction.and_then(|it| late_append(model, it, (partition, offset)));
@@ -55,7 +58,8 @@ fn left_open(
             )
     });
     let cause = if late.is_some() { Cause::LateAppend } else { Cause::TransactionNotEnded };
-    let was_over = transaction.map(|it| Evidence::new(it.over, format!("{} was over", it.name())));
+    let was_over =
+        transaction.map(|it| Evidence::new(it.last_event, format!("{} was over", it.name())));
     let since = late.as_ref().or(was_over.as_ref()).map_or(end, |it| it.event);
     let violation = Violation::new(
         "hanging-transaction",
@@ -65,14 +69,14 @@ fn left_open(
     .with(was_over.into_iter().chain(late))
     .because(end, format!("no marker follows {place}"))
     .of([place]);
-    let finding = findings.add(None, violation).since(since);
-    finding.unless(is_unverified, Exemption::LateTransactionRequest);
-    finding.unless(is_forgotten, Exemption::ProducerStateExpired);
+    let found = violations.add(None, violation).since(since);
+    found.exempt_if(is_unverified, Exemption::LateTransactionRequest);
+    found.exempt_if(is_forgotten, Exemption::ProducerStateExpired);
     // A real program may end with an open transaction whose timeout is longer than the trial.
     let setup = &model.history.setup;
     let has_programs =
         !setup.programs.is_empty() || setup.groups.values().any(|group| group.program);
-    finding.unless(
+    found.exempt_if(
         transaction.map_or(has_programs, |it| is_real(model, it.node)),
         Exemption::RealClient,
     );
@@ -94,7 +98,8 @@ fn late_append(
 /// Returns the transaction's last event, or the event at which another process took over its transactional id if that
 /// is earlier.
 fn last_moment(model: &Model<'_>, transaction: &Transaction<'_>) -> EventId {
-    replacement(model, transaction).map_or(transaction.over, |event| transaction.over.min(event))
+    replacement(model, transaction)
+        .map_or(transaction.last_event, |event| transaction.last_event.min(event))
 }
 
 fn replacement(model: &Model<'_>, transaction: &Transaction<'_>) -> Option<EventId> {
@@ -104,27 +109,33 @@ fn replacement(model: &Model<'_>, transaction: &Transaction<'_>) -> Option<Event
 }
 
 /// Checks that a transaction's records in the logs are all committed or all aborted, as reported to the application.
-fn ended_otherwise(model: &Model<'_>, transaction: &Transaction<'_>, findings: &mut Findings) {
-    let counts = |(partition, offset): &Place<'_>| model.fates.counts(partition, *offset);
+fn wrong_outcome(
+    model: &Model<'_>,
+    transaction: &Transaction<'_>,
+    violations: &mut ProtocolViolations,
+) {
+    let counts =
+        |(partition, offset): &Place<'_>| model.transaction_outcomes.is_visible(partition, *offset);
     let places = transaction.sent.iter().map(|record| model.transactions.places(record));
     let committed = places.clone().find_map(|places| places.iter().copied().find(counts));
     let mut hidden =
         places.filter(|places| !places.iter().any(counts)).filter_map(|it| it.first().copied());
-    let (place, result, what) = match (transaction.promise(), committed, hidden.next()) {
-        (Promise::Aborted, Some(place), _) => {
+    let (place, result, what) = match (transaction.reported_outcome(), committed, hidden.next()) {
+        (ReportedOutcome::Aborted, Some(place), _) => {
             (place, TransactionResult::Commit, "was not committed, but this record is")
         }
-        (Promise::Committed, _, Some(place)) | (Promise::Unknown, Some(_), Some(place)) => {
+        (ReportedOutcome::Committed, _, Some(place))
+        | (ReportedOutcome::Unknown, Some(_), Some(place)) => {
             (place, TransactionResult::Abort, "was committed, but this record is not")
         }
         _ => return,
     };
     let until = match result {
         TransactionResult::Commit => transaction
-            .commit_asked
-            .unwrap_or(transaction.over)
+            .commit_requested
+            .unwrap_or(transaction.last_event)
             .min(last_moment(model, transaction)),
-        TransactionResult::Abort => transaction.over,
+        TransactionResult::Abort => transaction.last_event,
     };
     let mut during = decisions(model, transaction, transaction.begun..EventId(until.0 + 1));
     let decision = during.find(|(_, it, _)| *it == result);
@@ -132,8 +143,8 @@ fn ended_otherwise(model: &Model<'_>, transaction: &Transaction<'_>, findings: &
     if decision.is_some_and(|(.., why)| why == DecisionReason::Timeout) {
         return;
     }
-    let unasked = decision.filter(|(.., why)| *why == DecisionReason::Asked);
-    let unasked = unasked.map(|(event, ..)| {
+    let unrequested = decision.filter(|(.., why)| *why == DecisionReason::Requested);
+    let unrequested = unrequested.map(|(event, ..)| {
         Evidence::new(
             event.id,
             format!("{} ended it on a request that was not meant for it", event.node),
@@ -141,9 +152,9 @@ fn ended_otherwise(model: &Model<'_>, transaction: &Transaction<'_>, findings: &
     });
     let late =
         late_append(model, transaction, place).filter(|_| result == TransactionResult::Commit);
-    let (cause, request) = match (late, unasked) {
+    let (cause, request) = match (late, unrequested) {
         (Some(late), _) => (Cause::LateAppend, Some(late)),
-        (None, Some(unasked)) => (Cause::LateEnd, Some(unasked)),
+        (None, Some(unrequested)) => (Cause::LateEnd, Some(unrequested)),
         (None, None) => (Cause::WrongOutcome, None),
     };
     let is_permitted = request.is_some()
@@ -152,10 +163,10 @@ fn ended_otherwise(model: &Model<'_>, transaction: &Transaction<'_>, findings: &
         Violation::new("wrong-outcome", format!("{} {what}", transaction.name()), cause)
             .with(lifetime(transaction).chain(request))
             .of([at(place.0, place.1)]);
-    findings
+    violations
         .add(None, violation)
-        .unless(is_permitted, Exemption::LateTransactionRequest)
-        .if_simulated(model, transaction.node);
+        .exempt_if(is_permitted, Exemption::LateTransactionRequest)
+        .exempt_if_real(model, transaction.node);
 }
 
 /// True if a marker of the transaction has the epoch of its records, as with transaction version 1.
@@ -164,7 +175,7 @@ fn may_keep_epoch(model: &Model<'_>, transaction: &Transaction<'_>) -> bool {
     places.any(|(partition, offset)| {
         let log = model.transactions.uncompacted(partition);
         let batch = log.get(log.partition_point(|it| it.batch.last < *offset)).copied();
-        let epochs = [batch, model.transactions.marker_behind(partition, *offset)]
+        let epochs = [batch, model.transactions.marker_after(partition, *offset)]
             .map(|append| Some(append?.part?.producer_epoch));
         epochs[0] == epochs[1]
     })

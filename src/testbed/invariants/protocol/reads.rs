@@ -1,15 +1,15 @@
 //! Checks that each poll returns the records at the consumer's position, and only those that the consumer may see.
 
 use retrial_history::{
-    ClientEvent, Delivery, Event, EventId, Fate, LoggedRecord, NodeName, OUT_OF_RANGE,
-    PositionReason, ReplicaChange,
+    ClientEvent, Delivery, Event, EventId, LoggedRecord, NodeName, OUT_OF_RANGE, PositionReason,
+    ReplicaChange, TransactionOutcome,
 };
 use retrial_model::{Model, may_remove};
 use retrial_plan::{Cause, Exemption};
 use retrial_types::{Offset, SortedMap, SortedSet, TopicPartition};
 
-use super::copies::is_on_some_disk_gone;
-use super::finding::{Findings, is_real};
+use super::copies::is_missing_on_some_replica;
+use super::violation::{ProtocolViolations, is_real};
 use super::watermarks::Watermarks;
 use crate::violation::{Violation, at};
 
@@ -26,7 +26,7 @@ struct Reads<'i, 'a> {
     transactions: SortedMap<&'a TopicPartition, Vec<(Offset, Offset)>>,
 }
 
-pub(super) fn check(model: &Model<'_>, findings: &mut Findings) {
+pub(super) fn check(model: &Model<'_>, violations: &mut ProtocolViolations) {
     let mut reads = Reads {
         model,
         marks: Watermarks::default(),
@@ -36,11 +36,11 @@ pub(super) fn check(model: &Model<'_>, findings: &mut Findings) {
         transactions: model.logs.keys().map(|it| (*it, transactions(model, it))).collect(),
     };
     for event in &model.history.events {
-        reads.marks.take(event);
+        reads.marks.apply(event);
         reads.follow_leaders(event);
         // The wire does not show a real consumer's position, nor which records it drops.
         if let Some(group) = model.group_of(&event.node).filter(|it| !is_real(model, it)) {
-            reads.take(event, group, findings);
+            reads.apply(event, group, violations);
         }
     }
 }
@@ -48,7 +48,7 @@ pub(super) fn check(model: &Model<'_>, findings: &mut Findings) {
 fn transactions(model: &Model<'_>, partition: &TopicPartition) -> Vec<(Offset, Offset)> {
     let mut open = SortedMap::new();
     let mut all = Vec::new();
-    for (batch, _) in model.fates.batches(partition) {
+    for (batch, _) in model.transaction_outcomes.batches(partition) {
         match batch.marker {
             None => drop(open.entry(batch.producer_id).or_insert(batch.base)),
             Some(_) => all.extend(open.remove(&batch.producer_id).map(|first| (first, batch.base))),
@@ -59,12 +59,12 @@ fn transactions(model: &Model<'_>, partition: &TopicPartition) -> Vec<(Offset, O
 }
 
 /// Checks that no fetch returns a record before some broker has exposed it as committed.
-pub(super) fn committed_only(model: &Model<'_>, findings: &mut Findings) {
+pub(super) fn committed_only(model: &Model<'_>, violations: &mut ProtocolViolations) {
     for group in model.history.setup.groups.keys() {
         let polls = model.group(group).polls.iter();
-        findings.examined += polls.map(|poll| poll.kind.polled().len() as u64).sum::<u64>();
+        violations.examined += polls.map(|poll| poll.kind.polled().len() as u64).sum::<u64>();
         if let Some(violation) = above_high_watermark(model, group) {
-            findings.add(Some(group), violation);
+            violations.add(Some(group), violation);
         }
     }
 }
@@ -78,7 +78,7 @@ pub fn above_high_watermark(model: &Model<'_>, group: &str) -> Option<Violation>
     }
     let mut marks = Watermarks::default();
     model.history.events.iter().find_map(|event| {
-        marks.take(event);
+        marks.apply(event);
         let records = event.kind.polled();
         records.first().filter(|_| model.group_of(&event.node) == Some(group))?;
         records.iter().find_map(|record| uncommitted(&marks, event, group, record))
@@ -91,12 +91,15 @@ fn uncommitted(
     group: &str,
     record: &Delivery,
 ) -> Option<Violation> {
-    let behind = marks.lacks(&record.partition, record.offset)?;
+    let watermark = marks.uncommitted_at(&record.partition, record.offset)?;
     let place = at(&record.partition, record.offset);
     let what = format!("{group} got {place}, which is above the high watermark");
     let violation = Violation::new("uncommitted-read", what, Cause::ReadAboveHighWatermark);
     Some(
-        violation.with([behind]).because(poll.id, format!("{} got {place}", poll.node)).of([place]),
+        violation
+            .with([watermark])
+            .because(poll.id, format!("{} got {place}", poll.node))
+            .of([place]),
     )
 }
 
@@ -114,7 +117,7 @@ impl<'a> Reads<'_, 'a> {
         }
     }
 
-    fn take(&mut self, event: &'a Event, group: &str, findings: &mut Findings) {
+    fn apply(&mut self, event: &'a Event, group: &str, violations: &mut ProtocolViolations) {
         if event.kind.is_error(OUT_OF_RANGE) {
             self.out_of_range.insert(&event.node, event.id);
         }
@@ -126,7 +129,7 @@ impl<'a> Reads<'_, 'a> {
                 .iter()
                 .filter(|(led, _)| **led == violation.records[0].partition)
                 .count();
-            findings.add(Some(group), violation).unless(leaders > 1, Exemption::DeposedLeader);
+            violations.add(Some(group), violation).exempt_if(leaders > 1, Exemption::DeposedLeader);
         }
         if let Some(ClientEvent::PositionSet { partition, offset, .. }) = event.kind.client()
             && self.marks.of(partition).is_none_or(|(shown, _)| shown < *offset)
@@ -137,11 +140,12 @@ impl<'a> Reads<'_, 'a> {
         let mut cursors = SortedMap::new();
         for record in event.kind.polled() {
             let Delivery { partition, offset, .. } = record;
-            let stood = cursors.insert(partition, (*offset + 1, event.id));
-            let stood = stood.or_else(|| self.model.position(&event.node, partition, event.id));
+            let position = cursors.insert(partition, (*offset + 1, event.id));
+            let position =
+                position.or_else(|| self.model.position(&event.node, partition, event.id));
             // `committed_only` reports a record above the high watermark.
-            if self.marks.lacks(partition, *offset).is_some()
-                || !self.is_as_at_the_end(partition, event.id)
+            if self.marks.uncommitted_at(partition, *offset).is_some()
+                || !self.matches_final_log(partition, event.id)
             {
                 continue;
             }
@@ -150,20 +154,20 @@ impl<'a> Reads<'_, 'a> {
                 found = self.not_stable(event, record).or_else(|| self.aborted(event, record));
             }
             // A share group has no position.
-            if let Some(stood) = stood.filter(|_| setup.delivery_limit.is_none()) {
-                found = found.or_else(|| self.misplaced(event, group, record, stood));
+            if let Some(position) = position.filter(|_| setup.delivery_limit.is_none()) {
+                found = found.or_else(|| self.misplaced(event, group, record, position));
             }
             if let Some(violation) = found {
-                findings.add(Some(group), violation);
+                violations.add(Some(group), violation);
             }
         }
     }
 
     /// True if the partition's committed records at this event are those of its final log, apart from deletions.
-    fn is_as_at_the_end(&self, partition: &TopicPartition, event: EventId) -> bool {
-        let incarnations = &self.model.incarnations;
-        let incarnation = incarnations.at(partition, event);
-        !incarnation.is_deleted() && !incarnations.is_again(partition, incarnation)
+    fn matches_final_log(&self, partition: &TopicPartition, event: EventId) -> bool {
+        let timelines = &self.model.partitions;
+        let timeline = timelines.at(partition, event);
+        !timeline.is_deleted() && !timelines.is_recreated(partition, timeline)
     }
 
     /// Checks that each transaction that began before the record has a committed marker.
@@ -178,13 +182,16 @@ impl<'a> Reads<'_, 'a> {
             format!("{} got {place} while the transaction from offset {first} was open", poll.node);
         let violation = Violation::new("uncommitted-read", &*what, Cause::ReadPastOpenTransaction);
         Some(
-            violation.with(self.marks.lacks(partition, *marker)).because(poll.id, what).of([place]),
+            violation
+                .with(self.marks.uncommitted_at(partition, *marker))
+                .because(poll.id, what)
+                .of([place]),
         )
     }
 
     fn aborted(&self, poll: &Event, record: &Delivery) -> Option<Violation> {
-        let fate = self.model.fates.of_record(&record.partition, record.offset);
-        fate.filter(|fate| *fate == Fate::Aborted)?;
+        let outcome = self.model.transaction_outcomes.of_record(&record.partition, record.offset);
+        outcome.filter(|outcome| *outcome == TransactionOutcome::Aborted)?;
         let place = at(&record.partition, record.offset);
         let what = format!("{} got {place}, whose transaction is aborted", poll.node);
         let violation = Violation::new("aborted-read", &*what, Cause::AbortNotSkipped);
@@ -207,12 +214,12 @@ impl<'a> Reads<'_, 'a> {
         let wrong = if *offset < cursor {
             *offset
         } else {
-            passed.find(|it| self.is_owed(group, partition, it))?.offset
+            passed.find(|it| self.is_required(group, partition, it))?.offset
         };
         let node = &poll.node;
         let what = format!("{node} was at {}, and got offset {offset} next", at(partition, cursor));
         let is_gone =
-            *offset > cursor && is_on_some_disk_gone(self.model, partition, wrong, poll.id);
+            *offset > cursor && is_missing_on_some_replica(self.model, partition, wrong, poll.id);
         let cause = if is_gone { Cause::RemovedByCompaction } else { Cause::WrongRecordsPolled };
         let violation = Violation::new("misplaced-poll", what, cause)
             .because(since, format!("{node} was at {}", at(partition, cursor)))
@@ -221,7 +228,7 @@ impl<'a> Reads<'_, 'a> {
     }
 
     /// True if the record must be on every replica. Replicas compact independently.
-    fn is_owed(&self, group: &str, partition: &TopicPartition, record: &LoggedRecord) -> bool {
+    fn is_required(&self, group: &str, partition: &TopicPartition, record: &LoggedRecord) -> bool {
         let acked = record.id.as_ref().and_then(|id| self.model.ack_of(id));
         self.model.may_read(group, partition, record.offset)
             && acked.is_some_and(|acked| !may_remove(self.model, &acked))
@@ -235,15 +242,15 @@ impl<'a> Reads<'_, 'a> {
         let node = &event.node;
         let (cursor, since) = self.model.position(node, partition, event.id)?;
         let is_out_of_range = why.is_reset() && self.out_of_range.get(node) > Some(&since);
-        let start = self.model.incarnations.at(partition, event.id).start_at(event.id);
+        let start = self.model.partitions.at(partition, event.id).start_at(event.id);
         let (shown, _) = self.marks.of(partition)?;
         // A consumer fetches the committed offset only if it has no position.
-        let is_asked = matches!(why, PositionReason::LogTruncated | PositionReason::Committed);
-        let is_false = (is_out_of_range || is_asked)
+        let is_requested = matches!(why, PositionReason::LogTruncated | PositionReason::Committed);
+        let is_false = (is_out_of_range || is_requested)
             && (start..=shown).contains(&cursor)
             && *offset != cursor
             && !self.too_far.contains(&since)
-            && self.is_as_at_the_end(partition, event.id);
+            && self.matches_final_log(partition, event.id);
         is_false.then(|| {
             let place = at(partition, cursor);
             let what = format!("{node} reset its position {place}, which is in the log");

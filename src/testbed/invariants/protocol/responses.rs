@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use retrial_history::{
-    ClientEvent, Event, EventId, EventKind, LogChange, NodeName, OffsetReach, Outcome,
+    ClientEvent, Event, EventId, EventKind, LogChange, NodeName, Outcome, PartitionOffset,
     ProgramEvent, RecordId, ReplicaChange, TransactionResult,
 };
 use retrial_model::{Model, OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
@@ -11,7 +11,7 @@ use retrial_plan::Cause;
 use retrial_types::{Offset, SortedMap, TopicPartition};
 use rustc_hash::FxHashMap as HashMap;
 
-use super::finding::Findings;
+use super::violation::ProtocolViolations;
 use super::watermarks::Watermarks;
 use crate::replicas::METADATA;
 use crate::violation::{Violation, at};
@@ -28,7 +28,7 @@ struct Appends<'a> {
 }
 
 impl<'a> Appends<'a> {
-    fn take(&mut self, event: &'a Event, partition: &'a TopicPartition, marks: &Watermarks<'_>) {
+    fn apply(&mut self, event: &'a Event, partition: &'a TopicPartition, marks: &Watermarks<'_>) {
         match &event.kind {
             EventKind::Log { change: LogChange::Appended { base_offset, .. }, .. } => {
                 self.last = Some(event.id);
@@ -65,34 +65,34 @@ struct Responses<'a> {
     offsets: Appends<'a>,
     transactions: Appends<'a>,
     /// The commits of each consumer that have no response yet.
-    committing: HashMap<&'a NodeName, Vec<(&'a [OffsetReach], EventId)>>,
+    committing: HashMap<&'a NodeName, Vec<(&'a [PartitionOffset], EventId)>>,
     /// The last acknowledgement in the open transaction of each program.
     acked: HashMap<&'a NodeName, EventId>,
     /// The sends that failed for certain.
     failed: HashMap<&'a RecordId, EventId>,
     /// Each leader's first AlterPartition request that has no response yet.
-    asking: HashMap<(&'a NodeName, &'a TopicPartition), EventId>,
+    pending_isr_requests: HashMap<(&'a NodeName, &'a TopicPartition), EventId>,
     /// The last request of each leader, with the partition epoch that it names.
-    asked_last: HashMap<(&'a NodeName, &'a TopicPartition), (EventId, i32)>,
+    last_isr_request: HashMap<(&'a NodeName, &'a TopicPartition), (EventId, i32)>,
     /// The last partition epoch that the committed metadata has shown.
     partition_epochs: HashMap<&'a TopicPartition, i32>,
     /// The last time that a high watermark of the metadata log rose.
     metadata_committed: Option<EventId>,
 }
 
-pub(super) fn check(model: &Model<'_>, findings: &mut Findings) {
+pub(super) fn check(model: &Model<'_>, violations: &mut ProtocolViolations) {
     let mut responses = Responses::default();
     for event in &model.history.events {
-        responses.marks.take(event);
+        responses.marks.apply(event);
         if let Some((partition, change)) = event.kind.replica() {
-            responses.of_controller(event, partition, change, findings);
+            responses.of_controller(event, partition, change, violations);
         }
         match &event.kind {
             EventKind::Log { partition, .. } | EventKind::Replica { partition, .. } => {
                 match partition.topic.as_str() {
-                    OFFSETS_TOPIC => responses.offsets.take(event, partition, &responses.marks),
+                    OFFSETS_TOPIC => responses.offsets.apply(event, partition, &responses.marks),
                     TRANSACTIONS_TOPIC => {
-                        responses.transactions.take(event, partition, &responses.marks)
+                        responses.transactions.apply(event, partition, &responses.marks)
                     }
                     _ => {}
                 }
@@ -103,16 +103,16 @@ pub(super) fn check(model: &Model<'_>, findings: &mut Findings) {
                     .extend(change.partition_epoch().map(|it| (partition, it)));
             }
             EventKind::Program(of_program) => {
-                responses.of_producer(model, event, of_program, findings)
+                responses.of_producer(model, event, of_program, violations)
             }
             EventKind::Client(of_client) => {
-                responses.of_consumer(model, event, of_client, findings)
+                responses.of_consumer(model, event, of_client, violations)
             }
             _ => {}
         }
     }
     if !responses.failed.is_empty() {
-        responses.failed_and_written(model, findings);
+        responses.failed_and_written(model, violations);
     }
 }
 
@@ -122,25 +122,26 @@ impl<'a> Responses<'a> {
         model: &Model<'_>,
         event: &'a Event,
         of_program: &'a ProgramEvent,
-        findings: &mut Findings,
+        violations: &mut ProtocolViolations,
     ) {
         let node = &event.node;
         match of_program {
             ProgramEvent::SendEnded { record, outcome: Outcome::Ok, partition, offset } => {
                 self.acked.insert(node, event.id);
-                findings.examined += 1;
+                violations.examined += 1;
                 let setup = model.history.setup.producers.get(&record.producer);
                 let Some(partition) = partition else { return };
                 if setup.is_none_or(|producer| &*producer.acks != "all") || *offset < Offset(0) {
                     return;
                 }
-                if let Some(behind) = self.marks.lacks(partition, *offset) {
+                if let Some(watermark) = self.marks.uncommitted_at(partition, *offset) {
                     let place = at(partition, *offset);
                     let mut logged =
                         model.logs.get(partition).into_iter().flat_map(|log| log.records);
                     // If the record was committed at another offset, the response was wrong rather than early.
                     let other = logged.find(|it| it.id.as_ref() == Some(record));
-                    let other = other.filter(|it| self.marks.lacks(partition, it.offset).is_none());
+                    let other = other
+                        .filter(|it| self.marks.uncommitted_at(partition, it.offset).is_none());
                     let (cause, but) = match other {
                         Some(other) => {
                             (Cause::WrongSendResult, format!("and is at offset {}", other.offset))
@@ -149,8 +150,8 @@ impl<'a> Responses<'a> {
                     };
                     let what = format!("{record} was acked at {place}, {but}");
                     let violation = Violation::new("early-response", &*what, cause);
-                    findings
-                        .add(None, violation.with([behind]).because(event.id, what).of([place]));
+                    violations
+                        .add(None, violation.with([watermark]).because(event.id, what).of([place]));
                 }
             }
             ProgramEvent::SendEnded { record, outcome: Outcome::Failed { .. }, .. } => {
@@ -166,17 +167,22 @@ impl<'a> Responses<'a> {
                 result: TransactionResult::Commit,
                 outcome: Outcome::Ok,
             } => {
-                self.committed(model, event, findings);
+                self.committed(model, event, violations);
             }
             _ => {}
         }
     }
 
     /// Checks that the outcome of a confirmed transaction is replicated.
-    fn committed(&mut self, model: &Model<'_>, event: &'a Event, findings: &mut Findings) {
+    fn committed(
+        &mut self,
+        model: &Model<'_>,
+        event: &'a Event,
+        violations: &mut ProtocolViolations,
+    ) {
         let node = &event.node;
         let Some(acked) = self.acked.remove(node) else { return };
-        findings.examined += 1;
+        violations.examined += 1;
         if !self.transactions.has_none_since(acked) {
             return;
         }
@@ -189,7 +195,7 @@ impl<'a> Responses<'a> {
             .because(acked, "its last write was acked")
             .because(event.id, what);
         // The wire does not show to which transaction a repeated EndTxn belongs.
-        findings.add(model.group_of(node), violation).if_simulated(model, node);
+        violations.add(model.group_of(node), violation).exempt_if_real(model, node);
     }
 
     /// Checks that the controller confirms a new ISR only when it has committed something since the request.
@@ -198,37 +204,38 @@ impl<'a> Responses<'a> {
         event: &'a Event,
         partition: &'a TopicPartition,
         change: &ReplicaChange,
-        findings: &mut Findings,
+        violations: &mut ProtocolViolations,
     ) {
         let replica = (&event.node, partition);
         match change {
             ReplicaChange::HighWatermark { .. } if partition.topic.as_str() == METADATA => {
                 self.metadata_committed = Some(event.id);
             }
-            ReplicaChange::IsrChangeAsked { partition_epoch, .. } => {
-                self.asking.entry(replica).or_insert(event.id);
-                self.asked_last.insert(replica, (event.id, *partition_epoch));
+            ReplicaChange::IsrChangeRequested { partition_epoch, .. } => {
+                self.pending_isr_requests.entry(replica).or_insert(event.id);
+                self.last_isr_request.insert(replica, (event.id, *partition_epoch));
             }
             ReplicaChange::IsrConfirmed { partition_epoch, .. } => {
-                if let Some((asked, known)) = self.asked_last.remove(&replica)
+                if let Some((requested, known)) = self.last_isr_request.remove(&replica)
                     && *partition_epoch > known + 1
                 {
-                    findings.add(None, outdated_isr(event, partition, asked, known));
+                    violations.add(None, outdated_isr(event, partition, requested, known));
                 }
-                let Some(asked) = self.asking.remove(&replica) else { return };
+                let Some(requested) = self.pending_isr_requests.remove(&replica) else { return };
                 let is_new =
                     self.partition_epochs.get(partition).is_some_and(|it| it < partition_epoch);
-                findings.examined += 1;
-                if is_new && self.metadata_committed.is_some_and(|committed| committed < asked) {
+                violations.examined += 1;
+                if is_new && self.metadata_committed.is_some_and(|committed| committed < requested)
+                {
                     let node = &event.node;
                     let what = format!(
                         "the controller confirmed an ISR of {partition}, and has not committed it"
                     );
                     let violation =
                         Violation::new("early-response", &*what, Cause::AcknowledgedEarly)
-                            .because(asked, format!("{node} requested an ISR change"))
+                            .because(requested, format!("{node} requested an ISR change"))
                             .because(event.id, what);
-                    findings.add(None, violation.of([at(partition, Offset(0))]));
+                    violations.add(None, violation.of([at(partition, Offset(0))]));
                 }
             }
             _ => {}
@@ -240,7 +247,7 @@ impl<'a> Responses<'a> {
         model: &Model<'_>,
         event: &'a Event,
         of_client: &'a ClientEvent,
-        findings: &mut Findings,
+        violations: &mut ProtocolViolations,
     ) {
         let node = &event.node;
         match of_client {
@@ -252,24 +259,24 @@ impl<'a> Responses<'a> {
                 // Among identical commits the last one counts as ended, so that each is checked against the earliest
                 // call.
                 let Some(first) = open.iter().position(|(its, _)| its == offsets) else { return };
-                let asked = open[first].1;
+                let requested = open[first].1;
                 let last = open.iter().rposition(|(its, _)| its == offsets).unwrap_or(first);
                 open.remove(last);
-                findings.examined += 1;
-                if *outcome == Outcome::Ok && self.offsets.has_none_since(asked) {
+                violations.examined += 1;
+                if *outcome == Outcome::Ok && self.offsets.has_none_since(requested) {
                     let what = format!("a commit of {node} was confirmed, and is not replicated");
                     let violation =
                         Violation::new("early-response", &*what, Cause::AcknowledgedEarly)
-                            .because(asked, format!("{node} sent a commit"))
+                            .because(requested, format!("{node} sent a commit"))
                             .because(event.id, what);
-                    findings.add(model.group_of(node), violation);
+                    violations.add(model.group_of(node), violation);
                 }
             }
             _ => {}
         }
     }
 
-    fn failed_and_written(&self, model: &Model<'_>, findings: &mut Findings) {
+    fn failed_and_written(&self, model: &Model<'_>, violations: &mut ProtocolViolations) {
         for (partition, log) in &model.logs {
             for record in log.records {
                 let Some((id, failed)) =
@@ -278,16 +285,16 @@ impl<'a> Responses<'a> {
                     continue;
                 };
                 // The sends of an aborted transaction fail even if their records are in the log.
-                if model.fates.counts(partition, record.offset) {
+                if model.transaction_outcomes.is_visible(partition, record.offset) {
                     let place = at(partition, record.offset);
                     let what = format!("{id} definitely failed, but is at {place}");
                     let violation = Violation::new("failed-write", what, Cause::WrongSendResult)
                         .because(*failed, format!("the client reported that {id} is not written"))
                         .because(log.event, format!("the log holds it at {place}"));
-                    findings
+                    violations
                         .add(None, violation.of([place]))
                         .since(*failed)
-                        .if_simulated(model, &id.producer);
+                        .exempt_if_real(model, &id.producer);
                 }
             }
         }
@@ -297,14 +304,17 @@ impl<'a> Responses<'a> {
 /// Returns the violation of a controller that confirmed an ISR although the partition had changed since its leader's
 /// request.
 fn outdated_isr(
-    answer: &Event,
+    response: &Event,
     partition: &TopicPartition,
-    asked: EventId,
+    requested: EventId,
     epoch: i32,
 ) -> Violation {
     let what = format!("the controller accepted a stale ISR change for {partition}");
     Violation::new("outdated-isr", &*what, Cause::NotFenced)
-        .because(asked, format!("{} sent the request in partition epoch {epoch}", answer.node))
-        .because(answer.id, what)
+        .because(
+            requested,
+            format!("{} sent the request in partition epoch {epoch}", response.node),
+        )
+        .because(response.id, what)
         .of([at(partition, Offset(0))])
 }

@@ -11,7 +11,7 @@ use retrial_model::{A_MINUTE, Model};
 use retrial_plan::{Cause, RecordAt};
 use retrial_types::{Offset, SortedMap, TopicPartition};
 
-use super::finding::Findings;
+use super::violation::ProtocolViolations;
 use crate::exemptions::{of_lag, of_ownership};
 use crate::replicas::Replicas;
 use crate::violation::{Violation, at};
@@ -21,33 +21,40 @@ const RECONNECTED: u64 = 4_000_000_000;
 /// This many consecutive failed sends are not a coincidence.
 const FAILURES_OF_A_STUCK_PRODUCER: usize = 5;
 
-pub(super) fn of_producers(model: &Model<'_>, findings: &mut Findings) {
+pub(super) fn of_producers(model: &Model<'_>, violations: &mut ProtocolViolations) {
     for producer in model.history.setup.producers.keys() {
         if let Some(violation) = stuck_producer(model, producer) {
-            findings.add(None, violation).if_simulated(model, producer);
+            violations.add(None, violation).exempt_if_real(model, producer);
         }
     }
 }
 
-pub(super) fn of_groups(model: &Model<'_>, replicas: &Replicas<'_>, findings: &mut Findings) {
+pub(super) fn of_groups(
+    model: &Model<'_>,
+    replicas: &Replicas<'_>,
+    violations: &mut ProtocolViolations,
+) {
     let groups = model.history.setup.groups.iter();
     for (group, _) in groups.filter(|(_, it)| !it.reader && it.delivery_limit.is_none()) {
         for violation in stuck_owners(model, group) {
             let exemptions = of_lag(model, replicas, group, &violation.records[0]);
-            findings.add(Some(group), violation).if_simulated(model, group).except(exemptions);
+            violations
+                .add(Some(group), violation)
+                .exempt_if_real(model, group)
+                .exempt_by(exemptions);
         }
         let partitions =
             model.logs.keys().filter(|it| model.topics_of(group).contains(&it.topic.0));
-        for partition in partitions.filter(|_| model.no_end().is_none()) {
+        for partition in partitions.filter(|_| model.missing_final_state().is_none()) {
             let unowned =
                 lag(model, group, partition).and_then(|it| without_owner(model, group, &it));
             let Some((since, violation)) = unowned else { continue };
             let exemptions = of_ownership(model, replicas, group, partition);
-            findings
+            violations
                 .add(Some(group), violation)
                 .since(since)
-                .if_simulated(model, group)
-                .except(exemptions);
+                .exempt_if_real(model, group)
+                .exempt_by(exemptions);
         }
     }
 }
@@ -58,7 +65,7 @@ fn positions<'m>(
     group: &'m str,
     partition: &'m TopicPartition,
 ) -> impl Iterator<Item = Offset> {
-    let all = model.positions_in(group, partition, model.incarnations.last(partition));
+    let all = model.positions_in(group, partition, model.partitions.last(partition));
     all.filter_map(|event| match event.kind.client()? {
         ClientEvent::PositionSet { offset, .. } => Some(*offset),
         _ => None,
@@ -84,7 +91,7 @@ pub(super) fn unprocessed(
     let first = lag(model, group, partition)?;
     let mut records = model.logs.get(partition)?.records.iter();
     let last = records.rfind(|record| model.may_read(group, partition, record.offset))?;
-    let entry = model.ledgers.entry(group, partition, last.offset, last.id.as_ref());
+    let entry = model.consumption.entry(group, partition, last.offset, last.id.as_ref());
     let is_done = entry.is_some_and(|entry| !entry.processed.is_empty())
         || positions(model, group, partition).last() > Some(last.offset);
     (!is_done).then_some(first)
@@ -125,23 +132,23 @@ fn stuck_producer(model: &Model<'_>, producer: &str) -> Option<Violation> {
         .because(calm.id, "the cluster has healed")
         .because(failed.id, "consecutive records expire unsent");
     let is_there =
-        !model.incarnations.last(partition).is_deleted() && !model.is_leaderless(partition);
+        !model.partitions.last(partition).is_deleted() && !model.is_leaderless(partition);
     is_there.then(|| violation.of([at(partition, last.offset)]))
 }
 
 /// Returns the members that had not got the next record of their partition for a minute when the trial stalled.
 fn stuck_owners(model: &Model<'_>, group: &str) -> Vec<Violation> {
-    let Some(end) = model.stood_still.map(|end| model.history.event(end)) else {
+    let Some(end) = model.stalled.map(|end| model.history.event(end)) else {
         return Vec::new();
     };
     // A transaction that may still be open blocks the records after it.
-    if model.logs.is_empty() && model.transactions.all.iter().any(|it| it.told.is_none()) {
+    if model.logs.is_empty() && model.transactions.all.iter().any(|it| it.confirmed_end.is_none()) {
         return Vec::new();
     }
-    let holdings = model.group(group).holdings.until(end.id);
-    let stuck = holdings.iter().filter_map(|(&partition, holdings)| {
-        let holding = holdings.iter().find(|it| it.ended.is_none())?;
-        let member = &holding.began.node;
+    let ownerships = model.group(group).ownerships.until(end.id);
+    let stuck = ownerships.iter().filter_map(|(&partition, ownerships)| {
+        let ownership = ownerships.iter().find(|it| it.ended.is_none())?;
+        let member = &ownership.began.node;
         let cursor = model.position(member, partition, end.id);
         let log = model.logs.get(partition);
         let next = model.acked.iter().find(|it| {
@@ -151,15 +158,15 @@ fn stuck_owners(model: &Model<'_>, group: &str) -> Vec<Violation> {
         })?;
         let mut records = log.into_iter().flat_map(|log| log.records);
         let last = records.rfind(|record| model.may_read(group, partition, record.offset));
-        let entry =
-            last.and_then(|it| model.ledgers.entry(group, partition, it.offset, it.id.as_ref()));
-        let since = cursor.map_or(holding.began.id, |(_, since)| since);
+        let entry = last
+            .and_then(|it| model.consumption.entry(group, partition, it.offset, it.id.as_ref()));
+        let since = cursor.map_or(ownership.began.id, |(_, since)| since);
         let is_due = end.at.saturating_sub(model.history.event(since.max(next.event)).at)
             >= A_MINUTE
             && log.is_none_or(|_| last.is_some_and(|last| last.offset >= next.offset))
             && entry.is_none_or(|entry| entry.processed.is_empty())
-            && model.incarnations.at(partition, next.event).deletion_of(next.offset).is_none()
-            && !model.incarnations.was_made_again(partition);
+            && model.partitions.at(partition, next.event).deletion_of(next.offset).is_none()
+            && !model.partitions.was_recreated(partition);
         is_due.then(|| {
             let place = at(partition, next.offset);
             let what = format!("{member} has {partition}, and never gets {place}");
@@ -180,7 +187,8 @@ fn stuck_owners(model: &Model<'_>, group: &str) -> Vec<Violation> {
 
 /// A consumer waits for its committed offset as long as an open transaction may replace it.
 fn why_no_position(model: &Model<'_>, group: &str) -> Cause {
-    let mut changes = model.group(group).decisions.iter().filter_map(|event| event.kind.group());
+    let mut changes =
+        model.group(group).coordinator_events.iter().filter_map(|event| event.kind.group());
     match changes.any(|(_, change)| matches!(change, GroupChange::OffsetsPending { .. })) {
         true => Cause::TransactionNotEnded,
         false => Cause::NoOwner,
@@ -194,10 +202,10 @@ fn without_owner(
     unread: &RecordAt,
 ) -> Option<(EventId, Violation)> {
     let partition: &TopicPartition = &unread.partition;
-    let end = model.stood_still.unwrap_or(model.logs.get(partition)?.event);
+    let end = model.stalled.unwrap_or(model.logs.get(partition)?.event);
     // The running members, and whether each consumes the partition.
     let mut members: SortedMap<&NodeName, bool> = SortedMap::new();
-    let mut since = model.incarnations.last(partition).created();
+    let mut since = model.partitions.last(partition).created();
     let mut says = format!("{partition} was created");
     for event in model.history.events.iter().take_while(|event| event.id < end) {
         if model.group_of(&event.node) != Some(group) {
@@ -225,7 +233,7 @@ fn without_owner(
             says = format!("{node} stopped reading {partition}");
         }
     }
-    if model.incarnations.last(partition).is_deleted()
+    if model.partitions.last(partition).is_deleted()
         || !members.keys().any(|member| has_joined(model, member, end))
         || members.values().any(|reads| *reads)
     {

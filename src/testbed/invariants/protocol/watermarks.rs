@@ -11,7 +11,7 @@ use crate::violation::Evidence;
 pub(super) struct Watermarks<'a>(HashMap<&'a TopicPartition, Option<(Offset, EventId)>>);
 
 impl<'a> Watermarks<'a> {
-    pub(super) fn take(&mut self, event: &'a Event) {
+    pub(super) fn apply(&mut self, event: &'a Event) {
         use PartitionChange::{Created, ReplicasChanged};
         match &event.kind {
             EventKind::Partition {
@@ -39,7 +39,11 @@ impl<'a> Watermarks<'a> {
     }
 
     /// Returns the high watermark as evidence, if the record at this offset is not committed yet.
-    pub(super) fn lacks(&self, partition: &TopicPartition, offset: Offset) -> Option<Evidence> {
+    pub(super) fn uncommitted_at(
+        &self,
+        partition: &TopicPartition,
+        offset: Offset,
+    ) -> Option<Evidence> {
         let (shown, since) = self.of(partition).filter(|(shown, _)| *shown <= offset)?;
         Some(Evidence::new(since, format!("the high watermark of {partition} is {shown}")))
     }

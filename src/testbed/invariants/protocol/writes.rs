@@ -5,28 +5,28 @@ use retrial_model::{Acked, FinalLog, Model, covers, may_remove};
 use retrial_plan::{Cause, Exemption};
 use retrial_types::Offset;
 
-use super::finding::{Findings, is_real};
+use super::violation::{ProtocolViolations, is_real};
 use crate::exemptions::is_clock_skewed;
 use crate::replicas::{Replicas, lost_by_election};
-use crate::violation::{Breaches, Evidence, Violation, at};
+use crate::violation::{Evidence, GroupedViolations, Violation, at};
 
-pub(super) fn check(model: &Model<'_>, findings: &mut Findings) {
+pub(super) fn check(model: &Model<'_>, violations: &mut ProtocolViolations) {
     for acked in model.acked.iter().filter(|it| it.offset < Offset(0) && awaits_replicas(model, it))
     {
         if let Some(violation) = without_offset(model, acked) {
-            findings.add(None, violation).if_simulated(model, &acked.record.producer);
+            violations.add(None, violation).exempt_if_real(model, &acked.record.producer);
         }
     }
-    if !model.incarnations.have_deletions() {
+    if !model.partitions.have_deletions() {
         return;
     }
     // Real programs set their own timestamps, on which retention is based.
     for is_of_program in [false, true] {
         let of = |acked: &Acked<'_>| is_real(model, &acked.record.producer) == is_of_program;
         for violation in deleted_too_early(model, of) {
-            let finding = findings.add(None, violation);
-            finding.unless(is_of_program, Exemption::RealClient);
-            finding.unless(is_clock_skewed(model, finding.at), Exemption::ClockSkew);
+            let found = violations.add(None, violation);
+            found.exempt_if(is_of_program, Exemption::RealClient);
+            found.exempt_if(is_clock_skewed(model, found.at), Exemption::ClockSkew);
         }
     }
 }
@@ -39,8 +39,8 @@ fn awaits_replicas(model: &Model<'_>, acked: &Acked<'_>) -> bool {
 /// duplicate.
 fn without_offset(model: &Model<'_>, acked: &Acked<'_>) -> Option<Violation> {
     let Acked { record, partition, event, .. } = *acked;
-    let is_kept = !model.incarnations.at(partition, event).is_deleted() && event < model.read_back;
-    let log = model.logs.get(partition).filter(|log| is_kept && log.is_whole())?;
+    let is_kept = !model.partitions.at(partition, event).is_deleted() && event < model.read_back;
+    let log = model.logs.get(partition).filter(|log| is_kept && log.is_complete())?;
     log.records.iter().all(|it| it.id.as_ref() != Some(record)).then(|| {
         let what = format!("{record} was acked without an offset, and is not in {partition}");
         let violation = Violation::new("lost-write", &*what, Cause::WrongSendResult);
@@ -51,7 +51,7 @@ fn without_offset(model: &Model<'_>, acked: &Acked<'_>) -> Option<Violation> {
 /// Returns a violation for each deletion that removed some of these records too early: before `retention.ms` had
 /// elapsed since they were sent, or beyond the offset that an operator requested.
 pub fn deleted_too_early(model: &Model<'_>, of: impl Fn(&Acked<'_>) -> bool) -> Vec<Violation> {
-    let mut violations = Breaches::new();
+    let mut violations = GroupedViolations::new();
     for acked in model.acked.iter().filter(|acked| of(acked)) {
         let Some(deletion) = model.early_deletion(acked) else { continue };
         let place = at(acked.partition, acked.offset);
@@ -75,8 +75,12 @@ pub fn deleted_too_early(model: &Model<'_>, of: impl Fn(&Acked<'_>) -> bool) -> 
 
 /// Checks the acknowledged records that are not at their offsets in the final log, although no leader was elected
 /// without them.
-pub(super) fn at_end(model: &Model<'_>, replicas: &Replicas<'_>, findings: &mut Findings) {
-    if model.no_end().is_some() {
+pub(super) fn at_end(
+    model: &Model<'_>,
+    replicas: &Replicas<'_>,
+    violations: &mut ProtocolViolations,
+) {
+    if model.missing_final_state().is_some() {
         return;
     }
     for acked in &model.acked {
@@ -84,7 +88,7 @@ pub(super) fn at_end(model: &Model<'_>, replicas: &Replicas<'_>, findings: &mut 
         let Some(log) = model.logs.get(partition) else { continue };
         let is_due = offset >= log.start
             && (offset < log.end || event < model.read_back)
-            && !model.incarnations.at(partition, event).is_deleted();
+            && !model.partitions.at(partition, event).is_deleted();
         if !is_due || model.is_in_log(acked) || may_remove(model, acked) {
             continue;
         }
@@ -107,12 +111,12 @@ pub(super) fn at_end(model: &Model<'_>, replicas: &Replicas<'_>, findings: &mut 
                 .because(log.event, now)
                 .with([why])
                 .of([place]);
-        findings
+        violations
             .add(None, violation)
             .since(event)
-            .unless(is_reuse, Exemption::SequenceReused)
-            .unless(model.history.setup.apache_kafka, Exemption::NotObservable)
-            .if_simulated(model, &record.producer);
+            .exempt_if(is_reuse, Exemption::SequenceReused)
+            .exempt_if(model.history.setup.apache_kafka, Exemption::NotObservable)
+            .exempt_if_real(model, &record.producer);
     }
 }
 

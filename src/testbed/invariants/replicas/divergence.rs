@@ -7,14 +7,14 @@ use retrial_history::{EventId, NodeName};
 use retrial_plan::Cause;
 use retrial_types::Offset;
 
-use super::{log::Placed, partition::Partition};
+use super::{log::StoredBatch, partition::Partition};
 use crate::violation::Evidence;
 
 /// A batch of a replica at an offset where leaders have exposed a different one.
 #[derive(Clone, Debug)]
 pub(super) struct Divergence {
     pub node: NodeName,
-    pub own: Placed,
+    pub own: StoredBatch,
     /// The event that showed it.
     pub event: EventId,
 }
@@ -47,16 +47,19 @@ impl Partition<'_> {
     /// then.
     fn shown_before_truncation(&self, divergence: &Divergence) -> Option<(Cause, Vec<Evidence>)> {
         let Divergence { node, own, event } = divergence;
-        let told = self.replicas.get(&**node)?.told.iter().rfind(|told| {
+        let reported = self.replicas.get(&**node)?.divergence_reports.iter().rfind(|reported| {
             let end = own.batch.last;
-            told.event < *event
-                && told.end <= end
-                && self.truncation(node, end, told.event, *event).is_none()
+            reported.event < *event
+                && reported.end <= end
+                && self.truncation(node, end, reported.event, *event).is_none()
         })?;
-        let (cut, says) = self.truncation(node, own.batch.last, *event, EventId(u32::MAX))?;
-        let learns =
-            format!("{node} learns that its log diverges from {}'s at {}", told.leader, told.end);
-        let why = vec![Evidence::new(told.event, learns), Evidence::new(cut, says)];
+        let (truncation, says) =
+            self.truncation(node, own.batch.last, *event, EventId(u32::MAX))?;
+        let learns = format!(
+            "{node} learns that its log diverges from {}'s at {}",
+            reported.leader, reported.end
+        );
+        let why = vec![Evidence::new(reported.event, learns), Evidence::new(truncation, says)];
         Some((Cause::ShownBeforeTruncation, why))
     }
 
@@ -64,7 +67,7 @@ impl Partition<'_> {
     /// truncated.
     fn stale_follower(&self, divergence: &Divergence) -> Option<(Cause, Vec<Evidence>)> {
         let Divergence { node, own, .. } = divergence;
-        let (followed, taken) = self.taken_behind(divergence)?;
+        let (followed, taken) = self.copied_after(divergence)?;
         let leader = followed.leader.filter(|_| followed.epoch < taken.batch.epoch)?;
         let epoch = taken.batch.epoch;
         let offset = taken.batch.base;
@@ -74,8 +77,8 @@ impl Partition<'_> {
         let takes = format!("{node} takes a record of epoch {epoch} at {offset}, after its own");
         let mut why =
             vec![Evidence::new(followed.event, follows), Evidence::new(taken.event, takes)];
-        let cut = self.truncation(leader, own.batch.last, own.event, taken.event);
-        why.extend(cut.map(|(cut, says)| Evidence::new(cut, says)));
+        let truncation = self.truncation(leader, own.batch.last, own.event, taken.event);
+        why.extend(truncation.map(|(truncation, says)| Evidence::new(truncation, says)));
         Some((Cause::StaleFollower, why))
     }
 
@@ -92,7 +95,7 @@ impl Partition<'_> {
         let says =
             format!("{node} follows {leader} in epoch {epoch}, and keeps its record at {offset}");
         let mut why = vec![Evidence::new(followed.event, says)];
-        why.extend(self.taken_behind(divergence).map(|(_, taken)| {
+        why.extend(self.copied_after(divergence).map(|(_, taken)| {
             let says =
                 format!("{node} takes {leader}'s record at {}, after its own", taken.batch.base);
             Evidence::new(taken.event, says)
@@ -101,10 +104,10 @@ impl Partition<'_> {
     }
 
     /// Returns the first batch that the replica copied after its own one, and the leader that it followed then.
-    fn taken_behind(
+    fn copied_after(
         &self,
         Divergence { node, own, .. }: &Divergence,
-    ) -> Option<(&Followed<'_>, Placed)> {
+    ) -> Option<(&Followed<'_>, StoredBatch)> {
         let log = &self.replicas.get(&**node)?.log;
         let behind = log.between(own.batch.last + 1, log.end());
         let (taken, followed) = behind.iter().find_map(|taken| {
@@ -126,9 +129,15 @@ impl Partition<'_> {
         after: EventId,
         before: EventId,
     ) -> Option<(EventId, String)> {
-        let cut = self.truncations.iter().find(|cut| {
-            cut.node == node && cut.to <= offset && cut.event > after && cut.event < before
+        let truncation = self.truncations.iter().find(|truncation| {
+            truncation.node == node
+                && truncation.to <= offset
+                && truncation.event > after
+                && truncation.event < before
         })?;
-        Some((cut.event, format!("{node} truncates {} to {}", cut.from, cut.to)))
+        Some((
+            truncation.event,
+            format!("{node} truncates {} to {}", truncation.from, truncation.to),
+        ))
     }
 }

@@ -5,25 +5,29 @@ use retrial_model::END;
 use retrial_plan::Exemption;
 use retrial_types::Offset;
 
-use super::invariant::{Invariant, Seen};
+use super::invariant::{Detected, Invariant};
 use super::partition::{Partition, Replica};
-use super::{divergence::Divergence, log::Placed};
+use super::{divergence::Divergence, log::StoredBatch};
 use crate::violation::Evidence;
 
 /// How long a batch may take to reach the followers, in nanoseconds: ten times the default of
 /// `replica.fetch.wait.max.ms`.
-const ON_ITS_WAY: u64 = 5_000_000_000;
+const MAX_REPLICATION_DELAY: u64 = 5_000_000_000;
 
 /// Returns the first event that is too close to the end for its batch to be checked. A partition never becomes
 /// quiescent if its followers wait for `replica.fetch.min.bytes` and a group commits on a timer.
-pub(super) fn first_young(events: &[Event]) -> EventId {
+pub(super) fn first_recent(events: &[Event]) -> EventId {
     let end = events.last().map_or(0, |last| last.at);
-    EventId(events.partition_point(|event| event.at + ON_ITS_WAY <= end) as u32)
+    EventId(events.partition_point(|event| event.at + MAX_REPLICATION_DELAY <= end) as u32)
 }
 
-/// Checks a partition at `event`, when everything has healed and settled. Appends from `young` on may still be in
+/// Checks a partition at `event`, when everything has healed and settled. Appends from `recent` on may still be in
 /// flight.
-pub(super) fn judge(partition: &mut Partition<'_>, event: EventId, young: EventId) -> Vec<Seen> {
+pub(super) fn check(
+    partition: &mut Partition<'_>,
+    event: EventId,
+    recent: EventId,
+) -> Vec<Detected> {
     let Some(reported) = &partition.reported else { return Vec::new() };
     if reported.replicas.len() < 2 {
         return Vec::new();
@@ -43,7 +47,7 @@ pub(super) fn judge(partition: &mut Partition<'_>, event: EventId, young: EventI
         None => found.push(not_healed(format!("{id} has no leader"), since, event)),
         Some(leader) => {
             let replica = partition.replicas.get(&**leader);
-            if replica.is_some_and(|it| it.leads.is_none()) && !partition.was_alone {
+            if replica.is_some_and(|it| it.leads.is_none()) && !partition.had_single_replica {
                 let what = format!("{leader} is the leader of {id}, and does not lead it");
                 found.push(not_healed(what, since, event));
             }
@@ -53,12 +57,12 @@ pub(super) fn judge(partition: &mut Partition<'_>, event: EventId, young: EventI
                 let what = format!("{} not in the ISR of {id}", missing.join(", "));
                 found.push(not_healed(what, since, event));
             }
-            let due = unequal(partition, leader, young);
+            let due = unequal(partition, leader, recent);
             is_recent = due.is_none() && unequal(partition, leader, END).is_some();
             found.extend(due.map(|Unequal { what, since, divergence }| {
                 let epoch = divergence.as_ref().map_or(i32::MIN, |(_, own)| own.batch.epoch);
                 let divergence = divergence.map(|(node, own)| Divergence { node, own, event });
-                Seen { divergence, epoch, ..not_healed(what, since, event) }
+                Detected { divergence, epoch, ..not_healed(what, since, event) }
             }));
         }
     }
@@ -68,28 +72,28 @@ pub(super) fn judge(partition: &mut Partition<'_>, event: EventId, young: EventI
 }
 
 /// Returns the violation of a partition that was not healed at `event`, and had been so since `since`.
-fn not_healed(what: String, since: EventId, event: EventId) -> Seen {
+fn not_healed(what: String, since: EventId, event: EventId) -> Detected {
     let why =
         vec![Evidence::new(since, what.clone()), Evidence::new(event, "everything has healed")];
-    Seen::new(Invariant::Heals, what, why)
+    Detected::new(Invariant::Heals, what, why)
 }
 
 struct Unequal {
     what: String,
     since: EventId,
     /// The replica that holds different records, and the first of them.
-    divergence: Option<(NodeName, Placed)>,
+    divergence: Option<(NodeName, StoredBatch)>,
 }
 
 /// Returns the first difference between a replica's log and the leader's.
-fn unequal(partition: &Partition<'_>, leader: &str, young: EventId) -> Option<Unequal> {
+fn unequal(partition: &Partition<'_>, leader: &str, recent: EventId) -> Option<Unequal> {
     let reported = partition.reported.as_ref()?;
     let empty = Replica::default();
     let leads = partition.replicas.get(leader).filter(|it| !it.may_be_new).unwrap_or(&empty);
     let id = partition.id;
     let end = leads.log.end();
-    let on_their_way = partition.appends.iter().rev().take_while(|placed| placed.event >= young);
-    let due = on_their_way.map(|placed| placed.batch.base).fold(end, Offset::min);
+    let in_flight = partition.appends.iter().rev().take_while(|placed| placed.event >= recent);
+    let due = in_flight.map(|placed| placed.batch.base).fold(end, Offset::min);
     let mut committed =
         partition.committed.end().max(partition.compared_from).max(leads.high_watermark);
     // A leader that keeps the high watermark from its checkpoint reports none during its term, but its followers do.
@@ -97,7 +101,7 @@ fn unequal(partition: &Partition<'_>, leader: &str, young: EventId) -> Option<Un
         let followed = partition.replicas.values().map(|replica| replica.high_watermark);
         committed = followed.fold(committed, Offset::max);
     }
-    if committed < due && end > leads.log.start() && !partition.was_alone {
+    if committed < due && end > leads.log.start() && !partition.had_single_replica {
         let what = format!("{id} ends at {end} on {leader}, committed up to {committed}");
         let since = leads.log.last().map_or(reported.event, |placed| placed.event);
         return Some(Unequal { what, since, divergence: None });

@@ -106,7 +106,7 @@ pub struct InvariantViolation {
 }
 
 /// A violation before its cause is known.
-pub(super) struct Seen {
+pub(super) struct Detected {
     pub invariant: Invariant,
     pub what: Arc<str>,
     /// The first and last affected offset.
@@ -118,8 +118,15 @@ pub(super) struct Seen {
     pub epoch: i32,
 }
 
-impl Seen {
+impl Detected {
     pub(crate) fn new(invariant: Invariant, what: impl Into<Arc<str>>, why: Vec<Evidence>) -> Self {
-        Seen { invariant, what: what.into(), offsets: None, why, divergence: None, epoch: i32::MIN }
+        Detected {
+            invariant,
+            what: what.into(),
+            offsets: None,
+            why,
+            divergence: None,
+            epoch: i32::MIN,
+        }
     }
 }

@@ -5,7 +5,7 @@ use retrial_types::Offset;
 
 /// A batch, and the event at which it entered the log.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Placed {
+pub(super) struct StoredBatch {
     pub batch: BatchAt,
     pub event: EventId,
 }
@@ -13,7 +13,7 @@ pub(super) struct Placed {
 /// Batches ascend and do not overlap. The last one ends at `end`, unless the log was restarted.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ReplicaLog {
-    batches: Vec<Placed>,
+    batches: Vec<StoredBatch>,
     end: Offset,
 }
 
@@ -27,7 +27,7 @@ impl ReplicaLog {
         if batch.base < self.end {
             self.truncate(batch.base);
         }
-        self.batches.push(Placed { batch, event });
+        self.batches.push(StoredBatch { batch, event });
         self.end = batch.last + 1;
     }
 
@@ -50,25 +50,25 @@ impl ReplicaLog {
         for batch in found {
             while known.next_if(|placed| placed.batch.base < batch.base).is_some() {}
             let same = known.next_if(|placed| placed.batch == *batch);
-            self.batches.push(same.copied().unwrap_or(Placed { batch: *batch, event }));
+            self.batches.push(same.copied().unwrap_or(StoredBatch { batch: *batch, event }));
         }
         self.end = found.last().map_or(self.end, |batch| batch.last + 1);
     }
 
     /// Returns the batch that covers the offset.
-    pub(crate) fn at(&self, offset: Offset) -> Option<&Placed> {
+    pub(crate) fn at(&self, offset: Offset) -> Option<&StoredBatch> {
         let index = self.batches.partition_point(|placed| placed.batch.last < offset);
         self.batches.get(index).filter(|placed| placed.batch.base <= offset)
     }
 
     /// Returns the batches that overlap `from..to`.
-    pub(crate) fn between(&self, from: Offset, to: Offset) -> &[Placed] {
+    pub(crate) fn between(&self, from: Offset, to: Offset) -> &[StoredBatch] {
         let first = self.batches.partition_point(|placed| placed.batch.last < from);
         let last = self.batches.partition_point(|placed| placed.batch.base < to);
         &self.batches[first..last.max(first)]
     }
 
-    pub(crate) fn last(&self) -> Option<&Placed> {
+    pub(crate) fn last(&self) -> Option<&StoredBatch> {
         self.batches.last()
     }
 
@@ -80,7 +80,7 @@ impl ReplicaLog {
 
 /// A batch below some leader's high watermark.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Shown<'a> {
+pub(crate) struct CommittedBatch<'a> {
     pub batch: BatchAt,
     /// The leader that exposed it first, with the epoch and the event.
     pub by: &'a NodeName,
@@ -90,24 +90,24 @@ pub(crate) struct Shown<'a> {
 
 /// The committed batches, in order of offsets.
 #[derive(Debug, Default)]
-pub(crate) struct Committed<'a>(Vec<Shown<'a>>);
+pub(crate) struct Committed<'a>(Vec<CommittedBatch<'a>>);
 
 impl<'a> Committed<'a> {
     pub(crate) fn end(&self) -> Offset {
         self.0.last().map_or(Offset(0), |shown| shown.batch.last + 1)
     }
 
-    pub(crate) fn at(&self, offset: Offset) -> Option<&Shown<'a>> {
+    pub(crate) fn at(&self, offset: Offset) -> Option<&CommittedBatch<'a>> {
         let index = self.0.partition_point(|shown| shown.batch.last < offset);
         self.0.get(index).filter(|shown| shown.batch.base <= offset)
     }
 
     /// Returns the batches that end at `from` or after it.
-    pub(crate) fn from(&self, from: Offset) -> &[Shown<'a>] {
+    pub(crate) fn from(&self, from: Offset) -> &[CommittedBatch<'a>] {
         &self.0[self.0.partition_point(|shown| shown.batch.last < from)..]
     }
 
-    pub(crate) fn push(&mut self, shown: Shown<'a>) {
+    pub(crate) fn push(&mut self, shown: CommittedBatch<'a>) {
         self.0.push(shown);
     }
 

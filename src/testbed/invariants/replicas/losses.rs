@@ -11,7 +11,7 @@ use retrial_history::{ElectionKind, EventId, Loss as Stop};
 use retrial_plan::{Cause, Exemption};
 use retrial_types::{Offset, SortedMap};
 
-use super::invariant::{Invariant, InvariantViolation, Seen};
+use super::invariant::{Detected, Invariant, InvariantViolation};
 use super::partition::Partition;
 use crate::violation::{Evidence, Violation, at};
 
@@ -92,8 +92,12 @@ impl Partition<'_> {
     }
 
     /// Gives a violation its cause and its exemption.
-    pub(super) fn classify(&mut self, seen: Seen, machines: &Machines<'_>) -> InvariantViolation {
-        let Seen { invariant, what, offsets, mut why, divergence, epoch } = seen;
+    pub(super) fn classify(
+        &mut self,
+        detected: Detected,
+        machines: &Machines<'_>,
+    ) -> InvariantViolation {
+        let Detected { invariant, what, offsets, mut why, divergence, epoch } = detected;
         let loss = match invariant {
             // No fault permits these.
             Invariant::OneLeaderPerEpoch

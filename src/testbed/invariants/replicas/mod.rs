@@ -9,25 +9,25 @@
 //! |---|---|
 //! | `invariant` | the list of invariants |
 //! | `model`, `partition`, `log` | the tracked state, and how events update it |
-//! | `ends`, `producers`, `heal` | the checks: at each change, after producer state is rebuilt, and at the end |
-//! | `losses`, `behaviours` | the causes and exemptions of violations |
-//! | `divergence`, `story` | evidence for diverged logs, and for records lost in an election |
+//! | `checks`, `producers`, `heal` | the checks: at each change, after producer state is rebuilt, and at the end |
+//! | `losses`, `historical_bugs` | the causes and exemptions of violations |
+//! | `divergence`, `elections` | evidence for diverged logs, and for records lost in an election |
 
-mod behaviours;
+mod checks;
 mod divergence;
-mod ends;
+mod elections;
 mod heal;
+mod historical_bugs;
 mod invariant;
 mod log;
 mod losses;
 mod model;
 mod partition;
 mod producers;
-mod story;
 
+pub use elections::{LostByElection, lost_by_election};
 pub use invariant::{Invariant, InvariantViolation};
 pub use model::Replicas;
-pub use story::{LostByElection, lost_by_election};
 
 /// The topic whose one partition is the metadata log.
 pub const METADATA: &str = "__cluster_metadata";

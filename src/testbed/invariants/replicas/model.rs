@@ -8,11 +8,11 @@ use retrial_plan::{Cause, Exemption};
 use retrial_types::{Offset, SortedMap, SortedSet, TopicPartition};
 
 use super::divergence::{DivergedFrom, Divergence, Followed};
-use super::invariant::{Invariant, InvariantViolation, Seen};
+use super::invariant::{Detected, Invariant, InvariantViolation};
 use super::losses::{Loss, MachineState, Machines};
 use super::partition::{Partition, Reported, Takeover, Truncation};
 use super::producers::{Author, Rebuilt};
-use super::{METADATA, behaviours, heal, log::Placed};
+use super::{METADATA, heal, historical_bugs, log::StoredBatch};
 use crate::violation::{Evidence, Violation};
 
 /// The state of all replicas, and the violations so far.
@@ -47,9 +47,9 @@ impl<'a> Replicas<'a> {
             has_lost_metadata: false,
             checking: None,
         };
-        history.events.iter().for_each(|event| model.take(event));
+        history.events.iter().for_each(|event| model.apply(event));
         if let Some(event) = model.checking {
-            model.judge_end(event);
+            model.check_end(event);
         }
         model.explain_divergences();
         model
@@ -103,25 +103,27 @@ impl<'a> Replicas<'a> {
     }
 
     /// Runs a check on the partition, and records each violation with its cause.
-    fn judge(
+    fn run_check(
         &mut self,
         id: &'a TopicPartition,
-        judge: impl FnOnce(&mut Partition<'a>, &Setup) -> Vec<Seen>,
+        check: impl FnOnce(&mut Partition<'a>, &Setup) -> Vec<Detected>,
     ) {
         let setup = self.setup;
         let partition = self.entry(id);
-        let seen = judge(partition, setup);
-        if !seen.is_empty() {
+        let detected = check(partition, setup);
+        if !detected.is_empty() {
             let of_topic = self.partitions.get_mut(id.topic.as_str());
             let partition = of_topic.and_then(|topic| topic.get_mut(&id.partition));
             let partition = partition.expect("made above");
-            for mut seen in seen {
-                let divergence = seen.divergence.take();
-                let mut violation = partition.classify(seen, &self.machines);
+            for mut detected in detected {
+                let divergence = detected.divergence.take();
+                let mut violation = partition.classify(detected, &self.machines);
                 let is_metadata = partition.is_metadata();
                 violation.exemption = (violation.exemption)
                     .or(self.has_lost_metadata.then_some(Exemption::MetadataLost))
-                    .or_else(|| behaviours::exemption(setup, violation.invariant, is_metadata));
+                    .or_else(|| {
+                        historical_bugs::exemption(setup, violation.invariant, is_metadata)
+                    });
                 self.has_lost_metadata |= is_metadata
                     && violation.invariant == Invariant::CommittedStays
                     && violation.exemption.is_some();
@@ -135,26 +137,28 @@ impl<'a> Replicas<'a> {
         }
     }
 
-    fn take(&mut self, event: &'a Event) {
+    fn apply(&mut self, event: &'a Event) {
         match &event.kind {
-            EventKind::Replica { partition, change } => self.take_role(event, partition, change),
-            EventKind::Log { partition, change } => self.take_log(event, partition, change),
+            EventKind::Replica { partition, change } => self.apply_role(event, partition, change),
+            EventKind::Log { partition, change } => self.apply_log(event, partition, change),
             EventKind::Partition { partition, change } => {
-                self.take_decision(event, partition, change)
+                self.apply_decision(event, partition, change)
             }
             EventKind::Cluster(ClusterEvent::TopicDeleted { topic }) => {
                 let gone = self.partitions.get_mut(&**topic).into_iter();
                 gone.flat_map(SortedMap::values_mut).for_each(|it| it.reported = None);
             }
             EventKind::Machine(MachineEvent::Started { .. } | MachineEvent::Stopped { .. }) => {
-                self.take_machine(event)
+                self.apply_machine(event)
             }
-            EventKind::Machine(MachineEvent::Fault { fault, .. }) => self.take_fault(event, *fault),
+            EventKind::Machine(MachineEvent::Fault { fault, .. }) => {
+                self.apply_fault(event, *fault)
+            }
             EventKind::Broker(BrokerEvent::Voted { epoch, candidate }) => {
-                self.take_vote(event, *epoch, candidate)
+                self.apply_vote(event, *epoch, candidate)
             }
             EventKind::Broker(BrokerEvent::ElectionRead { epoch, chosen }) => {
-                self.take_election(event, *epoch, chosen.is_some())
+                self.apply_election_state(event, *epoch, chosen.is_some())
             }
             EventKind::Trial(TrialEvent::Phase { phase: Phase::Check }) => {
                 self.checking = Some(event.id)
@@ -165,7 +169,7 @@ impl<'a> Replicas<'a> {
         }
     }
 
-    fn take_machine(&mut self, event: &'a Event) {
+    fn apply_machine(&mut self, event: &'a Event) {
         let machine = self.machines.entry(&event.node).or_default();
         if let Some(MachineEvent::Stopped { loss }) = event.kind.machine() {
             machine.stop = Some((event.id, *loss));
@@ -181,7 +185,7 @@ impl<'a> Replicas<'a> {
         }
     }
 
-    fn take_vote(&mut self, event: &'a Event, epoch: i32, candidate: &'a NodeName) {
+    fn apply_vote(&mut self, event: &'a Event, epoch: i32, candidate: &'a NodeName) {
         let node = &event.node;
         let before = self.votes.insert(node, (epoch, candidate, event.id));
         let Some((_, other, first)) =
@@ -194,12 +198,12 @@ impl<'a> Replicas<'a> {
             Evidence::new(first, format!("{node} votes for {other}")),
             Evidence::new(event.id, format!("{node} votes for {candidate}")),
         ];
-        self.break_one_vote(node, what, why);
+        self.report_double_vote(node, what, why);
     }
 
     /// Checks that a restarted voter still has its last vote. A second candidate rarely appears in time to reveal a
     /// lost one.
-    fn take_election(&mut self, event: &'a Event, epoch: i32, has_chosen: bool) {
+    fn apply_election_state(&mut self, event: &'a Event, epoch: i32, has_chosen: bool) {
         let node = &event.node;
         let Some(&(then, candidate, vote)) = self.votes.get(&**node) else { return };
         let has_forgotten = epoch < then || epoch == then && !has_chosen;
@@ -209,23 +213,23 @@ impl<'a> Replicas<'a> {
                 Evidence::new(vote, format!("{node} votes for {candidate}")),
                 Evidence::new(event.id, format!("{node} starts without that vote")),
             ];
-            self.break_one_vote(node, what, why);
+            self.report_double_vote(node, what, why);
         }
     }
 
-    fn break_one_vote(&mut self, voter: &str, what: String, why: Vec<Evidence>) {
+    fn report_double_vote(&mut self, voter: &str, what: String, why: Vec<Evidence>) {
         let quorum = self.partitions.get(METADATA).and_then(|topic| topic.get(&0));
         if let Some(id) = quorum.map(|quorum| quorum.id) {
             match self.is_honest(voter) {
-                true => {
-                    self.judge(id, |_, _| vec![Seen::new(Invariant::OneVotePerEpoch, what, why)])
-                }
+                true => self.run_check(id, |_, _| {
+                    vec![Detected::new(Invariant::OneVotePerEpoch, what, why)]
+                }),
                 false => self.entry(id).exempted.push(Exemption::LyingDisk),
             }
         }
     }
 
-    fn take_fault(&mut self, event: &'a Event, fault: FaultKind) {
+    fn apply_fault(&mut self, event: &'a Event, fault: FaultKind) {
         match fault {
             FaultKind::LyingDisk => {
                 self.machines.entry(&event.node).or_default().lies.get_or_insert(event.id);
@@ -246,12 +250,12 @@ impl<'a> Replicas<'a> {
         }
     }
 
-    fn take_role(&mut self, event: &'a Event, id: &'a TopicPartition, change: &'a ReplicaChange) {
+    fn apply_role(&mut self, event: &'a Event, id: &'a TopicPartition, change: &'a ReplicaChange) {
         match change {
             ReplicaChange::Leads { topic_id, epoch, start } => {
                 let stops = self.machines.clone();
                 self.entry(id).of_topic(topic_id);
-                self.judge(id, |partition, _| partition.leads(event, *epoch, *start, &stops));
+                self.run_check(id, |partition, _| partition.leads(event, *epoch, *start, &stops));
             }
             ReplicaChange::Follows { topic_id, leader, epoch } => {
                 let partition = self.entry(id);
@@ -259,52 +263,59 @@ impl<'a> Replicas<'a> {
                 let replica = partition.replica(&event.node);
                 let leader = leader.as_ref();
                 replica.followed.push(Followed { event: event.id, leader, epoch: *epoch });
-                replica.owes_sync = None;
+                replica.pending_sync = None;
                 replica.leads = None;
                 replica.confirmed = None;
             }
             ReplicaChange::Diverged { leader, end, .. } => {
                 let replica = self.entry(id).replica(&event.node);
-                replica.told.push(DivergedFrom { event: event.id, leader, end: *end });
+                replica.divergence_reports.push(DivergedFrom {
+                    event: event.id,
+                    leader,
+                    end: *end,
+                });
             }
             ReplicaChange::HighWatermark { offset } => {
-                self.judge(id, |partition, setup| partition.high_watermark(event, *offset, setup));
+                self.run_check(id, |partition, setup| {
+                    partition.high_watermark(event, *offset, setup)
+                });
             }
-            ReplicaChange::IsrChangeAsked { joining, .. } => {
-                self.entry(id).invited.extend(joining.iter().map(|member| &**member));
+            ReplicaChange::IsrChangeRequested { joining, .. } => {
+                self.entry(id).proposed.extend(joining.iter().map(|member| &**member));
             }
             ReplicaChange::IsrConfirmed { isr, partition_epoch } => {
-                self.judge(id, |it, _| it.confirmed(event, names(isr), *partition_epoch));
+                self.run_check(id, |it, _| it.confirmed(event, names(isr), *partition_epoch));
             }
             _ => {}
         }
     }
 
-    fn take_log(&mut self, event: &'a Event, id: &'a TopicPartition, change: &'a LogChange) {
+    fn apply_log(&mut self, event: &'a Event, id: &'a TopicPartition, change: &'a LogChange) {
         if let Some(batch) = change.batch() {
             let LogChange::Appended { producer_id, transaction, .. } = change else {
-                self.judge(id, |it, _| it.has_synced(event).into_iter().collect());
+                self.run_check(id, |it, _| it.has_synced(event).into_iter().collect());
                 if self.setup.topics.get(id.topic.as_str()).is_some_and(|it| it.syncs_each_append) {
-                    self.owe_sync(event, id);
+                    self.expect_sync(event, id);
                 }
                 return self.entry(id).append(&event.node, batch, event.id);
             };
             self.entry(id)
                 .authors
                 .insert(batch, Author { producer: *producer_id, part: *transaction });
-            return self.judge(id, |partition, _| partition.appended_by_leader(event, batch));
+            return self.run_check(id, |partition, _| partition.appended_by_leader(event, batch));
         }
         match change {
             LogChange::Truncated { from, to } => {
-                let cut = Truncation { event: event.id, node: &event.node, from: *from, to: *to };
-                self.judge(id, |partition, _| {
-                    partition.keeps_committed(&cut).into_iter().collect()
+                let truncation =
+                    Truncation { event: event.id, node: &event.node, from: *from, to: *to };
+                self.run_check(id, |partition, _| {
+                    partition.keeps_committed(&truncation).into_iter().collect()
                 });
                 // A voter syncs it with the next records.
                 if to < from && id.topic.as_str() != METADATA {
-                    self.owe_sync(event, id);
+                    self.expect_sync(event, id);
                 }
-                self.entry(id).cut(cut);
+                self.entry(id).truncate(truncation);
             }
             LogChange::Restarted { offset: at } => {
                 let replica = self.entry(id).replica(&event.node);
@@ -327,16 +338,16 @@ impl<'a> Replicas<'a> {
             }
             LogChange::Recovered { end, .. } => {
                 let loss = self.machines.get(&*event.node).and_then(MachineState::loss);
-                self.judge_disk(event, id, |it, _| it.keeps_synced(event, *end));
+                self.check_disk(event, id, |it, _| it.keeps_synced(event, *end));
                 self.entry(id).recovered(&event.node, *end, loss);
             }
             LogChange::ProducersRebuilt { start, producers, aborted } => {
                 let state = Rebuilt { start: *start, producers, aborted };
-                self.judge_disk(event, id, |it, _| it.producers_rebuilt(event, &state));
+                self.check_disk(event, id, |it, _| it.producers_rebuilt(event, &state));
             }
             LogChange::Found { batches } => {
                 let loss = self.machines.get(&*event.node).and_then(MachineState::loss);
-                self.judge_disk(event, id, |it, setup| {
+                self.check_disk(event, id, |it, setup| {
                     it.has_no_gap(event, batches, setup, loss.is_some())
                 });
                 self.entry(id).found(event, batches, loss);
@@ -344,16 +355,16 @@ impl<'a> Replicas<'a> {
             LogChange::Flushed { upto } => {
                 let replica = self.entry(id).replica(&event.node);
                 replica.synced = replica.synced.max(*upto).min(replica.log.end());
-                replica.owes_sync = None;
+                replica.pending_sync = None;
             }
             _ => {}
         }
     }
 
-    fn owe_sync(&mut self, event: &'a Event, id: &'a TopicPartition) {
+    fn expect_sync(&mut self, event: &'a Event, id: &'a TopicPartition) {
         // Apache Kafka does not show its syncs.
         if !self.setup.apache_kafka {
-            self.entry(id).replica(&event.node).owes_sync = Some(event);
+            self.entry(id).replica(&event.node).pending_sync = Some(event);
         }
     }
 
@@ -363,23 +374,30 @@ impl<'a> Replicas<'a> {
     }
 
     /// Checks what a replica has read from its disk. A disk that has lied, or a corrupted log, may contain anything.
-    fn judge_disk(
+    fn check_disk(
         &mut self,
         event: &Event,
         id: &'a TopicPartition,
-        check: impl FnOnce(&mut Partition<'a>, &Setup) -> Option<Seen>,
+        check: impl FnOnce(&mut Partition<'a>, &Setup) -> Option<Detected>,
     ) {
         let lie = (!self.is_honest(&event.node)).then_some(Exemption::LyingDisk);
-        self.judge(id, |partition, setup| {
+        self.run_check(id, |partition, setup| {
             let exemption = lie.or(partition.damaged.map(|_| Exemption::DamagedLog));
-            let seen = check(partition, setup);
+            let detected = check(partition, setup);
             Vec::from_iter(
-                seen.and_then(|seen| exemption.map_or(Some(seen), |it| partition.exempt(it))),
+                detected.and_then(|detected| {
+                    exemption.map_or(Some(detected), |it| partition.exempt(it))
+                }),
             )
         });
     }
 
-    fn take_decision(&mut self, event: &'a Event, id: &'a TopicPartition, of: &'a PartitionChange) {
+    fn apply_decision(
+        &mut self,
+        event: &'a Event,
+        id: &'a TopicPartition,
+        of: &'a PartitionChange,
+    ) {
         match of {
             PartitionChange::Created {
                 topic_id,
@@ -414,18 +432,18 @@ impl<'a> Replicas<'a> {
                 reported.partition_epoch = *partition_epoch;
             }
             PartitionChange::IsrShrunk { isr, partition_epoch, .. }
-            | PartitionChange::IsrGrown { isr, partition_epoch, .. } => {
-                self.judge(id, |it, _| it.isr_changed(event, names(isr), *partition_epoch));
+            | PartitionChange::IsrExpanded { isr, partition_epoch, .. } => {
+                self.run_check(id, |it, _| it.isr_changed(event, names(isr), *partition_epoch));
             }
             PartitionChange::ReplicasChanged { replicas } => {
                 // The decision that ends a reassignment may also add the last new replica to the ISR.
                 let later = self.events[event.id.0 as usize + 1..].iter();
                 let mut at_once = later.take_while(|next| next.at == event.at);
                 let isr = at_once.find_map(|next| match next.kind.partition_change()? {
-                    (of, PartitionChange::IsrGrown { isr, .. }) if of == id => Some(names(isr)),
+                    (of, PartitionChange::IsrExpanded { isr, .. }) if of == id => Some(names(isr)),
                     _ => None,
                 });
-                self.judge(id, |it, _| {
+                self.run_check(id, |it, _| {
                     it.reassigned(event, names(replicas), isr).into_iter().collect()
                 });
             }
@@ -448,11 +466,11 @@ impl<'a> Replicas<'a> {
     }
 
     /// Checks that all partitions are healed, once everything has settled.
-    fn judge_end(&mut self, event: EventId) {
+    fn check_end(&mut self, event: EventId) {
         let ids: Vec<_> = self.partitions().map(|partition| partition.id).collect();
-        let young = heal::first_young(self.events);
+        let recent = heal::first_recent(self.events);
         for id in ids.into_iter().filter(|id| id.topic.as_str() != METADATA) {
-            self.judge(id, |partition, _| heal::judge(partition, event, young));
+            self.run_check(id, |partition, _| heal::check(partition, event, recent));
         }
     }
 }
@@ -469,7 +487,7 @@ impl<'a> Partition<'a> {
         replica.may_be_new = false;
         replica.markers.retain(|_, marker| marker.batch.base < batch.base);
         if let Some(author) = author.filter(Author::is_marker) {
-            replica.markers.insert(author.producer, Placed { batch, event });
+            replica.markers.insert(author.producer, StoredBatch { batch, event });
         }
         replica.log.append(batch, event);
         replica.synced = replica.synced.min(batch.base);
@@ -479,13 +497,15 @@ impl<'a> Partition<'a> {
         }
     }
 
-    fn appended_by_leader(&mut self, event: &'a Event, batch: BatchAt) -> Vec<Seen> {
-        self.appends.push(Placed { batch, event: event.id });
+    fn appended_by_leader(&mut self, event: &'a Event, batch: BatchAt) -> Vec<Detected> {
+        self.appends.push(StoredBatch { batch, event: event.id });
         let led = self.leaders.values().any(|(node, _)| **node == event.node);
         let leads = self.replicas.get(&*event.node).and_then(|replica| replica.leads);
         self.append(&event.node, batch, event.id);
         // A single replica does not report its epochs.
-        if !led || self.was_alone || self.reported.as_ref().is_some_and(|it| it.replicas.len() == 1)
+        if !led
+            || self.had_single_replica
+            || self.reported.as_ref().is_some_and(|it| it.replicas.len() == 1)
         {
             return Vec::new();
         }
@@ -498,16 +518,20 @@ impl<'a> Partition<'a> {
             Some((epoch, _)) => format!("{what}, which it leads in epoch {epoch}"),
             None => format!("{what}, which it does not lead"),
         };
-        vec![Seen::new(Invariant::ServesInEpoch, says.clone(), vec![Evidence::new(event.id, says)])]
+        vec![Detected::new(
+            Invariant::ServesInEpoch,
+            says.clone(),
+            vec![Evidence::new(event.id, says)],
+        )]
     }
 
-    fn cut(&mut self, cut: Truncation<'a>) {
-        let replica = self.replica(cut.node);
-        replica.log.truncate(cut.to);
-        replica.synced = replica.synced.min(cut.to);
-        replica.compared = replica.compared.min(cut.to);
-        replica.high_watermark = replica.high_watermark.min(cut.to);
-        self.truncations.push(cut);
+    fn truncate(&mut self, truncation: Truncation<'a>) {
+        let replica = self.replica(truncation.node);
+        replica.log.truncate(truncation.to);
+        replica.synced = replica.synced.min(truncation.to);
+        replica.compared = replica.compared.min(truncation.to);
+        replica.high_watermark = replica.high_watermark.min(truncation.to);
+        self.truncations.push(truncation);
     }
 
     fn recovered(&mut self, node: &'a NodeName, end: Offset, loss: Option<Loss>) {
@@ -517,7 +541,7 @@ impl<'a> Partition<'a> {
             replica.loss = loss.or(replica.loss);
         }
         replica.may_be_new = false;
-        replica.owes_sync = None;
+        replica.pending_sync = None;
         replica.synced = replica.synced.min(end);
         replica.compared = replica.compared.min(end);
         replica.high_watermark = replica.high_watermark.min(end);
@@ -536,7 +560,7 @@ impl<'a> Partition<'a> {
     }
 
     /// Records a takeover: the previous leader, and the records that the new one has and lacks.
-    pub(super) fn take_over(
+    pub(super) fn record_takeover(
         &mut self,
         event: &'a Event,
         epoch: i32,
@@ -546,7 +570,7 @@ impl<'a> Partition<'a> {
         let before = self.leaders.range(..epoch).next_back().map(|(_, (node, _))| *node);
         let stop = before.and_then(|node| machines.get(&**node));
         let stop = stop.filter(|machine| !machine.is_up || before == Some(&event.node));
-        let left_out = [&*event.node, before.map_or("", |node| &**node)];
+        let excluded = [&*event.node, before.map_or("", |node| &**node)];
         let loss = self.replicas.get(&*event.node).and_then(|replica| replica.loss);
         self.takeovers.push(Takeover {
             event: event.id,
@@ -557,7 +581,7 @@ impl<'a> Partition<'a> {
             stop: stop.and_then(|machine| machine.stop).map(|(stop, _)| stop),
             how: self.elections.get(&epoch).map(|(how, _)| *how),
             loss,
-            fetched: self.ends_without(&left_out),
+            fetched: self.ends_without(&excluded),
         });
     }
 }

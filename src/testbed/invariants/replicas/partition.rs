@@ -6,7 +6,7 @@ use retrial_types::{Offset, SortedMap, SortedSet, TopicPartition};
 use rustc_hash::FxHashMap as HashMap;
 
 use super::divergence::{DivergedFrom, Followed};
-use super::log::{Committed, Placed, ReplicaLog};
+use super::log::{Committed, ReplicaLog, StoredBatch};
 use super::{invariant::Invariant, losses::Loss, producers::Author};
 
 /// One broker's replica.
@@ -18,7 +18,7 @@ pub(crate) struct Replica<'a> {
     /// The log is durable before this offset.
     pub(super) synced: Offset,
     /// The truncation or append under the current leader that it must sync next.
-    pub(super) owes_sync: Option<&'a Event>,
+    pub(super) pending_sync: Option<&'a Event>,
     pub(super) high_watermark: Offset,
     /// The log has been compared with the committed batches up to here.
     pub(super) compared: Offset,
@@ -26,11 +26,11 @@ pub(crate) struct Replica<'a> {
     pub(super) leads: Option<(i32, EventId)>,
     /// The fault in which it lost records, until it has them again.
     pub(super) loss: Option<Loss>,
-    /// The leaders that it followed, and (`told`) where they reported that logs diverge, in order.
+    /// The leaders that it followed, and (`divergence_reports`) where they reported that logs diverge, in order.
     pub(super) followed: Vec<Followed<'a>>,
-    pub(super) told: Vec<DivergedFrom<'a>>,
+    pub(super) divergence_reports: Vec<DivergedFrom<'a>>,
     /// The last marker of each producer that it has appended. Those at or past the log end have been truncated.
-    pub(super) markers: SortedMap<i64, Placed>,
+    pub(super) markers: SortedMap<i64, StoredBatch>,
     /// The ISR that it knows, with its partition epoch.
     pub(super) confirmed: Option<(i32, SortedSet<&'a str>)>,
 }
@@ -117,12 +117,12 @@ pub struct Partition<'a> {
     /// The last corruption of one of its logs.
     pub(super) damaged: Option<EventId>,
     /// Batches from producers.
-    pub(super) appends: Vec<Placed>,
+    pub(super) appends: Vec<StoredBatch>,
     pub(super) authors: HashMap<BatchAt, Author>,
     /// The replicas that a leader has proposed for the ISR, once for each request that has not taken effect.
-    pub(super) invited: Vec<&'a str>,
+    pub(super) proposed: Vec<&'a str>,
     /// True if a reassignment began or ended with a single replica, which reports neither epochs nor high watermarks.
-    pub(super) was_alone: bool,
+    pub(super) had_single_replica: bool,
     /// The replicas that a reassignment has added, and that were not in the ISR since.
     pub(super) catching_up: SortedMap<&'a str, EventId>,
     /// The replicas from before each reassignment, to which a cancellation may return.
@@ -156,8 +156,8 @@ impl<'a> Partition<'a> {
             damaged: None,
             appends: Vec::new(),
             authors: HashMap::default(),
-            invited: Vec::new(),
-            was_alone: false,
+            proposed: Vec::new(),
+            had_single_replica: false,
             catching_up: SortedMap::new(),
             earlier_replicas: Vec::new(),
             examined: [0; Invariant::ALL.len()],
@@ -214,9 +214,9 @@ impl<'a> Partition<'a> {
     /// Returns the log ends of the other replicas at this moment.
     pub(super) fn ends_without(
         &self,
-        left_out: &[&str],
+        excluded: &[&str],
     ) -> Vec<(&'a str, Offset, Option<EventId>)> {
-        let others = self.replicas.iter().filter(|(node, _)| !left_out.contains(node));
+        let others = self.replicas.iter().filter(|(node, _)| !excluded.contains(node));
         others.map(|(node, it)| (*node, it.log.end(), it.log.last().map(|it| it.event))).collect()
     }
 
@@ -231,7 +231,7 @@ impl<'a> Partition<'a> {
 
     /// Returns the last append at `offset` before `before` whose batch is not in the leader's final log. The surviving
     /// batch is skipped, because a response may arrive after other records have taken the offset.
-    pub(super) fn lost_append(&self, offset: Offset, before: EventId) -> Option<&Placed> {
+    pub(super) fn lost_append(&self, offset: Offset, before: EventId) -> Option<&StoredBatch> {
         let leader = self.reported.as_ref().and_then(|reported| reported.leader);
         let stays = leader.and_then(|leader| self.replicas.get(&**leader)?.log.at(offset));
         self.appends_at(offset).rfind(|placed| {
@@ -245,7 +245,7 @@ impl<'a> Partition<'a> {
         later.map(|placed| placed.event)
     }
 
-    fn appends_at(&self, offset: Offset) -> impl DoubleEndedIterator<Item = &Placed> {
+    fn appends_at(&self, offset: Offset) -> impl DoubleEndedIterator<Item = &StoredBatch> {
         self.appends.iter().filter(move |it| (it.batch.base..=it.batch.last).contains(&offset))
     }
 }

@@ -6,8 +6,8 @@
 use retrial_history::{Event, EventId, KnownProducer, TransactionPart, TransactionResult};
 use retrial_types::{Offset, SortedMap};
 
-use super::invariant::{Invariant, Seen};
-use super::{log::Placed, partition::Partition};
+use super::invariant::{Detected, Invariant};
+use super::{log::StoredBatch, partition::Partition};
 use crate::violation::Evidence;
 
 /// The producer of a batch, and the batch's role in its transaction.
@@ -36,11 +36,11 @@ struct Replay {
     from: Offset,
     end: Offset,
     /// The last batch with records of each producer.
-    last: SortedMap<i64, Placed>,
+    last: SortedMap<i64, StoredBatch>,
     /// The last marker of each producer, also from before `from`.
-    markers: SortedMap<i64, Placed>,
+    markers: SortedMap<i64, StoredBatch>,
     /// The first batch of each open transaction.
-    open: SortedMap<i64, Placed>,
+    open: SortedMap<i64, StoredBatch>,
     /// The abort markers by offset, and whether the replay includes records of their transaction.
     aborts: SortedMap<Offset, (EventId, bool)>,
 }
@@ -49,7 +49,11 @@ struct Replay {
 type Difference = (String, Option<EventId>);
 
 impl Partition<'_> {
-    pub(super) fn producers_rebuilt(&mut self, event: &Event, state: &Rebuilt<'_>) -> Option<Seen> {
+    pub(super) fn producers_rebuilt(
+        &mut self,
+        event: &Event,
+        state: &Rebuilt<'_>,
+    ) -> Option<Detected> {
         let replay = self.replay(&event.node, state.start)?;
         self.examine(Invariant::ProducersFollowLog);
         let of_producers = state.producers.iter().find_map(|known| replay.contradicts(known));
@@ -59,7 +63,7 @@ impl Partition<'_> {
         let what = format!("in {} {} {says}", self.id, event.node);
         let batch = batch.map(|batch| Evidence::new(batch, "this batch was appended to its log"));
         let why = batch.into_iter().chain([Evidence::new(event.id, what.clone())]).collect();
-        Some(Seen::new(Invariant::ProducersFollowLog, what, why))
+        Some(Detected::new(Invariant::ProducersFollowLog, what, why))
     }
 
     /// Returns `None` if the log has a gap, or a batch that no leader of this topic has appended.

@@ -1,13 +1,13 @@
 //! Queries about committed offsets: which one is in effect, and which others may be.
 
-use retrial_history::{EventId, GroupChange, OffsetReach, Outcome};
+use retrial_history::{EventId, GroupChange, Outcome, PartitionOffset};
 use retrial_types::{Offset, TopicPartition};
 
 use crate::clients::machine_of;
-use crate::timelines::{AcceptedCommit, Incarnation};
+use crate::timelines::{AcceptedCommit, PartitionTimeline};
 use crate::{groups::Commit, model::Model, transactions::Transaction};
 
-fn has(offsets: &[OffsetReach], partition: &TopicPartition, offset: Offset) -> bool {
+fn has(offsets: &[PartitionOffset], partition: &TopicPartition, offset: Offset) -> bool {
     offsets.iter().any(|it| it.partition == *partition && it.offset == offset)
 }
 
@@ -17,10 +17,10 @@ impl<'a> Model<'a> {
         &'i self,
         group: &'i str,
         partition: &'i TopicPartition,
-        incarnation: &'i Incarnation,
+        timeline: &'i PartitionTimeline,
     ) -> impl Iterator<Item = &'i Commit<'a>> + use<'i, 'a> {
         let all = self.commits.get(&(group, partition)).into_iter().flatten();
-        all.filter(|commit| incarnation.has(commit.event))
+        all.filter(|commit| timeline.existed_at(commit.event))
     }
 
     /// Returns a group's committed offset at the end: as it was read back, or else its last commit.
@@ -40,25 +40,25 @@ impl<'a> Model<'a> {
     ) -> &[(EventId, AcceptedCommit)] {
         let commits = self.groups.get(group).and_then(|it| it.commits.get(partition));
         let commits = commits.map_or(&[][..], |it| it.until(until));
-        let incarnation = self.incarnations.at(partition, until);
-        let mut since = incarnation.deleted_before(until);
-        if self.incarnations.is_again(partition, incarnation) {
+        let timeline = self.partitions.at(partition, until);
+        let mut since = timeline.deleted_before(until);
+        if self.partitions.is_recreated(partition, timeline) {
             // A coordinator may learn of the deletion when the topic is already recreated.
-            let removal = self.group(group).decisions.iter().rfind(|event| {
+            let removal = self.group(group).coordinator_events.iter().rfind(|event| {
                 matches!(event.kind.group(), Some((_, GroupChange::OffsetsRemoved { partitions }))
                     if event.id < until && partitions.contains(partition))
             });
-            let before = self.incarnations.at(partition, EventId(incarnation.created().0 - 1));
-            let removal = removal.map(|it| it.id).filter(|it| *it > incarnation.created());
+            let before = self.partitions.at(partition, EventId(timeline.created().0 - 1));
+            let removal = removal.map(|it| it.id).filter(|it| *it > timeline.created());
             since = since.max(before.deleted_before(until)).max(removal);
         }
         &commits[commits.partition_point(|(event, _)| Some(*event) <= since)..]
     }
 
     /// True if a reported commit may never have taken effect: its coordinator was replaced, or its topic deleted.
-    fn is_doubtful(&self, partition: &TopicPartition, commit: EventId) -> bool {
-        let incarnation = self.incarnations.at(partition, commit);
-        self.is_stale(commit) || incarnation.deleted_before(commit).is_some()
+    fn is_in_doubt(&self, partition: &TopicPartition, commit: EventId) -> bool {
+        let timeline = self.partitions.at(partition, commit);
+        self.is_stale(commit) || timeline.deleted_before(commit).is_some()
     }
 
     /// Returns the commits that definitely took effect up to the event, in order.
@@ -69,7 +69,7 @@ impl<'a> Model<'a> {
         until: EventId,
     ) -> impl DoubleEndedIterator<Item = (EventId, Offset)> {
         let reported = self.reported_commits(group, partition, until).iter();
-        let certain = reported.filter(move |(event, _)| !self.is_doubtful(partition, *event));
+        let certain = reported.filter(move |(event, _)| !self.is_in_doubt(partition, *event));
         certain.map(|(event, commit)| (*event, commit.offset))
     }
 
@@ -88,9 +88,9 @@ impl<'a> Model<'a> {
             let ended = call.ended.filter(|(event, _)| *event < at);
             has(call.offsets, partition, offset)
                 && ended.is_none_or(|(_, outcome)| matches!(outcome, Outcome::Unknown { .. }))
-        }) || reported.any(|(event, it)| it.offset == offset && self.is_doubtful(partition, *event))
+        }) || reported.any(|(event, it)| it.offset == offset && self.is_in_doubt(partition, *event))
             || transactions.any(|transaction| {
-                let Some(asked) = transaction.commit_asked.filter(|it| *it < at) else {
+                let Some(requested) = transaction.commit_requested.filter(|it| *it < at) else {
                     return false;
                 };
                 self.works_for(transaction.node, group)
@@ -98,7 +98,7 @@ impl<'a> Model<'a> {
                         .offsets
                         .iter()
                         .any(|it| it.partition == *partition && it.offset == offset)
-                    && !self.is_reached(group, (partition, offset), asked, at)
+                    && !self.is_reached(group, (partition, offset), requested, at)
                     && !self.are_offsets_aborted(group, transaction)
             })
     }
@@ -115,14 +115,15 @@ impl<'a> Model<'a> {
         let log = self.group(group);
         let mut failed =
             log.commit_calls.iter().filter(|it| !matches!(it.ended, Some((_, Outcome::Ok))));
-        let pending = log.decisions.iter().rev().find_map(|event| match event.kind.group()? {
-            (_, GroupChange::OffsetsPending { producer_id, offsets, .. }) => {
-                let own = offsets.iter().find(|it| it.partition == *partition)?;
-                let is_aborted = self.transactions.are_offsets_aborted(*producer_id, event.id);
-                (!is_aborted).then_some((event.id, own.offset))
-            }
-            _ => None,
-        });
+        let pending =
+            log.coordinator_events.iter().rev().find_map(|event| match event.kind.group()? {
+                (_, GroupChange::OffsetsPending { producer_id, offsets, .. }) => {
+                    let own = offsets.iter().find(|it| it.partition == *partition)?;
+                    let is_aborted = self.transactions.are_offsets_aborted(*producer_id, event.id);
+                    (!is_aborted).then_some((event.id, own.offset))
+                }
+                _ => None,
+            });
         failed.any(|call| has(call.offsets, partition, offset))
             || self.may_be_committed(group, place, end)
             || pending.is_some_and(|(event, it)| {
@@ -144,8 +145,10 @@ impl<'a> Model<'a> {
 
     /// True if the log of the group's coordinator has aborted the offsets of the transaction.
     fn are_offsets_aborted(&self, group: &str, transaction: &Transaction<'_>) -> bool {
-        let during = transaction.begun..transaction.commit_asked.unwrap_or(transaction.over);
-        let mut decisions = self.group(group).decisions.iter().filter(|it| during.contains(&it.id));
+        let during =
+            transaction.begun..transaction.commit_requested.unwrap_or(transaction.last_event);
+        let mut decisions =
+            self.group(group).coordinator_events.iter().filter(|it| during.contains(&it.id));
         decisions.any(|event| {
             matches!(event.kind.group(), Some((_, GroupChange::OffsetsPending { client, producer_id, .. }))
                 if **client == *machine_of(transaction.node) && self.transactions.are_offsets_aborted(*producer_id, event.id))

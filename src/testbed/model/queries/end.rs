@@ -8,7 +8,7 @@ use crate::model::Model;
 
 /// The reason why the history lacks the final logs and offsets.
 #[derive(Clone, Copy, PartialEq, Debug)]
-pub enum NoEnd<'a> {
+pub enum MissingFinalState<'a> {
     /// The trial reached a limit while this was pending.
     Limit(&'a str),
     /// A node's code panicked.
@@ -62,15 +62,16 @@ impl<'a> Model<'a> {
     }
 
     /// Returns why the history lacks the final logs and offsets; `None` if it has them.
-    pub fn no_end(&self) -> Option<NoEnd<'a>> {
-        match self.cut_short {
+    pub fn missing_final_state(&self) -> Option<MissingFinalState<'a>> {
+        match self.aborted_by {
             Some(Event { kind: EventKind::Trial(TrialEvent::NoProgress { what }), .. }) => {
-                Some(NoEnd::Limit(what))
+                Some(MissingFinalState::Limit(what))
             }
-            Some(_) => Some(NoEnd::Crashed),
+            Some(_) => Some(MissingFinalState::Crashed),
             None => {
                 let is_read = !self.logs.is_empty() || !self.leaderless.is_empty();
-                (!is_read && !self.incarnations.are_all_deleted()).then_some(NoEnd::NotReadBack)
+                (!is_read && !self.partitions.are_all_deleted())
+                    .then_some(MissingFinalState::NotReadBack)
             }
         }
     }
@@ -95,7 +96,7 @@ impl<'a> Model<'a> {
         let topics = topic.into_iter().chain(self.topics_of(of));
         let mut all = topics.map(|topic| &**topic).chain([of]);
         all.find_map(|of| {
-            self.leaderless.iter().copied().find(|partition| Self::is_of(partition, of))
+            self.leaderless.iter().copied().find(|partition| Self::matches_partition(partition, of))
         })
     }
 
@@ -113,7 +114,7 @@ impl<'a> Model<'a> {
 
     /// Returns the wipe of each replica's disk, if all of them were wiped after the event.
     pub fn wipes(&self, partition: &TopicPartition, since: EventId) -> Option<Vec<EventId>> {
-        let replicas = self.incarnations.at(partition, since).replicas();
+        let replicas = self.partitions.at(partition, since).replicas();
         let wipes = replicas.iter().map(|node| self.fault_on(node, FaultKind::WipedDisk, since));
         wipes.collect::<Option<Vec<_>>>().filter(|wipes| !wipes.is_empty())
     }

@@ -8,7 +8,7 @@ use retrial_history::{
 use retrial_types::{Offset, TopicPartition};
 
 use crate::clients::machine_of;
-use crate::{groups::GroupLog, model::Model, timelines::Incarnation};
+use crate::{groups::GroupLog, model::Model, timelines::PartitionTimeline};
 
 impl<'a> Model<'a> {
     /// Returns the events of a group; they are empty for an unknown name.
@@ -86,7 +86,7 @@ impl<'a> Model<'a> {
     /// True if the record is readable at the group's isolation level.
     pub fn may_read(&self, group: &str, partition: &TopicPartition, offset: Offset) -> bool {
         let committed = self.history.setup.groups.get(group).is_some_and(|it| it.read_committed);
-        !committed || self.fates.counts(partition, offset)
+        !committed || self.transaction_outcomes.is_visible(partition, offset)
     }
 
     /// Returns the positions that members of the group set during this lifetime of the partition, in order.
@@ -94,10 +94,10 @@ impl<'a> Model<'a> {
         &'i self,
         group: &'i str,
         partition: &'i TopicPartition,
-        incarnation: &'i Incarnation,
+        timeline: &'i PartitionTimeline,
     ) -> impl Iterator<Item = &'a Event> + use<'i, 'a> {
         let all = self.positions.get(&(group, partition)).into_iter().flatten().copied();
-        all.filter(|event| incarnation.has(event.id))
+        all.filter(|event| timeline.existed_at(event.id))
     }
 
     /// Returns the first position that a member of the group set during this lifetime of the partition.
@@ -105,24 +105,24 @@ impl<'a> Model<'a> {
         &self,
         group: &str,
         partition: &TopicPartition,
-        incarnation: &Incarnation,
+        timeline: &PartitionTimeline,
     ) -> Option<Offset> {
-        match &self.positions_in(group, partition, incarnation).next()?.kind {
+        match &self.positions_in(group, partition, timeline).next()?.kind {
             EventKind::Client(ClientEvent::PositionSet { offset, .. }) => Some(*offset),
             _ => None,
         }
     }
 
     /// Returns the log start offset at the time when the group first set a position in the partition.
-    pub fn beginning(
+    pub fn log_start_at_first_position(
         &self,
         group: &str,
         partition: &TopicPartition,
-        incarnation: &Incarnation,
+        timeline: &PartitionTimeline,
     ) -> Option<Offset> {
         let loads = self.share_loads.get(&(group, partition)).into_iter().flatten().copied();
-        let first = self.positions_in(group, partition, incarnation).chain(loads).next()?;
-        Some(incarnation.start_at(first.id))
+        let first = self.positions_in(group, partition, timeline).chain(loads).next()?;
+        Some(timeline.start_at(first.id))
     }
 
     /// Returns the member's last join or start before the event. It fetches the committed offsets then or later.

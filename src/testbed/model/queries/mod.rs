@@ -6,5 +6,5 @@ mod groups;
 mod records;
 mod work;
 
-pub use end::NoEnd;
+pub use end::MissingFinalState;
 pub use work::HiddenWork;

@@ -14,7 +14,7 @@ impl<'a> Model<'a> {
     }
 
     /// Returns the event at which the send failed, or ended with an unknown outcome.
-    pub fn given_up(&self, record: &RecordId) -> Option<EventId> {
+    pub fn send_failure(&self, record: &RecordId) -> Option<EventId> {
         self.ended.get(record).copied().filter(|ended| {
             let program = self.history.event(*ended).kind.program();
             !matches!(program, Some(ProgramEvent::SendEnded { outcome: Outcome::Ok, .. }))
@@ -47,7 +47,7 @@ impl<'a> Model<'a> {
 
     /// Returns the earliest known event at which a record existed that a client received at `event`: its
     /// acknowledgement, if that is earlier. The client may have buffered the record.
-    pub fn there_since(&self, record: &RecordId, event: EventId) -> EventId {
+    pub fn present_since(&self, record: &RecordId, event: EventId) -> EventId {
         let late = self.late.get(record).copied();
         late.unwrap_or_else(|| self.ack_of(record).map_or(event, |acked| acked.event.min(event)))
     }
@@ -80,7 +80,8 @@ impl<'a> Model<'a> {
         let last =
             self.key_of(acked.record).and_then(|key| self.last_of_key.get(&(acked.partition, key)));
         last.is_some_and(|(event, offset)| {
-            *offset > acked.offset && self.incarnations.at(acked.partition, acked.event).has(*event)
+            *offset > acked.offset
+                && self.partitions.at(acked.partition, acked.event).existed_at(*event)
         })
     }
 
@@ -90,7 +91,7 @@ impl<'a> Model<'a> {
     }
 
     /// True if `of` names the partition or its topic. It does not allocate, because it is called for every record.
-    pub fn is_of(partition: &TopicPartition, of: &str) -> bool {
+    pub fn matches_partition(partition: &TopicPartition, of: &str) -> bool {
         let Some(rest) = of.strip_prefix(partition.topic.as_str()) else { return false };
         rest.is_empty()
             || rest.strip_prefix('-').is_some_and(|it| it.parse() == Ok(partition.partition))
@@ -120,7 +121,10 @@ impl<'a> Model<'a> {
     /// True if `of` names the client, its machine, or a topic or partition to which it has sent.
     pub fn writes_to(&self, client: &str, of: &str) -> bool {
         is_part_of(client, of)
-            || self.targets.iter().any(|(node, it)| ***node == *client && Self::is_of(it, of))
+            || self
+                .targets
+                .iter()
+                .any(|(node, it)| ***node == *client && Self::matches_partition(it, of))
     }
 
     /// Returns the transaction of the record at this offset of the final log.
@@ -136,21 +140,22 @@ impl<'a> Model<'a> {
     /// longer in the log. Records that were sent before it may once have been in the log.
     pub fn last_vanished_append(&self, producer: &str) -> Option<EventId> {
         let topic = &self.history.setup.producers.get(producer)?.topic;
-        let partitions = self.incarnations.all().filter(|(it, _)| it.topic.0 == *topic);
-        let lasts = partitions.filter_map(|(partition, incarnation)| {
+        let partitions = self.partitions.all().filter(|(it, _)| it.topic.0 == *topic);
+        let lasts = partitions.filter_map(|(partition, timeline)| {
             let acked = self.acked.iter().filter(|it| {
                 it.partition == partition
-                    && self.incarnations.at(partition, it.event).created() == incarnation.created()
+                    && self.partitions.at(partition, it.event).created() == timeline.created()
             });
             let acked: HashSet<Offset> = acked.map(|it| it.offset).collect();
-            let log = self.logs.get(partition).filter(|_| !incarnation.is_deleted());
+            let log = self.logs.get(partition).filter(|_| !timeline.is_deleted());
             // Offsets that a later leader used again, for other records.
             let mut taken = HashSet::default();
-            incarnation.appended.changes().iter().rev().find_map(|(event, _)| {
+            timeline.appended.changes().iter().rev().find_map(|(event, _)| {
                 let batch = self.history.event(*event).kind.log()?.1.batch()?;
                 let is_gone = (batch.base.0..=batch.last.0).map(Offset).any(|offset| {
                     let is_there = log.is_some_and(|log| {
-                        log.at(offset).is_some() || self.fates.is_marker(partition, offset)
+                        log.at(offset).is_some()
+                            || self.transaction_outcomes.is_marker(partition, offset)
                     });
                     !(is_there || acked.contains(&offset)) || !taken.insert(offset)
                 });
@@ -163,7 +168,7 @@ impl<'a> Model<'a> {
     /// Returns the event that deleted the record too early: by retention before `retention.ms` had elapsed since the
     /// send, or by an operator's request for a lower offset.
     pub fn early_deletion(&self, acked: &Acked<'_>) -> Option<EventId> {
-        let deleted = self.incarnations.at(acked.partition, acked.event).expiry_of(acked.offset)?;
+        let deleted = self.partitions.at(acked.partition, acked.event).expiry_of(acked.offset)?;
         let topic = self.history.setup.topics.get(&acked.partition.topic.0)?;
         if let Some(before) = topic.deleted_before {
             return (acked.offset >= before).then_some(deleted);

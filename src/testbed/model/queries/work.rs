@@ -44,7 +44,7 @@ impl<'a> Model<'a> {
                 *group == name && all.iter().any(|commit| commit.event > received)
             });
         let has_worked = self.failed.keys().any(|(group, ..)| *group == name)
-            || self.ledgers.seen_by(name).any(|seen| {
+            || self.consumption.seen_by(name).any(|seen| {
                 let entry = seen.entry;
                 !(entry.processed.is_empty()
                     && entry.effects.is_empty()

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use retrial_history::{
-    ClientEvent, Event, EventId, EventKind, GroupChange, NodeName, OffsetReach, ProgramEvent,
+    ClientEvent, Event, EventId, EventKind, GroupChange, NodeName, PartitionOffset, ProgramEvent,
     TransactionResult,
 };
 use retrial_types::{Offset, SortedMap, TopicPartition};
@@ -57,7 +57,7 @@ impl GroupTimeline {
     pub(super) fn apply(&mut self, event: &Event, change: &GroupChange, is_stale: bool) {
         match change {
             GroupChange::OffsetsCommitted { client, offsets } => {
-                for OffsetReach { partition, offset } in offsets {
+                for PartitionOffset { partition, offset } in offsets {
                     let commit = AcceptedCommit { offset: *offset, client: Arc::clone(client) };
                     self.commits.entry(partition.clone()).or_default().set(event.id, commit);
                 }
@@ -65,7 +65,7 @@ impl GroupTimeline {
             GroupChange::TransactionEnded {
                 result: TransactionResult::Commit, offsets, ..
             } => {
-                for OffsetReach { partition, offset } in offsets {
+                for PartitionOffset { partition, offset } in offsets {
                     let commits = self.transaction_commits.entry(partition.clone()).or_default();
                     commits.set(event.id, *offset);
                 }

@@ -7,11 +7,11 @@ mod coordinators;
 mod groups;
 mod partitions;
 mod timeline;
-mod whole;
+mod trial;
 
 pub use coordinators::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 pub(crate) use groups::AcceptedCommit;
 pub use groups::Assignment;
-pub use partitions::{Incarnation, ReplicaLog};
+pub use partitions::{PartitionTimeline, ReplicaLog};
 pub use timeline::{END, Timeline};
-pub use whole::{BrokerState, MachineState, Timelines};
+pub use trial::{BrokerState, MachineState, Timelines};

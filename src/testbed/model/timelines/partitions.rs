@@ -33,7 +33,7 @@ pub struct ReplicaLog {
 
 /// One lifetime of a partition, from its creation to the deletion of its topic. It corresponds to one topic id.
 #[derive(Clone, PartialEq, Debug, Default)]
-pub struct Incarnation {
+pub struct PartitionTimeline {
     created: EventId,
     deleted: Option<EventId>,
     /// Each election, beginning with the first leader.
@@ -56,7 +56,7 @@ pub struct Incarnation {
     starts: Timeline<Offset>,
 }
 
-impl Incarnation {
+impl PartitionTimeline {
     fn apply_decision(&mut self, event: EventId, change: &PartitionChange) {
         match change {
             PartitionChange::Created { replicas, leader, isr, epoch, .. } => {
@@ -68,7 +68,7 @@ impl Incarnation {
                 self.awaits_isr_change.set(event, false);
                 self.leaders.set(event, Leadership { leader: leader.clone(), epoch: *epoch });
             }
-            PartitionChange::IsrShrunk { isr, .. } | PartitionChange::IsrGrown { isr, .. } => {
+            PartitionChange::IsrShrunk { isr, .. } | PartitionChange::IsrExpanded { isr, .. } => {
                 // The leader's request has succeeded, or is now stale because it has an older partition epoch.
                 self.awaits_isr_change.set(event, false);
                 self.isr.set(event, isr.clone());
@@ -90,8 +90,8 @@ impl Incarnation {
             ReplicaChange::Leads { epoch, .. } if self.led_epoch.now() < Some(epoch) => {
                 self.led_epoch.set(event.id, *epoch);
             }
-            ReplicaChange::IsrChangeAsked { .. } => self.awaits_isr_change.set(event.id, true),
-            ReplicaChange::IsrConfirmed { .. } | ReplicaChange::IsrChangeRefused => {
+            ReplicaChange::IsrChangeRequested { .. } => self.awaits_isr_change.set(event.id, true),
+            ReplicaChange::IsrConfirmed { .. } | ReplicaChange::IsrChangeRejected => {
                 self.awaits_isr_change.set(event.id, false);
             }
             _ => {}
@@ -145,7 +145,7 @@ impl Incarnation {
     }
 
     /// True if it existed at the event.
-    pub fn has(&self, event: EventId) -> bool {
+    pub fn existed_at(&self, event: EventId) -> bool {
         self.created <= event && self.deleted.is_none_or(|deleted| event <= deleted)
     }
 
@@ -170,21 +170,21 @@ impl Incarnation {
     }
 
     /// True if it had a single replica at some time.
-    pub fn was_alone(&self) -> bool {
+    pub fn had_single_replica(&self) -> bool {
         self.assigned.changes().iter().any(|(_, replicas)| replicas.len() == 1)
     }
 }
 
 /// Every lifetime of each partition, in order.
 #[derive(Clone, PartialEq, Debug, Default)]
-pub struct Incarnations {
-    of: HashMap<TopicPartition, Vec<Incarnation>>,
+pub struct PartitionTimelines {
+    of: HashMap<TopicPartition, Vec<PartitionTimeline>>,
     topics: SortedMap<TopicName, SortedSet<TopicPartition>>,
     /// Returned for partitions that the history does not mention.
-    whole: Incarnation,
+    fallback: PartitionTimeline,
 }
 
-impl Incarnations {
+impl PartitionTimelines {
     pub(super) fn apply(&mut self, event: &Event) {
         match &event.kind {
             EventKind::Partition { partition, change } => {
@@ -227,32 +227,32 @@ impl Incarnations {
             Some(early) if early.assigned.now().is_none() && !early.is_deleted() => {
                 early.created = event;
             }
-            _ => all.push(Incarnation { created: event, ..Incarnation::default() }),
+            _ => all.push(PartitionTimeline { created: event, ..PartitionTimeline::default() }),
         }
     }
 
-    fn current(&mut self, partition: &TopicPartition) -> &mut Incarnation {
+    fn current(&mut self, partition: &TopicPartition) -> &mut PartitionTimeline {
         let all = self.of.entry(partition.clone()).or_default();
         if all.is_empty() {
-            all.push(Incarnation::default());
+            all.push(PartitionTimeline::default());
         }
         all.last_mut().expect("pushed above")
     }
 
     /// Returns the lifetime of the partition that was current at the event.
-    pub fn at(&self, partition: &TopicPartition, event: EventId) -> &Incarnation {
+    pub fn at(&self, partition: &TopicPartition, event: EventId) -> &PartitionTimeline {
         let all = self.of.get(partition).map_or(&[][..], |all| all);
-        let later = all.partition_point(|incarnation| incarnation.created <= event);
-        all.get(later.saturating_sub(1)).unwrap_or(&self.whole)
+        let later = all.partition_point(|timeline| timeline.created <= event);
+        all.get(later.saturating_sub(1)).unwrap_or(&self.fallback)
     }
 
     /// Returns the latest lifetime, whose log is read back at the end.
-    pub fn last(&self, partition: &TopicPartition) -> &Incarnation {
+    pub fn last(&self, partition: &TopicPartition) -> &PartitionTimeline {
         self.at(partition, END)
     }
 
     /// Returns the partitions that the controller had created and not deleted just after the event, sorted by name.
-    pub fn existing(&self, event: EventId) -> Vec<(&TopicPartition, &Incarnation)> {
+    pub fn existing(&self, event: EventId) -> Vec<(&TopicPartition, &PartitionTimeline)> {
         let all = self.of.keys().map(|partition| (partition, self.at(partition, event)));
         let mut existing: Vec<_> = all
             .filter(|(_, it)| it.assigned.at(event).is_some())
@@ -269,23 +269,23 @@ impl Incarnations {
 
     /// Returns the latest deletion of a partition of this name.
     pub fn last_deletion(&self, partition: &TopicPartition) -> Option<EventId> {
-        self.of.get(partition)?.iter().rev().find_map(|incarnation| incarnation.deleted)
+        self.of.get(partition)?.iter().rev().find_map(|timeline| timeline.deleted)
     }
 
     /// Returns all lifetimes of all partitions, in arbitrary order.
-    pub fn all(&self) -> impl Iterator<Item = (&TopicPartition, &Incarnation)> {
+    pub fn all(&self) -> impl Iterator<Item = (&TopicPartition, &PartitionTimeline)> {
         self.of.iter().flat_map(|(partition, all)| all.iter().map(move |it| (partition, it)))
     }
 
     /// True if this is a recreation: a partition of the same name existed before.
-    pub fn is_again(&self, partition: &TopicPartition, incarnation: &Incarnation) -> bool {
+    pub fn is_recreated(&self, partition: &TopicPartition, timeline: &PartitionTimeline) -> bool {
         let all = self.of.get(partition).map_or(&[][..], |all| all);
-        all.first().is_some_and(|first| first.created < incarnation.created)
+        all.first().is_some_and(|first| first.created < timeline.created)
     }
 
     /// True if the partition was recreated at any time.
-    pub fn was_made_again(&self, partition: &TopicPartition) -> bool {
-        self.is_again(partition, self.last(partition))
+    pub fn was_recreated(&self, partition: &TopicPartition) -> bool {
+        self.is_recreated(partition, self.last(partition))
     }
 
     /// True if records or topics were deleted.
@@ -297,6 +297,7 @@ impl Incarnations {
     pub fn are_all_deleted(&self) -> bool {
         let mut own =
             self.of.iter().filter(|(it, _)| !it.topic.as_str().starts_with("__")).peekable();
-        own.peek().is_some() && own.all(|(_, all)| all.last().is_some_and(Incarnation::is_deleted))
+        own.peek().is_some()
+            && own.all(|(_, all)| all.last().is_some_and(PartitionTimeline::is_deleted))
     }
 }

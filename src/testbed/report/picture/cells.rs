@@ -73,8 +73,8 @@ impl Cell {
     }
 
     /// Returns the symbol in the terminal, the same as in the tables at the end of a report.
-    pub(crate) fn sign(self) -> String {
-        let sign = match self {
+    pub(crate) fn symbol(self) -> String {
+        let symbol = match self {
             Cell::Empty | Cell::Deleted | Cell::Other => "·",
             Cell::Committed => "■",
             Cell::Written | Cell::Open => "+",
@@ -90,7 +90,7 @@ impl Cell {
             Cell::Times(times) => return times.to_string(),
             Cell::Unwanted => "1",
         };
-        sign.to_owned()
+        symbol.to_owned()
     }
 
     /// Returns the legend text; empty if the symbol is self-explanatory.

@@ -3,38 +3,38 @@
 /// A log with at most this many offsets is shown in full.
 const SHORT: i64 = 26;
 /// The maximum number of offsets in a table.
-const MOST: usize = 26;
+const MAX_COLUMNS: usize = 26;
 /// How many offsets to show on either side of a change; the first value that fits is used.
 const AROUND: [i64; 5] = [6, 4, 3, 2, 1];
 /// This many offsets at the end are always shown.
 const LAST: usize = 2;
 
-/// Chooses the columns from `0..end`; `None` marks a gap. `points` are offsets of interest, and `looks` returns the
+/// Chooses the columns from `0..end`; `None` marks a gap. `points` are offsets of interest, and `appearance` returns the
 /// final appearance of an offset.
 pub(super) fn columns<T: PartialEq>(
     end: i64,
     points: &[i64],
-    looks: impl Fn(i64) -> T,
+    appearance: impl Fn(i64) -> T,
 ) -> Vec<Option<i64>> {
     if end <= SHORT {
         return (0..end).map(Some).collect();
     }
     let mut changes = vec![0, end];
     changes.extend(points);
-    let mut before = looks(0);
+    let mut before = appearance(0);
     for offset in 1..end {
-        let look = looks(offset);
-        if look != before {
+        let current = appearance(offset);
+        if current != before {
             changes.push(offset);
         }
-        before = look;
+        before = current;
     }
     let mut choices = AROUND.iter().map(|around| near(&changes, *around, end));
-    let shown = choices.find(|offsets| offsets.len() <= MOST).unwrap_or_else(|| {
+    let shown = choices.find(|offsets| offsets.len() <= MAX_COLUMNS).unwrap_or_else(|| {
         // Too many changes: keep the first ones, which show how the problem began.
         let mut all = near(&changes, AROUND[AROUND.len() - 1], end);
         let last = all.split_off(all.len() - LAST);
-        all.truncate(MOST - LAST);
+        all.truncate(MAX_COLUMNS - LAST);
         all.extend(last);
         all
     });

@@ -8,23 +8,23 @@ use retrial_model::Model;
 use retrial_types::TopicPartition;
 
 use super::super::{Report, records::partitions};
-use super::scenes::{point, scenes};
+use super::scenes::{opening_scene, scenes};
 use super::tables::{Change, Picture, Row, Table};
 use super::{partition::PartitionTable, producer::producers};
 
-/// Computes the tables of a trial over time, for at most `most` partitions. If there are more, those named by a
+/// Computes the tables of a trial over time, for at most `max_tables` partitions. If there are more, those named by a
 /// violation are preferred.
-pub fn picture(report: &Report, most: usize) -> Picture {
+pub fn picture(report: &Report, max_tables: usize) -> Picture {
     let trial = &report.trial;
     let model = Model::of(&trial.history);
     let mut scenes = scenes(report);
     let mut partitions = partitions(report, &model);
-    let left_out = partitions.len().saturating_sub(most);
-    if left_out > 0 {
+    let omitted = partitions.len().saturating_sub(max_tables);
+    if omitted > 0 {
         partitions.sort_by_key(|records| records.named.is_empty());
-        partitions.truncate(most);
+        partitions.truncate(max_tables);
     }
-    let mut picture = Picture { left_out, ..Picture::default() };
+    let mut picture = Picture { omitted, ..Picture::default() };
     let events = &trial.history.events;
     for records in &partitions {
         let table = PartitionTable::new(report, &model, records, &scenes);
@@ -36,7 +36,7 @@ pub fn picture(report: &Report, most: usize) -> Picture {
         picture.add(&producer.table, changing, |event| producer.rows(&model, event));
     }
     picture.changes.sort_by_key(|change| change.event);
-    picture.opens = point(trial, &mut scenes, &picture);
+    picture.opens = opening_scene(trial, &mut scenes, &picture);
     picture.scenes = scenes;
     picture
 }

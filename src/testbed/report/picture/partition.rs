@@ -1,12 +1,12 @@
 //! The table of a partition after any event: a row for each replica, and for each group that reads it.
 
 use retrial_history::{EventId, NodeName};
-use retrial_model::{END, Incarnation, Model, ReplicaLog, Timeline};
+use retrial_model::{END, Model, PartitionTimeline, ReplicaLog, Timeline};
 use retrial_plan::Guarantee;
 use retrial_types::{Offset, SortedMap};
 
 use super::super::records::{Reader, Records, Times, Transaction, named, passed};
-use super::super::{Report, words};
+use super::super::{Report, text};
 use super::tables::{Row, RowHead, Scene, Table};
 use super::{cells::Cell, columns::columns};
 
@@ -42,12 +42,12 @@ fn offset_at(
 }
 
 /// Returns the end of the leader's log after an event.
-fn leader_end(state: &Incarnation, event: EventId) -> Option<Offset> {
+fn leader_end(state: &PartitionTimeline, event: EventId) -> Option<Offset> {
     Some(offset_at(state.logs.get(state.leader_at(event)?), |log| &log.end, event))
 }
 
 /// Returns the ends of the logs of the assigned replicas after an event.
-fn ends(state: &Incarnation, event: EventId) -> impl Iterator<Item = Offset> {
+fn ends(state: &PartitionTimeline, event: EventId) -> impl Iterator<Item = Offset> {
     let replicas = state.assigned.at(event).into_iter().flatten();
     replicas.filter_map(move |node| state.logs.get(node)?.end.at(event).copied())
 }
@@ -64,9 +64,9 @@ impl<'a> PartitionTable<'a> {
         let work = work(report, model, records, last);
         // The log end offsets in the scenes are always shown.
         let scenes = scenes.iter().map(|scene| scene.event);
-        let points = scenes.flat_map(|event| ends(model.incarnations.at(partition, event), event));
+        let points = scenes.flat_map(|event| ends(model.partitions.at(partition, event), event));
         let points: Vec<i64> = points.map(|end| end.0).collect();
-        let columns = columns(records.end, &points, |it| looks(records, &work, Offset(it)));
+        let columns = columns(records.end, &points, |it| appearance(records, &work, Offset(it)));
         let mut rows: Vec<RowHead> =
             records.nodes.iter().map(|node| RowHead::new(node, "log")).collect();
         let names = names(report, records).map(|(what, names)| {
@@ -81,7 +81,7 @@ impl<'a> PartitionTable<'a> {
         rows.extend(work.iter().map(|row| RowHead::new(row.reader.group, row.what)));
         let lost_since = records.lost.iter().filter_map(|offset| {
             let acked = *records.acked.get(offset)?;
-            let state = model.incarnations.at(partition, acked);
+            let state = model.partitions.at(partition, acked);
             Some((*offset, loss(state, *offset, acked).unwrap_or(last)))
         });
         PartitionTable {
@@ -97,7 +97,7 @@ impl<'a> PartitionTable<'a> {
 
     /// Returns the table's note, followed by its rows, after an event.
     pub(super) fn rows(&self, event: EventId) -> Vec<Row> {
-        let state = self.model.incarnations.at(&self.records.partition, event);
+        let state = self.model.partitions.at(&self.records.partition, event);
         let exists = state.deleted_before(EventId(event.0 + 1)).is_none();
         let Some(replicas) = state.assigned.at(event).filter(|_| exists) else {
             return vec![Row::default(); self.table.rows.len() + 1];
@@ -141,7 +141,13 @@ impl<'a> PartitionTable<'a> {
         if acked.is_some_and(|acked| *acked <= event) { Cell::Acked } else { Cell::Empty }
     }
 
-    fn replica(&self, event: EventId, state: &Incarnation, node: &NodeName, is_alone: bool) -> Row {
+    fn replica(
+        &self,
+        event: EventId,
+        state: &PartitionTimeline,
+        node: &NodeName,
+        is_alone: bool,
+    ) -> Row {
         let log = state.logs.get(node);
         let start = offset_at(log, |log| &log.start, event);
         let end = offset_at(log, |log| &log.end, event);
@@ -163,7 +169,7 @@ impl<'a> PartitionTable<'a> {
             _ => Cell::Written,
         });
         let machine = self.model.machines.get(node).and_then(|states| states.at(event));
-        let machine = machine.map_or("down", |state| words::state(*state));
+        let machine = machine.map_or("down", |state| text::state(*state));
         let role = if state.leader_at(event) == Some(node) {
             "leader"
         } else if state.isr.at(event).is_some_and(|isr| isr.contains(node)) {
@@ -224,12 +230,14 @@ fn work<'a>(
     for reader in &records.readers {
         // A reader may stop anywhere, so it misses only the records that a violation names.
         let named = named(report, &records.partition, |entry| entry.of == reader.group);
-        let owed = if reader.is_certain && !reader.setup.reader { &reader.owed } else { &named };
+        let expected =
+            if reader.is_certain && !reader.setup.reader { &reader.expected } else { &named };
         for (what, times) in
             [("processed", Some(&reader.processed)), ("effects", reader.effects.as_ref())]
         {
             let Some(times) = times else { continue };
-            let missed = owed.iter().filter(|offset| times.get(offset).is_none_or(Vec::is_empty));
+            let missed =
+                expected.iter().filter(|offset| times.get(offset).is_none_or(Vec::is_empty));
             let missed = missed.filter(|_| reader.setup.shows_work);
             let missed = missed
                 .map(|it| (*it, passed(model, reader.group, &records.partition, *it).min(last)));
@@ -241,7 +249,11 @@ fn work<'a>(
 
 /// Returns what distinguishes an offset at the end of the trial. Transaction markers take the look of the preceding
 /// record, because they are too frequent to count as changes.
-fn looks(records: &Records<'_>, work: &[Work<'_>], mut offset: Offset) -> impl PartialEq + use<> {
+fn appearance(
+    records: &Records<'_>,
+    work: &[Work<'_>],
+    mut offset: Offset,
+) -> impl PartialEq + use<> {
     while offset.0 > 0 && records.is_marker(offset) {
         offset = offset + -1;
     }
@@ -252,7 +264,7 @@ fn looks(records: &Records<'_>, work: &[Work<'_>], mut offset: Offset) -> impl P
 }
 
 /// Returns the first event, from a record's acknowledgement on, after which the leader's log ends before the record.
-fn loss(state: &Incarnation, offset: Offset, acked: EventId) -> Option<EventId> {
+fn loss(state: &PartitionTimeline, offset: Offset, acked: EventId) -> Option<EventId> {
     let elections = state.leaders.changes().iter().map(|(event, _)| *event);
     let ends = state.logs.values().flat_map(|log| log.end.changes());
     let cuts = ends.filter(|(_, end)| *end <= offset).map(|(event, _)| *event);

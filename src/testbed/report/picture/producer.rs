@@ -4,7 +4,7 @@ use retrial_history::{EventId, NodeName, ProgramEvent};
 use retrial_model::Model;
 use retrial_types::SortedMap;
 
-use super::super::words;
+use super::super::text;
 use super::tables::{Row, RowHead, Table};
 use super::{cells::Cell, columns::columns};
 
@@ -31,7 +31,7 @@ pub(super) fn producers(model: &Model<'_>) -> Vec<ProducerTable> {
         let end = match model.ack_of(record) {
             Some(acked) => Some((acked.event, Cell::Acked)),
             None => model
-                .given_up(record)
+                .send_failure(record)
                 .or_else(|| exit(model, node, sent))
                 .map(|it| (it, Cell::Failed)),
         };
@@ -70,7 +70,7 @@ impl ProducerTable {
             now.map_or(Cell::Empty, |(_, cell)| *cell)
         });
         let state = model.machines.get(&self.name).and_then(|states| states.at(event));
-        let is_up = state.is_none_or(|state| words::state(*state) != "down");
+        let is_up = state.is_none_or(|state| text::state(*state) != "down");
         let setup = model.history.setup.producers.get(&self.name);
         let note = setup.map_or(String::new(), |setup| format!("to {}", setup.topic));
         vec![Row { note, is_up: true, ..Row::default() }, Row { is_up, cells, ..Row::default() }]

@@ -15,7 +15,7 @@ const SOON: u64 = 1_000_000_000;
 /// Returns the violation that the scenes show: one of an unmet expectation, or else an expected one, or else the first.
 fn shown(report: &Report) -> Option<&Violation> {
     let first = report.violations().min_by_key(|(entry, _)| {
-        let judgement = entry.judgement(&report.trial);
+        let judgement = entry.expectation_result(&report.trial);
         (judgement.is_none(), judgement.map(|it| (it.met, it.expectation)))
     });
     first.map(|(_, violation)| violation)
@@ -26,7 +26,7 @@ struct Narration {
     step: EventId,
     /// The last event that it explains.
     upto: EventId,
-    says: String,
+    caption: String,
 }
 
 /// Returns the scenes of a trial in order.
@@ -40,44 +40,44 @@ pub(super) fn scenes(report: &Report) -> Vec<Scene> {
     let last_step = steps.map(|event| event.id).next_back();
     let is_narrated = events.iter().any(|event| narration(trial, event).is_some());
     let evidence = evidence(trial, shown(report));
-    let mut told: Vec<Scene> = Vec::new();
+    let mut collected: Vec<Scene> = Vec::new();
     let mut open: Option<Narration> = None;
     for event in events {
         if let Some(TrialEvent::Step { step, .. }) = event.kind.trial() {
-            told.extend(open.take().map(|open| open.scene(events, SETTLES)));
-            if let Some(says) = narration(trial, event) {
-                open = Some(Narration { step: event.id, upto: event.id, says });
+            collected.extend(open.take().map(|open| open.scene(events, SETTLES)));
+            if let Some(caption) = narration(trial, event) {
+                open = Some(Narration { step: event.id, upto: event.id, caption });
             } else if !is_narrated {
-                told.push(Scene::of(event.id, trial.plan.steps[*step].action.to_string()));
+                collected.push(Scene::of(event.id, trial.plan.steps[*step].action.to_string()));
             }
         }
-        let Some(says) = evidence.get(&event.id) else { continue };
+        let Some(caption) = evidence.get(&event.id) else { continue };
         if let Some(open) = &mut open
             && (Some(open.step) == last_step || event.at - trial.history.event(open.step).at < SOON)
         {
             open.upto = event.id;
         } else {
-            told.extend(open.take().map(|open| open.scene(events, SETTLES)));
-            told.push(Scene::of(event.id, (*says).to_owned()));
+            collected.extend(open.take().map(|open| open.scene(events, SETTLES)));
+            collected.push(Scene::of(event.id, (*caption).to_owned()));
         }
     }
     // If it covers no evidence, the last narration applies to the rest of the phase.
-    told.extend(open.map(|open| {
+    collected.extend(open.map(|open| {
         let explains = evidence.contains_key(&open.upto);
         open.scene(events, if explains { SETTLES } else { u64::MAX })
     }));
     let start = start(events);
     let last = events.last().map_or(EventId(0), |event| event.id);
     let mut scenes = vec![Scene::of(start, String::new())];
-    scenes.extend(told.into_iter().filter(|scene| scene.event > start && scene.event < last));
+    scenes.extend(collected.into_iter().filter(|scene| scene.event > start && scene.event < last));
     scenes.dedup_by_key(|scene| scene.event);
     scenes.push(Scene::of(last, verdicts::end(trial).unwrap_or_default()));
     scenes
 }
 
 impl Scene {
-    fn of(event: EventId, says: String) -> Self {
-        Scene { event, says, is_narration: false }
+    fn of(event: EventId, caption: String) -> Self {
+        Scene { event, caption, is_narration: false }
     }
 }
 
@@ -85,7 +85,7 @@ impl Narration {
     /// Returns its scene, extended by `within` nanoseconds after the last event that it covers.
     fn scene(self, events: &[Event], within: u64) -> Scene {
         let event = settled(events, self.upto, within);
-        Scene { event, says: self.says, is_narration: true }
+        Scene { event, caption: self.caption, is_narration: true }
     }
 }
 
@@ -131,7 +131,7 @@ fn narration(trial: &Trial, event: &Event) -> Option<String> {
 
 /// Returns the index of the opening scene: the first that shows damage, moved to the event at which the damage is
 /// complete. Without damage, it is the first scene after a fault, or else the last before the end.
-pub(super) fn point(trial: &Trial, scenes: &mut [Scene], picture: &Picture) -> usize {
+pub(super) fn opening_scene(trial: &Trial, scenes: &mut [Scene], picture: &Picture) -> usize {
     let last = scenes.len() - 1;
     if trial.end != TrialEnd::Finished || last == 1 {
         return last;

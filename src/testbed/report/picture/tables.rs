@@ -72,7 +72,7 @@ pub struct Picture {
     /// In the order of their events.
     pub changes: Vec<Change>,
     /// The number of partitions without a table.
-    pub left_out: usize,
+    pub omitted: usize,
     /// The key moments, in order.
     pub scenes: Vec<Scene>,
     /// The index of the scene at which the HTML page opens.
@@ -96,7 +96,7 @@ impl Picture {
 pub struct Scene {
     pub event: EventId,
     /// A step's narration or a piece of evidence. Empty at the start, and at the end of a trial that finished.
-    pub says: String,
+    pub caption: String,
     /// True for a narration, which may also describe later events.
     pub(super) is_narration: bool,
 }

@@ -19,7 +19,7 @@ fn origin() -> Origin {
 #[test]
 fn a_run_is_json_lines_of_one_shape() {
     let mut out = run_lines(&report(&sample::lesson()), &origin());
-    out.push_str(&run_lines(&report(&sample::wreck()), &origin()));
+    out.push_str(&run_lines(&report(&sample::failing_trial()), &origin()));
     out.push_str(&finished_line(2, 1, 4));
     let schema = lines_schema();
     let kinds = schema["oneOf"].as_array().unwrap();
@@ -36,7 +36,7 @@ fn a_run_is_json_lines_of_one_shape() {
 }
 
 #[test]
-fn a_trace_tells_every_event() {
+fn a_trace_shows_every_event() {
     let trial = sample::lesson();
     let trace = write_trace(&trial, &origin());
     let events: Vec<&str> = trace.lines().skip(1).collect();
@@ -46,18 +46,18 @@ fn a_trace_tells_every_event() {
 
 #[test]
 fn a_trace_file_carries_what_a_replay_needs() {
-    let (lesson, wreck) = (sample::lesson(), sample::wreck());
-    let text = write_trace(&lesson, &origin()) + &write_trace(&wreck, &origin());
+    let (lesson, failing_trial) = (sample::lesson(), sample::failing_trial());
+    let text = write_trace(&lesson, &origin()) + &write_trace(&failing_trial, &origin());
     let recordings = read_trace(text.as_bytes()).unwrap();
     assert_eq!(recordings.len(), 2);
     assert_eq!(recordings[0].plan, lesson.plan);
-    assert_eq!(recordings[1].seed, wreck.seed);
+    assert_eq!(recordings[1].seed, failing_trial.seed);
     assert_eq!(recordings[1].origin, origin());
     assert_eq!(recordings[0].difference(&lesson), None);
 }
 
 #[test]
-fn a_replay_that_parts_names_the_first_different_event() {
+fn a_replay_that_diverges_names_the_first_different_event() {
     let lesson = sample::lesson();
     let recording = read_trace(write_trace(&lesson, &origin()).as_bytes()).unwrap().remove(0);
     let mut again = lesson;
@@ -67,7 +67,7 @@ fn a_replay_that_parts_names_the_first_different_event() {
 }
 
 #[test]
-fn a_damaged_trace_is_refused_with_its_line() {
+fn a_damaged_trace_is_rejected_with_its_line() {
     let trace = write_trace(&sample::lesson(), &origin());
     let cut: String = trace.lines().take(5).map(|line| format!("{line}\n")).collect();
     let error = |text: &str| read_trace(text.as_bytes()).unwrap_err().to_string();
@@ -92,7 +92,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(128))]
 
     #[test]
-    fn a_damaged_trace_is_read_or_refused(
+    fn a_damaged_trace_is_read_or_rejected(
         damages in vec((any::<Index>(), any::<Index>(), vec(any::<u8>(), 0..12)), 1..4),
     ) {
         let mut bytes = write_trace(&sample::lesson(), &origin()).into_bytes();

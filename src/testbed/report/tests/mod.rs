@@ -1,12 +1,12 @@
 //! Tests reports by snapshots of hand-written trials.
 
-mod crowd;
 mod data;
+mod large;
 mod moments;
 mod pages;
 mod replicas;
 mod sample;
-mod sums;
+mod sweeps;
 mod verdicts;
 
 pub(crate) use sample::lesson;

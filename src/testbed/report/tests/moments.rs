@@ -27,7 +27,7 @@ fn lesson() -> Trial {
 fn opening(trial: &Trial) -> (String, String) {
     let picture = picture(&report(trial), 9);
     let scene = &picture.scenes[picture.opens];
-    (scene.says.clone(), row(&picture, scene.event, "orders-0", "billing processed"))
+    (scene.caption.clone(), row(&picture, scene.event, "orders-0", "billing processed"))
 }
 
 #[test]
@@ -51,9 +51,9 @@ fn a_record_is_lost_only_when_nobody_will_process_it() {
 
 #[test]
 fn a_stuck_trial_opens_with_the_reason() {
-    let trial = sample::wreck();
+    let trial = sample::failing_trial();
     assert!(matches!(trial.end, TrialEnd::NoProgress { .. }));
     let picture = picture(&report(&trial), 9);
     assert_eq!(picture.opens, picture.scenes.len() - 1);
-    assert_eq!(picture.scenes[picture.opens].says, "no progress: the limit of 1m");
+    assert_eq!(picture.scenes[picture.opens].caption, "no progress: the limit of 1m");
 }

@@ -2,7 +2,7 @@
 
 use insta::assert_snapshot;
 
-use super::super::{Look, Signs, ledgers, story};
+use super::super::{Charset, Layout, log_tables, timeline};
 use super::{plain, report, sample};
 
 /// Returns the page of a trial with ten records on three brokers and three more on the leader only, which dies.
@@ -33,12 +33,12 @@ fn page(election: &str) -> String {
     );
     let mut trial = sample::trial(plan, &lines);
     trial.history.setup.groups.clear();
-    let look = Look::new(100, Signs::Unicode);
-    plain(&(story(&report(&trial), &look) + "\n" + &ledgers(&report(&trial), &look)))
+    let layout = Layout::new(100, Charset::Unicode);
+    plain(&(timeline(&report(&trial), &layout) + "\n" + &log_tables(&report(&trial), &layout)))
 }
 
 #[test]
-fn a_change_of_leaders_tells_epochs_isrs_ends_of_logs_and_what_is_cut_off() {
+fn a_change_of_leaders_shows_epochs_isrs_ends_of_logs_and_what_is_truncated() {
     assert_snapshot!(page("c shrinks b2,b3\n c elects b2"));
 }
 

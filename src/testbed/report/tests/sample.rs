@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use retrial_checker::{Trial, TrialEnd, UnfiredStep, judge};
+use retrial_checker::{Trial, TrialEnd, UnfiredStep, check_expectations};
 use retrial_plan::{Expectation, ExpectedVerdict, Plan};
 use retrial_scenario::Scenario;
 use retrial_script::history_of;
@@ -65,7 +65,7 @@ pub(crate) const COMMITTED_FIRST: &str = "
     left committed 10";
 
 /// A retry duplicated a record, sends failed, a step never fired, and the trial made no progress.
-const WRECKED: &str = "
+const FAILING: &str = "
     shop sends shop#0 shop#1 shop#2 shop#3
     shop suffers network-partition shop -> b1
     wait 30
@@ -92,13 +92,13 @@ pub(crate) fn trial(plan: Plan, lines: &str) -> Trial {
     Trial {
         variant: None,
         seed: 1,
-        judgements: judge(&plan, &history),
+        expectation_results: check_expectations(&plan, &history),
         plan: Arc::new(plan),
         unfired: Vec::new(),
         world: 1,
         messages: 0,
         virtual_time: Duration::from_millis(9300),
-        decisions: Default::default(),
+        coverage_points: Default::default(),
         reached: Default::default(),
         end: TrialEnd::Finished,
         history,
@@ -113,7 +113,7 @@ pub(crate) fn lesson() -> Trial {
     lesson
 }
 
-pub(crate) fn wreck() -> Trial {
+pub(crate) fn failing_trial() -> Trial {
     let mut plan = plan();
     if let Expectation::Guarantee { verdict, .. } = &mut plan.expectations[0] {
         *verdict = ExpectedVerdict::Violated;
@@ -124,6 +124,6 @@ pub(crate) fn wreck() -> Trial {
         world: 17,
         unfired: vec![UnfiredStep { step: 0, progress }],
         end: TrialEnd::NoProgress { what: "the limit of 1m".to_owned() },
-        ..trial(plan, WRECKED)
+        ..trial(plan, FAILING)
     }
 }

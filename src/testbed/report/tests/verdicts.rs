@@ -12,8 +12,8 @@ use serde_json::Value;
 
 use super::super::verdicts::verdicts;
 use super::super::{
-    Look, Origin, Signs, Tally, advice::advice, finding, ledgers, logs, run_lines, story,
-    sweep_holds, sweep_line, sweep_summary,
+    Charset, Layout, Origin, Tally, advice::advice, log_tables, logs, run_lines, summarise,
+    sweep_holds, sweep_line, sweep_summary, timeline,
 };
 use super::{plain, report, sample};
 
@@ -30,8 +30,8 @@ const FLAWLESS: &str = "
     left state Stable
     left committed 10";
 
-fn look() -> Look {
-    Look::new(200, Signs::Unicode)
+fn layout() -> Layout {
+    Layout::new(200, Charset::Unicode)
 }
 
 fn origin() -> Origin {
@@ -85,9 +85,10 @@ fn expectations_mark_verdicts_and_do_not_change_their_list() {
 
 #[test]
 fn the_terminal_names_every_verdict_of_the_json_lines() {
-    let trials = [sample::lesson(), sample::wreck(), uncertain(open(sample::COMMITTED_FIRST), "a")];
+    let trials =
+        [sample::lesson(), sample::failing_trial(), uncertain(open(sample::COMMITTED_FIRST), "a")];
     for trial in trials {
-        let text = plain(&verdicts(&report(&trial), &look()));
+        let text = plain(&verdicts(&report(&trial), &layout()));
         let lines = json(&trial);
         assert!(lines.len() > 5, "{text}");
         for line in &lines {
@@ -111,10 +112,11 @@ fn a_verdict_that_holds_has_its_basis_in_json() {
 
 #[test]
 fn the_first_violation_of_a_cause_has_its_evidence_and_then_the_remedy() {
-    let text = flat(&verdicts(&report(&open(sample::COMMITTED_FIRST)), &look()));
+    let text = flat(&verdicts(&report(&open(sample::COMMITTED_FIRST)), &layout()));
     let remedy = Cause::CommittedBeforeProcessing.remedy();
-    let parts = ["processed-at-least-once", "because", "crashed after", remedy, "no-commit-passes"];
-    assert!(parts.map(|part| text.find(part).unwrap()).is_sorted(), "{text}");
+    let diverges =
+        ["processed-at-least-once", "because", "crashed after", remedy, "no-commit-passes"];
+    assert!(diverges.map(|part| text.find(part).unwrap()).is_sorted(), "{text}");
     assert_eq!(text.matches(remedy).count(), 1, "{text}");
 }
 
@@ -132,11 +134,11 @@ fn the_finding_counts_records_and_never_calls_an_unknown_good() {
         (uncertain(open(FLAWLESS), "a"), "It is unknown whether billing lost or repeated records."),
         (Trial { end: failed, ..open(FLAWLESS) }, "The set-up failed, so nothing was tested."),
     ] {
-        assert_eq!(finding(&report(&trial)), [expected]);
+        assert_eq!(summarise(&report(&trial)), [expected]);
     }
     let all = format!("All {} checked guarantees held.", json(&open(FLAWLESS)).len());
-    assert_eq!(finding(&report(&open(FLAWLESS))), [all.as_str()]);
-    let unmet = finding(&report(&sample::trial(sample::plan(), FLAWLESS)));
+    assert_eq!(summarise(&report(&open(FLAWLESS))), [all.as_str()]);
+    let unmet = summarise(&report(&sample::trial(sample::plan(), FLAWLESS)));
     assert_eq!(unmet, [all.as_str(), "The scenario expects something else."]);
 }
 
@@ -147,20 +149,22 @@ fn a_sweep_counts_unknowns_by_guarantee_and_reason() {
         let trial = if line.is_empty() { open(FLAWLESS) } else { uncertain(open(FLAWLESS), line) };
         tally.add_report(&report(&Trial { seed, ..trial }));
     }
-    let text = flat(&sweep_line(&tally, &look()));
+    let text = flat(&sweep_line(&tally, &layout()));
     assert!(text.contains("? unknown: processed-at-least-once, processed-at-most-once"), "{text}");
     assert!(text.contains("(billing): 2 seeds: 1, 2 seed 1: unknown: "), "{text}");
     assert!(text.contains("set effect.id") && !text.contains("No guarantee"), "{text}");
-    let holds = flat(&sweep_holds(&tally, &look()));
+    let holds = flat(&sweep_holds(&tally, &layout()));
     assert!(holds.contains("✓ processed-at-least-once billing holds: seed 3"), "{holds}");
-    let summary = sweep_summary([(&tally, &origin())].into_iter(), Default::default(), &look());
+    let summary = sweep_summary([(&tally, &origin())].into_iter(), Default::default(), &layout());
     assert!(summary.contains(" unknown verdicts\n"), "{summary}");
 }
 
 #[test]
 fn a_bug_is_blamed_on_the_software_that_ran() {
     let mut trial = sample::lesson();
-    let Some(Verdict::Violated { violations }) = &trial.judgements[1].verdict else { panic!() };
+    let Some(Verdict::Violated { violations }) = &trial.expectation_results[1].verdict else {
+        panic!()
+    };
     let mut violation = violations[0].clone();
     assert_eq!(advice(&trial, &violation), Cause::CommittedBeforeProcessing.remedy());
     violation.cause = Cause::FalseDuplicate;
@@ -199,14 +203,14 @@ fn delivery(topic: &str, offset: i64, record: RecordId) -> Delivery {
 }
 
 #[test]
-fn the_story_names_each_topic_and_says_once_what_is_unclear() {
+fn the_timeline_names_each_topic_and_says_once_what_is_unclear() {
     let mut trial = open("billing/1 polls 0");
     for (number, topic) in (0..).zip(["invoices", "audit", "invoices"]) {
         let record = record("billing/1", number);
         trial =
             with(trial, "billing/1", ProgramEvent::Sent { record, topic: topic.into(), key: None });
     }
-    let text = flat(&story(&report(&uncertain(uncertain(trial, "a"), "b")), &look()));
+    let text = flat(&timeline(&report(&uncertain(uncertain(trial, "a"), "b")), &layout()));
     assert!(text.contains("2 records to invoices, 1 record to audit; none ack"), "{text}");
     assert_eq!(text.matches("names no record").count(), 1, "{text}");
 }
@@ -229,11 +233,11 @@ fn a_record_that_went_through_a_retry_topic_is_not_shown_as_lost() {
     ] {
         trial = with(trial, "billing/1", event);
     }
-    let text = flat(&story(&report(&trial), &look()));
+    let text = flat(&timeline(&report(&trial), &layout()));
     assert!(text.contains("forward orders-0@1 for a retry"), "{text}");
     assert!(text.contains("divert orders-retry-0@0 to its alternative effect"), "{text}");
-    let strips = flat(&ledgers(&report(&trial), &look()));
+    let strips = flat(&log_tables(&report(&trial), &layout()));
     assert!(strips.contains("processed 1 1 ✗"), "{strips}");
-    let strips = flat(&ledgers(&report(&uncertain(trial, "a")), &look()));
+    let strips = flat(&log_tables(&report(&uncertain(trial, "a")), &layout()));
     assert!(strips.contains("processed 1 1 ?"), "{strips}");
 }

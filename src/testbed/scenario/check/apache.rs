@@ -2,11 +2,16 @@
 
 use retrial_plan::{Part, Plan};
 
-use super::{settings::Given, spot::Spot};
+use super::{cursor::Cursor, settings::CheckedSettings};
 use crate::problem::Findings;
 
 /// Reports everything that Apache Kafka cannot do or does not expose. `given` holds the broker settings.
-pub(super) fn obstacles(plan: &Plan, given: &Given, top: Spot<'_>, found: &mut Findings) {
+pub(super) fn obstacles(
+    plan: &Plan,
+    given: &CheckedSettings,
+    top: Cursor<'_>,
+    found: &mut Findings,
+) {
     for obstacle in plan.obstacles() {
         let place = match &obstacle.part {
             Part::Step(index) => {

@@ -7,12 +7,13 @@ use retrial_plan::{
 };
 use retrial_types::{Pattern, TopicPartition};
 
-use super::settings::{self, Given};
+use super::settings::{self, CheckedSettings};
 use super::{
-    programs, references::References, spot::Spot, steps::awaited, transactions, whole::within,
+    cursor::Cursor, programs, references::References, steps::awaited, transactions,
+    validate::within,
 };
 use crate::problem::{Findings, Place};
-use crate::shape::short_name;
+use crate::shorthand::short_name;
 
 /// Upper limits. Reports of larger trials are hard to read.
 const MAX_RECORDS: i64 = 1_000_000;
@@ -35,7 +36,7 @@ pub(super) struct Clients<'n> {
 }
 
 impl Clients<'_> {
-    pub(super) fn all(&self, plan: &Plan, top: Spot<'_>, found: &mut Findings) {
+    pub(super) fn all(&self, plan: &Plan, top: Cursor<'_>, found: &mut Findings) {
         for (name, producer) in &plan.producers {
             let at = top.inner("producers").inner(name);
             self.name(name, Subject::Producer, at.header, found);
@@ -72,7 +73,7 @@ impl Clients<'_> {
         }
     }
 
-    fn producer(&self, name: &str, plan: &ProducerPlan, at: Spot<'_>, found: &mut Findings) {
+    fn producer(&self, name: &str, plan: &ProducerPlan, at: Cursor<'_>, found: &mut Findings) {
         let records = i64::try_from(plan.records).unwrap_or(i64::MAX);
         within("records", records, 0..=MAX_RECORDS, at, found);
         let topic = self.references.check(&plan.topic, at.value("topic"), &[Subject::Topic], found);
@@ -104,7 +105,7 @@ impl Clients<'_> {
         transactions::of_producer(plan, &given, at.inner("app"), found);
     }
 
-    fn group(&self, name: &str, plan: &GroupPlan, at: Spot<'_>, found: &mut Findings) {
+    fn group(&self, name: &str, plan: &GroupPlan, at: Cursor<'_>, found: &mut Findings) {
         match &plan.pattern {
             Some(pattern) => self.pattern(pattern, plan, at.value("pattern"), found),
             None if plan.topics.is_empty() => {
@@ -184,9 +185,9 @@ impl Clients<'_> {
         &self,
         group: &str,
         client: ClientLibrary,
-        config: Spot<'_>,
+        config: Cursor<'_>,
         found: &mut Findings,
-    ) -> Given {
+    ) -> CheckedSettings {
         let mut given = settings::of_client(config, Side::Consumer, client, self.ignored, found);
         for entry in &config.table.entries {
             if let Some(text) = config.table.text(&entry.key) {
@@ -198,14 +199,14 @@ impl Clients<'_> {
         given
     }
 
-    fn check_member(&self, given: &Given, found: &mut Findings) {
+    fn check_member(&self, given: &CheckedSettings, found: &mut Findings) {
         let consumer = given.view(ConsumerConfig::from_settings, found);
         if let (Some(consumer), Some(broker)) = (consumer, self.broker) {
             session(&consumer, broker, given, found);
         }
     }
 
-    fn reader(&self, name: &str, plan: &ReaderPlan, at: Spot<'_>, found: &mut Findings) {
+    fn reader(&self, name: &str, plan: &ReaderPlan, at: Cursor<'_>, found: &mut Findings) {
         for (index, partition) in plan.assign.iter().enumerate() {
             self.references.partition(partition, at.item("assign", index), found);
         }
@@ -237,7 +238,7 @@ impl Clients<'_> {
         given.view(ConsumerConfig::from_settings, found);
     }
 
-    fn start(&self, name: &str, start: &Start, at: Spot<'_>, found: &mut Findings) {
+    fn start(&self, name: &str, start: &Start, at: Cursor<'_>, found: &mut Findings) {
         match start {
             Start::At(_) => {}
             Start::When { event, of, count } => {
@@ -259,14 +260,14 @@ impl Clients<'_> {
             || (!members.is_empty() && members.iter().all(|one| names.started.contains(one)))
     }
 
-    fn app(&self, app: &App, client: ClientLibrary, at: Spot<'_>, found: &mut Findings) {
+    fn app(&self, app: &App, client: ClientLibrary, at: Cursor<'_>, found: &mut Findings) {
         let place = at.value("loop");
         if !matches!(app.steps.first(), Some(LoopStep::Poll | LoopStep::Next)) {
             let message = "a loop must start with \"poll\" or \"next\"";
             found.add(place, message).help("there are no records to process before that");
         }
         for step in &app.steps {
-            if let Some((message, help)) = unknown_to(client, *step) {
+            if let Some((message, help)) = unsupported_by(client, *step) {
                 found.add(place, message).help(help);
             }
         }
@@ -283,7 +284,7 @@ impl Clients<'_> {
     }
 }
 
-fn attempts(app: &App, client: ClientLibrary, at: Spot<'_>, found: &mut Findings) {
+fn attempts(app: &App, client: ClientLibrary, at: Cursor<'_>, found: &mut Findings) {
     let place = at.entry("attempts");
     if client == ClientLibrary::Kafkajs {
         let message = "kafkajs never stops retrying a record";
@@ -296,7 +297,7 @@ fn attempts(app: &App, client: ClientLibrary, at: Spot<'_>, found: &mut Findings
 }
 
 /// If the library does not support this loop step, returns the error message and the help.
-fn unknown_to(client: ClientLibrary, step: LoopStep) -> Option<(&'static str, &'static str)> {
+fn unsupported_by(client: ClientLibrary, step: LoopStep) -> Option<(&'static str, &'static str)> {
     use ClientLibrary::{KafkaPython, Kafkajs, Librdkafka};
     match (step, client) {
         (LoopStep::Next, KafkaPython)
@@ -327,7 +328,7 @@ fn unknown_to(client: ClientLibrary, step: LoopStep) -> Option<(&'static str, &'
 }
 
 /// Checks that automatic offset storing is disabled if the loop calls `store_offsets()`, as librdkafka requires.
-fn stores(app: &App, given: &Given, place: Place, found: &mut Findings) {
+fn stores(app: &App, given: &CheckedSettings, place: Place, found: &mut Findings) {
     if app.steps.contains(&LoopStep::StoreOffsets)
         && given.settings.library() == ClientLibrary::Librdkafka
         && given.settings.boolean("enable.auto.offset.store")
@@ -341,7 +342,7 @@ fn stores(app: &App, given: &Given, place: Place, found: &mut Findings) {
 }
 
 /// Checks a producer of tombstones.
-fn tombstones(plan: &ProducerPlan, at: Spot<'_>, found: &mut Findings) {
+fn tombstones(plan: &ProducerPlan, at: Cursor<'_>, found: &mut Findings) {
     if plan.key.is_none() {
         let message = "a tombstone needs a key";
         found.add(at.entry("tombstones"), message).help("add `key`, for example \"user-{i}\"");
@@ -363,7 +364,12 @@ pub(super) fn check_template(template: &TextTemplate, place: Place, found: &mut 
 }
 
 /// Checks the session timeout against the broker's bounds. Outside them, the coordinator would reject the member.
-fn session(consumer: &ConsumerConfig, broker: &BrokerConfig, given: &Given, found: &mut Findings) {
+fn session(
+    consumer: &ConsumerConfig,
+    broker: &BrokerConfig,
+    given: &CheckedSettings,
+    found: &mut Findings,
+) {
     let min = broker.group_min_session_timeout;
     let max = broker.group_max_session_timeout;
     if consumer.group_protocol == GroupProtocol::Consumer

@@ -3,25 +3,25 @@
 use retrial_config::{BrokerConfig, Side};
 use retrial_plan::{ClusterPlan, Controllers, Plan, TopicPlan};
 
-use super::settings::{self, Given};
-use super::{names::Names, spot::Spot, whole::within};
+use super::settings::{self, CheckedSettings};
+use super::{cursor::Cursor, names::Names, validate::within};
 use crate::problem::{Findings, Place};
 
 /// Upper limits. Larger trials are slow and their reports unreadable, and campaigns and lessons need far less.
 pub(super) const MAX_BROKERS: i64 = 15;
 pub(super) const MAX_PARTITIONS: i64 = 256;
 
-pub(super) fn network(plan: &Plan, at: Spot<'_>, found: &mut Findings) {
-    share("loss", plan.network.loss, at, found);
+pub(super) fn network(plan: &Plan, at: Cursor<'_>, found: &mut Findings) {
+    check_probability("loss", plan.network.loss, at, found);
 }
 
-pub(super) fn share(key: &str, value: f64, at: Spot<'_>, found: &mut Findings) {
+pub(super) fn check_probability(key: &str, value: f64, at: Cursor<'_>, found: &mut Findings) {
     if !(0.0..=1.0).contains(&value) {
         found.add(at.value(key), format!("`{key}` must be a probability from 0 to 1"));
     }
 }
 
-pub(super) fn cluster(cluster: &ClusterPlan, at: Spot<'_>, found: &mut Findings) {
+pub(super) fn cluster(cluster: &ClusterPlan, at: Cursor<'_>, found: &mut Findings) {
     let brokers = cluster.brokers;
     within("brokers", brokers, 1..=MAX_BROKERS, at, found);
     if !cluster.racks.is_empty() && cluster.racks.len() != brokers as usize {
@@ -49,7 +49,7 @@ fn number(brokers: u32) -> String {
 
 /// Checks the replication factor of `__consumer_offsets`, which Kafka creates when the first group needs it.
 pub(super) fn offsets_topic(
-    given: &Given,
+    given: &CheckedSettings,
     config: &BrokerConfig,
     brokers: u32,
     found: &mut Findings,
@@ -71,7 +71,7 @@ pub(super) fn topics(
     plan: &Plan,
     broker: Option<&BrokerConfig>,
     names: &Names,
-    at: Spot<'_>,
+    at: Cursor<'_>,
     found: &mut Findings,
 ) {
     for (name, topic) in &plan.topics {
@@ -90,7 +90,7 @@ pub(super) fn topics(
         }
         let given = settings::given(at.inner("config"), Side::Topic, &plan.ignored, found);
         if let Some(broker) = broker {
-            given.view(|settings| broker.topic_defaults.over(settings), found);
+            given.view(|settings| broker.topic_defaults.with_overrides(settings), found);
         }
     }
 }
@@ -103,12 +103,12 @@ fn legal(name: &str) -> bool {
         && name.chars().all(|letter| letter.is_ascii_alphanumeric() || "._-".contains(letter))
 }
 
-fn factor(topic: &TopicPlan, brokers: u32, at: Spot<'_>, found: &mut Findings) {
+fn factor(topic: &TopicPlan, brokers: u32, at: Cursor<'_>, found: &mut Findings) {
     const KEY: &str = "replication-factor";
     let factor = topic.replication_factor;
     within(KEY, factor, 1..=i64::from(i16::MAX), at, found);
     if factor > brokers {
-        let origin = if at.says(KEY) { KEY } else { "default.replication.factor" };
+        let origin = if at.is_explicit(KEY) { KEY } else { "default.replication.factor" };
         let message =
             format!("`{origin}` is {factor}: {} cannot host that many replicas", number(brokers));
         found
@@ -122,7 +122,7 @@ fn placement(
     topic: &TopicPlan,
     lists: &[Vec<String>],
     names: &Names,
-    at: Spot<'_>,
+    at: Cursor<'_>,
     found: &mut Findings,
 ) {
     let partitions = topic.partitions;

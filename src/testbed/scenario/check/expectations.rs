@@ -2,9 +2,9 @@
 
 use retrial_plan::{Expectation, ExpectedVerdict, FactKind, Subject};
 
-use super::{references::References, spot::Spot};
+use super::{cursor::Cursor, references::References};
+use crate::glossary::{ERRORS, PROGRAM_ERRORS, did_you_mean};
 use crate::problem::{Findings, Place};
-use crate::words::{ERRORS, PROGRAM_ERRORS, did_you_mean};
 
 /// The subjects that a fact accepts.
 enum Known {
@@ -42,19 +42,19 @@ pub(super) struct Expectations<'n> {
 }
 
 impl Expectations<'_> {
-    pub(super) fn all(&self, all: &[Expectation], spots: Vec<Spot<'_>>, found: &mut Findings) {
-        for (expectation, at) in all.iter().zip(spots) {
+    pub(super) fn all(&self, all: &[Expectation], cursors: Vec<Cursor<'_>>, found: &mut Findings) {
+        for (expectation, at) in all.iter().zip(cursors) {
             self.one(expectation, at.only(), found);
         }
     }
 
-    fn one(&self, expectation: &Expectation, at: Spot<'_>, found: &mut Findings) {
+    fn one(&self, expectation: &Expectation, at: Cursor<'_>, found: &mut Findings) {
         match expectation {
             Expectation::Guarantee { guarantee, of, verdict, records, .. } => {
                 self.references.check(of, at.value("of"), guarantee.subjects(), found);
                 if *verdict == ExpectedVerdict::Holds {
                     only_of_violations(at, found);
-                } else if at.says("except") {
+                } else if at.is_explicit("except") {
                     let message = "`except` applies only to a guarantee that is expected to hold";
                     found
                         .add(at.entry("except"), message)
@@ -84,7 +84,7 @@ impl Expectations<'_> {
                 error_name(*fact, name.as_deref(), at, found);
                 match after {
                     Some(step) => self.references.step(step, at.value("after"), found),
-                    None if at.says("wait") => {
+                    None if at.is_explicit("wait") => {
                         let message = "`wait` requires `after`";
                         found.add(at.entry("wait"), message).help("add `after` with the step's id");
                     }
@@ -107,15 +107,15 @@ impl Expectations<'_> {
 }
 
 /// Reports keys that are valid only when a violation is expected.
-fn only_of_violations(at: Spot<'_>, found: &mut Findings) {
-    for key in ["records", "count", "cause"].into_iter().filter(|key| at.says(key)) {
+fn only_of_violations(at: Cursor<'_>, found: &mut Findings) {
+    for key in ["records", "count", "cause"].into_iter().filter(|key| at.is_explicit(key)) {
         let message =
             format!("`{key}` describes a violation, but this guarantee is expected to hold");
         found.add(at.entry(key), message);
     }
 }
 
-fn error_name(fact: FactKind, name: Option<&str>, at: Spot<'_>, found: &mut Findings) {
+fn error_name(fact: FactKind, name: Option<&str>, at: Cursor<'_>, found: &mut Findings) {
     let place = at.value("name");
     match (fact, name) {
         (FactKind::Error, None) => {

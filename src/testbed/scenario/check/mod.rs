@@ -1,20 +1,20 @@
 //! Validates a plan before it runs: value ranges, references, and configurations that Kafka would reject.
 
 mod apache;
-mod behaviour;
 mod clients;
 mod cluster;
+mod cursor;
 mod expectations;
+mod historical_bugs;
 mod names;
 pub(crate) mod programs;
 mod references;
 mod settings;
 mod shares;
-mod spot;
 mod steps;
 mod transactions;
-mod whole;
+mod validate;
 
-pub(super) use behaviour::behaviour;
+pub(super) use historical_bugs::historical_bugs;
 pub(super) use names::Names;
-pub(super) use whole::{cluster_settings, plan};
+pub(super) use validate::{cluster_settings, plan};

@@ -63,14 +63,14 @@ impl Names {
         names.first_partitions = given.collect();
         for node in root.list("step") {
             if let Value::Table(step) = &node.value {
-                names.learn(step);
+                names.add_step_names(step);
             }
         }
         names
     }
 
     /// Adds the names that a step introduces.
-    fn learn(&mut self, step: &Table) {
+    fn add_step_names(&mut self, step: &Table) {
         self.steps.extend(step.text("id").map(str::to_owned));
         match step.text("do") {
             Some("create-topic") => {

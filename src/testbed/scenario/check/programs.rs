@@ -1,8 +1,10 @@
 //! Checks clients that are real programs.
 
-use retrial_plan::{Command, EffectPlan, GroupPlan, ProducerPlan, ServiceCall, Subject, Visible};
+use retrial_plan::{
+    Command, EffectPlan, GroupPlan, Observable, ProducerPlan, ServiceCall, Subject,
+};
 
-use super::{references::References, spot::Spot};
+use super::{cursor::Cursor, references::References};
 use crate::problem::{Findings, Place};
 
 /// The keys that apply to a real program. All others configure a simulated client.
@@ -14,7 +16,7 @@ pub(crate) const OF_GROUPS: [&str; 8] =
 pub(crate) const OF_APP: [&str; 1] = ["restart-after"];
 
 /// Checks a producer that is a real program. Returns false if it is simulated.
-pub(super) fn producer(plan: &ProducerPlan, at: Spot<'_>, found: &mut Findings) -> bool {
+pub(super) fn producer(plan: &ProducerPlan, at: Cursor<'_>, found: &mut Findings) -> bool {
     let Some(program) = &plan.program else {
         without_effect("env", at, found);
         without_effect("unique", at, found);
@@ -29,7 +31,7 @@ pub(super) fn producer(plan: &ProducerPlan, at: Spot<'_>, found: &mut Findings) 
 pub(super) fn group(
     plan: &GroupPlan,
     references: References<'_>,
-    at: Spot<'_>,
+    at: Cursor<'_>,
     found: &mut Findings,
 ) -> bool {
     let Some(program) = &plan.program else {
@@ -43,8 +45,8 @@ pub(super) fn group(
     for (index, effect) in plan.effect.iter().enumerate() {
         let place = at.item("effect", index);
         self::effect(effect, place, references, found);
-        if plan.effect[..index].iter().any(|earlier| earlier.visible == effect.visible) {
-            found.add(place, format!("the effect {} is listed twice", effect.visible));
+        if plan.effect[..index].iter().any(|earlier| earlier.observable == effect.observable) {
+            found.add(place, format!("the effect {} is listed twice", effect.observable));
         }
     }
     if !plan.effect.is_empty() && plan.effect.iter().all(|effect| effect.is_alternative) {
@@ -59,16 +61,16 @@ fn effect(plan: &EffectPlan, place: Place, references: References<'_>, found: &m
     if plan.id.as_ref().is_some_and(|id| !id.contains(char::is_alphabetic)) {
         found.add(place, "`id` must be the name of a field, like \"order_id\"");
     }
-    if let Some(problem) = plan.visible.problem() {
+    if let Some(problem) = plan.observable.problem() {
         found.add(place, problem);
         return;
     }
-    match &plan.visible {
-        Visible::Line(_) => {}
-        Visible::Topic(topic) => {
+    match &plan.observable {
+        Observable::Line(_) => {}
+        Observable::Topic(topic) => {
             references.check(topic, place, &[Subject::Topic], found);
         }
-        Visible::Call(call) => {
+        Observable::Call(call) => {
             if let Ok(ServiceCall { service, .. }) = call.parse() {
                 references.check(&service, place, &[Subject::Service], found);
             }
@@ -76,7 +78,7 @@ fn effect(plan: &EffectPlan, place: Place, references: References<'_>, found: &m
     }
 }
 
-fn command(program: &Command, at: Spot<'_>, found: &mut Findings) {
+fn command(program: &Command, at: Cursor<'_>, found: &mut Findings) {
     if program.is_empty() {
         found
             .add(at.value("program"), "`program` is empty")
@@ -85,14 +87,14 @@ fn command(program: &Command, at: Spot<'_>, found: &mut Findings) {
 }
 
 /// Reports a key of a simulated client that applies only to real programs.
-fn without_effect(key: &str, at: Spot<'_>, found: &mut Findings) {
+fn without_effect(key: &str, at: Cursor<'_>, found: &mut Findings) {
     if at.table.get(key).is_some() {
         let message = format!("`{key}` has no effect: this client is simulated");
         found.add(at.entry(key), message).help("add `program`, or remove it");
     }
 }
 
-fn only(keys: &[&str], at: Spot<'_>, found: &mut Findings) {
+fn only(keys: &[&str], at: Cursor<'_>, found: &mut Findings) {
     let app = at.inner("app");
     for (allowed, table) in [(keys, at), (&OF_APP, app)] {
         for entry in &table.table.entries {

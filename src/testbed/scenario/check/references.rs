@@ -4,8 +4,8 @@ use retrial_plan::{Link, NodeRef, RecordAt, Subject};
 use retrial_types::TopicPartition;
 
 use super::names::{Names, partition};
+use crate::glossary::did_you_mean;
 use crate::problem::{Findings, Place};
-use crate::words::did_you_mean;
 
 /// The kinds of entity that run as a process of their own.
 const MACHINES: &[Subject] = &[
@@ -35,14 +35,14 @@ impl References<'_> {
         match self.names.subject(name) {
             Some(subject) if allowed.contains(&subject) => Some(subject),
             Some(subject) => {
-                let message = format!("`{name}` is {}", subject.word());
+                let message = format!("`{name}` is {}", subject.noun());
                 let members =
                     self.names.groups.get(name).filter(|_| allowed.contains(&Subject::Member));
                 let help = match members {
                     Some(members) if !members.is_empty() => {
                         format!("name a member: {}", members.join(", "))
                     }
-                    _ => format!("expected {}", words(allowed)),
+                    _ => format!("expected {}", nouns(allowed)),
                 };
                 found.add(place, message).help(help);
                 None
@@ -75,9 +75,9 @@ impl References<'_> {
         let all = self.names.all(allowed);
         let near = did_you_mean(name, all.iter().map(String::as_str));
         let help = near.unwrap_or_else(|| match all.len() {
-            0 => format!("expected {}, but the file defines none", words(allowed)),
+            0 => format!("expected {}, but the file defines none", nouns(allowed)),
             1..=12 => format!("defined in this file: {}", all.join(", ")),
-            _ => format!("expected {}", words(allowed)),
+            _ => format!("expected {}", nouns(allowed)),
         });
         found.add(place, format!("there is no `{name}`")).help(help);
     }
@@ -141,9 +141,9 @@ impl References<'_> {
 }
 
 /// Joins the kinds into a phrase: `a topic or a partition`.
-fn words(kinds: &[Subject]) -> String {
-    let words: Vec<_> = kinds.iter().map(|kind| kind.word()).collect();
-    match words.split_last() {
+fn nouns(kinds: &[Subject]) -> String {
+    let nouns: Vec<_> = kinds.iter().map(|kind| kind.noun()).collect();
+    match nouns.split_last() {
         Some((last, [])) => (*last).to_owned(),
         Some((last, others)) => format!("{} or {last}", others.join(", ")),
         None => String::new(),

@@ -4,70 +4,75 @@ use retrial_config::{ConfigError, Settings, Side, Support, find, rows};
 use retrial_plan::ClientLibrary;
 use retrial_types::SortedMap;
 
-use super::spot::Spot;
+use super::cursor::Cursor;
+use crate::glossary::did_you_mean;
 use crate::problem::{Findings, Place};
 use crate::tree::{Entry, Node, Value};
-use crate::words::did_you_mean;
 
 const SIDES: [Side; 4] = [Side::Broker, Side::Topic, Side::Producer, Side::Consumer];
 
 /// Names the exception that a Kafka user would see for the same error.
-const REFUSED: &str = "Kafka rejects this with ConfigException";
+const REJECTED: &str = "Kafka rejects this with ConfigException";
 
 /// A validated `config` table.
-pub(crate) struct Given {
+pub(crate) struct CheckedSettings {
     pub settings: Settings,
     /// The span of each setting that the file contains.
     places: SortedMap<String, Place>,
     header: Place,
-    sound: bool,
+    is_valid: bool,
 }
 
 /// Reads a client's `config` table with the defaults of its library. Settings in `ignored` may be unmodelled.
 pub(super) fn of_client(
-    at: Spot<'_>,
+    at: Cursor<'_>,
     side: Side,
     library: ClientLibrary,
     ignored: &[String],
     found: &mut Findings,
-) -> Given {
+) -> CheckedSettings {
     let given = given(at, side, ignored, found);
-    Given { settings: given.settings.read_by(library), ..given }
+    CheckedSettings { settings: given.settings.with_library(library), ..given }
 }
 
 /// Reads a `config` table for one side. Settings in `ignored` may be unmodelled.
-pub(super) fn given(at: Spot<'_>, side: Side, ignored: &[String], found: &mut Findings) -> Given {
-    let mut given = Given {
+pub(super) fn given(
+    at: Cursor<'_>,
+    side: Side,
+    ignored: &[String],
+    found: &mut Findings,
+) -> CheckedSettings {
+    let mut given = CheckedSettings {
         settings: Settings::new(side),
         places: SortedMap::new(),
         header: at.header,
-        sound: true,
+        is_valid: true,
     };
     for entry in &at.table.entries {
-        given.sound &= given.take(entry, side, ignored, found);
+        given.is_valid &= given.insert_checked(entry, side, ignored, found);
     }
     given
 }
 
-impl Given {
+impl CheckedSettings {
     /// Merges two tables. The settings of `other` take precedence.
-    pub(super) fn overridden_by(&self, other: Given) -> Given {
+    pub(super) fn overridden_by(&self, other: CheckedSettings) -> CheckedSettings {
         let mut all = other;
         for (name, value) in self.settings.given() {
             if !all.settings.is_set(name) {
-                // `take` has already validated the value.
+                // `insert_checked` has already validated the value.
                 let _ = all.settings.set(name, value);
             }
         }
         for (name, place) in &self.places {
             all.places.entry(name.clone()).or_insert(*place);
         }
-        all.sound &= self.sound;
+        all.is_valid &= self.is_valid;
         all
     }
 
     /// Stores a valid setting, or reports an invalid one and returns false.
-    fn take(
+    fn insert_checked(
         &mut self,
         entry: &Entry,
         side: Side,
@@ -93,7 +98,7 @@ impl Given {
         // `read` reports values of the wrong type.
         let Some(text) = text_of(&entry.node) else { return true };
         let Err(error) = self.settings.set(name, &text) else { return true };
-        found.add(entry.node.place, error.to_string()).label(REFUSED);
+        found.add(entry.node.place, error.to_string()).label(REJECTED);
         false
     }
 
@@ -129,23 +134,23 @@ impl Given {
         found: &mut Findings,
     ) -> Option<V> {
         // Combinations are checked only if every individual setting is valid.
-        if !self.sound {
+        if !self.is_valid {
             return None;
         }
         match build(&self.settings) {
             Ok(view) => Some(view),
             Err(errors) => {
-                errors.iter().for_each(|error| self.refused(error, found));
+                errors.iter().for_each(|error| self.report_rejection(error, found));
                 None
             }
         }
     }
 
-    fn refused(&self, error: &ConfigError, found: &mut Findings) {
+    fn report_rejection(&self, error: &ConfigError, found: &mut Findings) {
         let (names, label) = match error {
-            ConfigError::Conflict { names, .. } => (names.as_slice(), REFUSED),
+            ConfigError::Conflict { names, .. } => (names.as_slice(), REJECTED),
             ConfigError::NotModelled { names, .. } => (names.as_slice(), "not modelled"),
-            ConfigError::Unknown { .. } | ConfigError::Invalid { .. } => (&[][..], REFUSED),
+            ConfigError::Unknown { .. } | ConfigError::Invalid { .. } => (&[][..], REJECTED),
         };
         let mut places = names.iter().filter_map(|name| self.place_of(name));
         let place = places.next().unwrap_or(self.header);
@@ -183,8 +188,8 @@ fn unknown(side: Side, name: &str, place: Place, found: &mut Findings) {
         return;
     }
     let of_library = ClientLibrary::ALL.into_iter().find_map(|library| {
-        let own = library.own_names(side).iter().find(|own| own.name == name)?;
-        Some((library.name(), own.kafkas))
+        let own = library.aliases(side).iter().find(|own| own.name == name)?;
+        Some((library.name(), own.kafka_name))
     });
     if let Some((library, kafkas)) = of_library {
         let message = format!("`{name}` is specific to {library}");
@@ -204,7 +209,7 @@ fn unknown(side: Side, name: &str, place: Place, found: &mut Findings) {
 }
 
 /// Validates the top-level `ignored` list and returns its names.
-pub(super) fn ignored(top: Spot<'_>, found: &mut Findings) -> Vec<String> {
+pub(super) fn ignored(top: Cursor<'_>, found: &mut Findings) -> Vec<String> {
     let mut names = Vec::new();
     for node in top.table.list("ignored") {
         let Value::Text(name) = &node.value else { continue };

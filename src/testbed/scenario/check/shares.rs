@@ -4,8 +4,8 @@ use retrial_config::{BrokerConfig, Side};
 use retrial_plan::{App, ClientLibrary, EffectKind, GroupPlan, LoopStep, OnError, Plan};
 
 use super::{
-    settings::{self, Given},
-    spot::Spot,
+    cursor::Cursor,
+    settings::{self, CheckedSettings},
 };
 use crate::problem::Findings;
 
@@ -28,7 +28,12 @@ const NOT_READ: [&str; 4] =
     ["check.crcs", "client.rack", "max.partition.fetch.bytes", "max.poll.interval.ms"];
 
 /// Checks the replication factor of `__share_group_state`, if any group needs that topic.
-pub(super) fn state_topic(plan: &Plan, given: &Given, broker: &BrokerConfig, found: &mut Findings) {
+pub(super) fn state_topic(
+    plan: &Plan,
+    given: &CheckedSettings,
+    broker: &BrokerConfig,
+    found: &mut Findings,
+) {
     const NAME: &str = "share.coordinator.state.topic.replication.factor";
     let factor = broker.share.topic_replication_factor;
     if i64::from(factor) > i64::from(plan.cluster.brokers) && plan.share_groups().next().is_some() {
@@ -44,12 +49,12 @@ pub(super) fn group(
     plan: &GroupPlan,
     broker: Option<&BrokerConfig>,
     ignored: &[String],
-    at: Spot<'_>,
+    at: Cursor<'_>,
     found: &mut Findings,
 ) {
     let own =
         plan.member_config.keys().map(|member| at.inner("member").inner(member).inner("config"));
-    let tables: Vec<Spot<'_>> = own.chain([at.inner("config")]).collect();
+    let tables: Vec<Cursor<'_>> = own.chain([at.inner("config")]).collect();
     if plan.share.is_none() {
         return other_consumer(&plan.app, at.inner("app"), &tables, found);
     }
@@ -76,7 +81,7 @@ pub(super) fn group(
     app(plan, at.inner("app"), found);
 }
 
-fn app(plan: &GroupPlan, at: Spot<'_>, found: &mut Findings) {
+fn app(plan: &GroupPlan, at: Cursor<'_>, found: &mut Findings) {
     use LoopStep::{Commit, CommitAsync, Poll, Process, ProcessThenCommit};
     let app = &plan.app;
     if !app
@@ -121,7 +126,12 @@ fn app(plan: &GroupPlan, at: Spot<'_>, found: &mut Findings) {
 }
 
 /// Checks a reader or an ordinary consumer group. `tables` are its `config` tables.
-pub(super) fn other_consumer(app: &App, at: Spot<'_>, tables: &[Spot<'_>], found: &mut Findings) {
+pub(super) fn other_consumer(
+    app: &App,
+    at: Cursor<'_>,
+    tables: &[Cursor<'_>],
+    found: &mut Findings,
+) {
     let help = "add a `share` table to the group, or remove this";
     if matches!(app.on_error, OnError::Release | OnError::Reject) {
         found

@@ -7,8 +7,8 @@ use retrial_plan::{
 };
 use retrial_types::{SortedMap, SortedSet};
 
-use super::cluster::{MAX_BROKERS, MAX_PARTITIONS, placed, share};
-use super::{references::References, settings, spot::Spot, whole::within};
+use super::cluster::{MAX_BROKERS, MAX_PARTITIONS, check_probability, placed};
+use super::{cursor::Cursor, references::References, settings, validate::within};
 use crate::problem::{Findings, Place};
 
 const CLIENTS: &[Subject] = &[Subject::Producer, Subject::Group, Subject::Member, Subject::Reader];
@@ -19,9 +19,9 @@ pub(super) struct Steps<'n> {
 }
 
 impl Steps<'_> {
-    pub(super) fn all(&self, spots: Vec<Spot<'_>>, found: &mut Findings) {
+    pub(super) fn all(&self, cursors: Vec<Cursor<'_>>, found: &mut Findings) {
         let mut ids: SortedMap<String, Place> = SortedMap::new();
-        for (step, at) in self.plan.steps.iter().zip(spots) {
+        for (step, at) in self.plan.steps.iter().zip(cursors) {
             let place = at.value("id");
             if let Some(id) = &step.id
                 && let Some(first) = ids.insert(id.clone(), place)
@@ -39,10 +39,10 @@ impl Steps<'_> {
             self.trigger(&step.trigger, at.inner("trigger"), found);
             self.action(&step.action, at.inner("action").only(), found);
         }
-        waits_for_itself(&self.plan.steps, &ids, found);
+        report_wait_cycles(&self.plan.steps, &ids, found);
     }
 
-    fn trigger(&self, trigger: &Trigger, at: Spot<'_>, found: &mut Findings) {
+    fn trigger(&self, trigger: &Trigger, at: Cursor<'_>, found: &mut Findings) {
         let after = match trigger {
             Trigger::At(time) => {
                 self.in_time(*time, at.value("at"), found);
@@ -71,7 +71,7 @@ impl Steps<'_> {
         }
     }
 
-    fn action(&self, action: &Action, at: Spot<'_>, found: &mut Findings) {
+    fn action(&self, action: &Action, at: Cursor<'_>, found: &mut Findings) {
         let names = self.references.names;
         let node = at.value("node");
         match action {
@@ -101,7 +101,7 @@ impl Steps<'_> {
             | Action::HealDisk { node: who } => self.disk(who, node, found),
             Action::LosePackets { probability, .. } => {
                 self.target(action, at, found);
-                share("probability", *probability, at, found);
+                check_probability("probability", *probability, at, found);
             }
             Action::Throttle { bytes_per_second, .. } => {
                 self.target(action, at, found);
@@ -159,7 +159,7 @@ impl Steps<'_> {
     }
 
     /// Checks the target of `deploy`, and the member's resulting configuration.
-    fn deploy(&self, member: &str, config: &ConfigMap, at: Spot<'_>, found: &mut Findings) {
+    fn deploy(&self, member: &str, config: &ConfigMap, at: Cursor<'_>, found: &mut Findings) {
         self.references.check(member, at.value("node"), &[Subject::Member], found);
         let Some((name, group)) = self.plan.group_of(member) else { return };
         if group.is_program() {
@@ -171,7 +171,7 @@ impl Steps<'_> {
         given.view(|_| group.deployed_config(name, member, config), found);
     }
 
-    fn topic(&self, topic: &str, at: Spot<'_>, found: &mut Findings) {
+    fn topic(&self, topic: &str, at: Cursor<'_>, found: &mut Findings) {
         self.references.check(topic, at.value("topic"), &[Subject::Topic], found);
     }
 
@@ -200,11 +200,11 @@ impl Steps<'_> {
     }
 
     /// Checks the machines or links that the action targets.
-    fn target(&self, action: &Action, at: Spot<'_>, found: &mut Findings) {
+    fn target(&self, action: &Action, at: Cursor<'_>, found: &mut Findings) {
         match action.clone().target() {
             Target::Machine(node) => self.references.node(node, at.value("node"), found),
             Target::Links(Links::Of(node)) => {
-                let key = if at.says("links") { "links" } else { "node" };
+                let key = if at.is_explicit("links") { "links" } else { "node" };
                 self.references.node(node, at.value(key), found);
             }
             Target::Links(Links::Some(links)) => {
@@ -216,7 +216,7 @@ impl Steps<'_> {
         }
     }
 
-    fn more_partitions(&self, topic: &str, partitions: u32, at: Spot<'_>, found: &mut Findings) {
+    fn more_partitions(&self, topic: &str, partitions: u32, at: Cursor<'_>, found: &mut Findings) {
         within("partitions", partitions, 1..=MAX_PARTITIONS, at, found);
         if let Some(first) = self.references.names.first_partitions(topic)
             && i64::from(partitions) <= first
@@ -252,7 +252,7 @@ impl Steps<'_> {
 }
 
 /// Reports cycles of steps that wait for each other, because they can never fire.
-fn waits_for_itself(steps: &[Step], ids: &SortedMap<String, Place>, found: &mut Findings) {
+fn report_wait_cycles(steps: &[Step], ids: &SortedMap<String, Place>, found: &mut Findings) {
     let mut waits = SortedMap::new();
     for Step { id, trigger, .. } in steps {
         if let Trigger::After { step: after, .. } | Trigger::When { after: Some(after), .. } =
@@ -351,23 +351,23 @@ pub(super) fn awaited(
     record: Option<&RecordAt>,
     count: u64,
     references: References<'_>,
-    at: Spot<'_>,
+    at: Cursor<'_>,
     found: &mut Findings,
 ) {
     if count == 0 {
         found.add(at.value("count"), "`count` cannot be 0: events are counted from 1");
     }
     if let Some(name) = of
-        && let Some(subject) = references.check(name, at.value("of"), EVERYBODY, found)
+        && let Some(subject) = references.check(name, at.value("of"), ALL_SUBJECTS, found)
     {
         let lacks_producer = matches!(subject, Subject::Group | Subject::Member)
             && is_of_producers(event)
             && !references.names.produces(name);
         if !reporters(event).contains(&subject) || lacks_producer {
-            let kind = subject.word();
+            let kind = subject.noun();
             let message =
                 format!("`{event}` never occurs at `{name}`, which is {kind}: this can never fire");
-            let kinds: Vec<_> = reporters(event).iter().map(|kind| kind.word()).collect();
+            let kinds: Vec<_> = reporters(event).iter().map(|kind| kind.noun()).collect();
             let help = match lacks_producer {
                 true => "give the group a producer: [groups.NAME.producer]".to_owned(),
                 false => format!("it occurs at {}", kinds.join(", ")),
@@ -393,7 +393,7 @@ pub(super) fn awaited(
     }
 }
 
-const EVERYBODY: &[Subject] = &[
+const ALL_SUBJECTS: &[Subject] = &[
     Subject::Broker,
     Subject::Controller,
     Subject::Producer,

@@ -4,8 +4,8 @@ use retrial_config::{ProducerConfig, Side};
 use retrial_plan::{App, EffectKind, GroupPlan, LoopStep, ProducerPlan, Subject, TextTemplate};
 
 use super::clients::{CLIENT_ID, Clients, check_template};
-use super::settings::{self, Given};
-use super::{spot::Spot, whole::within};
+use super::settings::{self, CheckedSettings};
+use super::{cursor::Cursor, validate::within};
 use crate::problem::Findings;
 
 const ID: &str = "transactional.id";
@@ -13,7 +13,12 @@ const ID: &str = "transactional.id";
 const MAX_RECORDS: i64 = 1_000_000;
 
 /// Checks the keys that divide a producer's records into transactions.
-pub(super) fn of_producer(plan: &ProducerPlan, given: &Given, at: Spot<'_>, found: &mut Findings) {
+pub(super) fn of_producer(
+    plan: &ProducerPlan,
+    given: &CheckedSettings,
+    at: Cursor<'_>,
+    found: &mut Findings,
+) {
     let records = i64::try_from(plan.app.records_per_transaction).unwrap_or(i64::MAX);
     within("records-per-transaction", records, 1..=MAX_RECORDS, at, found);
     if let Some(every) = plan.app.abort_every {
@@ -21,7 +26,7 @@ pub(super) fn of_producer(plan: &ProducerPlan, given: &Given, at: Spot<'_>, foun
         within("abort-every", every, 1..=MAX_RECORDS, at, found);
     }
     for key in ["records-per-transaction", "abort-every"] {
-        if at.says(key) && given.place_of(ID).is_none() {
+        if at.is_explicit(key) && given.place_of(ID).is_none() {
             let message = format!("`{key}` has no effect: the producer has no {ID}");
             found.add(at.entry(key), message).help(format!("add config.{ID}, or remove it"));
         }
@@ -34,7 +39,7 @@ fn produces(app: &App) -> bool {
 }
 
 /// Checks that a reader's application does not need a producer.
-pub(super) fn of_reader(app: &App, at: Spot<'_>, found: &mut Findings) {
+pub(super) fn of_reader(app: &App, at: Cursor<'_>, found: &mut Findings) {
     if produces(app) {
         let message = "a reader has no producer";
         found.add(at.header, message).help("only the members of a group can have one");
@@ -47,7 +52,7 @@ impl Clients<'_> {
         &self,
         name: &str,
         plan: &GroupPlan,
-        at: Spot<'_>,
+        at: Cursor<'_>,
         found: &mut Findings,
     ) {
         let produces = produces(&plan.app);

@@ -1,7 +1,7 @@
 //! Tests the error messages for invalid files, one error at a time.
 
 use super::{GOOD, load};
-use crate::{Scenario, words::ERRORS};
+use crate::{Scenario, glossary::ERRORS};
 
 const SMALL: &str = r#"scenario = 1
 title = "small"
@@ -49,7 +49,7 @@ records = 20
 "#;
 
 /// Edits to the small file that each introduce one error, written as `old => new`. `\\n` is a line break.
-const MISTAKES: &str = r#"
+const INVALID_EDITS: &str = r#"
 # an unknown word is answered with the nearest one
 every = "5ms" => evry = "5ms"
 brokers = 2 => brokers = 2\n[cluter]
@@ -219,30 +219,30 @@ end = "60s" => limit = "80ms"
 "#;
 
 /// Returns the messages and help texts for the small file with this edit.
-fn told(change: &str) -> String {
+fn messages(change: &str) -> String {
     let (old, new) = change.split_once(" => ").expect("`old => new`");
     let [old, new] = [old, new].map(|lines| format!("{}\n", lines.replace("\\n", "\n")));
     assert_eq!(SMALL.matches(&old).count(), 1, "{old}");
     let Err(problems) = load(&SMALL.replace(&old, &new)) else { panic!("accepted: {new}") };
     // Every problem must also render without panicking.
     assert!(problems.to_string().ends_with("nothing was run\n"));
-    let told = |one: crate::Finding| match one.help {
+    let message_text = |one: crate::Finding| match one.help {
         Some(help) => format!("    {}: {} ({help})\n", one.line, one.message),
         None => format!("    {}: {}\n", one.line, one.message),
     };
-    problems.findings().map(told).collect()
+    problems.findings().map(message_text).collect()
 }
 
 #[test]
 fn every_error_is_reported_once_with_its_line_and_help() {
     load(SMALL).unwrap_or_else(|problems| panic!("{problems}"));
     let mut all = String::new();
-    for line in MISTAKES.lines().skip(1) {
+    for line in INVALID_EDITS.lines().skip(1) {
         all.push_str(&format!("{line}\n"));
         if !line.starts_with('#') {
-            let told = told(line);
-            assert_eq!(told.lines().count(), 1, "{line}\n{told}");
-            all.push_str(&told);
+            let message_text = messages(line);
+            assert_eq!(message_text.lines().count(), 1, "{line}\n{message_text}");
+            all.push_str(&message_text);
         }
     }
     insta::assert_snapshot!(all);
@@ -270,10 +270,13 @@ fn a_setting_without_effect_is_accepted_if_it_is_listed() {
 }
 
 #[test]
-fn more_replicas_than_brokers_are_refused_and_a_larger_min_isr_is_not() {
+fn more_replicas_than_brokers_are_rejected_and_a_larger_min_isr_is_not() {
     let twice = SMALL.replace("[topics.orders]", "default.replication.factor = 3\n[topics.orders]");
-    let told = load(&twice).unwrap_err().to_string();
-    assert!(told.contains("`default.replication.factor` is 3: 2 brokers cannot"), "{told}");
+    let message_text = load(&twice).unwrap_err().to_string();
+    assert!(
+        message_text.contains("`default.replication.factor` is 3: 2 brokers cannot"),
+        "{message_text}"
+    );
     // Kafka uses the smaller of `min.insync.replicas` and the number of replicas.
     let replicas = "replicas = [[\"b1\", \"b2\"]]\nconfig.min.insync.replicas = 3\n";
     let generous = SMALL.replace("partitions = 2\n", replicas);
@@ -283,17 +286,17 @@ fn more_replicas_than_brokers_are_refused_and_a_larger_min_isr_is_not() {
 }
 
 #[test]
-fn a_mistake_of_a_variant_is_told_at_its_place() {
+fn an_error_in_a_variant_is_reported_at_its_location() {
     let variant = SMALL.to_owned() + "[variant.set.historical-bugs]\ntruncation = \"hw\"\n";
-    let told = load(&variant).unwrap_err().to_string();
-    assert!(told.contains("`truncation` cannot be `hw`"), "{told}");
+    let message_text = load(&variant).unwrap_err().to_string();
+    assert!(message_text.contains("`truncation` cannot be `hw`"), "{message_text}");
 }
 
 #[test]
 fn a_share_group_has_only_what_kafka_allows_it() {
     let shared = SMALL.replace("enable.auto.commit = false", "[groups.billing.share]");
     load(&shared).unwrap_or_else(|problems| panic!("{problems}"));
-    for (file, set, told) in [
+    for (file, set, message_text) in [
         (SMALL, "groups.billing.app.on-error=release", "only a share group releases"),
         (SMALL, "groups.billing.config.share.acquire.mode=record_limit", "only in a share group"),
         (&shared, "groups.billing.app.on-error=reject", "requires explicit acknowledgement"),
@@ -305,37 +308,42 @@ fn a_share_group_has_only_what_kafka_allows_it() {
         (&shared, "cluster.config.share.coordinator.state.topic.replication.factor=3", "fewer"),
     ] {
         let problems = Scenario::load("x", "x.toml", file, &[set.to_owned()]).unwrap_err();
-        assert!(problems.to_string().contains(told), "{problems}");
+        assert!(problems.to_string().contains(message_text), "{problems}");
     }
 }
 
 #[test]
 fn a_file_that_is_too_long_is_not_read() {
     let long = format!("{SMALL}#{}", "x".repeat(1 << 20));
-    let told = load(&long).unwrap_err().to_string();
-    assert!(told.contains("too large for a scenario: 1048576 bytes are allowed"), "{told}");
+    let message_text = load(&long).unwrap_err().to_string();
+    assert!(
+        message_text.contains("too large for a scenario: 1048576 bytes are allowed"),
+        "{message_text}"
+    );
 }
 
 #[test]
 fn the_same_id_twice_is_shown_at_both_places() {
     let text = SMALL.replace("id = \"back\"", "id = \"kill\"");
-    let told = load(&text).unwrap_err().to_string();
-    assert!(told.contains("two steps have the id `kill`"), "{told}");
-    assert!(told.contains("first here"), "{told}");
+    let message_text = load(&text).unwrap_err().to_string();
+    assert!(message_text.contains("two steps have the id `kill`"), "{message_text}");
+    assert!(message_text.contains("first here"), "{message_text}");
 }
 
 #[test]
 fn an_override_is_checked_like_the_file() {
-    let told = |set: &str| {
+    let message_text = |set: &str| {
         let problems = Scenario::load("x", "x.toml", SMALL, &[set.to_owned()]).unwrap_err();
         problems.to_string()
     };
-    let text = told("producers.shop.config.ack=all");
+    let text = message_text("producers.shop.config.ack=all");
     assert!(text.contains("--set:1:"), "{text}");
     assert!(text.contains("did you mean `acks`?"), "{text}");
-    assert!(told("groups.biling.members=3").contains("there is no [groups.biling] to change"));
-    assert!(told("nonsense").contains("expected a dotted key"));
-    assert!(told("title=x").contains("`title` cannot be changed"));
+    assert!(
+        message_text("groups.biling.members=3").contains("there is no [groups.biling] to change")
+    );
+    assert!(message_text("nonsense").contains("expected a dotted key"));
+    assert!(message_text("title=x").contains("`title` cannot be changed"));
 }
 
 #[test]
@@ -372,16 +380,16 @@ fn a_good_file_has_no_problem_in_any_of_its_parts() {
 }
 
 #[test]
-fn a_step_at_an_event_that_apache_kafka_does_not_show_is_refused_there() {
+fn a_step_at_an_event_that_apache_kafka_does_not_show_is_rejected_there() {
     let on_kafka = ["run.apache-kafka=4.4.0".to_owned()];
     let removed = SMALL.replace("\"acked\"\nof = \"shop\"", "\"member-removed\"\nof = \"billing\"");
     assert!(load(&removed).is_ok());
-    let told = Scenario::load("x", "x", &removed, &on_kafka).unwrap_err().to_string();
+    let message_text = Scenario::load("x", "x", &removed, &on_kafka).unwrap_err().to_string();
     assert!(
-        told.contains("step 1 can never fire: Apache Kafka neither writes nor sends"),
-        "{told}"
+        message_text.contains("step 1 can never fire: Apache Kafka neither writes nor sends"),
+        "{message_text}"
     );
-    assert!(told.contains("when = \"member-removed\""), "{told}");
+    assert!(message_text.contains("when = \"member-removed\""), "{message_text}");
     // With the new protocol, membership changes are written to the log, so they can be observed.
     let new =
         removed.replace("enable.auto.commit", "group.protocol = \"consumer\"\nenable.auto.commit");

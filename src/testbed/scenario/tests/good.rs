@@ -11,7 +11,7 @@ use super::{GOOD, load};
 use crate::Scenario;
 
 #[test]
-fn a_file_says_everything_about_its_plan() {
+fn a_file_sets_every_part_of_its_plan() {
     let scenario = load(GOOD).unwrap_or_else(|problems| panic!("{problems}"));
     assert_eq!(scenario.summary.as_deref(), Some("Two lines\nof it."));
     assert_eq!(scenario.predict.as_ref().unwrap().answer, 1);
@@ -97,7 +97,7 @@ fn settings_may_have_the_names_of_their_library() {
 }
 
 #[test]
-fn a_variant_lies_over_the_base() {
+fn a_variant_overrides_the_base() {
     let scenario = load(GOOD).unwrap();
     let variant = &scenario.variants[0];
     assert_eq!(variant.id, "patient");
@@ -112,7 +112,7 @@ fn a_variant_lies_over_the_base() {
 }
 
 #[test]
-fn a_variant_leaves_out_keys_of_the_base() {
+fn a_variant_unsets_keys_of_the_base() {
     let unset = |keys: &str| {
         load(&GOOD.replace("id  = \"patient\"", &format!("id  = \"patient\"\nunset = {keys}")))
     };
@@ -122,8 +122,8 @@ fn a_variant_leaves_out_keys_of_the_base() {
     assert!(base.producers["shop"].config.contains_key("acks"));
     assert!(!changed.producers["shop"].config.contains_key("acks"));
     assert_eq!(changed.topics["audit.log"].replicas, None);
-    let told = unset("[\"producers.shop.conf\"]").unwrap_err().to_string();
-    assert!(told.contains("there is no `producers.shop.conf` to unset"), "{told}");
+    let message_text = unset("[\"producers.shop.conf\"]").unwrap_err().to_string();
+    assert!(message_text.contains("there is no `producers.shop.conf` to unset"), "{message_text}");
 }
 
 #[test]
@@ -274,7 +274,7 @@ fn a_cluster_has_controllers_replicas_and_an_operator() {
 }
 
 #[test]
-fn a_variant_goes_without_steps_of_the_base() {
+fn a_variant_removes_steps_of_the_base() {
     let text = CLUSTER.replace("id = \"apart\"", "id = \"apart\"\nwithout = [\"cut\"]");
     let scenario = load(&text).unwrap_or_else(|problems| panic!("{problems}"));
     let cuts = |plan: &Plan| plan.steps.iter().any(|step| step.id.as_deref() == Some("cut"));
@@ -284,7 +284,7 @@ fn a_variant_goes_without_steps_of_the_base() {
 }
 
 #[test]
-fn where_a_file_names_no_controllers_the_first_brokers_are() {
+fn controllers_default_to_the_first_brokers() {
     let voters = |brokers: u32| {
         let text = CLUSTER.replace("brokers = 3", &format!("brokers = {brokers}"));
         let text = text
@@ -299,7 +299,7 @@ fn where_a_file_names_no_controllers_the_first_brokers_are() {
 }
 
 #[test]
-fn a_variant_or_the_command_line_brings_a_behaviour_back() {
+fn a_variant_or_an_override_enables_a_historical_bug() {
     let step = "[[variant.step]]\nat = \"4s\"";
     let behaviour = "[variant.set.historical-bugs]\ntruncation = \"high-watermark\"";
     let text = CLUSTER.replace(step, &format!("{behaviour}\n{step}"));

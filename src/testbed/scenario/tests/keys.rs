@@ -48,13 +48,13 @@ pub(super) fn scenarios() -> Vec<(String, String)> {
 }
 
 /// Returns why the value does not match the schema, or `None` if it does.
-fn misfit(value: &Value, schema: &Value, root: &Value) -> Option<String> {
+fn mismatch(value: &Value, schema: &Value, root: &Value) -> Option<String> {
     if let Some(reference) = schema["$ref"].as_str() {
         let name = reference.strip_prefix("#/$defs/").unwrap();
-        return misfit(value, &root["$defs"][name], root);
+        return mismatch(value, &root["$defs"][name], root);
     }
     if let Some(choices) = schema["oneOf"].as_array().or(schema["anyOf"].as_array()) {
-        let fits = choices.iter().any(|choice| misfit(value, choice, root).is_none());
+        let fits = choices.iter().any(|choice| mismatch(value, choice, root).is_none());
         return (!fits).then(|| format!("{value} is none of those allowed"));
     }
     if schema.get("const").is_some_and(|only| only != value) {
@@ -84,34 +84,34 @@ fn misfit(value: &Value, schema: &Value, root: &Value) -> Option<String> {
     if let Value::Array(list) = value
         && schema.get("items").is_some()
     {
-        return list.iter().find_map(|item| misfit(item, &schema["items"], root));
+        return list.iter().find_map(|item| mismatch(item, &schema["items"], root));
     }
     let Value::Object(table) = value else { return None };
     table.iter().find_map(|(key, value)| {
         let inner = schema["properties"].get(key).or(schema.get("additionalProperties"));
         match inner {
             Some(Value::Bool(false)) => Some(format!("`{key}` is not allowed")),
-            Some(inner) => misfit(value, inner, root).map(|why| format!("{key}: {why}")),
+            Some(inner) => mismatch(value, inner, root).map(|why| format!("{key}: {why}")),
             None => None,
         }
     })
 }
 
 #[test]
-fn every_scenario_fits_the_schema_and_mistakes_do_not() {
+fn the_schema_accepts_every_scenario_and_rejects_errors() {
     let schema = schema();
     let read = |text: &str| serde_json::to_value(toml::from_str::<toml::Value>(text).unwrap());
     for (name, text) in scenarios() {
-        assert_eq!(misfit(&read(&text).unwrap(), &schema, &schema), None, "{name}");
+        assert_eq!(mismatch(&read(&text).unwrap(), &schema, &schema), None, "{name}");
     }
-    for (mistake, told) in [
+    for (mistake, message_text) in [
         ("titel = 1", "`titel` is not allowed"),
         ("[producers.shop]\nconfig.linger.s = 1", "`s` is not allowed"),
         ("[[step]]\ndo = \"crahs\"", "\"crahs\" is none of"),
         ("[cluster]\nbrokers = \"3\"", "is no [\"integer\"]"),
     ] {
-        let why = misfit(&read(mistake).unwrap(), &schema, &schema).unwrap();
-        assert!(why.contains(told), "{why}");
+        let why = mismatch(&read(mistake).unwrap(), &schema, &schema).unwrap();
+        assert!(why.contains(message_text), "{why}");
     }
 }
 

@@ -1,13 +1,13 @@
 //! Tests loading and writing of scenario files.
 
 mod bad;
+mod glossary;
 mod good;
 mod keys;
 mod mutated;
 mod programs;
 mod renamed;
 mod roundtrip;
-mod words;
 
 use crate::{Problems, Scenario};
 

@@ -4,7 +4,7 @@ use super::{GOOD, keys::scenarios, load};
 use crate::{Scenario, to_toml};
 
 #[test]
-fn every_scenario_that_is_written_reads_back_as_it_was() {
+fn every_scenario_round_trips() {
     for (name, text) in scenarios() {
         let scenario = Scenario::load("x", &name, &text, &[]);
         let scenario = scenario.unwrap_or_else(|problems| panic!("{problems}"));
@@ -23,7 +23,7 @@ fn every_scenario_that_is_written_reads_back_as_it_was() {
 }
 
 #[test]
-fn any_text_may_stand_in_a_file() {
+fn arbitrary_strings_round_trip() {
     let mut plan = (*load(GOOD).unwrap().plan).clone();
     for text in ["", "\"'''\"\"\"\r\n\t\\", "{\"id\": {i}}", "名前 ✓"] {
         plan.title = text.to_owned();

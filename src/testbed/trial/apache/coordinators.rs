@@ -10,8 +10,8 @@ use retrial_coordinator::{
     records::{GroupRecord, GroupValue, consumer::ConsumerRecord, share_member},
     transaction::decided,
 };
-use retrial_events::{Event, GroupChange, OffsetReach, RemovalReason, TransactionChange};
-use retrial_kernel::Names;
+use retrial_events::{Event, GroupChange, PartitionOffset, RemovalReason, TransactionChange};
+use retrial_kernel::Hosts;
 use retrial_protocol::{
     batch::{Batch, EndTransactionMarker, TransactionResult},
     message::text,
@@ -24,7 +24,7 @@ use super::{metadata::Metadata, requests::Requests};
 const CONSUMER: &str = "consumer";
 
 /// Committed offsets, by group and client.
-type Commits = Vec<(GroupId, Arc<str>, Vec<OffsetReach>)>;
+type Commits = Vec<(GroupId, Arc<str>, Vec<PartitionOffset>)>;
 
 /// The coordinator state in one partition of an internal topic.
 #[derive(Clone, Default)]
@@ -35,16 +35,16 @@ pub struct Coordinator {
     stored: SortedMap<Arc<str>, GroupChange>,
     /// The latest generation of each classic group.
     generations: SortedMap<GroupId, GroupValue>,
-    of_new_protocol: LoggedGroups,
+    consumer_groups: LoggedGroups,
     /// The machines of the members of share groups.
-    sharing: SortedMap<(GroupId, MemberId), Arc<str>>,
+    share_members: SortedMap<(GroupId, MemberId), Arc<str>>,
     /// The transactional id of each producer id that has ended a transaction.
     transactional_ids: SortedMap<i64, Arc<str>>,
 }
 
 impl Coordinator {
     /// Returns the events of a coordinator that loads this state.
-    pub fn loaded(&self) -> Vec<Event> {
+    pub fn load_events(&self) -> Vec<Event> {
         self.stored.iter().map(|(group, loaded)| loaded.clone().of(group.clone())).collect()
     }
 
@@ -55,11 +55,11 @@ impl Coordinator {
 
     /// Applies the metadata record of a classic group, and returns the event of a new generation. If the generation is
     /// unchanged, the record shows static members that have rejoined with new member ids.
-    fn decided(
+    fn apply_classic_group(
         &mut self,
         group: GroupId,
         mut value: GroupValue,
-        names: &Names,
+        names: &Hosts,
         requests: &Requests,
     ) -> Vec<Event> {
         // Kafka keeps the first host of a static member, even if another machine has replaced it.
@@ -88,7 +88,7 @@ impl Coordinator {
     }
 
     /// Applies a batch's records of KIP-848 groups, and returns their events.
-    fn changed(
+    fn apply_consumer_groups(
         &mut self,
         records: SortedMap<GroupId, Vec<ConsumerRecord>>,
         metadata: &Metadata,
@@ -96,7 +96,7 @@ impl Coordinator {
         let mut events = Vec::new();
         for (group, records) in records {
             let mut changes =
-                metadata.with_image(|image| self.of_new_protocol.apply(&group, &records, image));
+                metadata.with_image(|image| self.consumer_groups.apply(&group, &records, image));
             if changes.is_empty() {
                 continue;
             }
@@ -111,16 +111,21 @@ impl Coordinator {
     }
 
     /// Applies a record that adds a share group member, or removes it if `client` is `None`, and returns its event.
-    fn shares(&mut self, group: GroupId, id: MemberId, client: Option<Arc<str>>) -> Option<Event> {
+    fn apply_share_member(
+        &mut self,
+        group: GroupId,
+        id: MemberId,
+        client: Option<Arc<str>>,
+    ) -> Option<Event> {
         let member = id.0.clone();
         let key = (group.clone(), id);
         let change = match client {
             Some(client) => {
-                let is_new = self.sharing.insert(key, client.clone()).is_none();
+                let is_new = self.share_members.insert(key, client.clone()).is_none();
                 is_new.then_some(GroupChange::MemberJoined { member, client })?
             }
             None => {
-                let client = self.sharing.remove(&key)?;
+                let client = self.share_members.remove(&key)?;
                 GroupChange::MemberLeft { member, client, reason: RemovalReason::Unknown }
             }
         };
@@ -128,10 +133,10 @@ impl Coordinator {
     }
 
     /// Applies a batch that this node's coordinator wrote to `__consumer_offsets`, and returns its events.
-    pub fn of_groups(
+    pub fn apply_offsets_batch(
         &mut self,
         batch: &Batch,
-        names: &Names,
+        names: &Hosts,
         metadata: &Metadata,
         requests: &mut Requests,
     ) -> Vec<Event> {
@@ -150,14 +155,14 @@ impl Coordinator {
             let Some(key) = record.key else { continue };
             if let Some((group, member, host)) = share_member(key.clone(), record.value.clone()) {
                 let client = host.map(|host| machine(&host, names));
-                events.extend(self.shares(group, member, client));
+                events.extend(self.apply_share_member(group, member, client));
             }
             match GroupRecord::decode(key, record.value) {
                 // A new group is written in generation 0, before its first rebalance.
                 Ok(GroupRecord::Group { group, value: Some(value) }) if value.generation.0 > 0 => {
                     // Earlier commits in the batch belong to the previous generation.
-                    events.extend(self.committed(batch, std::mem::take(&mut commits)));
-                    events.extend(self.decided(group, value, names, requests));
+                    events.extend(self.apply_commits(batch, std::mem::take(&mut commits)));
+                    events.extend(self.apply_classic_group(group, value, names, requests));
                 }
                 Ok(GroupRecord::Consumer { group, mut record }) => {
                     if let ConsumerRecord::Member(_, Some(details)) = &mut record {
@@ -166,9 +171,9 @@ impl Coordinator {
                     changes.entry(group).or_default().push(record);
                 }
                 Ok(GroupRecord::Offset { group, partition, value: Some(value) }) => {
-                    let found = requests.committer(group.as_str(), &partition, value.offset);
+                    let found = requests.take_committer(group.as_str(), &partition, value.offset);
                     let Some(client) = found else { continue };
-                    let reach = OffsetReach { partition, offset: value.offset };
+                    let reach = PartitionOffset { partition, offset: value.offset };
                     match commits.iter_mut().find(|(of, by, _)| *of == group && *by == client) {
                         Some((.., offsets)) => offsets.push(reach),
                         None => commits.push((group, client, vec![reach])),
@@ -183,8 +188,8 @@ impl Coordinator {
                 _ => {}
             }
         }
-        events.extend(self.changed(changes, metadata));
-        events.extend(self.committed(batch, commits));
+        events.extend(self.apply_consumer_groups(changes, metadata));
+        events.extend(self.apply_commits(batch, commits));
         for event in &events {
             if let Event::Group {
                 group,
@@ -206,7 +211,7 @@ impl Coordinator {
 
     /// Applies the offset commits of a batch, and returns their events. Transactional commits stay pending until their
     /// marker.
-    fn committed(&mut self, batch: &Batch, commits: Commits) -> Vec<Event> {
+    fn apply_commits(&mut self, batch: &Batch, commits: Commits) -> Vec<Event> {
         let producer = batch.header.producer_id.0;
         let mut events = Vec::new();
         for (group, client, offsets) in commits {
@@ -228,20 +233,24 @@ impl Coordinator {
     }
 
     /// Applies a batch of `__transaction_state`, and returns the transaction outcomes that it decides.
-    pub fn of_transactions(&mut self, batch: &Batch, requests: &mut Requests) -> Vec<Event> {
+    pub fn apply_transactions_batch(
+        &mut self,
+        batch: &Batch,
+        requests: &mut Requests,
+    ) -> Vec<Event> {
         let records = batch.records().into_iter().flatten().flatten();
         let decisions = records.filter_map(|record| decided(record.key?, record.value?));
         decisions
             .map(|(id, producer, result)| {
                 self.transactional_ids.insert(producer.0, id.0.clone());
-                let reason = requests.reason(id.as_str());
+                let reason = requests.take_reason(id.as_str());
                 TransactionChange::Decided { result, reason }.of(id.0.clone())
             })
             .collect()
     }
 }
 
-fn generation(value: &GroupValue, names: &Names) -> GroupChange {
+fn generation(value: &GroupValue, names: &Hosts) -> GroupChange {
     let clients = value.members.iter().map(|member| machine(&member.client_host, names));
     let mut owners = Vec::new();
     if value.protocol_type.as_str() == CONSUMER {
@@ -257,7 +266,7 @@ fn generation(value: &GroupValue, names: &Names) -> GroupChange {
 }
 
 /// Returns the machine for a client host as Kafka formats it: `/10.0.0.7`.
-fn machine(host: &str, names: &Names) -> Arc<str> {
+fn machine(host: &str, names: &Hosts) -> Arc<str> {
     let address = host.trim_start_matches('/');
     let found = address.parse::<IpAddr>().ok().and_then(|address| names.host_at(address));
     found.unwrap_or(address).into()

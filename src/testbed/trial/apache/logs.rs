@@ -32,17 +32,17 @@ const INDEXES: [&str; 3] = [".index", ".timeindex", ".txnindex"];
 
 /// A change in a log since the last scan.
 #[derive(Debug)]
-pub enum News {
+pub enum LogDelta {
     /// These batches were appended.
-    Grown(TopicPartition, Bytes),
+    Appended(TopicPartition, Bytes),
     /// It was truncated by this many bytes.
-    Cut(TopicPartition, u64),
+    Truncated(TopicPartition, u64),
     /// Its first segments were deleted, and it now starts at this offset.
-    Begins(TopicPartition, Offset),
+    StartMoved(TopicPartition, Offset),
     /// A segment was replaced by one with fewer records.
     Rewritten(TopicPartition),
     /// Its directory was deleted. A later directory with the same name is a different log.
-    Gone(TopicPartition),
+    Deleted(TopicPartition),
 }
 
 /// A segment of a log.
@@ -55,7 +55,7 @@ struct Segment {
 }
 
 /// The inode of each log's directory.
-type Folders = SortedMap<TopicPartition, u64>;
+type LogDirectories = SortedMap<TopicPartition, u64>;
 
 /// For each segment of a node, the latest content that compaction synced under the `.cleaned` name. Survives restarts.
 pub type Cleaned = Arc<Lock<SortedMap<String, Vec<u8>>>>;
@@ -66,14 +66,14 @@ pub struct Logs {
     disk: Arc<dyn Disk>,
     /// By path, relative to the log directory.
     segments: SortedMap<String, Segment>,
-    folders: Folders,
+    directories: LogDirectories,
     cleaned: Cleaned,
 }
 
 impl Logs {
     /// Prepares a node's log directory for a start. After a power loss it contains only what the simulated disk kept.
     pub async fn open(
-        folder: &Path,
+        dir: &Path,
         formatted: &Path,
         node: i32,
         start: u32,
@@ -81,13 +81,13 @@ impl Logs {
         cleaned: Cleaned,
         lost_power: bool,
     ) -> io::Result<Logs> {
-        let directory = folder.join(LOG_DIRECTORY);
+        let directory = dir.join(LOG_DIRECTORY);
         let logs = Logs {
             directory,
             disk,
             cleaned,
             segments: SortedMap::new(),
-            folders: SortedMap::new(),
+            directories: SortedMap::new(),
         };
         if !logs.disk.list("")?.iter().any(|name| name == FORMATTED) {
             copy_formatted(formatted, &logs.directory, node, start)?;
@@ -136,7 +136,7 @@ impl Logs {
 
     /// Overwrites the real files with what survived on the simulated disk.
     fn restore(&self) -> io::Result<()> {
-        for (_, path) in segments_in(&self.directory, &folders_in(&self.directory)?)? {
+        for (_, path) in segments_in(&self.directory, &directories_in(&self.directory)?)? {
             let real = self.directory.join(&path);
             match self.disk.open(&path, OpenMode::Read) {
                 Ok(file) => {
@@ -157,12 +157,12 @@ impl Logs {
     }
 
     /// Scans all logs, mirrors their changes, and returns what has changed since the last scan.
-    pub fn news(&mut self) -> io::Result<Vec<News>> {
-        let mut news = Vec::new();
-        let folders = folders_in(&self.directory)?;
-        let found = segments_in(&self.directory, &folders)?;
-        self.forget_logs(folders, &mut news)?;
-        self.forget_gone(&found, &mut news)?;
+    pub fn scan(&mut self) -> io::Result<Vec<LogDelta>> {
+        let mut deltas = Vec::new();
+        let directories = directories_in(&self.directory)?;
+        let found = segments_in(&self.directory, &directories)?;
+        self.forget_logs(directories, &mut deltas)?;
+        self.forget_deleted_segments(&found, &mut deltas)?;
         for (partition, path) in found {
             let real = self.directory.join(&path);
             let now = fs::metadata(&real)?;
@@ -176,48 +176,52 @@ impl Logs {
                 let segment = Segment { inode: now.ino(), simulated, length };
                 self.segments.insert(path.clone(), segment);
                 if is_rewritten {
-                    news.push(News::Rewritten(partition.clone()));
+                    deltas.push(LogDelta::Rewritten(partition.clone()));
                 }
             }
             let segment = self.segments.get_mut(&path).expect("the segment was just inserted");
             if now.len() < segment.length {
                 segment.simulated.set_len(now.len())?;
-                news.push(News::Cut(partition, segment.length - now.len()));
+                deltas.push(LogDelta::Truncated(partition, segment.length - now.len()));
             } else if now.len() > segment.length {
                 let mut new = vec![0; (now.len() - segment.length) as usize];
                 fs::File::open(&real)?.read_exact_at(&mut new, segment.length)?;
                 segment.simulated.write_at(segment.length, &new)?;
-                if !matches!(news.last(), Some(News::Rewritten(of)) if *of == partition) {
-                    news.push(News::Grown(partition, new.into()));
+                if !matches!(deltas.last(), Some(LogDelta::Rewritten(of)) if *of == partition) {
+                    deltas.push(LogDelta::Appended(partition, new.into()));
                 }
             }
             segment.length = now.len();
         }
-        Ok(news)
+        Ok(deltas)
     }
 
     /// Removes from the simulated disk the logs whose directories were deleted or replaced.
-    fn forget_logs(&mut self, folders: Folders, news: &mut Vec<News>) -> io::Result<()> {
-        let before = std::mem::replace(&mut self.folders, folders);
+    fn forget_logs(
+        &mut self,
+        directories: LogDirectories,
+        deltas: &mut Vec<LogDelta>,
+    ) -> io::Result<()> {
+        let before = std::mem::replace(&mut self.directories, directories);
         for (partition, inode) in before {
-            if self.folders.get(&partition) == Some(&inode) {
+            if self.directories.get(&partition) == Some(&inode) {
                 continue;
             }
-            let folder = format!("{partition}/");
-            for path in self.segments.keys().filter(|path| path.starts_with(&folder)) {
+            let dir = format!("{partition}/");
+            for path in self.segments.keys().filter(|path| path.starts_with(&dir)) {
                 self.disk.remove(path)?;
             }
-            self.segments.retain(|path, _| !path.starts_with(&folder));
-            news.push(News::Gone(partition));
+            self.segments.retain(|path, _| !path.starts_with(&dir));
+            deltas.push(LogDelta::Deleted(partition));
         }
         Ok(())
     }
 
     /// Removes deleted segments from the simulated disk. If they were a log's first, its start offset has advanced.
-    fn forget_gone(
+    fn forget_deleted_segments(
         &mut self,
         found: &[(TopicPartition, String)],
-        news: &mut Vec<News>,
+        deltas: &mut Vec<LogDelta>,
     ) -> io::Result<()> {
         let known: Vec<String> = self.segments.keys().cloned().collect();
         for path in known.into_iter().filter(|path| found.iter().all(|(_, it)| it != path)) {
@@ -227,7 +231,7 @@ impl Logs {
             let first =
                 found.iter().find(|(_, it)| it.split_once('/').is_some_and(|it| it.0 == log));
             if let Some((partition, first)) = first.filter(|(_, first)| *first > path) {
-                news.push(News::Begins(partition.clone(), base_of(first)));
+                deltas.push(LogDelta::StartMoved(partition.clone(), base_of(first)));
             }
         }
         Ok(())
@@ -235,7 +239,7 @@ impl Logs {
 
     /// Returns the partitions that have a directory, even if it has no segments.
     pub fn partitions(&self) -> io::Result<Vec<TopicPartition>> {
-        Ok(folders_in(&self.directory)?.keys().cloned().collect())
+        Ok(directories_in(&self.directory)?.keys().cloned().collect())
     }
 
     /// Returns the start offset of a leader epoch, once this node has checkpointed it.
@@ -250,7 +254,7 @@ impl Logs {
     }
 
     /// Returns the error with which the simulated disk fails a write to this file, if any.
-    pub fn refuses(&self, path: &Path, length: usize) -> Option<io::Error> {
+    pub fn write_error(&self, path: &Path, length: usize) -> Option<io::Error> {
         path.strip_prefix(&self.directory).ok()?;
         // Probe for injected I/O errors with a write that changes nothing.
         let tried = self.disk.open(FORMATTED, OpenMode::ReadWrite);
@@ -302,24 +306,27 @@ pub fn overwrite(file: &Path, position: u64, bytes: &[u8]) -> io::Result<()> {
 }
 
 /// Returns the partitions that have a subdirectory in a log directory.
-fn folders_in(directory: &Path) -> io::Result<Folders> {
-    let mut folders = SortedMap::new();
+fn directories_in(directory: &Path) -> io::Result<LogDirectories> {
+    let mut directories = SortedMap::new();
     for entry in fs::read_dir(directory)? {
         let entry = entry?;
         // Other entries are plain files, or logs that are scheduled for deletion.
         if let Ok(partition) =
             TopicPartition::try_from(entry.file_name().to_string_lossy().into_owned())
         {
-            folders.insert(partition, entry.ino());
+            directories.insert(partition, entry.ino());
         }
     }
-    Ok(folders)
+    Ok(directories)
 }
 
 /// Returns the segments of all logs in a log directory, by partition and in order.
-fn segments_in(directory: &Path, folders: &Folders) -> io::Result<Vec<(TopicPartition, String)>> {
+fn segments_in(
+    directory: &Path,
+    directories: &LogDirectories,
+) -> io::Result<Vec<(TopicPartition, String)>> {
     let mut segments = Vec::new();
-    for partition in folders.keys() {
+    for partition in directories.keys() {
         let name = partition.to_string();
         for file in fs::read_dir(directory.join(&name))? {
             let file = file?.file_name();

@@ -53,7 +53,7 @@ impl Metadata {
 
     /// Adds the batches that a voter has appended. Returns the event of its election, if any, and those of the records
     /// that are now committed.
-    pub fn appended(&self, voter: &NodeName, batches: &Bytes) -> Vec<Event> {
+    pub fn on_append(&self, voter: &NodeName, batches: &Bytes) -> Vec<Event> {
         let mut state = self.0.lock();
         let QuorumLogs { open, epoch, loaded, .. } = &mut *state;
         // Brokers that are not voters replicate the log too.
@@ -103,7 +103,7 @@ impl Metadata {
     }
 
     /// Drops a voter's uncommitted batches after `end`, following a truncation or data loss.
-    pub fn cut(&self, voter: &NodeName, end: Offset) {
+    pub fn truncate(&self, voter: &NodeName, end: Offset) {
         if let Some(log) = self.0.lock().open.get_mut(voter) {
             log.retain(|batch| batch.end <= end);
         }
@@ -140,9 +140,9 @@ impl Metadata {
         state.loaded.image.partition(partition).is_some_and(|found| found.leader == broker)
     }
 
-    /// Calls `look` with the current metadata image.
-    pub fn with_image<T>(&self, look: impl FnOnce(&Image) -> T) -> T {
-        look(&self.0.lock().loaded.image)
+    /// Calls `read` with the current metadata image.
+    pub fn with_image<T>(&self, read: impl FnOnce(&Image) -> T) -> T {
+        read(&self.0.lock().loaded.image)
     }
 
     /// Returns the partition that a message gives by topic name or, in newer versions, by topic id.
@@ -172,7 +172,7 @@ impl Metadata {
     }
 
     /// True if the partition has one replica.
-    pub fn is_alone(&self, partition: &TopicPartition) -> bool {
+    pub fn has_one_replica(&self, partition: &TopicPartition) -> bool {
         let state = self.0.lock();
         state.loaded.image.partition(partition).is_some_and(|found| found.replicas.len() == 1)
     }
@@ -184,7 +184,7 @@ impl Metadata {
     }
 
     /// True if all of these brokers are registered and unfenced.
-    pub fn has(&self, brokers: impl IntoIterator<Item = BrokerId>) -> bool {
+    pub fn are_unfenced(&self, brokers: impl IntoIterator<Item = BrokerId>) -> bool {
         let state = self.0.lock();
         let image = &state.loaded.image;
         brokers.into_iter().all(|id| image.broker(id).is_some_and(|broker| !broker.fenced))

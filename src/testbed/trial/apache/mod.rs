@@ -3,13 +3,13 @@
 //! Each is an unmodified JVM on the simulated kernel. Its internal events are inferred from its traffic and its files.
 //! The files are scanned before each send, so the history records an append before any client can learn of it.
 
+mod coordinator_logs;
 mod coordinators;
-mod decisions;
 mod logs;
 mod metadata;
 mod node;
 mod operator;
-mod refusals;
+mod rejections;
 mod release;
 mod requests;
 mod settings;

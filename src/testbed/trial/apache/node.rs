@@ -8,23 +8,23 @@ use retrial_config::BrokerConfig;
 use retrial_env::{Address, Env, Lock};
 use retrial_events::{BrokerEvent, Event};
 use retrial_history::NodeName;
-use retrial_kernel::{Ending, Names, Observer, Program};
+use retrial_kernel::{Hosts, Observer, Program, Termination};
 use retrial_plan::Plan;
 use retrial_types::{BrokerId, node_id};
 
 use super::{
-    decisions::Decisions,
+    coordinator_logs::CoordinatorLogs,
     logs::{Cleaned, Logs},
     metadata::Metadata,
     operator,
     release::Release,
     requests::Requests,
     settings,
-    watch::{Said, Watch},
+    watch::{NodeObserver, Stderr},
 };
 use crate::{
     cluster::{Exit, Machines, Placement, bootstrap},
-    programs::Folders,
+    programs::TrialDirectories,
 };
 
 const PROPERTIES: &str = "server.properties";
@@ -39,7 +39,7 @@ pub struct Apache {
 }
 
 /// The interval between checks that all brokers are up.
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 struct Node {
     id: BrokerId,
@@ -48,10 +48,10 @@ struct Node {
     settings: String,
     defaults: Arc<BrokerConfig>,
     release: Release,
-    folders: Arc<Folders>,
+    directories: Arc<TrialDirectories>,
     machines: Machines,
     metadata: Metadata,
-    decisions: Decisions,
+    coordinator_logs: CoordinatorLogs,
     cleaned: Cleaned,
 }
 
@@ -66,14 +66,14 @@ pub fn add_apache_kafka(
     defaults: BrokerConfig,
     machines: &Machines,
     placement: &Placement,
-    folders: &Arc<Folders>,
+    directories: &Arc<TrialDirectories>,
 ) -> Result<Apache, String> {
     if let Some(obstacle) = plan.obstacles().first() {
         return Err(obstacle.to_string());
     }
     let release = Release::prepare(release, &|what| tracing::info!("{what}"))?;
     let metadata = Metadata::new(placement.voters());
-    let decisions = Decisions::default();
+    let coordinator_logs = CoordinatorLogs::default();
     let defaults = Arc::new(defaults);
     let added = plan.added_brokers().into_iter().map(|(name, _)| NodeName::from(name));
     for name in placement.brokers().chain(added).chain(placement.controllers()) {
@@ -86,10 +86,10 @@ pub fn add_apache_kafka(
             defaults: Arc::clone(&defaults),
             settings: settings::to_text(&settings::of_node(plan, id, is_broker, release.version())),
             release: release.clone(),
-            folders: Arc::clone(folders),
+            directories: Arc::clone(directories),
             machines: machines.clone(),
             metadata: metadata.clone(),
-            decisions: Arc::clone(&decisions),
+            coordinator_logs: Arc::clone(&coordinator_logs),
             cleaned: Cleaned::default(),
         });
         machines.add(
@@ -106,26 +106,26 @@ pub fn add_apache_kafka(
 impl Node {
     async fn run(&self, env: Env, start: u32) -> Exit {
         let ended = match self.prepare(&env, start).await {
-            Ok((folder, logs)) => self.run_in(&env, start, folder, logs).await,
+            Ok((directory, logs)) => self.run_in(&env, start, directory, logs).await,
             Err(error) => Err(format!("it has no folder: {error}")),
         };
-        let Err(error) = ended else { return Exit::Orderly };
+        let Err(error) = ended else { return Exit::Graceful };
         let error = error.as_str().into();
         self.machines.record(&self.name, None, Event::Broker(BrokerEvent::StorageFailed { error }));
         Exit::Died
     }
 
     async fn prepare(&self, env: &Env, start: u32) -> io::Result<(PathBuf, Logs)> {
-        let folder = self.folders.of_node(&self.name)?;
-        fs::write(folder.join(PROPERTIES), &self.settings)?;
+        let directory = self.directories.of_node(&self.name)?;
+        fs::write(directory.join(PROPERTIES), &self.settings)?;
         let lost_power = self.machines.lost_power(&self.name);
         let disk = Arc::clone(&env.disk);
         let formatted = self.release.formatted();
-        self.machines.keeps_logs_in(&self.name, folder.join(settings::LOG_DIRECTORY));
+        self.machines.set_log_directory(&self.name, directory.join(settings::LOG_DIRECTORY));
         let cleaned = Arc::clone(&self.cleaned);
         let logs =
-            Logs::open(&folder, &formatted, self.id.0, start, disk, cleaned, lost_power).await?;
-        Ok((folder, logs))
+            Logs::open(&directory, &formatted, self.id.0, start, disk, cleaned, lost_power).await?;
+        Ok((directory, logs))
     }
 
     /// Runs the JVM until it exits. Returns an error if it failed without being asked to shut down.
@@ -133,7 +133,7 @@ impl Node {
         &self,
         env: &Env,
         start: u32,
-        folder: PathBuf,
+        directory: PathBuf,
         logs: Logs,
     ) -> Result<(), String> {
         let path: Option<(OsString, OsString)> =
@@ -142,13 +142,13 @@ impl Node {
             file: "java".into(),
             arguments: self.release.arguments(PROPERTIES),
             environment: path.into_iter().collect(),
-            directory: folder,
+            directory,
             host: self.name.to_string(),
             has_disk: true,
         };
         let names = self.machines.names().into_iter().map(|name| name.to_string());
-        let names = Arc::new(Names::new(names));
-        let watch = Arc::new(Watch {
+        let names = Arc::new(Hosts::new(names));
+        let watch = Arc::new(NodeObserver {
             node: self.name.clone(),
             id: self.id,
             start,
@@ -161,25 +161,25 @@ impl Node {
             names: Arc::clone(&names),
             logs: Lock::new(logs),
             requests: Lock::new(Requests::new(self.metadata.clone())),
-            decisions: Arc::clone(&self.decisions),
+            coordinator_logs: Arc::clone(&self.coordinator_logs),
             markers: Lock::default(),
             seen: Lock::default(),
             leading: Lock::default(),
-            said: Lock::new(Said::default()),
+            stderr: Lock::new(Stderr::default()),
         });
         if start > 1 {
-            watch.starts_again();
+            watch.on_restart();
         }
         let observer = Arc::clone(&watch) as Arc<dyn Observer>;
-        let farewell = Box::pin(self.machines.farewell(&self.name));
-        let ending = retrial_kernel::run(env, &program, names, observer, farewell).await;
+        let shutdown_signal = Box::pin(self.machines.shutdown_signal(&self.name));
+        let ending = retrial_kernel::run(env, &program, names, observer, shutdown_signal).await;
         let how = match ending {
-            Ending::Asked | Ending::Exited(0) => return Ok(()),
-            Ending::Exited(code) => format!("the broker ended with exit code {code}"),
-            Ending::Killed(signal) => format!("the broker was ended by signal {signal}"),
-            Ending::Failed(why) => why,
+            Termination::ShutDown | Termination::Exited(0) => return Ok(()),
+            Termination::Exited(code) => format!("the broker ended with exit code {code}"),
+            Termination::Killed(signal) => format!("the broker was ended by signal {signal}"),
+            Termination::Failed(why) => why,
         };
-        Err(format!("{how}: {}", watch.said.lock().complaints))
+        Err(format!("{how}: {}", watch.stderr.lock().stderr_tail))
     }
 }
 
@@ -198,8 +198,8 @@ impl Apache {
         let admin = Admin::new(env, &brokers, AdminConfig::default());
         let [major, _] = self.release.version();
         let all = (1..=self.plan.cluster.brokers as i32).map(BrokerId);
-        while !self.metadata.has(all.clone()) {
-            env.clock.sleep_until(env.clock.now() + LOOK_EVERY).await;
+        while !self.metadata.are_unfenced(all.clone()) {
+            env.clock.sleep_until(env.clock.now() + POLL_INTERVAL).await;
         }
         let created = operator::set_up(&admin, &self.plan, major).await;
         *self.topics.lock() = Some(created);

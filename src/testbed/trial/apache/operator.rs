@@ -15,7 +15,7 @@ use retrial_types::BrokerId;
 use super::settings;
 
 /// Any broker forwards these requests to the controller.
-const ASKED: BrokerId = BrokerId(1);
+const TARGET_BROKER: BrokerId = BrokerId(1);
 /// `ConfigResource.Type.GROUP`.
 const GROUP: i8 = 32;
 /// `FeatureUpdate.UpgradeType`.
@@ -48,8 +48,11 @@ async fn set_feature(admin: &Admin, name: &str, level: i16, how: i8) -> Result<(
         .with_upgrade_type(how);
     let request = UpdateFeaturesRequest::default().with_feature_updates(vec![update]);
     let what = format!("{name} {level}");
-    let answer = admin.ask(ASKED, &request).await.map_err(|error| refused(&what, error))?;
-    check(&what, answer.error_code, answer.error_message.as_deref())
+    let response = admin
+        .request_once(TARGET_BROKER, &request)
+        .await
+        .map_err(|error| rejection(&what, error))?;
+    check(&what, response.error_code, response.error_message.as_deref())
 }
 
 async fn configure_group(
@@ -66,8 +69,11 @@ async fn configure_group(
         .with_configs(settings.collect());
     let request = IncrementalAlterConfigsRequest::default().with_resources(vec![resource]);
     let what = format!("the settings of {group}");
-    let answer = admin.ask(ASKED, &request).await.map_err(|error| refused(&what, error))?;
-    let mut results = answer.responses.iter();
+    let response = admin
+        .request_once(TARGET_BROKER, &request)
+        .await
+        .map_err(|error| rejection(&what, error))?;
+    let mut results = response.responses.iter();
     results.try_for_each(|one| check(&what, one.error_code, one.error_message.as_deref()))
 }
 
@@ -83,17 +89,17 @@ async fn create_topics(admin: &Admin, plan: &Plan, major: u32) -> Result<(), Str
         })
         .collect();
     let results =
-        admin.create_topics(&topics).await.map_err(|error| refused("the topics", error))?;
+        admin.create_topics(&topics).await.map_err(|error| rejection("the topics", error))?;
     results.into_iter().try_for_each(|(topic, result)| {
-        result.map_err(|error| refused(&format!("topic {topic}"), error))
+        result.map_err(|error| rejection(&format!("topic {topic}"), error))
     })
 }
 
 fn check(what: &str, code: i16, message: Option<&str>) -> Result<(), String> {
     let Some(error) = ResponseError::try_from_code(code) else { return Ok(()) };
-    Err(refused(what, message.map_or_else(|| error.to_string(), str::to_owned)))
+    Err(rejection(what, message.map_or_else(|| error.to_string(), str::to_owned)))
 }
 
-fn refused(what: &str, why: impl std::fmt::Display) -> String {
+fn rejection(what: &str, why: impl std::fmt::Display) -> String {
     format!("Apache Kafka did not take {what}: {why}")
 }

@@ -12,8 +12,8 @@ use std::{
     process::Command,
 };
 
-use super::settings::{CLUSTER_ID, LOG_DIRECTORY, META_PROPERTIES, of_rehearsal, to_text};
-use crate::programs::java::{JARS, bring, cached_folder, compile, run};
+use super::settings::{CLUSTER_ID, LOG_DIRECTORY, META_PROPERTIES, of_warm_up, to_text};
+use crate::programs::java::{JARS, cached_directory, compile, download, run};
 
 /// The latest metadata version that Retrial can read. Newer releases can still write it.
 const NEWEST_METADATA: [u32; 2] = [4, 0];
@@ -22,7 +22,7 @@ const CLASSES: &str = "rehearsed.jsa";
 const PROPERTIES: &str = "server.properties";
 
 /// Options that reduce a JVM's CPU and memory use. None of them changes Kafka's behaviour.
-const CHEAP: &[&str] = &[
+const JVM_OPTIONS: &[&str] = &[
     // Small heaps and a serial collector, since many JVMs may run at once.
     "-Xms96m",
     "-Xmn64m",
@@ -49,42 +49,43 @@ const CHEAP: &[&str] = &[
 /// A release that is ready to run.
 #[derive(Clone, Debug)]
 pub struct Release {
-    folder: PathBuf,
+    directory: PathBuf,
     class_path: String,
 }
 
 impl Release {
-    /// Prepares a release, given by version or as the directory of an unpacked distribution. `say` receives a progress
+    /// Prepares a release, given by version or as the directory of an unpacked distribution. `report` receives a progress
     /// message before each slow step.
     ///
     /// # Errors
     /// Fails if the release cannot be downloaded, formatted or started.
-    pub fn prepare(name: &str, say: &dyn Fn(&str)) -> Result<Release, String> {
+    pub fn prepare(name: &str, report: &dyn Fn(&str)) -> Result<Release, String> {
         let given = Path::new(name);
-        let is_folder = given.is_dir();
-        if !is_folder && !name.starts_with(|first: char| first.is_ascii_digit()) {
+        let is_directory = given.is_dir();
+        if !is_directory && !name.starts_with(|first: char| first.is_ascii_digit()) {
             return Err(format!("{name} is neither a version such as 4.4.0 nor a directory"));
         }
         let about = |what: &str, error: io::Error| format!("Apache Kafka {name}: {what}: {error}");
-        let cached = cached_folder(&format!("kafka-{}", name.trim_matches('/').replace('/', "-")));
-        let (folder, _lock) =
+        let cached =
+            cached_directory(&format!("kafka-{}", name.trim_matches('/').replace('/', "-")));
+        let (directory, _lock) =
             cached.map_err(|error| about("cannot create its cache directory", error))?;
-        let jars = if is_folder { given } else { &folder }.join(JARS);
-        if !is_folder && !jars.is_dir() {
-            say(&format!("downloading Apache Kafka {name} with Maven"));
+        let jars = if is_directory { given } else { &directory }.join(JARS);
+        if !is_directory && !jars.is_dir() {
+            report(&format!("downloading Apache Kafka {name} with Maven"));
             let artifacts = [
                 ["org.apache.kafka", "kafka_2.13", name],
                 ["org.apache.kafka", "kafka-tools", name],
                 // Logs the broker's errors to stderr.
                 ["org.slf4j", "slf4j-simple", "1.7.36"],
             ];
-            bring(&artifacts, &folder)
+            download(&artifacts, &directory)
                 .map_err(|error| about("Maven could not download it", error))?;
         }
         let class_path = class_path(&jars).map_err(|error| about("cannot list its jars", error))?;
-        let release = Release { folder, class_path };
-        if !release.folder.join(CLASSES).exists() {
-            say(&format!("preparing Apache Kafka {name} for its first use"));
+        let release = Release { directory, class_path };
+        if !release.directory.join(CLASSES).exists() {
+            report(&format!("preparing Apache Kafka {name} for its first use"));
             release.format().map_err(|error| about("cannot format a log directory", error))?;
             release.archive_classes().map_err(|error| about("it did not start", error))?;
         }
@@ -94,7 +95,7 @@ impl Release {
     /// Returns the `java` arguments that run a broker with this properties file. If debug logging is enabled, the
     /// broker logs at INFO level.
     pub fn arguments(&self, properties: &str) -> Vec<String> {
-        let archive = format!("-XX:SharedArchiveFile={}", self.folder.join(CLASSES).display());
+        let archive = format!("-XX:SharedArchiveFile={}", self.directory.join(CLASSES).display());
         let level = if tracing::enabled!(tracing::Level::DEBUG) { "info" } else { "error" };
         let level = format!("-Dorg.slf4j.simpleLogger.defaultLogLevel={level}");
         // The codecs unpack native libraries to the temporary directory, and a node may write only to its own
@@ -104,12 +105,12 @@ impl Release {
 
     /// Returns the formatted log directory, of which each node gets a copy.
     pub fn formatted(&self) -> PathBuf {
-        self.folder.join(LOG_DIRECTORY)
+        self.directory.join(LOG_DIRECTORY)
     }
 
     fn java(&self, options: &[&str], main: &[&str]) -> Vec<String> {
         let class_path = ["-cp", &self.class_path];
-        let all = CHEAP.iter().chain(&class_path).chain(options).chain(main);
+        let all = JVM_OPTIONS.iter().chain(&class_path).chain(options).chain(main);
         all.map(|argument| (*argument).to_owned()).collect()
     }
 
@@ -121,7 +122,7 @@ impl Release {
     }
 
     fn format(&self) -> io::Result<()> {
-        fs::write(self.folder.join(PROPERTIES), to_text(&of_rehearsal(1, free_ports()?)))?;
+        fs::write(self.directory.join(PROPERTIES), to_text(&of_warm_up(1, free_ports()?)))?;
         let formatted = self.formatted();
         if formatted.exists() {
             fs::remove_dir_all(formatted)?;
@@ -143,17 +144,17 @@ impl Release {
             // New clusters of these releases enable it by default.
             main.extend(["--feature", "eligible.leader.replicas.version=1"]);
         }
-        run(Command::new("java").args(self.java(&[], &main)).current_dir(&self.folder))
+        run(Command::new("java").args(self.java(&[], &main)).current_dir(&self.directory))
     }
 
     /// Runs two nodes under client load in one JVM, and builds a CDS archive of the classes that they loaded.
     fn archive_classes(&self) -> io::Result<()> {
-        let stage = self.folder.join("rehearsal");
+        let stage = self.directory.join("rehearsal");
         let ports = free_ports()?;
         for node in [1, 2] {
             let logs = format!("{LOG_DIRECTORY}-{node}");
             copy_formatted(&self.formatted(), &stage.join(&logs), node, 1)?;
-            let settings = to_text(&of_rehearsal(node, ports)) + &to_text(&[("log.dirs", logs)]);
+            let settings = to_text(&of_warm_up(node, ports)) + &to_text(&[("log.dirs", logs)]);
             fs::write(stage.join(format!("{node}.properties")), settings)?;
         }
         compile(&[("Rehearsal.java", include_str!("Rehearsal.java"))], &self.class_path, &stage)?;
@@ -169,7 +170,7 @@ impl Release {
         let archive = format!("-XX:SharedArchiveFile={CLASSES}");
         let dump = ["-Xshare:dump", "-XX:SharedClassListFile=classes", &archive];
         run(Command::new("java").args(self.java(&dump, &[])).current_dir(&stage))?;
-        fs::rename(stage.join(CLASSES), self.folder.join(CLASSES))?;
+        fs::rename(stage.join(CLASSES), self.directory.join(CLASSES))?;
         fs::remove_dir_all(stage)
     }
 }
@@ -204,7 +205,7 @@ pub(super) fn copy_formatted(formatted: &Path, to: &Path, node: i32, start: u32)
     if to.exists() {
         fs::remove_dir_all(to)?;
     }
-    copy_folder(formatted, to)?;
+    copy_directory(formatted, to)?;
     // The directory id is a UUID that must be unique, even across the node's earlier disks (KIP-858).
     let directory = format!("cmV0cmlhbC1kaXJl{:03}{:02}A", start % 1000, node % 100);
     let properties =
@@ -213,13 +214,13 @@ pub(super) fn copy_formatted(formatted: &Path, to: &Path, node: i32, start: u32)
 }
 
 /// Copies a directory recursively. The copies are writable.
-fn copy_folder(from: &Path, to: &Path) -> io::Result<()> {
+fn copy_directory(from: &Path, to: &Path) -> io::Result<()> {
     fs::create_dir_all(to)?;
     for entry in fs::read_dir(from)? {
         let entry = entry?;
         let copy = to.join(entry.file_name());
         if entry.file_type()?.is_dir() {
-            copy_folder(&entry.path(), &copy)?;
+            copy_directory(&entry.path(), &copy)?;
         } else {
             fs::write(copy, fs::read(entry.path())?)?;
         }

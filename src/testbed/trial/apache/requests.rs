@@ -28,27 +28,27 @@ use retrial_wire::Frames;
 
 use super::{
     metadata::Metadata,
-    refusals::{self, MarkerAnswer},
-    share_messages::{self, ShareMessage, States, Ticket},
+    rejections::{self, MarkerResponse},
+    share_messages::{self, RequestId, ShareMessage, States},
 };
 
 /// Decodes the traffic on all of a node's connections.
 pub struct Requests {
-    connections: SortedMap<u64, Conversation>,
+    connections: SortedMap<u64, Connection>,
     /// The offset commits that have been received but are not in the log yet.
     commits: Vec<Commit>,
     /// The base sequence numbers of each idempotent producer's recent batches.
-    numbered: SortedMap<Producer, Vec<i32>>,
+    sequences: SortedMap<Producer, Vec<i32>>,
     metadata: Metadata,
     /// The latest request that may end a transaction, by transactional id.
-    ends: SortedMap<String, (Ticket, DecisionReason)>,
+    ends: SortedMap<String, (RequestId, DecisionReason)>,
     /// The machine that last joined each group with each `group.instance.id`.
     instances: SortedMap<(String, String), NodeName>,
     /// The node's last vote.
     vote: Option<Vote>,
 }
 
-struct Conversation {
+struct Connection {
     /// The machine at the other end.
     peer: NodeName,
     /// False if the node is the client on this connection.
@@ -56,20 +56,20 @@ struct Conversation {
     requests: Frames,
     responses: Frames,
     /// Requests in flight, by correlation id.
-    waiting: SortedMap<i32, Asked>,
+    waiting: SortedMap<i32, PendingRequest>,
 }
 
-struct Asked {
+struct PendingRequest {
     version: i16,
-    question: Question,
+    context: RequestContext,
 }
 
-enum Question {
+enum RequestContext {
     /// `is_own` is true if this node fetches.
     Fetch {
         is_own: bool,
     },
-    Produce(Vec<Numbered>),
+    Produce(Vec<SequencedBatch>),
     DeleteRecords,
     AlterPartition,
     Vote(Vote),
@@ -87,19 +87,19 @@ enum Question {
 }
 
 /// The context needed to decode a request's response, if that matters, and the facts that the request itself reveals.
-type Read = (Option<Question>, Vec<Shown>);
+type Read = (Option<RequestContext>, Vec<Observation>);
 
 /// An epoch of the quorum, and a candidate.
 type Vote = (i32, BrokerId);
 
-struct Answer {
+struct EncodedResponse {
     frame: Bytes,
     correlation: i32,
     version: i16,
 }
 
-impl Answer {
-    fn read<M: Codec + HeaderVersion>(self) -> Option<M> {
+impl EncodedResponse {
+    fn decode<M: Codec + HeaderVersion>(self) -> Option<M> {
         decode_response(self.frame, self.correlation, self.version).ok()
     }
 }
@@ -108,16 +108,16 @@ impl Answer {
 type Producer = (TopicPartition, i64, i16);
 
 /// A batch of an idempotent producer.
-struct Numbered {
+struct SequencedBatch {
     producer: Producer,
     base_sequence: i32,
     /// True if the node has received it before.
-    is_again: bool,
+    is_retry: bool,
 }
 
-impl Conversation {
+impl Connection {
     fn with(peer: &Address, serves: bool) -> Self {
-        Conversation {
+        Connection {
             peer: peer.host.as_str().into(),
             serves,
             requests: Frames::default(),
@@ -129,7 +129,7 @@ impl Conversation {
 
 /// A fact that a request or response reveals.
 #[derive(PartialEq, Debug)]
-pub enum Shown {
+pub enum Observation {
     /// The leader's high watermark.
     HighWatermark(TopicPartition, Offset),
     /// The start of this node's log.
@@ -140,14 +140,14 @@ pub enum Shown {
     Fetched(TopicPartition, NodeName, Offset, i32),
     /// This broker has recovered its logs, and wants to be unfenced.
     Ready,
-    Marker(MarkerAnswer),
+    Marker(MarkerResponse),
     Share(ShareMessage),
     /// An event on this node.
     Event(Event),
 }
 
 struct Commit {
-    ticket: Ticket,
+    request_id: RequestId,
     client: Arc<str>,
     group: String,
     partition: TopicPartition,
@@ -155,17 +155,17 @@ struct Commit {
 }
 
 /// More commits than can be in flight. Older ones have lost their connections.
-const MOST_COMMITS: usize = 10_000;
+const MAX_COMMITS: usize = 10_000;
 
 /// More batches than a producer can be retrying.
-const MOST_NUMBERED: usize = 100;
+const MAX_SEQUENCES: usize = 100;
 
 impl Requests {
     pub fn new(metadata: Metadata) -> Self {
         Requests {
             connections: SortedMap::new(),
             commits: Vec::new(),
-            numbered: SortedMap::new(),
+            sequences: SortedMap::new(),
             metadata,
             ends: SortedMap::new(),
             instances: SortedMap::new(),
@@ -174,164 +174,187 @@ impl Requests {
     }
 
     /// Starts decoding an inbound connection.
-    pub fn accepted(&mut self, connection: u64, from: &Address) {
-        self.connections.insert(connection, Conversation::with(from, true));
+    pub fn on_accept(&mut self, connection: u64, from: &Address) {
+        self.connections.insert(connection, Connection::with(from, true));
     }
 
     /// Starts decoding an outbound connection, such as a follower's.
-    pub fn connected(&mut self, connection: u64, to: &Address) {
-        self.connections.insert(connection, Conversation::with(to, false));
+    pub fn on_connect(&mut self, connection: u64, to: &Address) {
+        self.connections.insert(connection, Connection::with(to, false));
     }
 
-    pub fn closed(&mut self, connection: u64) {
+    pub fn on_disconnect(&mut self, connection: u64) {
         self.connections.remove(&connection);
     }
 
     /// Decodes bytes that the node sent, and returns the facts that they reveal.
-    pub fn sent(&mut self, connection: u64, bytes: &[u8]) -> Vec<Shown> {
+    pub fn on_send(&mut self, connection: u64, bytes: &[u8]) -> Vec<Observation> {
         match self.connections.get(&connection) {
-            Some(Conversation { serves: true, .. }) => self.answers(connection, bytes),
-            _ => self.questions(connection, bytes),
+            Some(Connection { serves: true, .. }) => self.decode_responses(connection, bytes),
+            _ => self.decode_requests(connection, bytes),
         }
     }
 
     /// Decodes bytes that the node received, and returns the facts that they reveal.
-    pub fn received(&mut self, connection: u64, bytes: &[u8]) -> Vec<Shown> {
+    pub fn on_receive(&mut self, connection: u64, bytes: &[u8]) -> Vec<Observation> {
         match self.connections.get(&connection) {
-            Some(Conversation { serves: false, .. }) => self.answers(connection, bytes),
-            _ => self.questions(connection, bytes),
+            Some(Connection { serves: false, .. }) => self.decode_responses(connection, bytes),
+            _ => self.decode_requests(connection, bytes),
         }
     }
 
-    fn questions(&mut self, connection: u64, bytes: &[u8]) -> Vec<Shown> {
-        let Some(conversation) = self.connections.get_mut(&connection) else { return Vec::new() };
-        conversation.requests.add(bytes);
-        let frames: Vec<Bytes> = std::iter::from_fn(|| conversation.requests.take()).collect();
+    fn decode_requests(&mut self, connection: u64, bytes: &[u8]) -> Vec<Observation> {
+        let Some(state) = self.connections.get_mut(&connection) else { return Vec::new() };
+        state.requests.add(bytes);
+        let frames: Vec<Bytes> = std::iter::from_fn(|| state.requests.take()).collect();
         // A malformed request is ignored, since the broker rejects it.
-        frames.into_iter().filter_map(|frame| self.request(connection, frame)).flatten().collect()
+        frames
+            .into_iter()
+            .filter_map(|frame| self.on_request(connection, frame))
+            .flatten()
+            .collect()
     }
 
-    fn answers(&mut self, connection: u64, bytes: &[u8]) -> Vec<Shown> {
-        let mut shown = Vec::new();
-        let Some(conversation) = self.connections.get_mut(&connection) else { return shown };
-        conversation.responses.add(bytes);
-        let peer = conversation.peer.clone();
-        let mut answers = Vec::new();
-        while let Some(frame) = conversation.responses.take() {
+    fn decode_responses(&mut self, connection: u64, bytes: &[u8]) -> Vec<Observation> {
+        let mut observed = Vec::new();
+        let Some(state) = self.connections.get_mut(&connection) else { return observed };
+        state.responses.add(bytes);
+        let peer = state.peer.clone();
+        let mut responses = Vec::new();
+        while let Some(frame) = state.responses.take() {
             let Some(correlation) = frame.first_chunk().copied().map(i32::from_be_bytes) else {
                 continue;
             };
-            if let Some(asked) = conversation.waiting.remove(&correlation) {
-                answers.push((frame, correlation, asked));
+            if let Some(requested) = state.waiting.remove(&correlation) {
+                responses.push((frame, correlation, requested));
             }
         }
-        for (frame, correlation, asked) in answers {
+        for (frame, correlation, requested) in responses {
             // A malformed response is ignored, since the client reports it.
-            let read = self.answer((connection, correlation), &peer, frame, asked);
-            shown.extend(read.unwrap_or_default());
+            let read = self.on_response((connection, correlation), &peer, frame, requested);
+            observed.extend(read.unwrap_or_default());
         }
-        shown
+        observed
     }
 
-    fn answer(
+    fn on_response(
         &mut self,
-        ticket: Ticket,
+        request_id: RequestId,
         peer: &NodeName,
         frame: Bytes,
-        Asked { version, question }: Asked,
-    ) -> Option<Vec<Shown>> {
-        let answer = Answer { frame, correlation: ticket.1, version };
+        PendingRequest { version, context }: PendingRequest,
+    ) -> Option<Vec<Observation>> {
+        let response = EncodedResponse { frame, correlation: request_id.1, version };
         let metadata = &self.metadata;
-        Some(match question {
-            Question::Fetch { is_own } => self.fetched(&answer.read()?, is_own.then_some(peer)),
-            Question::Produce(batches) => self.produced(answer.read()?, &batches),
-            Question::DeleteRecords => deleted(&answer.read()?),
-            Question::AlterPartition => self.altered(&answer.read()?),
-            Question::Vote(vote) => {
-                let topics = answer.read::<VoteResponse>()?.topics;
+        Some(match context {
+            RequestContext::Fetch { is_own } => {
+                self.fetched(&response.decode()?, is_own.then_some(peer))
+            }
+            RequestContext::Produce(batches) => {
+                self.on_produce_response(response.decode()?, &batches)
+            }
+            RequestContext::DeleteRecords => deleted(&response.decode()?),
+            RequestContext::AlterPartition => self.altered(&response.decode()?),
+            RequestContext::Vote(vote) => {
+                let topics = response.decode::<VoteResponse>()?.topics;
                 let is_granted = topics.first()?.partitions.first()?.vote_granted;
-                self.voted(Some(vote).filter(|_| is_granted))
+                self.on_vote(Some(vote).filter(|_| is_granted))
             }
-            Question::Markers => {
-                refusals::of_markers(&answer.read()?).into_iter().map(Shown::Marker).collect()
-            }
+            RequestContext::Markers => rejections::of_markers(&response.decode()?)
+                .into_iter()
+                .map(Observation::Marker)
+                .collect(),
             // By now these two requests have either reached the log or had no effect.
-            Question::End => {
-                self.ends.retain(|_, (asked, _)| *asked != ticket);
+            RequestContext::End => {
+                self.ends.retain(|_, (requested, _)| *requested != request_id);
                 Vec::new()
             }
-            Question::Commit { group, is_transactional } => {
-                self.commits.retain(|commit| commit.ticket != ticket);
-                let errors = commit_errors(answer, is_transactional)?.into_iter();
-                vec![Shown::Event(refusals::of_commit(errors, peer.clone())?.of(group))]
+            RequestContext::Commit { group, is_transactional } => {
+                self.commits.retain(|commit| commit.request_id != request_id);
+                let errors = commit_errors(response, is_transactional)?.into_iter();
+                vec![Observation::Event(rejections::of_commit(errors, peer.clone())?.of(group))]
             }
-            Question::ShareFetch => {
-                vec![Shown::Share(share_messages::fetched(ticket, &answer.read()?, metadata))]
+            RequestContext::ShareFetch => {
+                vec![Observation::Share(share_messages::fetched(
+                    request_id,
+                    &response.decode()?,
+                    metadata,
+                ))]
             }
-            Question::ShareAcknowledge => {
-                vec![Shown::Share(ShareMessage::Answered(ticket, Vec::new(), Duration::ZERO))]
+            RequestContext::ShareAcknowledge => {
+                vec![Observation::Share(ShareMessage::Response(
+                    request_id,
+                    Vec::new(),
+                    Duration::ZERO,
+                ))]
             }
-            Question::ReadShareState(group) => {
-                vec![Shown::Share(share_messages::read(group, &answer.read()?, metadata))]
+            RequestContext::ReadShareState(group) => {
+                vec![Observation::Share(share_messages::read(group, &response.decode()?, metadata))]
             }
-            Question::WriteShareState(changes) => {
-                vec![Shown::Share(share_messages::written(changes, &answer.read()?, metadata))]
+            RequestContext::WriteShareState(changes) => {
+                vec![Observation::Share(share_messages::written(
+                    changes,
+                    &response.decode()?,
+                    metadata,
+                ))]
             }
         })
     }
 
     /// Returns the event of a vote, unless the node has only repeated its last one.
-    fn voted(&mut self, vote: Option<Vote>) -> Vec<Shown> {
+    fn on_vote(&mut self, vote: Option<Vote>) -> Vec<Observation> {
         let new = vote.filter(|vote| self.vote.replace(*vote) != Some(*vote));
         let voted = new.map(|(epoch, id)| BrokerEvent::Voted { epoch, candidate: name_of(id) });
-        Vec::from_iter(voted.map(|voted| Shown::Event(Event::Broker(voted))))
+        Vec::from_iter(voted.map(|voted| Observation::Event(Event::Broker(voted))))
     }
 
     /// Maps each partition of a Fetch request through `show`.
     fn fetches(
         &self,
         request: &FetchRequest,
-        show: impl Fn(TopicPartition, &FetchPartition) -> Shown,
-    ) -> Vec<Shown> {
-        let mut shown = Vec::new();
+        show: impl Fn(TopicPartition, &FetchPartition) -> Observation,
+    ) -> Vec<Observation> {
+        let mut observed = Vec::new();
         for topic in &request.topics {
             for one in &topic.partitions {
                 let partition =
                     self.metadata.partition(&topic.topic, topic.topic_id, one.partition);
-                shown.push(show(partition, one));
+                observed.push(show(partition, one));
             }
         }
-        shown
+        observed
     }
 
     /// Returns the facts in a Fetch response. `leader` is its sender; `None` if this node sent it.
-    fn fetched(&self, answer: &FetchResponse, leader: Option<&NodeName>) -> Vec<Shown> {
-        let mut shown = Vec::new();
-        for topic in &answer.responses {
+    fn fetched(&self, response: &FetchResponse, leader: Option<&NodeName>) -> Vec<Observation> {
+        let mut observed = Vec::new();
+        for topic in &response.responses {
             for one in &topic.partitions {
                 let partition =
                     self.metadata.partition(&topic.topic, topic.topic_id, one.partition_index);
                 let epoch = one.diverging_epoch.epoch;
                 if leader.is_none() && one.error_code == 0 {
-                    shown.push(Shown::Start(partition.clone(), Offset(one.log_start_offset)));
+                    observed
+                        .push(Observation::Start(partition.clone(), Offset(one.log_start_offset)));
                 }
                 match leader {
                     // The follower must truncate first. Until then the high watermark says nothing about its records.
                     Some(leader) if epoch >= 0 => {
                         let end = Offset(one.diverging_epoch.end_offset);
                         let change = ReplicaChange::Diverged { leader: leader.clone(), epoch, end };
-                        shown.push(Shown::Event(change.of(partition)));
+                        observed.push(Observation::Event(change.of(partition)));
                     }
-                    _ => shown.push(Shown::HighWatermark(partition, Offset(one.high_watermark))),
+                    _ => observed
+                        .push(Observation::HighWatermark(partition, Offset(one.high_watermark))),
                 }
             }
         }
-        shown
+        observed
     }
 
     /// Returns the ISR changes that this node requests.
-    fn alters(&self, request: &AlterPartitionRequest) -> Vec<Shown> {
-        let mut shown = Vec::new();
+    fn alters(&self, request: &AlterPartitionRequest) -> Vec<Observation> {
+        let mut observed = Vec::new();
         for topic in &request.topics {
             for one in &topic.partitions {
                 let partition = self.metadata.partition("", topic.topic_id, one.partition_index);
@@ -340,20 +363,20 @@ impl Requests {
                 let wanted: Vec<_> =
                     one.new_isr.iter().chain(with_epochs).map(|id| BrokerId(id.0)).collect();
                 let isr = self.metadata.isr(&partition);
-                let change = ReplicaChange::IsrChangeAsked {
+                let change = ReplicaChange::IsrChangeRequested {
                     joining: only_in(&wanted, &isr),
                     leaving: only_in(&isr, &wanted),
                     partition_epoch: one.partition_epoch,
                 };
-                shown.push(Shown::Event(change.of(partition)));
+                observed.push(Observation::Event(change.of(partition)));
             }
         }
-        shown
+        observed
     }
 
-    fn altered(&self, answer: &AlterPartitionResponse) -> Vec<Shown> {
-        let mut shown = Vec::new();
-        for topic in &answer.topics {
+    fn altered(&self, response: &AlterPartitionResponse) -> Vec<Observation> {
+        let mut observed = Vec::new();
+        for topic in &response.topics {
             for one in &topic.partitions {
                 let partition = self.metadata.partition("", topic.topic_id, one.partition_index);
                 let change = match one.error_code {
@@ -361,41 +384,47 @@ impl Requests {
                         isr: one.isr.iter().map(|id| name_of(BrokerId(id.0))).collect(),
                         partition_epoch: one.partition_epoch,
                     },
-                    _ => ReplicaChange::IsrChangeRefused,
+                    _ => ReplicaChange::IsrChangeRejected,
                 };
-                shown.push(Shown::Event(change.of(partition)));
+                observed.push(Observation::Event(change.of(partition)));
             }
         }
-        shown
+        observed
     }
 
-    fn produced(&mut self, answer: ProduceResponse, batches: &[Numbered]) -> Vec<Shown> {
-        let mut shown = Vec::new();
-        for topic in answer.responses {
+    fn on_produce_response(
+        &mut self,
+        response: ProduceResponse,
+        batches: &[SequencedBatch],
+    ) -> Vec<Observation> {
+        let mut observed = Vec::new();
+        for topic in response.responses {
             for one in topic.partition_responses {
                 let partition = self.metadata.partition(&topic.name, topic.topic_id, one.index);
-                let refused = refusals::of_batch(one.error_code);
-                shown.extend(refused.map(|change| Shown::Event(change.of(partition.clone()))));
+                let rejected = rejections::of_batch(one.error_code);
+                observed.extend(
+                    rejected.map(|change| Observation::Event(change.of(partition.clone()))),
+                );
                 let Some(batch) = batches.iter().find(|batch| batch.producer.0 == partition) else {
                     continue;
                 };
                 let base_sequence = batch.base_sequence;
                 if one.error_code != 0 {
                     // The leader rejected it, so the next attempt is not a duplicate.
-                    let before = self.numbered.entry(batch.producer.clone()).or_default();
+                    let before = self.sequences.entry(batch.producer.clone()).or_default();
                     before.retain(|sequence| *sequence != base_sequence);
-                } else if batch.is_again {
+                } else if batch.is_retry {
                     let base_offset = Offset(one.base_offset);
                     let change = LogChange::Deduplicated { base_offset, base_sequence };
-                    shown.push(Shown::Event(change.of(partition)));
+                    observed.push(Observation::Event(change.of(partition)));
                 }
             }
         }
-        shown
+        observed
     }
 
     /// Returns the batches of a Produce request that have sequence numbers.
-    fn numbered(&mut self, request: &ProduceRequest) -> Vec<Numbered> {
+    fn track_sequences(&mut self, request: &ProduceRequest) -> Vec<SequencedBatch> {
         let mut batches = Vec::new();
         for topic in &request.topic_data {
             for one in &topic.partition_data {
@@ -406,128 +435,147 @@ impl Requests {
                     let base_sequence = header.base_sequence.0;
                     let producer =
                         (partition.clone(), header.producer_id.0, header.producer_epoch.0);
-                    let before = self.numbered.entry(producer.clone()).or_default();
-                    let is_again = base_sequence >= 0 && before.contains(&base_sequence);
+                    let before = self.sequences.entry(producer.clone()).or_default();
+                    let is_retry = base_sequence >= 0 && before.contains(&base_sequence);
                     before.push(base_sequence);
-                    if before.len() > MOST_NUMBERED {
+                    if before.len() > MAX_SEQUENCES {
                         before.remove(0);
                     }
-                    batches.push(Numbered { producer, base_sequence, is_again });
+                    batches.push(SequencedBatch { producer, base_sequence, is_retry });
                 }
             }
         }
         batches
     }
 
-    fn request(&mut self, connection: u64, mut frame: Bytes) -> Option<Vec<Shown>> {
+    fn on_request(&mut self, connection: u64, mut frame: Bytes) -> Option<Vec<Observation>> {
         let head = RequestHead::take(&mut frame).ok()?;
         let version = head.version;
         let key = ApiKey::try_from(head.api_key).ok()?;
-        let conversation = self.connections.get(&connection)?;
-        let peer = conversation.peer.clone();
-        let (question, shown) = match conversation.serves {
-            true => self.is_asked((connection, head.correlation_id), peer, key, frame, version)?,
-            false => self.asks(&peer, key, frame, version)?,
+        let state = self.connections.get(&connection)?;
+        let peer = state.peer.clone();
+        let (context, observed) = match state.serves {
+            true => self.on_incoming_request(
+                (connection, head.correlation_id),
+                peer,
+                key,
+                frame,
+                version,
+            )?,
+            false => self.on_outgoing_request(&peer, key, frame, version)?,
         };
-        if let Some(question) = question {
-            let conversation = self.connections.get_mut(&connection)?;
-            conversation.waiting.insert(head.correlation_id, Asked { version, question });
+        if let Some(context) = context {
+            let state = self.connections.get_mut(&connection)?;
+            state.waiting.insert(head.correlation_id, PendingRequest { version, context });
         }
-        Some(shown)
+        Some(observed)
     }
 
     /// Decodes a request that this node sent.
-    fn asks(&mut self, peer: &NodeName, key: ApiKey, frame: Bytes, version: i16) -> Option<Read> {
+    fn on_outgoing_request(
+        &mut self,
+        peer: &NodeName,
+        key: ApiKey,
+        frame: Bytes,
+        version: i16,
+    ) -> Option<Read> {
         Some(match key {
             ApiKey::Fetch => {
-                let shown =
-                    self.fetches(&decode_request(frame, version).ok()?, |partition, asked| {
-                        Shown::Follows(partition, peer.clone(), asked.current_leader_epoch)
+                let observed =
+                    self.fetches(&decode_request(frame, version).ok()?, |partition, requested| {
+                        Observation::Follows(
+                            partition,
+                            peer.clone(),
+                            requested.current_leader_epoch,
+                        )
                     });
-                (Some(Question::Fetch { is_own: true }), shown)
+                (Some(RequestContext::Fetch { is_own: true }), observed)
             }
-            ApiKey::AlterPartition => {
-                (Some(Question::AlterPartition), self.alters(&decode_request(frame, version).ok()?))
-            }
+            ApiKey::AlterPartition => (
+                Some(RequestContext::AlterPartition),
+                self.alters(&decode_request(frame, version).ok()?),
+            ),
             // A candidate has voted for itself.
-            ApiKey::Vote => (None, self.voted(vote_of(&decode_request(frame, version).ok()?))),
+            ApiKey::Vote => (None, self.on_vote(vote_of(&decode_request(frame, version).ok()?))),
             ApiKey::BrokerHeartbeat => {
                 let request: BrokerHeartbeatRequest = decode_request(frame, version).ok()?;
-                (None, Vec::from_iter((!request.want_fence).then_some(Shown::Ready)))
+                (None, Vec::from_iter((!request.want_fence).then_some(Observation::Ready)))
             }
-            ApiKey::WriteTxnMarkers => (Some(Question::Markers), Vec::new()),
+            ApiKey::WriteTxnMarkers => (Some(RequestContext::Markers), Vec::new()),
             ApiKey::ReadShareGroupState => {
                 let request: ReadShareGroupStateRequest = decode_request(frame, version).ok()?;
-                (Some(Question::ReadShareState(request.group_id.as_str().into())), Vec::new())
+                (Some(RequestContext::ReadShareState(request.group_id.as_str().into())), Vec::new())
             }
             ApiKey::WriteShareGroupState => {
                 let request = decode_request(frame, version).ok()?;
                 let changes = share_messages::writes(&request, &self.metadata);
-                (Some(Question::WriteShareState(changes)), Vec::new())
+                (Some(RequestContext::WriteShareState(changes)), Vec::new())
             }
             _ => return None,
         })
     }
 
     /// Decodes a request that this node received.
-    fn is_asked(
+    fn on_incoming_request(
         &mut self,
-        ticket: Ticket,
+        request_id: RequestId,
         client: NodeName,
         key: ApiKey,
         frame: Bytes,
         version: i16,
     ) -> Option<Read> {
-        let mut shown = Vec::new();
-        let question = match key {
+        let mut observed = Vec::new();
+        let context = match key {
             ApiKey::Fetch => {
                 if node_id(&client).is_some() {
-                    shown =
-                        self.fetches(&decode_request(frame, version).ok()?, |partition, asked| {
-                            Shown::Fetched(
+                    observed = self.fetches(
+                        &decode_request(frame, version).ok()?,
+                        |partition, requested| {
+                            Observation::Fetched(
                                 partition,
                                 client.clone(),
-                                Offset(asked.fetch_offset),
-                                asked.last_fetched_epoch,
+                                Offset(requested.fetch_offset),
+                                requested.last_fetched_epoch,
                             )
-                        });
+                        },
+                    );
                 }
-                Question::Fetch { is_own: false }
+                RequestContext::Fetch { is_own: false }
             }
-            ApiKey::DeleteRecords => Question::DeleteRecords,
-            ApiKey::Vote => Question::Vote(vote_of(&decode_request(frame, version).ok()?)?),
+            ApiKey::DeleteRecords => RequestContext::DeleteRecords,
+            ApiKey::Vote => RequestContext::Vote(vote_of(&decode_request(frame, version).ok()?)?),
             ApiKey::Produce => {
                 let request: ProduceRequest = decode_request(frame, version).ok()?;
-                let batches = self.numbered(&request);
+                let batches = self.track_sequences(&request);
                 // With acks=0 there is no response.
-                (request.acks != 0).then_some(Question::Produce(batches))?
+                (request.acks != 0).then_some(RequestContext::Produce(batches))?
             }
             ApiKey::ShareFetch => {
                 let request = decode_request(frame, version).ok()?;
                 let request = share_messages::fetch(request, client, &self.metadata);
-                shown.push(Shown::Share(ShareMessage::Asked(ticket, request)));
-                Question::ShareFetch
+                observed.push(Observation::Share(ShareMessage::Request(request_id, request)));
+                RequestContext::ShareFetch
             }
             ApiKey::ShareAcknowledge => {
                 let request = decode_request(frame, version).ok()?;
                 let request = share_messages::acknowledge(request, client, &self.metadata);
-                shown.push(Shown::Share(ShareMessage::Asked(ticket, request)));
-                Question::ShareAcknowledge
+                observed.push(Observation::Share(ShareMessage::Request(request_id, request)));
+                RequestContext::ShareAcknowledge
             }
-            _ => self.remember(ticket, &client, key, frame, version)?,
+            _ => self.remember(request_id, &client, key, frame, version)?,
         };
-        Some((Some(question), shown))
+        Some((Some(context), observed))
     }
 
     /// Remembers a client's request to a coordinator, until the log shows its effect.
     fn remember(
         &mut self,
-        ticket: Ticket,
+        request_id: RequestId,
         client: &Arc<str>,
         key: ApiKey,
         frame: Bytes,
         version: i16,
-    ) -> Option<Question> {
+    ) -> Option<RequestContext> {
         match key {
             ApiKey::OffsetCommit => {
                 let request: OffsetCommitRequest = decode_request(frame, version).ok()?;
@@ -537,11 +585,11 @@ impl Requests {
                         let partition =
                             self.metadata.partition(&topic.name, id, one.partition_index);
                         let offset = Offset(one.committed_offset);
-                        self.commits(ticket, client, &request.group_id, partition, offset);
+                        self.add_commit(request_id, client, &request.group_id, partition, offset);
                     }
                 }
                 let group = request.group_id.as_str().into();
-                Some(Question::Commit { group, is_transactional: false })
+                Some(RequestContext::Commit { group, is_transactional: false })
             }
             ApiKey::TxnOffsetCommit => {
                 let request: TxnOffsetCommitRequest = decode_request(frame, version).ok()?;
@@ -550,23 +598,25 @@ impl Requests {
                         let partition =
                             TopicPartition::new(topic.name.as_str(), one.partition_index);
                         let offset = Offset(one.committed_offset);
-                        self.commits(ticket, client, &request.group_id, partition, offset);
+                        self.add_commit(request_id, client, &request.group_id, partition, offset);
                     }
                 }
                 let group = request.group_id.as_str().into();
-                Some(Question::Commit { group, is_transactional: true })
+                Some(RequestContext::Commit { group, is_transactional: true })
             }
             ApiKey::EndTxn => {
                 let request: EndTxnRequest = decode_request(frame, version).ok()?;
-                self.ends
-                    .insert(request.transactional_id.to_string(), (ticket, DecisionReason::Asked));
-                Some(Question::End)
+                self.ends.insert(
+                    request.transactional_id.to_string(),
+                    (request_id, DecisionReason::Requested),
+                );
+                Some(RequestContext::End)
             }
             ApiKey::InitProducerId => {
                 let request: InitProducerIdRequest = decode_request(frame, version).ok()?;
                 let id = request.transactional_id?.to_string();
-                self.ends.insert(id, (ticket, DecisionReason::Replaced));
-                Some(Question::End)
+                self.ends.insert(id, (request_id, DecisionReason::Replaced));
+                Some(RequestContext::End)
             }
             ApiKey::JoinGroup => {
                 let request: JoinGroupRequest = decode_request(frame, version).ok()?;
@@ -579,23 +629,29 @@ impl Requests {
         }
     }
 
-    fn commits(
+    fn add_commit(
         &mut self,
-        ticket: Ticket,
+        request_id: RequestId,
         client: &Arc<str>,
         group: &str,
         partition: TopicPartition,
         offset: Offset,
     ) {
-        if self.commits.len() == MOST_COMMITS {
+        if self.commits.len() == MAX_COMMITS {
             self.commits.remove(0);
         }
         let client = Arc::clone(client);
-        self.commits.push(Commit { ticket, client, group: group.to_owned(), partition, offset });
+        self.commits.push(Commit {
+            request_id,
+            client,
+            group: group.to_owned(),
+            partition,
+            offset,
+        });
     }
 
     /// Returns the client that committed an offset which has just reached the log.
-    pub fn committer(
+    pub fn take_committer(
         &mut self,
         group: &str,
         partition: &TopicPartition,
@@ -613,35 +669,35 @@ impl Requests {
     }
 
     /// Returns why the coordinator decided to end a transaction: on a request, or on timeout.
-    pub fn reason(&mut self, transactional_id: &str) -> DecisionReason {
+    pub fn take_reason(&mut self, transactional_id: &str) -> DecisionReason {
         self.ends.remove(transactional_id).map_or(DecisionReason::Timeout, |(_, reason)| reason)
     }
 }
 
 /// Returns the vote that a candidate requests; `None` for a pre-vote (KIP-996).
 fn vote_of(request: &VoteRequest) -> Option<Vote> {
-    let asked = request.topics.first()?.partitions.first()?;
-    (!asked.pre_vote).then_some((asked.replica_epoch, BrokerId(asked.replica_id.0)))
+    let requested = request.topics.first()?.partitions.first()?;
+    (!requested.pre_vote).then_some((requested.replica_epoch, BrokerId(requested.replica_id.0)))
 }
 
-fn deleted(answer: &DeleteRecordsResponse) -> Vec<Shown> {
-    let mut shown = Vec::new();
-    for topic in &answer.topics {
+fn deleted(response: &DeleteRecordsResponse) -> Vec<Observation> {
+    let mut observed = Vec::new();
+    for topic in &response.topics {
         for one in topic.partitions.iter().filter(|one| one.error_code == 0) {
             let partition = TopicPartition::new(topic.name.as_str(), one.partition_index);
-            shown.push(Shown::Start(partition, Offset(one.low_watermark)));
+            observed.push(Observation::Start(partition, Offset(one.low_watermark)));
         }
     }
-    shown
+    observed
 }
 
 /// Returns the error code of each partition in a commit response.
-fn commit_errors(answer: Answer, is_transactional: bool) -> Option<Vec<i16>> {
+fn commit_errors(response: EncodedResponse, is_transactional: bool) -> Option<Vec<i16>> {
     if is_transactional {
-        let topics = answer.read::<TxnOffsetCommitResponse>()?.topics.into_iter();
+        let topics = response.decode::<TxnOffsetCommitResponse>()?.topics.into_iter();
         return Some(topics.flat_map(|topic| topic.partitions).map(|one| one.error_code).collect());
     }
-    let topics = answer.read::<OffsetCommitResponse>()?.topics.into_iter();
+    let topics = response.decode::<OffsetCommitResponse>()?.topics.into_iter();
     Some(topics.flat_map(|topic| topic.partitions).map(|one| one.error_code).collect())
 }
 

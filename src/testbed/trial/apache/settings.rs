@@ -57,7 +57,7 @@ pub fn of_node(
 ) -> Vec<(String, String)> {
     let name = name_of(id);
     let controllers = plan.cluster.controllers;
-    let is_apart = matches!(controllers, Controllers::Dedicated(_));
+    let is_dedicated = matches!(controllers, Controllers::Dedicated(_));
     let is_voter = controllers.ids().any(|voter| voter == id);
     let voters: Vec<_> = controllers
         .ids()
@@ -70,7 +70,7 @@ pub fn of_node(
         (true, false) => ("broker", for_clients),
         (false, _) => ("controller", for_controllers),
     };
-    debug_assert!(is_broker || is_apart);
+    debug_assert!(is_broker || is_dedicated);
     let replicas = plan.cluster.brokers.clamp(1, 3).to_string();
     let in_sync = if replicas == "3" { "2" } else { "1" };
     let mut settings: Vec<(String, String)> = [
@@ -111,7 +111,7 @@ pub fn of_node(
 
 /// Returns the settings of node 1 or 2 of the warm-up cluster that runs while a release is prepared. `ports` holds the
 /// two client ports, then the two controller ports.
-pub fn of_rehearsal(node: i32, ports: [u16; 4]) -> Vec<(&'static str, String)> {
+pub fn of_warm_up(node: i32, ports: [u16; 4]) -> Vec<(&'static str, String)> {
     let [for_clients, for_controllers] = [0, 2].map(|first| ports[first + usize::from(node == 2)]);
     let mut settings = vec![
         ("node.id", node.to_string()),

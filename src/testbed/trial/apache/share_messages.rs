@@ -16,7 +16,7 @@ use super::metadata::Metadata;
 const FINAL_EPOCH: i32 = -1;
 
 /// Identifies a request by its connection and correlation id.
-pub type Ticket = (u64, i32);
+pub type RequestId = (u64, i32);
 
 /// A ShareFetch or a ShareAcknowledge.
 #[derive(PartialEq, Debug)]
@@ -38,9 +38,9 @@ pub struct States {
 /// A message that concerns the share partitions of a leader.
 #[derive(PartialEq, Debug)]
 pub enum ShareMessage {
-    Asked(Ticket, MemberRequest),
+    Request(RequestId, MemberRequest),
     /// The member acquired these records, with this lock duration.
-    Answered(Ticket, Vec<SharedRecords>, Duration),
+    Response(RequestId, Vec<SharedRecords>, Duration),
     /// A share coordinator returned these states.
     Read(States),
     /// A share coordinator stored these updates.
@@ -96,9 +96,13 @@ macro_rules! state {
     }};
 }
 
-pub fn fetched(ticket: Ticket, answer: &ShareFetchResponse, metadata: &Metadata) -> ShareMessage {
+pub fn fetched(
+    request_id: RequestId,
+    response: &ShareFetchResponse,
+    metadata: &Metadata,
+) -> ShareMessage {
     let mut acquired = Vec::new();
-    for topic in &answer.responses {
+    for topic in &response.responses {
         for one in &topic.partitions {
             let partition = metadata.partition("", topic.topic_id, one.partition_index);
             acquired.extend(one.acquired_records.iter().map(|records| SharedRecords {
@@ -109,17 +113,17 @@ pub fn fetched(ticket: Ticket, answer: &ShareFetchResponse, metadata: &Metadata)
             }));
         }
     }
-    let lock = u64::try_from(answer.acquisition_lock_timeout_ms).unwrap_or_default();
-    ShareMessage::Answered(ticket, acquired, Duration::from_millis(lock))
+    let lock = u64::try_from(response.acquisition_lock_timeout_ms).unwrap_or_default();
+    ShareMessage::Response(request_id, acquired, Duration::from_millis(lock))
 }
 
 pub fn read(
     group: Arc<str>,
-    answer: &ReadShareGroupStateResponse,
+    response: &ReadShareGroupStateResponse,
     metadata: &Metadata,
 ) -> ShareMessage {
     let mut partitions = Vec::new();
-    for topic in &answer.results {
+    for topic in &response.results {
         for one in topic.partitions.iter().filter(|one| one.error_code == 0) {
             partitions.push((metadata.partition("", topic.topic_id, one.partition), state!(one)));
         }
@@ -139,11 +143,11 @@ pub fn writes(request: &WriteShareGroupStateRequest, metadata: &Metadata) -> Sta
 
 pub fn written(
     mut changes: States,
-    answer: &WriteShareGroupStateResponse,
+    response: &WriteShareGroupStateResponse,
     metadata: &Metadata,
 ) -> ShareMessage {
     let mut stored = Vec::new();
-    for topic in &answer.results {
+    for topic in &response.results {
         let taken = topic.partitions.iter().filter(|one| one.error_code == 0);
         stored.extend(taken.map(|one| metadata.partition("", topic.topic_id, one.partition)));
     }

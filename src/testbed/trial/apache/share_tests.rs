@@ -62,7 +62,7 @@ impl Seen {
     }
 
     fn take(&mut self, message: ShareMessage) -> Vec<String> {
-        let events = self.shares.take(message, self.now, &Log).into_iter();
+        let events = self.shares.apply(message, self.now, &Log).into_iter();
         let told = events.map(|event| match event {
             Event::Group { change: GroupChange::ShareLoaded { start, .. }, .. } => {
                 format!("begins at {start}")
@@ -82,7 +82,7 @@ impl Seen {
     }
 
     /// Each member has the connection of its number.
-    fn asks(&mut self, member: u64, acknowledged: Option<i8>) {
+    fn request(&mut self, member: u64, acknowledged: Option<i8>) {
         let word = acknowledged.map(|how| Acknowledgement { first: 0, last: 0, types: vec![how] });
         let request = MemberRequest {
             group: "workers".into(),
@@ -90,14 +90,14 @@ impl Seen {
             ends_session: false,
             acknowledgements: Vec::from_iter(word.map(|word| (jobs(), word))),
         };
-        self.take(ShareMessage::Asked((member, 7), request));
+        self.take(ShareMessage::Request((member, 7), request));
     }
 
     fn gives(&mut self, member: u64, delivery: i16) -> Vec<String> {
-        self.asks(member, None);
+        self.request(member, None);
         let records =
             SharedRecords { partition: jobs(), first: Offset(0), last: Offset(0), delivery };
-        self.take(ShareMessage::Answered((member, 7), vec![records], LOCK))
+        self.take(ShareMessage::Response((member, 7), vec![records], LOCK))
     }
 
     fn stores(&mut self, state: i8) -> Vec<String> {
@@ -109,7 +109,7 @@ impl Seen {
 #[test]
 fn an_acknowledgement_counts_when_it_is_stored_and_the_start_passes_aborted_records() {
     let mut seen = Seen::with_a_lock();
-    seen.asks(1, Some(ACCEPT));
+    seen.request(1, Some(ACCEPT));
     assert_eq!(seen.stores(ACKNOWLEDGED), ["1: accepted", "is at 2"]);
 }
 
@@ -124,7 +124,7 @@ fn a_lock_ends_only_for_a_reason() {
     let mut seen = Seen::with_a_lock();
     seen.now = seen.now + LOCK;
     // The member is too late.
-    seen.asks(1, Some(ACCEPT));
+    seen.request(1, Some(ACCEPT));
     assert_eq!(seen.stores(AVAILABLE), ["1: the lock ran out"]);
 }
 

@@ -12,7 +12,7 @@ use retrial_env::Instant;
 use retrial_events::{Event, GroupChange, PositionReason, Settlement, SharedRecords};
 use retrial_types::{Offset, SortedMap, SortedSet, TopicPartition};
 
-use super::share_messages::{MemberRequest, ShareMessage, States, Ticket};
+use super::share_messages::{MemberRequest, RequestId, ShareMessage, States};
 
 /// How early a lock can expire. Kafka's `SystemTimer.add` rounds the current time down to a millisecond, and a node's
 /// clock runs up to a fraction of a millisecond ahead of the simulation's.
@@ -32,7 +32,7 @@ pub trait Leader {
 pub struct Shares {
     partitions: SortedMap<(Arc<str>, TopicPartition), SharePartition>,
     /// The requests in flight, each with its arrival time.
-    asked: SortedMap<Ticket, (MemberRequest, Instant)>,
+    in_flight: SortedMap<RequestId, (MemberRequest, Instant)>,
 }
 
 #[derive(Default)]
@@ -63,17 +63,22 @@ impl Lock {
 
 impl Shares {
     /// Applies a message, and returns the events that it implies.
-    pub fn take(&mut self, message: ShareMessage, now: Instant, leader: &dyn Leader) -> Vec<Event> {
+    pub fn apply(
+        &mut self,
+        message: ShareMessage,
+        now: Instant,
+        leader: &dyn Leader,
+    ) -> Vec<Event> {
         let mut events = Vec::new();
         match message {
-            ShareMessage::Asked(ticket, request) => {
+            ShareMessage::Request(request_id, request) => {
                 if request.ends_session {
                     self.end_sessions(|lock| lock.client == request.client);
                 }
-                self.asked.insert(ticket, (request, now));
+                self.in_flight.insert(request_id, (request, now));
             }
-            ShareMessage::Answered(ticket, acquired, lasts) => {
-                events = self.answered(ticket, acquired, lasts, now);
+            ShareMessage::Response(request_id, acquired, lasts) => {
+                events = self.on_response(request_id, acquired, lasts, now);
             }
             ShareMessage::Read(States { group, partitions }) => {
                 for (id, state) in partitions {
@@ -127,14 +132,16 @@ impl Shares {
         loaded.into_iter().chain(self.advance(group, id, state, leader)).collect()
     }
 
-    fn answered(
+    fn on_response(
         &mut self,
-        ticket: Ticket,
+        request_id: RequestId,
         acquired: Vec<SharedRecords>,
         lasts: Duration,
         now: Instant,
     ) -> Vec<Event> {
-        let Some((MemberRequest { group, client, .. }, came)) = self.asked.remove(&ticket) else {
+        let Some((MemberRequest { group, client, .. }, arrived)) =
+            self.in_flight.remove(&request_id)
+        else {
             return Vec::new();
         };
         let mut changes = Vec::new();
@@ -150,9 +157,9 @@ impl Shares {
             for offset in records.offsets() {
                 let lock = Lock {
                     client: client.clone(),
-                    connection: ticket.0,
+                    connection: request_id.0,
                     delivery: records.delivery,
-                    until: came + lasts.saturating_sub(TIMER_ERROR),
+                    until: arrived + lasts.saturating_sub(TIMER_ERROR),
                     has_session: true,
                 };
                 if let Some(before) = partition.locks.insert(offset, lock)
@@ -184,17 +191,18 @@ impl Shares {
                 let Some(lock) = lock.filter(|lock| lock.delivery == batch.deliveries) else {
                     continue;
                 };
-                let own = self.asked.values().filter(|(it, _)| it.client == lock.client);
-                let told = own.flat_map(|(request, _)| &request.acknowledgements);
-                let mut told = told.filter(|(of, _)| of == id).filter_map(|(_, it)| it.of(offset));
+                let own = self.in_flight.values().filter(|(it, _)| it.client == lock.client);
+                let acknowledged = own.flat_map(|(request, _)| &request.acknowledgements);
+                let mut acknowledged =
+                    acknowledged.filter(|(of, _)| of == id).filter_map(|(_, it)| it.of(offset));
                 // An acknowledgement that arrived too late does not match the stored state.
-                let taken = told.find(|how| {
+                let taken = acknowledged.find(|how| {
                     (*how == Settlement::Accepted) == (batch.state == ACKNOWLEDGED)
-                        && (how.gives_back() || batch.state != AVAILABLE)
+                        && (how.releases() || batch.state != AVAILABLE)
                 });
                 let Some(how) = taken.or_else(|| lock.lapse(now)) else { continue };
-                let is_given_up = how.gives_back() && batch.state != AVAILABLE;
-                add_settled(&mut changes, id, offset, lock, how, is_given_up);
+                let is_archived = how.releases() && batch.state != AVAILABLE;
+                add_settled(&mut changes, id, offset, lock, how, is_archived);
                 partition.locks.remove(&offset);
             }
         }
@@ -236,12 +244,12 @@ fn add_settled(
     offset: i64,
     lock: &Lock,
     how: Settlement,
-    is_given_up: bool,
+    is_archived: bool,
 ) {
     let offset = Offset(offset);
-    if let Some(GroupChange::Settled { client, records, how: then, is_given_up: was }) =
+    if let Some(GroupChange::Settled { client, records, how: then, is_archived: was }) =
         changes.last_mut()
-        && (&*client, *then, *was) == (&lock.client, how, is_given_up)
+        && (&*client, *then, *was) == (&lock.client, how, is_archived)
         && (&records.partition, records.last + 1, records.delivery)
             == (partition, offset, lock.delivery)
     {
@@ -250,5 +258,5 @@ fn add_settled(
     }
     let partition = partition.clone();
     let records = SharedRecords { partition, first: offset, last: offset, delivery: lock.delivery };
-    changes.push(GroupChange::Settled { client: lock.client.clone(), records, how, is_given_up });
+    changes.push(GroupChange::Settled { client: lock.client.clone(), records, how, is_archived });
 }

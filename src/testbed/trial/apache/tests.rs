@@ -23,10 +23,10 @@ use retrial_sim::{MachineOptions, World, WorldOptions};
 use retrial_types::{LeaderEpoch, Offset, Timestamp, TopicPartition};
 
 use super::{
-    decisions::PartitionDecisions,
-    logs::{Cleaned, Logs, News},
+    coordinator_logs::CoordinatorLog,
+    logs::{Cleaned, LogDelta, Logs},
     metadata::Metadata,
-    requests::{Requests, Shown},
+    requests::{Observation, Requests},
 };
 
 const LOG: &str = "data/orders-0/00000000000000000000.log";
@@ -50,16 +50,16 @@ fn append(file: &Path, bytes: &[u8]) {
 }
 
 /// Summarises the changes since the last scan, such as `grown 2` for two batches.
-fn told(logs: &mut Logs) -> Vec<String> {
-    let news = logs.news().unwrap().into_iter();
-    let told = news.map(|news| match news {
-        News::Grown(partition, bytes) => {
+fn scanned(logs: &mut Logs) -> Vec<String> {
+    let deltas = logs.scan().unwrap().into_iter();
+    let told = deltas.map(|deltas| match deltas {
+        LogDelta::Appended(partition, bytes) => {
             format!("{partition} grown {}", bytes.len() / batch(0).len())
         }
-        News::Cut(partition, _) => format!("{partition} cut"),
-        News::Begins(partition, offset) => format!("{partition} begins {offset}"),
-        News::Rewritten(partition) => format!("{partition} rewritten"),
-        News::Gone(partition) => format!("{partition} gone"),
+        LogDelta::Truncated(partition, _) => format!("{partition} cut"),
+        LogDelta::StartMoved(partition, offset) => format!("{partition} begins {offset}"),
+        LogDelta::Rewritten(partition) => format!("{partition} rewritten"),
+        LogDelta::Deleted(partition) => format!("{partition} gone"),
     });
     told.collect()
 }
@@ -69,83 +69,84 @@ fn on_a_node<F: Future<Output = ()> + Send + 'static>(
     starts: usize,
     run: impl Fn(Arc<dyn Disk>, PathBuf, usize) -> F + Copy + Send + Sync + 'static,
 ) {
-    let folder = tempfile::tempdir().unwrap();
-    let formatted = folder.path().join("formatted");
+    let directory = tempfile::tempdir().unwrap();
+    let formatted = directory.path().join("formatted");
     fs::create_dir(&formatted).unwrap();
-    let path = folder.path().to_owned();
+    let path = directory.path().to_owned();
     let ran = World::run(1, WorldOptions::default(), |world| async move {
         world.add_machine("b1", MachineOptions::default());
         for start in 0..starts {
             let path = path.clone();
             world.start("b1", move |env: Env| Box::pin(run(env.disk, path, start)));
-            world.ended("b1").await;
+            world.wait_for_exit("b1").await;
             world.power_loss("b1");
         }
     });
     ran.unwrap();
 }
 
-async fn open(disk: &Arc<dyn Disk>, folder: &Path, start: u32, lost_power: bool) -> Logs {
-    open_with(disk, folder, start, Cleaned::default(), lost_power).await
+async fn open(disk: &Arc<dyn Disk>, directory: &Path, start: u32, lost_power: bool) -> Logs {
+    open_with(disk, directory, start, Cleaned::default(), lost_power).await
 }
 
 async fn open_with(
     disk: &Arc<dyn Disk>,
-    folder: &Path,
+    directory: &Path,
     start: u32,
     cleaned: Cleaned,
     lost_power: bool,
 ) -> Logs {
-    let formatted = folder.join("formatted");
-    let logs = Logs::open(folder, &formatted, 1, start, Arc::clone(disk), cleaned, lost_power)
+    let formatted = directory.join("formatted");
+    let logs = Logs::open(directory, &formatted, 1, start, Arc::clone(disk), cleaned, lost_power)
         .await
         .unwrap();
-    fs::create_dir_all(folder.join("data/orders-0")).unwrap();
+    fs::create_dir_all(directory.join("data/orders-0")).unwrap();
     logs
 }
 
 #[test]
-fn each_change_of_a_log_is_told_once() {
-    on_a_node(1, |disk, folder, _| async move {
-        let mut logs = open(&disk, &folder, 1, false).await;
-        let log = folder.join(LOG);
+fn each_change_of_a_log_is_reported_once() {
+    on_a_node(1, |disk, directory, _| async move {
+        let mut logs = open(&disk, &directory, 1, false).await;
+        let log = directory.join(LOG);
         append(&log, &[batch(0), batch(1)].concat());
-        assert_eq!(told(&mut logs), ["orders-0 grown 2"]);
-        assert_eq!(told(&mut logs), [""; 0]);
+        assert_eq!(scanned(&mut logs), ["orders-0 grown 2"]);
+        assert_eq!(scanned(&mut logs), [""; 0]);
 
         fs::File::options().write(true).open(&log).unwrap().set_len(batch(0).len() as u64).unwrap();
-        assert_eq!(told(&mut logs), ["orders-0 cut"]);
+        assert_eq!(scanned(&mut logs), ["orders-0 cut"]);
 
         // Compaction replaces the file.
-        let cleaned = folder.join("cleaned");
+        let cleaned = directory.join("cleaned");
         append(&cleaned, &batch(1));
         fs::rename(cleaned, &log).unwrap();
-        assert_eq!(told(&mut logs), ["orders-0 rewritten"]);
+        assert_eq!(scanned(&mut logs), ["orders-0 rewritten"]);
 
-        append(&folder.join("data/orders-0/00000000000000000002.log"), &batch(2));
-        assert_eq!(told(&mut logs), ["orders-0 grown 1"]);
+        append(&directory.join("data/orders-0/00000000000000000002.log"), &batch(2));
+        assert_eq!(scanned(&mut logs), ["orders-0 grown 1"]);
         fs::remove_file(&log).unwrap();
-        assert_eq!(told(&mut logs), ["orders-0 begins 2"]);
+        assert_eq!(scanned(&mut logs), ["orders-0 begins 2"]);
 
         // The topic is deleted and recreated between two scans.
-        fs::rename(folder.join("data/orders-0"), folder.join("data/orders-0.1-delete")).unwrap();
-        fs::create_dir(folder.join("data/orders-0")).unwrap();
+        fs::rename(directory.join("data/orders-0"), directory.join("data/orders-0.1-delete"))
+            .unwrap();
+        fs::create_dir(directory.join("data/orders-0")).unwrap();
         append(&log, &batch(0));
-        assert_eq!(told(&mut logs), ["orders-0 gone", "orders-0 grown 1"]);
+        assert_eq!(scanned(&mut logs), ["orders-0 gone", "orders-0 grown 1"]);
     });
 }
 
 #[test]
 fn a_power_loss_takes_what_was_not_synced() {
-    on_a_node(2, |disk, folder, start| async move {
-        let mut logs = open(&disk, &folder, 1, start > 0).await;
-        let log = folder.join(LOG);
+    on_a_node(2, |disk, directory, start| async move {
+        let mut logs = open(&disk, &directory, 1, start > 0).await;
+        let log = directory.join(LOG);
         if start == 0 {
             append(&log, &batch(0));
-            logs.news().unwrap();
+            logs.scan().unwrap();
             logs.sync(&log).unwrap().await.unwrap();
             append(&log, &vec![7; 1 << 20]);
-            logs.news().unwrap();
+            logs.scan().unwrap();
             return;
         }
         let kept = fs::read(&log).unwrap();
@@ -157,9 +158,9 @@ fn a_power_loss_takes_what_was_not_synced() {
 #[test]
 fn a_power_loss_undoes_neither_a_deletion_nor_a_compaction() {
     static CLEANED: LazyLock<Cleaned> = LazyLock::new(Cleaned::default);
-    on_a_node(2, |disk, folder, start| async move {
-        let mut logs = open_with(&disk, &folder, 1, CLEANED.clone(), start > 0).await;
-        let first = folder.join(LOG);
+    on_a_node(2, |disk, directory, start| async move {
+        let mut logs = open_with(&disk, &directory, 1, CLEANED.clone(), start > 0).await;
+        let first = directory.join(LOG);
         let second = first.with_file_name("00000000000000000001.log");
         if start > 0 {
             assert_eq!(disk.list("orders-0").unwrap(), ["00000000000000000001.log"]);
@@ -168,7 +169,7 @@ fn a_power_loss_undoes_neither_a_deletion_nor_a_compaction() {
         }
         append(&first, &batch(0));
         append(&second, &[batch(1), batch(2)].concat());
-        logs.news().unwrap();
+        logs.scan().unwrap();
         logs.sync(&first).unwrap().await.unwrap();
         logs.sync(&second).unwrap().await.unwrap();
         fs::remove_file(&first).unwrap();
@@ -181,14 +182,14 @@ fn a_power_loss_undoes_neither_a_deletion_nor_a_compaction() {
 
 #[test]
 fn a_wiped_disk_is_formatted_again_with_another_id() {
-    on_a_node(1, |disk, folder, _| async move {
-        open(&disk, &folder, 1, false).await;
-        let ids = folder.join("data/meta.properties");
+    on_a_node(1, |disk, directory, _| async move {
+        open(&disk, &directory, 1, false).await;
+        let ids = directory.join("data/meta.properties");
         let before = fs::read(&ids).unwrap();
-        append(&folder.join(LOG), &batch(0));
+        append(&directory.join(LOG), &batch(0));
         disk.remove("meta.properties").unwrap();
-        open(&disk, &folder, 2, false).await;
-        assert!(!folder.join(LOG).exists());
+        open(&disk, &directory, 2, false).await;
+        assert!(!directory.join(LOG).exists());
         assert_ne!(fs::read(&ids).unwrap(), before);
     });
 }
@@ -196,88 +197,88 @@ fn a_wiped_disk_is_formatted_again_with_another_id() {
 /// Returns the requests of a node that has opened connection 1 to b2.
 fn connected() -> Requests {
     let mut requests = Requests::new(Metadata::new([]));
-    requests.connected(1, &Address::new("b2", 9092));
+    requests.on_connect(1, &Address::new("b2", 9092));
     requests
 }
 
 #[test]
 fn a_follower_takes_no_high_watermark_from_a_leader_whose_log_differs() {
     let mut requests = connected();
-    let mut fetch = |answer: fetch_response::PartitionData| {
-        requests.sent(1, &encode_request(7, "b1", 12, &FetchRequest::default()).unwrap());
+    let mut fetch = |response: fetch_response::PartitionData| {
+        requests.on_send(1, &encode_request(7, "b1", 12, &FetchRequest::default()).unwrap());
         let topic = fetch_response::FetchableTopicResponse::default()
             .with_topic(TopicName("orders".into()))
-            .with_partitions(vec![answer.with_high_watermark(25)]);
-        let answer = FetchResponse::default().with_responses(vec![topic]);
-        requests.received(1, &encode_response(7, 12, &answer).unwrap())
+            .with_partitions(vec![response.with_high_watermark(25)]);
+        let response = FetchResponse::default().with_responses(vec![topic]);
+        requests.on_receive(1, &encode_response(7, 12, &response).unwrap())
     };
     let orders = TopicPartition::new("orders", 0);
     let plain = fetch_response::PartitionData::default();
-    assert_eq!(fetch(plain.clone()), [Shown::HighWatermark(orders.clone(), Offset(25))]);
+    assert_eq!(fetch(plain.clone()), [Observation::HighWatermark(orders.clone(), Offset(25))]);
 
     let end = fetch_response::EpochEndOffset::default().with_epoch(0).with_end_offset(10);
     let diverged = ReplicaChange::Diverged { leader: "b2".into(), epoch: 0, end: Offset(10) };
-    assert_eq!(fetch(plain.with_diverging_epoch(end)), [Shown::Event(diverged.of(orders))]);
+    assert_eq!(fetch(plain.with_diverging_epoch(end)), [Observation::Event(diverged.of(orders))]);
 }
 
 #[test]
-fn a_leader_is_seen_to_ask_for_another_isr_and_to_be_refused() {
+fn an_isr_change_request_and_its_rejection_are_observed() {
     let mut requests = connected();
     // The metadata knows no topic, so the partition has no name and no ISR.
     let partition = TopicPartition::new("", 0);
     let wanted = alter_partition_request::PartitionData::default().with_new_isr(vec![3.into()]);
     let topic = alter_partition_request::TopicData::default().with_partitions(vec![wanted]);
     let request = AlterPartitionRequest::default().with_topics(vec![topic]);
-    let asked = ReplicaChange::IsrChangeAsked {
+    let asked = ReplicaChange::IsrChangeRequested {
         joining: vec!["b3".into()],
         leaving: Vec::new(),
         partition_epoch: 0,
     };
-    let sent = requests.sent(1, &encode_request(7, "b1", 2, &request).unwrap());
-    assert_eq!(sent, [Shown::Event(asked.of(partition.clone()))]);
+    let sent = requests.on_send(1, &encode_request(7, "b1", 2, &request).unwrap());
+    assert_eq!(sent, [Observation::Event(asked.of(partition.clone()))]);
 
-    let refused = alter_partition_response::PartitionData::default().with_error_code(107);
-    let topic = alter_partition_response::TopicData::default().with_partitions(vec![refused]);
-    let answer = AlterPartitionResponse::default().with_topics(vec![topic]);
-    let received = requests.received(1, &encode_response(7, 2, &answer).unwrap());
-    assert_eq!(received, [Shown::Event(ReplicaChange::IsrChangeRefused.of(partition))]);
+    let rejected = alter_partition_response::PartitionData::default().with_error_code(107);
+    let topic = alter_partition_response::TopicData::default().with_partitions(vec![rejected]);
+    let response = AlterPartitionResponse::default().with_topics(vec![topic]);
+    let received = requests.on_receive(1, &encode_response(7, 2, &response).unwrap());
+    assert_eq!(received, [Observation::Event(ReplicaChange::IsrChangeRejected.of(partition))]);
 }
 
 #[test]
-fn a_request_that_has_its_answer_is_not_the_reason_of_a_later_decision() {
+fn a_request_that_has_its_response_is_not_the_reason_of_a_later_decision() {
     let mut requests = Requests::new(Metadata::new([]));
-    requests.accepted(1, &Address::new("shop", 40_000));
+    requests.on_accept(1, &Address::new("shop", 40_000));
     let id = Some(TransactionalId("shop".into()));
     let init =
         encode_request(7, "shop", 4, &InitProducerIdRequest::default().with_transactional_id(id));
     let init = init.unwrap();
-    requests.received(1, &init);
-    assert_eq!(requests.reason("shop"), DecisionReason::Replaced);
+    requests.on_receive(1, &init);
+    assert_eq!(requests.take_reason("shop"), DecisionReason::Replaced);
 
-    requests.received(1, &init);
-    requests.sent(1, &encode_response(7, 4, &InitProducerIdResponse::default()).unwrap());
-    assert_eq!(requests.reason("shop"), DecisionReason::Timeout);
+    requests.on_receive(1, &init);
+    requests.on_send(1, &encode_response(7, 4, &InitProducerIdResponse::default()).unwrap());
+    assert_eq!(requests.take_reason("shop"), DecisionReason::Timeout);
 }
 
 #[test]
 fn a_vote_is_seen_once_and_a_pre_vote_is_none() {
     let mut requests = Requests::new(Metadata::new([]));
-    requests.accepted(1, &Address::new("b2", 40_000));
+    requests.on_accept(1, &Address::new("b2", 40_000));
     let mut ask = |is_pre_vote, is_granted| {
         let asked = vote_request::PartitionData::default().with_replica_epoch(4);
         let asked = asked.with_replica_id(2.into()).with_pre_vote(is_pre_vote);
         let topic = vote_request::TopicData::default().with_partitions(vec![asked]);
         let request = VoteRequest::default().with_topics(vec![topic]);
-        requests.received(1, &encode_request(7, "b2", 2, &request).unwrap());
+        requests.on_receive(1, &encode_request(7, "b2", 2, &request).unwrap());
         let told = vote_response::PartitionData::default().with_vote_granted(is_granted);
         let topic = vote_response::TopicData::default().with_partitions(vec![told]);
-        let answer = VoteResponse::default().with_topics(vec![topic]);
-        requests.sent(1, &encode_response(7, 2, &answer).unwrap())
+        let response = VoteResponse::default().with_topics(vec![topic]);
+        requests.on_send(1, &encode_response(7, 2, &response).unwrap())
     };
     assert_eq!(ask(true, true), []);
     assert_eq!(ask(false, false), []);
     let voted = BrokerEvent::Voted { epoch: 4, candidate: "b2".into() };
-    assert_eq!(ask(false, true), [Shown::Event(Event::Broker(voted))]);
+    assert_eq!(ask(false, true), [Observation::Event(Event::Broker(voted))]);
     assert_eq!(ask(false, true), []);
 }
 
@@ -285,7 +286,7 @@ fn a_vote_is_seen_once_and_a_pre_vote_is_none() {
 fn metadata_is_committed_when_a_majority_has_the_same_batch_of_the_newest_epoch() {
     let metadata = Metadata::new(["c1".into(), "c2".into(), "c3".into()]);
     let append = |voter: &str, epoch, offset| {
-        metadata.appended(&voter.into(), &batch_in(epoch, offset).into());
+        metadata.on_append(&voter.into(), &batch_in(epoch, offset).into());
         metadata.end()
     };
     assert_eq!(append("c1", 1, 0), Offset(0));
@@ -294,20 +295,20 @@ fn metadata_is_committed_when_a_majority_has_the_same_batch_of_the_newest_epoch(
     // The batch of c2 may still replace this one.
     assert_eq!(append("c3", 1, 0), Offset(0));
     assert_eq!(append("c1", 3, 1), Offset(0));
-    metadata.cut(&"c1".into(), Offset(1));
+    metadata.truncate(&"c1".into(), Offset(1));
     assert_eq!(append("c3", 3, 1), Offset(0));
     assert_eq!(append("c1", 3, 1), Offset(2));
 }
 
 #[test]
 fn a_decision_counts_when_it_is_committed_and_never_if_the_next_leader_lacks_it() {
-    let mut journal = PartitionDecisions::default();
+    let mut journal = CoordinatorLog::default();
     let decision = |upto| Event::Broker(BrokerEvent::MetadataApplied { upto: Offset(upto) });
     for end in 1..=3 {
         journal.append(Offset(end), |_| vec![decision(end)]);
     }
     assert_eq!(journal.commit(|_, end| end <= Offset(1)).0, [decision(1)]);
-    assert!(journal.goes_on(1, Offset(2)));
-    assert!(!journal.goes_on(0, Offset(0)));
+    assert!(journal.continue_from(1, Offset(2)));
+    assert!(!journal.continue_from(0, Offset(0)));
     assert_eq!(journal.commit(|_, _| true).0, [decision(2)]);
 }

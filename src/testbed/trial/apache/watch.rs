@@ -7,27 +7,27 @@ use retrial_config::{BrokerConfig, ShareGroupConfig};
 use retrial_coordinator::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use retrial_env::{Address, BoxFuture, Lock};
 use retrial_events::{BrokerEvent, Event, LogChange, ReplicaChange, TransactionPart, names_of};
-use retrial_history::{Fate, NodeName, ProgramEvent, decided};
-use retrial_kernel::{Names, Observer, Output, Writer};
+use retrial_history::{NodeName, ProgramEvent, TransactionOutcome, with_outcomes};
+use retrial_kernel::{Hosts, Observer, Output, Writer};
 use retrial_metadata::{ConfigResource, METADATA_TOPIC};
 use retrial_protocol::batch::{Batch, Batches, EndTransactionMarker};
 use retrial_types::{BrokerId, Offset, SortedMap, TopicPartition};
 
 use super::{
-    decisions::Decisions,
-    logs::{Logs, News},
+    coordinator_logs::CoordinatorLogs,
+    logs::{LogDelta, Logs},
     metadata::Metadata,
-    refusals::RefusedMarkers,
-    requests::{Requests, Shown},
+    rejections::RejectedMarkers,
+    requests::{Observation, Requests},
     share_messages::ShareMessage,
     shares::{Leader, Shares},
 };
 use crate::{
     cluster::{Machines, contents, transactions},
-    programs::{Complaints, Lines},
+    programs::{Lines, StderrTail},
 };
 
-pub struct Watch {
+pub struct NodeObserver {
     pub node: NodeName,
     pub id: BrokerId,
     pub start: u32,
@@ -35,16 +35,16 @@ pub struct Watch {
     pub is_ready: Lock<bool>,
     pub machines: Machines,
     pub metadata: Metadata,
-    pub names: Arc<Names>,
+    pub names: Arc<Hosts>,
     pub logs: Lock<Logs>,
     pub requests: Lock<Requests>,
-    pub decisions: Decisions,
-    pub markers: Lock<RefusedMarkers>,
+    pub coordinator_logs: CoordinatorLogs,
+    pub markers: Lock<RejectedMarkers>,
     pub defaults: Arc<BrokerConfig>,
     pub shares: Lock<Shares>,
     pub seen: Lock<SortedMap<TopicPartition, Seen>>,
     pub leading: Lock<Leading>,
-    pub said: Lock<Said>,
+    pub stderr: Lock<Stderr>,
 }
 
 /// The partitions that the metadata assigns to this node as leader.
@@ -89,31 +89,31 @@ impl Default for Seen {
 
 /// The errors that a node has printed.
 #[derive(Default)]
-pub struct Said {
+pub struct Stderr {
     lines: Lines,
-    pub complaints: Complaints,
+    pub stderr_tail: StderrTail,
 }
 
-impl Watch {
+impl NodeObserver {
     fn record(&self, event: Event) {
         self.machines.record(&self.node, None, event);
     }
 
     /// Records the contents of the node's logs after a restart.
-    pub fn starts_again(&self) {
+    pub fn on_restart(&self) {
         let partitions = match self.logs.lock().partitions() {
             Ok(partitions) => partitions,
-            Err(error) => return self.escaped(&format!("has logs that cannot be read: {error}")),
+            Err(error) => return self.on_escape(&format!("has logs that cannot be read: {error}")),
         };
         // A wiped disk has no metadata log.
-        self.metadata.cut(&self.node, self.end(&TopicPartition::new(METADATA_TOPIC, 0)));
-        partitions.into_iter().for_each(|partition| self.recovered(partition, 0));
+        self.metadata.truncate(&self.node, self.end(&TopicPartition::new(METADATA_TOPIC, 0)));
+        partitions.into_iter().for_each(|partition| self.on_recovery(partition, 0));
     }
 
-    fn recovered(&self, partition: TopicPartition, cut_bytes: u64) {
+    fn on_recovery(&self, partition: TopicPartition, cut_bytes: u64) {
         let batches = contents(&self.machines.world.disk(&self.node), &partition);
         let end = batches.last().map_or(Offset(0), |batch| batch.last + 1);
-        self.ends(&partition, end);
+        self.set_end(&partition, end);
         self.with(&partition, |seen| seen.start = None);
         self.record(LogChange::Recovered { end, cut_bytes }.of(partition.clone()));
         if !batches.is_empty() {
@@ -122,91 +122,97 @@ impl Watch {
     }
 
     /// Scans the logs, and records what the node has appended and truncated since the last scan.
-    fn look(&self) {
-        let news = match self.logs.lock().news() {
-            Ok(news) => news,
+    fn scan_logs(&self) {
+        let deltas = match self.logs.lock().scan() {
+            Ok(deltas) => deltas,
             // The files of a deleted topic may disappear during the scan.
             Err(error) if error.kind() == io::ErrorKind::NotFound => return,
-            Err(error) => return self.escaped(&format!("has logs that cannot be read: {error}")),
+            Err(error) => return self.on_escape(&format!("has logs that cannot be read: {error}")),
         };
-        for change in &news {
-            if let News::Gone(partition) = change {
+        for change in &deltas {
+            if let LogDelta::Deleted(partition) = change {
                 self.seen.lock().remove(partition);
                 *self.leading.lock() = Leading::default();
             }
         }
-        self.lead();
-        for change in news {
+        self.record_leaderships();
+        for change in deltas {
             match change {
-                News::Grown(partition, batches) => self.appended(&partition, batches),
+                LogDelta::Appended(partition, batches) => self.on_append(&partition, batches),
                 // No leader caused this truncation, so the node found a corrupt batch during recovery.
-                News::Cut(partition, bytes) if !self.with(&partition, |seen| seen.follows) => {
-                    self.recovered(partition, bytes);
+                LogDelta::Truncated(partition, bytes)
+                    if !self.with(&partition, |seen| seen.follows) =>
+                {
+                    self.on_recovery(partition, bytes);
                 }
-                News::Cut(partition, _) => {
+                LogDelta::Truncated(partition, _) => {
                     let to = self.end(&partition);
-                    let from = self.ends(&partition, to);
+                    let from = self.set_end(&partition, to);
                     self.record(LogChange::Truncated { from, to }.of(partition));
                 }
-                News::Begins(partition, offset) => {
+                LogDelta::StartMoved(partition, offset) => {
                     // A segment is deleted only after the log start offset has advanced.
                     self.with(&partition, |seen| _ = seen.start.get_or_insert_default());
-                    self.starts(partition, offset);
+                    self.advance_start(partition, offset);
                 }
-                News::Gone(_) => {}
-                News::Rewritten(partition) => {
+                LogDelta::Deleted(_) => {}
+                LogDelta::Rewritten(partition) => {
                     let upto = self.end(&partition);
                     self.record(LogChange::Cleaned { upto }.of(partition));
                 }
             }
         }
-        self.follow();
+        self.record_follower_watermarks();
         self.commit();
     }
 
     /// Records a fact that the node's traffic has revealed.
-    fn learn(&self, shown: Shown) {
-        match shown {
-            Shown::HighWatermark(partition, offset) => self.show(&partition, offset),
-            Shown::Start(partition, offset) => self.starts(partition, offset),
-            Shown::Follows(partition, leader, epoch) => self.follows(partition, leader, epoch),
-            Shown::Fetched(partition, follower, end, epoch) => {
+    fn on_observation(&self, observed: Observation) {
+        match observed {
+            Observation::HighWatermark(partition, offset) => {
+                self.record_high_watermark(&partition, offset)
+            }
+            Observation::Start(partition, offset) => self.advance_start(partition, offset),
+            Observation::Follows(partition, leader, epoch) => {
+                self.on_follow(partition, leader, epoch)
+            }
+            Observation::Fetched(partition, follower, end, epoch) => {
                 self.with(&partition, |seen| seen.fetched.insert(follower, (end, epoch)));
             }
-            Shown::Ready => {
+            Observation::Ready => {
                 if !std::mem::replace(&mut *self.is_ready.lock(), true) {
                     self.record(Event::Broker(BrokerEvent::Started));
                 }
             }
-            Shown::Marker(answer) => {
+            Observation::Marker(response) => {
                 let id = self
-                    .decisions
+                    .coordinator_logs
                     .lock()
                     .values()
-                    .find_map(|it| it.latest().transactional_id(answer.producer_id));
-                let change = self.markers.lock().take(answer);
+                    .find_map(|it| it.latest().transactional_id(response.producer_id));
+                let change = self.markers.lock().apply(response);
                 if let Some((change, id)) = change.zip(id) {
                     self.record(change.of(id));
                 }
             }
-            Shown::Share(message) => {
-                let events = self.shares.lock().take(message, self.machines.world.now(), self);
+            Observation::Share(message) => {
+                let events = self.shares.lock().apply(message, self.machines.world.now(), self);
                 events.into_iter().for_each(|event| self.record(event));
             }
-            Shown::Event(event) => self.record(event),
+            Observation::Event(event) => self.record(event),
         }
     }
 
     /// Sets the end offset of a truncated log, and returns the previous one.
-    fn ends(&self, partition: &TopicPartition, end: Offset) -> Offset {
+    fn set_end(&self, partition: &TopicPartition, end: Offset) -> Offset {
         if is_metadata(partition) {
-            self.metadata.cut(&self.node, end);
+            self.metadata.truncate(&self.node, end);
         }
         self.with(partition, |seen| std::mem::replace(&mut seen.end, end))
     }
 
     /// Records an advance of the log start offset.
-    fn starts(&self, partition: TopicPartition, offset: Offset) {
+    fn advance_start(&self, partition: TopicPartition, offset: Offset) {
         let before = self.with(&partition, |seen| seen.start);
         self.with(&partition, |seen| seen.start = before.max(Some(offset)));
         if before.is_some_and(|before| before < offset) {
@@ -216,7 +222,7 @@ impl Watch {
 
     /// Records a follower's first Fetch in an epoch. The metadata log is excluded, since nodes also fetch it to
     /// discover the leader.
-    fn follows(&self, partition: TopicPartition, leader: NodeName, epoch: i32) {
+    fn on_follow(&self, partition: TopicPartition, leader: NodeName, epoch: i32) {
         let before = self.with(&partition, |seen| seen.epoch);
         self.with(&partition, |seen| {
             seen.follows = true;
@@ -239,7 +245,7 @@ impl Watch {
         kept.last().map_or(Offset(0), |batch| batch.last + 1)
     }
 
-    fn appended(&self, partition: &TopicPartition, batches: Bytes) {
+    fn on_append(&self, partition: &TopicPartition, batches: Bytes) {
         let leads = self.metadata.leads(self.id, partition);
         let mut end = Offset(0);
         for batch in Batches::new(batches.clone()).flatten() {
@@ -250,7 +256,7 @@ impl Watch {
                 == Some(self.node.clone())
                 && self.with(partition, |seen| seen.epoch) <= header.leader_epoch.0;
             if is_own {
-                self.decide(partition, &batch);
+                self.decode_coordinator_batch(partition, &batch);
             }
             let base_offset = header.base_offset;
             end = header.next_offset();
@@ -274,18 +280,18 @@ impl Watch {
         self.with(partition, |seen| seen.end = end);
         if is_metadata(partition) {
             self.metadata
-                .appended(&self.node, &batches)
+                .on_append(&self.node, &batches)
                 .into_iter()
                 .for_each(|event| self.record(event));
         }
         // With a single replica, a record is committed immediately.
-        if leads && self.metadata.is_alone(partition) {
-            self.show(partition, end);
+        if leads && self.metadata.has_one_replica(partition) {
+            self.record_high_watermark(partition, end);
         }
     }
 
     /// Records a new high watermark.
-    fn show(&self, partition: &TopicPartition, offset: Offset) {
+    fn record_high_watermark(&self, partition: &TopicPartition, offset: Offset) {
         let before =
             self.with(partition, |seen| std::mem::replace(&mut seen.high_watermark, offset));
         if before != offset && offset >= Offset(0) && !is_metadata(partition) {
@@ -294,7 +300,7 @@ impl Watch {
     }
 
     /// Records the node's high watermarks as a follower: the leader's, capped at its own log end offset.
-    fn follow(&self) {
+    fn record_follower_watermarks(&self) {
         let mut reached = Vec::new();
         for (partition, seen) in self.seen.lock().iter() {
             let offset = seen.of_leader.min(seen.end);
@@ -302,11 +308,13 @@ impl Watch {
                 reached.push((partition.clone(), offset));
             }
         }
-        reached.into_iter().for_each(|(partition, offset)| self.show(&partition, offset));
+        reached
+            .into_iter()
+            .for_each(|(partition, offset)| self.record_high_watermark(&partition, offset));
     }
 
     /// Records which partitions the node has begun to lead.
-    fn lead(&self) {
+    fn record_leaderships(&self) {
         let mut leading = self.leading.lock();
         let read = self.metadata.end();
         if leading.read != read {
@@ -334,32 +342,37 @@ impl Watch {
 
     /// Records the groups that the node loads, if it has become their coordinator.
     fn load(&self, partition: &TopicPartition, epoch: i32, start: Offset) {
-        let mut decisions = self.decisions.lock();
-        let Some(journal) = decisions.get_mut(partition) else { return };
+        let mut coordinator_logs = self.coordinator_logs.lock();
+        let Some(journal) = coordinator_logs.get_mut(partition) else { return };
         // After a restart it may continue in the same epoch.
         let from =
             if epoch == journal.epoch { self.with(partition, |seen| seen.end) } else { start };
-        let events =
-            if journal.goes_on(epoch, from) { journal.latest().loaded() } else { Vec::new() };
-        drop(decisions);
+        let events = if journal.continue_from(epoch, from) {
+            journal.latest().load_events()
+        } else {
+            Vec::new()
+        };
+        drop(coordinator_logs);
         events.into_iter().for_each(|event| self.record(event));
     }
 
     /// Decodes a batch that a coordinator on this node has written. Ignores batches of other topics.
-    fn decide(&self, partition: &TopicPartition, batch: &Batch) {
+    fn decode_coordinator_batch(&self, partition: &TopicPartition, batch: &Batch) {
         let topic = partition.topic.as_str();
         if topic != OFFSETS_TOPIC && topic != TRANSACTIONS_TOPIC {
             return;
         }
-        let mut decisions = self.decisions.lock();
-        let journal = decisions.entry(partition.clone()).or_default();
-        if !journal.goes_on(batch.header.leader_epoch.0, batch.header.base_offset) {
+        let mut coordinator_logs = self.coordinator_logs.lock();
+        let journal = coordinator_logs.entry(partition.clone()).or_default();
+        if !journal.continue_from(batch.header.leader_epoch.0, batch.header.base_offset) {
             return;
         }
         let requests = &mut self.requests.lock();
         journal.append(batch.header.next_offset(), |state| match topic {
-            OFFSETS_TOPIC => state.of_groups(batch, &self.names, &self.metadata, requests),
-            _ => state.of_transactions(batch, requests),
+            OFFSETS_TOPIC => {
+                state.apply_offsets_batch(batch, &self.names, &self.metadata, requests)
+            }
+            _ => state.apply_transactions_batch(batch, requests),
         });
     }
 
@@ -367,7 +380,7 @@ impl Watch {
     fn commit(&self) {
         let least = self.defaults.topic_defaults.min_insync_replicas as usize;
         let mut committed = Vec::new();
-        for (partition, journal) in self.decisions.lock().iter_mut() {
+        for (partition, journal) in self.coordinator_logs.lock().iter_mut() {
             let leader = self.metadata.leader_in(partition, journal.epoch);
             if leader.as_ref() != Some(&self.node) {
                 continue;
@@ -387,7 +400,10 @@ impl Watch {
         }
         for (partition, end, events) in committed {
             // Followers learn the high watermark only from their next Fetch response, which may be delayed.
-            self.show(&partition, end.max(self.with(&partition, |seen| seen.high_watermark)));
+            self.record_high_watermark(
+                &partition,
+                end.max(self.with(&partition, |seen| seen.high_watermark)),
+            );
             events.into_iter().for_each(|event| self.record(event));
         }
     }
@@ -397,7 +413,7 @@ fn is_metadata(partition: &TopicPartition) -> bool {
     partition.topic.as_str() == METADATA_TOPIC
 }
 
-impl Leader for Watch {
+impl Leader for NodeObserver {
     fn config(&self, group: &str) -> ShareGroupConfig {
         let resource = ConfigResource::Group(group.to_owned());
         self.metadata.with_image(|image| self.defaults.share.group.with(image.config(&resource)))
@@ -412,73 +428,75 @@ impl Leader for Watch {
     }
 
     fn aborted(&self, partition: &TopicPartition) -> Vec<i64> {
-        let fates = decided(&transactions(&self.machines.world.disk(&self.node), partition));
-        let aborted =
-            fates.iter().filter(|(it, fate)| it.marker.is_none() && *fate == Fate::Aborted);
+        let outcomes =
+            with_outcomes(&transactions(&self.machines.world.disk(&self.node), partition));
+        let aborted = outcomes
+            .iter()
+            .filter(|(it, outcome)| it.marker.is_none() && *outcome == TransactionOutcome::Aborted);
         aborted.flat_map(|(batch, _)| batch.base.0..=batch.last.0).collect()
     }
 }
 
-impl Observer for Watch {
+impl Observer for NodeObserver {
     fn is_alive(&self) -> bool {
         self.machines.runs(&self.node, self.start)
     }
 
-    fn printed(&self, _: Writer, _: Output, bytes: &[u8]) {
-        let mut said = self.said.lock();
-        for line in said.lines.add(bytes) {
+    fn on_output(&self, _: Writer, _: Output, bytes: &[u8]) {
+        let mut stderr = self.stderr.lock();
+        for line in stderr.lines.add(bytes) {
             tracing::debug!(node = %self.node, "{line}");
-            said.complaints.add(&line);
+            stderr.stderr_tail.add(&line);
         }
     }
 
-    fn connected(&self, connection: u64, to: &Address) {
-        self.requests.lock().connected(connection, to);
+    fn on_connect(&self, connection: u64, to: &Address) {
+        self.requests.lock().on_connect(connection, to);
     }
 
-    fn accepted(&self, connection: u64, from: &Address) -> bool {
-        self.requests.lock().accepted(connection, from);
+    fn on_accept(&self, connection: u64, from: &Address) -> bool {
+        self.requests.lock().on_accept(connection, from);
         true
     }
 
     /// Scans the logs, so that the history has their contents before any peer can learn of them. A step triggered by
     /// these events may stop the node.
-    fn sends(&self, _: u64) {
-        self.look();
+    fn before_send(&self, _: u64) {
+        self.scan_logs();
     }
 
-    fn sent(&self, connection: u64, bytes: &[u8]) {
+    fn on_send(&self, connection: u64, bytes: &[u8]) {
         // A controller sends nothing until it has recovered its log.
         if !self.is_broker {
-            self.learn(Shown::Ready);
+            self.on_observation(Observation::Ready);
         }
-        let told = self.requests.lock().sent(connection, bytes);
-        told.into_iter().for_each(|shown| self.learn(shown));
+        let observations = self.requests.lock().on_send(connection, bytes);
+        observations.into_iter().for_each(|observed| self.on_observation(observed));
     }
 
-    fn received(&self, connection: u64, bytes: &[u8]) {
-        let learnt = self.requests.lock().received(connection, bytes);
-        for shown in learnt {
-            match shown {
-                Shown::HighWatermark(partition, offset) => {
+    fn on_receive(&self, connection: u64, bytes: &[u8]) {
+        let observations = self.requests.lock().on_receive(connection, bytes);
+        for observed in observations {
+            match observed {
+                Observation::HighWatermark(partition, offset) => {
                     self.with(&partition, |seen| seen.of_leader = offset);
                 }
-                other => self.learn(other),
+                other => self.on_observation(other),
             }
         }
     }
 
-    fn disconnected(&self, connection: u64) {
-        self.requests.lock().closed(connection);
-        self.learn(Shown::Share(ShareMessage::Closed(connection)));
+    fn on_disconnect(&self, connection: u64) {
+        self.requests.lock().on_disconnect(connection);
+        self.on_observation(Observation::Share(ShareMessage::Closed(connection)));
     }
 
-    fn refuses(&self, file: &Path, length: usize) -> Option<io::Error> {
-        self.logs.lock().refuses(file, length)
+    fn before_file_write(&self, file: &Path, length: usize) -> Option<io::Error> {
+        self.logs.lock().write_error(file, length)
     }
 
-    fn synced(&self, file: &Path) -> Option<BoxFuture<'static, io::Result<()>>> {
-        self.look();
+    fn on_fsync(&self, file: &Path) -> Option<BoxFuture<'static, io::Result<()>>> {
+        self.scan_logs();
         let sync = self.logs.lock().sync(file)?;
         let (partition, next) = self.logs.lock().segment(file)?;
         let upto = next.unwrap_or_else(|| self.with(&partition, |seen| seen.end));
@@ -491,7 +509,7 @@ impl Observer for Watch {
         }))
     }
 
-    fn escaped(&self, how: &str) {
+    fn on_escape(&self, how: &str) {
         self.machines.record(&self.node, None, ProgramEvent::Escaped { how: how.into() });
     }
 }

@@ -59,7 +59,7 @@ impl Placement {
 
     /// Returns the names of the controllers that are not brokers.
     pub(crate) fn controllers(&self) -> impl Iterator<Item = NodeName> + use<> {
-        apart(self.controllers).map(name_of)
+        dedicated(self.controllers).map(name_of)
     }
 
     pub(crate) fn brokers(&self) -> impl Iterator<Item = NodeName> + use<> {
@@ -68,9 +68,9 @@ impl Placement {
 }
 
 /// Returns the controllers that are not brokers.
-fn apart(controllers: Controllers) -> impl Iterator<Item = BrokerId> {
-    let is_apart = matches!(controllers, Controllers::Dedicated(_));
-    controllers.ids().filter(move |_| is_apart)
+fn dedicated(controllers: Controllers) -> impl Iterator<Item = BrokerId> {
+    let is_dedicated = matches!(controllers, Controllers::Dedicated(_));
+    controllers.ids().filter(move |_| is_dedicated)
 }
 
 /// Returns the bootstrap addresses for clients.
@@ -96,7 +96,8 @@ pub(crate) fn add_brokers(
     let given = plan.cluster.config.iter().map(|(name, value)| (name.as_str(), value.as_str()));
     let config = BrokerConfig::from_settings(&Settings::from_pairs(Side::Broker, given)?)?;
     let voters: SortedSet<_> = placement.controllers.ids().collect();
-    let controllers: Vec<_> = apart(placement.controllers).map(|id| endpoint(id, None)).collect();
+    let controllers: Vec<_> =
+        dedicated(placement.controllers).map(|id| endpoint(id, None)).collect();
     let mut brokers = Vec::new();
     for id in 1..=placement.brokers {
         let rack = plan.cluster.racks.get(id as usize - 1);
@@ -126,7 +127,7 @@ pub(crate) fn add_brokers(
             broker: config.clone(),
             share_groups: plan.share_groups().collect(),
             security: None,
-            behaviour: plan.historical_bugs,
+            historical_bugs: plan.historical_bugs,
         };
         let name = name_of(node.broker_id);
         let recorder = BrokerRecorder::new(machines.clone(), name.clone(), common.clone());
@@ -141,17 +142,17 @@ fn program(config: NodeConfig, recorder: Arc<BrokerRecorder>, machines: Machines
     Arc::new(move |env, _start| {
         let config = config.clone();
         let recorder = Arc::clone(&recorder);
-        let farewell = machines.farewell(&name);
+        let shutdown_signal = machines.shutdown_signal(&name);
         Box::pin(async move {
             let observer = Arc::clone(&recorder);
             let ended = match Node::start(env, config, observer).await {
-                Ok(node) => node.run(farewell).await,
+                Ok(node) => node.run(shutdown_signal).await,
                 Err(error) => Err(error),
             };
             match ended {
-                Ok(()) => Exit::Orderly,
+                Ok(()) => Exit::Graceful,
                 Err(error) => {
-                    recorder.died(&error.to_string());
+                    recorder.record_halt(&error.to_string());
                     Exit::Died
                 }
             }

@@ -8,7 +8,7 @@ use retrial_sim::DiskControl;
 use retrial_types::{Offset, TopicPartition};
 
 /// The size of a record batch header in message format v2.
-const HEAD: usize = 61;
+const HEADER_BYTES: usize = 61;
 /// Bits of a batch's attributes.
 const TRANSACTIONAL: u8 = 0x10;
 const CONTROL: u8 = 0x20;
@@ -101,7 +101,7 @@ fn batches(segment: &[u8]) -> impl Iterator<Item = &[u8]> {
     std::iter::from_fn(move || {
         let length = rest.get(8..12)?.try_into().expect("four bytes");
         let size = usize::try_from(i32::from_be_bytes(length)).unwrap_or_default() + 12;
-        let batch = rest.get(..size).filter(|_| size >= HEAD)?;
+        let batch = rest.get(..size).filter(|_| size >= HEADER_BYTES)?;
         rest = &rest[size..];
         Some(batch)
     })
@@ -129,7 +129,7 @@ fn transactional(batch: &[u8]) -> Option<TransactionalBatch> {
     }
     let marker = match attributes & CONTROL {
         0 => None,
-        _ if batch.len() == HEAD => return None,
+        _ if batch.len() == HEADER_BYTES => return None,
         _ if batch[batch.len() - MARKER_TYPE] == 0 => Some(TransactionResult::Abort),
         _ => Some(TransactionResult::Commit),
     };

@@ -14,7 +14,7 @@ use crate::real_time::Handle;
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum Exit {
     /// It closed its resources and returned.
-    Orderly,
+    Graceful,
     /// It closed its resources after an error, and returned.
     Failed,
     /// It ended without closing anything, as a process with an unhandled error does.
@@ -48,11 +48,11 @@ struct Machine {
     status: Status,
     starts: u32,
     /// Signals a shutdown request to the current run.
-    farewell: Arc<Notify>,
+    shutdown_signal: Arc<Notify>,
     /// True if a shutdown has been requested.
-    is_leaving: bool,
+    is_shutting_down: bool,
     /// True if the machine restarts once it has stopped.
-    again: bool,
+    restarts: bool,
     /// The delay after which a failed program is restarted.
     restart_after: Option<Duration>,
     /// True if the machine lost its power at its last stop.
@@ -73,7 +73,7 @@ impl Machine {
 }
 
 /// The minimum delay before a supervisor restarts a program.
-const LEAST_RESTART: Duration = Duration::from_millis(1);
+const MIN_RESTART_DELAY: Duration = Duration::from_millis(1);
 
 /// Handle to all machines of the trial; cheap to clone.
 #[derive(Clone)]
@@ -101,9 +101,9 @@ impl Machines {
             program,
             status: Status::Waiting,
             starts: 0,
-            farewell: Arc::default(),
-            is_leaving: false,
-            again: false,
+            shutdown_signal: Arc::default(),
+            is_shutting_down: false,
+            restarts: false,
             restart_after: None,
             lost_power: false,
             process: None,
@@ -121,12 +121,12 @@ impl Machines {
     }
 
     /// Makes a supervisor restart the machine after this delay whenever its program fails.
-    pub(crate) fn restart_after(&self, node: &str, time: Duration) {
-        self.change(node, |machine| machine.restart_after = Some(time.max(LEAST_RESTART)));
+    pub(crate) fn set_restart_delay(&self, node: &str, time: Duration) {
+        self.change(node, |machine| machine.restart_after = Some(time.max(MIN_RESTART_DELAY)));
     }
 
     /// Records that the machine's logs also exist as real files.
-    pub(crate) fn keeps_logs_in(&self, node: &str, directory: PathBuf) {
+    pub(crate) fn set_log_directory(&self, node: &str, directory: PathBuf) {
         self.change(node, |machine| machine.log_directory = Some(directory));
     }
 
@@ -141,7 +141,7 @@ impl Machines {
     }
 
     /// Records the operating system process that runs the machine's program.
-    pub(crate) fn runs_as(&self, node: &str, process: Handle) {
+    pub(crate) fn set_process(&self, node: &str, process: Handle) {
         self.change(node, |machine| machine.process = Some(process));
     }
 
@@ -233,8 +233,8 @@ impl Machines {
             let mut locked = self.by_name.lock();
             let Some(machine) = locked.get_mut(node) else { return };
             if machine.status.is_up() {
-                if machine.is_leaving && !machine.again {
-                    machine.again = true;
+                if machine.is_shutting_down && !machine.restarts {
+                    machine.restarts = true;
                     let machines = self.clone();
                     let name = node.clone();
                     self.world
@@ -243,9 +243,9 @@ impl Machines {
                 return;
             }
             machine.status = Status::Running;
-            machine.farewell = Arc::default();
-            machine.is_leaving = false;
-            machine.again = false;
+            machine.shutdown_signal = Arc::default();
+            machine.is_shutting_down = false;
+            machine.restarts = false;
             machine.starts += 1;
             machine.clients.clear();
             (Arc::clone(&machine.program), machine.starts)
@@ -255,7 +255,7 @@ impl Machines {
         self.world.start(node, move |env| {
             Box::pin(async move {
                 let exit = program(env, starts).await;
-                machines.ended(&name, exit);
+                machines.on_exit(&name, exit);
             })
         });
         // A step may wait for this event and crash the machine, which must exist by then.
@@ -267,50 +267,51 @@ impl Machines {
         if let Some(machine) = self.by_name.lock().get_mut(node)
             && machine.status.is_up()
         {
-            machine.is_leaving = true;
-            machine.again = false;
-            machine.farewell.notify_one();
+            machine.is_shutting_down = true;
+            machine.restarts = false;
+            machine.shutdown_signal.notify_one();
         }
     }
 
     /// True if a shutdown has been requested and the machine is still up.
-    pub(crate) fn is_leaving(&self, node: &str) -> bool {
-        self.by_name.lock().get(node).is_some_and(|it| it.is_leaving && it.status.is_up())
+    pub(crate) fn is_shutting_down(&self, node: &str) -> bool {
+        self.by_name.lock().get(node).is_some_and(|it| it.is_shutting_down && it.status.is_up())
     }
 
     /// True if a supervisor is about to restart the machine's program.
-    pub(crate) fn is_returning(&self, node: &str) -> bool {
-        self.by_name.lock().get(node).is_some_and(|it| it.again && it.status == Status::Down)
+    pub(crate) fn is_restarting(&self, node: &str) -> bool {
+        self.by_name.lock().get(node).is_some_and(|it| it.restarts && it.status == Status::Down)
     }
 
     /// Returns a future that completes when a shutdown of the current run is requested.
-    pub(crate) fn farewell(&self, node: &NodeName) -> impl Future<Output = ()> + use<> {
-        let asked = self.by_name.lock().get(node).map(|machine| Arc::clone(&machine.farewell));
+    pub(crate) fn shutdown_signal(&self, node: &NodeName) -> impl Future<Output = ()> + use<> {
+        let signal =
+            self.by_name.lock().get(node).map(|machine| Arc::clone(&machine.shutdown_signal));
         async move {
-            match asked {
-                Some(asked) => asked.notified().await,
+            match signal {
+                Some(signal) => signal.notified().await,
                 None => std::future::pending().await,
             }
         }
     }
 
     async fn start_after(&self, node: &NodeName, cause: Option<EventId>) {
-        self.world.ended(node).await;
-        if self.by_name.lock().get(node).is_some_and(|machine| machine.again) {
+        self.world.wait_for_exit(node).await;
+        if self.by_name.lock().get(node).is_some_and(|machine| machine.restarts) {
             self.start(node, cause);
         }
     }
 
-    fn ended(&self, node: &NodeName, exit: Exit) {
+    fn on_exit(&self, node: &NodeName, exit: Exit) {
         let (status, loss) = match exit {
-            Exit::Orderly | Exit::Failed => (Status::Ended, Loss::Nothing),
+            Exit::Graceful | Exit::Failed => (Status::Ended, Loss::Nothing),
             Exit::Died => (Status::Down, Loss::Process),
         };
         self.change(node, |machine| machine.end(status, loss));
         let stopped = self.record_of_all(node, None, MachineEvent::Stopped { loss });
         let supervised = self.by_name.lock().get(node).and_then(|machine| machine.restart_after);
         if let (Exit::Failed | Exit::Died, Some(time)) = (exit, supervised) {
-            self.by_name.lock().get_mut(node).expect("the machine exists").again = true;
+            self.by_name.lock().get_mut(node).expect("the machine exists").restarts = true;
             let machines = self.clone();
             let node = node.clone();
             self.world.spawn(Box::pin(async move {
@@ -328,8 +329,8 @@ impl Machines {
         self.change(node, |machine| {
             machine.end(Status::Down, loss);
             // Cancel any pending shutdown and restart.
-            machine.is_leaving = false;
-            machine.again = false;
+            machine.is_shutting_down = false;
+            machine.restarts = false;
         });
         match loss {
             Loss::Power => self.world.power_loss(node),

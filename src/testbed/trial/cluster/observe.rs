@@ -31,16 +31,16 @@ struct SharedFacts {
 
 impl Common {
     /// Marks the metadata record at this offset as recorded. Returns true if it was not yet.
-    fn is_news(&self, offset: Offset) -> bool {
+    fn mark_recorded(&self, offset: Offset) -> bool {
         let mut facts = self.0.lock();
-        let is_news = offset >= facts.metadata;
+        let is_new = offset >= facts.metadata;
         facts.metadata = facts.metadata.max(offset + 1);
-        is_news
+        is_new
     }
 
     /// Rewinds to the end of a new controller's log. If that is before the recorded end, committed metadata was lost,
     /// and the records that replace it are new.
-    fn goes_on_from(&self, end: Offset) {
+    fn rewind_to(&self, end: Offset) {
         let mut facts = self.0.lock();
         facts.metadata = facts.metadata.min(end);
     }
@@ -90,7 +90,7 @@ impl BrokerRecorder {
     }
 
     /// Records that the broker halted on an error. A failed write may have left complete batches in its metadata log.
-    pub(crate) fn died(&self, error: &str) {
+    pub(crate) fn record_halt(&self, error: &str) {
         self.record_with_metadata(BrokerEvent::StorageFailed { error: error.into() });
     }
 
@@ -99,10 +99,10 @@ impl BrokerRecorder {
         let metadata = TopicPartition::new(METADATA_TOPIC, 0);
         let batches = contents(&self.machines.world.disk(&self.node), &metadata);
         self.record(Event::Broker(event));
-        self.found(metadata, batches);
+        self.record_found(metadata, batches);
     }
 
-    fn found(&self, partition: TopicPartition, batches: Vec<BatchAt>) {
+    fn record_found(&self, partition: TopicPartition, batches: Vec<BatchAt>) {
         if !batches.is_empty() {
             self.record(LogChange::Found { batches }.of(partition));
         }
@@ -125,7 +125,7 @@ fn removes_records(event: &Event) -> bool {
 
 impl Observer for BrokerRecorder {
     fn observe(&self, event: Event) {
-        use TransactionChange::{Decided, MarkerRefused, MarkerWritten};
+        use TransactionChange::{Decided, MarkerRejected, MarkerWritten};
         if self.has_stopped() && !removes_records(&event) {
             return;
         }
@@ -134,7 +134,7 @@ impl Observer for BrokerRecorder {
             Event::Log { partition, change: change @ LogChange::Recovered { .. } } => {
                 let batches = contents(&self.machines.world.disk(&self.node), &partition);
                 self.record(change.of(partition.clone()));
-                return self.found(partition, batches);
+                return self.record_found(partition, batches);
             }
             Event::Broker(read @ BrokerEvent::ElectionRead { .. }) => {
                 return self.record_with_metadata(read);
@@ -151,7 +151,7 @@ impl Observer for BrokerRecorder {
             Event::Replica { ref partition, change: ReplicaChange::Leads { start, .. } }
                 if partition.topic.as_str() == METADATA_TOPIC =>
             {
-                self.common.goes_on_from(start);
+                self.common.rewind_to(start);
                 event
             }
             Event::Group { group, change } => match self.common.shown(&group, change) {
@@ -159,7 +159,7 @@ impl Observer for BrokerRecorder {
                 None => return,
             },
             Event::Transaction {
-                change: Decided { .. } | MarkerRefused { .. } | MarkerWritten { .. },
+                change: Decided { .. } | MarkerRejected { .. } | MarkerWritten { .. },
                 ..
             } => event,
             // The programs' own events already show these.
@@ -171,7 +171,7 @@ impl Observer for BrokerRecorder {
 
     /// Records metadata changes once: every broker reads every record, and only the first reports it.
     fn observe_metadata(&self, offset: Offset, decisions: Vec<Event>) {
-        if !self.has_stopped() && self.common.is_news(offset) {
+        if !self.has_stopped() && self.common.mark_recorded(offset) {
             decisions.into_iter().for_each(|event| self.record(event));
         }
     }
@@ -184,9 +184,9 @@ mod tests {
     #[test]
     fn a_record_is_reported_once() {
         let told = Common::default();
-        assert!(told.is_news(Offset(3)));
-        assert!(!told.clone().is_news(Offset(3)));
-        assert!(!told.is_news(Offset(2)));
-        assert!(told.is_news(Offset(4)));
+        assert!(told.mark_recorded(Offset(3)));
+        assert!(!told.clone().mark_recorded(Offset(3)));
+        assert!(!told.mark_recorded(Offset(2)));
+        assert!(told.mark_recorded(Offset(4)));
     }
 }

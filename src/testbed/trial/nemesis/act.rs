@@ -10,7 +10,7 @@ use retrial_sim::LinkOptions;
 use retrial_types::{Offset, SortedMap};
 use tokio::sync::Notify;
 
-use super::faults::{DiskFault, LinkFault, Strike};
+use super::faults::{DiskFault, Injection, LinkFault};
 use super::{board::Board, roles, targets};
 use crate::cluster::{Machines, Placement};
 use crate::workload::{Actors, Progress};
@@ -34,7 +34,7 @@ pub(crate) struct Nemesis {
 struct Agenda {
     board: Board,
     /// The actions that heal faults with a duration, by the virtual time at which they are due.
-    cures: SortedMap<Duration, Vec<(Action, EventId)>>,
+    heals: SortedMap<Duration, Vec<(Action, EventId)>>,
     /// Machines that steps with an id acted on, for steps that refer to them.
     acted_on: SortedMap<String, Vec<NodeName>>,
 }
@@ -50,7 +50,7 @@ impl Nemesis {
         healthy: LinkOptions,
     ) -> Self {
         let board = Board::new(&plan.steps);
-        let agenda = Agenda { board, cures: SortedMap::new(), acted_on: SortedMap::new() };
+        let agenda = Agenda { board, heals: SortedMap::new(), acted_on: SortedMap::new() };
         Nemesis {
             placement,
             machines,
@@ -65,8 +65,8 @@ impl Nemesis {
     }
 
     /// True if each step has fired or never will.
-    pub(crate) fn is_through(&self) -> bool {
-        self.agenda.lock().board.is_through(&self.plan.steps)
+    pub(crate) fn is_done(&self) -> bool {
+        self.agenda.lock().board.is_done(&self.plan.steps)
     }
 
     pub(crate) fn unfired(&self) -> Vec<UnfiredStep> {
@@ -78,7 +78,7 @@ impl Nemesis {
     }
 
     /// Fires timed steps and heals as they become due; never returns.
-    pub(crate) async fn keep_time(self: Arc<Self>) {
+    pub(crate) async fn run_timers(self: Arc<Self>) {
         loop {
             // Virtual time starts with the trial.
             let next = self.next_time().map_or(Instant::FAR_FUTURE, |at| Instant::default() + at);
@@ -93,8 +93,8 @@ impl Nemesis {
     /// Returns the next time at which a step or a heal is due.
     fn next_time(&self) -> Option<Duration> {
         let agenda = self.agenda.lock();
-        let cure = agenda.cures.keys().next().copied();
-        [agenda.board.next_time(), cure].into_iter().flatten().min()
+        let heal = agenda.heals.keys().next().copied();
+        [agenda.board.next_time(), heal].into_iter().flatten().min()
     }
 
     /// Executes everything that is due now. Heals come first, so that they do not undo a fault that starts at the same
@@ -103,12 +103,12 @@ impl Nemesis {
         let now = self.now();
         loop {
             let mut agenda = self.agenda.lock();
-            let due = agenda.cures.keys().next().copied().filter(|due| *due <= now);
-            let cures = due.and_then(|due| agenda.cures.remove(&due));
+            let due = agenda.heals.keys().next().copied().filter(|due| *due <= now);
+            let heals = due.and_then(|due| agenda.heals.remove(&due));
             drop(agenda);
-            let Some(cures) = cures else { break };
-            for (cure, cause) in cures {
-                self.carry_out(&cure, Some(cause));
+            let Some(heals) = heals else { break };
+            for (heal, cause) in heals {
+                self.execute(&heal, Some(cause));
             }
         }
         let due = self.agenda.lock().board.take_due(now);
@@ -134,9 +134,9 @@ impl Nemesis {
             self.agenda.lock().acted_on.insert(id.clone(), acted_on);
         }
         for action in actions {
-            self.carry_out(&action, Some(event));
+            self.execute(&action, Some(event));
             if let Some((lasts, end)) = action.end() {
-                self.agenda.lock().cures.entry(now + lasts.0).or_default().push((end, event));
+                self.agenda.lock().heals.entry(now + lasts.0).or_default().push((end, event));
             }
         }
         self.changed.notify_one();
@@ -160,7 +160,7 @@ impl Nemesis {
             );
             is_lasting && action.end().is_none()
         };
-        !self.agenda.lock().cures.is_empty()
+        !self.agenda.lock().heals.is_empty()
             || self.plan.steps.iter().any(|step| is_endless(&step.action))
     }
 
@@ -168,7 +168,7 @@ impl Nemesis {
     pub(crate) fn retire(&self) {
         let mut agenda = self.agenda.lock();
         agenda.board.close();
-        agenda.cures.clear();
+        agenda.heals.clear();
     }
 
     /// Resolves a reference to the machines that it currently denotes; empty if no machine has the role.
@@ -201,9 +201,9 @@ impl Nemesis {
         self.machines.start(member, cause);
     }
 
-    pub(super) fn carry_out(&self, action: &Action, cause: Option<EventId>) {
+    pub(super) fn execute(&self, action: &Action, cause: Option<EventId>) {
         let machines = &self.machines;
-        let strike = Strike { nemesis: self, action, cause };
+        let injection = Injection { nemesis: self, action, cause };
         match action {
             Action::Crash { node } => {
                 self.on_each(node, |node| machines.stop(node, Loss::Process, cause));
@@ -216,7 +216,7 @@ impl Nemesis {
             Action::Resume { node } => self.on_each(node, |node| machines.resume(node, cause)),
             Action::Stall { node, lasts } => self.on_each(node, |node| {
                 self.actors.control(node).stall_until(machines.world.now() + lasts.0);
-                strike.record(node, FaultKind::Stall, format!("handler stalled for {lasts}"));
+                injection.record(node, FaultKind::Stall, format!("handler stalled for {lasts}"));
             }),
             Action::Throw { node } => self.on_each(node, |node| self.actors.control(node).throw()),
             Action::Seek { node, to } => {
@@ -235,32 +235,35 @@ impl Nemesis {
             Action::Deploy { node, config } => {
                 self.on_each(node, |node| self.deploy(node, config, cause))
             }
-            Action::NetworkPartition { links, .. } => strike.on_links(links, LinkFault::Sever),
-            Action::Hold { links, .. } => strike.on_links(links, LinkFault::Hold),
-            Action::Delay { links, by, .. } => strike.on_links(links, LinkFault::Delay(*by)),
+            Action::NetworkPartition { links, .. } => {
+                injection.on_links(links, LinkFault::NetworkPartition)
+            }
+            Action::Hold { links, .. } => injection.on_links(links, LinkFault::Hold),
+            Action::Delay { links, by, .. } => injection.on_links(links, LinkFault::Delay(*by)),
             Action::LosePackets { links, probability, .. } => {
-                strike.on_links(links, LinkFault::Lose(*probability))
+                injection.on_links(links, LinkFault::Lose(*probability))
             }
             Action::Throttle { links, bytes_per_second, .. } => {
-                strike.on_links(links, LinkFault::Throttle(*bytes_per_second))
+                injection.on_links(links, LinkFault::Throttle(*bytes_per_second))
             }
-            Action::Reset { links } => strike.on_links(links, LinkFault::Reset),
-            Action::ForgetConnections { links } => strike.on_links(links, LinkFault::Forget),
-            Action::Heal { links } => strike.heal_links(links),
-            Action::SlowDisk { node, by, .. } => strike.on_disk(node, DiskFault::Slow(*by)),
-            Action::FullDisk { node, .. } => strike.on_disk(node, DiskFault::Full),
-            Action::LyingDisk { node, .. } => strike.on_disk(node, DiskFault::Lying),
-            Action::FailingDisk { node, .. } => strike.on_disk(node, DiskFault::Failing),
-            Action::WipeDisk { node } => strike.on_disk(node, DiskFault::Wiped),
-            Action::DamageLog { node, partition, offset, damage } => self
-                .on_each(node, |node| strike.damage_log(node, partition, Offset(*offset), *damage)),
+            Action::Reset { links } => injection.on_links(links, LinkFault::Reset),
+            Action::ForgetConnections { links } => injection.on_links(links, LinkFault::Forget),
+            Action::Heal { links } => injection.heal_links(links),
+            Action::SlowDisk { node, by, .. } => injection.on_disk(node, DiskFault::Slow(*by)),
+            Action::FullDisk { node, .. } => injection.on_disk(node, DiskFault::Full),
+            Action::LyingDisk { node, .. } => injection.on_disk(node, DiskFault::Lying),
+            Action::FailingDisk { node, .. } => injection.on_disk(node, DiskFault::Failing),
+            Action::WipeDisk { node } => injection.on_disk(node, DiskFault::Wiped),
+            Action::DamageLog { node, partition, offset, damage } => self.on_each(node, |node| {
+                injection.damage_log(node, partition, Offset(*offset), *damage)
+            }),
             Action::HealDisk { node } => self.on_each(node, |node| {
                 machines.world.disk(node).heal();
-                strike.healed(node, "disk");
+                injection.record_healed(node, "disk");
             }),
             Action::Skew { node, by_ms } => self.on_each(node, |node| {
                 machines.world.wall_clock(node).jump(*by_ms);
-                strike.record(node, FaultKind::MovedClock, format!("clock moved by {by_ms}ms"));
+                injection.record(node, FaultKind::MovedClock, format!("clock moved by {by_ms}ms"));
             }),
             Action::AddBroker { broker, .. } => machines.start(&broker.as_str().into(), cause),
             order @ (Action::CreateTopic { .. }
@@ -274,7 +277,7 @@ impl Nemesis {
             | Action::DeleteOffsets { .. }
             | Action::Describe
             | Action::DeleteRecords { .. }
-            | Action::Elect { .. }) => self.actors.order(order.clone()),
+            | Action::Elect { .. }) => self.actors.submit(order.clone()),
             Action::Note => {}
         }
     }
@@ -285,11 +288,11 @@ impl Watcher for Nemesis {
         self.agenda.lock().board.wants(event) || self.actors.wants(event)
     }
 
-    fn hear(&self, event: &Event) {
-        for node in self.actors.hear(event) {
+    fn on_event(&self, event: &Event) {
+        for node in self.actors.on_event(event) {
             self.machines.start(&node, Some(event.id));
         }
-        let due = self.agenda.lock().board.hear(event);
+        let due = self.agenda.lock().board.on_event(event);
         due.into_iter().for_each(|step| self.fire(step, Some(event.id)));
     }
 }

@@ -7,7 +7,7 @@ use retrial_history::Event;
 use retrial_plan::{EventName, Step, Trigger};
 use retrial_types::SortedMap;
 
-use crate::watch::{Watch, name_of};
+use crate::watch::{EventMatcher, name_of};
 
 /// The steps, by the condition that they wait for.
 #[derive(Debug, Default)]
@@ -29,7 +29,7 @@ pub(super) struct Board {
 #[derive(Debug)]
 struct Watching {
     step: usize,
-    watch: Watch,
+    watch: EventMatcher,
     /// The step that must have fired first.
     after: Option<String>,
 }
@@ -48,7 +48,7 @@ impl Board {
                     board.following.entry(id.clone()).or_default().push((step, wait.0));
                 }
                 Trigger::When { event, of, record, count, after } => {
-                    let watch = Watch::new(*event, of.clone(), record.clone(), *count);
+                    let watch = EventMatcher::new(*event, of.clone(), record.clone(), *count);
                     board.watching.push(Watching { step, watch, after: after.clone() });
                 }
             }
@@ -66,13 +66,13 @@ impl Board {
     }
 
     /// Returns the steps that the event makes due, in file order.
-    pub(super) fn hear(&mut self, event: &Event) -> Vec<usize> {
+    pub(super) fn on_event(&mut self, event: &Event) -> Vec<usize> {
         if self.closed {
             return Vec::new();
         }
         let mut due = Vec::new();
         self.watching.retain_mut(|watching| {
-            let fires = watching.after.is_none() && watching.watch.hears(event);
+            let fires = watching.after.is_none() && watching.watch.on_event(event);
             if fires {
                 due.push(watching.step);
             }
@@ -121,14 +121,14 @@ impl Board {
     }
 
     /// True if every step with an action has fired or never will. Narration steps are ignored.
-    pub(super) fn is_through(&self, steps: &[Step]) -> bool {
+    pub(super) fn is_done(&self, steps: &[Step]) -> bool {
         (0..steps.len()).all(|index| {
-            self.fired[index] || steps[index].is_narration() || self.is_hopeless(index, steps)
+            self.fired[index] || steps[index].is_narration() || self.is_missed(index, steps)
         })
     }
 
     /// True if the step, or one that it waits for, was due and could not act.
-    fn is_hopeless(&self, index: usize, steps: &[Step]) -> bool {
+    fn is_missed(&self, index: usize, steps: &[Step]) -> bool {
         let mut index = index;
         // Scenario files cannot contain a cycle of steps, but other plans can.
         for _ in 0..steps.len() {

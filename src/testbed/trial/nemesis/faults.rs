@@ -5,7 +5,7 @@ use std::num::NonZeroU64;
 use retrial_history::{EventId, FaultKind, LogChange, MachineEvent, NodeName};
 use retrial_plan::{Action, Damage, Link, Links, NodeRef, Span, Target};
 use retrial_sim::{
-    Chance, DiskControl, Effect, Latency, LinkControl, LinkOptions, Operation, Repeat,
+    DiskControl, Effect, Latency, LinkControl, LinkOptions, Operation, Probability, Repeat,
 };
 use retrial_types::{Offset, TopicPartition};
 
@@ -19,7 +19,7 @@ const LEFT_ON_A_FULL_DISK: u64 = 60;
 /// A fault of a link in one direction.
 #[derive(Clone, Copy)]
 pub(super) enum LinkFault {
-    Sever,
+    NetworkPartition,
     Hold,
     Delay(Span),
     /// Drops packets with this probability.
@@ -33,7 +33,7 @@ pub(super) enum LinkFault {
 impl LinkFault {
     fn kind(self) -> FaultKind {
         match self {
-            LinkFault::Sever => FaultKind::NetworkPartition,
+            LinkFault::NetworkPartition => FaultKind::NetworkPartition,
             LinkFault::Hold => FaultKind::Hold,
             LinkFault::Delay(_) => FaultKind::Delay,
             LinkFault::Lose(_) => FaultKind::LosePackets,
@@ -45,13 +45,13 @@ impl LinkFault {
 
     fn apply(self, link: &LinkControl) {
         match self {
-            LinkFault::Sever => link.sever(),
+            LinkFault::NetworkPartition => link.start_network_partition(),
             LinkFault::Hold => link.hold(),
             LinkFault::Delay(by) => link.set_latency(longer(link.options().latency, by)),
-            LinkFault::Lose(share) => link.set_loss(Chance::of(share)),
+            LinkFault::Lose(share) => link.set_loss(Probability::of(share)),
             LinkFault::Throttle(bytes) => link.set_bandwidth(NonZeroU64::new(bytes)),
             LinkFault::Reset => link.reset(),
-            LinkFault::Forget => link.forget_connections(),
+            LinkFault::Forget => link.blackhole_connections(),
         }
     }
 }
@@ -104,19 +104,19 @@ fn always(disk: &DiskControl, operation: Operation, effect: Effect) {
 }
 
 /// The execution of one action.
-pub(super) struct Strike<'a> {
+pub(super) struct Injection<'a> {
     pub nemesis: &'a Nemesis,
     pub action: &'a Action,
     pub cause: Option<EventId>,
 }
 
-impl Strike<'_> {
+impl Injection<'_> {
     pub(crate) fn record(&self, node: &NodeName, fault: FaultKind, what: String) {
         let fault = MachineEvent::Fault { fault, what: what.into() };
         self.nemesis.machines.record(node, self.cause, fault);
     }
 
-    pub(crate) fn healed(&self, node: &NodeName, what: &str) {
+    pub(crate) fn record_healed(&self, node: &NodeName, what: &str) {
         self.nemesis.machines.record(node, self.cause, MachineEvent::Healed { what: what.into() });
     }
 
@@ -136,15 +136,15 @@ impl Strike<'_> {
     pub(crate) fn heal_links(&self, links: &Links) {
         for (from, to) in directed(self.nemesis, links) {
             heal_link(&self.nemesis.machines.world.link(&from, &to), &self.nemesis.healthy);
-            self.healed(&from, &format!("{from} -> {to}"));
+            self.record_healed(&from, &format!("{from} -> {to}"));
         }
     }
 
     pub(crate) fn on_disk(&self, node: &NodeRef, fault: DiskFault) {
-        let (kind, words) = fault.kind();
+        let (kind, description) = fault.kind();
         for node in self.nemesis.resolve(node) {
             fault.apply(&self.nemesis.machines.world.disk(&node));
-            self.record(&node, kind, words.to_owned());
+            self.record(&node, kind, description.to_owned());
         }
     }
 

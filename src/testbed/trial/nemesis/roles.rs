@@ -49,7 +49,7 @@ struct Roles<'a> {
 
 impl Roles<'_> {
     fn leader(&self, of: &TopicPartition) -> Option<NodeName> {
-        let elected = self.timelines.incarnations.last(of).leaders.now();
+        let elected = self.timelines.partitions.last(of).leaders.now();
         elected.map_or_else(|| self.placement.leader(of), |it| it.leader.clone())
     }
 
@@ -60,12 +60,12 @@ impl Roles<'_> {
     }
 
     fn replicas(&self, of: &TopicPartition) -> Vec<NodeName> {
-        let replicas = self.timelines.incarnations.last(of).assigned.now().cloned();
+        let replicas = self.timelines.partitions.last(of).assigned.now().cloned();
         replicas.unwrap_or_else(|| self.placement.replicas(of))
     }
 
     fn isr(&self, of: &TopicPartition) -> Vec<NodeName> {
-        let isr = self.timelines.incarnations.last(of).isr.now().cloned();
+        let isr = self.timelines.partitions.last(of).isr.now().cloned();
         let mut isr = isr.unwrap_or_else(|| self.placement.replicas(of));
         let leader = self.leader(of);
         isr.sort_by_key(|member| Some(member) != leader.as_ref());
@@ -87,7 +87,7 @@ fn transactions_of(
         }
         _ => None,
     })?;
-    let partitions = timelines.incarnations.topics().get(TRANSACTIONS_TOPIC)?.len();
+    let partitions = timelines.partitions.topics().get(TRANSACTIONS_TOPIC)?.len();
     let partitions = i32::try_from(partitions).ok().filter(|count| *count > 0)?;
     Some(TopicPartition::new(TRANSACTIONS_TOPIC, partition_of_key(id, partitions)))
 }

@@ -16,7 +16,7 @@ use crate::cluster::stored_batch;
 /// The reason why an action would have no effect.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) enum Missed {
-    Unplayed(NodeRef),
+    NoMachine(NodeRef),
     /// All of its links are from a machine to itself.
     NoLinks,
     /// The machine is up; a disk is wiped only while its machine is down.
@@ -28,7 +28,7 @@ pub(super) enum Missed {
 impl fmt::Display for Missed {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Missed::Unplayed(role) => write!(f, "no machine was `{role}`"),
+            Missed::NoMachine(role) => write!(f, "no machine was `{role}`"),
             Missed::NoLinks => f.write_str("its links joined no two machines"),
             Missed::Up(machine) => write!(f, "{machine}, whose disk it wipes, was up"),
             Missed::NoRecord(machine) => write!(f, "{machine} had no such record"),
@@ -48,7 +48,7 @@ fn machine(action: &mut Action) -> Option<&mut NodeRef> {
 pub(super) fn resolve(nemesis: &Nemesis, action: &Action) -> Result<Vec<Action>, Missed> {
     let mut action = action.clone();
     if let Some(role) = machine(&mut action).cloned() {
-        let machines = played(nemesis, &role)?;
+        let machines = machines_with_role(nemesis, &role)?;
         let up = machines.iter().find(|machine| nemesis.machines.is_up(machine));
         if let (Action::WipeDisk { .. }, Some(up)) = (&action, up) {
             return Err(Missed::Up(up.clone()));
@@ -75,9 +75,9 @@ pub(super) fn resolve(nemesis: &Nemesis, action: &Action) -> Result<Vec<Action>,
     Ok(vec![action])
 }
 
-fn played(nemesis: &Nemesis, role: &NodeRef) -> Result<Vec<NodeName>, Missed> {
+fn machines_with_role(nemesis: &Nemesis, role: &NodeRef) -> Result<Vec<NodeName>, Missed> {
     let machines = nemesis.resolve(role);
-    if machines.is_empty() { Err(Missed::Unplayed(role.clone())) } else { Ok(machines) }
+    if machines.is_empty() { Err(Missed::NoMachine(role.clone())) } else { Ok(machines) }
 }
 
 /// Returns the machines that a resolved action affects; for links, their source machines.
@@ -104,8 +104,8 @@ fn named(nemesis: &Nemesis, links: &[Link]) -> Result<Vec<Link>, Missed> {
     let mut seen = SortedSet::new();
     let mut named = Vec::new();
     for link in links {
-        let froms = played(nemesis, &link.from)?;
-        let tos = played(nemesis, &link.to)?;
+        let froms = machines_with_role(nemesis, &link.from)?;
+        let tos = machines_with_role(nemesis, &link.to)?;
         for from in &froms {
             for to in tos.iter().filter(|to| *to != from) {
                 let back = link.both_ways.then_some((to, from));

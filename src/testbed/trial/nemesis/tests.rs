@@ -39,7 +39,10 @@ fn processed(offset: i64) -> Event {
 fn due(trigger: Trigger, lines: &str) -> Vec<u64> {
     let mut board = Board::new(&[step(None, trigger)]);
     let events = history_of(lines).events.into_iter();
-    events.filter(|event| !board.hear(event).is_empty()).map(|event| event.at / 1_000_000).collect()
+    events
+        .filter(|event| !board.on_event(event).is_empty())
+        .map(|event| event.at / 1_000_000)
+        .collect()
 }
 
 #[test]
@@ -92,10 +95,10 @@ fn a_waiting_step_counts_from_when_the_earlier_one_fired() {
     assert_eq!(board.next_time(), None);
     board.fire(0, Some("kill"), secs(2));
     assert_eq!(board.next_time(), Some(secs(7)));
-    assert!(!board.is_through(&steps));
+    assert!(!board.is_done(&steps));
     assert_eq!(board.take_due(secs(7)), [1]);
     board.fire(1, None, secs(7));
-    assert!(board.is_through(&steps) && board.unfired(&steps).is_empty());
+    assert!(board.is_done(&steps) && board.unfired(&steps).is_empty());
 }
 
 #[test]
@@ -103,9 +106,9 @@ fn an_event_counts_only_after_the_step_it_waits_for() {
     let (event, of) = (EventName::Processed, Some("billing".into()));
     let later = Trigger::When { event, of, record: None, count: 1, after: Some("kill".into()) };
     let mut board = Board::new(&[step(Some("kill"), at(1)), step(None, later)]);
-    assert_eq!(board.hear(&processed(0)), [0; 0]);
+    assert_eq!(board.on_event(&processed(0)), [0; 0]);
     board.fire(0, Some("kill"), secs(1));
-    assert_eq!(board.hear(&processed(1)), [1]);
+    assert_eq!(board.on_event(&processed(1)), [1]);
 }
 
 #[test]
@@ -114,7 +117,7 @@ fn a_closed_board_fires_nothing_more() {
     let mut board = Board::new(&[step(None, at(1)), step(None, trigger)]);
     board.close();
     assert!(!board.wants(&processed(0)));
-    assert_eq!(board.hear(&processed(0)), [0; 0]);
+    assert_eq!(board.on_event(&processed(0)), [0; 0]);
     assert_eq!((board.next_time(), board.take_due(secs(9)).len()), (None, 0));
 }
 
@@ -126,7 +129,7 @@ fn an_unfired_step_reports_how_many_events_matched() {
         step(None, at(60)),
     ];
     let mut board = Board::new(&steps);
-    board.hear(&processed(9));
+    board.on_event(&processed(9));
     let unfired = board.unfired(&steps);
     let said = unfired.iter().map(|unfired| (unfired.step, &*unfired.progress));
     let expected = [
@@ -151,10 +154,10 @@ fn steps_after_a_missed_step_are_missed_and_do_not_delay_the_end() {
     let mut board = Board::new(&steps);
     assert_eq!(board.take_due(secs(1)), [0]);
     board.miss(0, "no machine was `leader:orders-0` at 1s".into());
-    assert!(!board.is_through(&steps));
+    assert!(!board.is_done(&steps));
     assert_eq!(board.take_due(secs(5)), [3]);
     board.fire(3, None, secs(5));
-    assert!(board.is_through(&steps));
+    assert!(board.is_done(&steps));
     let unfired: Vec<_> = board.unfired(&steps).into_iter().map(|it| it.progress).collect();
     let told = ["no machine was `leader:orders-0` at 1s", "step `kill` did not fire"];
     assert_eq!(unfired, [&told[..], &["step `back` did not fire"]].concat());

@@ -56,9 +56,9 @@ impl Effects {
 
     /// Records the uncertainties that can be detected only at the end of the trial.
     pub fn finish(&self) {
-        let doubts = self.tracker.lock().finish();
-        for (machine, doubt) in doubts {
-            self.machines.record(&machine, None, doubt);
+        let uncertainties = self.tracker.lock().finish();
+        for (machine, uncertainty) in uncertainties {
+            self.machines.record(&machine, None, uncertainty);
         }
     }
 }

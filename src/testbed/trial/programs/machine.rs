@@ -10,18 +10,18 @@ use std::{
 use retrial_effects::{Call as Request, Process, Tracker};
 use retrial_env::{Address, Env, Lock};
 use retrial_history::{
-    ClientEvent, Delivery, EventId, EventKind, NO_ANSWER, NodeName, PROGRAM_FAILED, ProgramEvent,
+    ClientEvent, Delivery, EventId, EventKind, NO_RESPONSE, NodeName, PROGRAM_FAILED, ProgramEvent,
 };
-use retrial_kernel::{Ending, Names, Observer, Output, Writer};
+use retrial_kernel::{Hosts, Observer, Output, Termination, Writer};
 use retrial_plan::{Command, Environment, Plan, RealServer, Span};
 use retrial_types::SortedMap;
 use retrial_wire::{Content, Seen, Wire, Written};
 
 use super::{
+    directories::TrialDirectories,
     effects::Effects,
-    folder::Folders,
     java::{add_jvm_option, switch_threads},
-    printed::{Complaints, Writers, shortened},
+    printed::{StderrTail, Writers, shortened},
     probe::Probes,
 };
 use crate::{
@@ -30,7 +30,7 @@ use crate::{
 };
 
 /// Variables of the caller's environment that a program needs to find its interpreter and libraries.
-const PASSED_ON: [&str; 9] = [
+const INHERITED_VARIABLES: [&str; 9] = [
     "PATH",
     "PYTHONPATH",
     "VIRTUAL_ENV",
@@ -44,11 +44,11 @@ const PASSED_ON: [&str; 9] = [
 
 /// A program that fails this many times in a row without connecting is in a crash loop. Its restart delay then doubles
 /// each time, up to the maximum below, because every start costs real time.
-const FALSE_STARTS: u32 = 3;
-const SLOWEST_RESTART: Duration = Duration::from_secs(30);
+const CRASH_LOOP_FAILURES: u32 = 3;
+const MAX_RESTART_DELAY: Duration = Duration::from_secs(30);
 
 /// The real program of one machine, as the plan specifies it.
-struct Real {
+struct RealProgram {
     node: NodeName,
     command: Command,
     environment: Vec<(OsString, OsString)>,
@@ -64,10 +64,10 @@ struct Real {
     in_real_time: bool,
     /// Address aliases of brokers and services.
     aliases: Vec<(Address, Address)>,
-    beside: PathBuf,
-    folders: Arc<Folders>,
+    scenario_directory: PathBuf,
+    directories: Arc<TrialDirectories>,
     written: Arc<Written>,
-    watches: Watches,
+    watches: ProgramObservers,
     probes: Probes,
     machines: Machines,
 }
@@ -79,39 +79,40 @@ struct Real {
 /// Fails if an effect pattern is invalid, or if the thread-switching agent cannot be built.
 pub fn add_programs(
     plan: &Plan,
-    folders: Option<&Arc<Folders>>,
+    directories: Option<&Arc<TrialDirectories>>,
     machines: &Machines,
-    watches: &Watches,
+    watches: &ProgramObservers,
     probes: &Probes,
     bootstrap: &[Address],
 ) -> Result<Arc<Written>, String> {
     let written = Arc::new(Written::default());
-    let Some(folders) = folders.filter(|_| plan.has_programs()) else { return Ok(written) };
-    let real = |node: &str, index: usize, command: &Command, environment: &Environment| Real {
-        node: node.into(),
-        command: command.clone(),
-        environment: variables(node, index, environment, bootstrap),
-        group: None,
-        effects: None,
-        has_unique_records: false,
-        restart_after: None,
-        failures: Lock::new(0),
-        watches: watches.clone(),
-        probes: probes.clone(),
-        brokers: bootstrap.to_vec(),
-        services: plan.services.keys().map(|name| name.as_str().into()).collect(),
-        in_real_time: plan.run.real_time,
-        aliases: aliases(plan, bootstrap),
-        beside: PathBuf::from(&plan.folder),
-        folders: Arc::clone(folders),
-        written: Arc::clone(&written),
-        machines: machines.clone(),
-    };
+    let Some(directories) = directories.filter(|_| plan.has_programs()) else { return Ok(written) };
+    let real =
+        |node: &str, index: usize, command: &Command, environment: &Environment| RealProgram {
+            node: node.into(),
+            command: command.clone(),
+            environment: variables(node, index, environment, bootstrap),
+            group: None,
+            effects: None,
+            has_unique_records: false,
+            restart_after: None,
+            failures: Lock::new(0),
+            watches: watches.clone(),
+            probes: probes.clone(),
+            brokers: bootstrap.to_vec(),
+            services: plan.services.keys().map(|name| name.as_str().into()).collect(),
+            in_real_time: plan.run.real_time,
+            aliases: aliases(plan, bootstrap),
+            scenario_directory: PathBuf::from(&plan.folder),
+            directories: Arc::clone(directories),
+            written: Arc::clone(&written),
+            machines: machines.clone(),
+        };
     for (name, producer) in &plan.producers {
         let Some(command) = &producer.program else { continue };
         let restart_after = producer.app.restart_after;
         let real = real(name, 1, command, &producer.env);
-        add(plan, Real { restart_after, has_unique_records: producer.unique, ..real })?;
+        add(plan, RealProgram { restart_after, has_unique_records: producer.unique, ..real })?;
     }
     for (name, group) in &plan.groups {
         let Some(command) = &group.program else { continue };
@@ -119,7 +120,7 @@ pub fn add_programs(
         for (index, member) in group.members.iter().enumerate() {
             add(
                 plan,
-                Real {
+                RealProgram {
                     group: Some(name.as_str().into()),
                     effects: effects.clone(),
                     has_unique_records: group.unique,
@@ -181,7 +182,8 @@ fn variables(
     reason = "the program needs the host's paths to find its interpreter"
 )]
 fn add_paths(program: &mut retrial_kernel::Program) {
-    let passed_on = PASSED_ON.into_iter().filter_map(|name| Some((name, std::env::var_os(name)?)));
+    let passed_on =
+        INHERITED_VARIABLES.into_iter().filter_map(|name| Some((name, std::env::var_os(name)?)));
     let temporary = program.directory.join("tmp");
     // A JVM ignores `TMPDIR`.
     add_jvm_option(&mut program.environment, &format!("-Djava.io.tmpdir={}", temporary.display()));
@@ -193,7 +195,7 @@ fn add_paths(program: &mut retrial_kernel::Program) {
     }
 }
 
-fn add(plan: &Plan, mut real: Real) -> Result<(), String> {
+fn add(plan: &Plan, mut real: RealProgram) -> Result<(), String> {
     if plan.run.thread_switches > 0.0 && !plan.run.real_time {
         switch_threads(plan.run.thread_switches, &mut real.environment)?;
     }
@@ -208,19 +210,20 @@ fn add(plan: &Plan, mut real: Real) -> Result<(), String> {
     Ok(())
 }
 
-impl Real {
+impl RealProgram {
     async fn run(self: Arc<Self>, env: Env, start: u32) -> Exit {
-        let folder = match self.folders.of_machine(&self.node, &self.beside) {
-            Ok(folder) => folder,
+        let directory = match self.directories.of_machine(&self.node, &self.scenario_directory) {
+            Ok(directory) => directory,
             Err(error) => {
-                return self.ended(&Ending::Failed(format!("it has no folder: {error}")), "");
+                return self
+                    .on_exit(&Termination::Failed(format!("it has no folder: {error}")), "");
             }
         };
         let mut program = retrial_kernel::Program {
             file: self.command.first().map(PathBuf::from).unwrap_or_default(),
             arguments: self.command.iter().skip(1).cloned().collect(),
             environment: self.environment.clone(),
-            directory: folder,
+            directory,
             host: self.node.to_string(),
             has_disk: false,
         };
@@ -228,15 +231,15 @@ impl Real {
             add_paths(&mut program);
         } else if !self.in_real_time {
             let why = "a container runs only in real time: add --real-time";
-            return self.ended(&Ending::Failed(why.into()), "");
+            return self.on_exit(&Termination::Failed(why.into()), "");
         }
         let names = self.machines.names().into_iter().map(|name| name.to_string());
-        let mut names = Names::new(names);
+        let mut names = Hosts::new(names);
         for (alias, broker) in &self.aliases {
             names.add_alias(alias.clone(), broker.clone());
         }
         let names = Arc::new(names);
-        let farewell = Box::pin(self.machines.farewell(&self.node));
+        let shutdown_signal = Box::pin(self.machines.shutdown_signal(&self.node));
         let world = self.machines.world.clone();
         let mut wire = Wire::new(Arc::clone(&self.node), Arc::clone(&self.written), move || {
             Duration::from_nanos(world.now().as_nanos())
@@ -246,25 +249,29 @@ impl Real {
         let streams = Streams {
             wire,
             writers: Writers::default(),
-            complaints: Complaints::default(),
+            stderr_tail: StderrTail::default(),
             calls: SortedMap::new(),
         };
-        let watch = Arc::new(Watch { real: Arc::clone(&self), start, streams: Lock::new(streams) });
+        let watch = Arc::new(ProgramObserver {
+            real: Arc::clone(&self),
+            start,
+            streams: Lock::new(streams),
+        });
         self.watches.add(&self.node, Arc::clone(&watch));
         let observer = Arc::clone(&watch) as Arc<dyn Observer>;
         let observer =
             self.probes.attach(&self.node, &self.brokers, &self.machines.world, observer);
         let ending = if self.in_real_time {
-            real_time::run(&env, &program, &self.brokers, observer, farewell, |handle| {
-                self.machines.runs_as(&self.node, handle)
+            real_time::run(&env, &program, &self.brokers, observer, shutdown_signal, |handle| {
+                self.machines.set_process(&self.node, handle)
             })
             .await
         } else {
-            retrial_kernel::run(&env, &program, names, observer, farewell).await
+            retrial_kernel::run(&env, &program, names, observer, shutdown_signal).await
         };
         watch.finish(&ending);
-        let said = watch.streams().complaints.to_string();
-        self.ended(&ending, &said)
+        let stderr = watch.streams().stderr_tail.to_string();
+        self.on_exit(&ending, &stderr)
     }
 
     fn record(&self, cause: Option<EventId>, kind: impl Into<EventKind>) -> EventId {
@@ -276,22 +283,24 @@ impl Real {
         let Some(Span(time)) = self.restart_after else { return };
         let mut failures = self.failures.lock();
         *failures += 1;
-        let factor = 2_u32.saturating_pow(failures.saturating_sub(FALSE_STARTS));
-        let slower = time.saturating_mul(factor).min(SLOWEST_RESTART);
-        self.machines.restart_after(&self.node, time.max(slower));
+        let factor = 2_u32.saturating_pow(failures.saturating_sub(CRASH_LOOP_FAILURES));
+        let slower = time.saturating_mul(factor).min(MAX_RESTART_DELAY);
+        self.machines.set_restart_delay(&self.node, time.max(slower));
     }
 
     /// Records how the program ended, with the tail of its stderr.
-    fn ended(&self, ending: &Ending, said: &str) -> Exit {
+    fn on_exit(&self, ending: &Termination, stderr: &str) -> Exit {
         let failed = match ending {
-            Ending::Asked | Ending::Exited(0) => None,
-            Ending::Exited(code) => Some(format!("the program ended with exit code {code}")),
-            Ending::Killed(signal) => Some(format!("the program was ended by signal {signal}")),
-            Ending::Failed(why) => Some(why.clone()),
+            Termination::ShutDown | Termination::Exited(0) => None,
+            Termination::Exited(code) => Some(format!("the program ended with exit code {code}")),
+            Termination::Killed(signal) => {
+                Some(format!("the program was ended by signal {signal}"))
+            }
+            Termination::Failed(why) => Some(why.clone()),
         };
         if let Some(mut message) = failed {
-            if !said.is_empty() {
-                message = format!("{message}: {said}");
+            if !stderr.is_empty() {
+                message = format!("{message}: {stderr}");
             }
             self.record(
                 None,
@@ -307,33 +316,33 @@ impl Real {
                 None => EventKind::Program(ProgramEvent::ProducerDone { abandoned: 0 }),
             },
         );
-        Exit::Orderly
+        Exit::Graceful
     }
 }
 
 /// The observers of all programs, through which a service reports the calls of a machine.
 #[derive(Clone, Default)]
-pub struct Watches(Arc<Lock<SortedMap<NodeName, Vec<Arc<Watch>>>>>);
+pub struct ProgramObservers(Arc<Lock<SortedMap<NodeName, Vec<Arc<ProgramObserver>>>>>);
 
-impl Watches {
-    fn add(&self, node: &NodeName, watch: Arc<Watch>) {
+impl ProgramObservers {
+    fn add(&self, node: &NodeName, watch: Arc<ProgramObserver>) {
         let mut all = self.0.lock();
         all.entry(node.clone()).or_default().push(watch);
     }
 
     /// Returns the observer of a machine's latest process.
-    pub fn of(&self, machine: &str) -> Option<Arc<Watch>> {
+    pub fn of(&self, machine: &str) -> Option<Arc<ProgramObserver>> {
         self.0.lock().get(machine)?.last().cloned()
     }
 
     /// Records the remaining uncertainties about effects, at the end of the trial.
     pub fn finish(&self) {
-        let all: Vec<Arc<Watch>> = self.0.lock().values().flatten().cloned().collect();
+        let all: Vec<Arc<ProgramObserver>> = self.0.lock().values().flatten().cloned().collect();
         let mut groups = SortedMap::new();
         for watch in &all {
-            let rests = watch.streams().writers.rests();
+            let rests = watch.streams().writers.take_unterminated();
             for (_, rest) in rests {
-                watch.track(None, |tracker, _| tracker.cut_off(&rest));
+                watch.track(None, |tracker, _| tracker.on_unterminated_line(&rest));
             }
             groups.extend(watch.real.effects.as_ref().map(|effects| (&watch.real.group, effects)));
         }
@@ -347,8 +356,8 @@ impl Watches {
 }
 
 /// Observes one run of a program.
-pub struct Watch {
-    real: Arc<Real>,
+pub struct ProgramObserver {
+    real: Arc<RealProgram>,
     start: u32,
     streams: Lock<Streams>,
 }
@@ -357,7 +366,7 @@ pub struct Watch {
 struct Streams {
     wire: Wire,
     writers: Writers,
-    complaints: Complaints,
+    stderr_tail: StderrTail,
     /// The connections to services, by connection id.
     calls: SortedMap<u64, Call>,
 }
@@ -369,20 +378,20 @@ struct Call {
     waits: bool,
 }
 
-impl Watch {
+impl ProgramObserver {
     fn streams(&self) -> MutexGuard<'_, Streams> {
         self.streams.lock()
     }
 
     /// Reports that a service has executed a call. Returns the last of the resulting effect events, if any.
-    pub fn called(&self, request: Request<'_>) -> Option<EventId> {
-        self.track(None, |tracker, by| tracker.called(by, request))
+    pub fn on_call(&self, request: Request<'_>) -> Option<EventId> {
+        self.track(None, |tracker, by| tracker.on_call(by, request))
     }
 
     /// Reports that the program has received a rejection of its call with this HTTP status.
-    pub fn rejected(&self, request: Request<'_>, status: u16) {
+    pub fn on_rejected_call(&self, request: Request<'_>, status: u16) {
         if self.is_alive() {
-            self.track(None, |tracker, by| tracker.rejected(by, request, status));
+            self.track(None, |tracker, by| tracker.on_rejected_call(by, request, status));
         }
     }
 
@@ -398,12 +407,12 @@ impl Watch {
             self.real.machines.record_of_client(&self.real.node, &client, kind);
             if let Some(((record, it), topic)) = sent {
                 self.track(None, |tracker, by| {
-                    tracker.sent(by, record, &topic, &it.key, &it.value)
+                    tracker.on_send(by, record, &topic, &it.key, &it.value)
                 });
             }
         }
         for (delivery, Content { key, value }) in &received {
-            self.track(None, |tracker, by| tracker.received(by, delivery, key, value));
+            self.track(None, |tracker, by| tracker.on_receive(by, delivery, key, value));
         }
     }
 
@@ -420,74 +429,74 @@ impl Watch {
             if let ProgramEvent::Processed { partition, offset, .. }
             | ProgramEvent::Forwarded { of: Delivery { partition, offset, .. }, .. } = event
             {
-                self.streams().wire.processed(partition, *offset);
+                self.streams().wire.on_processed(partition, *offset);
             }
         }
         effects.record(&by, cause, events)
     }
 
-    fn record_unanswered(&self, service: &NodeName) {
+    fn record_no_response(&self, service: &NodeName) {
         let message = format!("{service} did not answer its call").into();
-        self.real.record(None, ClientEvent::Error { name: NO_ANSWER.into(), message });
+        self.real.record(None, ClientEvent::Error { name: NO_RESPONSE.into(), message });
     }
 
-    fn finish(&self, ending: &Ending) {
-        // A kill may truncate a line so that it identifies the wrong record. `Watches::finish` handles those lines.
-        if matches!(ending, Ending::Asked | Ending::Exited(_)) {
-            let rests = self.streams().writers.rests();
-            rests.iter().for_each(|(output, line)| self.line(*output, line));
-            let unfinished = self.streams().wire.ended();
+    fn finish(&self, ending: &Termination) {
+        // A kill may truncate a line so that it identifies the wrong record. `ProgramObservers::finish` handles those lines.
+        if matches!(ending, Termination::ShutDown | Termination::Exited(_)) {
+            let rests = self.streams().writers.take_unterminated();
+            rests.iter().for_each(|(output, line)| self.on_line(*output, line));
+            let unfinished = self.streams().wire.on_exit();
             self.record_all(unfinished);
         }
     }
 
     /// Records a line, and the effects that it shows.
-    fn line(&self, output: Output, line: &str) {
-        if output == Output::Error {
-            self.streams().complaints.add(line);
+    fn on_line(&self, output: Output, line: &str) {
+        if output == Output::Stderr {
+            self.streams().stderr_tail.add(line);
         }
         let printed =
             self.real.record(None, ProgramEvent::Printed { line: shortened(line).into() });
-        self.track(Some(printed), |tracker, by| tracker.printed(by, line));
+        self.track(Some(printed), |tracker, by| tracker.on_line(by, line));
     }
 }
 
-impl Observer for Watch {
+impl Observer for ProgramObserver {
     fn is_alive(&self) -> bool {
         self.real.machines.runs(&self.real.node, self.start)
     }
 
-    fn printed(&self, by: Writer, output: Output, bytes: &[u8]) {
+    fn on_output(&self, by: Writer, output: Output, bytes: &[u8]) {
         // All lines of one write count, even if a step kills the program on the first.
         if !self.is_alive() {
             return;
         }
         let lines = self.streams().writers.add(by, output, bytes);
-        lines.iter().for_each(|line| self.line(output, line));
+        lines.iter().for_each(|line| self.on_line(output, line));
     }
 
-    fn connected(&self, connection: u64, to: &Address) {
+    fn on_connect(&self, connection: u64, to: &Address) {
         *self.real.failures.lock() = 0;
         let service = self.real.services.iter().find(|service| ***service == *to.host);
         if let Some(service) = service.cloned() {
             self.streams().calls.insert(connection, Call { service, waits: false });
         } else {
-            self.streams().wire.connected(connection, to);
+            self.streams().wire.on_connect(connection, to);
         }
     }
 
-    fn sent(&self, connection: u64, bytes: &[u8]) {
+    fn on_send(&self, connection: u64, bytes: &[u8]) {
         let mut streams = self.streams();
         if let Some(call) = streams.calls.get_mut(&connection) {
             call.waits = true;
             return;
         }
-        let kinds = streams.wire.sent(connection, bytes);
+        let kinds = streams.wire.on_send(connection, bytes);
         drop(streams);
         self.record_all(kinds);
     }
 
-    fn received(&self, connection: u64, bytes: &[u8]) {
+    fn on_receive(&self, connection: u64, bytes: &[u8]) {
         let mut streams = self.streams();
         if let Some(call) = streams.calls.get_mut(&connection) {
             // An empty read means that the peer closed the connection.
@@ -495,29 +504,29 @@ impl Observer for Watch {
             call.waits = false;
             drop(streams);
             if let Some(service) = unanswered {
-                self.record_unanswered(&service);
+                self.record_no_response(&service);
             }
             return;
         }
-        let kinds = streams.wire.received(connection, bytes);
+        let kinds = streams.wire.on_receive(connection, bytes);
         drop(streams);
         self.record_all(kinds);
     }
 
-    fn disconnected(&self, connection: u64) {
+    fn on_disconnect(&self, connection: u64) {
         let mut streams = self.streams();
         let Some(call) = streams.calls.remove(&connection) else {
-            let kinds = streams.wire.closed(connection);
+            let kinds = streams.wire.on_disconnect(connection);
             drop(streams);
             return self.record_all(kinds);
         };
         drop(streams);
         if call.waits {
-            self.record_unanswered(&call.service);
+            self.record_no_response(&call.service);
         }
     }
 
-    fn escaped(&self, how: &str) {
+    fn on_escape(&self, how: &str) {
         self.real.record(None, ProgramEvent::Escaped { how: how.into() });
     }
 }

@@ -3,14 +3,14 @@
 //! `retrial_kernel` runs a program in virtual time. `retrial_wire` turns its Kafka traffic into client events, and
 //! `retrial_effects` infers from its output which records it has processed.
 
+mod directories;
 mod effects;
-mod folder;
 pub mod java;
 mod machine;
 mod printed;
 mod probe;
 
-pub use folder::Folders;
-pub use machine::{Watches, add_programs};
-pub use printed::{Complaints, Lines};
+pub use directories::TrialDirectories;
+pub use machine::{ProgramObservers, add_programs};
+pub use printed::{Lines, StderrTail};
 pub use probe::{Probe, Probes, Target, TimedWait};

@@ -10,11 +10,11 @@ use retrial_kernel::{Output, Writer};
 use super::java::is_echo_of_options;
 
 /// The most characters of a line that the history and messages keep. Effects are read from the whole line.
-const LONGEST: usize = 2_000;
+const MAX_LINE_CHARS: usize = 2_000;
 
-/// Truncates a line to [`LONGEST`] characters.
+/// Truncates a line to [`MAX_LINE_CHARS`] characters.
 pub fn shortened(line: &str) -> &str {
-    line.char_indices().nth(LONGEST).map_or(line, |(end, _)| &line[..end])
+    line.char_indices().nth(MAX_LINE_CHARS).map_or(line, |(end, _)| &line[..end])
 }
 
 /// The unterminated lines of a program's threads.
@@ -30,7 +30,7 @@ type Stream = (i32, bool);
 impl Writers {
     /// Adds the bytes of one write, and returns the lines that they complete.
     pub fn add(&mut self, by: Writer, output: Output, bytes: &[u8]) -> Vec<String> {
-        let stream = (by.process, output == Output::Error);
+        let stream = (by.process, output == Output::Stderr);
         let begun =
             self.0.remove(&(stream, Some(by.thread))).or_else(|| self.0.remove(&(stream, None)));
         let mut begun = begun.unwrap_or_default();
@@ -43,10 +43,10 @@ impl Writers {
     }
 
     /// Removes and returns the unterminated lines.
-    pub fn rests(&mut self) -> Vec<(Output, String)> {
+    pub fn take_unterminated(&mut self) -> Vec<(Output, String)> {
         let rests = std::mem::take(&mut self.0).into_iter().filter_map(
             |(((_, is_error), _), mut begun)| {
-                Some((if is_error { Output::Error } else { Output::Normal }, begun.rest()?))
+                Some((if is_error { Output::Stderr } else { Output::Stdout }, begun.take_line()?))
             },
         );
         rests.collect()
@@ -63,7 +63,7 @@ impl Lines {
         let mut lines = Vec::new();
         for byte in bytes {
             match byte {
-                b'\n' => lines.extend(self.rest()),
+                b'\n' => lines.extend(self.take_line()),
                 _ => self.0.push(*byte),
             }
         }
@@ -71,7 +71,7 @@ impl Lines {
     }
 
     /// Removes and returns the buffered line, unless it is empty or a JVM's echo of its options.
-    fn rest(&mut self) -> Option<String> {
+    fn take_line(&mut self) -> Option<String> {
         let line = std::mem::take(&mut self.0);
         let line = String::from_utf8_lossy(&line).trim_end().to_owned();
         (!line.is_empty() && !is_echo_of_options(&line)).then_some(line)
@@ -79,18 +79,18 @@ impl Lines {
 }
 
 /// The number of stderr lines that are kept.
-const MOST_COMPLAINTS: usize = 3;
+const STDERR_TAIL_LINES: usize = 3;
 
 /// The last informative lines of stderr. Indented lines are stack frames and are skipped. A line that ends with a colon
 /// only introduces the next one, and is dropped when that arrives.
 #[derive(Debug, Default)]
-pub struct Complaints {
+pub struct StderrTail {
     last: VecDeque<String>,
     /// True once a Go program has started printing goroutine stacks, which come last.
     shows_stacks: bool,
 }
 
-impl Complaints {
+impl StderrTail {
     pub fn add(&mut self, line: &str) {
         self.shows_stacks |= line.starts_with("goroutine ") && line.ends_with("]:");
         if self.shows_stacks {
@@ -102,14 +102,14 @@ impl Complaints {
         if line.starts_with([' ', '\t']) {
             return;
         }
-        if self.last.len() == MOST_COMPLAINTS {
+        if self.last.len() == STDERR_TAIL_LINES {
             self.last.pop_front();
         }
         self.last.push_back(shortened(line).to_owned());
     }
 }
 
-impl fmt::Display for Complaints {
+impl fmt::Display for StderrTail {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for (number, line) in self.last.iter().enumerate() {
             let gap = if number == 0 { "" } else { " / " };
@@ -124,9 +124,9 @@ mod tests {
     use super::*;
 
     fn kept(printed: &str) -> String {
-        let mut complaints = Complaints::default();
-        printed.lines().for_each(|line| complaints.add(line));
-        complaints.to_string()
+        let mut stderr_tail = StderrTail::default();
+        printed.lines().for_each(|line| stderr_tail.add(line));
+        stderr_tail.to_string()
     }
 
     #[test]
@@ -135,19 +135,19 @@ mod tests {
         let mut write = |process, thread, output, text: &str| {
             writers.add(Writer { process, thread }, output, text.as_bytes()).join("|")
         };
-        assert_eq!(write(1, 1, Output::Normal, "charged "), "");
-        assert_eq!(write(1, 2, Output::Normal, "charged "), "");
-        assert_eq!(write(3, 3, Output::Normal, "charged c\n"), "charged c");
-        assert_eq!(write(1, 1, Output::Error, "slow\n"), "slow");
-        assert_eq!(write(1, 1, Output::Normal, "a\n"), "charged a");
+        assert_eq!(write(1, 1, Output::Stdout, "charged "), "");
+        assert_eq!(write(1, 2, Output::Stdout, "charged "), "");
+        assert_eq!(write(3, 3, Output::Stdout, "charged c\n"), "charged c");
+        assert_eq!(write(1, 1, Output::Stderr, "slow\n"), "slow");
+        assert_eq!(write(1, 1, Output::Stdout, "a\n"), "charged a");
         // Another thread flushes the rest of a buffer.
-        assert_eq!(write(3, 3, Output::Normal, "charged d\nchar"), "charged d");
-        assert_eq!(write(3, 4, Output::Normal, "ged e\n"), "charged e");
-        assert_eq!(writers.rests(), [(Output::Normal, "charged".to_owned())]);
+        assert_eq!(write(3, 3, Output::Stdout, "charged d\nchar"), "charged d");
+        assert_eq!(write(3, 4, Output::Stdout, "ged e\n"), "charged e");
+        assert_eq!(writers.take_unterminated(), [(Output::Stdout, "charged".to_owned())]);
     }
 
     #[test]
-    fn the_error_is_kept_and_its_places_in_the_code_are_not() {
+    fn the_error_is_kept_and_its_stack_frames_are_not() {
         let python =
             "Traceback (most recent call last):\n  File \"a.py\", line 1\nKeyError: 'total'";
         assert_eq!(kept(python), "KeyError: 'total'");

@@ -14,13 +14,13 @@ use retrial_sim::World;
 const TLS_HANDSHAKE: [u8; 2] = [0x16, 0x03];
 
 /// A longer timeout is treated as infinite.
-const LONGEST_TIMER: Duration = Duration::from_secs(23 * 3600);
+const MAX_TIMER: Duration = Duration::from_secs(23 * 3600);
 
 /// The time that a new thread takes to reach its first wait.
 const THREAD_START: Duration = Duration::from_millis(50);
 
 /// The most unreachable targets that are kept for one machine.
-const MOST_TARGETS: usize = 32;
+const MAX_TARGETS: usize = 32;
 
 /// The observations about all real programs of a trial; cheap to clone.
 #[derive(Clone, Default)]
@@ -103,7 +103,7 @@ impl Probe {
 
     fn add_unreachable(&mut self, host: &str, port: Option<u16>, since: Instant) {
         let is_known = self.unreachable.iter().any(|it| it.host == host && it.port == port);
-        if !is_known && self.unreachable.len() < MOST_TARGETS {
+        if !is_known && self.unreachable.len() < MAX_TARGETS {
             self.unreachable.push(Target { host: host.to_owned(), port, since });
         }
     }
@@ -128,11 +128,11 @@ impl Observer for Probing {
         self.inner.is_alive()
     }
 
-    fn printed(&self, by: Writer, output: Output, bytes: &[u8]) {
-        self.inner.printed(by, output, bytes);
+    fn on_output(&self, by: Writer, output: Output, bytes: &[u8]) {
+        self.inner.on_output(by, output, bytes);
     }
 
-    fn connected(&self, connection: u64, to: &Address) {
+    fn on_connect(&self, connection: u64, to: &Address) {
         self.update(|probe, now| {
             probe.has_connected = true;
             if self.brokers.contains(to) {
@@ -149,10 +149,10 @@ impl Observer for Probing {
             };
             probe.connections.insert(connection, opened);
         });
-        self.inner.connected(connection, to);
+        self.inner.on_connect(connection, to);
     }
 
-    fn sent(&self, connection: u64, bytes: &[u8]) {
+    fn on_send(&self, connection: u64, bytes: &[u8]) {
         self.update(|probe, now| {
             let Some(open) = probe.connections.get_mut(&connection) else { return };
             open.waits_since.get_or_insert(now);
@@ -162,36 +162,36 @@ impl Observer for Probing {
                 probe.unreachable.retain(|it| it.host != to.host || it.port != Some(to.port));
             }
         });
-        self.inner.sent(connection, bytes);
+        self.inner.on_send(connection, bytes);
     }
 
-    fn received(&self, connection: u64, bytes: &[u8]) {
+    fn on_receive(&self, connection: u64, bytes: &[u8]) {
         self.update(|probe, _| {
             if let Some(open) = probe.connections.get_mut(&connection) {
                 open.waits_since = None;
                 open.has_received |= !bytes.is_empty();
             }
         });
-        self.inner.received(connection, bytes);
+        self.inner.on_receive(connection, bytes);
     }
 
-    fn disconnected(&self, connection: u64) {
+    fn on_disconnect(&self, connection: u64) {
         self.update(|probe, _| {
             let closed = probe.connections.remove(&connection);
             probe.closed += usize::from(
                 closed.is_some_and(|it| it.has_received && self.brokers.contains(&it.to)),
             );
         });
-        self.inner.disconnected(connection);
+        self.inner.on_disconnect(connection);
     }
 
-    fn unreachable(&self, host: &str, port: Option<u16>) {
+    fn on_unreachable(&self, host: &str, port: Option<u16>) {
         self.update(|probe, now| probe.add_unreachable(host, port, now));
     }
 
-    fn idles(&self, timers: &mut dyn Iterator<Item = Timer>) {
+    fn on_idle(&self, timers: &mut dyn Iterator<Item = Timer>) {
         self.update(|probe, now| {
-            let finite = timers.filter(|timer| timer.remaining < LONGEST_TIMER);
+            let finite = timers.filter(|timer| timer.remaining < MAX_TIMER);
             probe.timers.clear();
             probe.timers.extend(finite.map(|timer| TimedWait {
                 began: Instant::default() + now.since(Instant::default() + timer.elapsed),
@@ -202,7 +202,7 @@ impl Observer for Probing {
         });
     }
 
-    fn escaped(&self, how: &str) {
-        self.inner.escaped(how);
+    fn on_escape(&self, how: &str) {
+        self.inner.on_escape(how);
     }
 }

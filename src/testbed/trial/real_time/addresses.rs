@@ -16,7 +16,7 @@ use retrial_protocol::{
 };
 
 /// The address at which real clients find brokers.
-const HERE: &str = "127.0.0.1";
+const LOOPBACK: &str = "127.0.0.1";
 
 /// The host port that proxies each broker's machine.
 pub(super) type Ports = Vec<(String, u16)>;
@@ -24,7 +24,7 @@ pub(super) type Ports = Vec<(String, u16)>;
 /// Replaces a broker's address with that of its proxy port.
 fn replace(host: &mut StrBytes, port: &mut i32, ports: &Ports) {
     if let Some((_, here)) = ports.iter().find(|(name, _)| name.as_str() == host.as_str()) {
-        *host = StrBytes::from_static_str(HERE);
+        *host = StrBytes::from_static_str(LOOPBACK);
         *port = i32::from(*here);
     }
 }
@@ -37,31 +37,31 @@ pub(super) fn translate(
     correlation: i32,
     ports: &Ports,
 ) -> Option<BytesMut> {
-    let answer = Answer { frame, version, correlation };
+    let response = Response { frame, version, correlation };
     match ApiKey::try_from(key).ok()? {
-        ApiKey::Metadata => answer.change(|metadata: &mut MetadataResponse| {
+        ApiKey::Metadata => response.change(|metadata: &mut MetadataResponse| {
             for broker in &mut metadata.brokers {
                 replace(&mut broker.host, &mut broker.port, ports);
             }
         }),
-        ApiKey::FindCoordinator => answer.change(|found: &mut FindCoordinatorResponse| {
+        ApiKey::FindCoordinator => response.change(|found: &mut FindCoordinatorResponse| {
             replace(&mut found.host, &mut found.port, ports);
             for coordinator in &mut found.coordinators {
                 replace(&mut coordinator.host, &mut coordinator.port, ports);
             }
         }),
-        ApiKey::DescribeCluster => answer.change(|cluster: &mut DescribeClusterResponse| {
+        ApiKey::DescribeCluster => response.change(|cluster: &mut DescribeClusterResponse| {
             for broker in &mut cluster.brokers {
                 replace(&mut broker.host, &mut broker.port, ports);
             }
         }),
         // These name the new leader of a partition (KIP-951).
-        ApiKey::Produce if version >= 10 => answer.change(|produced: &mut ProduceResponse| {
+        ApiKey::Produce if version >= 10 => response.change(|produced: &mut ProduceResponse| {
             for node in &mut produced.node_endpoints {
                 replace(&mut node.host, &mut node.port, ports);
             }
         }),
-        ApiKey::Fetch if version >= 16 => answer.change(|fetched: &mut FetchResponse| {
+        ApiKey::Fetch if version >= 16 => response.change(|fetched: &mut FetchResponse| {
             for node in &mut fetched.node_endpoints {
                 replace(&mut node.host, &mut node.port, ports);
             }
@@ -70,13 +70,13 @@ pub(super) fn translate(
     }
 }
 
-struct Answer<'a> {
+struct Response<'a> {
     frame: &'a Bytes,
     version: i16,
     correlation: i32,
 }
 
-impl Answer<'_> {
+impl Response<'_> {
     fn change<M: Codec + HeaderVersion>(&self, change: impl FnOnce(&mut M)) -> Option<BytesMut> {
         let mut message =
             decode_response(self.frame.clone(), self.correlation, self.version).ok()?;

@@ -20,7 +20,7 @@ use super::addresses::{Ports, translate};
 const READ: usize = 64 << 10;
 
 /// The most bytes buffered in one direction.
-const MOST: usize = 4 << 20;
+const MAX_BUFFERED_BYTES: usize = 4 << 20;
 
 /// Both ends of a connection, and the bytes between them.
 pub(super) struct Connection {
@@ -39,7 +39,7 @@ pub(super) struct Connection {
 #[derive(Default)]
 struct Kafka {
     requests: BytesMut,
-    answers: BytesMut,
+    responses: BytesMut,
     /// API key and version, by correlation id.
     waiting: HashMap<i32, (i16, i16)>,
 }
@@ -74,7 +74,7 @@ impl Connection {
 
     /// Transfers bytes in both directions without blocking, and adds them to `moved`. Returns an error once the
     /// connection has closed.
-    pub fn go_on(
+    pub fn make_progress(
         &mut self,
         context: &mut Context<'_>,
         ports: &Ports,
@@ -107,7 +107,7 @@ impl Connection {
 
     fn read_process(&mut self, moved: &mut Moved) -> io::Result<()> {
         let mut buffer = vec![0; READ];
-        while !self.process_ended && self.to_world.len() < MOST {
+        while !self.process_ended && self.to_world.len() < MAX_BUFFERED_BYTES {
             match self.process.read(&mut buffer) {
                 Ok(0) => self.process_ended = true,
                 Ok(read) => {
@@ -131,7 +131,7 @@ impl Connection {
         moved: &mut Moved,
     ) -> io::Result<()> {
         let mut buffer = vec![0; READ];
-        while !self.world_ended && self.to_process.len() < MOST {
+        while !self.world_ended && self.to_process.len() < MAX_BUFFERED_BYTES {
             let mut read = ReadBuf::new(&mut buffer);
             let Poll::Ready(result) = Pin::new(&mut self.world).poll_read(context, &mut read)
             else {
@@ -162,12 +162,12 @@ impl Kafka {
 
     /// Returns the complete responses in these bytes, with rewritten addresses.
     fn translate(&mut self, received: &[u8], ports: &Ports) -> BytesMut {
-        self.answers.extend_from_slice(received);
+        self.responses.extend_from_slice(received);
         let mut translated = BytesMut::new();
-        while let Some(frame) = take_frame(&mut self.answers) {
+        while let Some(frame) = take_frame(&mut self.responses) {
             let correlation = frame.first_chunk().map_or(0, |id| i32::from_be_bytes(*id));
-            let asked = self.waiting.remove(&correlation);
-            let new = asked
+            let request = self.waiting.remove(&correlation);
+            let new = request
                 .and_then(|(key, version)| translate(&frame, key, version, correlation, ports));
             match new {
                 Some(new) => translated.extend(new),

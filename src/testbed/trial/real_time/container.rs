@@ -51,9 +51,9 @@ impl Container {
     }
 
     /// Runs a subcommand such as `pause` on it. False if that fails, for example because it is not running yet.
-    pub fn order(&self, words: &[&str]) -> bool {
+    pub fn command(&self, arguments: &[&str]) -> bool {
         let mut command = Command::new(&self.tool);
-        command.args(words).arg(&self.name).stdout(Stdio::null()).stderr(Stdio::null());
+        command.args(arguments).arg(&self.name).stdout(Stdio::null()).stderr(Stdio::null());
         command.status().is_ok_and(|status| status.success())
     }
 }

@@ -13,23 +13,23 @@ pub struct Handle {
 
 impl Handle {
     pub fn pause(&self) {
-        self.tell(&["pause"], Signal::STOP);
+        self.command_or_signal(&["pause"], Signal::STOP);
     }
 
     pub fn resume(&self) {
         if let Some(container) = &self.container {
-            container.order(&["unpause"]);
+            container.command(&["unpause"]);
         }
         self.signal(Signal::CONT);
     }
 
-    pub(super) fn ask_to_end(&self) {
-        self.tell(&["kill", "--signal", "TERM"], Signal::TERM);
+    pub(super) fn terminate(&self) {
+        self.command_or_signal(&["kill", "--signal", "TERM"], Signal::TERM);
     }
 
     /// Runs a subcommand on the container. If there is no running container, signals the process group instead.
-    fn tell(&self, order: &[&str], signal: Signal) {
-        if !self.container.as_ref().is_some_and(|container| container.order(order)) {
+    fn command_or_signal(&self, order: &[&str], signal: Signal) {
+        if !self.container.as_ref().is_some_and(|container| container.command(order)) {
             self.signal(signal);
         }
     }

@@ -13,7 +13,7 @@ use std::{
 };
 
 use retrial_env::{Address, BoxFuture, Env, Stream};
-use retrial_kernel::{Ending, Observer, Output, Printed, Program, Warden, Writer};
+use retrial_kernel::{Observer, Output, OutputLimit, Program, Reaper, Termination, Writer};
 use rustix::fs::{OFlags, fcntl_getfl, fcntl_setfl};
 
 use super::{
@@ -41,8 +41,8 @@ struct Process<'a> {
     observer: Arc<dyn Observer>,
     child: Child,
     handle: Handle,
-    warden: Option<Warden>,
-    printed: Printed,
+    reaper: Option<Reaper>,
+    printed: OutputLimit,
     /// A port for each broker, and the broker's own address.
     listeners: Vec<(TcpListener, Address)>,
     ports: Ports,
@@ -52,8 +52,8 @@ struct Process<'a> {
     waiting: Vec<Waiting>,
     connections: Vec<Connection>,
     count: u64,
-    farewell: Option<BoxFuture<'static, ()>>,
-    was_asked: bool,
+    shutdown_signal: Option<BoxFuture<'static, ()>>,
+    is_shutting_down: bool,
 }
 
 struct Waiting {
@@ -72,22 +72,22 @@ pub async fn run(
     program: &Program,
     brokers: &[Address],
     observer: Arc<dyn Observer>,
-    farewell: BoxFuture<'static, ()>,
+    shutdown_signal: BoxFuture<'static, ()>,
     started: impl FnOnce(Handle),
-) -> Ending {
-    let mut process = match Process::start(env, program, brokers, observer, farewell) {
+) -> Termination {
+    let mut process = match Process::start(env, program, brokers, observer, shutdown_signal) {
         Ok(process) => process,
         Err(error) => {
             let file = program.file.display();
-            return Ending::Failed(format!("{file} could not be started: {error}"));
+            return Termination::Failed(format!("{file} could not be started: {error}"));
         }
     };
     started(process.handle.clone());
     loop {
-        match poll_fn(|context| Poll::Ready(process.go_on(context))).await {
+        match poll_fn(|context| Poll::Ready(process.make_progress(context))).await {
             Ok(None) => env.clock.sleep_until(env.clock.now() + TICK).await,
             Ok(Some(ending)) => return ending,
-            Err(error) => return Ending::Failed(error.to_string()),
+            Err(error) => return Termination::Failed(error.to_string()),
         }
     }
 }
@@ -127,7 +127,7 @@ impl<'a> Process<'a> {
         program: &Program,
         brokers: &[Address],
         observer: Arc<dyn Observer>,
-        farewell: BoxFuture<'static, ()>,
+        shutdown_signal: BoxFuture<'static, ()>,
     ) -> io::Result<Self> {
         let mut listeners = Vec::new();
         let mut ports = Ports::new();
@@ -162,34 +162,34 @@ impl<'a> Process<'a> {
             env,
             observer,
             handle: Handle { group: child.id(), container },
-            warden: Some(Warden::of(child.id(), &removal)?),
+            reaper: Some(Reaper::spawn(child.id(), &removal)?),
             child,
-            printed: Printed::default(),
+            printed: OutputLimit::default(),
             listeners,
             ports,
             proxy,
             waiting: Vec::new(),
             connections: Vec::new(),
             count: 0,
-            farewell: Some(farewell),
-            was_asked: false,
+            shutdown_signal: Some(shutdown_signal),
+            is_shutting_down: false,
         })
     }
 
     /// Makes progress without blocking. Returns how the process ended, once it has.
-    fn go_on(&mut self, context: &mut Context<'_>) -> io::Result<Option<Ending>> {
-        if let Some(farewell) = &mut self.farewell
-            && farewell.as_mut().poll(context).is_ready()
+    fn make_progress(&mut self, context: &mut Context<'_>) -> io::Result<Option<Termination>> {
+        if let Some(shutdown_signal) = &mut self.shutdown_signal
+            && shutdown_signal.as_mut().poll(context).is_ready()
         {
-            self.farewell = None;
-            self.was_asked = true;
-            self.handle.ask_to_end();
+            self.shutdown_signal = None;
+            self.is_shutting_down = true;
+            self.handle.terminate();
         }
         // Check for exit before reading, so that its last lines are not missed.
         let status = self.child.try_wait()?;
         let has_printed = self.read_output();
         if let Some(excess) = self.printed.excess() {
-            return Ok(Some(Ending::Failed(excess)));
+            return Ok(Some(Termination::Failed(excess)));
         }
         self.accept()?;
         self.connect(context)?;
@@ -197,24 +197,24 @@ impl<'a> Process<'a> {
         let observer = &self.observer;
         self.connections.retain_mut(|connection| {
             let mut moved = Moved::default();
-            let is_over = connection.go_on(context, ports, &mut moved).is_err();
+            let is_over = connection.make_progress(context, ports, &mut moved).is_err();
             if !moved.sent.is_empty() {
-                observer.sent(connection.number, &moved.sent);
+                observer.on_send(connection.number, &moved.sent);
             }
             if !moved.received.is_empty() {
-                observer.received(connection.number, &moved.received);
+                observer.on_receive(connection.number, &moved.received);
             }
             if is_over {
-                observer.disconnected(connection.number);
+                observer.on_disconnect(connection.number);
             }
             !is_over
         });
         Ok(status.filter(|_| !has_printed).map(|status| match status.code() {
-            _ if self.was_asked => Ending::Asked,
-            Some(code) => Ending::Exited(code),
+            _ if self.is_shutting_down => Termination::ShutDown,
+            Some(code) => Termination::Exited(code),
             None => {
                 use std::os::unix::process::ExitStatusExt as _;
-                Ending::Killed(status.signal().unwrap_or(0))
+                Termination::Killed(status.signal().unwrap_or(0))
             }
         }))
     }
@@ -224,11 +224,11 @@ impl<'a> Process<'a> {
         let normal = self.child.stdout.as_mut().map(available);
         let errors = self.child.stderr.as_mut().map(available);
         let mut has_printed = false;
-        for (output, bytes) in [(Output::Normal, normal), (Output::Error, errors)] {
+        for (output, bytes) in [(Output::Stdout, normal), (Output::Stderr, errors)] {
             if let Some(bytes) = bytes.filter(|bytes| !bytes.is_empty()) {
                 self.printed.add(&bytes);
                 has_printed = true;
-                self.observer.printed(Writer::default(), output, &bytes);
+                self.observer.on_output(Writer::default(), output, &bytes);
             }
         }
         has_printed
@@ -273,7 +273,7 @@ impl<'a> Process<'a> {
                     let mut connection =
                         Connection::new(self.count, one.process, world, one.is_kafka)?;
                     connection.begin(&one.begun);
-                    self.observer.connected(self.count, &one.to);
+                    self.observer.on_connect(self.count, &one.to);
                     self.connections.push(connection);
                 }
             }
@@ -284,7 +284,7 @@ impl<'a> Process<'a> {
 
 impl Drop for Process<'_> {
     fn drop(&mut self) {
-        drop(self.warden.take());
+        drop(self.reaper.take());
         // It was killed, so this does not take long.
         let _ = self.child.wait();
     }
@@ -312,7 +312,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_jvm_is_told_of_the_proxy_and_keeps_its_options() {
+    fn a_jvm_is_pointed_at_the_proxy_and_keeps_its_options() {
         let mut environment = vec![(JAVA_OPTIONS.into(), "-Xmx1g".into())];
         add_proxy(&mut environment, 7);
         assert_eq!(environment[1].1, "-Xmx1g -Dhttp.proxyHost=127.0.0.1 -Dhttp.proxyPort=7");

@@ -7,17 +7,17 @@ use rand_chacha::ChaCha8Rng;
 use retrial_plan::{Action, ChaosFault, ChaosPlan, Links, Plan, Span, Step, Trigger};
 use retrial_sim::Fork;
 
-use crate::workload::draw;
+use crate::workload::sample;
 
 /// A separate random stream, independent of the seed's other uses.
 const STREAM: u64 = 0x6368_616f;
 
 /// Returns the plan with `[chaos]` expanded into steps, so that rerunning the result generates nothing new.
-pub(super) fn drawn(plan: &Arc<Plan>, seed: u64, fork: Option<Fork>) -> Arc<Plan> {
+pub(super) fn expand(plan: &Arc<Plan>, seed: u64, fork: Option<Fork>) -> Arc<Plan> {
     let Some(chaos) = &plan.chaos else { return Arc::clone(plan) };
-    let mut drawn = Plan { chaos: None, ..(**plan).clone() };
-    drawn.steps.extend(steps(chaos, seed, fork));
-    Arc::new(drawn)
+    let mut expanded = Plan { chaos: None, ..(**plan).clone() };
+    expanded.steps.extend(steps(chaos, seed, fork));
+    Arc::new(expanded)
 }
 
 fn steps(chaos: &ChaosPlan, seed: u64, mut fork: Option<Fork>) -> Vec<Step> {
@@ -27,16 +27,16 @@ fn steps(chaos: &ChaosPlan, seed: u64, mut fork: Option<Fork>) -> Vec<Step> {
     let mut at = chaos.from.0;
     for number in 1.. {
         let calm_since = at;
-        at += draw(&chaos.every, &mut rng);
+        at += sample(&chaos.every, &mut rng);
         if let Some(fork) = fork.take_if(|fork| at > fork.at) {
-            fork.divert(&mut rng);
+            fork.apply(&mut rng);
             // The history before the fork is fixed, so this fault cannot start earlier.
-            at = (calm_since + draw(&chaos.every, &mut rng)).max(fork.at);
+            at = (calm_since + sample(&chaos.every, &mut rng)).max(fork.at);
         }
         if at > chaos.until.0 {
             break;
         }
-        let lasts = Span(draw(&chaos.lasts, &mut rng));
+        let lasts = Span(sample(&chaos.lasts, &mut rng));
         let (Some(fault), Some(node)) =
             (chaos.faults.choose(&mut rng), chaos.nodes.choose(&mut rng))
         else {
@@ -44,7 +44,7 @@ fn steps(chaos: &ChaosPlan, seed: u64, mut fork: Option<Fork>) -> Vec<Step> {
         };
         let node = node.clone();
         let restart = Some(Action::Restart { node: node.clone() });
-        let (action, cure) = match fault {
+        let (action, heal) = match fault {
             ChaosFault::Crash => (Action::Crash { node }, restart),
             ChaosFault::PowerLoss => (Action::PowerLoss { node }, restart),
             ChaosFault::Pause => (Action::Pause { node, lasts: Some(lasts) }, None),
@@ -55,7 +55,7 @@ fn steps(chaos: &ChaosPlan, seed: u64, mut fork: Option<Fork>) -> Vec<Step> {
         let id = format!("chaos-{number}");
         let trigger = Trigger::At(Span(at));
         steps.push(Step { id: Some(id.clone()), trigger, action, say: None });
-        if let Some(action) = cure {
+        if let Some(action) = heal {
             let trigger = Trigger::After { step: id, wait: lasts };
             steps.push(Step { id: None, trigger, action, say: None });
         }

@@ -20,14 +20,14 @@ use super::{
 };
 use crate::apache::{Apache, add_apache_kafka};
 use crate::cluster::{Machines, Placement, Status, add_brokers, bootstrap, contents, transactions};
-use crate::programs::{Folders, Probes, Watches, add_programs};
+use crate::programs::{Probes, ProgramObservers, TrialDirectories, add_programs};
 use crate::workload::{
-    Actors, Auditor, Findings, Progress, add_clients, audit_program, is_harmless,
+    Actors, Auditor, FinalState, Progress, add_clients, audit_program, is_harmless,
 };
 use crate::{nemesis::Nemesis, real_time::keep_pace, services::add_services};
 
 /// How often the driver checks whether the trial is quiescent. It affects only when the trial ends.
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// How long after the heal the replicas have to get back in sync: sessions and `replica.lag.time.max.ms` must expire,
 /// and followers must catch up. A partition that may have lost records permanently stays leaderless, and the rest of
@@ -62,10 +62,10 @@ const LIMIT_KEY: &str = "run.limit";
 const END_KEY: &str = "run.end";
 
 /// How a phase ended, if the trial continues.
-enum Rest {
-    Quiet,
+enum PhaseEnd {
+    Quiescent,
     /// The trial stalled with this pending.
-    Still(String),
+    Stalled(String),
     /// The trial had stopped making progress with this pending, but reached its limit before the stall timeout.
     Limit(String),
     /// The trial reached the plan's fixed end time.
@@ -75,7 +75,7 @@ enum Rest {
 /// The result of a phase: the error ends the trial at once.
 type Ended<T> = Result<T, TrialEnd>;
 
-struct Drive {
+struct Driver {
     world: World,
     plan: Arc<Plan>,
     machines: Machines,
@@ -84,14 +84,14 @@ struct Drive {
     progress: Arc<Progress>,
     auditor: Arc<Auditor>,
     placement: Placement,
-    watches: Watches,
+    watches: ProgramObservers,
     trial: NodeName,
     /// Present if the nodes are those of Apache Kafka.
     apache: Option<Arc<Apache>>,
 }
 
 pub(super) async fn drive(world: World, plan: Arc<Plan>, seed: u64, recorder: Recorder) -> Driven {
-    let drive = match Drive::set_up(world, plan, seed, recorder.clone()) {
+    let drive = match Driver::set_up(world, plan, seed, recorder.clone()) {
         Ok(drive) => drive,
         Err(what) => {
             let client: NodeName = "trial".into();
@@ -120,35 +120,35 @@ pub(super) async fn drive(world: World, plan: Arc<Plan>, seed: u64, recorder: Re
     }
 }
 
-impl Drop for Drive {
+impl Drop for Driver {
     fn drop(&mut self) {
         self.machines.clear();
         self.watches.clear();
     }
 }
 
-impl Drive {
+impl Driver {
     fn set_up(
         world: World,
         plan: Arc<Plan>,
         seed: u64,
         recorder: Recorder,
-    ) -> Result<Drive, String> {
+    ) -> Result<Driver, String> {
         let machines = Machines::new(world.clone(), recorder.clone());
-        let (actors, orders) = Actors::new(&plan);
+        let (actors, operations) = Actors::new(&plan);
         let actors = Arc::new(actors);
         let placement = Placement::of(&plan);
         let addresses: Vec<Address> = bootstrap(&plan);
-        let watches = Watches::default();
+        let watches = ProgramObservers::default();
         add_services(&plan, &machines, &watches);
-        let needs_folders = plan.has_programs() || plan.run.apache_kafka.is_some();
-        let folders = needs_folders.then(|| Folders::new(&plan, seed)).transpose();
-        let folders =
-            folders.map_err(|error| format!("the programs can have no folder: {error}"))?;
-        let folders = folders.map(Arc::new);
+        let needs_directories = plan.has_programs() || plan.run.apache_kafka.is_some();
+        let directories = needs_directories.then(|| TrialDirectories::new(&plan, seed)).transpose();
+        let directories =
+            directories.map_err(|error| format!("the programs can have no folder: {error}"))?;
+        let directories = directories.map(Arc::new);
         let probes = Probes::default();
         let written =
-            add_programs(&plan, folders.as_ref(), &machines, &watches, &probes, &addresses)?;
+            add_programs(&plan, directories.as_ref(), &machines, &watches, &probes, &addresses)?;
         let progress = Arc::new(recorder.with(|history| {
             Progress::new(Arc::clone(&plan), &history.setup, probes, Arc::clone(&written))
         }));
@@ -163,11 +163,11 @@ impl Drive {
         recorder.watch(Arc::clone(&progress) as _);
         recorder.watch(Arc::clone(&nemesis) as _);
         let trial: NodeName = "trial".into();
-        let apache = match plan.run.apache_kafka.as_deref().zip(folders.as_ref()) {
-            Some((release, folders)) => {
+        let apache = match plan.run.apache_kafka.as_deref().zip(directories.as_ref()) {
+            Some((release, directories)) => {
                 let config = broker_config(&plan);
                 let apache =
-                    add_apache_kafka(&plan, release, config, &machines, &placement, folders)?;
+                    add_apache_kafka(&plan, release, config, &machines, &placement, directories)?;
                 Some(Arc::new(apache))
             }
             None => {
@@ -180,9 +180,9 @@ impl Drive {
         let auditor = Auditor::new(Arc::clone(&plan), addresses.clone(), written, apache.clone());
         add_clients(&plan, &machines, &actors, &addresses, auditor.written())
             .expect("the plan's client settings are checked");
-        let audit = audit_program(Arc::clone(&auditor), orders, &machines, &trial);
+        let audit = audit_program(Arc::clone(&auditor), operations, &machines, &trial);
         machines.add(trial.clone(), audit);
-        Ok(Drive {
+        Ok(Driver {
             world,
             plan,
             machines,
@@ -201,7 +201,7 @@ impl Drive {
     async fn phases(&self) -> Ended<()> {
         let limit = self.plan.limit().0;
         self.record(TrialEvent::Phase { phase: Phase::Load });
-        self.world.spawn(Box::pin(Arc::clone(&self.nemesis).keep_time()));
+        self.world.spawn(Box::pin(Arc::clone(&self.nemesis).run_timers()));
         if self.plan.run.real_time {
             self.world.spawn(Box::pin(keep_pace(self.world.clone())));
         }
@@ -215,7 +215,7 @@ impl Drive {
         self.await_topics().await.map_err(|what| TrialEnd::NoProgress { what })?;
         self.start_actors();
         let loaded = self.load(self.world.now() + limit).await?;
-        self.note(&loaded);
+        self.record_stall(&loaded);
         if !self.plan.run.heal {
             return self.stop_waiting(&loaded);
         }
@@ -225,7 +225,7 @@ impl Drive {
         loop {
             self.record(TrialEvent::Phase { phase: Phase::Drain });
             let drained = self.drain(limit, heals_by).await?;
-            self.note(&drained);
+            self.record_stall(&drained);
             self.stop_waiting(&drained)?;
             self.record(TrialEvent::Phase { phase: Phase::Check });
             let findings = self.read_back().await.map_err(|error| TrialEnd::NoProgress {
@@ -242,12 +242,12 @@ impl Drive {
     /// Waits until the plan's topics exist, if the brokers are Apache Kafka's.
     async fn await_topics(&self) -> Result<(), String> {
         let Some(apache) = &self.apache else { return Ok(()) };
-        let patience = self.world.now() + CLUSTER_HEALS_WITHIN;
-        while self.world.now() < patience {
+        let deadline = self.world.now() + CLUSTER_HEALS_WITHIN;
+        while self.world.now() < deadline {
             if let Some(created) = apache.topics() {
                 return created;
             }
-            self.world.sleep(LOOK_EVERY).await;
+            self.world.sleep(POLL_INTERVAL).await;
         }
         let ended = self.machines.recorder.with(|history| {
             history.events.iter().find_map(|event| match &event.kind {
@@ -271,7 +271,7 @@ impl Drive {
         let producers = producers.iter().map(|(name, plan)| (name, &plan.start, plan.is_program()));
         let groups = groups.iter().map(|(name, plan)| (name, &plan.start, plan.is_program()));
         let readers = readers.iter().map(|(name, plan)| (name, &plan.start, false));
-        let patience = Instant::default() + CLUSTER_STARTS_WITHIN;
+        let deadline = Instant::default() + CLUSTER_STARTS_WITHIN;
         for (name, start, is_program) in producers.chain(groups).chain(readers) {
             let Start::At(at) = start else { continue };
             let started = self.actors.machines(name);
@@ -280,8 +280,8 @@ impl Drive {
             let at = Instant::default() + at.0;
             self.world.spawn(Box::pin(async move {
                 machines.world.sleep_until(at).await;
-                while is_program && !progress.has_cluster() && machines.world.now() < patience {
-                    machines.world.sleep(LOOK_EVERY).await;
+                while is_program && !progress.has_cluster() && machines.world.now() < deadline {
+                    machines.world.sleep(POLL_INTERVAL).await;
                 }
                 started.iter().for_each(|machine| machines.start(machine, None));
             }));
@@ -289,25 +289,25 @@ impl Drive {
     }
 
     /// Records a stall. The trial is still checked, since a client may have a valid reason for its unfinished work.
-    fn note(&self, rest: &Rest) {
-        match rest {
+    fn record_stall(&self, phase_end: &PhaseEnd) {
+        match phase_end {
             // The plan does not bound how long a real program may pause.
-            Rest::Limit(_) if self.plan.has_programs() => {}
-            Rest::Still(what) | Rest::Limit(what) => {
-                self.record(TrialEvent::StoodStill { what: what.as_str().into() });
+            PhaseEnd::Limit(_) if self.plan.has_programs() => {}
+            PhaseEnd::Stalled(what) | PhaseEnd::Limit(what) => {
+                self.record(TrialEvent::Stalled { what: what.as_str().into() });
             }
-            Rest::Quiet | Rest::End => {}
+            PhaseEnd::Quiescent | PhaseEnd::End => {}
         }
     }
 
     /// Records why the trial stops waiting for clients with pending work.
-    fn stop_waiting(&self, rest: &Rest) -> Ended<()> {
-        self.check_setup(matches!(rest, Rest::Quiet | Rest::Still(_)))?;
-        match rest {
-            Rest::Limit(_) => self.cut_off(LIMIT_KEY),
+    fn stop_waiting(&self, phase_end: &PhaseEnd) -> Ended<()> {
+        self.check_setup(matches!(phase_end, PhaseEnd::Quiescent | PhaseEnd::Stalled(_)))?;
+        match phase_end {
+            PhaseEnd::Limit(_) => self.cut_off(LIMIT_KEY),
             // Without a heal no log is read back, so the work of simulated clients is unknown anyway.
-            Rest::End if self.plan.has_programs() => self.cut_off(END_KEY),
-            Rest::Quiet | Rest::Still(_) | Rest::End => {}
+            PhaseEnd::End if self.plan.has_programs() => self.cut_off(END_KEY),
+            PhaseEnd::Quiescent | PhaseEnd::Stalled(_) | PhaseEnd::End => {}
         }
         self.progress.idle_events(&self.machines).into_iter().for_each(|it| self.record(it));
         for (node, event) in self.progress.unseen_retries(&self.machines) {
@@ -331,16 +331,16 @@ impl Drive {
     }
 
     /// Decides whether the phase ends although `open` is still pending; `None` if it continues.
-    fn rest(&self, open: &str, limit: Instant) -> Ended<Option<Rest>> {
+    fn phase_end(&self, open: &str, limit: Instant) -> Ended<Option<PhaseEnd>> {
         let now = self.world.now();
-        if self.progress.stands_still(now) {
-            return Ok(Some(Rest::Still(open.to_owned())));
+        if self.progress.is_stalled(now) {
+            return Ok(Some(PhaseEnd::Stalled(open.to_owned())));
         }
         if now < limit {
             return Ok(None);
         }
-        if !self.progress.goes_on(now) {
-            return Ok(Some(Rest::Limit(open.to_owned())));
+        if !self.progress.is_progressing(now) {
+            return Ok(Some(PhaseEnd::Limit(open.to_owned())));
         }
         self.cut_off(LIMIT_KEY);
         let what = format!("{open}, and the trial was over after {}", self.plan.limit());
@@ -348,35 +348,35 @@ impl Drive {
     }
 
     /// Waits until the plan's end, while load and faults run.
-    async fn load(&self, limit: Instant) -> Ended<Rest> {
+    async fn load(&self, limit: Instant) -> Ended<PhaseEnd> {
         if let End::At(at) = self.plan.run.end {
             let end = Instant::default() + at.0;
-            while self.plan.has_programs() && self.world.now() + LOOK_EVERY < end {
+            while self.plan.has_programs() && self.world.now() + POLL_INTERVAL < end {
                 self.check_setup(false)?;
-                self.world.sleep(LOOK_EVERY).await;
+                self.world.sleep(POLL_INTERVAL).await;
             }
             self.world.sleep_until(end).await;
-            return Ok(Rest::End);
+            return Ok(PhaseEnd::End);
         }
         loop {
             self.check_setup(false)?;
             let now = self.world.now();
             let pending = self.progress.pending(&self.machines);
-            let called = self.nemesis.is_through() && self.actors.all_called();
+            let called = self.nemesis.is_done() && self.actors.all_triggered();
             tracing::debug!(at = ?now, ?pending, called, "load");
             if let Some(open) = pending {
-                if let Some(rest) = self.rest(&open, limit)? {
-                    return Ok(rest);
+                if let Some(phase_end) = self.phase_end(&open, limit)? {
+                    return Ok(phase_end);
                 }
             } else {
                 // Without a heal there is no drain, in which members linger.
                 let lingers = !self.plan.run.heal && self.progress.lingers(&self.machines);
                 // A step that never fired shows in the report.
-                if (called && !lingers) || now >= limit || self.progress.stands_still(now) {
-                    return Ok(Rest::Quiet);
+                if (called && !lingers) || now >= limit || self.progress.is_stalled(now) {
+                    return Ok(PhaseEnd::Quiescent);
                 }
             }
-            self.world.sleep(LOOK_EVERY).await;
+            self.world.sleep(POLL_INTERVAL).await;
         }
     }
 
@@ -397,20 +397,21 @@ impl Drive {
             let status = self.machines.status(&name);
             // Clients that have exited stay down; brokers and controllers restart.
             let is_ended_server = status == Some(Status::Ended) && !self.actors.has(&name);
-            let is_leaving_server = self.machines.is_leaving(&name) && !self.actors.has(&name);
-            if status == Some(Status::Down) || is_ended_server || is_leaving_server {
+            let is_shutting_down_server =
+                self.machines.is_shutting_down(&name) && !self.actors.has(&name);
+            if status == Some(Status::Down) || is_ended_server || is_shutting_down_server {
                 self.machines.start(&name, None);
                 ends_fault = true;
             }
         }
         if ends_fault {
-            self.progress.healed(self.world.now());
+            self.progress.on_healed(self.world.now());
         }
     }
 
     /// Waits until the trial is quiescent and its groups have been stable for as long as a dead member can go
     /// unnoticed.
-    async fn drain(&self, limit: Instant, heals_by: Instant) -> Ended<Rest> {
+    async fn drain(&self, limit: Instant, heals_by: Instant) -> Ended<PhaseEnd> {
         let mut settled_since = None;
         loop {
             self.check_setup(false)?;
@@ -423,18 +424,18 @@ impl Drive {
                     let window = notice_window(&self.plan, self.auditor.written());
                     let lingers = self.progress.lingers(&self.machines) && now < limit;
                     if *settled_since.get_or_insert(now) + window <= now && !lingers {
-                        return Ok(Rest::Quiet);
+                        return Ok(PhaseEnd::Quiescent);
                     }
                 }
                 Some(open) => {
                     tracing::debug!(at = ?now, open, "not quiescent");
-                    if let Some(rest) = self.rest(&open, limit)? {
-                        return Ok(rest);
+                    if let Some(phase_end) = self.phase_end(&open, limit)? {
+                        return Ok(phase_end);
                     }
                     settled_since = None;
                 }
             }
-            self.world.sleep(LOOK_EVERY).await;
+            self.world.sleep(POLL_INTERVAL).await;
         }
     }
 
@@ -443,7 +444,7 @@ impl Drive {
         self.progress.unhealed().filter(|_| self.world.now() < heals_by)
     }
 
-    async fn read_back(&self) -> Result<Findings, String> {
+    async fn read_back(&self) -> Result<FinalState, String> {
         let limit = self.world.now() + READ_BACK_LIMIT;
         tokio::select! {
             biased;
@@ -452,8 +453,8 @@ impl Drive {
         }
     }
 
-    fn record_findings(&self, findings: Findings) {
-        self.look_into_logs(findings.logs.keys().chain(&findings.leaderless));
+    fn record_findings(&self, findings: FinalState) {
+        self.record_replica_logs(findings.logs.keys().chain(&findings.leaderless));
         for (partition, last_stable) in findings.last_stable {
             let batches = self.transactions_of(&partition);
             self.record(FinalEvent::Transactions { partition, batches, last_stable });
@@ -503,7 +504,10 @@ impl Drive {
     }
 
     /// Records the batches of these partitions on each replica's disk.
-    fn look_into_logs<'a>(&self, partitions: impl Iterator<Item = &'a TopicPartition> + Clone) {
+    fn record_replica_logs<'a>(
+        &self,
+        partitions: impl Iterator<Item = &'a TopicPartition> + Clone,
+    ) {
         let added = self.plan.added_brokers().into_iter().map(|(name, _)| NodeName::from(name));
         for broker in self.placement.brokers().chain(added) {
             let disk = self.world.disk(&broker);

@@ -1,12 +1,12 @@
 //! Converts the plan's `[network]` table to the simulator's link options.
 
 use retrial_plan::{Plan, SpanRange, SpanShape};
-use retrial_sim::{Chance, Latency, LinkOptions};
+use retrial_sim::{Latency, LinkOptions, Probability};
 
 pub(super) fn link_options(plan: &Plan) -> LinkOptions {
     LinkOptions {
         latency: latency(&plan.network.latency),
-        loss: Chance::of(plan.network.loss),
+        loss: Probability::of(plan.network.loss),
         ..LinkOptions::default()
     }
 }

@@ -51,7 +51,7 @@ pub(super) fn named(writes: &[sim::Message]) -> Vec<Message> {
             from: Arc::clone(&write.from),
             to: Arc::clone(&write.to),
             api,
-            is_answer: !write.from_client,
+            is_response: !write.from_client,
             sent: write.sent,
             arrived: write.arrived,
             bytes,
@@ -86,7 +86,7 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_has_the_name_of_its_request_and_a_frame_in_parts_is_one_message() {
+    fn a_response_has_the_name_of_its_request_and_a_fragmented_frame_is_one_message() {
         let writes = [
             // Produce without a response (acks=0), then Fetch in two writes.
             write(true, 104, [0, 0, 0, 100, 0, 0, 0, 9, 0, 0, 0, 1]),
@@ -95,8 +95,8 @@ mod tests {
             write(false, 34, [0, 0, 0, 30, 0, 0, 0, 2, 0, 0, 0, 0]),
         ];
         let messages = named(&writes);
-        let told = messages.iter().map(|one| (&*one.api, one.is_answer, one.bytes));
-        let told: Vec<_> = told.collect();
-        assert_eq!(told, [("Produce", false, 104), ("Fetch", false, 24), ("Fetch", true, 34)]);
+        let reported = messages.iter().map(|one| (&*one.api, one.is_response, one.bytes));
+        let reported: Vec<_> = reported.collect();
+        assert_eq!(reported, [("Produce", false, 104), ("Fetch", false, 24), ("Fetch", true, 34)]);
     }
 }

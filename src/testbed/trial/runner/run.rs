@@ -2,15 +2,15 @@
 
 use std::{sync::Arc, thread, time::Duration};
 
-use retrial_checker::{Broken, Judged, Trial, TrialEnd, judge_all};
+use retrial_checker::{BrokenInvariant, CheckResults, Trial, TrialEnd, check_trial};
 use retrial_history::{MachineEvent, Message, NodeName, Recorder};
 use retrial_model::Model;
 use retrial_plan::Plan;
 use retrial_sim::{Crash, Fork, World, WorldOptions};
-use retrial_types::Decisions;
+use retrial_types::CoveragePoints;
 
 use super::drive::{Driven, drive};
-use super::{chaos::drawn, links::link_options, messages::named, setup::setup};
+use super::{chaos::expand, links::link_options, messages::named, setup::setup};
 use crate::real_time;
 
 /// Enough stack for deeply nested futures, and for histories in a debug build.
@@ -19,7 +19,7 @@ const STACK_BYTES: usize = 16 << 20;
 /// Runs one trial on a new thread and checks it. The same plan and seed give the same trial, whatever else is running.
 /// The thread must be new, because the iteration order of hash maps depends on thread-local state.
 pub fn run_trial(plan: &Arc<Plan>, variant: Option<&str>, seed: u64) -> Trial {
-    run_apart(plan, variant, seed, WorldOptions::default()).0
+    run_on_new_thread(plan, variant, seed, WorldOptions::default()).0
 }
 
 /// Like [`run_trial`], and also returns the network messages in the order in which they were sent.
@@ -28,15 +28,26 @@ pub fn run_trial_with_messages(
     variant: Option<&str>,
     seed: u64,
 ) -> (Trial, Vec<Message>) {
-    run_apart(plan, variant, seed, WorldOptions { keeps_messages: true, ..WorldOptions::default() })
+    run_on_new_thread(
+        plan,
+        variant,
+        seed,
+        WorldOptions { keeps_messages: true, ..WorldOptions::default() },
+    )
 }
 
 /// Runs a fork of a trial. From the fork's time on, packet latencies and the faults of `[chaos]` differ.
-pub fn run_future(plan: &Arc<Plan>, seed: u64, fork: Fork) -> Trial {
-    run_apart(plan, None, seed, WorldOptions { fork: Some(fork), ..WorldOptions::default() }).0
+pub fn run_fork(plan: &Arc<Plan>, seed: u64, fork: Fork) -> Trial {
+    run_on_new_thread(
+        plan,
+        None,
+        seed,
+        WorldOptions { fork: Some(fork), ..WorldOptions::default() },
+    )
+    .0
 }
 
-fn run_apart(
+fn run_on_new_thread(
     plan: &Arc<Plan>,
     variant: Option<&str>,
     seed: u64,
@@ -59,12 +70,12 @@ fn run_here(
     seed: u64,
     options: WorldOptions,
 ) -> (Trial, Vec<Message>) {
-    let plan = &drawn(plan, seed, options.fork);
+    let plan = &expand(plan, seed, options.fork);
     let recorder = Recorder::new(setup(plan));
     // A broker rejects timestamps in the future, so its clock must agree with that of real processes.
     let began = plan.run.real_time.then(real_time::wall_time);
-    let options = WorldOptions { link: link_options(plan), began, ..options };
-    let (result, decisions) = Decisions::during(|| {
+    let options = WorldOptions { link: link_options(plan), start_time: began, ..options };
+    let (result, coverage) = CoveragePoints::during(|| {
         World::run(seed, options, |world| drive(world, Arc::clone(plan), seed, recorder.clone()))
     });
     let (driven, crash) = match result {
@@ -80,25 +91,30 @@ fn run_here(
     let mut history = recorder.finish();
     driven.written.describe(&mut history.setup);
     let model = Model::with(&history, driven.timelines);
-    let Judged { judgements, broken, hangs, reached } = judge_all(plan, model);
+    let CheckResults { expectation_results: judgements, broken, hangs, reached } =
+        check_trial(plan, model);
     let trial = Trial {
         plan: Arc::clone(plan),
         variant: variant.map(str::to_owned),
         seed,
-        judgements,
+        expectation_results: judgements,
         unfired: driven.unfired,
         world: driven.digest.map_or(0, |digest| digest.0),
         messages: driven.messages,
         virtual_time: Duration::from_nanos(history.events.last().map_or(0, |event| event.at)),
         end: end(driven.aborted.or(hangs.map(|what| TrialEnd::NoProgress { what })), crash, broken),
         history,
-        decisions,
+        coverage_points: coverage,
         reached,
     };
     (trial, named(&driven.kept))
 }
 
-fn end(aborted: Option<TrialEnd>, crash: Option<Crash>, broken: Option<Broken>) -> TrialEnd {
+fn end(
+    aborted: Option<TrialEnd>,
+    crash: Option<Crash>,
+    broken: Option<BrokenInvariant>,
+) -> TrialEnd {
     match (crash, broken, aborted) {
         (Some(crash), ..) => {
             let message = crash.to_string();

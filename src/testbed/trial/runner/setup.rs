@@ -9,8 +9,8 @@ use retrial_config::{
 };
 use retrial_history::{EffectSetup, GroupSetup, ProducerSetup, Setup, TopicSetup};
 use retrial_plan::{
-    Action, ClientLibrary, ConfigMap, EffectKind, EffectPlan, GroupPlan, Plan, ReaderPlan, SeekTo,
-    Step, Visible,
+    Action, ClientLibrary, ConfigMap, EffectKind, EffectPlan, GroupPlan, Observable, Plan,
+    ReaderPlan, SeekTo, Step,
 };
 use retrial_types::Offset;
 
@@ -39,7 +39,11 @@ pub(super) fn setup(plan: &Plan) -> Setup {
         skips_verification: !broker.transactions.partition_verification,
         producer_id_expiration: broker.producer_id_expiration,
         programs: programs.map(|(name, _)| name.as_str().into()).collect(),
-        behaviours: plan.historical_bugs.changed().map(|(switch, _)| switch.key.into()).collect(),
+        historical_bugs: plan
+            .historical_bugs
+            .changed()
+            .map(|(switch, _)| switch.key.into())
+            .collect(),
         voters: plan.cluster.controllers.names().map(Into::into).collect(),
         min_insync_replicas: replicas(&defaults),
     }
@@ -82,7 +86,7 @@ fn replicas(topic: &TopicConfig) -> u32 {
 
 fn of_topic(plan: &Plan, name: &str, defaults: &TopicConfig) -> TopicSetup {
     let topic = &plan.topics[name];
-    let config = read(defaults.over(&settings(Side::Topic, &topic.config)));
+    let config = read(defaults.with_overrides(&settings(Side::Topic, &topic.config)));
     let changes = plan.steps.iter().any(|step| match &step.action {
         // A recreated topic has different settings.
         Action::AlterConfig { topic, .. } | Action::DeleteTopic { topic } => topic == name,
@@ -99,7 +103,7 @@ fn of_topic(plan: &Plan, name: &str, defaults: &TopicConfig) -> TopicSetup {
         min_insync_replicas: replicas(&config),
         compacted: config.cleanup_policy != CleanupPolicy::Delete,
         syncs_each_append: config.flush_messages == Some(1) && !changes,
-        tombstones_stay: is_fixed
+        tombstone_retention: is_fixed
             .then(|| Duration::from_millis(config.delete_retention_ms.unsigned_abs())),
         retention: config.retention.filter(|_| is_fixed),
         deleted_before: deleted_before(plan, name).filter(|_| outlasts_trial),
@@ -191,9 +195,10 @@ fn reconfigures(step: &Step, group: &GroupPlan) -> bool {
 
 /// Returns the kind of a group's effects. For a real program it follows from the declared effects.
 fn effect(plan: &GroupPlan) -> EffectKind {
-    match plan.effect.iter().find(|effect| !effect.is_alternative).map(|effect| &effect.visible) {
-        Some(Visible::Line(_) | Visible::Call(_)) => EffectKind::Append,
-        Some(Visible::Topic(_)) => EffectKind::Produce,
+    match plan.effect.iter().find(|effect| !effect.is_alternative).map(|effect| &effect.observable)
+    {
+        Some(Observable::Line(_) | Observable::Call(_)) => EffectKind::Append,
+        Some(Observable::Topic(_)) => EffectKind::Produce,
         None if plan.is_program() => EffectKind::None,
         None => plan.app.effect,
     }
@@ -201,9 +206,9 @@ fn effect(plan: &GroupPlan) -> EffectKind {
 
 fn of_effect(plan: &EffectPlan) -> EffectSetup {
     EffectSetup {
-        name: plan.visible.to_string().into(),
+        name: plan.observable.to_string().into(),
         is_alternative: plan.is_alternative,
-        is_printed: matches!(plan.visible, Visible::Line(_)),
+        is_printed: matches!(plan.observable, Observable::Line(_)),
     }
 }
 

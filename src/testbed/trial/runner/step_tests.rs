@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use retrial_checker::{Judge, Trial, TrialEnd, Verdict};
+use retrial_checker::{Checker, Trial, TrialEnd, Verdict};
 use retrial_history::{
     ClientEvent, EventKind, FaultKind, FinalEvent, LogChange, Loss, MachineEvent, PartitionChange,
     PositionReason, TrialEvent,
@@ -46,7 +46,8 @@ fn passes(steps: &str) -> Trial {
 /// Runs the plan's trial, which must end and pass.
 fn passing(plan: &Arc<Plan>) -> Trial {
     let trial = run_trial(plan, None, 1);
-    let judged: Vec<_> = trial.judgements.iter().map(|judgement| &judgement.actual).collect();
+    let judged: Vec<_> =
+        trial.expectation_results.iter().map(|judgement| &judgement.actual).collect();
     assert_eq!(trial.end, TrialEnd::Finished, "{judged:?}");
     assert!(trial.passed(), "{:?} {judged:?}", trial.unfired);
     trial
@@ -128,12 +129,12 @@ fn an_operator_adds_a_broker_moves_a_partition_to_it_and_adds_another() {
     { at = "50s", do = "network-partition", links = ["leader:orders-0 -> follower:orders-0"], for = "1s" },
 "#;
     let trial = passes(steps);
-    let refused = trial.history.events.iter().filter_map(|event| match event.kind.client() {
+    let rejected = trial.history.events.iter().filter_map(|event| match event.kind.client() {
         Some(ClientEvent::Error { message, .. }) if &*event.node == "trial" => Some(&**message),
         _ => None,
     });
     // The reassignment removed the leader, and the controller elected b4 at once.
-    assert_eq!(refused.collect::<Vec<_>>(), ["the broker answered ElectionNotNeeded"]);
+    assert_eq!(rejected.collect::<Vec<_>>(), ["the broker answered ElectionNotNeeded"]);
     assert_eq!(done_by(&trial, 5), ["b4: sever b4 -> b3", "b4: healed b4 -> b3"]);
     let logs = trial.history.events.iter().filter_map(|event| match event.kind.final_event() {
         Some(FinalEvent::Log { partition, .. }) => Some(partition.to_string()),
@@ -147,7 +148,7 @@ fn an_operator_adds_a_broker_moves_a_partition_to_it_and_adds_another() {
 }
 
 #[test]
-fn the_controller_may_be_a_machine_that_is_no_broker() {
+fn the_controller_may_be_a_machine_that_is_not_a_broker() {
     let steps = r#"
     { id = "kill", at = "10s", do = "crash", node = "controller" },
     { when = "controller-elected", after = "kill", do = "restart", node = "step:kill" },
@@ -170,7 +171,7 @@ fn a_broker_that_is_stopped_gives_its_leaderships_away_and_starts_again_when_it_
     { after = "leave", wait = "1ms", do = "restart", node = "step:leave" },
 "#;
     let trial = passes(steps);
-    let accepted = Judge::of(&trial.history).check(Guarantee::WritesAccepted, "shop");
+    let accepted = Checker::of(&trial.history).check(Guarantee::WritesAccepted, "shop");
     assert!(matches!(accepted, Verdict::Holds { .. }), "{accepted:?}");
     let position = |wanted: &dyn Fn(&EventKind) -> bool| {
         let events = trial.history.events.iter();
@@ -224,12 +225,12 @@ fn a_step_on_a_role_without_a_machine_fails_the_trial() {
     { id = "pause", at = "10s", do = "pause", node = "leader:orders-0", for = "1s" },
     { at = "20s", do = "network-partition", links = ["step:pause -> step:pause"], for = "1s" },
 "#;
-    let told = [
+    let reported = [
         (0, "no machine was `controller` at 0.000s"),
         (1, "step `kill` did not fire"),
         (3, "its links joined no two machines at 20.000s"),
     ];
-    misses(steps, &told);
+    misses(steps, &reported);
 }
 
 /// Regression test: this made the driver panic.
@@ -241,12 +242,12 @@ fn a_step_that_wipes_the_disk_of_a_machine_that_is_up_fails_the_trial() {
     { id = "pause", at = "20s", do = "pause", node = "followers:orders-0", for = "1s" },
     { after = "pause", wait = "10ms", do = "wipe-disk", node = "step:pause" },
 "#;
-    let told = [
+    let reported = [
         (0, "b2, whose disk it wipes, was up at 10.000s"),
         (1, "step `wipe` did not fire"),
         (3, "b2, whose disk it wipes, was up at 20.010s"),
     ];
-    misses(steps, &told);
+    misses(steps, &reported);
 }
 
 /// Regression test: the machine was marked as down while it ran, so its restart made the driver panic.
@@ -263,12 +264,12 @@ fn a_machine_may_crash_as_soon_as_it_has_started() {
 
 /// Asserts that the trial ends with these steps unfired, and fails because of them.
 #[track_caller]
-fn misses(steps: &str, told: &[(usize, &str)]) {
+fn misses(steps: &str, reported: &[(usize, &str)]) {
     let trial = run_trial(&plan(steps), None, 1);
     assert_eq!(trial.end, TrialEnd::Finished);
     assert!(!trial.passed());
     let unfired = trial.unfired.iter().map(|it| (it.step, it.progress.as_str()));
-    assert_eq!(unfired.collect::<Vec<_>>(), told);
+    assert_eq!(unfired.collect::<Vec<_>>(), reported);
 }
 
 #[test]

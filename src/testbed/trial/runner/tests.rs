@@ -47,7 +47,7 @@ config = {{ enable.auto.commit = false, auto.offset.reset = "earliest" }}
 fn records_are_sent_processed_committed_and_read_back() {
     let trial = run_trial(&plan(""), None, 1);
     assert_eq!(trial.end, TrialEnd::Finished);
-    assert!(trial.passed(), "{:?}", trial.judgements);
+    assert!(trial.passed(), "{:?}", trial.expectation_results);
     let count = |wanted: fn(&EventKind) -> bool| {
         trial.history.events.iter().filter(|event| wanted(&event.kind)).count()
     };
@@ -90,7 +90,7 @@ fn a_step_fires_before_anything_else_happens() {
     let step =
         r#"{ when = "acked", of = "shop", count = 3, do = "pause", node = "b2", for = "1s" }"#;
     let trial = run_trial(&plan(step), None, 1);
-    assert!(trial.passed(), "{:?}", trial.judgements);
+    assert!(trial.passed(), "{:?}", trial.expectation_results);
     let events = &trial.history.events;
     let fired =
         events.iter().position(|event| matches!(event.kind.trial(), Some(TrialEvent::Step { .. })));

@@ -20,19 +20,19 @@ const TICK: Duration = Duration::from_millis(1);
 const TICKS_FOR_MORE: u32 = 10;
 
 /// After this many ticks, a response is no longer expected.
-const TICKS_FOR_AN_ANSWER: u32 = 30_000;
+const TICKS_FOR_A_RESPONSE: u32 = 30_000;
 
 /// How often the server is polled while no response is expected, in virtual time.
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A server that accepts no bytes for this long has failed.
-const LONGEST_WRITE: Duration = Duration::from_secs(10);
+const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 
 pub(super) fn connect(server: &RealServer) -> io::Result<TcpStream> {
     let stream = TcpStream::connect((server.host.as_str(), server.port))?;
     stream.set_nodelay(true)?;
     stream.set_read_timeout(Some(TICK))?;
-    stream.set_write_timeout(Some(LONGEST_WRITE))?;
+    stream.set_write_timeout(Some(WRITE_TIMEOUT))?;
     Ok(stream)
 }
 
@@ -48,10 +48,10 @@ pub(super) async fn relay(env: &Env, mut caller: Stream, mut server: TcpStream) 
                 caller.write_all(&buffer[..read]).await?;
                 ticks_to_wait = TICKS_FOR_MORE;
             }
-            Err(error) if is_silence(&error) => ticks_to_wait = ticks_to_wait.saturating_sub(1),
+            Err(error) if is_timeout(&error) => ticks_to_wait = ticks_to_wait.saturating_sub(1),
             Err(error) => return Err(error),
         }
-        let pause = if ticks_to_wait == 0 { LOOK_EVERY } else { TICK };
+        let pause = if ticks_to_wait == 0 { POLL_INTERVAL } else { TICK };
         let read = tokio::select! {
             biased;
             read = caller.read(&mut buffer) => read?,
@@ -62,10 +62,10 @@ pub(super) async fn relay(env: &Env, mut caller: Stream, mut server: TcpStream) 
         }
         server.set_nonblocking(false)?;
         server.write_all(&buffer[..read])?;
-        ticks_to_wait = TICKS_FOR_AN_ANSWER;
+        ticks_to_wait = TICKS_FOR_A_RESPONSE;
     }
 }
 
-fn is_silence(error: &io::Error) -> bool {
+fn is_timeout(error: &io::Error) -> bool {
     matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut | ErrorKind::Interrupted)
 }

@@ -7,18 +7,18 @@ use retrial_effects::Call;
 use retrial_env::{Address, Env, Lock, Stream};
 use retrial_history::{NodeName, ProgramEvent};
 use retrial_plan::{Plan, RealServer, ServicePlan};
-use retrial_sim::Chance;
+use retrial_sim::Probability;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 use super::relay::{connect, relay};
 use crate::cluster::{Exit, Machines, Program};
-use crate::{programs::Watches, workload::draw};
+use crate::{programs::ProgramObservers, workload::sample};
 
 /// The largest request that a service accepts, in bytes.
-const LONGEST: usize = 1 << 20;
+const MAX_REQUEST_BYTES: usize = 1 << 20;
 
 /// The most headers of a request.
-const MOST_HEADERS: usize = 100;
+const MAX_HEADERS: usize = 100;
 
 /// The lowest status with which a call is rejected.
 const FIRST_ERROR: u16 = 400;
@@ -27,7 +27,7 @@ struct Service {
     name: NodeName,
     plan: ServicePlan,
     machines: Machines,
-    watches: Watches,
+    watches: ProgramObservers,
     /// The idempotency keys that it has seen. They survive restarts.
     known: Lock<BTreeSet<String>>,
 }
@@ -41,11 +41,11 @@ struct Request {
     /// The idempotency key, if any.
     key: Option<String>,
     /// False if the client sent `Connection: close`.
-    goes_on: bool,
+    keep_alive: bool,
 }
 
 /// Installs every service of the plan on its machine, without starting it.
-pub(crate) fn add_services(plan: &Plan, machines: &Machines, watches: &Watches) {
+pub(crate) fn add_services(plan: &Plan, machines: &Machines, watches: &ProgramObservers) {
     for (name, service) in &plan.services {
         let service = Arc::new(Service {
             name: name.as_str().into(),
@@ -75,19 +75,21 @@ impl Service {
             let rng = env.rng.stream(&format!("service/{connections}"));
             let service = Arc::clone(&self);
             let of_connection = env.clone();
-            let talk = async move {
+            let serve_connection = async move {
                 // The caller sees a broken connection itself, so the service drops the error.
                 let _ = match &service.plan.real {
-                    Some(server) => service.pass_on(&of_connection, stream, server).await,
-                    None => service.talk(&of_connection, stream, &caller.host, rng).await,
+                    Some(server) => service.forward(&of_connection, stream, server).await,
+                    None => {
+                        service.serve_connection(&of_connection, stream, &caller.host, rng).await
+                    }
                 };
             };
-            env.tasks.spawn("service", Box::pin(talk));
+            env.tasks.spawn("service", Box::pin(serve_connection));
         }
     }
 
     /// Forwards a connection to the real server.
-    async fn pass_on(&self, env: &Env, caller: Stream, server: &RealServer) -> io::Result<()> {
+    async fn forward(&self, env: &Env, caller: Stream, server: &RealServer) -> io::Result<()> {
         let connected = connect(server);
         let how = match &connected {
             Ok(_) => format!("passes a connection on to the real server at {server}"),
@@ -98,7 +100,7 @@ impl Service {
     }
 
     /// Serves the requests of one connection.
-    async fn talk(
+    async fn serve_connection(
         &self,
         env: &Env,
         mut stream: Stream,
@@ -108,28 +110,28 @@ impl Service {
         let mut bytes = Vec::new();
         let key = self.plan.idempotency_key.as_deref();
         while let Some(request) = read_request(&mut stream, &mut bytes, key).await? {
-            let fails = Chance::of(self.plan.fails).hits(&mut rng);
-            let is_lost = Chance::of(self.plan.loses_responses).hits(&mut rng);
+            let fails = Probability::of(self.plan.fails).sample(&mut rng);
+            let is_lost = Probability::of(self.plan.loses_responses).sample(&mut rng);
             let status = if fails { 500 } else { self.plan.status };
             let is_rejected = status >= FIRST_ERROR;
             let watch = self.watches.of(caller);
-            self.work(caller, &request, !is_rejected && self.is_new(&request));
+            self.record_call(caller, &request, !is_rejected && self.is_new(&request));
             // The call has taken effect even if the caller dies before the response.
-            let takes = draw(&self.plan.latency, &mut rng).max(Duration::from_micros(1));
+            let takes = sample(&self.plan.latency, &mut rng).max(Duration::from_micros(1));
             env.clock.sleep_until(env.clock.now() + takes).await;
             if let Some(watch) = watch.filter(|_| is_rejected) {
-                watch.rejected(self.call(&request), status);
+                watch.on_rejected_call(self.call(&request), status);
             }
             if is_lost && !fails {
                 return Ok(());
             }
-            let answer = if fails { "" } else { self.plan.body.as_str() };
+            let response = if fails { "" } else { self.plan.body.as_str() };
             let head = format!(
                 "HTTP/1.1 {status} \r\nContent-Type: application/json\r\nContent-Length: {}\r\n\r\n",
-                answer.len()
+                response.len()
             );
-            stream.write_all(&[head.as_bytes(), answer.as_bytes()].concat()).await?;
-            if !request.goes_on {
+            stream.write_all(&[head.as_bytes(), response.as_bytes()].concat()).await?;
+            if !request.keep_alive {
                 return Ok(());
             }
         }
@@ -152,9 +154,9 @@ impl Service {
     }
 
     /// Records the call after its effect, so that a step triggered by the call finds the work done.
-    fn work(&self, caller: &str, request: &Request, has_worked: bool) {
+    fn record_call(&self, caller: &str, request: &Request, has_worked: bool) {
         let watch = self.watches.of(caller).filter(|_| has_worked);
-        let effect = watch.and_then(|watch| watch.called(self.call(request)));
+        let effect = watch.and_then(|watch| watch.on_call(self.call(request)));
         let request = request.line.as_str().into();
         let called = ProgramEvent::Called { caller: caller.into(), request, has_worked };
         self.machines.record(&self.name, effect, called);
@@ -172,7 +174,7 @@ async fn read_request(
             bytes.drain(..length);
             return Ok(Some(request));
         }
-        if bytes.len() > LONGEST {
+        if bytes.len() > MAX_REQUEST_BYTES {
             return Err(io::Error::other("the request is too long"));
         }
         let mut buffer = [0; 4096];
@@ -192,7 +194,7 @@ fn header(request: &httparse::Request<'_, '_>, name: &str) -> Option<String> {
 /// Parses a request and returns it with its length; `None` if it is incomplete. `key` is the name of the idempotency
 /// header.
 fn parse(bytes: &[u8], key: Option<&str>) -> io::Result<Option<(Request, usize)>> {
-    let mut headers = [httparse::EMPTY_HEADER; MOST_HEADERS];
+    let mut headers = [httparse::EMPTY_HEADER; MAX_HEADERS];
     let mut request = httparse::Request::new(&mut headers);
     let httparse::Status::Complete(head) = request.parse(bytes).map_err(io::Error::other)? else {
         return Ok(None);
@@ -204,7 +206,7 @@ fn parse(bytes: &[u8], key: Option<&str>) -> io::Result<Option<(Request, usize)>
         None => path,
     };
     let line = format!("{} {path}", request.method.unwrap_or_default());
-    let goes_on = header(&request, "connection").is_none_or(|value| value != "close");
+    let keep_alive = header(&request, "connection").is_none_or(|value| value != "close");
     let rest = &bytes[head..];
     let encoding = header(&request, "transfer-encoding");
     let body = if encoding.is_some_and(|value| value.contains("chunked")) {
@@ -219,7 +221,7 @@ fn parse(bytes: &[u8], key: Option<&str>) -> io::Result<Option<(Request, usize)>
     let is_form =
         header(&request, "content-type").is_some_and(|it| it.contains("x-www-form-urlencoded"));
     let key = key.and_then(|name| header(&request, name));
-    Ok(Some((Request { line, body, is_form, key, goes_on }, head + length)))
+    Ok(Some((Request { line, body, is_form, key, keep_alive }, head + length)))
 }
 
 /// Joins the chunks of a body, and returns it with its length on the wire; `None` if more bytes are needed.
@@ -252,7 +254,7 @@ mod tests {
         assert!(parse(&plain[..60], None).unwrap().is_none());
         let (request, length) = parse(plain, Some("content-length")).unwrap().unwrap();
         assert_eq!((request.line.as_str(), &request.body[..]), ("POST /charges", &b"k17!"[..]));
-        assert!(!request.goes_on);
+        assert!(!request.keep_alive);
         assert_eq!(request.key.as_deref(), Some("4"));
         assert_eq!(&plain[length..], b"GET");
         let chunked = b"POST / HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n2\r\nde\r\n0\r\n\r\n";

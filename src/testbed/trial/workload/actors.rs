@@ -9,7 +9,7 @@ use retrial_types::SortedMap;
 use tokio::sync::mpsc;
 
 use super::Control;
-use crate::watch::Watch;
+use crate::watch::EventMatcher;
 
 /// All clients of the trial. An *actor* is a producer, a standalone reader or a group.
 pub(crate) struct Actors {
@@ -17,20 +17,20 @@ pub(crate) struct Actors {
     machines: SortedMap<String, Vec<NodeName>>,
     controls: SortedMap<NodeName, Arc<Control>>,
     /// Actors that are waiting for their start trigger.
-    waiting: Lock<Vec<(Watch, Vec<NodeName>)>>,
+    waiting: Lock<Vec<(EventMatcher, Vec<NodeName>)>>,
     /// The queue of admin operations that steps send to the operator's program.
-    orders: mpsc::UnboundedSender<Action>,
+    operations: mpsc::UnboundedSender<Action>,
 }
 
 impl Actors {
     /// Also returns the receiving end of the queue of admin operations.
     pub(crate) fn new(plan: &Plan) -> (Self, mpsc::UnboundedReceiver<Action>) {
-        let (orders, receiver) = mpsc::unbounded_channel();
+        let (operations, receiver) = mpsc::unbounded_channel();
         let mut actors = Actors {
             machines: SortedMap::new(),
             controls: SortedMap::new(),
             waiting: Lock::default(),
-            orders,
+            operations,
         };
         for (name, producer) in &plan.producers {
             actors.add(name, vec![name.as_str().into()], &producer.start);
@@ -50,7 +50,7 @@ impl Actors {
             self.controls.insert(machine.clone(), Arc::default());
         }
         if let Start::When { event, of, count } = start {
-            let watch = Watch::new(*event, Some(of.clone()), None, *count);
+            let watch = EventMatcher::new(*event, Some(of.clone()), None, *count);
             self.waiting.lock().push((watch, machines.clone()));
         }
         self.machines.insert(name.into(), machines);
@@ -73,9 +73,9 @@ impl Actors {
         Arc::clone(self.controls.get(node).expect("the loader knows every actor"))
     }
 
-    pub(crate) fn order(&self, order: Action) {
+    pub(crate) fn submit(&self, operation: Action) {
         // The operator runs for the whole trial, so sending fails only once the operation no longer matters.
-        let _ = self.orders.send(order);
+        let _ = self.operations.send(operation);
     }
 
     /// True if some actor still waits for an event of this kind.
@@ -85,14 +85,14 @@ impl Actors {
     }
 
     /// True if no actor waits for an event any more.
-    pub(crate) fn all_called(&self) -> bool {
+    pub(crate) fn all_triggered(&self) -> bool {
         self.waiting.lock().is_empty()
     }
 
     /// Returns the machines that the event starts.
-    pub(crate) fn hear(&self, event: &Event) -> Vec<NodeName> {
+    pub(crate) fn on_event(&self, event: &Event) -> Vec<NodeName> {
         let mut waiting = self.waiting.lock();
-        let called = waiting.extract_if(.., |(watch, _)| watch.hears(event));
+        let called = waiting.extract_if(.., |(watch, _)| watch.on_event(event));
         called.flat_map(|(_, machines)| machines).collect()
     }
 }

@@ -8,7 +8,7 @@ use std::{sync::Arc, time::Duration};
 
 use retrial_env::Instant;
 use retrial_history::{
-    Event, EventKind, GroupChange, MachineEvent, OffsetReach, Outcome, PartitionChange,
+    Event, EventKind, GroupChange, MachineEvent, Outcome, PartitionChange, PartitionOffset,
     ProgramEvent, TrialEvent,
 };
 use retrial_plan::Plan;
@@ -37,7 +37,7 @@ impl Advance {
         Advance { acked, ..Advance::default() }
     }
 
-    pub(crate) fn take(&mut self, event: &Event) {
+    pub(crate) fn apply(&mut self, event: &Event) {
         let is_new = match &event.kind {
             EventKind::Trial(TrialEvent::Phase { .. } | TrialEvent::Step { .. })
             | EventKind::Partition { change: PartitionChange::Created { .. }, .. } => true,
@@ -50,12 +50,12 @@ impl Advance {
                 })
             }
             EventKind::Program(ProgramEvent::Processed { partition, offset, .. }) => {
-                self.is_further(&event.node, partition, *offset + 1)
+                self.advance_to(&event.node, partition, *offset + 1)
             }
             EventKind::Group { group, change: GroupChange::OffsetsCommitted { offsets, .. } } => {
                 let mut is_new = false;
-                for OffsetReach { partition, offset } in offsets {
-                    is_new |= self.is_further(group, partition, *offset);
+                for PartitionOffset { partition, offset } in offsets {
+                    is_new |= self.advance_to(group, partition, *offset);
                 }
                 is_new
             }
@@ -77,7 +77,7 @@ impl Advance {
     }
 
     /// Records that the heal phase has ended a fault.
-    pub(crate) fn healed(&mut self, now: Instant) {
+    pub(crate) fn on_healed(&mut self, now: Instant) {
         self.last_change = now.as_nanos();
     }
 
@@ -86,7 +86,7 @@ impl Advance {
         Instant::from_nanos(self.last_change)
     }
 
-    fn is_further(&mut self, who: &Arc<str>, partition: &TopicPartition, offset: Offset) -> bool {
+    fn advance_to(&mut self, who: &Arc<str>, partition: &TopicPartition, offset: Offset) -> bool {
         let own = self.furthest.entry(Arc::clone(who)).or_default();
         let furthest = own.entry(partition.clone()).or_default();
         let is_further = offset > *furthest;
@@ -100,7 +100,7 @@ impl Advance {
 }
 
 /// How long a trial may go without progress.
-pub(super) struct Patience {
+pub(super) struct StallTimeout {
     /// The last time at which the plan schedules anything.
     scheduled: Instant,
     /// The longest pause of the plan's own programs and faults.
@@ -109,7 +109,7 @@ pub(super) struct Patience {
     wait: Duration,
 }
 
-impl Patience {
+impl StallTimeout {
     pub(crate) fn of(plan: &Plan) -> Self {
         let members =
             plan.groups.iter().filter_map(|(name, group)| group.client_configs(name).ok());
@@ -121,9 +121,9 @@ impl Patience {
         });
         let producers = plan.producers.iter().filter_map(|(name, it)| it.client_config(name).ok());
         let sends = producers.map(|producer| producer.delivery_timeout.max(producer.max_block));
-        let waits = groups.chain(sends).chain([remainder::patience(plan)]);
-        Patience {
-            scheduled: Instant::default() + plan.last_moment(),
+        let waits = groups.chain(sends).chain([remainder::transaction_wait(plan)]);
+        StallTimeout {
+            scheduled: Instant::default() + plan.schedule_end(),
             pause: plan.longest_pause() + SLACK,
             wait: waits.max().unwrap_or_default(),
         }

@@ -21,7 +21,7 @@ const POLL_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The state of the cluster at the end.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Findings {
+pub(crate) struct FinalState {
     /// The log of every partition: start, end, records.
     pub logs: SortedMap<TopicPartition, (Offset, Offset, Vec<LoggedRecord>)>,
     /// The last stable offset of every partition; empty in a trial without transactions.
@@ -40,11 +40,11 @@ pub(crate) struct Auditor {
     written: Arc<Written>,
     /// The nodes of Apache Kafka, which lack the plan's topics at first.
     apache: Option<Arc<Apache>>,
-    asked: Notify,
+    requested: Notify,
     done: Notify,
     /// Partitions that cannot be read.
     leaderless: Lock<SortedSet<TopicPartition>>,
-    findings: Lock<Option<Result<Findings, String>>>,
+    findings: Lock<Option<Result<FinalState, String>>>,
 }
 
 impl Auditor {
@@ -59,7 +59,7 @@ impl Auditor {
             bootstrap,
             written,
             apache,
-            asked: Notify::new(),
+            requested: Notify::new(),
             done: Notify::new(),
             leaderless: Lock::default(),
             findings: Lock::default(),
@@ -75,9 +75,9 @@ impl Auditor {
     pub(crate) async fn read(
         &self,
         leaderless: SortedSet<TopicPartition>,
-    ) -> Result<Findings, String> {
+    ) -> Result<FinalState, String> {
         *self.leaderless.lock() = leaderless;
-        self.asked.notify_one();
+        self.requested.notify_one();
         self.done.notified().await;
         let mut findings = self.findings.lock();
         findings.take().expect("set before done")
@@ -102,8 +102,8 @@ impl Auditor {
         Ok(partitions)
     }
 
-    async fn audit(&self, env: &Env) -> Result<Findings, ClientError> {
-        let mut findings = Findings::default();
+    async fn audit(&self, env: &Env) -> Result<FinalState, ClientError> {
+        let mut findings = FinalState::default();
         let leaderless = self.leaderless.lock().clone();
         let mut partitions = self.partitions(env).await?;
         findings.leaderless = partitions.extract_if(.., |one| leaderless.contains(one)).collect();
@@ -152,7 +152,7 @@ impl Auditor {
         let planned = self.plan.groups.iter();
         let mut groups: Vec<_> =
             planned.map(|(name, group)| (name.clone(), self.plan.topics_of(group))).collect();
-        let further = self.written.further_groups().into_iter();
+        let further = self.written.extra_groups().into_iter();
         groups.extend(further.filter(|(name, _)| !self.plan.groups.contains_key(name)));
         for (name, topics) in &groups {
             let mut of_group = partitions.clone();
@@ -192,31 +192,31 @@ async fn reached(
 /// Returns the program that executes admin operations and reads back on request; it never ends.
 pub(crate) fn audit_program(
     auditor: Arc<Auditor>,
-    orders: mpsc::UnboundedReceiver<Action>,
+    operations: mpsc::UnboundedReceiver<Action>,
     machines: &Machines,
     node: &NodeName,
 ) -> Program {
     let recorder = ClientRecorder::new(machines.clone(), node.clone());
-    let orders = Arc::new(tokio::sync::Mutex::new(orders));
+    let operations = Arc::new(tokio::sync::Mutex::new(operations));
     Arc::new(move |env, _start| {
         let auditor = Arc::clone(&auditor);
-        let orders = Arc::clone(&orders);
+        let operations = Arc::clone(&operations);
         let recorder = recorder.clone();
         Box::pin(async move {
-            let mut orders = orders.lock().await;
+            let mut operations = operations.lock().await;
             if let Some(apache) = &auditor.apache {
                 apache.create_topics(&env).await;
             }
             loop {
-                let order = tokio::select! {
+                let operation = tokio::select! {
                     biased;
-                    () = auditor.asked.notified() => None,
-                    order = orders.recv() => order,
+                    () = auditor.requested.notified() => None,
+                    operation = operations.recv() => operation,
                 };
-                match order {
-                    Some(order) => {
+                match operation {
+                    Some(operation) => {
                         let Auditor { bootstrap, plan, .. } = &*auditor;
-                        operator::carry_out(&env, bootstrap, &recorder, plan, order).await;
+                        operator::execute(&env, bootstrap, &recorder, plan, operation).await;
                     }
                     None => {
                         let findings = auditor.audit(&env).await.map_err(|e| e.to_string());

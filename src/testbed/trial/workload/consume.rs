@@ -16,9 +16,10 @@ use retrial_types::{Offset, TopicPartition};
 use retrial_wire::{Stored, Written};
 use tokio::sync::mpsc;
 
-use super::handle::{Handler, InHand, Output, Thrown};
+use super::handle::{Handler, Output, PolledRecord, Thrown};
 use super::{
-    Control, observe::ClientRecorder, operator::offsets_since, pace::Failures, sending::Sending,
+    Control, observe::ClientRecorder, operator::offsets_since, pace::Backoff,
+    sending::RecordedProducer,
 };
 use crate::cluster::{Exit, Program};
 use kafkajs::Handling;
@@ -71,18 +72,18 @@ enum Next {
 struct Run {
     app: Arc<ConsumerApp>,
     consumer: Consumer,
-    sending: Option<Sending>,
+    sending: Option<RecordedProducer>,
     handler: Handler,
-    batch: Vec<InHand>,
+    batch: Vec<PolledRecord>,
     /// The offsets after the last batch, which are the ones to commit.
     next: OffsetsByPartition,
     /// True if the last poll returned records.
     busy: bool,
-    workers: Vec<mpsc::UnboundedSender<InHand>>,
+    workers: Vec<mpsc::UnboundedSender<PolledRecord>>,
     next_worker: usize,
     /// When the program last committed, and how many records it has handled since.
     committed: (Instant, u64),
-    failures: Failures,
+    backoff: Backoff,
     /// The consecutive failures in the kafkajs loop, reset by a rebalance.
     retries: u32,
 }
@@ -110,7 +111,7 @@ impl Run {
     async fn begin(app: Arc<ConsumerApp>, env: &Env, start: u32) -> Result<Self, ClientError> {
         let observer = Arc::new(app.recorder.clone());
         let mut sending = app.output.as_ref().map(|output| {
-            Sending::new(env, &app.bootstrap, output.config.clone(), &app.recorder, start)
+            RecordedProducer::new(env, &app.bootstrap, output.config.clone(), &app.recorder, start)
         });
         if let Some(sending) = &mut sending {
             sending.initialise().await?;
@@ -130,7 +131,7 @@ impl Run {
         let handler = Handler::new(&app, env, "app");
         let mut run = Run {
             committed: (env.clock.now(), 0),
-            failures: Failures::default(),
+            backoff: Backoff::default(),
             retries: 0,
             app,
             consumer,
@@ -167,7 +168,7 @@ impl Run {
 
     async fn run(mut self) -> Exit {
         let app = Arc::clone(&self.app);
-        let mut exit = Exit::Orderly;
+        let mut exit = Exit::Graceful;
         'round: while !app.control.is_stopping() {
             if let Some(to) = app.control.take_seek()
                 && let Err(error) = self.seek_all(to).await
@@ -228,11 +229,11 @@ impl Run {
             LoopStep::Commit => self.commit(None).await,
             LoopStep::CommitAsync => match self.consumer.commit_async(None) {
                 Ok(_) => Next::Step,
-                Err(error) => self.failed(&error).await,
+                Err(error) => self.on_error(&error).await,
             },
             LoopStep::HandOff => {
                 for record in std::mem::take(&mut self.batch) {
-                    let InHand { partition, offset, .. } = record.clone();
+                    let PolledRecord { partition, offset, .. } = record.clone();
                     let event = ProgramEvent::HandedOff { partition, offset };
                     self.app.recorder.record(Some(record.polled), event);
                     // A worker ends only with its machine.
@@ -260,7 +261,7 @@ impl Run {
         };
         match ended {
             Ok(()) => Next::Step,
-            Err(error) => self.failed(&error).await,
+            Err(error) => self.on_error(&error).await,
         }
     }
 
@@ -339,7 +340,7 @@ impl Run {
     async fn poll(&mut self) -> Next {
         let records = match self.consumer.poll(POLL_TIMEOUT).await {
             Ok(records) => records,
-            Err(error) => return self.failed(&error).await,
+            Err(error) => return self.on_error(&error).await,
         };
         self.take(records.iter().map(|(at, record)| self.app.delivery(at, record)).collect())
     }
@@ -349,7 +350,7 @@ impl Run {
             Ok(next) => {
                 self.take(next.iter().map(|(at, record)| self.app.delivery(at, record)).collect())
             }
-            Err(error) => self.failed(&error).await,
+            Err(error) => self.on_error(&error).await,
         }
     }
 
@@ -363,9 +364,9 @@ impl Run {
         let event = ProgramEvent::Polled { records: delivered.clone() };
         let polled = self.app.recorder.record(None, event);
         for Delivery { partition, offset, record: id } in delivered {
-            self.batch.push(InHand { partition, offset, id, polled });
+            self.batch.push(PolledRecord { partition, offset, id, polled });
         }
-        self.next = behind(&self.batch);
+        self.next = next_offsets(&self.batch);
         if self.busy { Next::Step } else { Next::PollAgain }
     }
 
@@ -374,7 +375,7 @@ impl Run {
         for record in std::mem::take(&mut self.batch) {
             let next = record.offset + 1;
             let sending = self.sending.as_mut();
-            let handled = handle(&mut self.handler, &mut self.failures, &record, sending).await;
+            let handled = handle(&mut self.handler, &mut self.backoff, &record, sending).await;
             if !matches!(handled, Next::Step) {
                 return handled;
             }
@@ -408,20 +409,20 @@ impl Run {
                 Ok(()) => return Next::Step,
                 Err(error) if self.app.app.on_error == OnError::Retry && error.is_retriable() => {
                     self.app.recorder.error(&error);
-                    self.breathe().await;
+                    self.back_off().await;
                 }
-                Err(error) => return self.failed(&error).await,
+                Err(error) => return self.on_error(&error).await,
             }
         }
     }
 
     /// Backs off before a retry.
-    async fn breathe(&mut self) {
-        self.failures.pause(&*self.handler.clock).await;
+    async fn back_off(&mut self) {
+        self.backoff.wait(&*self.handler.clock).await;
     }
 
     /// Records a failed call of the client, and returns the next action.
-    async fn failed(&mut self, error: &ClientError) -> Next {
+    async fn on_error(&mut self, error: &ClientError) -> Next {
         self.app.recorder.error(error);
         let next = match self.app.app.on_error {
             OnError::Crash => return Next::End(Exit::Died),
@@ -433,7 +434,7 @@ impl Run {
             | OnError::Reject => Next::PollAgain,
             OnError::Abort | OnError::AbortWithoutRewind => Next::Abort,
         };
-        self.breathe().await;
+        self.back_off().await;
         next
     }
 }
@@ -441,9 +442,9 @@ impl Run {
 /// Handles a record, with retries if the plan specifies them. Returns how the loop continues.
 async fn handle(
     handler: &mut Handler,
-    failures: &mut Failures,
-    record: &InHand,
-    mut sending: Option<&mut Sending>,
+    backoff: &mut Backoff,
+    record: &PolledRecord,
+    mut sending: Option<&mut RecordedProducer>,
 ) -> Next {
     let program = Arc::clone(&handler.program);
     let mut attempts = 0;
@@ -451,13 +452,13 @@ async fn handle(
         attempts += 1;
         match program.app.on_error {
             OnError::Retry if program.app.attempts == Some(attempts) => break,
-            OnError::Retry => failures.pause(&*handler.clock).await,
+            OnError::Retry => backoff.wait(&*handler.clock).await,
             OnError::Skip | OnError::Release | OnError::Reject => break,
             OnError::PollAgain => return Next::PollAgain,
             OnError::Crash => return Next::End(Exit::Died),
             OnError::Close => return Next::Close,
             OnError::Abort | OnError::AbortWithoutRewind => {
-                failures.pause(&*handler.clock).await;
+                backoff.wait(&*handler.clock).await;
                 return Next::Abort;
             }
         }
@@ -475,7 +476,7 @@ enum CommitOf {
 }
 
 /// A worker's loop, which runs until its machine stops. A record is dropped if the handler fails on it.
-async fn work(mut handler: Handler, mut records: mpsc::UnboundedReceiver<InHand>) {
+async fn work(mut handler: Handler, mut records: mpsc::UnboundedReceiver<PolledRecord>) {
     while let Some(record) = records.recv().await {
         let _ = handler.handle(&record, None).await;
     }
@@ -494,9 +495,9 @@ pub(super) fn stored(record: &ConsumerRecord) -> Stored<'_> {
 }
 
 /// Returns the offset after the last record of each partition.
-fn behind(records: &[InHand]) -> OffsetsByPartition {
+fn next_offsets(records: &[PolledRecord]) -> OffsetsByPartition {
     let mut offsets = OffsetsByPartition::new();
-    for InHand { partition, offset, .. } in records {
+    for PolledRecord { partition, offset, .. } in records {
         let next = offsets.entry(partition.clone()).or_default();
         *next = (*next).max(*offset + 1);
     }

@@ -22,7 +22,7 @@ use retrial_types::{BrokerId, SortedMap};
 
 use super::plausible::Plausible;
 
-const PATIENCE: Duration = Duration::from_secs(2);
+const TIMEOUT: Duration = Duration::from_secs(2);
 /// The partitions per response, few enough to force pagination.
 const PAGE: i32 = 4;
 /// `ConfigResource.Type.TOPIC`
@@ -30,7 +30,7 @@ const TOPIC: i8 = 2;
 
 /// Spawns a task that queries all brokers concurrently.
 pub(super) fn start(env: &Env, bootstrap: &[Address], plan: &Plan) {
-    let config = AdminConfig { default_api_timeout: PATIENCE, ..AdminConfig::default() };
+    let config = AdminConfig { default_api_timeout: TIMEOUT, ..AdminConfig::default() };
     let admin = Admin::new(env, bootstrap, config);
     let mut settings: SortedMap<_, _> =
         plan.topics.iter().map(|(name, topic)| (name.clone(), topic.config.clone())).collect();
@@ -41,51 +41,52 @@ pub(super) fn start(env: &Env, bootstrap: &[Address], plan: &Plan) {
     }
     let task = async move {
         let brokers = admin.describe_cluster().await.unwrap_or_default();
-        let asked = brokers.iter().map(|it| Asked { admin: &admin, broker: it.id }.all(&settings));
-        futures_util::future::join_all(asked).await;
+        let queries =
+            brokers.iter().map(|it| Target { admin: &admin, broker: it.id }.all(&settings));
+        futures_util::future::join_all(queries).await;
     };
     env.tasks.spawn("describe", Box::pin(task));
 }
 
 /// One broker to query.
 #[derive(Clone, Copy)]
-struct Asked<'a> {
+struct Target<'a> {
     admin: &'a Admin,
     broker: BrokerId,
 }
 
-impl Asked<'_> {
+impl Target<'_> {
     /// Sends all queries. `settings` holds the settings of the topics that no step changes.
     async fn all(self, settings: &SortedMap<String, ConfigMap>) -> Result<(), ClientError> {
-        self.ask(DescribeClusterRequest::default()).await?;
-        self.ask(DescribeLogDirsRequest::default().with_topics(None)).await?;
+        self.query(DescribeClusterRequest::default()).await?;
+        self.query(DescribeLogDirsRequest::default().with_topics(None)).await?;
         self.partitions().await?;
         self.settings(settings).await?;
         self.groups().await?;
-        let listed = self.ask(ListTransactionsRequest::default()).await?.transaction_states;
+        let listed = self.query(ListTransactionsRequest::default()).await?.transaction_states;
         let ids = listed.into_iter().map(|it| it.transactional_id).collect();
-        self.ask(DescribeTransactionsRequest::default().with_transactional_ids(ids)).await?;
+        self.query(DescribeTransactionsRequest::default().with_transactional_ids(ids)).await?;
         // The last two need a controller.
         let log = TopicData::default()
             .with_topic_name(text(METADATA_TOPIC).into())
             .with_partitions(vec![PartitionData::default()]);
-        self.ask(DescribeQuorumRequest::default().with_topics(vec![log])).await?;
-        self.ask(ListPartitionReassignmentsRequest::default().with_topics(None)).await?;
+        self.query(DescribeQuorumRequest::default().with_topics(vec![log])).await?;
+        self.query(ListPartitionReassignmentsRequest::default().with_topics(None)).await?;
         Ok(())
     }
 
-    async fn ask<R>(self, request: R) -> Result<R::Response, ClientError>
+    async fn query<R>(self, request: R) -> Result<R::Response, ClientError>
     where
         R: Request<Response: Plausible> + Clone,
     {
-        let response = self.admin.ask(self.broker, &request).await?;
+        let response = self.admin.request_once(self.broker, &request).await?;
         if let Err(rule) = response.check() {
-            self.broke(rule);
+            self.fail(rule);
         }
         Ok(response)
     }
 
-    fn broke(self, rule: &str) -> ! {
+    fn fail(self, rule: &str) -> ! {
         panic!("a response from {} violates the rule that {rule}", name_of(self.broker));
     }
 
@@ -96,7 +97,7 @@ impl Asked<'_> {
         let mut seen = Vec::new();
         let mut topics = Vec::new();
         loop {
-            let page = self.ask(request.clone()).await?;
+            let page = self.query(request.clone()).await?;
             for topic in page.topics {
                 let name = topic.name.unwrap_or_default();
                 let numbers: Vec<_> =
@@ -106,28 +107,29 @@ impl Asked<'_> {
                     .push(TopicRequest::default().with_name(name).with_partition_indexes(numbers));
             }
             if !seen.is_sorted_by(|first, second| first < second) {
-                self.broke("pages have each partition once, and in order");
+                self.fail("pages have each partition once, and in order");
             }
             let Some(next) = page.next_cursor else { break };
             let cursor = Cursor::default().with_topic_name(next.topic_name);
             request.cursor = Some(cursor.with_partition_index(next.partition_index));
         }
-        self.ask(DescribeProducersRequest::default().with_topics(topics)).await.map(drop)
+        self.query(DescribeProducersRequest::default().with_topics(topics)).await.map(drop)
     }
 
     async fn settings(self, planned: &SortedMap<String, ConfigMap>) -> Result<(), ClientError> {
         let request = ListConfigResourcesRequest::default().with_resource_types(vec![TOPIC]);
-        for listed in self.ask(request).await?.config_resources {
+        for listed in self.query(request).await?.config_resources {
             let Some(planned) = planned.get(listed.resource_name.as_str()) else { continue };
             let topic = DescribeConfigsResource::default()
                 .with_resource_type(TOPIC)
                 .with_resource_name(listed.resource_name)
                 .with_configuration_keys(Some(planned.keys().map(|name| text(name)).collect()));
-            let described = self.ask(DescribeConfigsRequest::default().with_resources(vec![topic]));
+            let described =
+                self.query(DescribeConfigsRequest::default().with_resources(vec![topic]));
             for setting in described.await?.results.into_iter().flat_map(|it| it.configs) {
                 let value = planned.get(setting.name.as_str());
                 if value.is_some_and(|value| setting.value != Some(text(value))) {
-                    self.broke("a topic has the settings with which it was created");
+                    self.fail("a topic has the settings with which it was created");
                 }
             }
         }
@@ -136,21 +138,21 @@ impl Asked<'_> {
 
     /// Describes each group that the broker coordinates, with the API for its type.
     async fn groups(self) -> Result<(), ClientError> {
-        for group in self.ask(ListGroupsRequest::default()).await?.groups {
+        for group in self.query(ListGroupsRequest::default()).await?.groups {
             let ids = vec![group.group_id.clone()];
             match group.group_type.as_str() {
                 "consumer" => {
-                    self.ask(ConsumerGroupDescribeRequest::default().with_group_ids(ids)).await?;
+                    self.query(ConsumerGroupDescribeRequest::default().with_group_ids(ids)).await?;
                 }
                 "share" => {
-                    self.ask(ShareGroupDescribeRequest::default().with_group_ids(ids)).await?;
+                    self.query(ShareGroupDescribeRequest::default().with_group_ids(ids)).await?;
                     let all = DescribeShareGroupOffsetsRequestGroup::default()
                         .with_group_id(group.group_id)
                         .with_topics(None);
-                    self.ask(DescribeShareGroupOffsetsRequest::default().with_groups(vec![all]))
+                    self.query(DescribeShareGroupOffsetsRequest::default().with_groups(vec![all]))
                         .await?;
                 }
-                _ => _ = self.ask(DescribeGroupsRequest::default().with_groups(ids)).await?,
+                _ => _ = self.query(DescribeGroupsRequest::default().with_groups(ids)).await?,
             }
         }
         Ok(())

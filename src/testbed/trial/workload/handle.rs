@@ -13,14 +13,14 @@ use retrial_history::{EventId, ProgramEvent, RecordId};
 use retrial_plan::EffectKind;
 use retrial_types::{Offset, TopicName, TopicPartition};
 
-use super::{consume::ConsumerApp, pace::draw, sending::Sending};
+use super::{consume::ConsumerApp, pace::sample, sending::RecordedProducer};
 
 /// The minimum processing time, so that a machine that is killed when it starts a record never finishes it.
-const LEAST_TIME: Duration = Duration::from_micros(1);
+const MIN_PROCESSING_TIME: Duration = Duration::from_micros(1);
 
 /// A record that the application has polled and not yet processed.
 #[derive(Clone, Debug)]
-pub(super) struct InHand {
+pub(super) struct PolledRecord {
     pub partition: TopicPartition,
     pub offset: Offset,
     pub id: Option<RecordId>,
@@ -44,7 +44,12 @@ pub(super) struct Output {
 
 impl Output {
     /// Sends the output for an input record. `processing` is the event that started processing it.
-    async fn produce(&self, sending: &mut Sending, processing: EventId, record: &InHand) {
+    async fn produce(
+        &self,
+        sending: &mut RecordedProducer,
+        processing: EventId,
+        record: &PolledRecord,
+    ) {
         let number = self.sent.fetch_add(1, Ordering::Relaxed);
         let id = RecordId { producer: Arc::clone(&self.name), number, attempt: 1 };
         let value = record.id.as_ref().map_or_else(String::new, ToString::to_string);
@@ -69,15 +74,15 @@ impl Handler {
     /// Handles a record. `sending` is the program's producer, for `effect = "produce"`.
     pub(crate) async fn handle(
         &mut self,
-        record: &InHand,
-        sending: Option<&mut Sending>,
+        record: &PolledRecord,
+        sending: Option<&mut RecordedProducer>,
     ) -> Result<(), Thrown> {
-        let InHand { partition, offset, id, polled } = record.clone();
+        let PolledRecord { partition, offset, id, polled } = record.clone();
         let ConsumerApp { group, app, recorder, control, .. } = &*self.program;
         let event =
             ProgramEvent::Processing { partition: partition.clone(), offset, record: id.clone() };
         let begun = recorder.record(Some(polled), event);
-        let takes = draw(&app.process, &mut self.rng).max(LEAST_TIME);
+        let takes = sample(&app.process, &mut self.rng).max(MIN_PROCESSING_TIME);
         self.clock.sleep_until(self.clock.now() + takes).await;
         while self.clock.now() < control.stalled_until() {
             self.clock.sleep_until(control.stalled_until()).await;

@@ -4,7 +4,7 @@
 //!   committed. Checkers compare their contents.
 
 use retrial_history::NodeName;
-use retrial_model::{BrokerState, END, Incarnation, Timelines};
+use retrial_model::{BrokerState, END, PartitionTimeline, Timelines};
 use retrial_types::TopicPartition;
 
 /// Describes the first thing that has not healed yet.
@@ -13,11 +13,11 @@ pub(super) fn unhealed(timelines: &Timelines) -> Option<String> {
     if let Some((broker, _)) = brokers.find(|(_, it)| it.now() != Some(&BrokerState::Serving)) {
         return Some(format!("{broker} is not one of the cluster"));
     }
-    let mut partitions = timelines.incarnations.topics().values().flatten();
-    partitions.find_map(|it| of_partition(it, timelines.incarnations.last(it)))
+    let mut partitions = timelines.partitions.topics().values().flatten();
+    partitions.find_map(|it| of_partition(it, timelines.partitions.last(it)))
 }
 
-fn of_partition(partition: &TopicPartition, state: &Incarnation) -> Option<String> {
+fn of_partition(partition: &TopicPartition, state: &PartitionTimeline) -> Option<String> {
     if state.replicas().len() < 2 {
         return None;
     }

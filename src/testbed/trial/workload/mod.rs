@@ -22,8 +22,8 @@ mod remainder;
 mod sending;
 
 pub(crate) use actors::Actors;
-pub(crate) use audit::{Auditor, Findings, audit_program};
+pub(crate) use audit::{Auditor, FinalState, audit_program};
 pub(crate) use control::Control;
-pub(crate) use pace::draw;
+pub(crate) use pace::sample;
 pub(crate) use programs::add_clients;
 pub(crate) use progress::{Progress, is_harmless};

@@ -14,18 +14,20 @@ use retrial_types::{BrokerId, Offset, SortedMap, Timestamp, TopicPartition};
 use super::{describe, observe::ClientRecorder};
 
 /// Executes one admin operation with a new client.
-pub(super) async fn carry_out(
+pub(super) async fn execute(
     env: &Env,
     bootstrap: &[Address],
     recorder: &ClientRecorder,
     plan: &Plan,
-    order: Action,
+    operation: Action,
 ) {
-    let done = match order {
+    let done = match operation {
         Action::ResetOffsets { group, to } => reset_offsets(env, bootstrap, &group, plan, to).await,
         Action::DeleteOffsets { group } => delete_offsets(env, bootstrap, &group, plan).await,
         Action::Describe => return describe::start(env, bootstrap, plan),
-        order => ask(&Admin::new(env, bootstrap, AdminConfig::default()), order).await,
+        operation => {
+            call_admin(&Admin::new(env, bootstrap, AdminConfig::default()), operation).await
+        }
     };
     if let Err(error) = done {
         recorder.error(&error);
@@ -43,8 +45,8 @@ pub(super) fn config(client_id: &str, group: Option<&str>) -> ConsumerConfig {
     ConsumerConfig::from_settings(&settings).expect("these settings fit together")
 }
 
-async fn ask(admin: &Admin, order: Action) -> Result<(), ClientError> {
-    match order {
+async fn call_admin(admin: &Admin, operation: Action) -> Result<(), ClientError> {
+    match operation {
         Action::CreateTopic { topic, partitions, replication_factor } => {
             let topic = NewTopic {
                 name: topic.as_str().into(),

@@ -8,7 +8,7 @@ use retrial_plan::{SpanRange, SpanShape};
 
 /// Samples a duration from the range. It always consumes one random number, so that changing a range does not shift
 /// later samples.
-pub(crate) fn draw(range: &SpanRange, rng: &mut impl Rng) -> Duration {
+pub(crate) fn sample(range: &SpanRange, rng: &mut impl Rng) -> Duration {
     let random = rng.next_u32();
     let min = range.min.0.as_nanos() as u64;
     let max = range.max.0.as_nanos() as u64;
@@ -28,28 +28,28 @@ pub(crate) fn draw(range: &SpanRange, rng: &mut impl Rng) -> Duration {
     Duration::from_nanos(nanos)
 }
 
-/// The backoff after a first failure. It doubles with each further failure, up to [`LONGEST_PAUSE`].
-const FIRST_PAUSE: Duration = Duration::from_millis(1);
-const LONGEST_PAUSE: Duration = Duration::from_secs(1);
+/// The backoff after a first failure. It doubles with each further failure, up to [`MAX_BACKOFF`].
+const INITIAL_BACKOFF: Duration = Duration::from_millis(1);
+const MAX_BACKOFF: Duration = Duration::from_secs(1);
 /// The backoff is reset after this long without a failure.
-const GOOD_TIME: Duration = Duration::from_secs(10);
+const BACKOFF_RESET_AFTER: Duration = Duration::from_secs(10);
 
 /// Exponential backoff for a program that retries. Without it, no virtual time would pass between attempts, and the
 /// history would grow without bound.
 #[derive(Default)]
-pub(super) struct Failures {
+pub(super) struct Backoff {
     in_a_row: u32,
     last: Instant,
 }
 
-impl Failures {
+impl Backoff {
     /// Backs off after a failure.
-    pub(crate) async fn pause(&mut self, clock: &dyn Clock) {
+    pub(crate) async fn wait(&mut self, clock: &dyn Clock) {
         let now = clock.now();
-        if now.since(self.last) > GOOD_TIME {
+        if now.since(self.last) > BACKOFF_RESET_AFTER {
             self.in_a_row = 0;
         }
-        let pause = LONGEST_PAUSE.min(FIRST_PAUSE * 2u32.saturating_pow(self.in_a_row));
+        let pause = MAX_BACKOFF.min(INITIAL_BACKOFF * 2u32.saturating_pow(self.in_a_row));
         self.in_a_row += 1;
         clock.sleep_until(now + pause).await;
         self.last = clock.now();

@@ -15,16 +15,16 @@ fn rule(holds: bool, rule: &'static str) -> Checked {
     if holds { Ok(()) } else { Err(rule) }
 }
 
-fn distinct<T: Ord>(items: impl IntoIterator<Item = T>, says: &'static str) -> Checked {
+fn distinct<T: Ord>(items: impl IntoIterator<Item = T>, message: &'static str) -> Checked {
     let mut seen = SortedSet::new();
-    rule(items.into_iter().all(|item| seen.insert(item)), says)
+    rule(items.into_iter().all(|item| seen.insert(item)), message)
 }
 
 fn within(some: &[BrokerId], all: &[BrokerId]) -> bool {
     some.iter().all(|id| all.contains(id))
 }
 
-fn apart(first: &[BrokerId], second: &[BrokerId]) -> bool {
+fn are_disjoint(first: &[BrokerId], second: &[BrokerId]) -> bool {
     !first.iter().any(|id| second.contains(id))
 }
 
@@ -64,7 +64,7 @@ impl Plausible for DescribeTopicPartitionsResponse {
             distinct(&it.replica_nodes, "a broker has one replica of a partition")?;
             rule(within(&it.isr_nodes, &it.replica_nodes), "the ISR has only replicas")?;
             rule(
-                apart(eligible, &it.isr_nodes),
+                are_disjoint(eligible, &it.isr_nodes),
                 "an eligible leader replica is outside of the ISR",
             )?;
             rule(

@@ -12,8 +12,8 @@ use retrial_history::{ProgramEvent, RecordId, TransactionResult};
 use retrial_plan::{AwaitSend, OnSendError, ProducerExit, ProducerPlan, TextTemplate};
 use retrial_types::TopicName;
 
-use super::pace::{Failures, draw};
-use super::{Control, observe::ClientRecorder, sending::Sending};
+use super::pace::{Backoff, sample};
+use super::{Control, observe::ClientRecorder, sending::RecordedProducer};
 use crate::cluster::{Exit, Program};
 
 /// The state of a producer application that survives restarts.
@@ -34,15 +34,15 @@ pub(super) struct ProducerApp {
 struct Run {
     app: Arc<ProducerApp>,
     env: Env,
-    sending: Sending,
+    sending: RecordedProducer,
     rng: ChaCha8Rng,
     /// True if a send failed and the plan says to stop then.
-    gave_up: bool,
+    has_stopped: bool,
     /// Records in the open transaction.
-    in_hand: Vec<RecordId>,
+    uncommitted: Vec<RecordId>,
     /// Number of transactions that the program has ended.
     ended: u64,
-    failures: Failures,
+    backoff: Backoff,
 }
 
 pub(super) fn program(app: Arc<ProducerApp>) -> Program {
@@ -50,18 +50,23 @@ pub(super) fn program(app: Arc<ProducerApp>) -> Program {
         let app = Arc::clone(&app);
         Box::pin(async move {
             app.control.begin();
-            let sending =
-                Sending::new(&env, &app.bootstrap, app.config.clone(), &app.recorder, start);
+            let sending = RecordedProducer::new(
+                &env,
+                &app.bootstrap,
+                app.config.clone(),
+                &app.recorder,
+                start,
+            );
             let rng = env.rng.stream("app");
             let run = Run {
                 app: Arc::clone(&app),
                 env,
                 sending,
                 rng,
-                gave_up: false,
-                in_hand: Vec::new(),
+                has_stopped: false,
+                uncommitted: Vec::new(),
                 ended: 0,
-                failures: Failures::default(),
+                backoff: Backoff::default(),
             };
             run.run().await.unwrap_or_else(|error| {
                 app.recorder.error(&error);
@@ -77,7 +82,7 @@ impl Run {
         self.sending.initialise().await?;
         self.send_all().await?;
         let app = Arc::clone(&self.app);
-        if !self.in_hand.is_empty() && app.plan.app.exit == ProducerExit::Close {
+        if !self.uncommitted.is_empty() && app.plan.app.exit == ProducerExit::Close {
             self.end_transaction().await?;
         }
         let is_flushed = app.plan.app.flush && self.flush().await;
@@ -91,7 +96,7 @@ impl Run {
             self.sending.close().await;
         }
         app.recorder.record(None, ProgramEvent::ProducerDone { abandoned });
-        Ok(Exit::Orderly)
+        Ok(Exit::Graceful)
     }
 
     /// Flushes the producer. Returns false on timeout.
@@ -114,7 +119,7 @@ impl Run {
     async fn send_all(&mut self) -> Result<(), ClientError> {
         let app = Arc::clone(&self.app);
         let mut due = self.env.clock.now();
-        while !self.gave_up && !app.control.is_stopping() {
+        while !self.has_stopped && !app.control.is_stopping() {
             let number = app.next.load(Ordering::Relaxed);
             if number >= app.plan.records {
                 break;
@@ -126,10 +131,10 @@ impl Run {
             if app.plan.app.await_send == AwaitSend::Each {
                 self.await_outcomes().await?;
             }
-            if self.in_hand.len() as u64 >= app.plan.app.records_per_transaction {
+            if self.uncommitted.len() as u64 >= app.plan.app.records_per_transaction {
                 self.end_transaction().await?;
             }
-            due = due.max(self.env.clock.now()) + draw(&app.plan.every, &mut self.rng);
+            due = due.max(self.env.clock.now()) + sample(&app.plan.every, &mut self.rng);
         }
         Ok(())
     }
@@ -165,14 +170,14 @@ impl Run {
             match self.app.plan.app.on_error {
                 _ if failed.is_empty() => return Ok(()),
                 OnSendError::Ignore => {}
-                OnSendError::Stop => self.gave_up = true,
+                OnSendError::Stop => self.has_stopped = true,
                 OnSendError::Resend => self.resend(failed).await?,
             }
         }
     }
 
     async fn resend(&mut self, records: Vec<RecordId>) -> Result<(), ClientError> {
-        self.failures.pause(&*self.env.clock).await;
+        self.backoff.wait(&*self.env.clock).await;
         for RecordId { number, attempt, .. } in records {
             self.send(number, attempt + 1).await?;
         }
@@ -186,7 +191,7 @@ impl Run {
         self.ended += 1;
         let aborts = app.plan.app.abort_every.is_some_and(|every| self.ended.is_multiple_of(every));
         loop {
-            let records = std::mem::take(&mut self.in_hand);
+            let records = std::mem::take(&mut self.uncommitted);
             let result = if aborts { TransactionResult::Abort } else { TransactionResult::Commit };
             let Err(error) = self.sending.end(result).await else { return Ok(()) };
             app.recorder.error(&error);
@@ -195,7 +200,7 @@ impl Run {
             match app.plan.app.on_error {
                 OnSendError::Ignore => return Ok(()),
                 OnSendError::Stop => {
-                    self.gave_up = true;
+                    self.has_stopped = true;
                     return Ok(());
                 }
                 OnSendError::Resend => self.resend(records).await?,
@@ -210,7 +215,7 @@ impl Run {
             if !self.sending.in_transaction() {
                 self.sending.begin()?;
             }
-            self.in_hand.push(id.clone());
+            self.uncommitted.push(id.clone());
         }
         let render = |text: &TextTemplate| {
             Bytes::from(text.with_uuid(&self.app.name, number).render(number))

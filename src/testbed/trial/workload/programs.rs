@@ -86,7 +86,7 @@ pub(crate) fn add_clients(
 fn add(machines: &Machines, node: &str, program: Program, restart_after: Option<Span>) {
     machines.add(node.into(), program);
     if let Some(time) = restart_after {
-        machines.restart_after(node, time.0);
+        machines.set_restart_delay(node, time.0);
     }
 }
 

@@ -16,8 +16,8 @@ use retrial_wire::Written;
 
 use self::account::{Account, Log};
 use self::work::Work;
-use super::advance::Patience;
-use super::remainder::patience;
+use super::advance::StallTimeout;
+use super::remainder::transaction_wait;
 use crate::cluster::{Machines, Status};
 use crate::programs::Probes;
 
@@ -28,14 +28,14 @@ pub(crate) struct Progress {
     transactions: Transactions,
     probes: Probes,
     written: Arc<Written>,
-    patience: Patience,
+    stall_timeout: StallTimeout,
 }
 
 struct Transactions {
     /// The groups and readers that use `read_committed`.
     committed_only: SortedSet<Arc<str>>,
     /// How long to wait for an open transaction once nothing else is pending.
-    patience: Duration,
+    timeout: Duration,
     /// The time since which nothing else has been pending.
     since: Lock<Option<Instant>>,
 }
@@ -49,11 +49,14 @@ impl Progress {
     ) -> Self {
         let committed = setup.groups.iter().filter(|(_, group)| group.read_committed);
         let committed_only = committed.map(|(name, _)| name.clone()).collect();
-        let transactions =
-            Transactions { committed_only, patience: patience(&plan), since: Lock::default() };
+        let transactions = Transactions {
+            committed_only,
+            timeout: transaction_wait(&plan),
+            since: Lock::default(),
+        };
         let account = Account::new(&plan, setup);
-        let patience = Patience::of(&plan);
-        Progress { plan, account: Lock::new(account), transactions, probes, written, patience }
+        let stall_timeout = StallTimeout::of(&plan);
+        Progress { plan, account: Lock::new(account), transactions, probes, written, stall_timeout }
     }
 
     /// Returns the logs that show what a group, a reader or a real consumer can read, if the trial has transactions.
@@ -82,28 +85,28 @@ impl Progress {
             *since = None;
             return None;
         };
-        let is_late = now >= *since.get_or_insert(now) + self.transactions.patience
+        let is_late = now >= *since.get_or_insert(now) + self.transactions.timeout
             && !self.waits_for_programs(&account, now);
         (!is_late).then(|| format!("a transaction in {partition} is open"))
     }
 
     /// True if the trial has stalled: the remaining programs are looping, or waiting for something that will not
     /// happen.
-    pub(crate) fn stands_still(&self, now: Instant) -> bool {
+    pub(crate) fn is_stalled(&self, now: Instant) -> bool {
         let account = self.account.lock();
-        self.patience.is_over(account.advance.last(), now)
+        self.stall_timeout.is_over(account.advance.last(), now)
             && !self.waits_for_programs(&account, now)
     }
 
     /// True if there was recent progress, so that the trial only needs more time.
-    pub(crate) fn goes_on(&self, now: Instant) -> bool {
+    pub(crate) fn is_progressing(&self, now: Instant) -> bool {
         let account = self.account.lock();
-        self.patience.is_fresh(account.advance.last().max(account.work.last_progress), now)
+        self.stall_timeout.is_fresh(account.advance.last().max(account.work.last_progress), now)
     }
 
     /// Records that the heal phase has ended a fault, which restarts the clients' timeouts.
-    pub(crate) fn healed(&self, now: Instant) {
-        self.account.lock().advance.healed(now);
+    pub(crate) fn on_healed(&self, now: Instant) {
+        self.account.lock().advance.on_healed(now);
     }
 
     /// Returns a `CutOff` event for each client with pending work, because the scenario key `key` ends the trial. A
@@ -112,7 +115,7 @@ impl Progress {
     pub(crate) fn cut_offs(&self, machines: &Machines, key: &str) -> Vec<TrialEvent> {
         let account = self.account.lock();
         let now = machines.world.now();
-        let is_stuck = self.patience.is_over(account.advance.last_change(), now);
+        let is_stuck = self.stall_timeout.is_over(account.advance.last_change(), now);
         let unsettled = account.timelines.groups.keys().filter_map(|name| {
             let what = self.group_unsettled(&account, name, machines)?;
             self.waits_for(&account, name, now).then_some((&**name, what))
@@ -160,7 +163,7 @@ impl Progress {
             machines.status(node) == Some(Status::Waiting) && !matches!(start, Start::ByStep)
         };
         let producers = producers.iter().filter(move |(name, producer)| {
-            let works = machines.is_up(name) || machines.is_returning(name);
+            let works = machines.is_up(name) || machines.is_restarting(name);
             waits(name, &producer.start) || (works && self.waits_for(account, name, now))
         });
         let producers =
@@ -178,7 +181,7 @@ impl Progress {
         let readers = readers.iter().filter_map(move |(name, reader)| {
             let what = if waits(name, &reader.start) {
                 format!("{name} has not started")
-            } else if machines.is_returning(name) {
+            } else if machines.is_restarting(name) {
                 format!("{name} starts again soon")
             } else {
                 let log = self.log(account, name, machines);
@@ -197,7 +200,7 @@ impl Progress {
         let log = self.log(account, name, machines);
         account.group_pending(name, &self.plan, machines, log).or_else(|| {
             let mut members = self.plan.groups[name].members.iter();
-            members.find_map(|member| self.in_hand(account, member, machines))
+            members.find_map(|member| self.pending_work(account, member, machines))
         })
     }
 
@@ -220,7 +223,7 @@ impl Progress {
     ) -> Option<String> {
         let state = account.timelines.groups.get(name)?.state()?;
         let members = &self.plan.groups.get(name)?.members;
-        if let Some(member) = members.iter().find(|member| machines.is_leaving(member)) {
+        if let Some(member) = members.iter().find(|member| machines.is_shutting_down(member)) {
             return Some(format!("{member} is on its way out of {name}"));
         }
         match self.outsider(account, name, machines) {
@@ -244,16 +247,16 @@ impl Progress {
 
     /// True if the plan's brokers are serving and its topics exist.
     pub(crate) fn has_cluster(&self) -> bool {
-        self.with_timelines(|Timelines { brokers, incarnations, .. }| {
+        self.with_timelines(|Timelines { brokers, partitions: incarnations, .. }| {
             let serving = brokers.values().filter(|it| it.now() == Some(&BrokerState::Serving));
             serving.count() >= self.plan.cluster.brokers as usize
                 && self.plan.topics.keys().all(|it| incarnations.topics().contains_key(it.as_str()))
         })
     }
 
-    /// Calls `look` with the state of the cluster and its clients. `look` must not record.
-    pub(crate) fn with_timelines<T>(&self, look: impl FnOnce(&Timelines) -> T) -> T {
-        look(&self.account.lock().timelines)
+    /// Calls `read` with the state of the cluster and its clients. `read` must not record.
+    pub(crate) fn with_timelines<T>(&self, read: impl FnOnce(&Timelines) -> T) -> T {
+        read(&self.account.lock().timelines)
     }
 
     /// Hands the timelines over to the checker. The trial must have ended.
@@ -271,7 +274,7 @@ impl Progress {
 
     pub(crate) fn leaderless(&self) -> SortedSet<TopicPartition> {
         self.with_timelines(|timelines| {
-            let existing = timelines.incarnations.existing(END).into_iter();
+            let existing = timelines.partitions.existing(END).into_iter();
             let leaderless = existing.filter(|(_, it)| it.leader_at(END).is_none());
             leaderless.map(|(partition, _)| partition.clone()).collect()
         })
@@ -293,9 +296,9 @@ impl Progress {
 }
 
 impl Watcher for Progress {
-    fn note(&self, event: &Event) {
+    fn observe(&self, event: &Event) {
         let mut account = self.account.lock();
-        account.take(event);
+        account.apply(event);
         if !event.kind.polled().is_empty()
             && let Some(program) = account.work.programs.get_mut(&event.node)
         {

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use retrial_history::{BatchAt, Fate, NodeName, TransactionalBatch, decided};
+use retrial_history::{BatchAt, NodeName, TransactionOutcome, TransactionalBatch, with_outcomes};
 use retrial_plan::Plan;
 use retrial_sim::DiskControl;
 use retrial_types::{Offset, TopicPartition};
@@ -21,14 +21,19 @@ pub(super) struct Remainder {
     leader: NodeName,
     segments: Segments,
     batches: Vec<BatchAt>,
-    fates: Vec<(TransactionalBatch, Fate)>,
+    outcomes: Vec<(TransactionalBatch, TransactionOutcome)>,
 }
 
 impl Remainder {
     pub(crate) fn read(leader: &NodeName, disk: &DiskControl, partition: &TopicPartition) -> Self {
         let (batches, transactions) = contents_and_transactions(disk, partition);
         let segments = segments(disk, partition);
-        Remainder { leader: leader.clone(), segments, batches, fates: decided(&transactions) }
+        Remainder {
+            leader: leader.clone(),
+            segments,
+            batches,
+            outcomes: with_outcomes(&transactions),
+        }
     }
 
     /// True if this is still the leader's current log.
@@ -42,7 +47,10 @@ impl Remainder {
     }
 
     fn open(&self) -> Option<&TransactionalBatch> {
-        self.fates.iter().find(|(_, fate)| *fate == Fate::Open).map(|(batch, _)| batch)
+        self.outcomes
+            .iter()
+            .find(|(_, outcome)| *outcome == TransactionOutcome::Open)
+            .map(|(batch, _)| batch)
     }
 
     /// True if a transaction has no marker yet.
@@ -55,10 +63,11 @@ impl Remainder {
         let stable = self.open().filter(|_| read_committed).map(|batch| batch.base);
         let first = self.batches.partition_point(|batch| batch.last < from);
         self.batches[first..].iter().any(|batch| {
-            let at = self.fates.binary_search_by_key(&batch.base, |(it, _)| it.base);
-            let is_for_it = match at.map(|at| self.fates[at]) {
-                Ok((transactional, fate)) => {
-                    transactional.marker.is_none() && (fate == Fate::Committed || !read_committed)
+            let at = self.outcomes.binary_search_by_key(&batch.base, |(it, _)| it.base);
+            let is_for_it = match at.map(|at| self.outcomes[at]) {
+                Ok((transactional, outcome)) => {
+                    transactional.marker.is_none()
+                        && (outcome == TransactionOutcome::Committed || !read_committed)
                 }
                 Err(_) => true,
             };
@@ -68,7 +77,7 @@ impl Remainder {
 }
 
 /// Returns how long to wait for an open transaction to end once nothing else is pending.
-pub(super) fn patience(plan: &Plan) -> Duration {
+pub(super) fn transaction_wait(plan: &Plan) -> Duration {
     let producers = plan.producers.iter().map(|(name, producer)| producer.client_config(name));
     let groups = plan.groups.values();
     let members =

@@ -6,12 +6,14 @@ use bytes::Bytes;
 use futures_util::{FutureExt, StreamExt, stream::FuturesUnordered};
 use kafka_protocol::protocol::StrBytes;
 use retrial_client::{
-    ClientError, ConsumerGroupMetadata, Fate, OffsetsByPartition, Producer, ProducerRecord,
-    RecordMetadata, SendError,
+    AppendOutcome, ClientError, ConsumerGroupMetadata, OffsetsByPartition, Producer,
+    ProducerRecord, RecordMetadata, SendError,
 };
 use retrial_config::ProducerConfig;
 use retrial_env::{Address, BoxFuture, Env};
-use retrial_history::{EventId, OffsetReach, Outcome, ProgramEvent, RecordId, TransactionResult};
+use retrial_history::{
+    EventId, Outcome, PartitionOffset, ProgramEvent, RecordId, TransactionResult,
+};
 use retrial_protocol::batch::RecordHeader;
 use retrial_types::{Offset, TopicPartition};
 
@@ -30,7 +32,7 @@ struct Sent {
     partition: Option<TopicPartition>,
 }
 
-pub(super) struct Sending {
+pub(super) struct RecordedProducer {
     /// The only reference, except during a call.
     producer: Arc<Producer>,
     recorder: ClientRecorder,
@@ -43,7 +45,7 @@ pub(super) struct Sending {
     in_transaction: bool,
 }
 
-impl Sending {
+impl RecordedProducer {
     /// Creates the producer. `start` is the machine's start count, which replaces `{start}` in its `transactional.id`.
     pub(crate) fn new(
         env: &Env,
@@ -57,7 +59,7 @@ impl Sending {
         }
         let transactional_id = config.transactional_id.as_deref().map(Into::into);
         let observer = Arc::new(recorder.clone());
-        Sending {
+        RecordedProducer {
             producer: Arc::new(Producer::new(env, bootstrap, config, Some(observer))),
             recorder: recorder.clone(),
             pending: FuturesUnordered::new(),
@@ -123,7 +125,7 @@ impl Sending {
             tokio::select! {
                 biased;
                 result = &mut call => return result,
-                Some(ended) = self.pending.next() => self.ended(ended),
+                Some(ended) = self.pending.next() => self.record_outcome(ended),
             }
         }
     }
@@ -131,23 +133,23 @@ impl Sending {
     /// Waits for the next outcome; false if no send is outstanding.
     pub(crate) async fn next_outcome(&mut self) -> bool {
         let Some(ended) = self.pending.next().await else { return false };
-        self.ended(ended);
+        self.record_outcome(ended);
         true
     }
 
-    fn ended(&mut self, (sent, result): (Sent, Result<RecordMetadata, SendError>)) {
+    fn record_outcome(&mut self, (sent, result): (Sent, Result<RecordMetadata, SendError>)) {
         let Sent { id, invoked, mut partition } = sent;
         let (outcome, offset) = match result {
             Ok(metadata) => {
                 partition = Some(metadata.partition);
                 (Outcome::Ok, metadata.offset)
             }
-            Err(SendError { error, fate }) => {
+            Err(SendError { error, outcome: append_outcome }) => {
                 self.failed.push(id.clone());
                 let error = error.failure();
-                let outcome = match fate {
-                    Fate::NotAppended => Outcome::Failed { error },
-                    Fate::Unknown => Outcome::Unknown { error },
+                let outcome = match append_outcome {
+                    AppendOutcome::NotAppended => Outcome::Failed { error },
+                    AppendOutcome::Unknown => Outcome::Unknown { error },
                 };
                 (outcome, None)
             }
@@ -194,7 +196,7 @@ impl Sending {
         let call = async move { producer.send_offsets_to_transaction(of_call, &group).await };
         let result = self.during(call).await;
         let outcome = result.as_ref().map_or_else(ClientError::outcome, |_| Outcome::Ok);
-        let offsets = offsets.into_iter().map(OffsetReach::from).collect();
+        let offsets = offsets.into_iter().map(PartitionOffset::from).collect();
         let sent = ProgramEvent::OffsetsSent { offsets, outcome };
         self.recorder.record(None, sent);
         result
@@ -215,7 +217,7 @@ impl Sending {
             let ended = self.during(call).await;
             // All sends have ended with the transaction.
             while let Some(Some(ended)) = self.pending.next().now_or_never() {
-                self.ended(ended);
+                self.record_outcome(ended);
             }
             self.in_transaction &= ended.is_err();
             let outcome = ended.as_ref().map_or_else(ClientError::outcome, |_| Outcome::Ok);

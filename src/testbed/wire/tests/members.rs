@@ -3,12 +3,12 @@
 use super::*;
 
 #[test]
-fn a_member_that_joins_again_gives_its_partitions_up() {
+fn a_member_that_joins_again_revokes_its_partitions() {
     let mut app = Process::new();
     app.join("billing", "m", 4, &[0, 1]);
     app.disconnect();
     app.rejoin("billing", "");
-    assert_eq!(app.told(), "joined 4 [0, 1]; revoked [0, 1]");
+    assert_eq!(app.take_events(), "joined 4 [0, 1]; revoked [0, 1]");
 }
 
 #[test]
@@ -17,33 +17,33 @@ fn consumers_of_one_group_keep_their_own_partitions() {
     app.on(1).join("billing", "m", 1, &[0]);
     app.on(2).join("billing", "n", 1, &[1]);
     app.on(1).rejoin("billing", "m");
-    assert_eq!(app.told(), "joined 1 [0]; joined 1 [0, 1]; revoked [0]");
+    assert_eq!(app.take_events(), "joined 1 [0]; joined 1 [0, 1]; revoked [0]");
     for (member, told) in [("m", ""), ("n", "revoked [1]; left")] {
         let leave = LeaveGroupRequest::default().with_group_id(StrBytes::from("billing").into());
         app.request(1, &leave.with_member_id(member.into()));
-        assert_eq!(app.told(), told);
+        assert_eq!(app.take_events(), told);
     }
 }
 
 #[test]
-fn groups_with_one_client_id_and_topic_are_told_apart() {
+fn groups_with_one_client_id_and_topic_are_distinguished() {
     let mut app = Process::new();
     app.on(1).join("audit", "a", 1, &[0]);
     app.learn_commit("audit", 0);
     app.on(2).join("billing", "b", 1, &[0]);
     app.learn_commit("billing", 0);
-    app.told();
+    app.take_events();
     app.on(3).read(0, 1);
     app.on(4).read(0, 2);
     assert_eq!(
-        app.told(),
+        app.take_events(),
         "at 0 committed; polled [0]; +audit at 0 committed; +audit polled [0, 1]"
     );
     app.on(3).read(1, 1);
     app.on(4).read(2, 1);
     app.on(3).read(2, 1);
     app.on(1).commit("audit", 3);
-    assert_eq!(app.told(), "polled [1]; +audit polled [2]; polled [2]; +audit commit 3");
+    assert_eq!(app.take_events(), "polled [1]; +audit polled [2]; polled [2]; +audit commit 3");
     let mut setup = retrial_history::Setup::default();
     app.written.describe(&mut setup);
     let audit = &setup.groups["audit"];
@@ -62,17 +62,17 @@ fn a_group_is_misnamed_until_the_program_joins_it() {
 /// Plays a heartbeat of KIP-848 and its response, each with an epoch and partitions. Returns the events of both.
 fn beats(
     app: &mut Process,
-    said: (i32, &[i32]),
+    reason: (i32, &[i32]),
     got: Result<(i32, &[i32]), ResponseError>,
 ) -> String {
     use {
         consumer_group_heartbeat_request as request, consumer_group_heartbeat_response as response,
     };
-    let owned = request::TopicPartitions::default().with_partitions(said.1.to_vec());
+    let owned = request::TopicPartitions::default().with_partitions(reason.1.to_vec());
     let request = ConsumerGroupHeartbeatRequest::default()
         .with_group_id(StrBytes::from("billing").into())
         .with_member_id("m".into())
-        .with_member_epoch(said.0)
+        .with_member_epoch(reason.0)
         .with_topic_partitions(Some(vec![owned]));
     let response = match got {
         Err(error) => ConsumerGroupHeartbeatResponse::default().with_error_code(error.code()),
@@ -86,7 +86,7 @@ fn beats(
     };
     let request = app.request(1, &request);
     app.respond(request, &response);
-    app.told()
+    app.take_events()
 }
 
 #[test]
@@ -96,7 +96,7 @@ fn heartbeats_of_the_new_protocol_show_a_members_partitions() {
     let request = app.request(12, &MetadataRequest::default());
     let topic = metadata_response::MetadataResponseTopic::default().with_name(Some(orders()));
     app.respond(request, &MetadataResponse::default().with_topics(vec![topic]));
-    assert_eq!(app.told(), "joined 2 [0, 1]");
+    assert_eq!(app.take_events(), "joined 2 [0, 1]");
     assert_eq!(beats(app, (2, &[]), Ok((2, &[0, 1]))), "", "the client is taking them over");
     assert_eq!(beats(app, (2, &[0, 1]), Ok((2, &[0]))), "", "it still has both");
     assert_eq!(beats(app, (2, &[0]), Ok((3, &[0]))), "revoked [1]; joined 3 [0]");

@@ -79,7 +79,7 @@ impl Process {
     }
 
     /// Returns the events since the last call.
-    fn told(&mut self) -> String {
+    fn take_events(&mut self) -> String {
         std::mem::take(&mut self.events).join("; ")
     }
 
@@ -88,19 +88,19 @@ impl Process {
         let bytes = encode_request(self.correlation, self.client, version, request).unwrap();
         // A request may arrive in any number of fragments.
         for part in [&bytes[..5], &bytes[5..]] {
-            let events = self.wire.sent(self.connection, part);
+            let events = self.wire.on_send(self.connection, part);
             self.note(&events);
         }
         Pending(self.connection, self.correlation, version)
     }
 
     fn respond<M: Codec + HeaderVersion>(&mut self, to: Pending, response: &M) {
-        let events = self.wire.received(to.0, &encode_response(to.1, to.2, response).unwrap());
+        let events = self.wire.on_receive(to.0, &encode_response(to.1, to.2, response).unwrap());
         self.note(&events);
     }
 
     fn disconnect(&mut self) {
-        let events = self.wire.closed(self.connection);
+        let events = self.wire.on_disconnect(self.connection);
         self.note(&events);
         self.connection += 1;
     }
@@ -243,6 +243,6 @@ fn text(event: &EventKind) -> String {
 #[test]
 fn bytes_of_another_protocol_give_no_events() {
     let mut wire = Process::new().wire;
-    assert_eq!(wire.sent(1, b"GET / HTTP/1.1\r\n\r\n"), []);
-    assert_eq!(wire.received(1, b"HTTP/1.1 200 OK\r\n\r\n"), []);
+    assert_eq!(wire.on_send(1, b"GET / HTTP/1.1\r\n\r\n"), []);
+    assert_eq!(wire.on_receive(1, b"HTTP/1.1 200 OK\r\n\r\n"), []);
 }

@@ -11,8 +11,8 @@ fn at_work() -> Process {
     app.join("billing", "m", 1, &[0]);
     app.learn_commit("billing", 10);
     app.read(10, 6);
-    (10..14).for_each(|it| app.wire.processed(&TopicPartition::new("orders", 0), Offset(it)));
-    assert_eq!(app.told(), "joined 1 [0]; at 10 committed; polled [10, 11, 12, 13, 14, 15]");
+    (10..14).for_each(|it| app.wire.on_processed(&TopicPartition::new("orders", 0), Offset(it)));
+    assert_eq!(app.take_events(), "joined 1 [0]; at 10 committed; polled [10, 11, 12, 13, 14, 15]");
     app
 }
 
@@ -20,13 +20,13 @@ fn after_commit(offset: i64) -> Process {
     let mut app = at_work();
     let commit = app.commit("billing", offset);
     app.committed(commit, 0);
-    app.told();
+    app.take_events();
     app
 }
 
 fn fetches(mut app: Process, offset: i64) -> String {
     app.fetch(offset);
-    app.told()
+    app.take_events()
 }
 
 #[test]
@@ -42,7 +42,7 @@ fn a_fall_back_to_the_start_of_committed_work_gets_no_reason() {
     let mut app = after_commit(14);
     app.look_up(EARLIEST, 10);
     app.read(10, 1);
-    assert_eq!(app.told(), "polled [10]");
+    assert_eq!(app.take_events(), "polled [10]");
 }
 
 #[test]
@@ -96,7 +96,7 @@ fn a_late_commit_does_not_hide_the_offset_that_the_consumer_was_given() {
     app.learn_commit("billing", 10);
     let commit = app.commit("billing", 14);
     app.committed(commit, 0);
-    app.told();
+    app.take_events();
     assert_eq!(fetches(app, 10), "at 10 committed");
 }
 
@@ -107,10 +107,10 @@ fn a_response_belongs_to_the_offset_of_its_request() {
     app.join("billing", "m", 2, &[0]);
     app.learn_commit("billing", 14);
     let new = app.on(2).fetch(14);
-    app.told();
+    app.take_events();
     app.fetched(old, 16, 1);
     app.fetched(new, 14, 3);
-    assert_eq!(app.told(), "polled []; polled [14, 15, 16]");
+    assert_eq!(app.take_events(), "polled []; polled [14, 15, 16]");
 }
 
 #[test]
@@ -121,7 +121,7 @@ fn a_client_may_keep_a_response_over_a_rebalance() {
     app.fetched(old, 16, 2);
     app.join("billing", "m", 2, &[0]);
     app.learn_commit("billing", 16);
-    app.told();
+    app.take_events();
     assert_eq!(fetches(app, 18), "at 16 committed; polled [16, 17]");
 }
 
@@ -130,7 +130,7 @@ fn a_commit_without_a_response_has_an_unknown_outcome() {
     let mut app = at_work();
     app.commit("billing", 14);
     app.disconnect();
-    assert_eq!(app.told(), "commit 14; unknown");
+    assert_eq!(app.take_events(), "commit 14; unknown");
 }
 
 #[test]
@@ -139,7 +139,7 @@ fn a_consumer_without_a_group_is_the_machines_own() {
     app.read(3, 1);
     let commit = app.commit("billing", 4);
     app.committed(commit, ResponseError::UnknownMemberId.code());
-    assert_eq!(app.told(), "at 3 seek; polled [3]; commit 4; failed");
+    assert_eq!(app.take_events(), "at 3 seek; polled [3]; commit 4; failed");
 }
 
 #[test]
@@ -149,5 +149,5 @@ fn a_restore_consumer_does_not_move_the_member() {
     app.on(2).read(0, 3);
     app.client = "c";
     app.on(1).read(16, 1);
-    assert_eq!(app.told(), "polled [16]");
+    assert_eq!(app.take_events(), "polled [16]");
 }

@@ -74,7 +74,7 @@ fn a_retry_is_known_although_it_is_encoded_and_batched_again() {
         app.deliver(&["b", "c"], 9, second);
         let retry = "try 2 after NetworkException";
         assert_eq!(
-            app.told(),
+            app.take_events(),
             format!(
                 "sent app#0; sent app#1; {retry}; ok app#0; sent app#2; {retry}; ok app#1; ok app#2"
             )
@@ -89,7 +89,7 @@ fn a_retry_under_a_new_epoch_is_the_same_send() {
     let sent = app.send(&["a"], 5, (7, 0, 3));
     app.produced(sent, Some(ResponseError::OutOfOrderSequenceNumber));
     app.deliver(&["a"], 5, (7, 1, 0));
-    assert_eq!(app.told(), "sent app#0; try 2 after OutOfOrderSequenceException; ok app#0");
+    assert_eq!(app.take_events(), "sent app#0; try 2 after OutOfOrderSequenceException; ok app#0");
 }
 
 #[test]
@@ -100,7 +100,7 @@ fn the_applications_resend_is_a_second_attempt() {
         app.disconnect();
         app.is_librdkafka();
         app.deliver(&["a"], 2005, second);
-        assert_eq!(app.told(), "sent app#0; unknown app#0; sent app#0.2; ok app#0.2");
+        assert_eq!(app.take_events(), "sent app#0; unknown app#0; sent app#0.2; ok app#0.2");
     }
 }
 
@@ -112,7 +112,7 @@ fn a_resend_may_overtake_the_response_for_which_the_application_has_timed_out() 
     app.wait(2);
     app.send(&["a"], 2005, (7, 0, 1));
     app.produced(first, None);
-    assert_eq!(app.told(), "sent app#0; sent app#0.2; ok app#0");
+    assert_eq!(app.take_events(), "sent app#0; sent app#0.2; ok app#0");
 }
 
 #[test]
@@ -121,17 +121,17 @@ fn equal_records_are_separate_sends_if_nothing_went_wrong() {
     app.deliver(&["a"], 5, PLAIN);
     app.send(&["a", "a"], 5, PLAIN);
     app.send(&["a"], 5, PLAIN);
-    assert_eq!(app.told(), "sent app#0; ok app#0; sent app#1; sent app#2; sent app#3");
+    assert_eq!(app.take_events(), "sent app#0; ok app#0; sent app#1; sent app#2; sent app#3");
 }
 
 #[test]
-fn only_sequence_numbers_tell_a_retry_from_an_equal_record() {
+fn only_sequence_numbers_distinguish_a_retry_from_an_equal_record() {
     for (number, is_uncertain) in [(PLAIN, true), ((7, 0, 0), false)] {
         let mut app = Process::new();
         app.send(&["a", "a"], 5, number);
         app.disconnect();
         app.deliver(&["a", "a"], 5, number);
-        assert_eq!(app.told().contains("uncertain Sends"), is_uncertain);
+        assert_eq!(app.take_events().contains("uncertain Sends"), is_uncertain);
     }
 }
 
@@ -142,7 +142,7 @@ fn an_equal_record_after_a_slow_acknowledgement_may_be_a_resend() {
     app.wait(30);
     app.produced(sent, None);
     app.send(&["a"], 9, PLAIN);
-    assert_eq!(app.told(), "sent app#0; ok app#0; uncertain Sends; sent app#1");
+    assert_eq!(app.take_events(), "sent app#0; ok app#0; uncertain Sends; sent app#1");
 }
 
 #[test]
@@ -154,7 +154,7 @@ fn a_batch_is_retried_although_its_late_acknowledgement_arrived() {
         app.wait(2);
         app.produced(sent, None);
         app.deliver(&["a"], timestamp, PLAIN);
-        let events = app.told();
+        let events = app.take_events();
         assert_eq!(events.contains("try 2"), is_retry, "{events}");
         assert_eq!(events.contains("uncertain"), !is_retry, "{events}");
     }
@@ -165,7 +165,7 @@ fn equal_records_are_one_record_if_the_scenario_declares_them_unique() {
     let mut app = Process::new();
     app.wire.expect_unique_records(true);
     app.send(&["a", "a", "b"], 5, PLAIN);
-    assert_eq!(app.told(), "sent app#0; sent app#0.2; sent app#1");
+    assert_eq!(app.take_events(), "sent app#0; sent app#0.2; sent app#1");
 }
 
 #[test]
@@ -173,7 +173,7 @@ fn equal_records_that_waited_in_the_buffer_are_no_proven_resend() {
     let mut app = Process::new();
     app.send(&["a"], 5, PLAIN);
     app.send(&["a"], 5005, PLAIN);
-    assert_eq!(app.told(), "sent app#0; uncertain Sends; sent app#1");
+    assert_eq!(app.take_events(), "sent app#0; uncertain Sends; sent app#1");
 }
 
 #[test]
@@ -183,7 +183,7 @@ fn another_record_under_a_reused_sequence_number_ends_the_first() {
     let sent = app.send(&["a"], 5, (7, 0, 0));
     app.produced(sent, Some(ResponseError::NotLeaderOrFollower));
     app.deliver(&["b"], 5, (7, 0, 0));
-    assert_eq!(app.told(), "sent app#0; sent app#1; unknown app#0; ok app#1");
+    assert_eq!(app.take_events(), "sent app#0; sent app#1; unknown app#0; ok app#1");
 }
 
 #[test]
@@ -193,19 +193,19 @@ fn a_batch_is_still_open_when_its_successor_is_acknowledged() {
     let sent = app.send(&["a"], 5, (7, 0, 0));
     app.produced(sent, Some(ResponseError::RequestTimedOut));
     app.deliver(&["b"], 5, (7, 0, 1));
-    assert_eq!(app.told(), "sent app#0; sent app#1; ok app#1");
+    assert_eq!(app.take_events(), "sent app#0; sent app#1; ok app#1");
 }
 
 #[test]
-fn a_client_that_reorders_its_retries_has_not_given_up_at_once() {
+fn a_client_that_reorders_its_retries_has_not_abandoned_them() {
     let mut app = Process::new();
     app.send(&["a"], 5, (7, 0, 0));
     app.disconnect();
     app.deliver(&["b"], 5, (7, 0, 0));
-    assert_eq!(app.told(), "sent app#0; sent app#1; ok app#1");
+    assert_eq!(app.take_events(), "sent app#0; sent app#1; ok app#1");
     app.wait(60);
     app.deliver(&["c"], 5, (7, 0, 1));
-    assert_eq!(app.told(), "sent app#2; unknown app#0; ok app#2");
+    assert_eq!(app.take_events(), "sent app#2; unknown app#0; ok app#2");
 }
 
 #[test]
@@ -214,9 +214,9 @@ fn a_rejected_retry_may_be_in_the_log() {
     app.send(&["a"], 5, PLAIN);
     app.disconnect();
     let sent = app.send(&["a", "b"], 5, PLAIN);
-    app.told();
+    app.take_events();
     app.produced(sent, Some(ResponseError::TopicAuthorizationFailed));
-    assert_eq!(app.told(), "unknown app#0; failed app#1");
+    assert_eq!(app.take_events(), "unknown app#0; failed app#1");
 }
 
 #[test]
@@ -227,7 +227,7 @@ fn producers_that_live_side_by_side_have_their_own_names() {
     app.on(3).send(&["c"], 5, PLAIN);
     app.on(4).send(&["d"], 5, (7, 0, 1));
     assert_eq!(
-        app.told(),
+        app.take_events(),
         "sent app#0; +producer-2 sent app+producer-2#0; +producer-3 sent app+producer-3#0; sent app#1"
     );
     let mut setup = retrial_history::Setup::default();
@@ -243,14 +243,14 @@ fn each_transactional_id_has_its_own_transactions() {
     let mut app = Process::new();
     app.send_in_transaction("one", "a", (7, 0, 0));
     app.send_in_transaction("two", "a", (8, 0, 0));
-    app.told();
+    app.take_events();
     let end = EndTxnRequest::default().with_transactional_id(StrBytes::from("one").into());
     let end = app.request(3, &end);
     app.respond(end, &EndTxnResponse::default());
     app.send_in_transaction("two", "b", (8, 0, 1));
     app.send_in_transaction("one", "a", (7, 0, 1));
     assert_eq!(
-        app.told(),
+        app.take_events(),
         "Abort; ended ok; +producer-2 sent app+producer-2#1; +producer-2 ok app+producer-2#1; begun; \
          sent app#1; ok app#1"
     );
@@ -264,7 +264,10 @@ fn a_new_epoch_ends_the_open_transaction() {
     let init = app.request(2, &InitProducerIdRequest::default().with_transactional_id(id));
     app.respond(init, &InitProducerIdResponse::default());
     app.send_in_transaction("one", "a", (7, 1, 0));
-    assert_eq!(app.told(), "begun; sent app#0; ok app#0; initialised; begun; sent app#1; ok app#1");
+    assert_eq!(
+        app.take_events(),
+        "begun; sent app#0; ok app#0; initialised; begun; sent app#1; ok app#1"
+    );
 }
 
 #[test]
@@ -273,6 +276,6 @@ fn skipped_sequence_numbers_show_records_that_never_left_the_client() {
         let mut app = Process::new();
         app.deliver(&["a", "b"], 5, (7, 0, 0));
         app.deliver(&["c"], 6, (7, 0, sequence));
-        assert_eq!(app.told().contains("uncertain Drops"), is_uncertain);
+        assert_eq!(app.take_events().contains("uncertain Drops"), is_uncertain);
     }
 }

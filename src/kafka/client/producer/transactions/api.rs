@@ -22,7 +22,7 @@ impl Producer {
     pub async fn init_transactions(&self) -> Result<()> {
         self.call("initTransactions", |transactions, _| transactions.init()).await?;
         self.with_transactions(|transactions, features| {
-            transactions.follow(features);
+            transactions.update_protocol(features);
             Ok(())
         })
     }
@@ -99,7 +99,7 @@ impl Producer {
             let mut sender = self.shared.lock();
             if let Some(result) = outcome.get() {
                 if let Some(transactions) = &mut sender.transactions {
-                    transactions.returned(&outcome);
+                    transactions.on_returned(&outcome);
                 }
                 return Poll::Ready(result.clone());
             }

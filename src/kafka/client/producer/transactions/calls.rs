@@ -50,12 +50,12 @@ impl Call {
 pub(super) struct OpenCall(Option<(Call, Outcome)>);
 
 impl OpenCall {
-    pub(super) fn begins(&mut self, call: Call, outcome: &Outcome) {
+    pub(super) fn begin(&mut self, call: Call, outcome: &Outcome) {
         self.0 = Some((call, outcome.clone()));
     }
 
     /// Records that the application has received the result.
-    pub(super) fn returned(&mut self, outcome: &Outcome) {
+    pub(super) fn on_returned(&mut self, outcome: &Outcome) {
         if self.0.as_ref().is_some_and(|(_, open)| open.is(outcome)) {
             self.0 = None;
         }

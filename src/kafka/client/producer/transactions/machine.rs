@@ -13,7 +13,7 @@ use crate::prelude::*;
 use crate::{
     error::{ClientError, Result, is_retriable},
     group_metadata::ConsumerGroupMetadata,
-    network::{Answer, Cluster, FinalizedFeatures, NodeKey, Readiness},
+    network::{ClientResponse, Cluster, FinalizedFeatures, NodeKey, Readiness},
     observer::OffsetsByPartition,
 };
 
@@ -43,11 +43,11 @@ pub(crate) struct Transactions {
     /// True if the coordinator may know of the transaction. If not, ending it needs no EndTxn.
     started: bool,
     /// True if the epoch must be bumped once the transaction has ended.
-    needs_epoch: bool,
+    needs_epoch_bump: bool,
     /// True if the coordinator supports epoch bumps (KIP-360).
-    can_get_epoch: bool,
-    /// True if a call has completed since the last [`Self::take_news`].
-    news: bool,
+    can_bump_epoch: bool,
+    /// True if a call has completed since the last [`Self::take_call_completed`].
+    call_completed: bool,
 }
 
 impl Transactions {
@@ -69,9 +69,9 @@ impl Transactions {
             open_call: OpenCall::default(),
             partitions: Partitions::default(),
             started: false,
-            needs_epoch: false,
-            can_get_epoch: false,
-            news: false,
+            needs_epoch_bump: false,
+            can_bump_epoch: false,
+            call_completed: false,
         })
     }
 
@@ -84,7 +84,7 @@ impl Transactions {
         }
         self.change(TransactionState::Initializing)?;
         let outcome = self.enqueue(Request::InitProducerId { current: None }, Outcome::default());
-        self.open_call.begins(Call::Init, &outcome);
+        self.open_call.begin(Call::Init, &outcome);
         Ok(outcome)
     }
 
@@ -138,15 +138,15 @@ impl Transactions {
         }
         // The transaction ends with the protocol with which it began.
         let outcome = self.enqueue(Request::End { result }, Outcome::default());
-        self.open_call.begins(call, &outcome);
+        self.open_call.begin(call, &outcome);
         // A new epoch fences requests of the old protocol.
-        self.needs_epoch |= self.follow(features);
+        self.needs_epoch_bump |= self.update_protocol(features);
         Ok(outcome)
     }
 
     /// Records that the application has received the result of its call.
-    pub(super) fn returned(&mut self, outcome: &Outcome) {
-        self.open_call.returned(outcome);
+    pub(super) fn on_returned(&mut self, outcome: &Outcome) {
+        self.open_call.on_returned(outcome);
     }
 
     /// Returns an error if a record cannot be sent now. Kafka only checks this after queuing the record.
@@ -167,7 +167,7 @@ impl Transactions {
     }
 
     /// Fails the transaction because one of its records could not be queued.
-    pub(crate) fn send_failed(&mut self, error: &ClientError) {
+    pub(crate) fn on_send_failed(&mut self, error: &ClientError) {
         let is_api_error = matches!(
             error,
             ClientError::Timeout(_)
@@ -176,7 +176,7 @@ impl Transactions {
                 | ClientError::InvalidTopic(_)
         );
         if is_api_error && self.state == TransactionState::InTransaction {
-            self.batch_failed(error.clone());
+            self.on_batch_failed(error.clone());
         }
     }
 
@@ -227,7 +227,7 @@ impl Transactions {
 
     /// Adopts the cluster's `transaction.version` if it has changed. Returns true on an upgrade to version 2
     /// (`maybeUpdateTransactionV2Enabled`).
-    pub(super) fn follow(&mut self, features: FinalizedFeatures) -> bool {
+    pub(super) fn update_protocol(&mut self, features: FinalizedFeatures) -> bool {
         if features.epoch <= self.features.epoch {
             return false;
         }
@@ -281,12 +281,12 @@ impl Transactions {
     }
 
     /// Returns true if a call has completed since the last check.
-    pub(crate) fn take_news(&mut self) -> bool {
-        std::mem::take(&mut self.news)
+    pub(crate) fn take_call_completed(&mut self) -> bool {
+        std::mem::take(&mut self.call_completed)
     }
 
     /// Handles a failed batch of the transaction (`maybeTransitionToErrorState`).
-    pub(crate) fn batch_failed(&mut self, error: ClientError) {
+    pub(crate) fn on_batch_failed(&mut self, error: ClientError) {
         use kafka_protocol::ResponseError as E;
         match error {
             ClientError::Unacknowledged => self.abort_for_new_epoch(error),
@@ -296,16 +296,16 @@ impl Transactions {
                 | E::ProducerFenced
                 | E::UnsupportedVersion
                 | E::InvalidProducerIdMapping,
-            ) => self.stop(error),
+            ) => self.enter_fatal_error(error),
             error => {
-                let gave_up = match &error {
+                let was_retriable = match &error {
                     ClientError::Broker(code) => is_retriable(*code) || *code == E::InvalidTxnState,
                     error => error.is_retriable(),
                 };
-                if self.can_get_epoch && self.protocol == Protocol::V1 && !self.is_ending() {
-                    self.needs_epoch = true;
+                if self.can_bump_epoch && self.protocol == Protocol::V1 && !self.is_ending() {
+                    self.needs_epoch_bump = true;
                 }
-                self.must_abort(if gave_up {
+                self.enter_abortable_error(if was_retriable {
                     ClientError::TransactionAbortable(Box::new(error))
                 } else {
                     error
@@ -335,25 +335,27 @@ impl Transactions {
                     Readiness::Ready if cluster.can_send(node) => Some(node),
                     Readiness::Ready | Readiness::Connecting => None,
                     Readiness::BackingOff(_) => {
-                        return Some(self.queue.unreachable(now, self.config.common.retry_backoff));
+                        return Some(
+                            self.queue.on_unreachable(now, self.config.common.retry_backoff),
+                        );
                     }
                 }
             }
         };
         if let Some(node) = node {
-            let can_get_epoch = cluster.highest_version::<InitProducerIdRequest>(node) >= Some(3);
-            if let Some((request, protocol)) = self.depart(can_get_epoch) {
+            let can_bump_epoch = cluster.highest_version::<InitProducerIdRequest>(node) >= Some(3);
+            if let Some((request, protocol)) = self.start_request(can_bump_epoch) {
                 request.send(&self.producer, protocol, cluster, node, context, now);
             }
         }
         Some(Instant::FAR_FUTURE)
     }
 
-    /// Marks the next request as in flight. `can_get_epoch` is true if its broker supports KIP-360.
-    pub(super) fn depart(&mut self, can_get_epoch: bool) -> Option<(Request, Protocol)> {
-        let pending = self.queue.depart(&self.producer.transactional_id)?;
-        if pending.request.asks_transaction_coordinator() {
-            self.can_get_epoch = can_get_epoch;
+    /// Marks the next request as in flight. `can_bump_epoch` is true if its broker supports KIP-360.
+    pub(super) fn start_request(&mut self, can_bump_epoch: bool) -> Option<(Request, Protocol)> {
+        let pending = self.queue.start_request(&self.producer.transactional_id)?;
+        if pending.request.targets_transaction_coordinator() {
+            self.can_bump_epoch = can_bump_epoch;
         }
         Some((pending.request.clone(), pending.protocol))
     }
@@ -379,7 +381,7 @@ impl Transactions {
             }
             let Some(pending) = self.queue.pop() else { break };
             match (&self.error, &pending.request) {
-                (None, Request::End { .. }) => self.ended(pending.outcome),
+                (None, Request::End { .. }) => self.complete_transaction(pending.outcome),
                 (None, _) => self.settle(&pending.outcome, Ok(())),
                 (Some(error), _) => {
                     let error = error.clone();
@@ -391,18 +393,22 @@ impl Transactions {
     }
 
     /// Handles the response to the request in flight. Returns the producer's new identity if it has one.
-    pub(crate) fn answered(&mut self, answer: Answer, now: Instant) -> Option<ProducerIdAndEpoch> {
-        let pending = self.queue.answered()?;
-        match pending.request.read(answer) {
-            Ok(success) => self.succeeded(pending, success),
+    pub(crate) fn handle_response(
+        &mut self,
+        client_response: ClientResponse,
+        now: Instant,
+    ) -> Option<ProducerIdAndEpoch> {
+        let pending = self.queue.take_in_flight()?;
+        match pending.request.read(client_response) {
+            Ok(success) => self.on_success(pending, success),
             Err(error) => {
-                self.failed(pending, error, now);
+                self.on_failure(pending, error, now);
                 None
             }
         }
     }
 
-    fn succeeded(&mut self, pending: Pending, success: Success) -> Option<ProducerIdAndEpoch> {
+    fn on_success(&mut self, pending: Pending, success: Success) -> Option<ProducerIdAndEpoch> {
         let identity = match &success {
             Success::Identity(identity) => Some(*identity),
             _ => None,
@@ -427,17 +433,17 @@ impl Transactions {
                 self.queue.push(Pending { request, ..pending });
             }
             Request::CommitOffsets { .. } => self.settle(&pending.outcome, Ok(())),
-            Request::End { .. } => self.ended(pending.outcome),
+            Request::End { .. } => self.complete_transaction(pending.outcome),
         }
         identity
     }
 
     /// Completes the transaction. If an error requires an epoch bump, the call also waits for that.
-    fn ended(&mut self, outcome: Outcome) {
+    fn complete_transaction(&mut self, outcome: Outcome) {
         self.partitions = Partitions::default();
         self.started = false;
         let has_no_epoch = self.producer.identity.is_none();
-        if std::mem::take(&mut self.needs_epoch) || has_no_epoch {
+        if std::mem::take(&mut self.needs_epoch_bump) || has_no_epoch {
             self.enter(TransactionState::Initializing, None);
             self.enqueue(Request::InitProducerId { current: self.producer.identity }, outcome);
         } else {
@@ -446,7 +452,7 @@ impl Transactions {
         }
     }
 
-    fn failed(&mut self, pending: Pending, error: ClientError, now: Instant) {
+    fn on_failure(&mut self, pending: Pending, error: ClientError, now: Instant) {
         let concurrent = ClientError::Broker(ResponseError::ConcurrentTransactions);
         let is_first = matches!(pending.request, Request::AddPartitions { .. }) && !self.started;
         // `retry.backoff.ms` does not grow for these requests.
@@ -470,18 +476,18 @@ impl Transactions {
                 reached!(pending.request.is_end(), "producer: sends EndTxn again");
                 self.queue.retry(pending, now + backoff);
             }
-            Reaction::Abort(error) => self.must_abort(error),
+            Reaction::Abort(error) => self.enter_abortable_error(error),
             Reaction::AbortForNewEpoch(error) => self.abort_for_new_epoch(error),
             Reaction::Uninitialize(_) => self.enter(TransactionState::Uninitialized, None),
-            Reaction::Stop(error) => self.stop(error),
+            Reaction::Stop(error) => self.enter_fatal_error(error),
         }
     }
 
     fn settle(&mut self, outcome: &Outcome, result: Result<()>) {
-        self.news |= outcome.set(result);
+        self.call_completed |= outcome.set(result);
     }
 
-    fn must_abort(&mut self, error: ClientError) {
+    fn enter_abortable_error(&mut self, error: ClientError) {
         reached!(
             self.state == TransactionState::Committing,
             "producer: fails a commit that is under way, and must abort"
@@ -494,16 +500,16 @@ impl Transactions {
     /// Makes the error abortable if the epoch can be bumped afterwards, and fatal otherwise.
     fn abort_for_new_epoch(&mut self, error: ClientError) {
         match self.protocol {
-            Protocol::V2 => self.must_abort(error),
-            Protocol::V1 if self.can_get_epoch => {
-                self.needs_epoch = true;
-                self.must_abort(error);
+            Protocol::V2 => self.enter_abortable_error(error),
+            Protocol::V1 if self.can_bump_epoch => {
+                self.needs_epoch_bump = true;
+                self.enter_abortable_error(error);
             }
-            Protocol::V1 => self.stop(error),
+            Protocol::V1 => self.enter_fatal_error(error),
         }
     }
 
-    fn stop(&mut self, error: ClientError) {
+    fn enter_fatal_error(&mut self, error: ClientError) {
         self.enter(TransactionState::FatalError, Some(error));
     }
 
@@ -523,7 +529,7 @@ impl Transactions {
             self.error.as_ref().filter(|_| self.state == TransactionState::FatalError)
         {
             self.open_call.fail(error);
-            self.news = true;
+            self.call_completed = true;
         }
     }
 

@@ -70,7 +70,7 @@ impl Queue {
     }
 
     /// Marks the next request as in flight: the first in the queue, or a lookup of its coordinator.
-    pub(super) fn depart(&mut self, transactional_id: &str) -> Option<&Pending> {
+    pub(super) fn start_request(&mut self, transactional_id: &str) -> Option<&Pending> {
         let request = self.first()?;
         let kind = request.coordinator();
         let next = if self.coordinator(kind).is_some() {
@@ -91,7 +91,7 @@ impl Queue {
     }
 
     /// Takes the request in flight, whose response has arrived.
-    pub(super) fn answered(&mut self) -> Option<Pending> {
+    pub(super) fn take_in_flight(&mut self) -> Option<Pending> {
         self.in_flight.take()
     }
 
@@ -122,7 +122,7 @@ impl Queue {
 
     /// Forgets the first request's coordinator, because it cannot be reached. Returns when it may be looked up again;
     /// Kafka does so without a backoff.
-    pub(super) fn unreachable(&mut self, now: Instant, backoff: Duration) -> Instant {
+    pub(super) fn on_unreachable(&mut self, now: Instant, backoff: Duration) -> Instant {
         if let Some(kind) = self.first().map(Request::coordinator) {
             self.set_coordinator(kind, None);
         }

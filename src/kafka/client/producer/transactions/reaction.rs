@@ -29,7 +29,7 @@ pub(super) fn reaction(request: &Request, error: ClientError) -> Reaction {
         other => return Reaction::Stop(other),
     };
     let known = ClientError::Broker(code);
-    let unexpected = ClientError::UnexpectedAnswer { request: request.name(), code };
+    let unexpected = ClientError::UnexpectedResponse { request: request.name(), code };
     match code {
         E::NotCoordinator | E::CoordinatorNotAvailable => Reaction::FindCoordinator,
         E::RequestTimedOut if matches!(request, Request::CommitOffsets { .. }) => {

@@ -13,7 +13,8 @@ use crate::{
     error::{ClientError, Result, code_error, is_retriable},
     group_metadata::ConsumerGroupMetadata,
     network::{
-        Answer, Cluster, CoordinatorType, NodeKey, find_coordinator, read_coordinator, wire_name,
+        ClientResponse, Cluster, CoordinatorType, NodeKey, find_coordinator, read_coordinator,
+        wire_name,
     },
     observer::OffsetsByPartition,
 };
@@ -118,7 +119,7 @@ impl Request {
     }
 
     /// True if the request goes to the transaction coordinator.
-    pub(super) fn asks_transaction_coordinator(&self) -> bool {
+    pub(super) fn targets_transaction_coordinator(&self) -> bool {
         !matches!(self, Request::FindCoordinator { .. } | Request::CommitOffsets { .. })
     }
 
@@ -188,34 +189,34 @@ impl Request {
         }
     }
 
-    pub(super) fn read(&self, answer: Answer) -> Result<Success> {
+    pub(super) fn read(&self, client_response: ClientResponse) -> Result<Success> {
         match self {
             Request::FindCoordinator { .. } => {
-                let (response, version) = answer.read::<FindCoordinatorResponse>()?;
+                let (response, version) = client_response.read::<FindCoordinatorResponse>()?;
                 let (broker, address) = read_coordinator(&response, version)?;
                 Ok(Success::Coordinator(broker, address))
             }
             Request::InitProducerId { .. } => {
-                let (response, _) = answer.read::<InitProducerIdResponse>()?;
+                let (response, _) = client_response.read::<InitProducerIdResponse>()?;
                 read_identity(&response).map(Success::Identity)
             }
             Request::AddPartitions { .. } => {
-                let (response, _) = answer.read::<AddPartitionsToTxnResponse>()?;
+                let (response, _) = client_response.read::<AddPartitionsToTxnResponse>()?;
                 let topics = response.results_by_topic_v3_and_below.iter();
                 let partitions = topics.flat_map(|topic| &topic.results_by_partition);
                 check(partitions.map(|partition| partition.partition_error_code))
             }
             Request::AddOffsets { .. } => {
-                let (response, _) = answer.read::<AddOffsetsToTxnResponse>()?;
+                let (response, _) = client_response.read::<AddOffsetsToTxnResponse>()?;
                 check([response.error_code])
             }
             Request::CommitOffsets { .. } => {
-                let (response, _) = answer.read::<TxnOffsetCommitResponse>()?;
+                let (response, _) = client_response.read::<TxnOffsetCommitResponse>()?;
                 let partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
                 check(partitions.map(|partition| partition.error_code))
             }
             Request::End { .. } => {
-                let (response, _) = answer.read::<EndTxnResponse>()?;
+                let (response, _) = client_response.read::<EndTxnResponse>()?;
                 check([response.error_code])?;
                 // Before version 5, the response has no identity.
                 let identity = ProducerIdAndEpoch {

@@ -21,7 +21,7 @@ use crate::prelude::*;
 use crate::{
     error::ClientError,
     group_metadata::ConsumerGroupMetadata,
-    network::{Answer, Failure, FailureCause, FinalizedFeatures},
+    network::{ClientResponse, Failure, FailureCause, FinalizedFeatures},
     observer::OffsetsByPartition,
 };
 
@@ -55,10 +55,10 @@ fn identity(epoch: i16) -> ProducerIdAndEpoch {
     ProducerIdAndEpoch { id: ProducerId(7), epoch: ProducerEpoch(epoch) }
 }
 
-fn respond(message: &impl Encodable, version: i16) -> Answer {
+fn respond(message: &impl Encodable, version: i16) -> ClientResponse {
     let mut body = BytesMut::new();
     message.encode(&mut body, version).unwrap();
-    Answer::Response { version, body: body.freeze() }
+    ClientResponse::Received { version, body: body.freeze() }
 }
 
 impl Rig {
@@ -76,7 +76,7 @@ impl Rig {
         let init = rig.transactions.init().unwrap();
         rig.run(0);
         rig.take(&init).unwrap();
-        rig.transactions.follow(features);
+        rig.transactions.update_protocol(features);
         rig.transactions.begin().unwrap();
         rig
     }
@@ -101,15 +101,15 @@ impl Rig {
                 Next::Lookup | Next::Due(..) => break,
             }
         }
-        let (request, _) = self.transactions.depart(self.gives_epochs).unwrap();
+        let (request, _) = self.transactions.start_request(self.gives_epochs).unwrap();
         let name = request.name();
         self.sent = Some(request);
         Some(name)
     }
 
     /// Responds to the request in flight. `epoch` is the producer's next one.
-    fn answer(&mut self, code: i16, epoch: i16) -> Option<ProducerIdAndEpoch> {
-        let answer = match self.sent.take().unwrap() {
+    fn respond_with(&mut self, code: i16, epoch: i16) -> Option<ProducerIdAndEpoch> {
+        let client_response = match self.sent.take().unwrap() {
             Request::FindCoordinator { .. } => {
                 let found = Coordinator::default()
                     .with_error_code(code)
@@ -160,17 +160,17 @@ impl Rig {
                 }
             }
         };
-        self.transactions.answered(answer, self.now)
+        self.transactions.handle_response(client_response, self.now)
     }
 
-    fn refuse(&mut self, error: ResponseError) {
-        self.answer(error.code(), 0);
+    fn reject(&mut self, error: ResponseError) {
+        self.respond_with(error.code(), 0);
     }
 
     fn lose(&mut self) {
         self.sent = None;
         let failure = Failure { cause: FailureCause::Disconnected, was_sent: true };
-        self.transactions.answered(Answer::Failed(failure), self.now);
+        self.transactions.handle_response(ClientResponse::Failed(failure), self.now);
     }
 
     /// Responds to all requests with success, and returns their names.
@@ -178,14 +178,14 @@ impl Rig {
         let mut names = Vec::new();
         while let Some(name) = self.send(false) {
             names.push(name);
-            self.answer(0, epoch);
+            self.respond_with(0, epoch);
         }
         names
     }
 
     /// Returns a call's result to the application.
     fn take(&mut self, outcome: &Outcome) -> Result<(), ClientError> {
-        self.transactions.returned(outcome);
+        self.transactions.on_returned(outcome);
         outcome.get().expect("the call has ended").clone()
     }
 
@@ -232,7 +232,7 @@ fn version_2_sends_only_offsets_and_the_end_and_gets_an_epoch_each_time() {
         rig.take(&sent).unwrap();
         let commit = rig.transactions.end(Commit, V2).unwrap();
         assert_eq!(rig.send(false), Some("EndTxn"));
-        assert_eq!(rig.answer(0, epoch), Some(identity(epoch)));
+        assert_eq!(rig.respond_with(0, epoch), Some(identity(epoch)));
         rig.take(&commit).unwrap();
         rig.transactions.begin().unwrap();
     }
@@ -244,14 +244,14 @@ fn the_end_waits_for_all_batches_and_needs_no_request_without_any() {
     let commit = rig.transactions.end(Commit, V1).unwrap();
     assert_eq!(rig.send(true), None);
     assert_eq!(rig.send(false), Some("EndTxn"));
-    rig.answer(0, 0);
+    rig.respond_with(0, 0);
     rig.take(&commit).unwrap();
     rig.transactions.begin().unwrap();
     assert_eq!(rig.abort(0), [""; 0]);
 }
 
 #[test]
-fn calls_in_the_wrong_state_are_refused_and_change_nothing() {
+fn calls_in_the_wrong_state_are_rejected_and_change_nothing() {
     let illegal = |result: Result<(), ClientError>| {
         assert_eq!(result.unwrap_err().exception_name(), "IllegalStateException");
     };
@@ -274,14 +274,14 @@ fn calls_in_the_wrong_state_are_refused_and_change_nothing() {
 }
 
 #[test]
-fn a_call_that_timed_out_is_repeated_and_no_other_is_allowed() {
+fn a_call_that_timed_out_is_retried_and_no_other_is_allowed() {
     let mut rig = Rig::with_a_partition();
     let first = rig.transactions.end(Commit, V1).unwrap();
     assert_eq!(rig.send(false), Some("EndTxn"));
-    let refused = rig.transactions.end(Abort, V1).unwrap_err();
-    assert!(refused.to_string().contains("`commitTransaction` timed out"), "{refused}");
+    let rejected = rig.transactions.end(Abort, V1).unwrap_err();
+    assert!(rejected.to_string().contains("`commitTransaction` timed out"), "{rejected}");
     assert!(rig.transactions.begin().is_err() && rig.transactions.check_send().is_err());
-    rig.answer(0, 0);
+    rig.respond_with(0, 0);
     let second = rig.transactions.end(Commit, V1).unwrap();
     assert!(second.is(&first));
     rig.take(&second).unwrap();
@@ -301,7 +301,7 @@ fn with_each_request(mut act: impl FnMut(&mut Rig, &'static str)) {
                     return Some(name);
                 }
                 sent += 1;
-                rig.answer(0, 0);
+                rig.respond_with(0, 0);
             }
             None
         };
@@ -332,13 +332,13 @@ fn with_each_request(mut act: impl FnMut(&mut Rig, &'static str)) {
 }
 
 #[test]
-fn every_request_is_repeated_after_a_lost_answer() {
+fn every_request_is_retried_after_a_lost_response() {
     with_each_request(|rig, name| {
         let request = rig.sent.clone();
         rig.lose();
         if name != "FindCoordinator" {
             assert_eq!(rig.send(false), Some("FindCoordinator"));
-            rig.answer(0, 0);
+            rig.respond_with(0, 0);
         }
         let before = rig.now;
         assert_eq!(rig.send(false), Some(name));
@@ -348,9 +348,9 @@ fn every_request_is_repeated_after_a_lost_answer() {
 }
 
 #[test]
-fn every_request_is_repeated_after_a_retriable_error() {
+fn every_request_is_retried_after_a_retriable_error() {
     with_each_request(|rig, name| {
-        rig.refuse(ResponseError::CoordinatorLoadInProgress);
+        rig.reject(ResponseError::CoordinatorLoadInProgress);
         assert_eq!(rig.send(false), Some(name));
     });
 }
@@ -361,7 +361,7 @@ fn a_fenced_producer_can_only_be_closed() {
         if name == "FindCoordinator" {
             return;
         }
-        rig.refuse(ResponseError::InvalidProducerEpoch);
+        rig.reject(ResponseError::InvalidProducerEpoch);
         let fenced = Err(ClientError::Broker(ResponseError::ProducerFenced));
         assert_eq!(rig.send(false), None);
         assert_eq!(rig.transactions.fatal_error(), fenced.as_ref().err(), "{name}");
@@ -375,29 +375,29 @@ fn a_member_that_left_its_group_must_abort() {
     let mut rig = Rig::in_transaction(V2);
     let sent = rig.transactions.send_offsets(offsets(), group()).unwrap();
     assert_eq!(rig.send(false), Some("FindCoordinator"));
-    rig.answer(0, 0);
+    rig.respond_with(0, 0);
     rig.send(false);
-    rig.refuse(ResponseError::IllegalGeneration);
+    rig.reject(ResponseError::IllegalGeneration);
     assert_eq!(rig.take(&sent), Err(ClientError::CommitFailed));
-    let refused = rig.transactions.end(Commit, V2).unwrap_err();
-    assert_eq!(refused, ClientError::TransactionFailed(Box::new(ClientError::CommitFailed)));
+    let rejected = rig.transactions.end(Commit, V2).unwrap_err();
+    assert_eq!(rejected, ClientError::TransactionFailed(Box::new(ClientError::CommitFailed)));
     assert_eq!(rig.abort(1), ["EndTxn"]);
     rig.transactions.begin().unwrap();
 }
 
 #[test]
-fn after_an_abortable_error_version_1_asks_for_a_new_epoch() {
+fn after_an_abortable_error_version_1_requests_a_new_epoch() {
     let mut rig = Rig::with_a_partition();
-    rig.transactions.batch_failed(ClientError::Timeout("delivery.timeout.ms".into()));
+    rig.transactions.on_batch_failed(ClientError::Timeout("delivery.timeout.ms".into()));
     let reason = rig.transactions.reason_to_abort().unwrap();
     assert_eq!(reason.exception_name(), "TransactionAbortableException");
     let abort = rig.transactions.end(Abort, V1).unwrap();
     assert_eq!(rig.send(false), Some("EndTxn"));
-    rig.answer(0, 0);
+    rig.respond_with(0, 0);
     assert!(abort.get().is_none(), "the call waits for the epoch");
     assert_eq!(rig.send(false), Some("InitProducerId"));
     assert_eq!(rig.sent, Some(Request::InitProducerId { current: Some(identity(0)) }));
-    assert_eq!(rig.answer(0, 1), Some(identity(1)));
+    assert_eq!(rig.respond_with(0, 1), Some(identity(1)));
     rig.take(&abort).unwrap();
     rig.transactions.begin().unwrap();
 }
@@ -412,7 +412,7 @@ fn lost_records_are_fatal_without_new_epochs() {
     rig.transactions.begin().unwrap();
     rig.write(0);
     rig.run(0);
-    rig.transactions.batch_failed(ClientError::Unacknowledged);
+    rig.transactions.on_batch_failed(ClientError::Unacknowledged);
     assert_eq!(rig.transactions.fatal_error(), Some(&ClientError::Unacknowledged));
 }
 
@@ -422,7 +422,7 @@ fn a_batch_that_fails_during_the_commit_fails_the_commit() {
     rig.write(0);
     let commit = rig.transactions.end(Commit, V2).unwrap();
     assert_eq!(rig.send(true), None);
-    rig.transactions.batch_failed(ClientError::Broker(ResponseError::InvalidRecord));
+    rig.transactions.on_batch_failed(ClientError::Broker(ResponseError::InvalidRecord));
     assert_eq!(rig.send(false), None);
     let error = rig.take(&commit).unwrap_err();
     assert_eq!(error, ClientError::Broker(ResponseError::InvalidRecord));
@@ -434,10 +434,10 @@ fn a_transaction_ends_in_the_protocol_in_which_it_began() {
     let mut rig = Rig::with_a_partition();
     let commit = rig.transactions.end(Commit, V2).unwrap();
     rig.transactions.next(false, rig.now);
-    let (request, protocol) = rig.transactions.depart(true).unwrap();
+    let (request, protocol) = rig.transactions.start_request(true).unwrap();
     assert_eq!(protocol, Protocol::V1);
     rig.sent = Some(request);
-    rig.answer(0, 0);
+    rig.respond_with(0, 0);
     assert_eq!(rig.run(1), ["InitProducerId"], "requests of the old protocol are fenced");
     rig.take(&commit).unwrap();
     rig.transactions.begin().unwrap();
@@ -450,7 +450,7 @@ fn the_first_partitions_wait_only_shortly_for_the_end_of_the_last_transaction() 
     let mut rig = Rig::in_transaction(V1);
     rig.write(0);
     rig.send(false);
-    rig.refuse(ResponseError::ConcurrentTransactions);
+    rig.reject(ResponseError::ConcurrentTransactions);
     let before = rig.now;
     assert_eq!(rig.run(0), ["AddPartitionsToTxn"]);
     assert_eq!(rig.now.since(before), Duration::from_millis(20));
@@ -461,9 +461,9 @@ fn a_producer_without_permission_may_try_again() {
     let mut rig = Rig::new();
     let init = rig.transactions.init().unwrap();
     rig.send(false);
-    rig.answer(0, 0);
+    rig.respond_with(0, 0);
     rig.send(false);
-    rig.refuse(ResponseError::TransactionalIdAuthorizationFailed);
+    rig.reject(ResponseError::TransactionalIdAuthorizationFailed);
     let error = rig.take(&init).unwrap_err();
     assert_eq!(error.exception_name(), "TransactionalIdAuthorizationException");
     let init = rig.transactions.init().unwrap();

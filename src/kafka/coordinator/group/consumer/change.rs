@@ -2,10 +2,10 @@
 
 use std::collections::VecDeque;
 
-use super::{answer::Refusal, search::FoundTopics};
+use super::{response::Rejection, search::FoundTopics};
 use crate::prelude::*;
 use crate::{
-    group::{Effect, GroupResponse, share::ShareInput, turn::Deadline},
+    group::{Effect, GroupResponse, context::Deadline, share::ShareInput},
     interface::{AppendToken, Request},
 };
 
@@ -60,14 +60,14 @@ impl Input {
     }
 
     /// Returns the error reply for this input; `None` if it is not a request.
-    pub(crate) fn refused(&self, error: ResponseError) -> Option<Effect> {
+    pub(crate) fn rejected(&self, error: ResponseError) -> Option<Effect> {
         let (request, response) = match self {
             Input::Share(ShareInput::Request(request)) => {
                 (request.token, GroupResponse::Share(Err(error.into())))
             }
             Input::Share(ShareInput::SessionEnded(_)) => return None,
             Input::Heartbeat(request) => {
-                (request.token, GroupResponse::refused_heartbeat(&Refusal::from(error)))
+                (request.token, GroupResponse::rejected_heartbeat(&Rejection::from(error)))
             }
             Input::Leave(request) => (request.token, GroupResponse::leave_error(error)),
             Input::Join(request, _) => {
@@ -117,10 +117,10 @@ impl Changes {
         effects: &mut Vec<Effect>,
     ) -> Option<Input> {
         let Some(waiting) = self.0.get_mut(group) else { return Some(input) };
-        let refused =
-            waiting.is_late.then(|| input.refused(ResponseError::CoordinatorNotAvailable));
-        match refused.flatten() {
-            Some(refused) => effects.push(refused),
+        let rejected =
+            waiting.is_late.then(|| input.rejected(ResponseError::CoordinatorNotAvailable));
+        match rejected.flatten() {
+            Some(rejected) => effects.push(rejected),
             None => waiting.inputs.push_back(input),
         }
         None
@@ -131,9 +131,9 @@ impl Changes {
         let Some(waiting) = self.0.get_mut(group) else { return };
         waiting.is_late = true;
         waiting.inputs.retain(|input| {
-            let refused = input.refused(ResponseError::CoordinatorNotAvailable);
-            let is_request = refused.is_some();
-            effects.extend(refused);
+            let rejected = input.rejected(ResponseError::CoordinatorNotAvailable);
+            let is_request = rejected.is_some();
+            effects.extend(rejected);
             !is_request
         });
     }
@@ -142,6 +142,6 @@ impl Changes {
     pub(crate) fn resign(&mut self, effects: &mut Vec<Effect>) {
         let waiting = std::mem::take(&mut self.0).into_values();
         let inputs = waiting.flat_map(|waiting| waiting.inputs);
-        effects.extend(inputs.filter_map(|input| input.refused(ResponseError::NotCoordinator)));
+        effects.extend(inputs.filter_map(|input| input.rejected(ResponseError::NotCoordinator)));
     }
 }

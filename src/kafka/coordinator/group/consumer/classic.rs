@@ -7,19 +7,19 @@
 use kafka_protocol::messages::consumer_group_heartbeat_request::TopicPartitions;
 
 use super::{
-    answer::Refusal,
     draft::Draft,
-    group::{AWAY, ConsumerGroup, Member},
+    group::{ConsumerGroup, LEAVING_STATIC, Member},
     patterns::PatternChange,
+    response::Rejection,
 };
 use crate::prelude::*;
 use crate::{
     group::{
         Effect, GroupCoordinator, GroupResponse,
+        context::Deadline,
         join::REQUIRES_MEMBER_ID,
         member::millis,
         subscription::{PROTOCOL_TYPE, encode_assignment, read_subscription},
-        turn::Deadline,
         writes::Deferred,
     },
     interface::{Now, Request},
@@ -34,7 +34,7 @@ impl GroupCoordinator {
     }
 
     /// Handles a classic member's JoinGroup. An empty consumer group is replaced by a classic group instead.
-    pub(super) fn take_join(
+    pub(super) fn on_join(
         &mut self,
         now: Now,
         group: &GroupId,
@@ -49,10 +49,10 @@ impl GroupCoordinator {
         let response = draft.join(&request, new_member);
         let change = draft.finish();
         match response {
-            Err(refusal) => {
-                let is_id = refusal.error == ResponseError::MemberIdRequired;
+            Err(rejection) => {
+                let is_id = rejection.error == ResponseError::MemberIdRequired;
                 let member = if is_id { new_member.to_string() } else { String::new() };
-                let response = GroupResponse::join_error(&member, refusal.error);
+                let response = GroupResponse::join_error(&member, rejection.error);
                 effects.push(Effect::Reply { request: token, response });
             }
             Ok(response) => {
@@ -61,14 +61,14 @@ impl GroupCoordinator {
                 self.deadlines.cancel(&Deadline::MemberJoin(group.clone(), member.clone()));
                 let end = now.instant + millis(request.body.rebalance_timeout_ms);
                 self.deadlines.set(Deadline::MemberSync(group.clone(), member), end);
-                let answer = Deferred::promise(token, GroupResponse::Join(response));
-                self.commit_change(now, change, Some(answer), effects);
+                let reply = Deferred::promise(token, GroupResponse::Join(response));
+                self.commit_change(now, change, Some(reply), effects);
             }
         }
     }
 
     /// Handles a classic member's SyncGroup, returning its assignment.
-    pub(super) fn take_sync(
+    pub(super) fn on_sync(
         &mut self,
         now: Now,
         group: &GroupId,
@@ -93,8 +93,8 @@ impl GroupCoordinator {
         let member = group.classic_member(&body.member_id, instance, body.generation_id)?;
         let first = member.details.classic.as_ref().and_then(|classic| classic.protocols.first());
         let (name, subscription) = first.ok_or(ResponseError::InconsistentGroupProtocol)?;
-        if body.protocol_type.as_deref().is_some_and(|asked| asked != PROTOCOL_TYPE)
-            || body.protocol_name.as_ref().is_some_and(|asked| asked != name)
+        if body.protocol_type.as_deref().is_some_and(|requested| requested != PROTOCOL_TYPE)
+            || body.protocol_name.as_ref().is_some_and(|requested| requested != name)
         {
             return Err(ResponseError::InconsistentGroupProtocol);
         }
@@ -115,7 +115,7 @@ impl GroupCoordinator {
     }
 
     /// Handles a classic member's Heartbeat: renews its session, and returns REBALANCE_IN_PROGRESS if it must rejoin.
-    pub(super) fn take_classic_heartbeat(
+    pub(super) fn on_classic_heartbeat(
         &mut self,
         now: Now,
         group: &GroupId,
@@ -136,7 +136,8 @@ impl GroupCoordinator {
         };
         // The target assignment is normally updated by consumer-protocol heartbeats. If no member sends those, update
         // it here.
-        if draft.members.values().all(|it| it.is_classic() || it.assignment.epoch == AWAY) {
+        if draft.members.values().all(|it| it.is_classic() || it.assignment.epoch == LEAVING_STATIC)
+        {
             draft.renew_epoch(false);
             draft.renew_target();
         }
@@ -147,8 +148,8 @@ impl GroupCoordinator {
             self.await_join(now, group, &member);
         }
         let error = must_join.then_some(ResponseError::RebalanceInProgress);
-        let answer = Deferred::promise(request.token, GroupResponse::heartbeat(error));
-        self.commit_change(now, change, Some(answer), effects);
+        let reply = Deferred::promise(request.token, GroupResponse::heartbeat(error));
+        self.commit_change(now, change, Some(reply), effects);
     }
 
     /// Restarts the session of a classic member, which has a timeout of its own.
@@ -205,8 +206,9 @@ impl ConsumerGroup {
     fn supports(&self, body: &JoinGroupRequest) -> bool {
         let classic = || self.members.values().filter_map(|it| it.details.classic.as_ref());
         body.protocol_type.as_str() == PROTOCOL_TYPE
-            && body.protocols.iter().any(|asked| {
-                classic().all(|known| known.protocols.iter().any(|(name, _)| *name == asked.name))
+            && body.protocols.iter().any(|requested| {
+                classic()
+                    .all(|known| known.protocols.iter().any(|(name, _)| *name == requested.name))
             })
     }
 }
@@ -217,13 +219,13 @@ impl Draft<'_> {
         &mut self,
         request: &Request<JoinGroupRequest>,
         new_member: Uuid,
-    ) -> Result<JoinGroupResponse, Refusal> {
+    ) -> Result<JoinGroupResponse, Rejection> {
         let body = &request.body;
         let instance = body.group_instance_id.as_ref();
-        if !self.around.config.migration.allows_mixing() || !self.supports(body) {
+        if !self.context.config.migration.allows_mixing() || !self.supports(body) {
             return Err(ResponseError::InconsistentGroupProtocol.into());
         }
-        self.check_room(&body.member_id, instance)?;
+        self.check_capacity(&body.member_id, instance)?;
         let is_dynamic_and_new = body.member_id.is_empty() && instance.is_none();
         if is_dynamic_and_new && request.caller.api_version >= REQUIRES_MEMBER_ID {
             return Err(ResponseError::MemberIdRequired.into());
@@ -234,7 +236,7 @@ impl Draft<'_> {
         let replaced = instance.and_then(|instance| self.static_member(instance));
         let replaces_consumer = replaced.is_some_and(|replaced| !replaced.is_classic());
         let member = self.find_or_add(body, new_member)?;
-        let details = told(&member.details, request, &subscription);
+        let details = updated_details(&member.details, request, &subscription);
         let names_changed = details.topics != member.details.topics;
         if details != member.details {
             self.write(ConsumerRecord::Member(member.id.clone(), Some(details)));
@@ -267,7 +269,7 @@ impl Draft<'_> {
         &mut self,
         body: &JoinGroupRequest,
         new_member: Uuid,
-    ) -> Result<Arc<Member>, Refusal> {
+    ) -> Result<Arc<Member>, Rejection> {
         let is_new = body.member_id.is_empty();
         let id = match is_new {
             true => MemberId::from(new_member.to_string()),
@@ -284,7 +286,7 @@ impl Draft<'_> {
 }
 
 /// Returns the member's details, updated from its JoinGroup.
-fn told(
+fn updated_details(
     known: &MemberDetails,
     request: &Request<JoinGroupRequest>,
     subscription: &ConsumerProtocolSubscription,

@@ -14,7 +14,7 @@ use crate::{
 
 /// The context for handling a group's input: configuration, metadata and time.
 #[derive(Clone, Copy)]
-pub(super) struct Surroundings<'a> {
+pub(super) struct DraftContext<'a> {
     pub config: &'a ConsumerGroupConfig,
     /// `group.max.size`
     pub max_classic_size: usize,
@@ -60,7 +60,7 @@ pub(super) struct Draft<'a> {
     /// Why members are removed, if any are.
     pub reason: Option<RemovalReason>,
     pub downgrade: Option<Downgrade>,
-    pub around: Surroundings<'a>,
+    pub context: DraftContext<'a>,
 }
 
 /// Lets a draft be read like a group.
@@ -73,8 +73,8 @@ impl Deref for Draft<'_> {
 }
 
 impl<'a> Draft<'a> {
-    pub(super) fn new(group: Arc<ConsumerGroup>, around: Surroundings<'a>) -> Self {
-        Draft { group, records: Vec::new(), reason: None, downgrade: None, around }
+    pub(super) fn new(group: Arc<ConsumerGroup>, context: DraftContext<'a>) -> Self {
+        Draft { group, records: Vec::new(), reason: None, downgrade: None, context }
     }
 
     pub(super) fn write(&mut self, record: ConsumerRecord) {
@@ -90,7 +90,7 @@ impl<'a> Draft<'a> {
     }
 
     pub(super) fn image(&self) -> &'a Image {
-        &self.around.metadata.image
+        &self.context.metadata.image
     }
 
     pub(super) fn finish(self) -> Change {
@@ -99,7 +99,7 @@ impl<'a> Draft<'a> {
     }
 }
 
-impl Surroundings<'_> {
+impl DraftContext<'_> {
     /// Returns the group's override of a setting, in milliseconds.
     pub(super) fn setting(&self, group: &str, name: &str) -> Option<u64> {
         let resource = ConfigResource::Group(group.to_owned());

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::{
     Assignor,
-    assignor::{Problem, Reader},
+    assignor::{GroupSpec, Subscriber},
     draft::Draft,
 };
 use crate::prelude::*;
@@ -26,16 +26,16 @@ impl Draft<'_> {
     /// Computes the target assignment for the group epoch, unless it exists or the previous one is less than
     /// `group.consumer.assignment.interval.ms` old.
     pub(super) fn renew_target(&mut self) {
-        let now = self.around.now.timestamp();
+        let now = self.context.now.timestamp();
         let made_at = self.target.made_at;
         let is_young = made_at.0 != 0 && now.0 < made_at.0.saturating_add(self.interval());
         if self.target.epoch >= self.epoch.epoch || is_young {
             return;
         }
         let preferred = self.preferred_assignor().and_then(Assignor::named);
-        let assignor = preferred.unwrap_or_else(|| self.around.config.default_assignor());
+        let assignor = preferred.unwrap_or_else(|| self.context.config.default_assignor());
         let topics = self.members.values().map(|member| self.topics_of(member, self.image()));
-        let assigned = assignor.assign(&self.problem(topics.collect()));
+        let assigned = assignor.assign(&self.spec(topics.collect()));
         let members: Vec<MemberId> = self.members.keys().cloned().collect();
         for (member, partitions) in members.into_iter().zip(assigned) {
             if self.targets.get(&member).is_none_or(|known| **known != partitions) {
@@ -47,13 +47,13 @@ impl Draft<'_> {
     }
 
     fn interval(&self) -> i64 {
-        let own = self.around.setting(self.id.as_str(), "consumer.assignment.interval.ms");
-        let interval = own.unwrap_or(self.around.config.assignment_interval.as_millis() as u64);
+        let own = self.context.setting(self.id.as_str(), "consumer.assignment.interval.ms");
+        let interval = own.unwrap_or(self.context.config.assignment_interval.as_millis() as u64);
         i64::try_from(interval).unwrap_or(i64::MAX)
     }
 
     /// Builds the assignor's input. `topics` holds each member's subscribed topics.
-    fn problem(&self, topics: Vec<SortedSet<Uuid>>) -> Problem<'_> {
+    fn spec(&self, topics: Vec<SortedSet<Uuid>>) -> GroupSpec<'_> {
         let all: SortedSet<Uuid> = topics.iter().flatten().copied().collect();
         let counts = all.into_iter().filter_map(|id| {
             let topic = self.image().topic_by_id(id)?;
@@ -63,7 +63,7 @@ impl Draft<'_> {
         // After an upgrade the targets come from a client-side assignor, which may have assigned a partition twice, or
         // assigned one that does not exist.
         let mut given = BTreeSet::new();
-        let readers = self.members.values().zip(topics).map(|(member, topics)| {
+        let subscribers = self.members.values().zip(topics).map(|(member, topics)| {
             let mut target =
                 self.targets.get(&member.id).map_or_else(Partitions::new, |it| (**it).clone());
             target.retain(|topic, numbers| {
@@ -71,14 +71,14 @@ impl Draft<'_> {
                 numbers.retain(|number| all.contains(number) && given.insert((*topic, *number)));
                 !numbers.is_empty()
             });
-            Reader {
+            Subscriber {
                 id: &member.id,
                 instance_id: member.details.instance_id.as_deref(),
                 topics,
                 target,
             }
         });
-        let readers = readers.collect();
-        Problem { readers, topics: counts, is_homogeneous: self.is_homogeneous() }
+        let subscribers = subscribers.collect();
+        GroupSpec { subscribers, topics: counts, is_homogeneous: self.is_homogeneous() }
     }
 }

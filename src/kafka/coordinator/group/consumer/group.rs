@@ -15,7 +15,7 @@ pub(super) const JOINING: i32 = 0;
 /// The epoch of a member that leaves.
 pub(super) const LEAVING: i32 = -1;
 /// The epoch of a static member that leaves temporarily.
-pub(super) const AWAY: i32 = -2;
+pub(super) const LEAVING_STATIC: i32 = -2;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum ConsumerGroupState {
@@ -210,7 +210,7 @@ impl ConsumerGroup {
     }
 
     /// Returns how many members subscribe with this regular expression.
-    pub(crate) fn readers_of(&self, pattern: &StrBytes) -> usize {
+    pub(crate) fn subscriber_count(&self, pattern: &StrBytes) -> usize {
         self.members.values().filter(|member| member.pattern() == Some(pattern)).count()
     }
 

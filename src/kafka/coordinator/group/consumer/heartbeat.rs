@@ -6,11 +6,11 @@ use kafka_protocol::messages::{
 };
 
 use super::{
-    answer::{HeartbeatAnswer, Refusal},
     draft::Draft,
-    group::{AWAY, JOINING, Member},
+    group::{JOINING, LEAVING_STATIC, Member},
     patterns::PatternChange,
     reconcile::{Goal, advance},
+    response::{HeartbeatResult, Rejection},
 };
 use crate::prelude::*;
 use crate::{
@@ -20,14 +20,14 @@ use crate::{
 
 impl Draft<'_> {
     /// Applies a heartbeat, and advances the member one step towards its target assignment.
-    pub(super) fn beat(
+    pub(super) fn apply_heartbeat(
         &mut self,
         caller: &Caller,
         body: &ConsumerGroupHeartbeatRequest,
-    ) -> Result<HeartbeatAnswer, Refusal> {
-        self.check_room(&body.member_id, body.instance_id.as_ref())?;
+    ) -> Result<HeartbeatResult, Rejection> {
+        self.check_capacity(&body.member_id, body.instance_id.as_ref())?;
         let member = self.find_or_join(body)?;
-        let details = told(&member.details, caller, body);
+        let details = updated_details(&member.details, caller, body);
         let names_changed = details.topics != member.details.topics;
         let assignor_before = self.assignor_name();
         let last_search = self.last_search();
@@ -48,16 +48,20 @@ impl Draft<'_> {
             .with_member_epoch(assignment.epoch)
             .with_heartbeat_interval_ms(self.heartbeat_interval());
         if body.member_epoch == JOINING
-            || says_all(body)
+            || is_full_request(body)
             || assignment.assigned != member.assignment.assigned
         {
             response.assignment = Some(sent(&assignment.assigned));
         }
-        Ok(HeartbeatAnswer { response, unresolved: self.unresolved(last_search) })
+        Ok(HeartbeatResult { response, unresolved: self.unresolved(last_search) })
     }
 
-    pub(super) fn check_room(&self, id: &str, instance: Option<&StrBytes>) -> Result<(), Refusal> {
-        let max = self.around.config.max_size;
+    pub(super) fn check_capacity(
+        &self,
+        id: &str,
+        instance: Option<&StrBytes>,
+    ) -> Result<(), Rejection> {
+        let max = self.context.config.max_size;
         let is_known = self.members.contains_key(id)
             || instance.is_some_and(|it| self.static_members.contains_key(it));
         if is_known || self.members.len() < max {
@@ -65,14 +69,14 @@ impl Draft<'_> {
         }
         let message =
             format!("The consumer group has reached its maximum capacity of {max} members.");
-        Err(Refusal::new(ResponseError::GroupMaxSizeReached, message))
+        Err(Rejection::new(ResponseError::GroupMaxSizeReached, message))
     }
 
     /// Returns the member as it was before this heartbeat.
     fn find_or_join(
         &mut self,
         body: &ConsumerGroupHeartbeatRequest,
-    ) -> Result<Arc<Member>, Refusal> {
+    ) -> Result<Arc<Member>, Rejection> {
         let id = MemberId::from(body.member_id.as_str());
         let is_joining = body.member_epoch == JOINING;
         let Some(instance) = &body.instance_id else {
@@ -88,7 +92,7 @@ impl Draft<'_> {
         let Some(known) = self.static_member(instance).cloned() else {
             if !is_joining {
                 let message = format!("Instance id {instance} is unknown.");
-                return Err(Refusal::new(ResponseError::UnknownMemberId, message));
+                return Err(Rejection::new(ResponseError::UnknownMemberId, message));
             }
             return Ok(self.member_or_new(id));
         };
@@ -106,9 +110,9 @@ impl Draft<'_> {
         self.members.get(&id).cloned().unwrap_or_else(|| Arc::new(Member::new(id)))
     }
 
-    pub(super) fn unknown(&self, member: &str) -> Refusal {
+    pub(super) fn unknown(&self, member: &str) -> Rejection {
         let message = format!("Member {member} is not a member of group {}.", self.id);
-        Refusal::new(ResponseError::UnknownMemberId, message)
+        Rejection::new(ResponseError::UnknownMemberId, message)
     }
 
     /// Checks that a static member uses the member id with which it last joined.
@@ -117,14 +121,14 @@ impl Draft<'_> {
         known: &Member,
         id: &MemberId,
         instance: &str,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         if known.id == *id {
             return Ok(());
         }
         let owner = &known.id;
         let message =
             format!("Static member {id} with instance id {instance} was fenced by member {owner}.");
-        Err(Refusal::new(ResponseError::FencedInstanceId, message))
+        Err(Rejection::new(ResponseError::FencedInstanceId, message))
     }
 
     /// Transfers a static member's state to its new member id.
@@ -140,7 +144,7 @@ impl Draft<'_> {
     }
 
     fn assignor_name(&self) -> String {
-        let default = self.around.config.default_assignor().name();
+        let default = self.context.config.default_assignor().name();
         self.preferred_assignor().unwrap_or(default).to_owned()
     }
 
@@ -150,7 +154,7 @@ impl Draft<'_> {
         member: &Member,
         has_new_topics: bool,
         owned: Option<&[OwnedPartitions]>,
-    ) -> Result<Assignment, Refusal> {
+    ) -> Result<Assignment, Rejection> {
         if !has_new_topics && member.has_reached(self.target.epoch) {
             return Ok(member.assignment.clone());
         }
@@ -167,7 +171,7 @@ impl Draft<'_> {
         let Some(next) = advance(&member.assignment, &goal) else {
             let message = "The consumer group member is in a unknown state. The member must \
                            abandon all its partitions and rejoin.";
-            return Err(Refusal::new(ResponseError::FencedMemberEpoch, message));
+            return Err(Rejection::new(ResponseError::FencedMemberEpoch, message));
         };
         if next != member.assignment {
             self.write(ConsumerRecord::Assignment(member.id.clone(), Some(next.clone())));
@@ -176,15 +180,15 @@ impl Draft<'_> {
     }
 
     fn heartbeat_interval(&self) -> i32 {
-        let own = self.around.setting(self.id.as_str(), "consumer.heartbeat.interval.ms");
-        let interval = own.unwrap_or(self.around.config.heartbeat_interval.as_millis() as u64);
+        let own = self.context.setting(self.id.as_str(), "consumer.heartbeat.interval.ms");
+        let interval = own.unwrap_or(self.context.config.heartbeat_interval.as_millis() as u64);
         i32::try_from(interval).unwrap_or(i32::MAX)
     }
 }
 
 /// Checks that a static member has released its instance id. Classic members never do so explicitly, and always pass.
-fn check_released(old: &Member, id: &MemberId, instance: &str) -> Result<(), Refusal> {
-    if old.assignment.epoch == AWAY || old.is_classic() {
+fn check_released(old: &Member, id: &MemberId, instance: &str) -> Result<(), Rejection> {
+    if old.assignment.epoch == LEAVING_STATIC || old.is_classic() {
         return Ok(());
     }
     let owner = &old.id;
@@ -192,11 +196,11 @@ fn check_released(old: &Member, id: &MemberId, instance: &str) -> Result<(), Ref
         "Static member {id} with instance id {instance} cannot join the group because the instance \
          id is owned by {owner} member."
     );
-    Err(Refusal::new(ResponseError::UnreleasedInstanceId, message))
+    Err(Rejection::new(ResponseError::UnreleasedInstanceId, message))
 }
 
 /// Returns the member's details, updated from a heartbeat. Omitted fields keep their values.
-fn told(
+fn updated_details(
     known: &MemberDetails,
     caller: &Caller,
     body: &ConsumerGroupHeartbeatRequest,
@@ -223,14 +227,14 @@ fn told(
 
 /// Validates the member epoch in a heartbeat. The previous epoch is accepted, in case the last response was lost,
 /// provided that the member owns no partition outside its current assignment.
-fn check_epoch(member: &Member, body: &ConsumerGroupHeartbeatRequest) -> Result<(), Refusal> {
-    let said = body.member_epoch;
+fn check_epoch(member: &Member, body: &ConsumerGroupHeartbeatRequest) -> Result<(), Rejection> {
+    let reported = body.member_epoch;
     let known = member.assignment.epoch;
-    let comparison = match said {
+    let comparison = match reported {
         JOINING => return Ok(()),
-        _ if said == known => return Ok(()),
-        _ if said > known => "greater",
-        _ if said == member.assignment.previous_epoch
+        _ if reported == known => return Ok(()),
+        _ if reported > known => "greater",
+        _ if reported == member.assignment.previous_epoch
             && owns_only(body.topic_partitions.as_deref(), &member.assignment.assigned) =>
         {
             reached!("consumer groups: accepts the previous epoch after a lost answer");
@@ -239,10 +243,10 @@ fn check_epoch(member: &Member, body: &ConsumerGroupHeartbeatRequest) -> Result<
         _ => "smaller",
     };
     let message = format!(
-        "The consumer group member has a {comparison} member epoch ({said}) than the one known by \
+        "The consumer group member has a {comparison} member epoch ({reported}) than the one known by \
          the group coordinator ({known}). The member must abandon all its partitions and rejoin."
     );
-    Err(Refusal::new(ResponseError::FencedMemberEpoch, message))
+    Err(Rejection::new(ResponseError::FencedMemberEpoch, message))
 }
 
 fn owns_only(owned: Option<&[OwnedPartitions]>, assigned: &Owned) -> bool {
@@ -255,7 +259,7 @@ fn owns_only(owned: Option<&[OwnedPartitions]>, assigned: &Owned) -> bool {
 }
 
 /// True for a full request, which a member sends after a lost response. The response must then include its assignment.
-fn says_all(body: &ConsumerGroupHeartbeatRequest) -> bool {
+fn is_full_request(body: &ConsumerGroupHeartbeatRequest) -> bool {
     body.rebalance_timeout_ms != -1
         && (body.subscribed_topic_names.is_some() || body.subscribed_topic_regex.is_some())
         && body.topic_partitions.is_some()

@@ -1,22 +1,22 @@
 //! Dispatches the inputs of a consumer group, and applies the resulting changes once they are committed.
 
 use super::{
-    answer::{HeartbeatAnswer, Refusal},
     change::Input,
-    draft::{Change, Draft, Surroundings},
-    group::{AWAY, ConsumerGroup, JOINING, Member},
+    draft::{Change, Draft, DraftContext},
+    group::{ConsumerGroup, JOINING, LEAVING_STATIC, Member},
     patterns::SEARCH_PAUSE,
     request::check,
+    response::{HeartbeatResult, Rejection},
     search::FoundTopics,
 };
 use crate::prelude::*;
 use crate::{
     group::{
         Effect, GroupCoordinator, GroupResponse, GroupState,
+        context::Deadline,
         effect::observe,
-        leave::answer,
-        member::{machine, millis},
-        turn::Deadline,
+        leave::leave_response,
+        member::{host_name, millis},
         writes::{Deferred, Write},
     },
     interface::{AppendToken, Content, Now, Request},
@@ -38,15 +38,15 @@ impl GroupCoordinator {
         new_member: Uuid,
         effects: &mut Vec<Effect>,
     ) {
-        if let Err(refusal) = check(&request, &self.config.consumer.assignors) {
-            let response = GroupResponse::refused_heartbeat(&refusal);
+        if let Err(rejection) = check(&request, &self.config.consumer.assignors) {
+            let response = GroupResponse::rejected_heartbeat(&rejection);
             return effects.push(Effect::Reply { request: request.token, response });
         }
         if request.body.member_id.is_empty() {
             request.body.member_id = StrBytes::from_string(new_member.to_string());
         }
         let group = GroupId::from(request.body.group_id.as_str());
-        self.take_input(now, &group, Input::Heartbeat(Box::new(request)), effects);
+        self.on_input(now, &group, Input::Heartbeat(Box::new(request)), effects);
     }
 
     /// Handles the result of resolving a group's regular expressions to topics.
@@ -58,11 +58,11 @@ impl GroupCoordinator {
         effects: &mut Vec<Effect>,
     ) {
         self.searches.remove(group);
-        self.take_input(now, &GroupId::from(group), Input::TopicsFound(found), effects);
+        self.on_input(now, &GroupId::from(group), Input::TopicsFound(found), effects);
     }
 
     /// Handles an input, or queues it while its group has a change in flight.
-    pub(in crate::group) fn take_input(
+    pub(in crate::group) fn on_input(
         &mut self,
         now: Now,
         group: &GroupId,
@@ -79,27 +79,27 @@ impl GroupCoordinator {
         }
         let Some(input) = self.changes.hold(group, input, effects) else { return };
         match input {
-            Input::Share(input) => self.take_share_input(now, group, input, effects),
-            Input::Heartbeat(request) => self.take_heartbeat(now, group, &request, effects),
-            Input::Leave(request) => self.take_leave(now, group, *request, effects),
+            Input::Share(input) => self.on_share_input(now, group, input, effects),
+            Input::Heartbeat(request) => self.on_consumer_heartbeat(now, group, &request, effects),
+            Input::Leave(request) => self.on_leave(now, group, *request, effects),
             Input::SessionEnded(member) => {
                 self.fence(now, group, &member, RemovalReason::SessionTimeout, effects);
             }
             Input::RevocationEnded(member) => {
                 self.fence(now, group, &member, RemovalReason::RebalanceTimeout, effects);
             }
-            Input::Join(request, new) => self.take_join(now, group, *request, new, effects),
-            Input::Sync(request) => self.take_sync(now, group, *request, effects),
+            Input::Join(request, new) => self.on_join(now, group, *request, new, effects),
+            Input::Sync(request) => self.on_sync(now, group, *request, effects),
             Input::ClassicHeartbeat(request) => {
-                self.take_classic_heartbeat(now, group, *request, effects)
+                self.on_classic_heartbeat(now, group, *request, effects)
             }
             Input::ClassicWaitEnded(member, reason) => {
                 self.fence(now, group, &member, reason, effects)
             }
-            Input::ClassicDeadline(due) => self.classic_deadline(now, group, &due, effects),
+            Input::ClassicDeadline(due) => self.on_classic_deadline(now, group, &due, effects),
             Input::TopicsFound(found) => {
                 let Some(mut draft) = self.draft(now, group) else { return };
-                draft.take_topics(found);
+                draft.on_topics_resolved(found);
                 let change = draft.finish();
                 self.commit_change(now, change, None, effects);
             }
@@ -117,18 +117,18 @@ impl GroupCoordinator {
     ) {
         for input in self.changes.end(group, append) {
             if input.deadline(group).is_none_or(|key| self.deadlines.unpark(&key)) {
-                self.take_input(now, group, input, effects);
+                self.on_input(now, group, input, effects);
             }
         }
     }
 
     pub(super) fn draft(&self, now: Now, group: &GroupId) -> Option<Draft<'_>> {
         let group = self.consumer_groups.get(group)?;
-        Some(Draft::new(Arc::clone(group), self.surroundings(now)))
+        Some(Draft::new(Arc::clone(group), self.draft_context(now)))
     }
 
-    fn surroundings(&self, now: Now) -> Surroundings<'_> {
-        Surroundings {
+    fn draft_context(&self, now: Now) -> DraftContext<'_> {
+        DraftContext {
             config: &self.config.consumer,
             max_classic_size: self.config.max_size,
             metadata: &self.metadata,
@@ -136,7 +136,7 @@ impl GroupCoordinator {
         }
     }
 
-    fn take_heartbeat(
+    fn on_consumer_heartbeat(
         &mut self,
         now: Now,
         group: &GroupId,
@@ -145,8 +145,8 @@ impl GroupCoordinator {
     ) {
         let token = request.token;
         match self.decide_heartbeat(now, group, request) {
-            Err(refusal) => {
-                let response = GroupResponse::refused_heartbeat(&refusal);
+            Err(rejection) => {
+                let response = GroupResponse::rejected_heartbeat(&rejection);
                 effects.push(Effect::Reply { request: token, response });
             }
             Ok((change, mut beat)) => {
@@ -158,9 +158,9 @@ impl GroupCoordinator {
                     beat.unresolved.clear();
                 }
                 if change.upgrade.is_some()
-                    && let Some(mut turn) = self.turn(group.as_str(), now, effects)
+                    && let Some(mut context) = self.context(group.as_str(), now, effects)
                 {
-                    turn.interrupt();
+                    context.interrupt();
                 }
                 let deferred = Deferred::promise(token, GroupResponse::ConsumerHeartbeat(beat));
                 self.commit_change(now, change, Some(deferred), effects);
@@ -173,7 +173,7 @@ impl GroupCoordinator {
         now: Now,
         group: &GroupId,
         request: &Request<ConsumerGroupHeartbeatRequest>,
-    ) -> Result<(Change, HeartbeatAnswer), Refusal> {
+    ) -> Result<(Change, HeartbeatResult), Rejection> {
         let body = &request.body;
         let mut upgrade = None;
         let mut draft = match self.draft(now, group) {
@@ -184,19 +184,19 @@ impl GroupCoordinator {
                 upgrade = classic.map(|classic| self.upgraded(classic)).transpose()?.map(Arc::new);
                 let new =
                     upgrade.clone().unwrap_or_else(|| Arc::new(ConsumerGroup::new(group.clone())));
-                Draft::new(new, self.surroundings(now))
+                Draft::new(new, self.draft_context(now))
             }
         };
         let beat = if body.member_epoch < JOINING {
-            HeartbeatAnswer { response: draft.leave(body)?, unresolved: Vec::new() }
+            HeartbeatResult { response: draft.leave(body)?, unresolved: Vec::new() }
         } else {
-            draft.beat(&request.caller, body)?
+            draft.apply_heartbeat(&request.caller, body)?
         };
         Ok((Change { upgrade, ..draft.finish() }, beat))
     }
 
     /// Checks that this heartbeat may create the consumer group, or upgrade a classic group of the same name.
-    fn check_missing(&self, group: &GroupId, epoch: i32) -> Result<(), Refusal> {
+    fn check_missing(&self, group: &GroupId, epoch: i32) -> Result<(), Rejection> {
         let message = match self.groups.get(group) {
             _ if self.share_groups.contains_key(group) => {
                 format!("Group {group} is not a consumer group.")
@@ -208,12 +208,12 @@ impl GroupCoordinator {
             _ if epoch < JOINING => format!("Group {group} not found."),
             _ => format!("Consumer group {group} not found."),
         };
-        Err(Refusal::new(ResponseError::GroupIdNotFound, message))
+        Err(Rejection::new(ResponseError::GroupIdNotFound, message))
     }
 
     /// Restarts the session of a member.
     fn renew_member(&mut self, now: Now, group: &GroupId, member: &str) {
-        let own = self.surroundings(now).setting(group.as_str(), "consumer.session.timeout.ms");
+        let own = self.draft_context(now).setting(group.as_str(), "consumer.session.timeout.ms");
         let own = own.map(std::time::Duration::from_millis);
         let timeout = own.unwrap_or(self.config.consumer.session_timeout);
         let key = Deadline::Member(group.clone(), MemberId::from(member));
@@ -231,7 +231,7 @@ impl GroupCoordinator {
     }
 
     /// Handles LeaveGroup, with which classic members leave and administrators remove members.
-    fn take_leave(
+    fn on_leave(
         &mut self,
         now: Now,
         group: &GroupId,
@@ -250,7 +250,7 @@ impl GroupCoordinator {
         }
         draft.fence(&left, RemovalReason::Left(None));
         let change = draft.finish();
-        let response = answer(results.into_iter(), request.caller.api_version);
+        let response = leave_response(results.into_iter(), request.caller.api_version);
         let deferred = Deferred::promise(request.token, GroupResponse::Leave(response));
         self.commit_change(now, change, Some(deferred), effects);
     }
@@ -279,12 +279,12 @@ impl GroupCoordinator {
         &mut self,
         now: Now,
         change: Change,
-        answer: Option<Deferred>,
+        reply: Option<Deferred>,
         effects: &mut Vec<Effect>,
     ) {
         if change.records.is_empty() {
-            if let Some(Deferred { request, answer, .. }) = answer {
-                let response = self.read(answer);
+            if let Some(Deferred { request, reply, .. }) = reply {
+                let response = self.read(reply);
                 effects.push(Effect::Reply { request, response });
             }
             return;
@@ -301,11 +301,11 @@ impl GroupCoordinator {
         }
         let content = Content::Records(records);
         self.changes.begin(&group, self.writes.next_token());
-        self.append(now, Write::ConsumerGroup(Box::new(change)), content, answer, effects);
+        self.append(now, Write::ConsumerGroup(Box::new(change)), content, reply, effects);
     }
 
     /// Applies a committed change.
-    pub(in crate::group) fn change_written(
+    pub(in crate::group) fn on_change_written(
         &mut self,
         now: Now,
         change: Change,
@@ -313,7 +313,7 @@ impl GroupCoordinator {
     ) {
         let Change { group, records, reason, upgrade, downgrade } = change;
         if let Some(converted) = upgrade {
-            self.upgrade_written(now, converted);
+            self.on_upgrade_written(now, converted);
         }
         let id = group.id.clone();
         let before = self.consumer_groups.get(&id).cloned();
@@ -352,7 +352,7 @@ impl GroupCoordinator {
             }
         }
         match downgrade {
-            Some(downgrade) => self.downgrade_written(now, downgrade, effects),
+            Some(downgrade) => self.on_downgrade_written(now, downgrade, effects),
             None => {
                 let progress = group.progress(before.as_deref(), &self.metadata.image);
                 effects.extend(progress.map(|change| observe(&id, change)));
@@ -361,7 +361,7 @@ impl GroupCoordinator {
     }
 
     /// Handles a failed append. If the change removed a member after a timeout, schedules a retry.
-    pub(in crate::group) fn change_lost(&mut self, now: Now, change: Change) {
+    pub(in crate::group) fn on_change_lost(&mut self, now: Now, change: Change) {
         let id = &change.group.id;
         let Some(group) = self.consumer_groups.get(id) else { return };
         for member in group.members.values().filter(|it| !change.group.members.contains_key(&it.id))
@@ -398,7 +398,7 @@ impl GroupCoordinator {
         // A static member that has left temporarily has nothing to revoke.
         match known.filter(|it| {
             it.assignment.progress == MemberState::Unrevoked
-                && it.assignment.epoch != AWAY
+                && it.assignment.epoch != LEAVING_STATIC
                 && !it.is_classic()
         }) {
             Some(known) => {
@@ -432,7 +432,7 @@ impl GroupCoordinator {
 impl Member {
     /// Returns the host from which the member joined.
     pub(crate) fn client(&self) -> Arc<str> {
-        machine(&self.details.client_host)
+        host_name(&self.details.client_host)
     }
 
     pub(super) fn joined(&self) -> GroupChange {

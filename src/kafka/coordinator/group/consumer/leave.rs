@@ -3,9 +3,9 @@
 use kafka_protocol::messages::leave_group_request::MemberIdentity;
 
 use super::{
-    answer::Refusal,
     draft::Draft,
-    group::{AWAY, Member},
+    group::{LEAVING_STATIC, Member},
+    response::Rejection,
 };
 use crate::prelude::*;
 use crate::records::consumer::{Assignment, ConsumerRecord, Owned, TargetEpoch};
@@ -16,21 +16,21 @@ impl Draft<'_> {
     pub(super) fn leave(
         &mut self,
         body: &ConsumerGroupHeartbeatRequest,
-    ) -> Result<ConsumerGroupHeartbeatResponse, Refusal> {
+    ) -> Result<ConsumerGroupHeartbeatResponse, Rejection> {
         let id = MemberId::from(body.member_id.as_str());
         let member = match &body.instance_id {
             None => self.members.get(&id).cloned().ok_or_else(|| self.unknown(id.as_str()))?,
             Some(instance) => {
                 let known = self.static_member(instance).cloned().ok_or_else(|| {
                     let message = format!("Instance id {instance} is unknown.");
-                    Refusal::new(ResponseError::UnknownMemberId, message)
+                    Rejection::new(ResponseError::UnknownMemberId, message)
                 })?;
                 self.check_instance(&known, &id, instance)?;
                 known
             }
         };
-        if body.instance_id.is_some() && body.member_epoch == AWAY {
-            self.go_away(&member);
+        if body.instance_id.is_some() && body.member_epoch == LEAVING_STATIC {
+            self.leave_temporarily(&member);
         } else {
             self.fence(std::slice::from_ref(&member.id), RemovalReason::Left(None));
         }
@@ -39,13 +39,14 @@ impl Draft<'_> {
             .with_member_epoch(body.member_epoch))
     }
 
-    fn go_away(&mut self, member: &Member) {
+    fn leave_temporarily(&mut self, member: &Member) {
         let mut assigned = member.assignment.assigned.clone();
         for epoch in assigned.values_mut().flat_map(|partitions| partitions.values_mut()) {
             *epoch = 0;
         }
         let known = member.assignment.clone();
-        let assignment = Assignment { epoch: AWAY, assigned, revoking: Owned::new(), ..known };
+        let assignment =
+            Assignment { epoch: LEAVING_STATIC, assigned, revoking: Owned::new(), ..known };
         self.write(ConsumerRecord::Assignment(member.id.clone(), Some(assignment)));
     }
 
@@ -64,7 +65,7 @@ impl Draft<'_> {
             return self.downgrade();
         }
         for pattern in left {
-            if self.readers_of(&pattern) == 0 {
+            if self.subscriber_count(&pattern) == 0 {
                 self.write(ConsumerRecord::Pattern(pattern, None));
             }
         }

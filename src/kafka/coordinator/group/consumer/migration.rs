@@ -8,19 +8,19 @@
 use kafka_protocol::messages::join_group_request::JoinGroupRequestProtocol;
 
 use super::{
-    answer::Refusal,
     change::Input,
     draft::{Downgrade, Draft},
     group::{ConsumerGroup, ConsumerGroupState, Member},
+    response::Rejection,
 };
 use crate::prelude::*;
 use crate::{
     group::{
         Effect, GroupCoordinator, GroupResponse, GroupState,
+        context::{Deadline, GroupContext},
         group_state::Group,
         member::Member as MemberOfClassic,
         subscription::{PROTOCOL_TYPE, encode_assignment, read_assignment, read_subscription},
-        turn::{Deadline, Turn},
     },
     interface::Now,
     records::consumer::{
@@ -36,7 +36,7 @@ const CUSTOM_ASSIGNOR: &str = "an unsupported custom assignor is in use. Please 
 
 impl GroupCoordinator {
     /// Converts a non-empty classic group to a consumer group.
-    pub(super) fn upgraded(&self, classic: &Group) -> Result<ConsumerGroup, Refusal> {
+    pub(super) fn upgraded(&self, classic: &Group) -> Result<ConsumerGroup, Rejection> {
         let config = &self.config.consumer;
         let converted = if !config.migration.allows_upgrade() {
             Err("online upgrade is disabled.")
@@ -51,12 +51,12 @@ impl GroupCoordinator {
             let id = &classic.id;
             let message =
                 format!("Cannot upgrade classic group {id} to consumer group because {why}");
-            Refusal::new(ResponseError::GroupIdNotFound, message)
+            Rejection::new(ResponseError::GroupIdNotFound, message)
         })
     }
 
     /// Replaces a classic group with the upgraded one, once the upgrade is committed.
-    pub(super) fn upgrade_written(&mut self, now: Now, group: Arc<ConsumerGroup>) {
+    pub(super) fn on_upgrade_written(&mut self, now: Now, group: Arc<ConsumerGroup>) {
         let id = group.id.clone();
         if let Some(classic) = self.groups.remove(&id) {
             for member in classic.members.into_keys().chain(classic.pending_joins) {
@@ -72,7 +72,7 @@ impl GroupCoordinator {
     }
 
     /// Replaces a consumer group with the downgraded one, once the downgrade is committed.
-    pub(super) fn downgrade_written(
+    pub(super) fn on_downgrade_written(
         &mut self,
         now: Now,
         downgrade: Downgrade,
@@ -86,19 +86,19 @@ impl GroupCoordinator {
         }
         self.consumer_groups.remove(&id);
         self.groups.insert(id.clone(), group);
-        let Some(mut turn) = self.turn(id.as_str(), now, effects) else { return };
+        let Some(mut context) = self.context(id.as_str(), now, effects) else { return };
         for member in &members {
-            turn.renew_session(member.as_str());
+            context.renew_session(member.as_str());
         }
-        turn.observe_assignment();
+        context.observe_assignment();
         if rebalances {
-            turn.prepare_rebalance("the last member of the new protocol has left".into());
+            context.prepare_rebalance("the last member of the new protocol has left".into());
         }
     }
 
     /// Handles a deadline of a classic group. During an upgrade it is queued, because it could rewrite the classic
     /// group's record.
-    pub(in crate::group) fn classic_deadline(
+    pub(in crate::group) fn on_classic_deadline(
         &mut self,
         now: Now,
         group: &GroupId,
@@ -106,18 +106,18 @@ impl GroupCoordinator {
         effects: &mut Vec<Effect>,
     ) {
         if self.changes.contains(group.as_str()) {
-            return self.take_input(now, group, Input::ClassicDeadline(due.clone()), effects);
+            return self.on_input(now, group, Input::ClassicDeadline(due.clone()), effects);
         }
-        let Some(mut turn) = self.turn(group.as_str(), now, effects) else { return };
+        let Some(mut context) = self.context(group.as_str(), now, effects) else { return };
         match due {
-            Deadline::Session(_, member) => turn.session_ended(member),
-            Deadline::Join(_) => turn.join_wait_ended(),
-            _ => turn.sync_wait_ended(),
+            Deadline::Session(_, member) => context.on_session_expired(member),
+            Deadline::Join(_) => context.on_join_timeout(),
+            _ => context.on_sync_timeout(),
         }
     }
 }
 
-impl Turn<'_> {
+impl GroupContext<'_> {
     /// Fails pending JoinGroup and SyncGroup requests with REBALANCE_IN_PROGRESS, because the group is being upgraded.
     pub(super) fn interrupt(&mut self) {
         let error = ResponseError::RebalanceInProgress;
@@ -127,7 +127,7 @@ impl Turn<'_> {
             self.reply(request, GroupResponse::join_error(member.as_str(), error));
             self.renew_session(member.as_str());
         }
-        self.answer_syncs(Some(error));
+        self.complete_syncs(Some(error));
     }
 }
 
@@ -216,14 +216,14 @@ fn partitions_of(assignment: &Bytes, image: &Image) -> Result<Partitions, &'stat
 impl Draft<'_> {
     /// True if the group has only classic members, and may become a classic group.
     pub(super) fn may_downgrade(&self) -> bool {
-        self.around.config.migration.allows_downgrade()
-            && (1..=self.around.max_classic_size).contains(&self.members.len())
+        self.context.config.migration.allows_downgrade()
+            && (1..=self.context.max_classic_size).contains(&self.members.len())
             && self.members.values().all(|member| member.is_classic())
     }
 
     /// Converts the group. Its epoch becomes the generation, and its target the assignment.
     pub(super) fn downgrade(&mut self) {
-        let mut group = Group::new(self.id.clone(), self.around.now);
+        let mut group = Group::new(self.id.clone(), self.context.now);
         group.state = GroupState::Stable;
         group.generation = GenerationId(self.epoch.epoch);
         group.protocol_type = Some(text(PROTOCOL_TYPE));

@@ -14,14 +14,13 @@
 //! | module | contents |
 //! |---|---|
 //! | `group`, `draft` | the state, and its working copy |
-//! | `request`, `heartbeat`, `leave`, `answer` | validating and handling ConsumerGroupHeartbeat |
+//! | `request`, `heartbeat`, `leave`, `response` | validating and handling ConsumerGroupHeartbeat |
 //! | `epoch`, `assignor`, `reconcile` | the target assignment, and each member's steps towards it |
 //! | `patterns`, `search` | subscriptions by regular expression |
 //! | `inputs`, `change` | dispatch, appends and queued inputs |
 //! | `classic`, `migration` | groups with members of both protocols |
 //! | `commit`, `describe`, `observed` | offset validation; ConsumerGroupDescribe; events |
 
-mod answer;
 mod assignor;
 mod change;
 mod classic;
@@ -38,10 +37,9 @@ mod observed;
 mod patterns;
 mod reconcile;
 mod request;
+mod response;
 mod search;
 
-pub use answer::HeartbeatAnswer;
-pub use answer::Refusal;
 pub(super) use assignor::Assignor;
 pub(super) use change::{Changes, Input};
 pub(super) use commit::Committer;
@@ -49,4 +47,6 @@ pub(super) use draft::{Change, Metadata};
 pub(super) use group::{ConsumerGroup, hash_of_topics};
 pub(super) use inputs::REMOVAL_BACKOFF;
 pub use observed::LoggedGroups;
+pub use response::HeartbeatResult;
+pub use response::Rejection;
 pub use search::{FoundTopics, find_topics};

@@ -1,6 +1,6 @@
 //! Derives events from the committed changes of a consumer group.
 
-use super::group::{AWAY, ConsumerGroup, Member};
+use super::group::{ConsumerGroup, LEAVING_STATIC, Member};
 use crate::{
     prelude::*,
     records::consumer::{ConsumerRecord, Owned},
@@ -96,7 +96,7 @@ impl ConsumerGroup {
         };
         self.target.epoch >= self.epoch.epoch
             && self.members.values().all(|member| match member.assignment.epoch {
-                AWAY => has_target(member),
+                LEAVING_STATIC => has_target(member),
                 _ => member.has_reached(self.target.epoch),
             })
     }

@@ -3,7 +3,7 @@
 //! The coordinator stores the matching topics. Resolving them can be slow, so the shell does it when a heartbeat's
 //! result requests it. Only topics that the heartbeat's sender is authorised to describe are matched.
 
-use super::{answer::Refusal, draft::Draft, group::Member, search::FoundTopics};
+use super::{draft::Draft, group::Member, response::Rejection, search::FoundTopics};
 use crate::prelude::*;
 use crate::records::consumer::{ConsumerRecord, MatchingTopics};
 
@@ -28,14 +28,14 @@ pub(super) struct Search {
 
 impl Draft<'_> {
     /// Handles a change of a member's regular expression. `before` is the member before this heartbeat.
-    pub(super) fn change_pattern(&mut self, before: &Member) -> Result<PatternChange, Refusal> {
+    pub(super) fn change_pattern(&mut self, before: &Member) -> Result<PatternChange, Rejection> {
         let old = before.pattern().cloned();
         let new = self.members.get(&before.id).and_then(|member| member.pattern()).cloned();
         if old == new {
             return Ok(PatternChange::None);
         }
         if let Some(old) = old
-            && self.readers_of(&old) == 0
+            && self.subscriber_count(&old) == 0
         {
             self.write(ConsumerRecord::Pattern(old, None));
         }
@@ -43,10 +43,10 @@ impl Draft<'_> {
         if self.patterns.contains_key(&new) {
             return Ok(PatternChange::Resolved);
         }
-        if self.readers_of(&new) == 1 && Pattern::new(&new).is_none() {
+        if self.subscriber_count(&new) == 1 && Pattern::new(&new).is_none() {
             let message =
                 format!("SubscribedTopicRegex `{new}` is not a valid regular expression.");
-            return Err(Refusal::new(ResponseError::InvalidRegularExpression, message));
+            return Err(Rejection::new(ResponseError::InvalidRegularExpression, message));
         }
         Ok(PatternChange::Unresolved)
     }
@@ -63,24 +63,24 @@ impl Draft<'_> {
         let patterns: SortedSet<&StrBytes> = patterns.collect();
         let has_passed = |since: Timestamp, time: Duration| {
             let time = i64::try_from(time.as_millis()).unwrap_or(i64::MAX);
-            self.around.now.timestamp().0 > since.0.saturating_add(time)
+            self.context.now.timestamp().0 > since.0.saturating_add(time)
         };
         let is_due = last.is_none_or(|last| {
             has_passed(last.at, SEARCH_PAUSE)
                 && (patterns.len() != self.patterns.len()
-                    || last.version < self.around.metadata.new_topics_at
-                    || has_passed(last.at, self.around.config.pattern_refresh_interval))
+                    || last.version < self.context.metadata.new_topics_at
+                    || has_passed(last.at, self.context.config.pattern_refresh_interval))
         });
         if is_due { patterns.into_iter().cloned().collect() } else { Vec::new() }
     }
 
     /// Stores the resolved topics, and bumps the group epoch if they changed.
-    pub(super) fn take_topics(&mut self, found: FoundTopics) {
+    pub(super) fn on_topics_resolved(&mut self, found: FoundTopics) {
         let version = found.version;
-        let found_at = self.around.now.timestamp();
+        let found_at = self.context.now.timestamp();
         let mut has_changed = false;
         for (pattern, topics) in found.topics {
-            if self.readers_of(&pattern) == 0 {
+            if self.subscriber_count(&pattern) == 0 {
                 continue;
             }
             let known = self.patterns.get(&pattern).map(|known| &known.topics);

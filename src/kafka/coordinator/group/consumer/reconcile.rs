@@ -22,14 +22,14 @@ pub(super) struct Goal<'a> {
 /// Returns the member's next assignment, which may equal the current one. `None` means that the member must rejoin.
 pub(super) fn advance(now: &Assignment, goal: &Goal<'_>) -> Option<Assignment> {
     let waits = now.progress == MemberState::Unrevoked && goal.still_owns(&now.revoking);
-    let is_there = now.progress == MemberState::Stable && now.epoch == goal.epoch;
+    let is_reconciled = now.progress == MemberState::Stable && now.epoch == goal.epoch;
     if now.progress == MemberState::Unknown && goal.owned.is_none_or(|owned| !owned.is_empty()) {
         return None;
     }
-    if !waits && !is_there {
-        return Some(goal.move_on(now));
+    if !waits && !is_reconciled {
+        return Some(goal.next_assignment(now));
     }
-    Some(if goal.has_new_topics { goal.drop_unread(now) } else { now.clone() })
+    Some(if goal.has_new_topics { goal.revoke_unsubscribed(now) } else { now.clone() })
 }
 
 impl Goal<'_> {
@@ -44,16 +44,16 @@ impl Goal<'_> {
 
     /// Revokes the partitions of topics to which the member is no longer subscribed. Other changes follow with the next
     /// target assignment.
-    fn drop_unread(&self, now: &Assignment) -> Assignment {
+    fn revoke_unsubscribed(&self, now: &Assignment) -> Assignment {
         let mut next = now.clone();
         let mut revoking = now.revoking.clone();
         next.assigned.retain(|topic, partitions| {
-            let is_read = self.topics.contains(topic);
-            if !is_read {
+            let is_subscribed = self.topics.contains(topic);
+            if !is_subscribed {
                 let dropped = partitions.iter().map(|(number, epoch)| (*number, *epoch));
                 revoking.entry(*topic).or_default().extend(dropped);
             }
-            is_read
+            is_subscribed
         });
         if next.assigned == now.assigned {
             return next;
@@ -67,13 +67,13 @@ impl Goal<'_> {
     }
 
     /// Computes the next step: first revoke the partitions outside the target, then assign those that are free.
-    fn move_on(&self, now: &Assignment) -> Assignment {
-        let shall_have = |topic: &Uuid, partition: &i32| {
+    fn next_assignment(&self, now: &Assignment) -> Assignment {
+        let is_in_target = |topic: &Uuid, partition: &i32| {
             let target = self.target.get(topic).filter(|_| self.topics.contains(topic));
             target.is_some_and(|target| target.contains(partition))
         };
-        let kept = part(&now.assigned, |topic, partition| shall_have(topic, partition));
-        let revoking = part(&now.assigned, |topic, partition| !shall_have(topic, partition));
+        let kept = part(&now.assigned, |topic, partition| is_in_target(topic, partition));
+        let revoking = part(&now.assigned, |topic, partition| !is_in_target(topic, partition));
         if !revoking.is_empty() && self.still_owns(&revoking) {
             return Assignment {
                 epoch: now.epoch,

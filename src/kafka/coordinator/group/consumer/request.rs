@@ -2,22 +2,22 @@
 
 use super::{
     Assignor,
-    answer::Refusal,
-    group::{AWAY, JOINING, LEAVING},
+    group::{JOINING, LEAVING, LEAVING_STATIC},
+    response::Rejection,
 };
 use crate::{fields::fits_record, interface::Request, prelude::*};
 
 /// The first version in which clients generate their own member ids (KIP-1082).
 const OWN_ID_SINCE: i16 = 1;
 
-fn invalid(message: &str) -> Refusal {
-    Refusal::new(ResponseError::InvalidRequest, message)
+fn invalid(message: &str) -> Rejection {
+    Rejection::new(ResponseError::InvalidRequest, message)
 }
 
 pub(super) fn check(
     request: &Request<ConsumerGroupHeartbeatRequest>,
     assignors: &[Assignor],
-) -> Result<(), Refusal> {
+) -> Result<(), Rejection> {
     let body = &request.body;
     let epoch = body.member_epoch;
     let needs_id =
@@ -36,15 +36,17 @@ pub(super) fn check(
     }
     match epoch {
         JOINING => check_joining(body)?,
-        AWAY if body.instance_id.is_none() => return Err(invalid("InstanceId can't be null.")),
-        ..AWAY => return Err(invalid("MemberEpoch is invalid.")),
+        LEAVING_STATIC if body.instance_id.is_none() => {
+            return Err(invalid("InstanceId can't be null."));
+        }
+        ..LEAVING_STATIC => return Err(invalid("MemberEpoch is invalid.")),
         _ => {}
     }
     check_assignor(body, assignors)?;
     if fits(request) { Ok(()) } else { Err(invalid("A text is too long.")) }
 }
 
-fn check_joining(body: &ConsumerGroupHeartbeatRequest) -> Result<(), Refusal> {
+fn check_joining(body: &ConsumerGroupHeartbeatRequest) -> Result<(), Rejection> {
     if body.rebalance_timeout_ms == -1 {
         return Err(invalid("RebalanceTimeoutMs must be provided in first request."));
     }
@@ -62,15 +64,16 @@ fn check_joining(body: &ConsumerGroupHeartbeatRequest) -> Result<(), Refusal> {
 fn check_assignor(
     body: &ConsumerGroupHeartbeatRequest,
     assignors: &[Assignor],
-) -> Result<(), Refusal> {
-    let Some(asked) = body.server_assignor.as_deref() else { return Ok(()) };
+) -> Result<(), Rejection> {
+    let Some(requested) = body.server_assignor.as_deref() else { return Ok(()) };
     let names: Vec<&str> = assignors.iter().map(|assignor| assignor.name()).collect();
-    if names.contains(&asked) {
+    if names.contains(&requested) {
         return Ok(());
     }
     let names = names.join(", ");
-    let message = format!("ServerAssignor {asked} is not supported. Supported assignors: {names}.");
-    Err(Refusal::new(ResponseError::UnsupportedAssignor, message))
+    let message =
+        format!("ServerAssignor {requested} is not supported. Supported assignors: {names}.");
+    Err(Rejection::new(ResponseError::UnsupportedAssignor, message))
 }
 
 /// True if all strings are short enough to be stored in the group's records.

@@ -5,14 +5,14 @@ use kafka_protocol::messages::share_group_heartbeat_response::{self as told, Top
 use super::{
     assignor::{Subscriber, assign},
     group::Draft,
-    request::ShareAnswer,
+    request::ShareResult,
 };
 use crate::prelude::*;
 use crate::{
     fields::fits_record,
     group::{
-        consumer::{Refusal, hash_of_topics},
-        member::machine,
+        consumer::{Rejection, hash_of_topics},
+        member::host_name,
     },
     interface::Caller,
     records::{
@@ -30,7 +30,7 @@ pub fn is_member_id(id: &str) -> bool {
 }
 
 /// Performs the validation that does not depend on the group.
-pub(super) fn check(caller: &Caller, body: &ShareGroupHeartbeatRequest) -> Result<(), Refusal> {
+pub(super) fn check(caller: &Caller, body: &ShareGroupHeartbeatRequest) -> Result<(), Rejection> {
     if !is_member_id(&body.member_id) {
         return Err(ResponseError::InvalidRequest.into());
     }
@@ -49,15 +49,15 @@ pub(super) fn check(caller: &Caller, body: &ShareGroupHeartbeatRequest) -> Resul
     } else {
         return Ok(());
     };
-    Err(Refusal::new(ResponseError::InvalidRequest, problem))
+    Err(Rejection::new(ResponseError::InvalidRequest, problem))
 }
 
 impl Draft<'_> {
-    pub(super) fn beat(
+    pub(super) fn apply_heartbeat(
         &mut self,
         caller: &Caller,
         body: &ShareGroupHeartbeatRequest,
-    ) -> Result<ShareAnswer, Refusal> {
+    ) -> Result<ShareResult, Rejection> {
         let id = MemberId::from(body.member_id.as_str());
         self.check_member(&id, body.member_epoch)?;
         let mut response =
@@ -65,9 +65,9 @@ impl Draft<'_> {
         if body.member_epoch == LEAVING {
             self.remove(&id, RemovalReason::Left(None));
             let heartbeat = response.with_member_epoch(LEAVING);
-            return Ok(ShareAnswer { heartbeat, ..ShareAnswer::default() });
+            return Ok(ShareResult { heartbeat, ..ShareResult::default() });
         }
-        let has_changed = self.take_details(&id, caller, body);
+        let has_changed = self.update_details(&id, caller, body);
         let assignable = self.assignable();
         self.renew_epoch(has_changed || self.lacks(&assignable));
         self.renew_target(&assignable);
@@ -94,19 +94,19 @@ impl Draft<'_> {
             // The member has missed the last response.
             response.assignment = Some(to_wire(&partitions));
         }
-        Ok(ShareAnswer { heartbeat: response, ..self.initialize_missing() })
+        Ok(ShareResult { heartbeat: response, ..self.initialize_missing() })
     }
 
-    fn check_member(&self, id: &MemberId, epoch: i32) -> Result<(), Refusal> {
+    fn check_member(&self, id: &MemberId, epoch: i32) -> Result<(), Rejection> {
         let Some(member) = self.group.members.get(id) else {
             let max = self.broker.max_size;
             return if epoch != JOINING {
                 let message = format!("Member {id} is not a member of group {}.", self.id);
-                Err(Refusal::new(ResponseError::UnknownMemberId, message))
+                Err(Rejection::new(ResponseError::UnknownMemberId, message))
             } else if self.group.members.len() >= max {
                 let message =
                     format!("The share group has reached its maximum capacity of {max} members.");
-                Err(Refusal::new(ResponseError::GroupMaxSizeReached, message))
+                Err(Rejection::new(ResponseError::GroupMaxSizeReached, message))
             } else {
                 Ok(())
             };
@@ -126,11 +126,11 @@ impl Draft<'_> {
             "The share group member has a {relation} member epoch ({epoch}) than the one known by the group \
              coordinator ({known}){previous}. The member must abandon all its partitions and rejoin."
         );
-        Err(Refusal::new(ResponseError::FencedMemberEpoch, message))
+        Err(Rejection::new(ResponseError::FencedMemberEpoch, message))
     }
 
     /// Returns true if the member's subscription has changed.
-    fn take_details(
+    fn update_details(
         &mut self,
         id: &MemberId,
         caller: &Caller,
@@ -145,7 +145,7 @@ impl Draft<'_> {
             details.topics = topics.iter().map(|topic| TopicName::from(topic.as_str())).collect();
         }
         if known.is_none() {
-            let client = machine(&details.client_host);
+            let client = host_name(&details.client_host);
             self.events.push(GroupChange::MemberJoined { member: id.0.clone(), client });
         }
         let has_changed = known.as_ref().is_none_or(|known| known.topics != details.topics);
@@ -157,7 +157,7 @@ impl Draft<'_> {
 
     pub(super) fn remove(&mut self, id: &MemberId, reason: RemovalReason) {
         let Some(member) = self.group.members.get(id) else { return };
-        let client = machine(&member.details.client_host);
+        let client = host_name(&member.details.client_host);
         self.events.push(GroupChange::MemberLeft { member: id.0.clone(), client, reason });
         self.write(ShareRecord::Assignment(id.clone(), None));
         self.write(ShareRecord::MemberTarget(id.clone(), None));

@@ -9,17 +9,17 @@ use retrial_metadata::ConfigResource;
 use super::{
     group::Draft,
     heartbeat::{self, JOINING},
-    request::{ShareAnswer, ShareChange, ShareInput, ShareRequest},
+    request::{ShareChange, ShareInput, ShareRequest, ShareResult},
 };
 use crate::prelude::*;
 use crate::{
     fields::fits_record,
     group::{
         Effect, GroupCoordinator, GroupResponse,
-        consumer::{Input, REMOVAL_BACKOFF, Refusal},
+        consumer::{Input, REMOVAL_BACKOFF, Rejection},
+        context::Deadline,
         effect::observe,
-        turn::Deadline,
-        writes::{Answer, Deferred, WaitReason, Write},
+        writes::{Deferred, DeferredResponse, WaitReason, Write},
     },
     interface::{Content, Now, Request},
     records::{consumer::Partitions, share::ShareRecord},
@@ -35,10 +35,10 @@ impl GroupCoordinator {
         effects: &mut Vec<Effect>,
     ) {
         let input = Input::Share(ShareInput::Request(Box::new(request)));
-        self.take_input(now, &GroupId::from(group), input, effects);
+        self.on_input(now, &GroupId::from(group), input, effects);
     }
 
-    pub(in crate::group) fn take_share_input(
+    pub(in crate::group) fn on_share_input(
         &mut self,
         now: Now,
         id: &GroupId,
@@ -54,13 +54,13 @@ impl GroupCoordinator {
                 return self.commit_share_change(now, change, None, effects);
             }
         };
-        let answer = self.check_share_request(id, &request).and_then(|()| draft.decide(&request));
+        let reply = self.check_share_request(id, &request).and_then(|()| draft.decide(&request));
         let change = draft.finish();
-        if let (Ok(_), ShareRequest::Heartbeat(beat)) = (&answer, &request.body) {
+        if let (Ok(_), ShareRequest::Heartbeat(beat)) = (&reply, &request.body) {
             self.renew_share_member(now, id, MemberId::from(beat.member_id.as_str()));
         }
-        let answer = Answer::Ready(GroupResponse::Share(answer));
-        let deferred = Deferred { request: request.token, answer, reason: WaitReason::Promise };
+        let reply = DeferredResponse::Ready(GroupResponse::Share(reply));
+        let deferred = Deferred { request: request.token, reply, reason: WaitReason::Promise };
         self.commit_share_change(now, change, Some(deferred), effects);
     }
 
@@ -87,7 +87,7 @@ impl GroupCoordinator {
         &self,
         id: &GroupId,
         request: &Request<ShareRequest>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         let may_begin = match &request.body {
             ShareRequest::Heartbeat(body) => {
                 heartbeat::check(&request.caller, body)?;
@@ -113,12 +113,12 @@ impl GroupCoordinator {
             || self.writes.concern(id)
     }
 
-    fn no_share_group(&self, id: &str, noun: &str) -> Refusal {
+    fn no_share_group(&self, id: &str, noun: &str) -> Rejection {
         let message = match self.is_other_group(id) {
             true => format!("Group {id} is not a share group."),
             false => format!("{noun} {id} not found."),
         };
-        Refusal::new(ResponseError::GroupIdNotFound, message)
+        Rejection::new(ResponseError::GroupIdNotFound, message)
     }
 
     /// Appends a change. If it has no records, responds immediately.
@@ -131,7 +131,7 @@ impl GroupCoordinator {
     ) {
         if change.records.is_empty() {
             let reply = answer
-                .map(|it| Effect::Reply { request: it.request, response: self.read(it.answer) });
+                .map(|it| Effect::Reply { request: it.request, response: self.read(it.reply) });
             return effects.extend(reply);
         }
         let records = change.records.iter().map(|record| record.encode(&change.id));
@@ -144,7 +144,7 @@ impl GroupCoordinator {
     }
 
     /// Applies a committed change.
-    pub(in crate::group) fn share_change_written(
+    pub(in crate::group) fn on_share_change_written(
         &mut self,
         change: ShareChange,
         effects: &mut Vec<Effect>,
@@ -164,7 +164,7 @@ impl GroupCoordinator {
 
     /// Handles a failed append: releases the name of a group that was being created, and retries the removal of an
     /// expired member.
-    pub(in crate::group) fn share_change_lost(&mut self, now: Now, change: ShareChange) {
+    pub(in crate::group) fn on_share_change_lost(&mut self, now: Now, change: ShareChange) {
         if change.is_first {
             self.share_groups.remove(&change.id);
         }
@@ -213,7 +213,7 @@ impl GroupCoordinator {
     }
 
     /// Describes a share group, without its id.
-    pub fn describe_share_group(&self, id: &str) -> Result<DescribedGroup, Refusal> {
+    pub fn describe_share_group(&self, id: &str) -> Result<DescribedGroup, Rejection> {
         let group = self.share_groups.get(id).ok_or_else(|| self.no_share_group(id, "Group"))?;
         Ok(group.describe(&self.metadata.image))
     }
@@ -226,11 +226,11 @@ impl GroupCoordinator {
 
 impl Draft<'_> {
     /// Handles a request. Writes no records if it rejects it.
-    fn decide(&mut self, request: &Request<ShareRequest>) -> Result<ShareAnswer, Refusal> {
+    fn decide(&mut self, request: &Request<ShareRequest>) -> Result<ShareResult, Rejection> {
         match &request.body {
-            ShareRequest::Heartbeat(body) => return self.beat(&request.caller, body),
-            ShareRequest::Initialized(partitions) => self.initialized(partitions),
-            ShareRequest::StatesDeleted(topics) => self.deleted(topics),
+            ShareRequest::Heartbeat(body) => return self.apply_heartbeat(&request.caller, body),
+            ShareRequest::Initialized(partitions) => self.on_initialized(partitions),
+            ShareRequest::StatesDeleted(topics) => self.on_deleted(topics),
             _ if !self.group.members.is_empty() => return Err(ResponseError::NonEmptyGroup.into()),
             ShareRequest::Alter(partitions) => {
                 // The new epoch fences leaders that still have the old state.
@@ -250,7 +250,7 @@ impl Draft<'_> {
                 self.write(ShareRecord::Group(None));
             }
         }
-        Ok(ShareAnswer::default())
+        Ok(ShareResult::default())
     }
 
     fn finish(self) -> ShareChange {

@@ -15,5 +15,5 @@ mod states;
 
 pub(super) use group::ShareGroup;
 pub use heartbeat::is_member_id;
-pub use request::{ShareAnswer, ShareRequest};
 pub(super) use request::{ShareChange, ShareInput};
+pub use request::{ShareRequest, ShareResult};

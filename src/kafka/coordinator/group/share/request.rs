@@ -26,7 +26,7 @@ pub enum ShareRequest {
 
 /// The result of a [`ShareRequest`].
 #[derive(Clone, PartialEq, Default, Debug)]
-pub struct ShareAnswer {
+pub struct ShareResult {
     /// The response, if the request was a heartbeat.
     pub heartbeat: ShareGroupHeartbeatResponse,
     /// The partitions whose state the shell must initialize or delete.

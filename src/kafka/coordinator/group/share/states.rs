@@ -2,7 +2,7 @@
 //! coordinator initialises its state, and stays listed until that state is deleted, so no broker failure can leak
 //! state.
 
-use super::{group::Draft, request::ShareAnswer};
+use super::{group::Draft, request::ShareResult};
 use crate::prelude::*;
 use crate::records::{
     consumer::Partitions,
@@ -11,7 +11,7 @@ use crate::records::{
 
 impl Draft<'_> {
     /// Returns the subscribed partitions whose state the shell must initialize.
-    pub(super) fn initialize_missing(&mut self) -> ShareAnswer {
+    pub(super) fn initialize_missing(&mut self) -> ShareResult {
         let retry_at = self.group.initializing_since;
         let retry_at = retry_at.map(|since| since + self.broker.initialize_retry_interval);
         let waits = retry_at.is_some_and(|at| self.now.instant < at);
@@ -26,13 +26,13 @@ impl Draft<'_> {
             }
         }
         if missing.is_empty() {
-            return ShareAnswer::default();
+            return ShareResult::default();
         }
         let known_topics = initialized.keys().chain(initializing.keys()).copied().collect();
-        ShareAnswer { known_topics, ..self.initialize(missing) }
+        ShareResult { known_topics, ..self.initialize(missing) }
     }
 
-    pub(super) fn initialize(&mut self, partitions: Partitions) -> ShareAnswer {
+    pub(super) fn initialize(&mut self, partitions: Partitions) -> ShareResult {
         let mut states = self.group.states.clone();
         for (topic, numbers) in &partitions {
             states.deleting.remove(topic);
@@ -43,23 +43,23 @@ impl Draft<'_> {
         }
         self.write_states(states);
         Arc::make_mut(&mut self.group).initializing_since = Some(self.now.instant);
-        ShareAnswer { state_epoch: self.group.epoch.epoch, partitions, ..ShareAnswer::default() }
+        ShareResult { state_epoch: self.group.epoch.epoch, partitions, ..ShareResult::default() }
     }
 
     /// Marks partitions as initialised. The others are retried after `group.share.initialize.retry.interval.ms`.
-    pub(super) fn initialized(&mut self, partitions: &Partitions) {
+    pub(super) fn on_initialized(&mut self, partitions: &Partitions) {
         let mut states = self.group.states.clone();
         for (topic, numbers) in partitions {
-            let Some(asked) = states.initializing.get_mut(topic) else { continue };
-            let done = numbers.iter().copied().filter(|number| asked.contains(number));
+            let Some(requested) = states.initializing.get_mut(topic) else { continue };
+            let done = numbers.iter().copied().filter(|number| requested.contains(number));
             states.initialized.entry(*topic).or_default().extend(done);
-            asked.retain(|number| !numbers.contains(number));
+            requested.retain(|number| !numbers.contains(number));
         }
         self.write_states(states);
     }
 
     /// Returns the partitions whose state the shell must delete: those of these topics, or all.
-    pub(super) fn delete(&mut self, topics: Option<&SortedSet<Uuid>>) -> ShareAnswer {
+    pub(super) fn delete(&mut self, topics: Option<&SortedSet<Uuid>>) -> ShareResult {
         let mut states = self.group.states.clone();
         let mut partitions = Partitions::new();
         let known = self.group.states.names.keys();
@@ -72,10 +72,10 @@ impl Draft<'_> {
             }
         }
         self.write_states(states);
-        ShareAnswer { partitions, ..ShareAnswer::default() }
+        ShareResult { partitions, ..ShareResult::default() }
     }
 
-    pub(super) fn deleted(&mut self, topics: &SortedSet<Uuid>) {
+    pub(super) fn on_deleted(&mut self, topics: &SortedSet<Uuid>) {
         let mut states = self.group.states.clone();
         states.deleting.retain(|topic| !topics.contains(topic));
         self.write_states(states);

@@ -18,7 +18,7 @@ fn a_member_commits_what_it_read() {
 }
 
 #[test]
-fn commits_of_strangers_and_of_old_generations_are_rejected() {
+fn commits_of_unknown_members_and_of_old_generations_are_rejected() {
     coordinator().with_one_joining().plays(expect![[r#"
         commit a t-0=1 id=a~1 generation=0
             + g t-0@1

@@ -12,7 +12,7 @@ use retrial_types::BrokerId;
 
 use super::*;
 use super::{
-    super::consumer::{FoundTopics, HeartbeatAnswer, find_topics},
+    super::consumer::{FoundTopics, HeartbeatResult, find_topics},
     driver::Groups,
     show::topic_id,
 };
@@ -43,7 +43,7 @@ impl Driver {
             "found" => self.find(names[0]),
             "show" => {
                 let group = self.coordinator.describe_consumer_group("g");
-                self.told.push(format!(
+                self.transcript.push(format!(
                     "{} {} of {} with {} members by {}",
                     group.group_state.as_str(),
                     group.assignment_epoch,
@@ -96,7 +96,7 @@ impl Driver {
             body.rebalance_timeout_ms = options.number("rebalance", 60_000);
             body.topic_partitions = Some(Vec::new());
         }
-        let request = self.ask(who, body, options.number("v", 1));
+        let request = self.new_request(who, body, options.number("v", 1));
         self.with(|coordinator, now, effects| {
             coordinator.handle_consumer_group_heartbeat(now, request, Uuid::nil(), effects);
         });
@@ -109,7 +109,7 @@ impl Driver {
             .with_member_id(text(who))
             .with_instance_id(consumer.instance.as_deref().map(text))
             .with_member_epoch(epoch);
-        let request = self.ask(who, body, 1);
+        let request = self.new_request(who, body, 1);
         self.with(|coordinator, now, effects| {
             coordinator.handle_consumer_group_heartbeat(now, request, Uuid::nil(), effects);
         });
@@ -128,7 +128,7 @@ impl Driver {
 }
 
 impl Groups {
-    pub fn learn_assignment(&mut self, who: &str, beat: &HeartbeatAnswer) {
+    pub fn learn_assignment(&mut self, who: &str, beat: &HeartbeatResult) {
         let Some(consumer) = self.consumers.get_mut(who) else { return };
         consumer.unresolved = beat.unresolved.clone();
         if beat.response.error_code != 0 {
@@ -194,7 +194,7 @@ fn beat(driver: &mut Driver, who: &str, topics: Option<&str>) {
 
 proptest! {
     #[test]
-    fn no_partition_has_two_readers_and_in_the_end_each_has_one(steps in vec(step(), 1..40)) {
+    fn no_partition_has_two_owners_and_eventually_each_has_one(steps in vec(step(), 1..40)) {
         let mut driver = coordinator();
         driver.create(&Options(vec![("t", "3"), ("u", "2")]));
         for step in steps {
@@ -227,7 +227,7 @@ proptest! {
 }
 
 #[test]
-fn a_partition_moves_when_its_owner_has_given_it_up() {
+fn a_partition_moves_when_its_owner_has_revoked_it() {
     coordinator().with_two_consumers().plays(expect![[r#"
         in a owns=t-0,t-1
             + g a unrevoked in 2 [t-0@2] without [t-1@2]
@@ -314,7 +314,7 @@ fn a_heartbeat_that_waits_for_a_change_is_in_time() {
 }
 
 #[test]
-fn a_static_member_that_is_away_need_not_give_up_partitions() {
+fn a_static_member_that_is_away_need_not_revoke_partitions() {
     coordinator().plays(expect![[r#"
         topics t=2
         in a topics=t instance=i rebalance=10000
@@ -467,7 +467,7 @@ fn clients_do_not_wait_for_a_change_that_takes_too_long() {
 }
 
 #[test]
-fn the_next_coordinator_goes_on_with_the_group() {
+fn the_next_coordinator_continues_with_the_group() {
     coordinator().with_two_consumers().plays(expect![[r#"
         in a owns=t-0,t-1
             + g a unrevoked in 2 [t-0@2] without [t-1@2]
@@ -589,7 +589,7 @@ fn members_commit_in_their_epoch_or_for_partitions_of_an_earlier_one() {
 }
 
 #[test]
-fn an_empty_group_gives_way_to_members_of_the_other_protocol() {
+fn an_empty_group_is_replaced_by_one_of_the_other_protocol() {
     coordinator().with_one_consumer().plays(expect![[r#"
         out a
             + g a has nothing

@@ -78,7 +78,7 @@ impl Kind for Groups {
         GroupCoordinator::new(self.config.clone())
     }
 
-    fn answered(&mut self, who: &str, response: &GroupResponse) -> String {
+    fn on_response(&mut self, who: &str, response: &GroupResponse) -> String {
         self.learn(who, response);
         Names.response(response)
     }
@@ -112,7 +112,9 @@ impl Kind for Groups {
                 driver.handle(GroupCoordinator::handle_partitions_deleted, &deleted[..]);
             }
             "restart" => driver.restart(options),
-            "describe" => driver.told.push(Names.described(&driver.coordinator.describe("g"))),
+            "describe" => {
+                driver.transcript.push(Names.described(&driver.coordinator.describe("g")))
+            }
             "share" => driver.share(names[0], options),
             "stated" => driver.stated(names),
             _ => driver.play_for_consumers(input),
@@ -170,7 +172,7 @@ impl Driver {
             .with_protocol_type(text(options.get("type").unwrap_or("consumer")))
             .with_protocols(names.filter(|name| !name.is_empty()).map(protocol).collect())
             .with_reason(options.get("reason").map(text));
-        let request = self.ask(who, body, options.number("v", 9));
+        let request = self.new_request(who, body, options.number("v", 9));
         let new_member = Uuid::from_u128(u128::from(self.next));
         self.with(|coordinator, now, effects| {
             coordinator.handle_join_group(now, request, new_member, effects);
@@ -198,7 +200,7 @@ impl Driver {
             .with_protocol_type(options.get("type").map(text))
             .with_protocol_name(options.get("protocol").map(text))
             .with_assignments(assignments);
-        let request = self.ask(who, body, 5);
+        let request = self.new_request(who, body, 5);
         self.handle(GroupCoordinator::handle_sync_group, request);
     }
 
@@ -209,7 +211,7 @@ impl Driver {
             .with_generation_id(generation)
             .with_member_id(member)
             .with_group_instance_id(instance);
-        let request = self.ask(who, body, 4);
+        let request = self.new_request(who, body, 4);
         self.handle(GroupCoordinator::handle_heartbeat, request);
     }
 
@@ -228,7 +230,7 @@ impl Driver {
         } else {
             body.members = members;
         }
-        let request = self.ask(who[0], body, version);
+        let request = self.new_request(who[0], body, version);
         self.handle(GroupCoordinator::handle_leave_group, request);
     }
 
@@ -262,16 +264,16 @@ impl Driver {
             .with_group_instance_id(instance)
             .with_topics(topics);
         if let Some(producer) = options.get("producer") {
-            let request = self.ask(who, in_transaction(body, producer.parse().unwrap()), 5);
+            let request = self.new_request(who, in_transaction(body, producer.parse().unwrap()), 5);
             return self.handle(GroupCoordinator::handle_txn_offset_commit, request);
         }
-        let request = self.ask(who, body, options.number("v", 8));
+        let request = self.new_request(who, body, options.number("v", 8));
         self.handle(GroupCoordinator::handle_offset_commit, request);
     }
 
     /// Ends a producer's transaction, as the transaction coordinator does.
     fn end(&mut self, id: &str, result: &str) {
-        let token = self.ask("coordinator", (), 0).token;
+        let token = self.new_request("coordinator", (), 0).token;
         let (producer, marker) = marker(id.parse().unwrap(), result);
         self.with(|coordinator, now, effects| {
             coordinator.handle_end_transaction(now, token, producer, marker, effects);
@@ -295,7 +297,7 @@ impl Driver {
             Some("stable") => OffsetsVisible::Stable,
             _ => OffsetsVisible::Committed,
         };
-        let request = self.ask("reader", body, 8);
+        let request = self.new_request("reader", body, 8);
         self.with(|coordinator, _, effects| {
             coordinator.handle_offset_fetch(request, visible, effects);
         });
@@ -303,7 +305,7 @@ impl Driver {
 
     fn delete(&mut self, groups: &[&str]) {
         let names = groups.iter().map(|name| text(name).into()).collect();
-        let request = self.ask("admin", names, 2);
+        let request = self.new_request("admin", names, 2);
         self.handle(GroupCoordinator::handle_delete_groups, request);
     }
 
@@ -316,7 +318,7 @@ impl Driver {
             .with_partitions(vec![number]);
         let body =
             OffsetDeleteRequest::default().with_group_id(text("g").into()).with_topics(vec![topic]);
-        let request = self.ask("admin", body, 0);
+        let request = self.new_request("admin", body, 0);
         self.handle(GroupCoordinator::handle_offset_delete, request);
     }
 

@@ -116,7 +116,7 @@ fn the_first_rebalance_waits_no_longer_than_the_rebalance_timeout() {
 }
 
 #[test]
-fn invalid_joins_are_refused() {
+fn invalid_joins_are_rejected() {
     coordinator().plays(expect![[r#"
         join a group=
             a <- join INVALID_GROUP_ID
@@ -170,7 +170,7 @@ fn a_group_takes_no_more_than_its_maximal_size() {
 }
 
 #[test]
-fn a_full_group_refuses_the_last_member_to_rejoin() {
+fn a_full_group_rejects_the_last_member_to_rejoin() {
     coordinator().with_one_joining().plays(expect![[r#"
         join b v=3
             * b~2 joined
@@ -230,7 +230,7 @@ fn the_protocol_most_prefer_is_chosen() {
 }
 
 #[test]
-fn a_join_that_is_repeated_answers_the_first_too() {
+fn a_repeated_join_completes_the_first_too() {
     coordinator().with_one_joining().plays(expect![[r#"
         join a id=a~1
             a <- join REBALANCE_IN_PROGRESS a~1

@@ -22,7 +22,7 @@ fn the_partitions_of_a_leaving_member_are_reassigned() {
 }
 
 #[test]
-fn the_last_leave_is_answered_once_the_empty_group_is_durable() {
+fn the_last_leave_completes_once_the_empty_group_is_durable() {
     coordinator().with_one_member().plays(expect![[r#"
         hold
         leave a
@@ -52,7 +52,7 @@ fn a_leave_that_cannot_be_written_fails() {
 }
 
 #[test]
-fn several_leave_at_once_each_with_its_own_answer() {
+fn several_leave_at_once_each_with_its_own_result() {
     coordinator().with_two_awaiting_their_assignment().plays(expect![[r#"
         sync a
             + g generation 1 a~1:nothing b~2:nothing
@@ -98,7 +98,7 @@ fn old_clients_leave_one_at_a_time() {
 }
 
 #[test]
-fn leaving_answers_a_waiting_join() {
+fn leaving_fails_a_pending_join() {
     coordinator().with_one_joining().plays(expect![[r#"
         join b v=3
             * b~2 joined
@@ -114,7 +114,7 @@ fn leaving_answers_a_waiting_join() {
 }
 
 #[test]
-fn leaving_answers_a_waiting_sync() {
+fn leaving_fails_a_pending_sync() {
     coordinator().with_two_awaiting_their_assignment().plays(expect![[r#"
         sync b
         leave b

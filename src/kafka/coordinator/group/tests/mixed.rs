@@ -78,7 +78,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(512))]
 
     #[test]
-    fn answers_equal_a_replay_of_the_log(rounds in vec(round(), 1..16)) {
+    fn responses_equal_a_replay_of_the_log(rounds in vec(round(), 1..16)) {
         let mut driver = coordinator();
         play(&mut driver, "topics t=2");
         for round in rounds {
@@ -93,7 +93,7 @@ proptest! {
         }
         // That ends every session and every wait.
         play(&mut driver, "tick 400s");
-        prop_assert!(!driver.owes_answers());
+        prop_assert!(!driver.has_pending_requests());
         prop_assert!(driver.coordinator.list().iter().all(|group| group.group_state.as_str() == "Empty"));
     }
 }
@@ -197,7 +197,7 @@ fn the_group_is_downgraded_when_its_last_member_of_the_new_protocol_leaves() {
 }
 
 #[test]
-fn a_cooperative_member_gives_up_only_what_moves() {
+fn a_cooperative_member_revokes_only_what_moves() {
     coordinator().upgraded().plays(expect![[r#"
         join a owns=t-0,t-1
             + g a~1 reads t as a classic member
@@ -281,7 +281,7 @@ fn a_classic_member_joins_and_waits_for_its_partition() {
 }
 
 #[test]
-fn the_next_coordinator_goes_on_with_both_protocols() {
+fn the_next_coordinator_continues_with_both_protocols() {
     coordinator().with_both_protocols().plays(expect![[r#"
         restart
             * loaded in generation 2 [a x]
@@ -357,7 +357,7 @@ fn a_classic_member_that_does_not_sync_is_removed() {
 }
 
 #[test]
-fn an_upgrade_interrupts_a_rebalance_which_goes_on_if_the_upgrade_is_lost() {
+fn an_upgrade_interrupts_a_rebalance_which_continues_if_the_upgrade_is_lost() {
     coordinator().with_a_classic_group().plays(expect![[r#"
         tick 8s
         join b v=3

@@ -6,7 +6,7 @@ mod driver;
 mod joining;
 mod leaving;
 mod mixed;
-mod openings;
+mod preambles;
 mod properties;
 mod rebalancing;
 mod restarting;

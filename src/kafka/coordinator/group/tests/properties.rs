@@ -37,7 +37,7 @@ enum Step {
     Fetch(usize, OffsetsVisible),
     Delete(usize),
     /// The oldest append in flight completes.
-    Finish(Fate),
+    Finish(WriteOutcome),
     /// Milliseconds.
     Tick(u64),
     /// A client loses its state, as in a restart.
@@ -51,7 +51,7 @@ enum Subscription {
 }
 
 #[derive(Clone, Copy, PartialEq, Debug)]
-enum Fate {
+enum WriteOutcome {
     Committed,
     Lost,
 }
@@ -73,8 +73,8 @@ fn step() -> impl Strategy<Value = Step> {
             .prop_map(|(client, result)| Step::EndTransaction(client, result)),
         1 => (client(), visible).prop_map(|(client, visible)| Step::Fetch(client, visible)),
         1 => client().prop_map(Step::Delete),
-        8 => Just(Step::Finish(Fate::Committed)),
-        1 => Just(Step::Finish(Fate::Lost)),
+        8 => Just(Step::Finish(WriteOutcome::Committed)),
+        1 => Just(Step::Finish(WriteOutcome::Lost)),
         6 => (0..7_000_u64).prop_map(Step::Tick),
         1 => client().prop_map(Step::Forget),
     ]
@@ -83,7 +83,7 @@ fn step() -> impl Strategy<Value = Step> {
 /// Steps without deletions and lost appends.
 fn calm_step() -> impl Strategy<Value = Step> {
     step().prop_map(|step| match step {
-        Step::Delete(_) | Step::Finish(_) => Step::Finish(Fate::Committed),
+        Step::Delete(_) | Step::Finish(_) => Step::Finish(WriteOutcome::Committed),
         other => other,
     })
 }
@@ -104,7 +104,7 @@ struct Client {
     members: Vec<StrBytes>,
 }
 
-struct Bench {
+struct Harness {
     coordinator: GroupCoordinator,
     now: Instant,
     clients: Vec<Client>,
@@ -118,9 +118,9 @@ struct Bench {
     owners: SortedMap<(StrBytes, i32, TopicPartition), StrBytes>,
 }
 
-impl Bench {
+impl Harness {
     fn after(pace: Pace, steps: Vec<Step>) -> Self {
-        let mut bench = Bench {
+        let mut harness = Harness {
             pace,
             coordinator: GroupCoordinator::new(config()),
             now: Instant::from_nanos(0),
@@ -132,8 +132,8 @@ impl Bench {
             generations: SortedMap::new(),
             owners: SortedMap::new(),
         };
-        steps.into_iter().for_each(|step| bench.take(step));
-        bench
+        steps.into_iter().for_each(|step| harness.take(step));
+        harness
     }
 
     /// Returns a client's group: four clients share one, the last is alone.
@@ -210,17 +210,17 @@ impl Bench {
         }
     }
 
-    fn finish(&mut self, fate: Fate) {
+    fn finish(&mut self, outcome: WriteOutcome) {
         if self.appends.is_empty() {
             return;
         }
         let (append, content) = self.appends.remove(0);
-        let result = match fate {
-            Fate::Committed => {
+        let result = match outcome {
+            WriteOutcome::Committed => {
                 self.log.push(content);
                 Ok(())
             }
-            Fate::Lost => Err(ResponseError::NotEnoughReplicas),
+            WriteOutcome::Lost => Err(ResponseError::NotEnoughReplicas),
         };
         self.with(|coordinator, now, effects| {
             coordinator.handle_append_done(now, append, result, effects);
@@ -322,7 +322,7 @@ impl Bench {
             Step::Commit(client, offset) => self.commit(client, offset),
             Step::CommitInTransaction(client, offset) => self.commit_in_transaction(client, offset),
             Step::EndTransaction(client, result) => self.end_transaction(client, result),
-            Step::Finish(fate) => self.finish(fate),
+            Step::Finish(outcome) => self.finish(outcome),
             Step::Tick(ms) => self.tick(ms),
             Step::Forget(client) => self.clients[client] = Client::default(),
             Step::Beat(client) => {
@@ -372,7 +372,7 @@ impl Bench {
 
     fn finish_all(&mut self) {
         while !self.appends.is_empty() {
-            self.finish(Fate::Committed);
+            self.finish(WriteOutcome::Committed);
         }
     }
 
@@ -389,14 +389,16 @@ impl Bench {
 /// non-transactional or committed record wins. A tombstone removes everything before it.
 fn offset_by_log(log: &[Content], group: &str) -> Result<Option<i64>, ResponseError> {
     let (mut committed, mut open) = (None, Vec::new());
-    for (place, content) in log.iter().enumerate() {
+    for (position, content) in log.iter().enumerate() {
         let (producer, records) = match content {
             Content::Records(records) => (None, records),
             Content::OfTransaction(producer, records) => (Some(producer), records),
             Content::EndOfTransaction(ended, marker) => {
                 let ends = |it: &mut (_, _, _)| it.0 == ended;
-                let last =
-                    open.extract_if(.., ends).map(|(_, place, offset)| (place, offset)).last();
+                let last = open
+                    .extract_if(.., ends)
+                    .map(|(_, position, offset)| (position, offset))
+                    .last();
                 if marker.result == TransactionResult::Commit {
                     committed = committed.max(last);
                 }
@@ -409,8 +411,8 @@ fn offset_by_log(log: &[Content], group: &str) -> Result<Option<i64>, ResponseEr
             match (value, producer) {
                 _ if own.as_str() != group => {}
                 (None, _) => (committed, open) = (None, Vec::new()),
-                (Some(value), None) => committed = Some((place, value.offset.0)),
-                (Some(value), Some(by)) => open.push((by, place, value.offset.0)),
+                (Some(value), None) => committed = Some((position, value.offset.0)),
+                (Some(value), Some(by)) => open.push((by, position, value.offset.0)),
             }
         }
     }
@@ -426,52 +428,52 @@ proptest! {
 
     /// After more than ten minutes every session, join phase and append has timed out.
     #[test]
-    fn every_request_is_answered_once(steps in vec(step(), 0..150)) {
-        let mut bench = Bench::after(Pace::Slow, steps);
-        bench.tick(400_000);
-        bench.finish_all();
-        bench.tick(400_000);
-        bench.finish_all();
-        prop_assert!(bench.waiting.is_empty(), "{:?} wait", bench.waiting);
+    fn every_request_gets_one_response(steps in vec(step(), 0..150)) {
+        let mut harness = Harness::after(Pace::Slow, steps);
+        harness.tick(400_000);
+        harness.finish_all();
+        harness.tick(400_000);
+        harness.finish_all();
+        prop_assert!(harness.waiting.is_empty(), "{:?} wait", harness.waiting);
     }
 
     #[test]
-    fn answers_equal_a_replay_of_the_log(steps in vec(calm_step(), 0..150)) {
-        let mut bench = Bench::after(Pace::Prompt, steps);
-        bench.finish_all();
-        let replayed = bench.replayed();
-        prop_assert_eq!(&replayed.offsets, &bench.coordinator.offsets);
+    fn responses_equal_a_replay_of_the_log(steps in vec(calm_step(), 0..150)) {
+        let mut harness = Harness::after(Pace::Prompt, steps);
+        harness.finish_all();
+        let replayed = harness.replayed();
+        prop_assert_eq!(&replayed.offsets, &harness.coordinator.offsets);
         let names = |coordinator: &GroupCoordinator| -> Vec<GroupId> {
             coordinator.groups.keys().cloned().collect()
         };
-        prop_assert_eq!(names(&replayed), names(&bench.coordinator));
+        prop_assert_eq!(names(&replayed), names(&harness.coordinator));
         // A rebalance in progress is not in the log.
-        for group in bench.coordinator.groups.values() {
+        for group in harness.coordinator.groups.values() {
             if matches!(group.state, GroupState::Stable | GroupState::Empty) {
                 let name = group.id.as_str();
-                prop_assert_eq!(replayed.describe(name), bench.coordinator.describe(name));
+                prop_assert_eq!(replayed.describe(name), harness.coordinator.describe(name));
             }
         }
     }
 
     #[test]
     fn stable_offsets_follow_from_the_log(steps in vec(step(), 0..150)) {
-        let mut bench = Bench::after(Pace::Slow, steps);
-        bench.finish_all();
+        let mut harness = Harness::after(Pace::Slow, steps);
+        harness.finish_all();
         for group in ["many", "one"] {
-            let wanted = offset_by_log(&bench.log, group);
-            let offsets = &bench.coordinator.offsets;
+            let wanted = offset_by_log(&harness.log, group);
+            let offsets = &harness.coordinator.offsets;
             let found = if offsets.is_pending(group, "t", 0) { Err(ResponseError::UnstableOffsetCommit) } else { Ok(offsets.get(group, "t", 0).map(|value| value.offset.0)) };
             prop_assert_eq!(found, wanted, "{}", group);
         }
     }
 
     #[test]
-    fn a_coordinator_that_resigns_answers_all(steps in vec(step(), 0..80)) {
-        let mut bench = Bench::after(Pace::Slow, steps);
+    fn a_coordinator_that_resigns_completes_all_requests(steps in vec(step(), 0..80)) {
+        let mut harness = Harness::after(Pace::Slow, steps);
         let fresh = GroupCoordinator::new(config());
-        let coordinator = std::mem::replace(&mut bench.coordinator, fresh);
-        bench.with(|_, _, effects| coordinator.resign(effects));
-        prop_assert!(bench.waiting.is_empty());
+        let coordinator = std::mem::replace(&mut harness.coordinator, fresh);
+        harness.with(|_, _, effects| coordinator.resign(effects));
+        prop_assert!(harness.waiting.is_empty());
     }
 }

@@ -21,7 +21,7 @@ fn an_assignment_is_sent_once_it_is_durable() {
 }
 
 #[test]
-fn an_assignment_that_is_lost_is_made_again() {
+fn a_lost_assignment_is_recomputed() {
     coordinator().with_two_awaiting_their_assignment().plays(expect![[r#"
         hold
         sync b
@@ -45,7 +45,7 @@ fn an_assignment_that_is_lost_is_made_again() {
 }
 
 #[test]
-fn an_assignment_that_takes_too_long_is_given_up() {
+fn an_assignment_that_takes_too_long_is_abandoned() {
     coordinator().with_one_joining().plays(expect![[r#"
         tick 3s
             at 3.000s

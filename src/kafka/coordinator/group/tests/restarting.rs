@@ -92,7 +92,7 @@ fn a_group_whose_first_record_is_not_written_does_not_exist() {
 }
 
 #[test]
-fn a_resigning_coordinator_answers_waiting_requests_with_not_coordinator() {
+fn a_resigning_coordinator_fails_pending_requests_with_not_coordinator() {
     coordinator().with_two_awaiting_their_assignment().plays(expect![[r#"
         sync b
         hold

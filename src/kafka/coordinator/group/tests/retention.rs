@@ -152,7 +152,7 @@ fn groups_without_members_are_deleted_with_their_offsets() {
 }
 
 #[test]
-fn a_commit_under_way_is_deleted_too() {
+fn a_commit_in_flight_is_deleted_too() {
     coordinator().with_an_offset_from_outside().plays(expect![[r#"
         hold
         commit outside t-1=2

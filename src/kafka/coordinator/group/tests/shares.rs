@@ -16,7 +16,7 @@ impl Driver {
             .with_member_id(text(who))
             .with_member_epoch(options.number("epoch", 0))
             .with_subscribed_topic_names(topics);
-        self.ask_share_group(who, ShareRequest::Heartbeat(body));
+        self.send_share_request(who, ShareRequest::Heartbeat(body));
     }
 
     pub fn stated(&mut self, names: &[&str]) {
@@ -24,11 +24,11 @@ impl Driver {
         for it in names.iter().copied().map(partition) {
             partitions.entry(topic_id(it.topic.as_str())).or_default().insert(it.partition);
         }
-        self.ask_share_group("broker", ShareRequest::Initialized(partitions));
+        self.send_share_request("broker", ShareRequest::Initialized(partitions));
     }
 
-    fn ask_share_group(&mut self, who: &str, body: ShareRequest) {
-        let request = self.ask(who, body, 1);
+    fn send_share_request(&mut self, who: &str, body: ShareRequest) {
+        let request = self.new_request(who, body, 1);
         self.with(|coordinator, now, effects| {
             coordinator.handle_share_request(now, "g", request, effects);
         });
@@ -86,7 +86,7 @@ fn a_member_loses_a_topic_that_it_has_left_before_the_next_target_assignment() {
 }
 
 #[test]
-fn a_member_that_missed_one_answer_goes_on_and_an_older_one_is_fenced() {
+fn a_member_that_missed_one_response_continues_and_an_older_one_is_fenced() {
     coordinator().with_a_share_group().plays(expect![[r#"
         share a epoch=2
             a <- epoch 3 [t-0]
@@ -100,7 +100,7 @@ fn a_member_that_missed_one_answer_goes_on_and_an_older_one_is_fenced() {
 }
 
 #[test]
-fn the_next_coordinator_goes_on_with_the_share_group() {
+fn the_next_coordinator_continues_with_the_share_group() {
     coordinator().with_a_share_group().plays(expect![[r#"
         restart
         share a epoch=3

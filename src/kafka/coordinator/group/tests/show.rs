@@ -3,10 +3,10 @@
 use kafka_protocol::messages::{
     describe_groups_response::DescribedGroup, leave_group_response::MemberResponse,
 };
-use retrial_events::OffsetReach;
+use retrial_events::PartitionOffset;
 use retrial_transcript::error_name;
 
-use super::{super::share::ShareAnswer, *};
+use super::{super::share::ShareResult, *};
 use crate::records::{
     Record,
     consumer::{ConsumerRecord, Owned, Partitions},
@@ -54,8 +54,8 @@ impl Names {
 
     pub fn response(&self, response: &GroupResponse) -> String {
         match response {
-            GroupResponse::Share(Ok(answer)) => share(answer),
-            GroupResponse::Share(Err(refusal)) => error_name(refusal.error.code()),
+            GroupResponse::Share(Ok(reply)) => share(reply),
+            GroupResponse::Share(Err(rejection)) => error_name(rejection.error.code()),
             GroupResponse::Join(join) => self.join(join),
             GroupResponse::Sync(sync) if sync.error_code != 0 => {
                 format!("sync {}", error_name(sync.error_code))
@@ -167,7 +167,7 @@ impl Names {
 
     pub fn event(&self, event: &Event) -> String {
         let Event::Group { change, .. } = event else { panic!("{event:?} is not about a group") };
-        let places = |offsets: &[OffsetReach]| {
+        let places = |offsets: &[PartitionOffset]| {
             let places = offsets.iter().map(|it| format!(" {}@{}", it.partition, it.offset));
             places.collect::<String>()
         };
@@ -311,17 +311,17 @@ fn named(partitions: &Partitions) -> String {
     format!("[{}]", names.collect::<Vec<_>>().join(" "))
 }
 
-fn share(answer: &ShareAnswer) -> String {
-    let mut shown = format!("epoch {}", answer.heartbeat.member_epoch);
-    if let Some(assignment) = &answer.heartbeat.assignment {
+fn share(reply: &ShareResult) -> String {
+    let mut shown = format!("epoch {}", reply.heartbeat.member_epoch);
+    if let Some(assignment) = &reply.heartbeat.assignment {
         let topics = assignment.topic_partitions.iter();
         let topics = topics.map(|it| (it.topic_id, it.partitions.iter().copied().collect()));
         shown += &format!(" {}", named(&topics.collect()));
     }
-    if !answer.partitions.is_empty() {
-        shown += &format!(" initialize {}", named(&answer.partitions));
+    if !reply.partitions.is_empty() {
+        shown += &format!(" initialize {}", named(&reply.partitions));
     }
-    for topic in answer.known_topics.iter().filter(|it| answer.partitions.contains_key(*it)) {
+    for topic in reply.known_topics.iter().filter(|it| reply.partitions.contains_key(*it)) {
         shown += &format!(", {} at 0", topic_name(*topic));
     }
     shown

@@ -80,7 +80,7 @@ impl Kind for Transactions {
         TransactionCoordinator::new(config(), self.policy, self.ids.clone())
     }
 
-    fn answered(&mut self, who: &str, response: &TransactionResponse) -> String {
+    fn on_response(&mut self, who: &str, response: &TransactionResponse) -> String {
         let (id, epoch) = match response {
             TransactionResponse::InitProducerId(init) => (init.producer_id.0, init.producer_epoch),
             TransactionResponse::EndTxn(end) => (end.producer_id.0, end.producer_epoch),
@@ -119,7 +119,7 @@ impl Kind for Transactions {
             "log" => driver.write(names[0]),
             "describe" => {
                 let described = driver.coordinator.describe(names.first().unwrap_or(&"t"));
-                driver.told.push(show::described(&described));
+                driver.transcript.push(show::described(&described));
             }
             "list" => driver.list(options),
             other => panic!("`{other}` is no input"),
@@ -158,13 +158,13 @@ impl Driver {
             .with_producer_epoch(epoch)
             .with_enable_2_pc(options.get("two-phase").is_some())
             .with_keep_prepared_txn(options.get("keep").is_some());
-        let request = self.ask(who, body, options.number("v", 5));
+        let request = self.new_request(who, body, options.number("v", 5));
         self.handle(TransactionCoordinator::handle_init_producer_id, request);
     }
 
     fn add(&mut self, who: &str, id: &str, to: &[&str], verify: bool, options: &Options<'_>) {
         let body = adding(id, self.producer(who, options), to).with_verify_only(verify);
-        let request = self.ask(who, body, options.number("v", 5));
+        let request = self.new_request(who, body, options.number("v", 5));
         self.handle(TransactionCoordinator::handle_add_partitions, request);
     }
 
@@ -175,7 +175,7 @@ impl Driver {
             .with_producer_id(producer_id.into())
             .with_producer_epoch(epoch)
             .with_group_id(text("g").into());
-        let request = self.ask(who, body, options.number("v", 3));
+        let request = self.new_request(who, body, options.number("v", 3));
         self.with(|coordinator, now, effects| {
             coordinator.handle_add_offsets(now, request, partition, effects);
         });
@@ -188,7 +188,7 @@ impl Driver {
             .with_producer_id(producer_id.into())
             .with_producer_epoch(epoch)
             .with_committed(committed);
-        let request = self.ask(who, body, options.number("v", 5));
+        let request = self.new_request(who, body, options.number("v", 5));
         self.handle(TransactionCoordinator::handle_end_txn, request);
     }
 
@@ -212,12 +212,12 @@ impl Driver {
             .with_duration_filter(options.number("longer", -1))
             .with_transactional_id_pattern(options.get("pattern").map(text));
         match TransactionFilter::new(&request) {
-            Err(error) => self.told.push(error_name(error.code())),
+            Err(error) => self.transcript.push(error_name(error.code())),
             Ok(filter) => {
                 let listed = self.coordinator.list(self.now(), &filter);
-                self.told.extend(listed.iter().map(show::listed));
+                self.transcript.extend(listed.iter().map(show::listed));
                 let unknown = filter.unknown_states.iter();
-                self.told.extend(unknown.map(|name| format!("unknown state {name}")));
+                self.transcript.extend(unknown.map(|name| format!("unknown state {name}")));
             }
         }
     }

@@ -74,7 +74,7 @@ fn a_producer_that_has_not_begun_may_only_abort() {
 }
 
 #[test]
-fn a_producer_without_more_epochs_goes_on_with_a_new_id() {
+fn a_producer_without_more_epochs_continues_with_a_new_id() {
     coordinator().plays(expect![[r#"
         log 7:32766
         restart
@@ -153,7 +153,7 @@ fn an_outcome_that_cannot_be_written_does_not_count() {
 }
 
 #[test]
-fn a_resigning_coordinator_answers_with_not_coordinator() {
+fn a_resigning_coordinator_responds_with_not_coordinator() {
     coordinator().with_a_producer().plays(expect![[r#"
         hold
         add a p-0

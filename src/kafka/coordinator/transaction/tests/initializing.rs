@@ -126,7 +126,7 @@ fn a_producer_without_more_epochs_gets_a_new_id() {
 }
 
 #[test]
-fn invalid_requests_are_refused() {
+fn invalid_requests_are_rejected() {
     coordinator().plays(expect![[r#"
         init a id=
             a <- init INVALID_REQUEST

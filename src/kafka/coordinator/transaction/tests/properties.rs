@@ -29,9 +29,9 @@ enum Step {
     Commit(usize),
     Abort(usize),
     /// The oldest append in flight completes.
-    Finish(Fate),
+    Finish(WriteOutcome),
     /// One of the markers in flight completes.
-    Mark(usize, Fate),
+    Mark(usize, WriteOutcome),
     /// Milliseconds.
     Tick(u64),
     /// Another broker takes over. Some of the appends in flight are in the log.
@@ -40,7 +40,7 @@ enum Step {
 }
 
 #[derive(Clone, Copy, PartialEq, Debug)]
-enum Fate {
+enum WriteOutcome {
     Done,
     /// The write does not happen, and an error is reported.
     Failed,
@@ -50,16 +50,15 @@ enum Fate {
 
 fn step() -> impl Strategy<Value = Step> {
     let client = || 0..CLIENTS;
-    let fate =
-        prop_oneof![8 => Just(Fate::Done), 1 => Just(Fate::Failed), 1 => Just(Fate::Unknown)];
+    let outcome = prop_oneof![8 => Just(WriteOutcome::Done), 1 => Just(WriteOutcome::Failed), 1 => Just(WriteOutcome::Unknown)];
     prop_oneof![
         3 => client().prop_map(Step::Init),
         8 => (client(), 0..PARTITIONS.len()).prop_map(|(client, to)| Step::Add(client, to)),
         5 => client().prop_map(Step::Commit),
         2 => client().prop_map(Step::Abort),
-        14 => Just(Step::Finish(Fate::Done)),
-        1 => Just(Step::Finish(Fate::Failed)),
-        10 => (0..6_usize, fate).prop_map(|(marker, fate)| Step::Mark(marker, fate)),
+        14 => Just(Step::Finish(WriteOutcome::Done)),
+        1 => Just(Step::Finish(WriteOutcome::Failed)),
+        10 => (0..6_usize, outcome).prop_map(|(marker, outcome)| Step::Mark(marker, outcome)),
         3 => (0..12_000_u64).prop_map(Step::Tick),
         1 => (0..3_usize).prop_map(Step::Crash),
         1 => Just(Step::Resign),
@@ -76,7 +75,7 @@ fn protocol() -> impl Strategy<Value = (TransactionVersion, TransactionVersion)>
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Asked {
+enum SentRequest {
     Init,
     Add(usize),
     End(TransactionResult),
@@ -86,7 +85,7 @@ enum Asked {
 struct Client {
     producer: Option<(i64, i16)>,
     waiting: Option<RequestToken>,
-    /// The number of its transaction in [`Bench::transactions`], once it has written.
+    /// The number of its transaction in [`Harness::transactions`], once it has written.
     transaction: Option<usize>,
     /// The outcome that it has requested.
     ending: Option<TransactionResult>,
@@ -95,7 +94,7 @@ struct Client {
 /// A transaction as its client and its partitions see it.
 #[derive(Default, Debug)]
 struct Written {
-    told: Option<TransactionResult>,
+    reported: Option<TransactionResult>,
     outcomes: Vec<TransactionResult>,
 }
 
@@ -107,7 +106,7 @@ struct InLog {
     open: SortedSet<usize>,
 }
 
-struct Bench {
+struct Harness {
     policy: TransactionPolicy,
     client_version: TransactionVersion,
     ids: Arc<Ids>,
@@ -115,7 +114,7 @@ struct Bench {
     epoch: i32,
     now: Instant,
     clients: Vec<Client>,
-    asked: SortedMap<RequestToken, (usize, Asked)>,
+    requests: SortedMap<RequestToken, (usize, SentRequest)>,
     next: u64,
     appends: VecDeque<(AppendToken, Vec<Record>)>,
     log: Vec<Record>,
@@ -126,7 +125,7 @@ struct Bench {
     transactions: Vec<Written>,
 }
 
-impl Bench {
+impl Harness {
     /// With `late`, the producers have few epochs left.
     fn new(
         (cluster, client_version): (TransactionVersion, TransactionVersion),
@@ -134,7 +133,7 @@ impl Bench {
     ) -> Self {
         let policy = TransactionPolicy { transaction_version: cluster, ..Default::default() };
         let ids = Ids::new();
-        let mut bench = Bench {
+        let mut harness = Harness {
             policy,
             client_version,
             coordinator: TransactionCoordinator::new(config(), policy, ids.clone()),
@@ -142,7 +141,7 @@ impl Bench {
             epoch: 0,
             now: Instant::from_nanos(0),
             clients: vec![Client::default(); CLIENTS],
-            asked: SortedMap::new(),
+            requests: SortedMap::new(),
             next: 0,
             appends: VecDeque::new(),
             log: Vec::new(),
@@ -155,10 +154,10 @@ impl Bench {
             let mut metadata = TransactionMetadata::new(ProducerId(id));
             metadata.producer.epoch = ProducerEpoch(i16::MAX - 5);
             let name = TransactionalId::from(Self::id(id as usize));
-            bench.commit(vec![encode(&name, Some(&metadata), cluster)]);
+            harness.commit(vec![encode(&name, Some(&metadata), cluster)]);
         }
-        bench.load();
-        bench
+        harness.load();
+        harness
     }
 
     fn id(client: usize) -> &'static str {
@@ -201,17 +200,17 @@ impl Bench {
     fn with(&mut self, act: impl FnOnce(&mut TransactionCoordinator, Now, &mut Vec<Effect>)) {
         let mut effects = Vec::new();
         act(&mut self.coordinator, at(self.now), &mut effects);
-        self.carry_out(effects);
+        self.execute(effects);
     }
 
-    fn carry_out(&mut self, effects: Vec<Effect>) {
+    fn execute(&mut self, effects: Vec<Effect>) {
         for effect in effects {
             match effect {
                 Effect::Reply { request, response } => {
-                    let (client, asked) = self.asked.remove(&request).expect("one response each");
+                    let (client, sent) = self.requests.remove(&request).expect("one response each");
                     if self.clients[client].waiting == Some(request) {
                         self.clients[client].waiting = None;
-                        self.learn(client, asked, &response);
+                        self.learn(client, sent, &response);
                     }
                 }
                 Effect::Append { append, content: Content::Records(records) } => {
@@ -227,7 +226,7 @@ impl Bench {
         }
     }
 
-    fn learn(&mut self, client: usize, asked: Asked, response: &TransactionResponse) {
+    fn learn(&mut self, client: usize, sent: SentRequest, response: &TransactionResponse) {
         let (code, producer) = match response {
             TransactionResponse::InitProducerId(init) => {
                 (init.error_code, Some((init.producer_id.0, init.producer_epoch)))
@@ -247,16 +246,16 @@ impl Bench {
             ResponseError::NotCoordinator,
         ];
         let known = &mut self.clients[client];
-        match asked {
+        match sent {
             _ if retriable.iter().any(|error| error.code() == code) => {}
             _ if code != 0 => known.producer = None,
-            Asked::Init => known.producer = producer,
-            Asked::Add(partition) => self.write(client, partition),
-            Asked::End(result) => {
+            SentRequest::Init => known.producer = producer,
+            SentRequest::Add(partition) => self.write(client, partition),
+            SentRequest::End(result) => {
                 known.ending = None;
                 known.producer = producer.or(known.producer);
                 if let Some(transaction) = known.transaction.take() {
-                    self.transactions[transaction].told = Some(result);
+                    self.transactions[transaction].reported = Some(result);
                 }
             }
         }
@@ -302,15 +301,15 @@ impl Bench {
         Ok(())
     }
 
-    fn finish_marker(&mut self, index: usize, fate: Fate) {
+    fn finish_marker(&mut self, index: usize, outcome: WriteOutcome) {
         if self.markers.is_empty() {
             return;
         }
         let (markers, partition) = self.markers.remove(index % self.markers.len());
-        let result = match fate {
-            Fate::Done => self.mark(&markers, &partition),
-            Fate::Failed => Err(ResponseError::NotLeaderOrFollower),
-            Fate::Unknown => {
+        let result = match outcome {
+            WriteOutcome::Done => self.mark(&markers, &partition),
+            WriteOutcome::Failed => Err(ResponseError::NotLeaderOrFollower),
+            WriteOutcome::Unknown => {
                 self.mark(&markers, &partition).and(Err(ResponseError::RequestTimedOut))
             }
         };
@@ -319,9 +318,9 @@ impl Bench {
         });
     }
 
-    fn finish(&mut self, fate: Fate) {
+    fn finish(&mut self, outcome: WriteOutcome) {
         let Some((append, records)) = self.appends.pop_front() else { return };
-        let result = if fate == Fate::Done {
+        let result = if outcome == WriteOutcome::Done {
             self.commit(records);
             Ok(())
         } else {
@@ -341,10 +340,16 @@ impl Bench {
         self.now = end;
     }
 
-    fn ask<R>(&mut self, client: usize, asked: Asked, body: R, version: i16) -> Request<R> {
+    fn new_request<R>(
+        &mut self,
+        client: usize,
+        sent: SentRequest,
+        body: R,
+        version: i16,
+    ) -> Request<R> {
         let token = RequestToken(self.next);
         self.next += 1;
-        self.asked.insert(token, (client, asked));
+        self.requests.insert(token, (client, sent));
         self.clients[client].waiting = Some(token);
         Request { token, caller: Caller { api_version: version, ..Caller::default() }, body }
     }
@@ -354,7 +359,7 @@ impl Bench {
         let body = InitProducerIdRequest::default()
             .with_transactional_id(Some(text(Self::id(client)).into()))
             .with_transaction_timeout_ms(20_000);
-        let request = self.ask(client, Asked::Init, body, 5);
+        let request = self.new_request(client, SentRequest::Init, body, 5);
         self.handle(TransactionCoordinator::handle_init_producer_id, request);
     }
 
@@ -366,7 +371,7 @@ impl Bench {
         };
         let body = adding(Self::id(client), producer, &[PARTITIONS[partition]]);
         let version = if self.client_version.increments_epoch() { 5 } else { 3 };
-        let request = self.ask(client, Asked::Add(partition), body, version);
+        let request = self.new_request(client, SentRequest::Add(partition), body, version);
         self.handle(TransactionCoordinator::handle_add_partitions, request);
     }
 
@@ -384,7 +389,7 @@ impl Bench {
             .with_producer_epoch(producer.1)
             .with_committed(result == TransactionResult::Commit);
         let version = if self.client_version.increments_epoch() { 5 } else { 4 };
-        let request = self.ask(client, Asked::End(result), body, version);
+        let request = self.new_request(client, SentRequest::End(result), body, version);
         self.handle(TransactionCoordinator::handle_end_txn, request);
     }
 
@@ -394,14 +399,14 @@ impl Bench {
             Step::Add(client, partition) => self.add(client, partition),
             Step::Commit(client) => self.end(client, TransactionResult::Commit),
             Step::Abort(client) => self.end(client, TransactionResult::Abort),
-            Step::Finish(fate) => self.finish(fate),
-            Step::Mark(index, fate) => self.finish_marker(index, fate),
+            Step::Finish(outcome) => self.finish(outcome),
+            Step::Mark(index, outcome) => self.finish_marker(index, outcome),
             Step::Tick(ms) => self.tick(ms),
             Step::Crash(kept) => {
                 for (_, records) in std::mem::take(&mut self.appends).into_iter().take(kept) {
                     self.commit(records);
                 }
-                self.asked.clear();
+                self.requests.clear();
                 self.clients.iter_mut().for_each(|client| client.waiting = None);
                 self.load();
             }
@@ -411,8 +416,8 @@ impl Bench {
                 let coordinator = std::mem::replace(&mut self.coordinator, fresh);
                 let mut effects = Vec::new();
                 coordinator.resign(&mut effects);
-                self.carry_out(effects);
-                assert!(self.asked.is_empty(), "{:?} wait", self.asked);
+                self.execute(effects);
+                assert!(self.requests.is_empty(), "{:?} wait", self.requests);
                 self.load();
             }
         }
@@ -422,8 +427,8 @@ impl Bench {
     fn heal(&mut self) {
         for _ in 0..8 {
             while !self.appends.is_empty() || !self.markers.is_empty() {
-                self.finish(Fate::Done);
-                self.finish_marker(0, Fate::Done);
+                self.finish(WriteOutcome::Done);
+                self.finish_marker(0, WriteOutcome::Done);
             }
             self.tick(10_000);
         }
@@ -439,22 +444,22 @@ proptest! {
         late in any::<bool>(),
         steps in vec(step(), 0..200),
     ) {
-        let mut bench = Bench::new(protocol, late);
+        let mut harness = Harness::new(protocol, late);
         for step in steps {
-            bench.take(step);
+            harness.take(step);
         }
-        bench.heal();
-        prop_assert!(bench.asked.is_empty(), "{:?} wait", bench.asked);
-        for (partition, producer) in &bench.partitions {
+        harness.heal();
+        prop_assert!(harness.requests.is_empty(), "{:?} wait", harness.requests);
+        for (partition, producer) in &harness.partitions {
             prop_assert!(producer.open.is_empty(), "{:?} has open {:?}", partition, producer);
         }
-        for written in &bench.transactions {
-            let expected = written.told.unwrap_or(written.outcomes[0]);
+        for written in &harness.transactions {
+            let expected = written.reported.unwrap_or(written.outcomes[0]);
             prop_assert!(written.outcomes.iter().all(|outcome| *outcome == expected), "{:?}", written);
         }
         // The last epoch is never persisted, and value version 0 also lacks the previous producer id.
-        for (id, replayed) in bench.replayed().transactions {
-            let mut current = bench.coordinator.transactions[&id].metadata.clone();
+        for (id, replayed) in harness.replayed().transactions {
+            let mut current = harness.coordinator.transactions[&id].metadata.clone();
             current.last_epoch = None;
             if protocol.0 == TransactionVersion::V0 {
                 current.previous_producer_id = None;

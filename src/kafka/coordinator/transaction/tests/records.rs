@@ -74,14 +74,14 @@ fn an_empty_transaction_has_null_for_its_partitions() {
 }
 
 #[test]
-fn records_of_later_releases_are_passed_over() {
+fn records_of_later_releases_are_skipped() {
     assert_eq!(decode(Bytes::from_static(&[0, 1, 0, 1, b't']), None), Ok(None));
     let value = |bytes| decode(Bytes::from_static(KEY), Some(Bytes::from_static(bytes)));
     let error = RecordError::Version { what: "transaction log value", version: 2 };
     assert_eq!(value(&[0, 2]), Err(error));
     let dead: &[u8] = &[0, 0, 0, 0, 0, 0, 0, 0, 1, 2, 0, 3, 0, 0, 0, 0, 6];
     assert_eq!(value(dead), Err(RecordError::Value { what: "transaction state", value: 6 }));
-    assert_eq!(value(&dead[..9]), Err(RecordError::CutOff));
+    assert_eq!(value(&dead[..9]), Err(RecordError::Truncated));
 }
 
 prop_compose! {

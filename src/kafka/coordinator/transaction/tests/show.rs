@@ -74,13 +74,13 @@ pub fn event(event: &Event) -> String {
         TransactionChange::PartitionsAdded { partitions } => format!("added {}", list(partitions)),
         TransactionChange::Decided { result: outcome, reason } => {
             let reason = match reason {
-                DecisionReason::Asked => "",
+                DecisionReason::Requested => "",
                 DecisionReason::Replaced => ", for a new producer",
                 DecisionReason::Timeout => ", because it timed out",
             };
             format!("{} prepared{reason}", result(*outcome))
         }
-        TransactionChange::MarkerRefused { partition, error } => {
+        TransactionChange::MarkerRejected { partition, error } => {
             format!("{partition} has no marker after {error}")
         }
         TransactionChange::MarkerWritten { partition } => format!("{partition} has its marker"),

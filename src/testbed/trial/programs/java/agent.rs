@@ -13,7 +13,7 @@ use std::{
 };
 
 use super::options::add_jvm_option;
-use super::tools::{JARS, bring, cached_folder, compile, run};
+use super::tools::{JARS, cached_directory, compile, download, run};
 
 const SOURCES: [(&str, &str); 2] = [
     ("Switches.java", include_str!("Switches.java")),
@@ -41,21 +41,21 @@ pub fn switch_threads(
 fn prepare() -> io::Result<PathBuf> {
     let mut version = DefaultHasher::new();
     (SOURCES, ASM).hash(&mut version);
-    let (folder, _lock) = cached_folder(&format!("agent-{:016x}", version.finish()))?;
-    let agent = folder.join("agent.jar");
+    let (directory, _lock) = cached_directory(&format!("agent-{:016x}", version.finish()))?;
+    let agent = directory.join("agent.jar");
     if agent.exists() {
         return Ok(agent);
     }
-    if !folder.join(JARS).exists() {
-        bring(&[ASM], &folder)?;
+    if !directory.join(JARS).exists() {
+        download(&[ASM], &directory)?;
     }
     // `Switches.java` looks for it under this name.
-    fs::copy(folder.join(JARS).join(format!("asm-{}.jar", ASM[2])), folder.join("asm.jar"))?;
-    compile(&SOURCES, "asm.jar", &folder)?;
-    fs::write(folder.join("manifest"), "Premain-Class: retrial.Switches\n")?;
+    fs::copy(directory.join(JARS).join(format!("asm-{}.jar", ASM[2])), directory.join("asm.jar"))?;
+    compile(&SOURCES, "asm.jar", &directory)?;
+    fs::write(directory.join("manifest"), "Premain-Class: retrial.Switches\n")?;
     run(Command::new("jar")
         .args(["cfm", "coming.jar", "manifest", "retrial"])
-        .current_dir(&folder))?;
-    fs::rename(folder.join("coming.jar"), &agent)?;
+        .current_dir(&directory))?;
+    fs::rename(directory.join("coming.jar"), &agent)?;
     Ok(agent)
 }

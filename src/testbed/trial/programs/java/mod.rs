@@ -7,4 +7,4 @@ mod tools;
 
 pub use agent::switch_threads;
 pub use options::{add_jvm_option, is_echo_of_options};
-pub use tools::{JARS, bring, cached_folder, compile, run};
+pub use tools::{JARS, cached_directory, compile, download, run};

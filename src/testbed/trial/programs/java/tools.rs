@@ -10,19 +10,19 @@ use std::{
 pub const JARS: &str = "libs";
 
 /// Creates and locks a directory in the user's cache. Other processes block until the returned file is closed.
-pub fn cached_folder(name: &str) -> io::Result<(PathBuf, fs::File)> {
+pub fn cached_directory(name: &str) -> io::Result<(PathBuf, fs::File)> {
     let of_user = std::env::var_os("HOME").map(|home| PathBuf::from(home).join(".cache"));
     let given = std::env::var_os("XDG_CACHE_HOME").map(PathBuf::from);
     let cache = given.or(of_user).ok_or_else(|| io::Error::other("HOME is not set"))?;
-    let folder = cache.join("retrial").join(name);
-    fs::create_dir_all(&folder)?;
-    let lock = fs::File::create(folder.join("lock"))?;
+    let directory = cache.join("retrial").join(name);
+    fs::create_dir_all(&directory)?;
+    let lock = fs::File::create(directory.join("lock"))?;
     lock.lock()?;
-    Ok((folder, lock))
+    Ok((directory, lock))
 }
 
 /// Downloads Maven artifacts (group, artifact and version) and their dependencies into the [`JARS`] subdirectory.
-pub fn bring(artifacts: &[[&str; 3]], folder: &Path) -> io::Result<()> {
+pub fn download(artifacts: &[[&str; 3]], directory: &Path) -> io::Result<()> {
     let dependencies = artifacts.iter().map(|[group, artifact, version]| {
         format!(
             "<dependency><groupId>{group}</groupId><artifactId>{artifact}</artifactId>\
@@ -35,21 +35,23 @@ pub fn bring(artifacts: &[[&str; 3]], folder: &Path) -> io::Result<()> {
          <packaging>pom</packaging><dependencies>{}</dependencies></project>",
         dependencies.collect::<String>()
     );
-    fs::write(folder.join("pom.xml"), project)?;
-    let coming = folder.join("coming");
-    let into = format!("-DoutputDirectory={}", coming.display());
+    fs::write(directory.join("pom.xml"), project)?;
+    let staging = directory.join("coming");
+    let into = format!("-DoutputDirectory={}", staging.display());
     run(Command::new("mvn")
         .args(["-q", "-B", "dependency:copy-dependencies", &into])
-        .current_dir(folder))?;
-    fs::rename(coming, folder.join(JARS))
+        .current_dir(directory))?;
+    fs::rename(staging, directory.join(JARS))
 }
 
 /// Writes source files (name and content) to a directory and compiles them there.
-pub fn compile(sources: &[(&str, &str)], class_path: &str, folder: &Path) -> io::Result<()> {
+pub fn compile(sources: &[(&str, &str)], class_path: &str, directory: &Path) -> io::Result<()> {
     let mut javac = Command::new("javac");
-    javac.args(["--release", "17", "-proc:none", "-cp", class_path, "-d", "."]).current_dir(folder);
+    javac
+        .args(["--release", "17", "-proc:none", "-cp", class_path, "-d", "."])
+        .current_dir(directory);
     for (name, text) in sources {
-        fs::write(folder.join(name), text)?;
+        fs::write(directory.join(name), text)?;
         javac.arg(name);
     }
     run(&mut javac)
@@ -63,6 +65,6 @@ pub fn run(command: &mut Command) -> io::Result<()> {
     if output.status.success() {
         return Ok(());
     }
-    let said = [output.stdout, output.stderr].concat();
-    Err(io::Error::other(String::from_utf8_lossy(&said).trim().to_owned()))
+    let printed = [output.stdout, output.stderr].concat();
+    Err(io::Error::other(String::from_utf8_lossy(&printed).trim().to_owned()))
 }

@@ -15,7 +15,7 @@ use crate::{cluster::Exit, workload::handle::Thrown};
 /// From `retry/defaults.js`: the number of retries before the consumer restarts, and the initial backoff, which
 /// doubles.
 const RETRIES: u32 = 5;
-const FIRST_PAUSE: Duration = Duration::from_millis(300);
+const INITIAL_BACKOFF: Duration = Duration::from_millis(300);
 
 /// How the handler gets the records.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -57,7 +57,7 @@ impl Run {
                 self.consumer.store_offsets(done);
             }
             if let Err(error) = self.between_records().await {
-                return self.interrupted(&error).await;
+                return self.on_interrupted(&error).await;
             }
         }
         self.flush_output().await;
@@ -79,12 +79,12 @@ impl Run {
         };
         match ended {
             Ok(()) => Next::Step,
-            Err(error) => self.interrupted(&error).await,
+            Err(error) => self.on_interrupted(&error).await,
         }
     }
 
     /// Drops the rest of the batch. The next poll rejoins the group, or fetches from the first unprocessed record.
-    async fn interrupted(&mut self, error: &ClientError) -> Next {
+    async fn on_interrupted(&mut self, error: &ClientError) -> Next {
         if *error == ClientError::RebalanceInProgress {
             self.retries = 0;
             return Next::PollAgain;
@@ -96,9 +96,9 @@ impl Run {
     async fn try_later(&mut self) -> Next {
         // If the commit fails, the retry covers that too.
         let _ = self.consumer.auto_commit().await;
-        self.consumer.return_to_stored();
+        self.consumer.rewind_to_stored();
         let clock = self.handler.clock.clone();
-        let pause = clock.sleep_until(clock.now() + FIRST_PAUSE * 2_u32.pow(self.retries));
+        let pause = clock.sleep_until(clock.now() + INITIAL_BACKOFF * 2_u32.pow(self.retries));
         if self.retries < RETRIES {
             pause.await;
             self.retries += 1;
@@ -113,7 +113,7 @@ impl Run {
         };
         match joined {
             Ok(()) => Next::PollAgain,
-            Err(error) => self.failed(&error).await,
+            Err(error) => self.on_error(&error).await,
         }
     }
 }

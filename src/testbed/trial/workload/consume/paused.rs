@@ -30,7 +30,7 @@ impl Run {
             let mut work = pin!(async {
                 for record in &batch {
                     let sending = self.sending.as_mut();
-                    let next = handle(&mut self.handler, &mut self.failures, record, sending).await;
+                    let next = handle(&mut self.handler, &mut self.backoff, record, sending).await;
                     if !matches!(next, Next::Step) {
                         return next;
                     }

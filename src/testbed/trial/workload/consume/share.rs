@@ -8,8 +8,8 @@ use retrial_history::{Delivery, ProgramEvent, Settlement};
 use retrial_plan::{LoopStep, OnError};
 
 use super::super::{
-    handle::{Handler, InHand},
-    pace::Failures,
+    handle::{Handler, PolledRecord},
+    pace::Backoff,
 };
 use super::{CLOSE_TIMEOUT, ConsumerApp, Next, POLL_TIMEOUT};
 use crate::cluster::Exit;
@@ -18,10 +18,10 @@ struct Run {
     app: Arc<ConsumerApp>,
     consumer: ShareConsumer,
     handler: Handler,
-    batch: Vec<InHand>,
+    batch: Vec<PolledRecord>,
     /// True if the last poll returned records.
     busy: bool,
-    failures: Failures,
+    backoff: Backoff,
 }
 
 pub(super) async fn run(app: Arc<ConsumerApp>, env: &Env, topics: &[String]) -> Exit {
@@ -39,9 +39,9 @@ pub(super) async fn run(app: Arc<ConsumerApp>, env: &Env, topics: &[String]) -> 
         app: Arc::clone(&app),
         batch: Vec::new(),
         busy: false,
-        failures: Failures::default(),
+        backoff: Backoff::default(),
     };
-    let mut exit = Exit::Orderly;
+    let mut exit = Exit::Graceful;
     'round: while !app.control.is_stopping() {
         for step in &app.app.steps {
             match run.step(*step).await {
@@ -82,7 +82,7 @@ impl Run {
             Ok(records) => records,
             Err(error) => {
                 self.app.recorder.error(&error);
-                self.failures.pause(&*self.handler.clock).await;
+                self.backoff.wait(&*self.handler.clock).await;
                 return self.after_error().unwrap_or(Next::PollAgain);
             }
         };
@@ -92,10 +92,10 @@ impl Run {
                 records.iter().map(|it| self.app.delivery(&it.partition, &it.record)).collect();
             let polled =
                 self.app.recorder.record(None, ProgramEvent::Polled { records: records.clone() });
-            let in_hand = records.into_iter().map(|Delivery { partition, offset, record }| {
-                InHand { partition, offset, id: record, polled }
+            let batch = records.into_iter().map(|Delivery { partition, offset, record }| {
+                PolledRecord { partition, offset, id: record, polled }
             });
-            self.batch = in_hand.collect();
+            self.batch = batch.collect();
         }
         if self.busy { Next::Step } else { Next::PollAgain }
     }

@@ -83,7 +83,7 @@ impl Account {
         log: Option<Log<'_>>,
     ) -> Option<String> {
         let group = &plan.groups[name];
-        if let Some(member) = group.members.iter().find(|member| machines.is_returning(member)) {
+        if let Some(member) = group.members.iter().find(|member| machines.is_restarting(member)) {
             return Some(format!("{member} starts again soon"));
         }
         let members = group.members.iter().map(String::as_str);
@@ -173,13 +173,13 @@ impl Account {
 
     /// Returns an offset that an event set, or 0 if the partition was deleted since: a recreated one starts empty.
     fn since_deletion(&self, partition: &TopicPartition, set: Option<(EventId, Offset)>) -> Offset {
-        let deleted = self.timelines.incarnations.last_deletion(partition);
+        let deleted = self.timelines.partitions.last_deletion(partition);
         set.filter(|(event, _)| Some(*event) > deleted).map_or(Offset(0), |(_, offset)| offset)
     }
 
     /// Returns the leader of a partition that exists.
     pub(super) fn leader(&self, partition: &TopicPartition) -> Option<&NodeName> {
-        let state = self.timelines.incarnations.last(partition);
+        let state = self.timelines.partitions.last(partition);
         state.leader_at(END).filter(|_| !state.is_deleted())
     }
 
@@ -189,7 +189,7 @@ impl Account {
         topic: &str,
         plan: &Plan,
     ) -> Cow<'_, SortedSet<TopicPartition>> {
-        self.timelines.incarnations.topics().get(topic).map(Cow::Borrowed).unwrap_or_else(|| {
+        self.timelines.partitions.topics().get(topic).map(Cow::Borrowed).unwrap_or_else(|| {
             let planned = plan.topics.get(topic).map_or(0, |topic| topic.partitions as i32);
             Cow::Owned((0..planned).map(|number| TopicPartition::new(topic, number)).collect())
         })
@@ -230,7 +230,7 @@ impl Account {
     pub(super) fn open_transaction(&self, machines: &Machines) -> Option<&TopicPartition> {
         let topics = self
             .timelines
-            .incarnations
+            .partitions
             .topics()
             .iter()
             .filter(|(topic, _)| !topic.as_str().starts_with("__"));
@@ -257,7 +257,7 @@ impl Account {
 
     /// Returns the partition's end offset as consumers see it. Records that the leader does not have are not counted.
     pub(super) fn end(&self, partition: &TopicPartition) -> Offset {
-        let state = self.timelines.incarnations.last(partition);
+        let state = self.timelines.partitions.last(partition);
         let only = state.replicas().first().filter(|_| state.replicas().len() == 1);
         let log = only.or(state.leader_at(END)).and_then(|node| state.logs.get(node));
         let end = log.and_then(|log| log.end.changes().last()).or(state.appended.changes().last());
@@ -279,10 +279,10 @@ impl Account {
         is_delivered && self.committed(group, partition) < self.end(partition)
     }
 
-    pub(super) fn take(&mut self, event: &Event) {
+    pub(super) fn apply(&mut self, event: &Event) {
         self.timelines.apply(event);
-        self.advance.take(event);
-        self.work.take(event);
+        self.advance.apply(event);
+        self.work.apply(event);
         self.is_healed = false;
         match &event.kind {
             EventKind::Log { change: LogChange::Appended { transaction: Some(_), .. }, .. } => {
@@ -294,7 +294,7 @@ impl Account {
                 self.applications.entry(event.node.clone()).or_default().given.remove(partition);
             }
             EventKind::Program(act) => {
-                self.applications.entry(event.node.clone()).or_default().take(act);
+                self.applications.entry(event.node.clone()).or_default().apply(act);
             }
             kind if kind.is_stop() => drop(self.applications.remove(&event.node)),
             _ => {}
@@ -303,7 +303,7 @@ impl Account {
 }
 
 impl Application {
-    fn take(&mut self, event: &ProgramEvent) {
+    fn apply(&mut self, event: &ProgramEvent) {
         match event {
             ProgramEvent::Polled { records } => {
                 self.busy = !records.is_empty();

@@ -44,7 +44,7 @@ impl Progress {
     }
 
     /// Returns the work that a real program has pending, apart from records that its group has not received yet.
-    pub(super) fn in_hand(
+    pub(super) fn pending_work(
         &self,
         account: &Account,
         node: &str,
@@ -112,7 +112,7 @@ impl Progress {
     ) -> Option<Instant> {
         let process = &program.process;
         let active = process.last_active.max(process.started);
-        let is_in_doubt = !process.hand.is_empty()
+        let is_in_doubt = !process.unfinished.is_empty()
             || account.uncommitted_by(program.group.as_ref()?, process, false).is_some();
         let least = if is_in_doubt { LINGER_IN_DOUBT } else { LINGER };
         // A program that flushes periodically gets two more periods.
@@ -191,7 +191,7 @@ impl Progress {
         let mut first = None;
         for (node, program) in &account.work.programs {
             let pending = self.program_pending(&account, node, program, machines);
-            let is_pending = pending.is_some() || !program.process.hand.is_empty();
+            let is_pending = pending.is_some() || !program.process.unfinished.is_empty();
             first = first.or(pending);
             if is_pending
                 && machines.is_up(node)
@@ -215,7 +215,7 @@ impl Progress {
         program: &Program,
         machines: &Machines,
     ) -> Option<String> {
-        self.in_hand(account, node, machines).or_else(|| {
+        self.pending_work(account, node, machines).or_else(|| {
             let group = program.group.as_ref()?;
             let pending = self.group_pending(account, group, machines);
             pending.or_else(|| self.group_unsettled(account, group, machines))
@@ -236,11 +236,11 @@ impl Progress {
         let waits = self.probes.with(node, |probe| {
             // A long poll is open all the time, but each one only briefly.
             // Brokers do not respond to a producer with acks=0.
-            let is_through =
+            let has_sent_all =
                 program.group.is_none() && program.has_sent && process.sends.is_empty();
             let mut requests = probe
                 .open_requests()
-                .filter(|(to, _)| !is_through || self.plan.services.contains_key(&to.host));
+                .filter(|(to, _)| !has_sent_all || self.plan.services.contains_key(&to.host));
             if let Some((to, since)) = requests.find(|(_, since)| now >= *since + timeout / 2) {
                 return Some(format!(
                     "it has waited for a response from {} since {since}",
@@ -266,7 +266,7 @@ impl Progress {
             return None;
         }
         let group = account.work.groups.get(name)?;
-        let undone = || process.hand.keys().filter(|place| group.is_undone(place));
+        let undone = || process.unfinished.keys().filter(|place| group.is_undone(place));
         // A program that has committed past an unfinished record drops records: it is not holding the others for later.
         let drops = undone().any(|(partition, offset, _)| {
             // A retry topic may be read by another group of the process, which then commits it.
@@ -284,7 +284,7 @@ impl Process {
     /// True unless the timer looks like housekeeping of a runtime or library: a timed wait for another thread that began
     /// before the process received the records that it holds.
     fn may_act_on(&self, timer: &TimedWait) -> bool {
-        timer.is_sleep || self.hand.values().any(|received| *received <= timer.began)
+        timer.is_sleep || self.unfinished.values().any(|received| *received <= timer.began)
     }
 
     /// True if the timer began after the first record, and is short or has a thread of its own.

@@ -162,7 +162,7 @@ impl Suspect<'_> {
     /// True if its start-up time is over, and nothing can have delayed it.
     fn has_had_time(&self) -> bool {
         let began = self.program.first_failure.unwrap_or(self.program.process.started);
-        let is_over = self.has_ended() && !self.machines.is_returning(self.node);
+        let is_over = self.has_ended() && !self.machines.is_restarting(self.node);
         self.account.first_fault.is_none()
             && (is_over || self.now() >= began + STARTS_WITHIN)
             && self.all_started()
@@ -183,7 +183,7 @@ impl Suspect<'_> {
         let mut unknown = is_stuck.then(|| self.progress.written.unknown_topics(node))?.into_iter();
         let topic = unknown.find(|topic| {
             let mut actions = self.plan().steps.iter().map(|step| &step.action);
-            !account.timelines.incarnations.topics().contains_key(topic.as_str())
+            !account.timelines.partitions.topics().contains_key(topic.as_str())
                 && !self.plan().topics.contains_key(topic)
                 && !actions.any(
                     |it| matches!(it, Action::CreateTopic { topic: name, .. } if name == topic),
@@ -281,7 +281,7 @@ impl Suspect<'_> {
             return None;
         }
         let first_failure = self.program.first_failure?;
-        if self.machines.is_returning(self.node)
+        if self.machines.is_restarting(self.node)
             && !(self.now() >= first_failure + STARTS_WITHIN && self.all_started())
         {
             return None;

@@ -11,7 +11,7 @@ use std::{
 
 use retrial_env::Instant;
 use retrial_history::{
-    ClientEvent, Delivery, Event, EventKind, MachineEvent, NO_ANSWER, NodeName, Outcome,
+    ClientEvent, Delivery, Event, EventKind, MachineEvent, NO_RESPONSE, NodeName, Outcome,
     PROGRAM_FAILED, ProgramEvent, RecordId, Setup,
 };
 use retrial_model::machine_of;
@@ -71,7 +71,7 @@ pub(super) struct Program {
 pub(super) struct Process {
     pub started: Instant,
     /// The records that it received and has not completed itself, with the time of their receipt.
-    pub hand: BTreeMap<Place, Instant>,
+    pub unfinished: BTreeMap<Place, Instant>,
     /// The offset after the last record that it received, by consumer and partition.
     pub received: BTreeMap<(NodeName, TopicPartition), Offset>,
     /// Its sends without an outcome, by producer and number.
@@ -112,7 +112,7 @@ impl Work {
         work
     }
 
-    pub(super) fn take(&mut self, event: &Event) {
+    pub(super) fn apply(&mut self, event: &Event) {
         if self.programs.is_empty() {
             return;
         }
@@ -136,12 +136,12 @@ impl Work {
                         program.first_failure.get_or_insert(now);
                         program.process.failure = Some((now, message.clone()));
                     }
-                    NO_ANSWER => program.process.last_error = Some(now),
+                    NO_RESPONSE => program.process.last_error = Some(now),
                     _ => {}
                 }
                 false
             }
-            EventKind::Program(event) => program.take(client, event, group, now),
+            EventKind::Program(event) => program.apply(client, event, group, now),
             _ => false,
         };
         if is_progress {
@@ -181,7 +181,7 @@ impl Program {
     }
 
     /// Applies an event, and returns true if it is progress.
-    fn take(
+    fn apply(
         &mut self,
         client: &NodeName,
         event: &ProgramEvent,
@@ -201,7 +201,7 @@ impl Program {
                 group.originals.insert(copy.clone(), original);
                 // The group may have received the copy before it was recognised as one.
                 group.undone.retain(|(_, _, record)| record.as_ref() != Some(copy));
-                process.hand.remove(&place(of));
+                process.unfinished.remove(&place(of));
             }
             (ProgramEvent::Sent { record, .. }, _) => {
                 self.has_worked = true;
@@ -268,7 +268,7 @@ impl Program {
             is_new |= next > *furthest;
             *furthest = next.max(*furthest);
             if needs_effects {
-                self.process.hand.entry(place).or_insert(now);
+                self.process.unfinished.entry(place).or_insert(now);
                 if !group.done.contains(&original) {
                     group.undone.insert(original);
                 }
@@ -280,12 +280,12 @@ impl Program {
     fn complete(&mut self, place: Place, group: &mut GroupWork, now: Instant) -> bool {
         let process = &mut self.process;
         let original = group.original(&place);
-        if let Some(received) = process.hand.remove(&place) {
+        if let Some(received) = process.unfinished.remove(&place) {
             let silence = now.since(received.max(process.last_completed));
             self.longest_silence = self.longest_silence.max(silence);
         }
         if !group.originals.is_empty() {
-            process.hand.retain(|held, _| group.original(held) != original);
+            process.unfinished.retain(|held, _| group.original(held) != original);
         }
         process.last_completed = now;
         process.last_active = now;

@@ -1,6 +1,6 @@
 //! Selection of an assignor by name.
 
-use super::{problem::Problem, range, spread, uniform};
+use super::{range, spec::GroupSpec, spread, uniform};
 use crate::records::consumer::Partitions;
 
 /// A server-side assignor that members can request with `group.remote.assignor`.
@@ -26,12 +26,12 @@ impl Assignor {
         Assignor::ALL.into_iter().find(|assignor| assignor.name() == name)
     }
 
-    /// Returns each member's partitions, in the order of [`Problem::readers`].
-    pub fn assign(self, problem: &Problem<'_>) -> Vec<Partitions> {
+    /// Returns each member's partitions, in the order of [`GroupSpec::subscribers`].
+    pub fn assign(self, spec: &GroupSpec<'_>) -> Vec<Partitions> {
         match self {
-            Assignor::Uniform if problem.is_homogeneous => uniform::assign(problem),
-            Assignor::Uniform => spread::assign(problem),
-            Assignor::Range => range::assign(problem),
+            Assignor::Uniform if spec.is_homogeneous => uniform::assign(spec),
+            Assignor::Uniform => spread::assign(spec),
+            Assignor::Range => range::assign(spec),
         }
     }
 }

@@ -1,8 +1,8 @@
 //! The server-side assignors, which distribute partitions among the members of a consumer group.
 
 mod choice;
-mod problem;
 mod range;
+mod spec;
 mod spread;
 mod uniform;
 
@@ -10,4 +10,4 @@ mod uniform;
 mod tests;
 
 pub(crate) use choice::Assignor;
-pub(super) use problem::{Problem, Reader};
+pub(super) use spec::{GroupSpec, Subscriber};

@@ -1,18 +1,21 @@
 //! The `range` assignor (`RangeAssignor`).
 
-use super::problem::{Problem, Reader};
+use super::spec::{GroupSpec, Subscriber};
 use crate::{prelude::*, records::consumer::Partitions};
 
 /// Splits each topic into one range per subscriber. If the partitions do not divide evenly, the first ranges get one
 /// more.
-pub(super) fn assign(problem: &Problem<'_>) -> Vec<Partitions> {
-    let readers = &problem.readers;
-    let mut assigned = vec![Partitions::new(); readers.len()];
-    let mut order: Vec<usize> = (0..readers.len()).collect();
-    order.sort_by_key(|index| rank(&readers[*index]));
-    for (topic, count) in &problem.topics {
-        let sharing: Vec<usize> =
-            order.iter().copied().filter(|index| readers[*index].topics.contains(topic)).collect();
+pub(super) fn assign(spec: &GroupSpec<'_>) -> Vec<Partitions> {
+    let subscribers = &spec.subscribers;
+    let mut assigned = vec![Partitions::new(); subscribers.len()];
+    let mut order: Vec<usize> = (0..subscribers.len()).collect();
+    order.sort_by_key(|index| rank(&subscribers[*index]));
+    for (topic, count) in &spec.topics {
+        let sharing: Vec<usize> = order
+            .iter()
+            .copied()
+            .filter(|index| subscribers[*index].topics.contains(topic))
+            .collect();
         let share = count / sharing.len().max(1) as i32;
         let mut with_one_more = count % sharing.len().max(1) as i32;
         let mut next = 0;
@@ -29,9 +32,9 @@ pub(super) fn assign(problem: &Problem<'_>) -> Vec<Partitions> {
 }
 
 /// Static members sort first, by instance id, so that they keep their ranges when they restart with a new member id.
-fn rank<'a>(reader: &Reader<'a>) -> (bool, &'a str) {
-    match reader.instance_id {
+fn rank<'a>(subscriber: &Subscriber<'a>) -> (bool, &'a str) {
+    match subscriber.instance_id {
         Some(instance) => (false, instance),
-        None => (true, reader.id.as_str()),
+        None => (true, subscriber.id.as_str()),
     }
 }

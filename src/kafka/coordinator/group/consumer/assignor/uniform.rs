@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use super::problem::{Problem, give};
+use super::spec::{GroupSpec, add_partition};
 use crate::{prelude::*, records::consumer::Partitions};
 
 /// An assignment under construction.
-struct Work {
+struct Builder {
     assigned: Vec<Partitions>,
     /// Partitions without an owner.
     free: Vec<(Uuid, i32)>,
@@ -15,54 +15,54 @@ struct Work {
 }
 
 /// Gives every member the same number of partitions, or one more. Members keep what they have up to that number.
-pub(super) fn assign(problem: &Problem<'_>) -> Vec<Partitions> {
-    let count = problem.readers.len();
-    let total: usize = problem.topics.values().map(|partitions| *partitions as usize).sum();
-    let mut work = Work { assigned: Vec::new(), free: unowned(problem), short: Vec::new() };
+pub(super) fn assign(spec: &GroupSpec<'_>) -> Vec<Partitions> {
+    let count = spec.subscribers.len();
+    let total: usize = spec.topics.values().map(|partitions| *partitions as usize).sum();
+    let mut builder = Builder { assigned: Vec::new(), free: unowned(spec), short: Vec::new() };
     let share = total / count.max(1);
     let mut with_one_more = total % count.max(1);
     for index in 0..count {
         let may_have_more = with_one_more > 0;
-        let kept = work.keep(problem, index, share + usize::from(may_have_more));
+        let kept = builder.keep(spec, index, share + usize::from(may_have_more));
         // The last members get the additional partitions, unless earlier ones have them already.
         let gets_more = may_have_more && (kept > share || count - index <= with_one_more);
         let missing = (share + usize::from(gets_more)).saturating_sub(kept);
         if missing > 0 {
-            work.short.push((index, missing));
+            builder.short.push((index, missing));
         }
         with_one_more -= usize::from(gets_more);
     }
-    let mut free = work.free.into_iter();
-    for (index, missing) in work.short {
+    let mut free = builder.free.into_iter();
+    for (index, missing) in builder.short {
         for (topic, partition) in free.by_ref().take(missing) {
-            give(&mut work.assigned[index], topic, partition);
+            add_partition(&mut builder.assigned[index], topic, partition);
         }
     }
-    work.assigned
+    builder.assigned
 }
 
 /// Returns the partitions that no member has in the last target assignment.
-fn unowned(problem: &Problem<'_>) -> Vec<(Uuid, i32)> {
-    let targets = problem.readers.iter().flat_map(|reader| &reader.target);
+fn unowned(spec: &GroupSpec<'_>) -> Vec<(Uuid, i32)> {
+    let targets = spec.subscribers.iter().flat_map(|subscriber| &subscriber.target);
     let owned = targets.flat_map(|(topic, partitions)| partitions.iter().map(|it| (*topic, *it)));
     let owned: BTreeSet<(Uuid, i32)> = owned.collect();
-    let topics = problem.topics.iter();
+    let topics = spec.topics.iter();
     let all = topics.flat_map(|(topic, count)| (0..*count).map(|partition| (*topic, partition)));
     all.filter(|partition| !owned.contains(partition)).collect()
 }
 
-impl Work {
+impl Builder {
     /// Keeps up to `most` of a member's current partitions and frees the rest. Returns the number kept.
-    fn keep(&mut self, problem: &Problem<'_>, index: usize, most: usize) -> usize {
+    fn keep(&mut self, spec: &GroupSpec<'_>, index: usize, most: usize) -> usize {
         let mut kept = Partitions::new();
         let mut count = 0;
-        for (topic, partitions) in &problem.readers[index].target {
-            if !problem.topics.contains_key(topic) {
+        for (topic, partitions) in &spec.subscribers[index].target {
+            if !spec.topics.contains_key(topic) {
                 continue;
             }
             for partition in partitions {
                 if count < most {
-                    give(&mut kept, *topic, *partition);
+                    add_partition(&mut kept, *topic, *partition);
                     count += 1;
                 } else {
                     self.free.push((*topic, *partition));

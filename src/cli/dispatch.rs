@@ -1,0 +1,99 @@
+//! The entry point: parses the arguments, dispatches to a command, and turns its result into an exit code.
+
+use std::{ffi::OsString, io};
+
+use clap::{FromArgMatches, error::ErrorKind};
+use retrial_report::Charset;
+
+use super::args::{self, Args, Subcommands};
+use super::streams::{Destination, Streams};
+use super::{
+    book, compare, diff, exit::Exit, explain, hunt, lint, list, logging, manual, play, replay, run,
+    serve, shrink,
+};
+
+/// Runs the program with the process's arguments and standard streams. `version` is the text of `--version`.
+pub fn main(version: &'static str) -> Exit {
+    logging::start();
+    let mut out = anstream::stdout();
+    let mut err = anstream::stderr();
+    let mut input = io::BufReader::new(io::stdin());
+    let streams = Streams::new(&mut out, &mut err, &mut input, Destination::Process);
+    dispatch(std::env::args_os(), version, streams)
+}
+
+/// Runs the program in-process for a test: 100 columns, no signal handlers, empty input. `args` starts with the program
+/// name. The output contains colour escapes.
+#[cfg(test)]
+pub(super) fn main_from<A: Into<OsString> + Clone>(
+    args: impl IntoIterator<Item = A>,
+    out: &mut (dyn io::Write + Send),
+    err: &mut (dyn io::Write + Send),
+) -> Exit {
+    let mut input = io::empty();
+    dispatch(
+        args,
+        env!("CARGO_PKG_VERSION"),
+        Streams::new(out, err, &mut input, Destination::Buffers),
+    )
+}
+
+fn dispatch<A: Into<OsString> + Clone>(
+    args: impl IntoIterator<Item = A>,
+    version: &'static str,
+    mut streams: Streams,
+) -> Exit {
+    let matches = args::command().version(version).try_get_matches_from(args);
+    let args = match matches.and_then(|matches| Args::from_arg_matches(&matches)) {
+        Ok(args) => args,
+        Err(error) => return print_usage(&error, &mut streams),
+    };
+    if args.ascii {
+        streams.charset = Charset::Ascii;
+    }
+    let ended = match &args.subcommand {
+        Subcommands::Run(run) => run::run(run, &mut streams),
+        Subcommands::Hunt(hunt) => hunt::hunt(hunt, &mut streams),
+        Subcommands::Shrink(shrink) => shrink::shrink(shrink, &mut streams),
+        Subcommands::Forks(forks) => shrink::forks(forks, &mut streams),
+        Subcommands::Replay(replay) => replay::replay(replay, &mut streams),
+        Subcommands::Diff(diff) => diff::diff(diff, &mut streams),
+        Subcommands::Compare(compare) => compare::compare(compare, &mut streams),
+        Subcommands::Book(book) => book::book(book, &mut streams),
+        Subcommands::Play(play) => play::play(play, &mut streams),
+        Subcommands::List(list) => list::list(list, &mut streams),
+        Subcommands::Schema(schema) => explain::schema(schema, &mut streams),
+        Subcommands::Explain(explain) => explain::explain(explain, &mut streams),
+        Subcommands::Lint(lint) => lint::lint(lint, &mut streams),
+        Subcommands::Serve(serve) => serve::serve(serve, &mut streams),
+        Subcommands::Completions(completions) => manual::completions(completions, &mut streams),
+        Subcommands::Man(man) => manual::man(man, &mut streams),
+    };
+    let exit = ended.unwrap_or_else(|error| report_error(&error, &mut streams));
+    let flushed = streams.out.flush().and_then(|()| streams.err.flush());
+    if flushed.is_err() { Exit::Interrupted } else { exit }
+}
+
+/// Prints a clap "error": help and version go to standard output and succeed; anything else is a usage error.
+fn print_usage(error: &clap::Error, streams: &mut Streams) -> Exit {
+    let text = error.render().ansi().to_string();
+    let (written, exit) = match error.kind() {
+        ErrorKind::DisplayHelp | ErrorKind::DisplayVersion => {
+            (streams.print(&text), Exit::AsExpected)
+        }
+        _ => (streams.eprint(&text), Exit::BadInput),
+    };
+    if written.is_err() { Exit::Interrupted } else { exit }
+}
+
+/// Reports the error that stopped a command. It counts as bad input, unless it is a broken pipe.
+fn report_error(error: &anyhow::Error, streams: &mut Streams) -> Exit {
+    let is_broken_pipe = error
+        .downcast_ref::<io::Error>()
+        .is_some_and(|error| error.kind() == io::ErrorKind::BrokenPipe);
+    // If standard error is closed too, the error cannot be reported.
+    if is_broken_pipe || streams.eprint(&format!("error: {error:#}\n")).is_err() {
+        return Exit::Interrupted;
+    }
+    Exit::BadInput
+}

@@ -1,0 +1,42 @@
+//! Kills a program's process group even if this process is killed and cannot clean up.
+
+use std::{
+    io::{self, Write as _},
+    os::unix::process::CommandExt as _,
+    process::{Child, Command, Stdio},
+};
+
+/// Waits for a line or end of file on stdin, kills a process group, then runs the remaining arguments as a command.
+const SCRIPT: &str = r#"read -r line; kill -KILL "-$1"; shift; "$@""#;
+
+/// A helper shell that kills a process group when this value is dropped or this process dies.
+pub struct Reaper(Child);
+
+impl Reaper {
+    /// Guards the process group `group`. The optional command `then` runs after the group has been killed.
+    ///
+    /// # Errors
+    /// Fails if the shell cannot be started.
+    pub fn spawn(group: u32, then: &[String]) -> io::Result<Self> {
+        let shell = Command::new("/bin/sh")
+            .args(["-c", SCRIPT, "retrial-reaper", &group.to_string()])
+            .args(then)
+            .stdin(Stdio::piped())
+            .stdout(Stdio::null())
+            .stderr(Stdio::null())
+            // Ctrl-C in a terminal must not reach it.
+            .process_group(0)
+            .spawn()?;
+        Ok(Reaper(shell))
+    }
+}
+
+impl Drop for Reaper {
+    fn drop(&mut self) {
+        // The write fails only if the shell has already exited.
+        if let Some(input) = &mut self.0.stdin {
+            let _ = input.write_all(b"\n");
+        }
+        let _ = self.0.wait();
+    }
+}

@@ -1,0 +1,21 @@
+//! The fallback for platforms on which system calls cannot be intercepted.
+
+use std::sync::Arc;
+
+use retrial_env::{BoxFuture, Env};
+
+use crate::{Hosts, Observer, Program, Termination};
+
+/// Fails immediately: intercepting system calls requires Linux on x86-64 or ARM.
+#[expect(clippy::unused_async, reason = "it is async on Linux")]
+pub async fn run(
+    _env: &Env,
+    program: &Program,
+    _names: Arc<Hosts>,
+    _observer: Arc<dyn Observer>,
+    _shutdown_signal: BoxFuture<'static, ()>,
+) -> Termination {
+    let file = program.file.display();
+    let needed = "in virtual time programs run only on Linux, on x86-64 or ARM";
+    Termination::Failed(format!("{file} could not be started: {needed}. Try --real-time"))
+}

@@ -1,0 +1,152 @@
+//! Produces the verdict of a guarantee: `retrial-guarantees` decides it, and diagnosis then describes the violations.
+
+use retrial_diagnosis::{explain, with_root_cause};
+use retrial_guarantees::{Status, Unknown};
+use retrial_history::{FaultKind, History};
+use retrial_invariants::{Invariant, Invariants, METADATA, Violation, above_high_watermark};
+use retrial_model::Model;
+use retrial_plan::{Exemption, Guarantee};
+use retrial_types::SortedMap;
+
+use crate::faults::FaultModel;
+use crate::verdict::{HIDDEN_BY_KILL, HIDDEN_IN_CLIENT, Verdict, subject_matter, unknown};
+
+/// The name in `of` of a guarantee about the whole cluster.
+pub(crate) const CLUSTER: &str = "cluster";
+
+/// A finished history, ready to be checked.
+pub struct Checker<'a> {
+    pub(crate) model: Model<'a>,
+    pub(crate) invariants: Invariants<'a>,
+}
+
+/// A check whose anomalies have been turned into violations.
+struct Described<'a> {
+    status: Status<'a>,
+    checked: u64,
+    excluded: SortedMap<Exemption, u64>,
+    violations: Vec<Violation>,
+}
+
+impl<'a> Checker<'a> {
+    /// Builds the model of the history, and checks the invariants of its replicas.
+    pub fn of(history: &'a History) -> Self {
+        Checker::with(Model::of(history))
+    }
+
+    pub(crate) fn with(model: Model<'a>) -> Self {
+        Checker { invariants: Invariants::of(model.history), model }
+    }
+
+    /// Checks one guarantee for one group, reader, topic, partition or producer.
+    pub fn check(&self, guarantee: Guarantee, of: &str) -> Verdict {
+        let Checker { model, invariants } = self;
+        let mut described = match retrial_guarantees::check(model, guarantee, of) {
+            Some(check) => Described {
+                status: check.status(),
+                checked: check.checked,
+                violations: explain(model, invariants, of, check.anomalies()),
+                excluded: check.excluded,
+            },
+            None => self.view_of_invariants(guarantee, of),
+        };
+        if guarantee == Guarantee::CommittedReadsStable
+            && let Some(early) = above_high_watermark(model, of)
+        {
+            described.status = Status::Violated;
+            described.violations.push(with_root_cause(model, invariants, of, early));
+        }
+        let Described { status, checked, excluded, violations } = described;
+        assert_eq!(status == Status::Violated, !violations.is_empty(), "each anomaly is described");
+        match status {
+            Status::Violated => Verdict::Violated { violations },
+            Status::Unknown(why) => unknown(guarantee, of, why, &excluded),
+            Status::Holds => Verdict::Holds {
+                examined: checked,
+                unit: subject_matter(guarantee).0,
+                under: FaultModel::of(model, retrial_guarantees::last_work(model, guarantee, of)),
+                excluded,
+                caveat: self.caveat(guarantee, of),
+            },
+        }
+    }
+
+    /// Returns a caveat if a fault may have hidden some of a real program's behaviour.
+    fn caveat(&self, guarantee: Guarantee, of: &str) -> Option<&'static str> {
+        if guarantee == Guarantee::WritesAccepted {
+            let is_exposed = self.model.is_program(of) && !self.model.injected.is_empty();
+            return is_exposed.then_some(HIDDEN_IN_CLIENT);
+        }
+        (guarantee.depends_on_processing() && self.may_have_lost_lines(of))
+            .then_some(HIDDEN_BY_KILL)
+    }
+
+    /// True if a member was killed whose effects are printed lines.
+    fn may_have_lost_lines(&self, group: &str) -> bool {
+        let model = &self.model;
+        let effects = model.history.setup.groups.get(group).map_or(&[][..], |it| &it.effects);
+        effects.iter().any(|effect| effect.is_printed)
+            && model.injected.iter().any(|(event, kind)| {
+                matches!(kind, FaultKind::ClientCrash | FaultKind::ClientPowerLoss)
+                    && model.is_member(group, &model.history.event(*event).node)
+            })
+    }
+
+    /// Checks a guarantee about the cluster's internal state. It reports a violated invariant even where an exemption
+    /// waives it.
+    fn view_of_invariants(&self, guarantee: Guarantee, of: &str) -> Described<'_> {
+        use Invariant::*;
+        let Checker { model, invariants } = self;
+        let select = |wanted: &[Invariant], of: &str| {
+            invariants
+                .replicas
+                .select(wanted, |it| of == CLUSTER || Model::matches_partition(it, of))
+        };
+        let mut excluded = SortedMap::new();
+        let mut open = model.leaderless(of).map(Unknown::Leaderless);
+        let (checked, violations) = match guarantee {
+            Guarantee::ProtocolConformance => {
+                let report = invariants.protocol(model);
+                excluded.extend(report.exempted);
+                (report.examined, Vec::from_iter(report.violation))
+            }
+            Guarantee::QuorumAgrees => select(
+                &[
+                    OneLeaderPerEpoch,
+                    CommittedStays,
+                    ReplicasAgree,
+                    HighWatermarkWithinIsr,
+                    HighWatermarkRises,
+                ],
+                METADATA,
+            ),
+            _ => {
+                open = open.or(model.missing_final_state().map(Unknown::NoEnd));
+                let healed = if model.missing_final_state().is_none() {
+                    select(&[Heals], of)
+                } else {
+                    Default::default()
+                };
+                match guarantee {
+                    Guarantee::ClusterHeals => healed,
+                    // The absence of a second leader alone does not make it hold: records must have been compared.
+                    _ => (
+                        select(&[ReplicasAgree], of).0,
+                        [select(&[ReplicasAgree, OneLeaderPerEpoch], of).1, healed.1].concat(),
+                    ),
+                }
+            }
+        };
+        let status = match model.setup_failure.map(Unknown::SetupFailed).or(open) {
+            _ if !violations.is_empty() => Status::Violated,
+            Some(why) => Status::Unknown(why),
+            None if checked == 0 => Status::Unknown(Unknown::NothingToCheck),
+            None => Status::Holds,
+        };
+        let violations = violations.into_iter().map(|violation| match guarantee {
+            Guarantee::ProtocolConformance => violation,
+            _ => with_root_cause(model, invariants, of, violation),
+        });
+        Described { status, checked, excluded, violations: violations.collect() }
+    }
+}

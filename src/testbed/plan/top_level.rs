@@ -1,0 +1,202 @@
+//! The top-level [`Plan`], with its run options, network and steps.
+
+use std::fmt;
+
+use indexmap::IndexMap;
+use retrial_historical_bugs::HistoricalBugs;
+use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
+use serde::{Deserialize, Serialize};
+
+use super::file_format::{FileValue, file_value};
+use super::{
+    Action, ChaosPlan, ClusterPlan, Expectation, GroupPlan, ProducerPlan, ReaderPlan, ServicePlan,
+    Span, SpanRange, SpanShape, TopicPlan, Trigger,
+};
+
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
+#[allow(missing_docs, reason = "a doc line would be part of the schema")]
+pub struct Plan {
+    /// The name in reports: the scenario's file stem, or the campaign's name and seed. Not a key of scenario files.
+    #[serde(default)]
+    #[schemars(skip)]
+    pub name: String,
+    /// The directory of the scenario file, which contains its programs. Not a key of scenario files.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    #[schemars(skip)]
+    pub folder: String,
+    /// The claim that the scenario demonstrates.
+    pub title: String,
+    /// The Kafka release whose defaults apply: 4.1.
+    #[serde(default = "profile")]
+    pub kafka: String,
+    /// Settings that the file may contain although the simulation does not model them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub ignored: Vec<String>,
+    /// The seed, end condition and time limits of the trial.
+    #[serde(default)]
+    pub run: RunPlan,
+    /// The latency and packet loss of all links.
+    #[serde(default)]
+    pub network: NetworkPlan,
+    /// The brokers and controllers.
+    pub cluster: ClusterPlan,
+    /// Historical bugs to bring back, and other behaviour that differs between Kafka releases: truncation =
+    /// "high-watermark".
+    #[serde(default, skip_serializing_if = "is_default")]
+    #[schemars(schema_with = "historical_bugs_schema")]
+    pub historical_bugs: HistoricalBugs,
+    /// The topics that exist when the trial starts.
+    #[serde(default)]
+    pub topics: IndexMap<String, TopicPlan>,
+    /// Applications that produce records.
+    #[serde(default)]
+    pub producers: IndexMap<String, ProducerPlan>,
+    /// Consumer groups.
+    #[serde(default)]
+    pub groups: IndexMap<String, GroupPlan>,
+    /// Standalone consumers, which call assign() instead of joining a group.
+    #[serde(default)]
+    pub readers: IndexMap<String, ReaderPlan>,
+    /// HTTP services that real programs call.
+    #[serde(default, skip_serializing_if = "IndexMap::is_empty")]
+    pub services: IndexMap<String, ServicePlan>,
+    /// The faults and other actions, each with its trigger.
+    #[serde(default, rename = "step")]
+    pub steps: Vec<Step>,
+    /// Random faults, generated from the seed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub chaos: Option<ChaosPlan>,
+    /// The expected results. If there are none, the run reports the verdict of every guarantee.
+    #[serde(default, rename = "expect")]
+    pub expectations: Vec<Expectation>,
+}
+
+/// Returns the only supported Kafka profile, which supplies all defaults.
+fn profile() -> String {
+    "4.1".to_owned()
+}
+
+fn historical_bugs_schema(_: &mut SchemaGenerator) -> Schema {
+    json_schema!({ "type": "object" })
+}
+
+pub(crate) fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
+}
+
+/// The seed, end condition and time limits of the trial.
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields, default)]
+pub struct RunPlan {
+    /// The seed that determines every random choice.
+    pub seed: u64,
+    /// When the workload and the faults end: at a fixed time, or "quiescent", once nothing is left to do.
+    pub end: End,
+    /// Whether all faults are repaired and all machines restarted before the trial is checked. If false, the trial ends
+    /// with its faults in place, and the logs are not read back.
+    #[serde(skip_serializing_if = "Clone::clone")]
+    pub heal: bool,
+    /// The limit in virtual time for the workload, and separately for the phases after it. If omitted, it is an hour
+    /// more than the file's own schedule. Work that the limit cuts off is reported as unknown, not as lost.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub limit: Option<Span>,
+    /// How long the trial waits without progress for a real program that has work pending. Printing and polling do not
+    /// count as progress. If the program could still act when the timeout expires, because it is sleeping, waiting for
+    /// a response or holding uncommitted records, its unfinished work is reported as unknown. If a producer is cut off,
+    /// so is the work of the groups that consume its topics. The default is 6 minutes, slightly more than the longest
+    /// timeouts of Kafka's clients, or 1 minute in real time.
+    ///
+    /// When all work is done, the trial waits once more, within this timeout, for timers that a consumer set while
+    /// working: a sleep, a timer with its own thread, or any other timed wait of up to 30 seconds. Timers inside an
+    /// event loop (asyncio, Node.js, Go) are not visible; set `end` to a later time to wait for those.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub idle_timeout: Option<Span>,
+    /// If true, the trial runs in real time. Programs are then ordinary processes or containers, and the run is not
+    /// deterministic.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub real_time: bool,
+    /// Runs the brokers and controllers of Apache Kafka instead of Retrial's: a release such as "4.4.0", or the
+    /// directory of an unpacked one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub apache_kafka: Option<String>,
+    /// The probability that a thread of a real Java program is preempted for a few milliseconds before each
+    /// `synchronized` and each call into `java.util.concurrent`. With 0, and in other languages, threads switch only at
+    /// system calls. It has no effect in real time.
+    #[serde(skip_serializing_if = "is_default")]
+    pub thread_switches: f64,
+}
+
+impl Default for RunPlan {
+    fn default() -> Self {
+        RunPlan {
+            seed: 1,
+            end: End::Quiescent,
+            heal: true,
+            limit: None,
+            idle_timeout: None,
+            real_time: false,
+            apache_kafka: None,
+            thread_switches: 0.0,
+        }
+    }
+}
+
+/// When the workload and the faults end.
+#[derive(Clone, Copy, PartialEq, Debug)]
+#[allow(missing_docs)]
+pub enum End {
+    /// When every step has fired and nothing is left to send, deliver, process or commit.
+    Quiescent,
+    At(Span),
+}
+
+impl fmt::Display for End {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            End::Quiescent => f.write_str("quiescent"),
+            End::At(end) => end.fmt(f),
+        }
+    }
+}
+
+impl FileValue for End {
+    const EXPECTED: &'static str = "\"quiescent\", or a time like \"60s\"";
+
+    fn from_text(text: &str) -> Result<Self, String> {
+        Ok(if text == "quiescent" { End::Quiescent } else { End::At(text.parse()?) })
+    }
+}
+
+file_value!(End as text);
+
+/// The latency and packet loss of all links.
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields, default)]
+pub struct NetworkPlan {
+    /// The one-way latency of a packet.
+    pub latency: SpanRange,
+    /// The probability that a packet is lost. TCP retransmits it, so the data arrives late but in order.
+    pub loss: f64,
+}
+
+impl Default for NetworkPlan {
+    fn default() -> Self {
+        let min = Span::from_millis(1);
+        let max = Span::from_millis(4);
+        NetworkPlan { latency: SpanRange { min, max, shape: SpanShape::Uniform }, loss: 0.0 }
+    }
+}
+
+/// An action on the cluster or its clients, together with the trigger that fires it.
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
+#[allow(missing_docs)]
+pub struct Step {
+    /// A name by which other steps and expectations refer to this step.
+    pub id: Option<String>,
+    pub trigger: Trigger,
+    pub action: Action,
+    /// Text that the timeline shows when the step fires.
+    pub say: Option<String>,
+}

@@ -1,0 +1,59 @@
+//! Links steps to the events that they cause, and merges repeated lines.
+
+use retrial_checker::Trial;
+use retrial_history::{EventId, MachineEvent, NodeName, TrialEvent};
+use retrial_types::SortedMap;
+
+use super::line::{TimelineEntry, Weight};
+
+/// Merges repeated lines of one machine, if it has no other line between them.
+pub(super) fn coalesce(lines: Vec<TimelineEntry>) -> Vec<TimelineEntry> {
+    let mut kept: Vec<(TimelineEntry, usize)> = Vec::new();
+    let mut last_of: SortedMap<NodeName, usize> = SortedMap::new();
+    for line in lines {
+        if let Some(&index) = last_of.get(&line.node) {
+            let (earlier, times) = &mut kept[index];
+            let plain = line.step.is_none()
+                && line.say.is_none()
+                && earlier.say.is_none()
+                && line.weight != Weight::Silent;
+            if plain && earlier.word == line.word && earlier.text == line.text {
+                earlier.until = line.until;
+                *times += 1;
+                continue;
+            }
+        }
+        last_of.insert(line.node.clone(), kept.len());
+        kept.push((line, 1));
+    }
+    for (line, times) in kept.iter_mut().filter(|(_, times)| *times > 1) {
+        line.text.push_str(&format!(" (×{times})"));
+    }
+    kept.into_iter().map(|(line, _)| line).collect()
+}
+
+/// Finds the first machine event that each step caused; its line replaces that of the step. Returns the step index by
+/// such event, and the event by step event.
+pub(super) fn step_effects(
+    trial: &Trial,
+) -> (SortedMap<EventId, usize>, SortedMap<EventId, EventId>) {
+    let mut steps: SortedMap<EventId, usize> = SortedMap::new();
+    let mut step_of_effect = SortedMap::new();
+    let mut effect_of_step = SortedMap::new();
+    for event in &trial.history.events {
+        if let Some(TrialEvent::Step { step, .. }) = event.kind.trial() {
+            steps.insert(event.id, *step);
+        }
+        let shows =
+            event.kind.machine().is_some_and(|it| !matches!(it, MachineEvent::Crashed { .. }))
+                && retrial_model::machine_of(&event.node) == &*event.node;
+        if let Some(cause) =
+            event.cause.filter(|cause| shows && !effect_of_step.contains_key(cause))
+            && let Some(&step) = steps.get(&cause)
+        {
+            effect_of_step.insert(cause, event.id);
+            step_of_effect.insert(event.id, step);
+        }
+    }
+    (step_of_effect, effect_of_step)
+}

@@ -1,0 +1,144 @@
+//! Runs all checks on a plan, in the order in which files usually list its parts.
+
+use std::{ops::RangeInclusive, time::Duration};
+
+use retrial_config::{BrokerConfig, Side};
+use retrial_plan::{ChaosPlan, End, NodeRef, Plan, Span};
+
+use super::settings::{self, CheckedSettings};
+use super::{
+    clients::Clients, cluster, cursor::Cursor, expectations::Expectations, names::Names,
+    references::References, steps::Steps,
+};
+use crate::problem::{Findings, Place};
+use crate::{glossary::did_you_mean, tree::Table};
+
+/// The maximum number of faults that `[chaos]` may generate.
+const MAX_FAULTS: u128 = 1000;
+
+/// The only supported Kafka profile, which supplies all defaults.
+const PROFILE: &str = "4.1";
+
+/// Returns the broker settings, and the typed configuration if Kafka would accept them. Topics take their defaults from
+/// it.
+pub(crate) fn cluster_settings(
+    root: &Table,
+    found: &mut Findings,
+) -> (CheckedSettings, Option<BrokerConfig>) {
+    let top = Cursor { table: root, header: Place::default() };
+    let ignored = settings::ignored(top, found);
+    let given =
+        settings::given(top.inner("cluster").inner("config"), Side::Broker, &ignored, found);
+    let broker = given.view(BrokerConfig::from_settings, found);
+    (given, broker)
+}
+
+/// Reports every error in the plan, at its span in the syntax tree.
+pub(crate) fn plan(
+    plan: &Plan,
+    root: &Table,
+    names: &Names,
+    (given, broker): &(CheckedSettings, Option<BrokerConfig>),
+    found: &mut Findings,
+) {
+    let top = Cursor { table: root, header: Place::default() };
+    let references = References { names };
+    profile(&plan.kafka, top, found);
+    run(plan, top.inner("run"), found);
+    cluster::network(plan, top.inner("network"), found);
+    cluster::cluster(&plan.cluster, top.inner("cluster"), found);
+    cluster::topics(plan, broker.as_ref(), names, top.inner("topics"), found);
+    let clients = Clients { references, ignored: &plan.ignored, broker: broker.as_ref() };
+    clients.all(plan, top, found);
+    if let Some(broker) = broker {
+        cluster::offsets_topic(given, broker, plan.cluster.brokers, found);
+        super::shares::state_topic(plan, given, broker, found);
+    }
+    Steps { references, plan }.all(top.list("step").collect(), found);
+    if let Some(chaos) = &plan.chaos {
+        self::chaos(chaos, references, top.inner("chaos"), found);
+    }
+    Expectations { references }.all(&plan.expectations, top.list("expect").collect(), found);
+    if plan.run.apache_kafka.is_some() {
+        super::apache::obstacles(plan, given, top, found);
+    }
+}
+
+/// Checks `[run]`, including that `limit` leaves enough time for the plan.
+fn run(plan: &Plan, at: Cursor<'_>, found: &mut Findings) {
+    cluster::check_probability("thread-switches", plan.run.thread_switches, at, found);
+    let Some(limit) = plan.run.limit else { return };
+    let mut messages = Vec::new();
+    if let End::At(end) = plan.run.end
+        && end > limit
+    {
+        messages.push(format!("the trial is cut off at {limit}, before its `end` at {end}"));
+    }
+    for (name, producer) in &plan.producers {
+        let needs = Span(producer.shortest_load());
+        if needs > limit {
+            messages.push(format!(
+                "the trial is cut off at {limit}, but {name} needs {needs} to send its records"
+            ));
+        }
+    }
+    for message in messages {
+        let help = "raise `limit`, or remove it to have it derived from the file";
+        found.add(at.value("limit"), message).help(help);
+    }
+}
+
+fn chaos(chaos: &ChaosPlan, references: References<'_>, at: Cursor<'_>, found: &mut Findings) {
+    for (key, is_empty) in [("faults", chaos.faults.is_empty()), ("nodes", chaos.nodes.is_empty())]
+    {
+        if is_empty {
+            found.add(at.value(key), format!("`{key}` must not be empty"));
+        }
+    }
+    for node in &chaos.nodes {
+        references.node(node, at.value("nodes"), found);
+        if !matches!(node, NodeRef::Name(_)) {
+            let message = format!("`{node}` is a role, which may be vacant when the fault is due");
+            found.add(at.value("nodes"), message).help("name machines, like b1 or billing/1");
+        }
+    }
+    if chaos.every.min.0 < Duration::from_millis(1) {
+        found.add(at.value("every"), "the interval between faults must be at least 1ms");
+    }
+    let faults = chaos.until.0.saturating_sub(chaos.from.0).as_millis()
+        / chaos.every.min.0.as_millis().max(1);
+    if faults > MAX_FAULTS {
+        let message =
+            format!("this could generate {faults} faults, but at most {MAX_FAULTS} are allowed");
+        found.add(at.value("until"), message).help("increase `every`, or decrease `until`");
+    }
+    if chaos.from >= chaos.until {
+        found.add(at.value("until"), "`until` must be later than `from`");
+    }
+}
+
+fn profile(given: &str, top: Cursor<'_>, found: &mut Findings) {
+    if given != PROFILE {
+        let message = format!("there is no profile for Kafka {given}");
+        let near = did_you_mean(given, [PROFILE]);
+        let help = near.unwrap_or_else(|| format!("the only profile is {PROFILE}"));
+        found.add(top.value("kafka"), message).help(help);
+    }
+}
+
+/// Reports a number outside the supported range.
+pub(super) fn within(
+    key: &str,
+    value: impl Into<i64>,
+    allowed: RangeInclusive<i64>,
+    at: Cursor<'_>,
+    found: &mut Findings,
+) {
+    let value = value.into();
+    if !allowed.contains(&value) {
+        let min = allowed.start();
+        let max = allowed.end();
+        let message = format!("`{key}` cannot be {value}: expected a number from {min} to {max}");
+        found.add(at.value(key), message);
+    }
+}

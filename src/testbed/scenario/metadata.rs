@@ -1,0 +1,155 @@
+//! The keys of a scenario file that are not part of the plan: its metadata and its variants.
+
+use std::{fmt, ops::RangeInclusive};
+
+use indexmap::IndexMap;
+use retrial_plan::{Expectation, Step};
+use schemars::JsonSchema;
+use serde::{Deserialize, Deserializer, de};
+
+/// The version of the file format that this build reads.
+pub(crate) const VERSION: i64 = 1;
+
+/// The top-level keys that are not part of the plan.
+pub(crate) const ABOUT: [&str; 7] =
+    ["scenario", "summary", "takeaway", "teaches", "refutes", "predict", "game"];
+
+/// Metadata for listings, lessons and sweeps. It does not affect a trial.
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct About {
+    /// The version of the file format, which must be 1.
+    #[serde(rename = "scenario")]
+    #[expect(dead_code, reason = "it is checked before deserialisation")]
+    pub version: i64,
+    /// A paragraph that is printed before the run.
+    pub summary: Option<String>,
+    /// The one sentence to remember, printed after the run.
+    pub takeaway: Option<String>,
+    /// The terms that the scenario teaches.
+    #[serde(default)]
+    pub teaches: Vec<String>,
+    /// The common misconceptions that the scenario disproves.
+    #[serde(default)]
+    pub refutes: Vec<String>,
+    /// A multiple-choice question that is asked before the run with --ask.
+    pub predict: Option<Prediction>,
+    /// Makes the scenario a game for `retrial play`.
+    pub game: Option<Game>,
+    /// Written as `run.seeds` in a file.
+    #[schemars(skip)]
+    pub seeds: Option<Seeds>,
+}
+
+/// A multiple-choice question that is asked before the run.
+#[derive(Clone, PartialEq, Eq, Debug, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Prediction {
+    /// The question.
+    pub ask: String,
+    /// The answers to choose from.
+    pub options: Vec<String>,
+    /// The number of the correct answer, counting from 1.
+    pub answer: usize,
+}
+
+/// The rules of a game, in which the player changes settings until every expectation is met on all seeds.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Game {
+    /// The maximum number of settings that the player may change.
+    pub changes: usize,
+}
+
+/// A modified copy of the scenario.
+#[derive(Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
+#[expect(dead_code, reason = "`variants` merges the changes into the base tree, with their spans")]
+pub(crate) struct VariantForm {
+    /// The name by which `--variant` selects it.
+    pub id: String,
+    /// Text that replaces the scenario's summary.
+    pub say: Option<String>,
+    /// Tables that are merged into the scenario's. Their values take precedence.
+    #[serde(default)]
+    #[schemars(with = "IndexMap<String, serde_json::Value>")]
+    pub set: Skipped,
+    /// Additional topics, producers, groups, readers and services, written as in the scenario.
+    #[serde(default)]
+    #[schemars(with = "IndexMap<String, serde_json::Value>")]
+    pub add: Skipped,
+    /// Steps that are appended to the scenario's.
+    #[serde(default)]
+    #[schemars(with = "Vec<Step>")]
+    pub step: Skipped,
+    /// Dotted keys to remove from the scenario, such as "producers.shop.config.acks".
+    #[serde(default)]
+    pub unset: Vec<String>,
+    /// The ids of the scenario's steps to remove.
+    #[serde(default)]
+    pub without: Vec<String>,
+    /// The `say` texts of the scenario's steps in this variant, by step id.
+    #[serde(default)]
+    pub step_say: IndexMap<String, String>,
+    /// Expectations that replace all of the scenario's.
+    #[serde(default)]
+    #[schemars(with = "Vec<Expectation>")]
+    pub expect: Skipped,
+}
+
+/// A placeholder that ignores its value. `variants` merges that value into the base tree, where it is deserialised.
+#[derive(Default)]
+pub(crate) struct Skipped;
+
+impl<'de> Deserialize<'de> for Skipped {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        de::IgnoredAny::deserialize(deserializer).map(|_| Skipped)
+    }
+}
+
+/// The seeds of a sweep: `"1..=200"`, `"0..200"` (excluding 200), or a single number.
+pub(crate) struct Seeds(pub RangeInclusive<u64>);
+
+impl<'de> Deserialize<'de> for Seeds {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        struct Forms;
+
+        impl de::Visitor<'_> for Forms {
+            type Value = Seeds;
+
+            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+                f.write_str("a range of seeds, like \"1..=200\"")
+            }
+
+            fn visit_i64<E: de::Error>(self, seed: i64) -> Result<Seeds, E> {
+                match u64::try_from(seed) {
+                    Ok(seed) => Ok(Seeds(seed..=seed)),
+                    Err(_) => Err(E::invalid_value(de::Unexpected::Signed(seed), &self)),
+                }
+            }
+
+            fn visit_str<E: de::Error>(self, text: &str) -> Result<Seeds, E> {
+                range(text)
+                    .map(Seeds)
+                    .ok_or_else(|| E::custom("expected a range of seeds, like \"1..=200\""))
+            }
+        }
+
+        deserializer.deserialize_any(Forms)
+    }
+}
+
+fn number(text: &str) -> Option<u64> {
+    text.trim().parse().ok()
+}
+
+fn range(written: &str) -> Option<RangeInclusive<u64>> {
+    let range = if let Some((first, last)) = written.split_once("..=") {
+        number(first)?..=number(last)?
+    } else if let Some((first, end)) = written.split_once("..") {
+        number(first)?..=number(end)?.checked_sub(1)?
+    } else {
+        number(written)?..=number(written)?
+    };
+    (!range.is_empty()).then_some(range)
+}
