@@ -33,7 +33,7 @@ pub fn changed_files(root: &Path, mutants: &[Mutant]) -> Result<BTreeMap<PathBuf
         }
     }
     let lib = Path::new(TYPES).join("lib.rs");
-    let module = "#[path = \"../../../sims/detection/switch.rs\"]\npub mod planted;\n";
+    let module = "#[path = \"../../../sims/detection/switch.rs\"]\npub mod mutants;\n";
     let text = read(&root.join(&lib))? + module;
     files.insert(lib, text);
     if problems.is_empty() { Ok(files) } else { Err(problems.join("\n")) }
@@ -43,14 +43,14 @@ fn read(file: &Path) -> Result<String, String> {
     fs::read_to_string(file).map_err(|error| format!("{}: {error}", file.display()))
 }
 
-/// Copies the project to `target/planted`, inserts the mutants, and builds it as `cargo test` would. Returns the path
+/// Copies the project to `target/mutants`, inserts the mutants, and builds it as `cargo test` would. Returns the path
 /// of the binary.
 ///
 /// # Errors
 /// If a mutant does not apply, a file cannot be written, or cargo fails.
 pub fn build(root: &Path, mutants: &[Mutant]) -> Result<PathBuf, String> {
     let changed = changed_files(root, mutants)?;
-    let copy = root.join("target/planted");
+    let copy = root.join("target/mutants");
     for path in COPIED {
         mirror(root, &copy, Path::new(path), &changed)
             .map_err(|error| format!("cannot copy {path} to {}: {error}", copy.display()))?;

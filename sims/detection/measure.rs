@@ -12,14 +12,15 @@ use crate::copy::build;
 use crate::mutant::{Mutant, load_mutants};
 use crate::program::{Program, Targets};
 use crate::search::{Baseline, Search, baseline, of_historical_bug, of_mutant, on_all_cores};
+use crate::switch::VARIABLE;
 use crate::table::{Row, section};
 
 /// Inserts mutants into a copy of the project, and measures how soon a hunt finds each
 #[derive(Parser)]
 #[command(name = "cargo bench --bench detection --")]
 struct Options {
-    /// Names of mutants, numbers of historical bugs, `planted` (all mutants) or `past` (all historical bugs) [default:
-    /// all]
+    /// Names of mutants, numbers of historical bugs, `mutants` (all mutants) or `historical` (all historical bugs)
+    /// [default: all]
     names: Vec<String>,
     /// Stop after this many trials
     #[arg(long, default_value_t = 2_000)]
@@ -61,23 +62,26 @@ fn measure(options: Options) -> Result<(), String> {
     let root = here.ancestors().nth(2).expect("this crate is two directories deep");
     let mut mutants = load_mutants(&here.join("bugs"))?;
     let program = Program { path: build(root, &mutants)? };
-    let Targets { campaigns, historical: mut past } = program.targets()?;
+    let Targets { campaigns, mut historical } = program.targets()?;
     if let Some(unknown) = options.names.iter().find(|name| {
-        !["planted", "past"].contains(&name.as_str())
+        !["mutants", "historical"].contains(&name.as_str())
             && mutants.iter().all(|mutant| mutant.name != **name)
-            && past.iter().all(|(number, _)| number != *name)
+            && historical.iter().all(|(number, _)| number != *name)
     }) {
         return Err(format!("`{unknown}` is neither in sims/detection/bugs nor in `hunt --list`"));
     }
-    mutants.retain(|mutant| options.chooses(&mutant.name, "planted"));
-    past.retain(|(number, _)| options.chooses(number, "past"));
+    mutants.retain(|mutant| options.chooses(&mutant.name, "mutants"));
+    historical.retain(|(number, _)| options.chooses(number, "historical"));
 
-    let bench = Bench { options, program, out: root.join("target/planted/finds") };
+    let bench = Bench { options, program, out: root.join("target/mutants/finds") };
     let baseline = if mutants.is_empty() { Baseline::new() } else { bench.baseline(&campaigns)? };
-    let planted = on_all_cores(&mutants, |mutant| bench.mutant(mutant, &baseline));
-    let past = on_all_cores(&past, |(number, name)| bench.historical(number, name));
+    let mutant_rows = on_all_cores(&mutants, |mutant| bench.mutant(mutant, &baseline));
+    let historical_rows =
+        on_all_cores(&historical, |(number, name)| bench.historical(number, name));
     let mut problems = false_alarms(&baseline);
-    for (kind, what, rows) in [("planted", "mutants", planted), ("past", "historical bugs", past)] {
+    let sections =
+        [("mutants", "mutants", mutant_rows), ("historical", "historical bugs", historical_rows)];
+    for (kind, what, rows) in sections {
         let file = here.join(format!("results/{kind}.md"));
         let report = section(&rows, what);
         println!("{report}");
@@ -161,11 +165,11 @@ impl Bench {
     fn row(&self, name: &str, mutant: Option<&Mutant>, search: Search) -> Row {
         let story = mutant.map(|mutant| format!(". {}", mutant.description)).unwrap_or_default();
         let mutant = mutant.map(|mutant| mutant.name.as_str());
-        let switch = mutant.map(|mutant| format!("RETRIAL_PLANTED={mutant} ")).unwrap_or_default();
+        let switch = mutant.map(|mutant| format!("{VARIABLE}={mutant} ")).unwrap_or_default();
         let mut reported =
             format!("{name}: {} findings in {} trials{story}", search.hits.len(), search.trials);
         for hit in &search.hits {
-            let program = "target/planted/target/debug/retrial";
+            let program = "target/mutants/target/debug/retrial";
             reported.push_str(&format!(
                 "\n  {}\n    {switch}{program} hunt {} --seeds {}",
                 hit.find.what, hit.seed.target, hit.seed.number

@@ -51,7 +51,7 @@ pub fn load_mutants(dir: &Path) -> Result<Vec<Mutant>, String> {
         for (name, mutant) in tables {
             let name = name.into_inner();
             if mutants.iter().any(|known| known.name == name) {
-                return Err(format!("{}: another bug is called `{name}`", file.display()));
+                return Err(format!("{}: another mutant is called `{name}`", file.display()));
             }
             mutants.push(Mutant { name, ..mutant });
         }
@@ -77,7 +77,7 @@ pub fn mutate(text: &str, mutants: &[&Mutant]) -> Result<String, String> {
     let mut done = 0;
     for (place, mutant) in places {
         if place.start < done {
-            return Err(format!("{}: its code overlaps with that of another bug", mutant.name));
+            return Err(format!("{}: its code overlaps with that of another mutant", mutant.name));
         }
         mutated.push_str(&text[done..place.start]);
         mutated.push_str(&mutant.switched(&text[place.clone()]));
@@ -100,9 +100,9 @@ impl Mutant {
     fn switched(&self, right: &str) -> String {
         let Mutant { name, wrong, .. } = self;
         match &self.when {
-            None => format!("::retrial_types::planted::choose({name:?}, {right}, {wrong})"),
+            None => format!("::retrial_types::mutants::choose({name:?}, {right}, {wrong})"),
             Some(when) => format!(
-                "if ({when}) && ::retrial_types::planted::is_enabled({name:?}) {{ {wrong} }} else {{ {right} }}"
+                "if ({when}) && ::retrial_types::mutants::is_enabled({name:?}) {{ {wrong} }} else {{ {right} }}"
             ),
         }
     }

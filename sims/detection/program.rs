@@ -74,11 +74,11 @@ impl Program {
         let output = Command::new(&self.path).args(["hunt", "--list"]).output();
         let output = output.map_err(|error| format!("{}: {error}", self.path.display()))?;
         let text = String::from_utf8_lossy(&output.stdout);
-        let [campaigns, _, past] = text.split("\n\n").collect::<Vec<_>>()[..] else {
+        let [campaigns, _, historical] = text.split("\n\n").collect::<Vec<_>>()[..] else {
             return Err(format!("`hunt --list` does not have three parts:\n{text}"));
         };
         let campaigns = rows(campaigns).map(|(name, _)| name).collect();
-        Ok(Targets { campaigns, historical: rows(past).collect() })
+        Ok(Targets { campaigns, historical: rows(historical).collect() })
     }
 
     /// Runs a seed with this mutant enabled, or with none.

@@ -1,14 +1,14 @@
-//! The run-time switch for mutants. In the copy only, it becomes the module `planted` of `retrial-types`.
+//! The run-time switch for mutants. In the copy only, it becomes the module `mutants` of `retrial-types`.
 //!
-//! `RETRIAL_PLANTED=NAME` enables one mutant. Each trial prints to stderr which mutants it has reached, including
+//! `RETRIAL_MUTANT=NAME` enables one mutant. Each trial prints to stderr which mutants it has reached, including
 //! disabled ones. A trial that does not reach a mutant is identical with that mutant enabled.
 
 use std::{cell::RefCell, sync::LazyLock};
 
 /// The environment variable that names the enabled mutant.
-pub const VARIABLE: &str = "RETRIAL_PLANTED";
+pub const VARIABLE: &str = "RETRIAL_MUTANT";
 /// The prefix of the line that names a reached mutant.
-pub const REACHED: &str = "reached the place of ";
+pub const REACHED: &str = "reached the mutant ";
 
 static CHOSEN: LazyLock<String> = LazyLock::new(|| std::env::var(VARIABLE).unwrap_or_default());
 

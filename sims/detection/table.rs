@@ -12,7 +12,7 @@ const MIN_TRIALS: u64 = 60;
 
 /// The header of the table.
 pub const HEAD: &str = "\
-| bug | first find: trials | CPU-seconds | trials for each find | checker | cause | steps | shrinking: CPU-seconds | place reached |
+| bug | first finding: trials | CPU-seconds | trials per finding | checker | cause | steps | shrinking: CPU-seconds | coverage |
 |---|---|---|---|---|---|---|---|---|";
 
 /// The results for one mutant or historical bug.
@@ -52,7 +52,7 @@ impl Row {
     }
 
     /// No finding counts as half a finding.
-    fn trials_for_each_find(&self) -> u64 {
+    fn trials_per_finding(&self) -> u64 {
         2 * self.search.trials / (2 * self.search.hits.len() as u64).max(1)
     }
 
@@ -70,7 +70,7 @@ impl Row {
         }
         let cell = row.split('|').nth(4)?;
         let was: u64 = cell.trim().trim_start_matches("about ").parse().ok()?;
-        let now = self.trials_for_each_find();
+        let now = self.trials_per_finding();
         (now > MAX_SLOWDOWN * was.max(MIN_TRIALS))
             .then(|| format!("{} takes {now} trials per finding, up from {was}", self.name))
     }
@@ -79,7 +79,7 @@ impl Row {
 impl fmt::Display for Row {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "| {} | ", self.name)?;
-        let each = self.trials_for_each_find();
+        let each = self.trials_per_finding();
         match self.search.hits.first() {
             None => write!(f, "**none in {}** | | about {each} | | |", self.search.trials)?,
             Some(Hit { find, trials, seconds, .. }) => {

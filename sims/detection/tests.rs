@@ -8,14 +8,14 @@ use crate::program::{self, Find, Run, Seed};
 use crate::search::{Hit, Search};
 use crate::table::{HEAD, Row};
 
-fn bug(table: &str) -> Mutant {
+fn mutant(table: &str) -> Mutant {
     let mutant = toml::from_str(&format!("description = \"\"\nfile = \"f.rs\"\n{table}")).unwrap();
     Mutant { name: "it".into(), ..mutant }
 }
 
 /// When this fails after a change to the code, update the mutant's `right`.
 #[test]
-fn every_bug_fits_the_code() {
+fn every_mutant_applies_to_the_code() {
     let here = Path::new(env!("CARGO_MANIFEST_DIR"));
     let mutants = load_mutants(&here.join("bugs")).unwrap_or_else(|problem| panic!("{problem}"));
     assert!(mutants.len() >= 80);
@@ -23,16 +23,16 @@ fn every_bug_fits_the_code() {
 }
 
 #[test]
-fn a_bug_takes_the_place_of_its_code_however_that_is_broken_into_lines() {
+fn a_mutant_replaces_its_code_regardless_of_line_breaks() {
     let text = "fn a() { x.min(y) }\nfn b() { x\n    .min(y); }";
-    let value = bug("after = 'fn a('\nright = 'x.min(y)'\nwrong = 'y'");
-    let effect = bug("right = 'x.min(y);'\nwrong = ''\nwhen = 'x > y'");
+    let value = mutant("after = 'fn a('\nright = 'x.min(y)'\nwrong = 'y'");
+    let effect = mutant("right = 'x.min(y);'\nwrong = ''\nwhen = 'x > y'");
     assert_eq!(
-        mutate(text, &[&effect, &value]).unwrap().replace("::retrial_types::planted::", ""),
+        mutate(text, &[&effect, &value]).unwrap().replace("::retrial_types::mutants::", ""),
         "fn a() { choose(\"it\", x.min(y), y) }\n\
          fn b() { if (x > y) && is_enabled(\"it\") {  } else { x\n    .min(y); } }"
     );
-    let twice = bug("right = 'x.min(y)'\nwrong = 'y'");
+    let twice = mutant("right = 'x.min(y)'\nwrong = 'y'");
     assert_eq!(mutate(text, &[&twice]).unwrap_err(), "it: f.rs has `x.min(y)` 2 times, not once");
     assert!(mutate(text, &[&value, &value]).unwrap_err().contains("overlaps"));
 }
@@ -43,7 +43,7 @@ fn a_run_is_read_from_what_the_hunt_and_its_shell_print() {
 {"steps":3}
 0m0.00s 0m0.00s
 1m1.50s 0m0.25s"#;
-    let run = program::read(out, "reached the place of it\n");
+    let run = program::read(out, "reached the mutant it\n");
     let find =
         Find { checker: "no-skip".into(), cause: Some("resent".into()), what: "gone".into() };
     let places = ["it".to_owned()].into();
