@@ -8,7 +8,7 @@ fn main() {
     for acks in ["1", "all"] {
         let overrides = [format!("producers.shop.config.acks={acks}")];
         let scenario = Scenario::load("lesson 20", "lesson 20", LESSON, &overrides);
-        let plan = scenario.expect("the lesson has no mistakes").plan;
+        let plan = scenario.expect("the lesson is valid").plan;
         for seed in 1..=3 {
             println!("acks={acks}, seed {seed}");
             let trial = run_trial(&plan, None, seed);

@@ -17,11 +17,11 @@ fn main() -> io::Result<ExitCode> {
     let mut results = Vec::new();
     for row in page.lines().filter(|line| line.starts_with('|')) {
         let quoted: Vec<&str> = row.split('`').skip(1).step_by(2).collect();
-        let [shown, mended] = quoted[..] else { continue };
+        let [shown, fixed] = quoted[..] else { continue };
         let Some(shown) = shown.strip_prefix("retrial ") else { continue };
         let (run, _) = shown.split_once(" --kafka").expect("the line names a release");
         results.push(is_as_expected(shown)?);
-        results.push(is_as_expected(&format!("{run} {mended}"))?);
+        results.push(is_as_expected(&format!("{run} {fixed}"))?);
     }
     assert!(!results.is_empty(), "the table has no commands");
     Ok(if results.contains(&false) { ExitCode::FAILURE } else { ExitCode::SUCCESS })

@@ -152,8 +152,9 @@ fn generator() -> ToolPath {
         let without = ["ssl", "sasl", "curl", "zstd", "lz4-ext", "gssapi"];
         let flags = without.map(|part| format!("--disable-{part}"));
         run(Command::new("bash").arg("./configure").args(flags).current_dir(&source))?;
-        for (folder, target) in [("src", "librdkafka.a"), ("examples", "rdkafka_performance")] {
-            run(Command::new("make").args(["-j4", target]).current_dir(source.join(folder)))?;
+        for (subdirectory, target) in [("src", "librdkafka.a"), ("examples", "rdkafka_performance")]
+        {
+            run(Command::new("make").args(["-j4", target]).current_dir(source.join(subdirectory)))?;
         }
         Ok(())
     })?;

@@ -83,6 +83,6 @@ fn every_setting_is_varied_or_exempt() {
     let wrong: Vec<_> = missing.symmetric_difference(&excused).collect();
     assert!(
         wrong.is_empty(),
-        "each belongs in campaign/free_settings.rs or in NOT_DRAWN: {wrong:#?}"
+        "each belongs in campaign/free_settings.rs or in NOT_VARIED: {wrong:#?}"
     );
 }

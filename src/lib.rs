@@ -1,14 +1,13 @@
-//! Retrial: a whole Kafka cluster on trial.
+//! Deterministic simulation testing for Kafka and its clients.
 //!
 //! Brokers, producers and consumer groups run inside one seeded, single-threaded simulation with a
 //! virtual disk, clock and network. A seed decides every delay, crash and rebalance, so a run can be
-//! repeated exactly; checkers read what happened and say which delivery guarantees held.
+//! repeated exactly; checkers read the history and report which delivery guarantees held.
 //!
-//! Each folder below `src` that has a `Cargo.toml` is a crate, and that file says what the crate may import: an
-//! import beyond it does not compile. This crate only gathers them under one name.
+//! Each directory below `src` that has a `Cargo.toml` is a crate, so the compiler enforces the layering. This crate
+//! only re-exports them.
 //!
-//! Besides the program `retrial` there is this library. Here a leader that answers with `acks=1` dies, and a checker says
-//! what that cost:
+//! In this example a leader crashes after acknowledging writes with `acks=1`, and a checker reports the lost records:
 //!
 //! ```
 //! use retrial::testbed::{scenario::Scenario, trial::run_trial};
@@ -18,21 +17,21 @@
 //! let scenario = Scenario::load("lesson 20", file, &text, &[]).unwrap();
 //! let trial = run_trial(&scenario.plan, None, 1);
 //! assert!(trial.passed());
-//! for judgement in &trial.judgements {
-//!     println!("{}", judgement.actual); // violated: orders-0@10..24 (truncated-after-election)
+//! for result in &trial.expectation_results {
+//!     println!("{}", result.actual); // violated: orders-0@10..24 (truncated-after-election)
 //! }
 //! ```
 //!
-//! | crates | what they are | import |
+//! | crate | purpose | depends on |
 //! |---|---|---|
-//! | [`mod@env`] | the seam: clock, network, disk, tasks, randomness, as traits | nothing |
-//! | [`real`] | the seam over tokio and `std::fs` | `env` |
-//! | [`sim`] | the seam over a simulated world, which knows nothing of Kafka | `env` |
+//! | [`mod@env`] | the environment: clock, network, disk, tasks, randomness, as traits | nothing |
+//! | [`real`] | `env` implemented with tokio and `std::fs` | `env` |
+//! | [`sim`] | `env` implemented by a simulated world, which knows nothing of Kafka | `env` |
 //! | [`kafka`] | the system under test, which cannot tell whether it is simulated | `env` |
 //! | [`testbed`] | drives and judges: scenario, plan, trial, history, checkers, report | `sim`, `kafka` |
-//! | [`cli`] | the command line: one file per verb | `testbed`, `kafka::broker`, `real` |
+//! | [`cli`] | the command line: one file per command | `testbed`, `kafka::broker`, `real` |
 //!
-//! To read in order: [`mod@env`], [`kafka`], [`sim`], [`testbed`]. `ARCHITECTURE.md` argues the design.
+//! To read in order: [`mod@env`], [`kafka`], [`sim`], [`testbed`]. `ARCHITECTURE.md` explains the design.
 
 pub use retrial_cli as cli;
 pub use retrial_env as env;

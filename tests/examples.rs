@@ -56,8 +56,8 @@ fn node_prefix() -> Option<PathBuf> {
 
 fn copy(home: &Path, files: &[&Path], directory: &Path) -> io::Result<()> {
     for file in files {
-        let copy = directory.join(file.strip_prefix(home).expect("it is in the folder"));
-        fs::create_dir_all(copy.parent().expect("a file is in a folder"))?;
+        let copy = directory.join(file.strip_prefix(home).expect("it is in the directory"));
+        fs::create_dir_all(copy.parent().expect("a file is in a directory"))?;
         fs::copy(file, copy)?;
     }
     Ok(())

@@ -168,13 +168,13 @@ mod tests {
 
     #[test]
     fn the_bound_port_is_advertised_unless_another_is_given() {
-        let told = |text: &str| {
+        let advertised_as = |text: &str| {
             let bound = Address::new("0.0.0.0", 4321);
             text.parse::<Advertise>().unwrap().of(1, &bound).unwrap().to_string()
         };
-        assert_eq!(told("kafka.example"), "kafka.example:4321");
-        assert_eq!(told("kafka.example:9092"), "kafka.example:9093");
-        assert_eq!(told("[fe80::1]"), "[fe80::1]:4321");
+        assert_eq!(advertised_as("kafka.example"), "kafka.example:4321");
+        assert_eq!(advertised_as("kafka.example:9092"), "kafka.example:9093");
+        assert_eq!(advertised_as("[fe80::1]"), "[fe80::1]:4321");
         assert!("0.0.0.0:9092".parse::<Advertise>().unwrap_err().contains("no client can connect"));
     }
 }

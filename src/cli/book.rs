@@ -71,7 +71,7 @@ pub(super) fn book(args: &Book, streams: &mut Streams) -> anyhow::Result<Exit> {
 fn file_of(origin: &Origin) -> String {
     // Other characters would need escaping in a URL.
     let name = scenarios::name(Path::new(&origin.file))
-        .replace(|sign: char| !sign.is_alphanumeric() && !"-_.".contains(sign), "-");
+        .replace(|character: char| !character.is_alphanumeric() && !"-_.".contains(character), "-");
     format!("{name}.html")
 }
 

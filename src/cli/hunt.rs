@@ -87,7 +87,7 @@ fn targets(args: &args::Hunt, streams: &mut Streams) -> anyhow::Result<Vec<Searc
     }
     let mut targets: Vec<SearchSpace> = Vec::new();
     for name in names {
-        let ground = if Path::new(name).is_file() {
+        let space = if Path::new(name).is_file() {
             let plan =
                 scenarios::load_plan(Path::new(name), &of_files, args.variant.as_deref(), streams)?;
             SearchSpace::of_file(name, plan)
@@ -97,10 +97,10 @@ fn targets(args: &args::Hunt, streams: &mut Streams) -> anyhow::Result<Vec<Searc
                 .map_err(anyhow::Error::msg)?
                 .on(args.kafka.clone())
         };
-        if targets.iter().any(|known| known.name == ground.name) {
-            bail!("`{}` is named twice", ground.name);
+        if targets.iter().any(|known| known.name == space.name) {
+            bail!("`{}` is named twice", space.name);
         }
-        targets.push(ground);
+        targets.push(space);
     }
     // Loading a file has already reported the overrides.
     if targets.iter().all(|target| target.to_toml().is_none()) {
@@ -206,9 +206,9 @@ fn print_summary(
     text.push_str(&format!("build: {}\n", journal.build));
     for found in &summary.found {
         let seeds: Vec<String> = found.seeds.iter().map(u64::to_string).collect();
-        let FoundAnomaly { space: ground, count, find, .. } = found;
+        let FoundAnomaly { space, count, find, .. } = found;
         text.push_str(&format!(
-            "\n✗ {find}\n  in {ground}, seeds: {count} ({})\n",
+            "\n✗ {find}\n  in {space}, seeds: {count} ({})\n",
             seeds.join(", ")
         ));
         text.push_str(&format!("  reproduce  {}\n", reproduce(journal, found)));

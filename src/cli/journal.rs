@@ -20,7 +20,7 @@ const MAX_BYTES: u64 = 64 << 20;
 pub(super) struct HuntJournal {
     /// The version and a hash of this binary. A seed is only meaningful for one build.
     pub build: String,
-    grounds: Vec<String>,
+    spaces: Vec<String>,
     /// The flags that determine which trials a seed produces.
     pub options: String,
     first_seed: u64,
@@ -36,7 +36,7 @@ impl HuntJournal {
         let Shard { index, count } = hunt.shard;
         let mut journal = HuntJournal {
             build: build()?,
-            grounds: hunt.spaces.iter().map(describe).collect(),
+            spaces: hunt.spaces.iter().map(describe).collect(),
             options,
             first_seed: *hunt.seeds.start(),
             shards: vec![hunt.shard.to_string()],
@@ -77,7 +77,7 @@ impl HuntJournal {
         let [own, theirs] = [self, other].map(|it| {
             format!(
                 "{} {} from seed {}, by {}",
-                it.grounds.join(" "),
+                it.spaces.join(" "),
                 it.options,
                 it.first_seed,
                 it.build

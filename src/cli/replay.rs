@@ -17,8 +17,8 @@ pub(super) fn replay(args: &Replay, streams: &mut Streams) -> anyhow::Result<Exi
     let layout = streams.layout();
     let began = std::time::Instant::now();
     let mut exit = Exit::AsExpected;
-    let mut ran: Vec<RecordedRun> = Vec::new();
-    let mut compared = String::new();
+    let mut runs: Vec<RecordedRun> = Vec::new();
+    let mut comparison = String::new();
     for recording in &recordings {
         let (report, sent) = run_one(&recording.plan, recording.variant.as_deref(), recording.seed);
         let trial = &report.trial;
@@ -29,26 +29,26 @@ pub(super) fn replay(args: &Replay, streams: &mut Streams) -> anyhow::Result<Exi
         if let Some(until) = args.until {
             let shown = moment(&report, until, &layout).map_err(anyhow::Error::msg)?;
             streams.print(&shown)?;
-        } else if ran.is_empty() {
+        } else if runs.is_empty() {
             streams.print(&trial_page(&report, recordings.len() - 1, None, &layout))?;
         }
         let variant = recording.variant.as_deref().unwrap_or(BASE);
         match recording.difference(trial) {
-            None => compared.push_str(&format!(
+            None => comparison.push_str(&format!(
                 "✓ {variant}, seed {}: the same trace again, {}\n",
                 trial.seed,
                 trial.digest()
             )),
             Some(difference) => {
-                compared.push_str(&format!("✗ {variant}: not the same trace: {difference}\n"));
+                comparison.push_str(&format!("✗ {variant}: not the same trace: {difference}\n"));
                 exit = exit.worst(Exit::NotDeterministic);
             }
         }
-        ran.push((report, sent));
+        runs.push((report, sent));
     }
-    let shown: Vec<&Trial> = ran.iter().map(|(report, _)| &report.trial).collect();
+    let shown: Vec<&Trial> = runs.iter().map(|(report, _)| &report.trial).collect();
     streams.print(&closing(&shown, &recordings[0].origin, began.elapsed(), &layout))?;
-    streams.print(&layout.finish(compared))?;
+    streams.print(&layout.finish(comparison))?;
     if let Some(file) = &args.html {
         let title = recordings[0].plan.title.as_str();
         let origin = &recordings[0].origin;
@@ -62,7 +62,7 @@ pub(super) fn replay(args: &Replay, streams: &mut Streams) -> anyhow::Result<Exi
             links: &[],
             language: None,
         };
-        let shown = ran.iter().map(|(report, messages)| PageRun { report, about: None, messages });
+        let shown = runs.iter().map(|(report, messages)| PageRun { report, about: None, messages });
         let html = page.html(&shown.collect::<Vec<_>>());
         scenarios::write(file, &html).context("failed to write the page")?;
     }

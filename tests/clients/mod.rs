@@ -1,6 +1,6 @@
 //! Tests with other projects' Kafka clients, whose programs run against `retrial serve`.
 //!
-//! Each folder next to this file has one client's programs. A program takes the broker's address, does one thing that
+//! Each directory next to this file has one client's programs. A program takes the broker's address, does one thing that
 //! users of that client do, and prints the result. [`snapshots`](self) contain the expected output. To try one:
 //! `retrial serve`, then `python tests/clients/kafka_python/producer.py 127.0.0.1:9092`.
 //!

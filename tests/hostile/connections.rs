@@ -179,13 +179,13 @@ async fn a_flood_of_pipelined_requests_gets_a_response_in_order(fixture: &Fixtur
     let mut reader = retrial::kafka::protocol::frame::FrameReader::new(1 << 20);
     let mut reading = reading;
     let written = async { writing.write_all(&flood).await.unwrap() };
-    let answered = async {
+    let responded = async {
         for correlation in 0..REQUESTS {
             let frame = reader.next(&mut reading).await.unwrap().unwrap();
             assert_eq!(frame[..4], correlation.to_be_bytes());
         }
     };
-    tokio::join!(written, answered);
+    tokio::join!(written, responded);
 }
 
 async fn waiting_requests_hold_no_connection_for_ever(fixture: &Fixture) {

@@ -19,8 +19,8 @@ macro_rules! both_worlds {
         mod $attack {
             use $crate::hostile::{fixture, well_behaved::with_well_behaved_clients};
 
-            async fn attack(ground: fixture::Fixture) {
-                with_well_behaved_clients(&ground, super::$attack(&ground)).await;
+            async fn attack(fixture: fixture::Fixture) {
+                with_well_behaved_clients(&fixture, super::$attack(&fixture)).await;
             }
 
             #[test]

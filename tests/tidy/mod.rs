@@ -3,7 +3,7 @@
 //!
 //! Each rule is a function from source files to violations, and has a test that shows it detecting one.
 
-mod circles;
+mod cycles;
 mod exports;
 mod fence;
 mod handlers;

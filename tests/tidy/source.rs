@@ -129,7 +129,7 @@ pub fn all() -> Vec<Source> {
 }
 
 fn walk(directory: &Path, paths: &mut Vec<PathBuf>) {
-    for entry in std::fs::read_dir(directory).expect("the folder is there") {
+    for entry in std::fs::read_dir(directory).expect("the directory is there") {
         let path = entry.expect("readable").path();
         if path.is_dir() {
             // This directory is the build output of the fuzz targets.

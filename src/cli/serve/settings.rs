@@ -94,30 +94,30 @@ pub(super) fn broker_config(
     brokers: u16,
 ) -> Result<BrokerConfig, Vec<SettingError>> {
     let mut settings = Settings::new(Side::Broker);
-    let Given { pairs, errors: mut mistakes } = given;
+    let Given { pairs, errors: mut all_errors } = given;
     // Per-listener settings are applied last, because they take precedence.
     let (own, general): (Vec<_>, Vec<_>) =
         pairs.iter().partition(|(name, _)| name.starts_with(LISTENER));
     for (name, value) in general {
-        mistakes.extend(apply(&mut settings, name, value).err());
+        all_errors.extend(apply(&mut settings, name, value).err());
     }
     for (name, value) in own {
         let taken = of_listener(name, listener).and_then(|name| match name {
             Some(name) => apply(&mut settings, name, value),
             None => Ok(()),
         });
-        mistakes.extend(taken.err());
+        all_errors.extend(taken.err());
     }
     for (name, value) in own_defaults(&settings, brokers) {
         let set = settings.set(name, &value.to_string());
-        mistakes.extend(set.err().map(|error| SettingError::new(error.to_string(), None)));
+        all_errors.extend(set.err().map(|error| SettingError::new(error.to_string(), None)));
     }
     for name in INTERNAL_TOPIC_REPLICAS.into_iter().chain(["default.replication.factor"]) {
         let replicas = settings.int(name);
         if replicas > i64::from(brokers) {
             let message = format!("`{name}` cannot be {replicas} with --brokers {brokers}");
             let help = format!("start more brokers, or set it to at most {brokers}");
-            mistakes.push(SettingError::new(message, Some(help)));
+            all_errors.push(SettingError::new(message, Some(help)));
         }
     }
     let segment = settings.int("log.segment.bytes");
@@ -126,12 +126,12 @@ pub(super) fn broker_config(
             "`log.segment.bytes` cannot be {segment}: Kafka 4 requires at least {MIN_SEGMENT_BYTES}"
         );
         let help = "for smaller segments, create topics with internal.segment.bytes";
-        mistakes.push(SettingError::new(message, Some(help.into())));
+        all_errors.push(SettingError::new(message, Some(help.into())));
     }
     let config = BrokerConfig::from_settings(&settings);
     let errors = config.as_ref().err().into_iter().flatten();
-    mistakes.extend(errors.map(|error| SettingError::new(error.to_string(), None)));
-    config.ok().filter(|_| mistakes.is_empty()).ok_or(mistakes)
+    all_errors.extend(errors.map(|error| SettingError::new(error.to_string(), None)));
+    config.ok().filter(|_| all_errors.is_empty()).ok_or(all_errors)
 }
 
 /// Returns the defaults that differ from Kafka's, for the settings that the user has not set.

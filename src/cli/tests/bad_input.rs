@@ -118,13 +118,13 @@ fn a_trace_whose_plan_no_scenario_could_have_is_rejected() {
     let trace = path(dir.path(), "t.trace");
     output_of(&["run", &file, "--trace", &trace, "--set", "producers.shop.config.acks=all"]);
     let good = String::from_utf8(scenarios::read(trace.as_ref(), u64::MAX).unwrap()).unwrap();
-    for (part, wrong, told) in [
+    for (part, wrong, expected_error) in [
         ("\"acks\":\"all\"", "\"acks\":\"7\"", "expected one of all, -1, 0, 1"),
         ("\"topic\":\"orders\"", "\"topic\":\"nope\"", "`nope`"),
         ("\"brokers\":1", "\"brokers\":0", "brokers"),
     ] {
         assert!(good.contains(part), "no {part} in the header");
         std::fs::write(&trace, good.replace(part, wrong)).unwrap();
-        rejected(&["replay", &trace], &["line 1: the plan cannot be run: ", told]);
+        rejected(&["replay", &trace], &["line 1: the plan cannot be run: ", expected_error]);
     }
 }

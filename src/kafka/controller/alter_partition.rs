@@ -10,7 +10,7 @@
 use kafka_protocol::messages::{
     BrokerId as WireBrokerId,
     alter_partition_request::{PartitionData, TopicData},
-    alter_partition_response::{PartitionData as PartitionAnswer, TopicData as TopicAnswer},
+    alter_partition_response::{PartitionData as PartitionResponse, TopicData as TopicResponse},
 };
 use retrial_metadata::LeaderRecoveryState;
 
@@ -74,14 +74,14 @@ impl Controller {
         leader: BrokerId,
         requested: &TopicData,
         records: &mut Vec<MetadataRecord>,
-    ) -> TopicAnswer {
+    ) -> TopicResponse {
         let topic = self.image.topic_by_id(requested.topic_id);
         let partitions = requested.partitions.iter().map(|data| {
             let altered = match topic {
                 None => Err(ResponseError::UnknownTopicId),
                 Some(topic) => self.alter_partition(leader, topic, data, records),
             };
-            let result = PartitionAnswer::default().with_partition_index(data.partition_index);
+            let result = PartitionResponse::default().with_partition_index(data.partition_index);
             match altered {
                 Err(code) => result.with_error_code(code.code()),
                 Ok(partition) => result
@@ -92,7 +92,7 @@ impl Controller {
                     .with_partition_epoch(partition.partition_epoch.0),
             }
         });
-        TopicAnswer::default()
+        TopicResponse::default()
             .with_topic_id(requested.topic_id)
             .with_partitions(partitions.collect())
     }

@@ -95,26 +95,26 @@ pub enum Effect {
 
 /// Defines [`ControllerResponse`], and its conversions to and from each response message.
 macro_rules! responses {
-    ($($kind:ident($answer:ty),)+) => {
+    ($($kind:ident($response:ty),)+) => {
         /// The response to a request, as one of Kafka's messages.
         #[derive(Clone, PartialEq, Debug)]
         #[allow(missing_docs)]
         pub enum ControllerResponse {
-            $($kind($answer),)+
+            $($kind($response),)+
         }
 
-        $(impl From<$answer> for ControllerResponse {
-            fn from(answer: $answer) -> Self {
-                ControllerResponse::$kind(answer)
+        $(impl From<$response> for ControllerResponse {
+            fn from(response: $response) -> Self {
+                ControllerResponse::$kind(response)
             }
         }
 
-        impl TryFrom<ControllerResponse> for $answer {
+        impl TryFrom<ControllerResponse> for $response {
             type Error = ControllerResponse;
 
             fn try_from(response: ControllerResponse) -> Result<Self, ControllerResponse> {
                 match response {
-                    ControllerResponse::$kind(answer) => Ok(answer),
+                    ControllerResponse::$kind(response) => Ok(response),
                     other => Err(other),
                 }
             }

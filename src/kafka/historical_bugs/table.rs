@@ -19,8 +19,8 @@ macro_rules! switches {
             key: $key,
             description: $meaning,
             choices: &[$(Choice { name: $name, versions: $versions, effect: $effect }),+],
-            is: |behaviour, name| behaviour.$part.$field == value(name),
-            set: |behaviour, name| behaviour.$part.$field = value(name),
+            is: |bugs, name| bugs.$part.$field == value(name),
+            set: |bugs, name| bugs.$part.$field = value(name),
         }),+]
     };
 }

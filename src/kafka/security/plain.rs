@@ -65,8 +65,9 @@ mod tests {
         let verify = |message: &str| users.verify(message.as_bytes()).map_err(|it| it.to_string());
         assert_eq!(verify("\0alice\0se=cr;et"), Ok("alice".into()));
         assert_eq!(verify("bob\0bob\0b"), Ok("bob".into()));
-        let refused = ["\0alice\0b", "\0admin\0for other brokers", "alice\0bob\0b", "\0bob\0", "x"];
-        insta::assert_snapshot!(refused.map(|message| verify(message).unwrap_err()).join("\n"), @r"
+        let rejected =
+            ["\0alice\0b", "\0admin\0for other brokers", "alice\0bob\0b", "\0bob\0", "x"];
+        insta::assert_snapshot!(rejected.map(|message| verify(message).unwrap_err()).join("\n"), @r"
         Authentication failed: Invalid username or password
         Authentication failed: Invalid username or password
         Authentication failed: Client requested an authorization id that is different from username

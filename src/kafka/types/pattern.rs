@@ -48,7 +48,7 @@ mod tests {
             matches("pay.*", "payments-7") && matches("a|ab", "ab") && matches(r"\w-\d", "x-1")
         );
         assert!(!matches("pay", "payments") && !matches("ments", "payments"));
-        let refused = ["pay(", "(a{99}){99}.*x.{99}", "((a{1000}){1000}){1000}"];
-        assert!(refused.iter().all(|pattern| Pattern::new(pattern).is_none()));
+        let rejected = ["pay(", "(a{99}){99}.*x.{99}", "((a{1000}){1000}){1000}"];
+        assert!(rejected.iter().all(|pattern| Pattern::new(pattern).is_none()));
     }
 }

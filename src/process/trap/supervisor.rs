@@ -108,15 +108,15 @@ impl Supervisor {
         self.is_aslr_disabled
     }
 
-    /// Waits for the next intercepted call or process exit. Returns `None` after `patience` of real time.
-    pub fn next(&mut self, patience: Duration) -> io::Result<Option<Notification>> {
+    /// Waits for the next intercepted call or process exit. Returns `None` after `max_wait` of real time.
+    pub fn next(&mut self, max_wait: Duration) -> io::Result<Option<Notification>> {
         if let Some(call) = self.queued.pop_front() {
             return Ok(Some(Notification::Syscall(call)));
         }
         let mut watched = vec![pollfd(&self.listener)];
         watched.extend(self.processes.values().map(pollfd));
         loop {
-            let timeout = i32::try_from(patience.as_millis()).unwrap_or(i32::MAX);
+            let timeout = i32::try_from(max_wait.as_millis()).unwrap_or(i32::MAX);
             // SAFETY: the kernel changes only the elements of a live vector.
             let ready = unsafe { libc::poll(watched.as_mut_ptr(), watched.len() as u64, timeout) };
             if ready == -1 {

@@ -392,8 +392,8 @@ fn overwritten_bytes_are_the_same_in_the_cache_and_on_the_disk() {
             let wrong: Vec<usize> = (0..5000).filter(|at| content[*at] != 1).collect();
             assert!(wrong.into_iter().eq(4090..4110));
         }
-        let behind = disk.overwrite("f", 4990, &[0; 11]);
-        assert_eq!(behind.unwrap_err().kind(), ErrorKind::InvalidInput);
+        let past_end = disk.overwrite("f", 4990, &[0; 11]);
+        assert_eq!(past_end.unwrap_err().kind(), ErrorKind::InvalidInput);
     });
 }
 

@@ -15,7 +15,7 @@ use super::members::{
 };
 use super::small_clusters::{Setting, plans};
 use super::snapshots::SNAPSHOTS;
-use super::stress::STORMS;
+use super::stress::STRESS_CAMPAIGNS;
 use super::{
     actors::config, blank::set, campaign::Campaign, delivery::DELIVERY, nemeses::Nemesis,
     pipelines::TRANSACTIONS,
@@ -174,7 +174,7 @@ pub fn general_campaigns() -> Vec<&'static Campaign> {
         &QUORUM_5,
         &COOPERATIVE_MEMBERS,
     ];
-    [STORMS, &others].concat()
+    [STRESS_CAMPAIGNS, &others].concat()
 }
 
 /// Returns every campaign: the general ones, and then the others.

@@ -129,8 +129,8 @@ mod tests {
         let kind = FinalEvent::Transactions { partition: partition.clone(), batches, last_stable };
         recorder.record(0, &"trial".into(), None, kind);
         let history = recorder.finish();
-        let fates = TransactionOutcomes::of(&history);
-        let outcome = |offset| fates.of_record(&partition, Offset(offset));
+        let outcomes = TransactionOutcomes::of(&history);
+        let outcome = |offset| outcomes.of_record(&partition, Offset(offset));
         assert_eq!(
             (outcome(0), outcome(1)),
             (Some(TransactionOutcome::Aborted), Some(TransactionOutcome::Aborted))
@@ -140,9 +140,10 @@ mod tests {
             (Some(TransactionOutcome::Committed), Some(TransactionOutcome::Committed))
         );
         assert_eq!((outcome(7), outcome(3)), (Some(TransactionOutcome::Open), None));
-        assert_eq!((outcome(4), fates.markers(&partition)), (None, 3));
+        assert_eq!((outcome(4), outcomes.markers(&partition)), (None, 3));
         assert!(
-            fates.is_visible(&partition, Offset(3)) && !fates.is_visible(&partition, Offset(7))
+            outcomes.is_visible(&partition, Offset(3))
+                && !outcomes.is_visible(&partition, Offset(7))
         );
     }
 }

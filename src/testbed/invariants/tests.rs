@@ -50,7 +50,7 @@ late-transaction-request: shop ends; till initialises till; till opens; b1 takes
 deposed-leader: REPLICAS; c elects b2; b2 leads 1@2; billing/1 starts 1 seek; billing/1 errs OffsetOutOfRangeException;
     billing/1 starts 0 reset-to-earliest | b2 leads 1@2 => b2 leads 1@2; b1 follows b2 1
 deposed-leader: is-a-share-group; b1 serves 0 committed; b2 serves 0 committed; b2 locks 0 billing/1 1;
-    billing/1 is-told 0 accepted; b1 locks 0 billing/2 1 | b1 locks => b1 serves 0 committed; b1 locks
+    billing/1 is-notified 0 accepted; b1 locks 0 billing/2 1 | b1 locks => b1 serves 0 committed; b1 locks
 offsets-removed: b1 accepts billing/1 orders-0@1; b1 forgets orders-0; b2 loads 1 billing/1
     | forgets orders-0 => forgets orders-1
 late-share-state-deletion: is-a-share-group; is-deleted-by-step-0; MEMBER; step 0; b1 admits billing/1-7 billing/1; STALL
@@ -76,12 +76,12 @@ session-not-expired: has-sessions; MEMBER; billing/1 joins 1; wait 60000; billin
     | billing/2 crashes => billing/2 crashes; wait 45000
 application-failed: MEMBER; billing/1 joins 1 orders-0; billing/1 starts 0 committed; billing/1 polls 0;
     billing/1 fails-on 0; STALL | billing/1 fails-on 0 => wait 1
-application-failed: shop sends shop#0; shop is-refused shop#0; still shop is behind | shop is-refused shop#0 => wait 1
+application-failed: shop sends shop#0; shop is-rejected shop#0; still shop is behind | shop is-rejected shop#0 => wait 1
 rebalance-loop: MEMBER; billing/1 joins 1; billing/1 joins 2; billing/1 joins 3; billing/1 joins 4; billing/1 joins 5;
     billing/1 joins 6; billing/1 joins 7; billing/1 joins 8; billing/1 joins 9; billing/1 joins 10; STALL | joins 10 => joins 9
 real-client: is-a-program; MEMBER; STALL | is-a-program => shop-is-a-program
 real-client: is-a-program; MEMBER; c makes b1,b2; b1 shows 1; billing/1 polls 0; STALL | billing/1 polls 0 => billing/1 polls 1
-sequence-reused: shop-is-a-program; b1 takes 7@0; shop sends shop#1; b1 recognises 0; shop hears-of 0=shop#1; shop ends;
+sequence-reused: shop-is-a-program; b1 takes 7@0; shop sends shop#1; b1 recognises 0; shop is-acked 0=shop#1; shop ends;
     billing/1 ends; still nothing; log 0=shop#0 | shop-is-a-program => is-a-program
 not-observable: on-apache-kafka; REPLICAS; b1 shows 1 | b1 shows 1 => b2 leads 0@2
 historical-bug: with-truncation; REPLICAS; b2 cuts 2..1 | with-truncation => with-commit-fencing

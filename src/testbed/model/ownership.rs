@@ -1,7 +1,7 @@
 //! Partition ownership as the members see it.
 //!
-//! A member that its coordinator has removed keeps its partitions here until it notices. `tenures` has the effective
-//! ownership.
+//! A member that its coordinator has removed keeps its partitions here until it notices. `effective_ownership` accounts
+//! for such removals.
 
 use std::ops::Deref;
 

@@ -1,4 +1,4 @@
-//! Collects from the model what happened to each record of a partition. Both `ledger` and `picture` display this.
+//! Collects from the model what happened to each record of a partition. Both `log_table` and `picture` display this.
 
 use retrial_guarantees::lost_records;
 use retrial_history::{
@@ -181,11 +181,11 @@ fn transactions(
 ) -> SortedMap<Offset, (Transaction, Offset)> {
     let batches = model.transaction_outcomes.batches(partition);
     let mut found = SortedMap::new();
-    for (index, (batch, fate)) in batches.iter().enumerate() {
+    for (index, (batch, outcome)) in batches.iter().enumerate() {
         let mut markers =
             batches[index..].iter().map(|(it, _)| it).filter(|it| it.marker.is_some());
         let marker = markers.find(|it| it.producer_id == batch.producer_id).map(|it| it.base);
-        let kind = match (batch.marker, fate) {
+        let kind = match (batch.marker, outcome) {
             (Some(result), _) => Transaction::Marker(result),
             (None, TransactionOutcome::Committed) => Transaction::Committed,
             (None, TransactionOutcome::Aborted | TransactionOutcome::Open) => Transaction::Aborted,

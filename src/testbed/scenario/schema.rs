@@ -1,6 +1,6 @@
 //! Builds the JSON Schema of scenario files, which editors use for completion and validation.
 //!
-//! The schema is derived from the plan's types, and then adapted to the shorthand that `shape` accepts.
+//! The schema is derived from the plan's types, and then adapted to the shorthand that `shorthand` accepts.
 
 use retrial_config::{Kind, Side, rows};
 use retrial_plan::{ClientLibrary, Plan};
@@ -9,7 +9,7 @@ use serde_json::{Map, Value, json};
 
 use super::metadata::{About, VariantForm};
 
-/// Defaults that the derived schema lacks, because `shape` fills them in or serialisation omits them: type, key and
+/// Defaults that the derived schema lacks, because `shorthand` fills them in or serialisation omits them: type, key and
 /// JSON value.
 const DEFAULTS: [(&str, &str, &str); 9] = [
     ("ClusterPlan", "brokers", "1"),

@@ -1,4 +1,4 @@
-//! Runs the last three stages of loading on a merged tree: `shape`, `read` and `check`.
+//! Runs the last three stages of loading on a merged tree: `shorthand`, `read` and `check`.
 
 use retrial_plan::Plan;
 

@@ -24,7 +24,7 @@
 //! b1 compacts 2
 //! b1 recognises 2             a retry of the batch at this offset
 //! b1 expires 3                retention deletes what is before this
-//! shop is-refused shop#1 NotEnoughReplicasException    (or another error; `orders-0@shop#1` names the partition)
+//! shop is-rejected shop#1 NotEnoughReplicasException   (or another error; `orders-0@shop#1` names the partition)
 //! trial checks                the end, after everything has healed
 //! trial finds-no-leader orders-0
 //! ```

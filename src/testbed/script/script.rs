@@ -286,11 +286,11 @@ impl Script {
 
     fn act(&mut self, node: &str, verb: &str, words: &[&str]) {
         match verb {
-            "sends" | "acks" | "doubts" | "gives-up-on" | "hears-of" => {
+            "sends" | "acks" | "doubts" | "gives-up-on" | "is-acked" => {
                 self.produce(node, verb, words)
             }
-            // `is-refused orders-0@shop#3 TimeoutException`: a send fails.
-            "is-refused" => {
+            // `is-rejected orders-0@shop#3 TimeoutException`: a send fails.
+            "is-rejected" => {
                 let record = words[0].rsplit('@').next().unwrap().parse().unwrap();
                 let partition = words[0].split_once('@').map(|(at, _)| partition(at));
                 let error = Failure::from(words.get(1).copied().unwrap_or("an error"));
@@ -352,7 +352,7 @@ impl Script {
             "halts" => {
                 self.event(node, BrokerEvent::StorageFailed { error: words.join(" ").into() })
             }
-            "generation" | "reconciles" | "loads" | "accepts" | "refuses" | "rebalances"
+            "generation" | "reconciles" | "loads" | "accepts" | "rejects" | "rebalances"
             | "admits" | "removes" | "removes-old" | "forgets" | "keeps" => {
                 self.coordinate(node, verb, words)
             }
@@ -365,7 +365,7 @@ impl Script {
     }
 
     /// Records a producer's events. `sends`: only invoked. `acks PLACES`: sent if needed, and acknowledged.
-    /// `hears-of PLACES`: acknowledged, sent before. `doubts ID`: sent, outcome unknown. `gives-up-on ID`: the same,
+    /// `is-acked PLACES`: acknowledged, sent before. `doubts ID`: sent, outcome unknown. `gives-up-on ID`: the same,
     /// sent before. `ID` is for orders-0, `orders-1@ID` for another partition, `?@ID` for none.
     fn produce(&mut self, node: &str, verb: &str, words: &[&str]) {
         if matches!(verb, "sends" | "doubts" | "gives-up-on") {
@@ -454,7 +454,7 @@ impl Script {
                 producer_id: words[1].parse().unwrap(),
                 offsets: reaches(&words[2..]),
             },
-            "refuses" => GroupChange::CommitRejected {
+            "rejects" => GroupChange::CommitRejected {
                 client: words[0].into(),
                 error: words.get(1).copied().unwrap_or("IllegalGeneration").into(),
             },

@@ -5,7 +5,7 @@
 //! b1 locks 0..1 billing/1 1              the first delivery
 //! b1 unlocks 0..1 billing/1 accepted     or `archives`; a trailing number is the delivery count
 //! b1 advances 2                          all records before it are finished
-//! billing/1 is-told 0..1 accepted        its acknowledgement has succeeded
+//! billing/1 is-notified 0..1 accepted    its acknowledgement has succeeded
 //! ```
 
 use retrial_history::{ClientEvent, GroupChange, Outcome, Settlement, SharedRecords};
@@ -39,7 +39,7 @@ impl Script {
                 is_archived: verb == "archives",
             },
             "advances" => GroupChange::ShareAdvanced { partition, start: offset(at) },
-            "is-told" => {
+            "is-notified" => {
                 let offsets = range(at).collect();
                 let how = settlement(words[1]);
                 self.event(
@@ -55,7 +55,7 @@ impl Script {
     }
 }
 
-const VERBS: [&str; 6] = ["serves", "locks", "unlocks", "archives", "advances", "is-told"];
+const VERBS: [&str; 6] = ["serves", "locks", "unlocks", "archives", "advances", "is-notified"];
 
 fn settlement(word: &str) -> Settlement {
     match word {

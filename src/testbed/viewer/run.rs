@@ -65,7 +65,7 @@ pub(super) fn data(shown: &PageRun, origin: &Origin, translate: &dyn Fn(&str) ->
         "printed": printed(trial).map(|(event, line)| json!([event.id, line])).collect::<Vec<_>>(),
         "lanes": lanes,
         "end": history.events.last().map_or(0, |event| event.at),
-        "story": timeline.collect::<Vec<_>>(),
+        "timeline": timeline.collect::<Vec<_>>(),
         "events": events.collect::<Vec<_>>(),
         "messages": messages.collect::<Vec<_>>(),
         "troubles": fault_spans(trial).iter().map(|it| it.data(&lanes)).collect::<Vec<_>>(),

@@ -12,7 +12,7 @@ fn edit((file, kind, at, bytes): Raw) -> Edit {
     let number = |bytes: &[u8]| bytes.iter().fold(0, |n: u64, byte| n << 8 | u64::from(*byte));
     let change = match kind % 7 {
         0 => Change::Remove,
-        1 => Change::Truncated { at },
+        1 => Change::Truncate { at },
         2 => Change::Flip { at, bits: first },
         3 => Change::Insert { at, bytes },
         4 => Change::Replace { bytes },

@@ -312,7 +312,7 @@ proptest! {
         let mut cache = cache(1);
         let mut id = 0;
         let mut epoch = 0;
-        let mut told = SortedMap::new();
+        let mut reported = SortedMap::new();
         let mut wanted = HashSet::new();
         for (added, forgotten, states) in rounds {
             let state = |partition: i32| {
@@ -327,18 +327,18 @@ proptest! {
             let forgotten: Vec<_> = forgotten.into_iter().filter(|_| epoch > 0).collect();
             wanted.extend(added.iter().map(|(partition, _)| *partition));
             wanted.retain(|partition| !forgotten.contains(partition));
-            told.retain(|partition, _| wanted.contains(partition));
+            reported.retain(|partition, _| wanted.contains(partition));
             let mut context = cache.begin(at(0), request(id, epoch, &added, &forgotten)).unwrap();
             let mut results = results(&context, state);
             context.idle = open(&context.reads);
 let head = cache.finish(at(0), context, &mut results);
             for ReadResult { read, found } in results {
                 let state = (found.high_watermark.0, found.log_start.0, found.error);
-                told.insert(read.key.partition, state);
+                reported.insert(read.key.partition, state);
             }
             if head.session_id == 0 {
                 (id, epoch) = (0, 0);
-                told.clear();
+                reported.clear();
                 wanted.clear();
                 continue;
             }
@@ -350,7 +350,7 @@ let head = cache.finish(at(0), context, &mut results);
                     (*partition, (watermark, start, error))
                 })
                 .collect();
-            prop_assert_eq!(&told, &all);
+            prop_assert_eq!(&reported, &all);
         }
     }
 }

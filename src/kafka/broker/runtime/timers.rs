@@ -17,6 +17,7 @@ pub struct TimerKey(Instant, u64);
 #[derive(Default)]
 pub struct Timers {
     jobs: Lock<Jobs>,
+    /// Wakes the task when a new job has the earliest deadline.
     earlier: Notify,
 }
 

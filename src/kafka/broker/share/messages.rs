@@ -71,7 +71,9 @@ macro_rules! state_request {
                             $resp::PartitionResult::default().with_partition(key.partition);
                         match result {
                             Ok(state) => fill(&mut data, state, version),
-                            Err(refusal) => (data.error_code, data.error_message) = fields(refusal),
+                            Err(rejection) => {
+                                (data.error_code, data.error_message) = fields(rejection)
+                            }
                         }
                         topic.partitions.push(data);
                     }

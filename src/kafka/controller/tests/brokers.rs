@@ -245,9 +245,9 @@ fn producer_ids_come_in_blocks() {
 
 #[test]
 fn a_no_op_record_is_written_periodically() {
-    let quiet = config(Policies::default());
+    let defaults = config(Policies::default());
     let no_op_interval = Some(std::time::Duration::from_millis(500));
-    Driver::new(ControllerConfig { no_op_interval, ..quiet }).plays(expect![[r#"
+    Driver::new(ControllerConfig { no_op_interval, ..defaults }).plays(expect![[r#"
         tick 1.2s
             at 0.500s
             + NoOp

@@ -79,7 +79,7 @@ impl SharePartition {
                 index += 1;
             }
         }
-        let acquired = self.announce(holder, taken);
+        let acquired = self.report_acquired(holder, taken);
         self.normalize();
         acquired
     }
@@ -112,7 +112,7 @@ impl SharePartition {
         beyond < 0
     }
 
-    fn announce(&mut self, holder: &Holder, taken: Vec<Run>) -> Vec<SharedRecords> {
+    fn report_acquired(&mut self, holder: &Holder, taken: Vec<Run>) -> Vec<SharedRecords> {
         for new in taken.iter().filter(|run| run.deliveries == 1) {
             for index in self.split_at(new.first)..self.split_at(new.last + 1) {
                 self.runs[index].first_delivery_size = new.len();

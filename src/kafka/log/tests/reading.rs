@@ -48,24 +48,24 @@ fn offsets_outside_of_the_log_are_out_of_range() {
     let mut log = filled();
     log.set_high_watermark(Offset(50));
     log.advance_start_offset(Offset(3)).unwrap();
-    for (asked, sound) in [(2, false), (3, true), (50, true), (51, false)] {
-        let read = log.read(Offset(asked), 9, Offset(50), MinOneMessage::Yes);
+    for (offset, is_in_range) in [(2, false), (3, true), (50, true), (51, false)] {
+        let read = log.read(Offset(offset), 9, Offset(50), MinOneMessage::Yes);
         let rejected = matches!(read, Err(ReadError::OutOfRange { start: Offset(3), .. }));
-        assert_eq!(rejected, !sound, "{asked}");
+        assert_eq!(rejected, !is_in_range, "{offset}");
     }
 }
 
 #[test]
 fn timestamps_lead_to_offsets() {
     for log in [filled(), filled().reopen_clean(), filled().reopen()] {
-        let verify = |timestamp| {
+        let lookup = |timestamp| {
             let found = log.find(TimestampQuery::AtLeast(Timestamp(timestamp)));
             found.map(|found| (found.offset.0, found.timestamp.0))
         };
-        assert_eq!(verify(0), Some((0, 1_000)));
-        assert_eq!(verify(1_007), Some((14, 1_007)));
-        assert_eq!(verify(1_024), Some((48, 1_024)));
-        assert_eq!(verify(1_025), None);
+        assert_eq!(lookup(0), Some((0, 1_000)));
+        assert_eq!(lookup(1_007), Some((14, 1_007)));
+        assert_eq!(lookup(1_024), Some((48, 1_024)));
+        assert_eq!(lookup(1_025), None);
         let latest = log.find(TimestampQuery::Largest).unwrap();
         assert_eq!((latest.offset, latest.leader_epoch), (Offset(48), LeaderEpoch(0)));
         assert_eq!(log.earliest(), (Offset(0), Some(LeaderEpoch(0))));

@@ -76,22 +76,22 @@ impl TryFrom<messages::VoteResponse> for Response {
 }
 
 /// Conversions for the responses that carry only an error code, an epoch and a leader.
-macro_rules! answers_to_leaders {
-    ($($kind:ident $words:ident $message:ident $write:ident,)+) => { $(
+macro_rules! quorum_epoch_responses {
+    ($($kind:ident $module:ident $message:ident $write:ident,)+) => { $(
         /// Converts a BeginQuorumEpoch or EndQuorumEpoch response to Kafka's message.
         pub fn $write(response: &Response) -> messages::$message {
-            let answer = messages::$message::default();
+            let wire = messages::$message::default();
             match response {
-                Response::Rejected(error) => answer.with_error_code(error.code()),
+                Response::Rejected(error) => wire.with_error_code(error.code()),
                 Response::$kind(standing) => {
-                    let partition = $words::PartitionData::default()
+                    let partition = $module::PartitionData::default()
                         .with_error_code(code(standing.error))
                         .with_leader_id(wire_leader(standing))
                         .with_leader_epoch(standing.epoch.0);
-                    let topic = $words::TopicData::default()
+                    let topic = $module::TopicData::default()
                         .with_topic_name(topic())
                         .with_partitions(vec![partition]);
-                    answer.with_topics(vec![topic])
+                    wire.with_topics(vec![topic])
                 }
                 other => wrong_response(other, stringify!($kind)),
             }
@@ -100,11 +100,11 @@ macro_rules! answers_to_leaders {
         impl TryFrom<messages::$message> for Response {
             type Error = InvalidMessage;
 
-            fn try_from(answer: messages::$message) -> Result<Self, InvalidMessage> {
-                if let Some(error) = ResponseError::try_from_code(answer.error_code) {
+            fn try_from(wire: messages::$message) -> Result<Self, InvalidMessage> {
+                if let Some(error) = ResponseError::try_from_code(wire.error_code) {
                     return Ok(Response::Rejected(error));
                 }
-                let topic = only(answer.topics)?;
+                let topic = only(wire.topics)?;
                 let partition = only(topic.partitions)?;
                 check(&topic.topic_name, partition.partition_index)?;
                 let epoch = partition.leader_epoch;
@@ -115,7 +115,7 @@ macro_rules! answers_to_leaders {
     )+ };
 }
 
-answers_to_leaders! {
+quorum_epoch_responses! {
     BeginQuorumEpoch begin BeginQuorumEpochResponse to_begin_quorum_epoch_response,
     EndQuorumEpoch end EndQuorumEpochResponse to_end_quorum_epoch_response,
 }

@@ -55,8 +55,8 @@ async fn shown(env: &Env) -> u32 {
 
 /// Sets the key store's location. Returns the error, if any.
 async fn set(wire: &mut Wire, name: &'static str, location: &'static str) -> Option<String> {
-    let answer = wire.call(1, &adjust((BROKER, "1"), &[(name, 0, Some(location))])).await;
-    let response = &answer.responses[0];
+    let altered = wire.call(1, &adjust((BROKER, "1"), &[(name, 0, Some(location))])).await;
+    let response = &altered.responses[0];
     (response.error_code != 0).then(|| response.error_message.as_deref().unwrap().to_owned())
 }
 

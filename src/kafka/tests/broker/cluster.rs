@@ -53,12 +53,12 @@ impl Shape {
     /// Starts a node whose startup must fail, and returns the error.
     pub async fn startup_error(self, world: &World, env: &Env, id: i32) -> String {
         let message = Arc::new(Mutex::new(None));
-        let (hears, config) = (Arc::clone(&message), self.config(id));
+        let (failure_slot, config) = (Arc::clone(&message), self.config(id));
         world.start(&machine(id), move |env| {
             Box::pin(async move {
                 let started = Node::start(env, config, Arc::new(NullObserver)).await;
                 let error = started.map(drop).expect_err("the node starts");
-                *hears.lock().unwrap() = Some(error.to_string());
+                *failure_slot.lock().unwrap() = Some(error.to_string());
             })
         });
         loop {

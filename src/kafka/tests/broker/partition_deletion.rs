@@ -53,9 +53,9 @@ fn a_topic_recreated_while_a_broker_was_away_has_nothing_of_the_first() {
         }
         until!(env, "they are gone", deleted(&mut leader, "t", 2).await == (2, 0));
         let checkpoint = || world.disk("b3").read("log-start-offset-checkpoint").unwrap();
-        let is_told = || String::from_utf8(checkpoint()).unwrap().contains("\nt 0 ");
+        let is_checkpointed = || String::from_utf8(checkpoint()).unwrap().contains("\nt 0 ");
         pause(&env, A_CHECKPOINT).await;
-        assert!(is_told());
+        assert!(is_checkpointed());
         world.kill("b3");
         assert_eq!(delete_code(&mut leader, &[(Some("t"), Uuid::nil())]).await, [0]);
         assert_eq!(make(&mut leader, "t").await, 0);
@@ -63,7 +63,7 @@ fn a_topic_recreated_while_a_broker_was_away_has_nothing_of_the_first() {
         brokers.start(&world, 3);
         until!(env, "b3 has it", isr(&mut leader).await.contains(&3));
         world.kill("b3");
-        assert!(!is_told());
+        assert!(!is_checkpointed());
         let before = brokers.broker(3);
         brokers.start(&world, 3);
         until!(env, "b3 is up", !before.is(&brokers.broker(3)));

@@ -165,8 +165,8 @@ fn registration_backs_off_while_the_previous_session_lasts() {
         let as_member = said_in_a_minute().await;
         world.kill(&machine(again));
         PATIENT.start(&world, again);
-        let as_stranger = said_in_a_minute().await;
-        assert!(as_stranger < as_member, "{as_stranger} {as_member}");
+        let as_non_member = said_in_a_minute().await;
+        assert!(as_non_member < as_member, "{as_non_member} {as_member}");
         assert_eq!(unfenced(&mut wire).await, [1, 2, 3]);
     });
 }

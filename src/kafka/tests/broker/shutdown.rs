@@ -94,13 +94,13 @@ fn no_metadata_response_is_without_brokers() {
         set(node, &[("broker.heartbeat.interval.ms", "2000")]);
     };
     with_a_broker_for(LONG, change, |_, env| async move {
-        let (mut answered, mut closed) = (0, 0);
-        while answered < 20 || closed < 20 {
+        let (mut responded, mut closed) = (0, 0);
+        while responded < 20 || closed < 20 {
             let mut wire = Wire::connect_to(&env, "b1").await;
             match brokers(&mut wire).await {
                 Some(brokers) => {
                     assert_eq!(brokers, 1);
-                    answered += 1;
+                    responded += 1;
                 }
                 None => closed += 1,
             }

@@ -287,7 +287,7 @@ impl ScriptedBroker {
         }
         let mut response = ProduceResponse::default();
         for topic in request.topic_data {
-            let mut answered = TopicProduceResponse::default().with_name(topic.name);
+            let mut entry = TopicProduceResponse::default().with_name(topic.name);
             for part in topic.partition_data {
                 let result = match fault {
                     Some(Fault::Reject(error)) => Err(error),
@@ -295,14 +295,14 @@ impl ScriptedBroker {
                         .append(part.records.unwrap(), self.script.first_sequence),
                 };
                 let (code, base) = result.map_or_else(|e| (e.code(), -1), |base| (0, base));
-                let answer = PartitionProduceResponse::default()
+                let partition_response = PartitionProduceResponse::default()
                     .with_index(part.index)
                     .with_error_code(code)
                     .with_base_offset(base)
                     .with_log_append_time_ms(-1);
-                answered.partition_responses.push(answer);
+                entry.partition_responses.push(partition_response);
             }
-            response.responses.push(answered);
+            response.responses.push(entry);
         }
         state.wake();
         match fault {
@@ -322,14 +322,13 @@ impl ScriptedBroker {
             let mut found = false;
             let mut response = FetchResponse::default();
             for topic in &request.topics {
-                let mut answered =
-                    FetchableTopicResponse::default().with_topic(topic.topic.clone());
+                let mut entry = FetchableTopicResponse::default().with_topic(topic.topic.clone());
                 for part in &topic.partitions {
                     let log = &state.logs[part.partition as usize];
                     let bytes = log.read(part.fetch_offset);
                     let code = log.check(part.fetch_offset, part.current_leader_epoch);
                     found |= !bytes.is_empty() || code != 0;
-                    answered.partitions.push(
+                    entry.partitions.push(
                         PartitionData::default()
                             .with_partition_index(part.partition)
                             .with_error_code(code)
@@ -338,7 +337,7 @@ impl ScriptedBroker {
                             .with_records(Some(bytes)),
                     );
                 }
-                response.responses.push(answered);
+                response.responses.push(entry);
             }
             state.wakers.push(cx.waker().clone());
             if found || late.as_mut().poll(cx).is_ready() {
@@ -536,10 +535,10 @@ impl ScriptedBroker {
                 .with_name(topic.name.clone())
                 .with_partitions(partitions.collect())
         });
-        let answered = OffsetFetchResponseGroup::default()
+        let entry = OffsetFetchResponseGroup::default()
             .with_group_id(group.group_id.clone())
             .with_topics(topics.collect());
-        OffsetFetchResponse::default().with_groups(vec![answered])
+        OffsetFetchResponse::default().with_groups(vec![entry])
     }
 
     /// Calls `look` after each change of the state until it returns a value.

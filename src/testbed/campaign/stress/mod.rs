@@ -1,4 +1,4 @@
-//! The stress campaigns: each kind of workload under a rapid sequence of short faults (`gusts`), with short timeouts
+//! The stress campaigns: each kind of workload under a rapid sequence of short faults (`fault_patterns`), with short timeouts
 //! and small segments.
 //!
 //! Replicas that have truncated, recovered or compacted their logs soon lead again, and groups that start late read
@@ -10,4 +10,4 @@ mod parts;
 mod table;
 mod transactions;
 
-pub(crate) use table::STORMS;
+pub(crate) use table::STRESS_CAMPAIGNS;

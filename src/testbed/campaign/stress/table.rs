@@ -22,7 +22,7 @@ macro_rules! stress_campaigns {
         };)+
 
         /// All of them.
-        pub(crate) const STORMS: &[&Campaign] = &[$(&$name),+];
+        pub(crate) const STRESS_CAMPAIGNS: &[&Campaign] = &[$(&$name),+];
     };
 }
 

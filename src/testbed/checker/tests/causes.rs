@@ -334,7 +334,7 @@ const REJECTED: &str = "
     shop pauses
     wait 120000
     shop resumes
-    shop is-refused shop#0 TimeoutException
+    shop is-rejected shop#0 TimeoutException
     log orders-0@
     = paused shop writes-accepted
     - shop#0 was sent
@@ -361,7 +361,7 @@ const REJECTED: &str = "
     b1 crashes
     c elects nobody
     shop sends shop#0
-    shop is-refused shop#0 TimeoutException
+    shop is-rejected shop#0 TimeoutException
     log orders-0@
     = disk-failed shop writes-accepted
     - the disk of b1 failed: no space left
@@ -379,7 +379,7 @@ const REJECTED: &str = "
 
     # a program is there before its topic
     shop sends shop#0
-    shop is-refused shop#0 TimeoutException
+    shop is-rejected shop#0 TimeoutException
     c makes b1
     log orders-0@
     = no-leader shop writes-accepted
@@ -402,7 +402,7 @@ const REJECTED: &str = "
     shop opens
     shop sends shop#0
     b1 decides till-1 commit asked
-    shop is-refused shop#0 TransactionAbortableException
+    shop is-rejected shop#0 TransactionAbortableException
     log orders-0@
     = late-end shop writes-accepted
     ";
@@ -464,7 +464,7 @@ const LOST: &str = "
     b1 appends 0
     c deletes orders
     c makes b1
-    shop hears-of 0=shop#0
+    shop is-acked 0=shop#0
     till acks 0=till#0
     log 0=till#0
     = holds orders acked-records-survive offsets-agree

@@ -28,12 +28,12 @@ const CASES: &str = "
     - billing/1 started orders-0 at the committed offset, 5
     - the log holds orders-0@2..4
     = holds billing processed-at-most-once
-    A commit whose answer was lost in the crash is still in force.
+    A commit whose response was lost in the crash is still in force.
     * billing/1 commits 5 => b1 accepts billing/1 orders-0@5
     = committed-before-processing billing processed-at-least-once 0@2 0@3 0@4
     - ...
     - billing/1 crashed after it had processed orders-0@0..1
-    Without an end only a breach is certain.
+    Without an end only a violation is certain.
     * log 0..5 => stuck nobody reads orders-0
     = unknown billing processed-at-least-once no-skip
     * log 0..5 => panic

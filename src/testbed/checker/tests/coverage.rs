@@ -50,7 +50,7 @@ fn a_coordinator_counts_as_reloaded_when_it_serves_the_group_again() {
 #[test]
 fn the_other_goals_are_reached_by_one_event() {
     reached_by(DeliveredTwice, "billing/1 polls 0..2\n *billing/2 polls 2");
-    reached_by(CommitRejected, "*b1 refuses billing/1");
+    reached_by(CommitRejected, "*b1 rejects billing/1");
     reached_by(PollTimeout, "*billing/1 leaves poll-timeout");
     reached_by(PollTimeout, "*billing/1 goes-silent poll-timeout");
     reached_by(SendOutcomeUnknown, "shop acks 0\n *shop doubts shop#1");
@@ -116,7 +116,7 @@ fn rebalances_and_rejections_reach_the_goals_of_groups() {
         "b1 rebalances\n b1 generation 1\n *b1 rebalances\n b1 rebalances",
     );
     reached_by(CoordinatorLostInRebalance, "*b1 rebalances\n b2 loads");
-    reached_by(OldEpochRejected, "b1 refuses billing/1 UnknownMemberId\n *b1 refuses billing/1");
+    reached_by(OldEpochRejected, "b1 rejects billing/1 UnknownMemberId\n *b1 rejects billing/1");
     reached_by(StaticMemberFenced, "*billing/1 errs FencedInstanceIdException");
     reached_by(RevocationAwaited, "b1 reconciles 2\n *b1 reconciles 2 billing/1~orders-0");
     reached_by(ProtocolsMixed, "b1 reconciles 2\n *b1 reconciles 2 mixed");

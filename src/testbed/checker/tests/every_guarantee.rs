@@ -255,7 +255,7 @@ const CASES: &str = "
     billing/1 processes 0..1
     b1 unlocks 0..1 billing/1 accepted
     b1 advances 2
-    billing/1 is-told 0..1 accepted
+    billing/1 is-notified 0..1 accepted
     log 0..1
     = holds billing processed-exactly-once lag-drains one-lock-holder acknowledged-is-final processed-in-order
     = unknown billing one-owner no-skip positions-follow-commits
@@ -308,7 +308,7 @@ const CASES: &str = "
     # a record duplicated by a retry has two effects whatever the sink
     shop sends shop#0
     shop retries orders-0
-    shop hears-of 0=shop#0
+    shop is-acked 0=shop#0
     billing/1 joins 1 orders-0
     billing/1 starts 0 committed
     billing/1 polls 0=shop#0 1=shop#0

@@ -46,7 +46,7 @@ const CASES: &str = "
     = violated billing processed-at-least-once
 
     # no acknowledgement
-    shop hears-of -1=shop#7
+    shop is-acked -1=shop#7
     log 0
     = unknown shop acked-records-survive
     ! unknown: nothing is left to check: 1 excluded (acks-zero)
@@ -176,7 +176,7 @@ const CASES: &str = "
     c makes b1
     shop acks 0
     shop sends shop#1 shop#2
-    shop is-refused shop#1 TransactionAbortedException
+    shop is-rejected shop#1 TransactionAbortedException
     b1 appends 1
     shop crashes
     log 0

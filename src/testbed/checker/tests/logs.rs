@@ -73,7 +73,7 @@ const SURVIVAL: &str = "
     # a retry that is not recognised duplicates the record
     shop sends shop#0 shop#1
     shop retries orders-0
-    shop hears-of 0=shop#0 1=shop#1
+    shop is-acked 0=shop#0 1=shop#1
     log 0=shop#0 1=shop#1 2=shop#0 3=shop#1
     = retry-duplicate orders no-duplicate-append 0@2 0@3
     - shop#0 was sent, once
@@ -98,8 +98,8 @@ const ORDER: &str = "
     # a retry overtaken by a later batch breaks the order
     shop sends shop#0 shop#1
     shop retries orders-0
-    shop hears-of 0=shop#1
-    shop hears-of 1=shop#0
+    shop is-acked 0=shop#1
+    shop is-acked 1=shop#0
     log 0..1
     = retry-reorder orders partition-order 0@1
     - ...
@@ -135,7 +135,7 @@ const ORDER: &str = "
 
     # Kafka does not guarantee an order across partitions
     shop sends shop#0 shop#1 shop#2
-    shop hears-of 0=shop#0 orders-1@0=shop#1 1=shop#2
+    shop is-acked 0=shop#0 orders-1@0=shop#1 1=shop#2
     billing/1 polls 0..1
     billing/1 polls orders-1@0
     log 0..1 orders-1@0
@@ -148,7 +148,7 @@ const ORDER: &str = "
     # a record that the program sends again follows later ones
     shop sends shop#0 shop#1
     shop gives-up-on shop#0
-    shop hears-of 0=shop#1
+    shop is-acked 0=shop#1
     shop acks 1=shop#0.2
     billing/1 polls 0..1
     log 0=shop#1:red 1=shop#0.2:red
@@ -164,14 +164,14 @@ const ORDER: &str = "
     - shop#0.2 was sent
     - billing/1 got shop#0.2 after shop#1
     * 0=shop#1:red 1=shop#0.2:red => 0=shop#0:red 1=shop#1:red 2=shop#0.2:red
-    * hears-of 0=shop#1; shop acks 1=shop#0.2; billing/1 polls 0..1 => hears-of 1=shop#1; shop acks 2=shop#0.2
+    * is-acked 0=shop#1; shop acks 1=shop#0.2; billing/1 polls 0..1 => is-acked 1=shop#1; shop acks 2=shop#0.2
     = resent orders key-order 0@2
     * 0=shop#1:red 1=shop#0.2:red => 0=shop#0:red 1=shop#0.2:red 2=shop#1:red
     = holds orders key-order
 
     # a record that never came before an acked one is a gap
     shop sends shop#0 shop#1
-    shop hears-of 0=shop#1
+    shop is-acked 0=shop#1
     shop gives-up-on shop#0
     log 0=shop#1
     = sequence-gap orders partition-order 0@0
@@ -184,20 +184,20 @@ const ORDER: &str = "
     # a send that failed before a later one was acked is not a gap
     shop sends shop#0 shop#1
     shop gives-up-on shop#0
-    shop hears-of 0=shop#1
+    shop is-acked 0=shop#1
     log 0=shop#1
     = holds orders partition-order
 
     # a record sent after a later one is not a gap
     shop sends shop#1
-    shop hears-of 0=shop#1
+    shop is-acked 0=shop#1
     shop doubts shop#0
     log 0=shop#1
     = holds orders partition-order
 
     # a gap is where the record would have gone and did not
     shop sends shop#0 shop#1
-    shop hears-of 1=shop#1
+    shop is-acked 1=shop#1
     shop gives-up-on shop#0
     log 0=till#0 1=shop#1
     = sequence-gap orders partition-order 0@1
@@ -237,7 +237,7 @@ const AGREEMENT: &str = "
     = lost-commit orders offsets-agree
     * committed 3 => committed 5
     = holds orders offsets-agree
-    The coordinator appended the commit, and was replaced before it could answer.
+    The coordinator appended the commit, and was replaced before it could respond.
     * log 0..4 => billing/1 tries-to-commit 7; log 0..4
     = lost-commit orders offsets-agree
     * log 0..4 => billing/1 tries-to-commit 7; log 0..4

@@ -49,13 +49,13 @@ fn a_commit_does_not_outlive_its_generation() {
         b1 accepts billing/1 orders-0@1
         b1 rebalances join
         b1 generation 2 billing/1=orders-1 billing/2=orders-0
-        b1 refuses billing/1
+        b1 rejects billing/1
         = holds cluster protocol-conformance
-        * b1 refuses billing/1 => b1 accepts billing/1 orders-0@1
+        * b1 rejects billing/1 => b1 accepts billing/1 orders-0@1
         = unfenced-commit cluster protocol-conformance
-        * 2 billing/1=orders-1 billing/2=orders-0; b1 refuses billing/1 => 2; b1 accepts billing/1 orders-0@1
+        * 2 billing/1=orders-1 billing/2=orders-0; b1 rejects billing/1 => 2; b1 accepts billing/1 orders-0@1
         = holds cluster protocol-conformance
-        * b1 refuses billing/1 => billing/1 tries-to-commit 1; b1 accepts billing/1 orders-0@1
+        * b1 rejects billing/1 => billing/1 tries-to-commit 1; b1 accepts billing/1 orders-0@1
         = holds cluster protocol-conformance
         ",
     );
@@ -178,7 +178,7 @@ fn a_new_coordinator_loads_what_was_stored() {
         = wrong-committed-offset cluster protocol-conformance 0@1
         * billing/2 orders-0@1 => billing/2
         = wrong-committed-offset cluster protocol-conformance 0@1
-        The old coordinator may have stored more than it has told.
+        The old coordinator may have stored more than it has reported.
         * b2 loads 2 billing/1 billing/2 orders-0@1 => billing/1 tries-to-commit 5; b2 loads 3 billing/1 orders-0@5
         = holds cluster protocol-conformance
 

@@ -76,7 +76,7 @@ fn check_cases(cases: &str) {
 }
 
 /// Checks a history against a line such as `holds billing no-skip`.
-fn check_line(line: &str, told: &[&str], history: &str) {
+fn check_line(line: &str, description: &[&str], history: &str) {
     let mut words = line.split_whitespace();
     let (expected, of) = (words.next().unwrap(), words.next().unwrap());
     let (records, guarantees): (Vec<_>, Vec<_>) = words.partition(|word| word.contains('@'));
@@ -85,7 +85,7 @@ fn check_line(line: &str, told: &[&str], history: &str) {
         let violation = match (expected, verdict(guarantee, of, history)) {
             ("holds", seen @ Verdict::Holds { examined: 1.., .. })
             | ("unknown", seen @ Verdict::Unknown { .. }) => {
-                told.iter().for_each(|line| assert_eq!(line[2..], seen.describe()));
+                description.iter().for_each(|line| assert_eq!(line[2..], seen.describe()));
                 continue;
             }
             ("violated", Verdict::Violated { .. }) => continue,
@@ -107,7 +107,7 @@ fn check_line(line: &str, told: &[&str], history: &str) {
         }
         let is_ascending = violation.why.is_sorted_by(|a, b| a.event <= b.event);
         assert!(is_ascending && !violation.why.is_empty(), "{violation:?}");
-        assert_description(&violation, told);
+        assert_description(&violation, description);
     }
 }
 

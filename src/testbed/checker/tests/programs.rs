@@ -79,7 +79,7 @@ const EFFECTS: &str = "
     is-a-program
     shop sends shop#0
     shop retries orders-0
-    shop hears-of 1=shop#0
+    shop is-acked 1=shop#0
     billing/1 polls 0..1
     billing/1 processes 0
     billing/1 commits 2
@@ -247,7 +247,7 @@ const CAUSES: &str = "
     = holds billing effect-exactly-once
     * log 0 refunds-0@0 => b1 loses-power; b1 recovers refunds-0@0; log 0 refunds-0@
     = unflushed-power-loss billing effect-at-least-once processed-at-least-once 0@0
-    * billing/1 acks refunds-0@0=billing/1#0 => billing/1 sends billing/1#0; billing/1 is-refused refunds-0@billing/1#0 RecordTooLargeException
+    * billing/1 acks refunds-0@0=billing/1#0 => billing/1 sends billing/1#0; billing/1 is-rejected refunds-0@billing/1#0 RecordTooLargeException
     * log 0 refunds-0@0 => log 0
     = record-too-large billing effect-at-least-once 0@0
     * billing/1 polls 0 => billing/1 initialises app; billing/1 polls 0; billing/1 opens

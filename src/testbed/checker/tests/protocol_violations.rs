@@ -20,7 +20,7 @@ fn responses_before_replication_violate_the_protocol() {
         * b1,b2,b3 => b1
         * b1 shows 1 =>
         = holds cluster protocol-conformance
-        * shop acks 0 => shop sends shop#0; shop is-refused shop#0
+        * shop acks 0 => shop sends shop#0; shop is-rejected shop#0
         = wrong-send-result cluster protocol-conformance 0@0
 
         # a commit
@@ -105,7 +105,7 @@ fn unexplained_anomalies_are_attributed_to_their_component() {
         # an acknowledged record is not at its offset
         shop sends shop#1
         b1 syncs 1
-        shop hears-of 1
+        shop is-acked 1
         log 0 end=2
         = unexplained shop acked-records-survive 0@1
         * b1 syncs 1 => b1 recognises 1
@@ -207,15 +207,15 @@ fn a_confirmation_needs_something_written() {
         c makes b1,b2,b3
         b1 shows 1
         shop sends shop#0
-        shop hears-of 0
+        shop is-acked 0
         log 0
         = holds cluster protocol-conformance
-        * hears-of 0 => hears-of 3=shop#0
+        * is-acked 0 => is-acked 3=shop#0
         = wrong-send-result cluster protocol-conformance 0@3
         ! shop#0 was acked at orders-0@3, and is at offset 0
-        * hears-of 0 => hears-of -1=shop#0
+        * is-acked 0 => is-acked -1=shop#0
         = holds cluster protocol-conformance
-        * hears-of 0 => hears-of -1=shop#0
+        * is-acked 0 => is-acked -1=shop#0
         * log 0 => log 0=shop#9
         = wrong-send-result cluster protocol-conformance 0@0
 
@@ -366,9 +366,9 @@ fn a_group_is_given_all_of_its_work() {
         * unlocks 0 billing/1 released => archives 0 billing/1 released 1
         = wrong-share-state cluster protocol-conformance 0@0
         = wrong-share-state billing processed-at-least-once 0@0
-        * b1 unlocks 0 billing/1 released => billing/1 is-told 0 accepted; b2 serves 0 committed; b2 locks 0 billing/2 1
+        * b1 unlocks 0 billing/1 released => billing/1 is-notified 0 accepted; b2 serves 0 committed; b2 locks 0 billing/2 1
         = wrong-share-state billing acknowledged-is-final 0@0
-        * b1 unlocks 0 billing/1 released => b1 unlocks 0 billing/1 accepted; billing/1 is-told 0 released
+        * b1 unlocks 0 billing/1 released => b1 unlocks 0 billing/1 accepted; billing/1 is-notified 0 released
         = wrong-share-state cluster protocol-conformance 0@0
         ",
     );
@@ -454,7 +454,7 @@ fn a_loss_of_committed_records_explains_later_unexplained_anomalies() {
 fn a_producer_sends_again_when_the_cluster_has_healed() {
     let expired = (1..=5).map(|number| {
         format!(
-            "shop sends shop#{number}\nshop is-refused orders-0@shop#{number} TimeoutException\n"
+            "shop sends shop#{number}\nshop is-rejected orders-0@shop#{number} TimeoutException\n"
         )
     });
     check_cases(&format!(

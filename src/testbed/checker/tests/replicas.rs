@@ -394,7 +394,7 @@ const CASES: &str = "
     - orders-0@2 holds till#0
     * c elects b2 => c elects b2 unclean
     = unclean-election shop acked-records-survive 0@2 0@3
-    A late answer is still about the lost record, not about the one that took its place.
+    A late response is still about the lost record, not about the one that took its place.
     * shop acks 0..3 =>
     * b1 boots => shop acks 0..3; b1 boots
     = truncated-after-election shop acked-records-survive 0@2 0@3
@@ -414,7 +414,7 @@ const CASES: &str = "
     # a rejected write has its reason
     shop acks 0
     shop sends shop#1
-    shop is-refused shop#1 NotEnoughReplicasException
+    shop is-rejected shop#1 NotEnoughReplicasException
     log 0
     = not-enough-replicas shop writes-accepted
     - shop#1 was sent
@@ -424,7 +424,7 @@ const CASES: &str = "
     c makes b1
     shop sends shop#1
     c deletes orders
-    shop is-refused shop#1 TimeoutException
+    shop is-rejected shop#1 TimeoutException
     = topic-deleted shop writes-accepted
     - ...
     - its topic was deleted";

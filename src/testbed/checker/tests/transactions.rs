@@ -22,7 +22,7 @@ const PIPELINES: &str = "
     billing/1 makes billing/1#0 from 0
     billing/1 begins 1
     billing/1 makes billing/1#1 from 1
-    billing/1 hears-of refunds-0@0=billing/1#0 refunds-0@1=billing/1#1
+    billing/1 is-acked refunds-0@0=billing/1#0 refunds-0@1=billing/1#1
     billing/1 adds 2
     billing/1 ends commit
     b1 accepts billing/1 orders-0@2
@@ -39,7 +39,7 @@ const PIPELINES: &str = "
     billing/1 makes billing/1#3 from 2
     billing/1 begins 3
     billing/1 makes billing/1#4 from 3
-    billing/1 hears-of refunds-0@5=billing/1#3 refunds-0@6=billing/1#4
+    billing/1 is-acked refunds-0@5=billing/1#3 refunds-0@6=billing/1#4
     billing/1 adds 4
     billing/1 ends commit
     b1 accepts billing/1 orders-0@4
@@ -220,7 +220,7 @@ const PRODUCERS: &str = "
     shop opens
     shop sends shop#1
     b1 decides till-1 abort timeout
-    shop is-refused shop#1
+    shop is-rejected shop#1
     log 0
     = transaction-timeout shop writes-accepted
     - shop#1 was sent

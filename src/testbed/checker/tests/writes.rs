@@ -25,7 +25,7 @@ const LEFT: &str = "
     = never-sent shop writes-accepted
     - the program called send() for shop#1
     - shop ended without flush() or close()
-    The broker appended them, and the program never got the answer.
+    The broker appended them, and the program never got the response.
     * log 0..1 => log 0..1 2=shop#1 3=shop#2
     = holds shop writes-accepted
     The program has not ended, so they may still arrive.
@@ -42,7 +42,7 @@ const LEFT: &str = "
     * b1 appends 0 => b1 appends 0; shop sends shop#7
     = never-sent shop writes-accepted
     ! shop#7 never left the client
-    * b1 appends 0 => shop hears-of 0=till#0; b1 appends 0
+    * b1 appends 0 => shop is-acked 0=till#0; b1 appends 0
     = never-sent shop writes-accepted
 
     # so was one whose offset a later leader used again
@@ -62,21 +62,21 @@ const REJECTED: &str = "
     shop sends shop#0
     shop retries orders-0 0 NotEnoughReplicasException
     shop sends shop#1
-    shop is-refused orders-0@shop#0 TimeoutException
-    shop is-refused orders-0@shop#1 TimeoutException
+    shop is-rejected orders-0@shop#0 TimeoutException
+    shop is-rejected orders-0@shop#1 TimeoutException
     log orders-0@
     = not-enough-replicas shop writes-accepted
     ! shop#0 was not acknowledged: TimeoutException, and 1 more like it
     - shop#0 was sent
     - it was retried after NotEnoughReplicasException
     - shop abandoned the send with TimeoutException
-    * is-refused orders-0@shop#0 TimeoutException => hears-of 0=shop#0
+    * is-rejected orders-0@shop#0 TimeoutException => is-acked 0=shop#0
     = no-leader shop writes-accepted
     * retries orders-0 => retries orders-1
     = no-leader shop writes-accepted
     Nothing was acknowledged between the two.
-    * shop sends shop#1 => shop is-refused orders-0@shop#0 TimeoutException; shop sends shop#1
-    * shop is-refused orders-0@shop#0 TimeoutException; shop is-refused orders-0@shop#1 => shop is-refused orders-0@shop#1
+    * shop sends shop#1 => shop is-rejected orders-0@shop#0 TimeoutException; shop sends shop#1
+    * shop is-rejected orders-0@shop#0 TimeoutException; shop is-rejected orders-0@shop#1 => shop is-rejected orders-0@shop#1
     = not-enough-replicas shop writes-accepted
 
     # a replica that copies nothing holds the acknowledgements up
@@ -85,7 +85,7 @@ const REJECTED: &str = "
     b1 writes 0 0
     shop retries orders-0 0 TimeoutException
     b1 writes 1 0
-    shop is-refused orders-0@shop#0 TimeoutException
+    shop is-rejected orders-0@shop#0 TimeoutException
     log 0..1
     = not-replicated shop writes-accepted
     - shop#0 was sent
@@ -101,7 +101,7 @@ const REJECTED: &str = "
     b1 leads 0@0
     shop sends shop#0
     b1 writes 0 0
-    shop is-refused orders-0@shop#0 TimeoutException
+    shop is-rejected orders-0@shop#0 TimeoutException
     log 0
     = not-replicated shop writes-accepted
     - shop#0 was sent
@@ -124,7 +124,7 @@ const REJECTED: &str = "
     shop opens
     shop sends shop#1
     shop retries orders-0 0 ConcurrentTransactionsException
-    shop is-refused orders-0@shop#1 TimeoutException
+    shop is-rejected orders-0@shop#1 TimeoutException
     b1 holds orders-0 0 7@0
     log 0
     = not-enough-replicas shop writes-accepted
@@ -144,7 +144,7 @@ const REJECTED: &str = "
     # the reason for a rejection takes precedence over the retries before it
     shop sends shop#0
     shop retries orders-0 0 TimeoutException
-    shop is-refused orders-0@shop#0 RecordTooLargeException
+    shop is-rejected orders-0@shop#0 RecordTooLargeException
     log orders-0@
     = record-too-large shop writes-accepted
     ";
@@ -192,7 +192,7 @@ const UNCOMMITTED: &str = "
     shop opens
     shop acks 0
     shop sends shop#1
-    shop is-refused shop#1 ProducerFencedException
+    shop is-rejected shop#1 ProducerFencedException
     till initialises till-1
     shop tries-to commit
     shop fails-to commit
@@ -204,7 +204,7 @@ const UNCOMMITTED: &str = "
     - shop abandoned the send with ProducerFencedException
     - till became the producer with transactional.id till-1
     * shop sends shop#1 =>
-    * shop is-refused shop#1 ProducerFencedException =>
+    * shop is-rejected shop#1 ProducerFencedException =>
     = fenced shop writes-accepted
     - ...
     - till became the producer with transactional.id till-1

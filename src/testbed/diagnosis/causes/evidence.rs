@@ -161,8 +161,8 @@ pub(super) fn describe_fault(
             || withdrawal(event).is_some()
     })?;
     let faults = case.faults.iter().rev().skip_while(|event| event.id > ended.id);
-    let mut in_tenure = faults.take_while(|event| event.id > ownership.began.id);
-    let fault = in_tenure.find(|event| is_affected_by(ownership.member, event))?;
+    let mut while_owned = faults.take_while(|event| event.id > ownership.began.id);
+    let fault = while_owned.find(|event| is_affected_by(ownership.member, event))?;
     Some(evidence_of(case, fault))
 }
 

@@ -209,7 +209,8 @@ pub(crate) fn or_earlier_loss(case: &Case<'_>, violation: Violation) -> Violatio
         return violation;
     }
     let violations = case.invariants.replicas.violations().iter();
-    let mut losses = violations.filter(|breach| breach.invariant == Invariant::CommittedStays);
+    let mut losses =
+        violations.filter(|violation| violation.invariant == Invariant::CommittedStays);
     let found = losses.find_map(|loss| {
         let evidence = loss.violation.why.last()?;
         let is_earlier = violation.why.iter().any(|it| it.event > evidence.event);

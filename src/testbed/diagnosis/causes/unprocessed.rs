@@ -1,7 +1,7 @@
 //! Diagnoses why a group never completed a required record.
 //!
 //! The record may have been skipped by a commit past it, a reset to the log end, or its deletion. The earliest of these
-//! is the cause. If there is none, the group has not reached the record, and `behind` diagnoses the stall.
+//! is the cause. If there is none, the group has not reached the record, and `stalled` diagnoses the stall.
 
 use retrial_guarantees::{Required, Survival};
 use retrial_history::{

@@ -232,10 +232,10 @@ impl<'a> Partition<'a> {
         let is_cancelled = self.earlier_replicas.contains(&replicas);
         self.earlier_replicas.push(before);
         let removed = reported.isr.difference(&replicas).next().filter(|_| !is_cancelled)?;
-        let (behind, added) = self.catching_up.iter().next()?;
-        let what = format!("{} loses {removed}, and {behind} has not caught up", self.id);
+        let (lagging, added) = self.catching_up.iter().next()?;
+        let what = format!("{} loses {removed}, and {lagging} has not caught up", self.id);
         let why = vec![
-            Evidence::new(*added, format!("a reassignment added {behind}")),
+            Evidence::new(*added, format!("a reassignment added {lagging}")),
             Evidence::new(event.id, what.clone()),
         ];
         Some(Detected::new(Invariant::ReassignmentWaits, what, why))
@@ -353,13 +353,14 @@ impl<'a> Partition<'a> {
             _ => &reported.isr,
         };
         let last = own.log.at(offset + -1).map(|placed| placed.batch);
-        let behind = isr.iter().find(|member| self.lacks_at(member, offset, last)).map(|behind| {
-            let says = format!("the ISR is {{{}}}", joined(isr));
-            (*behind, Evidence::new(reported.event, says))
-        });
+        let lagging =
+            isr.iter().find(|member| self.lacks_at(member, offset, last)).map(|lagging| {
+                let says = format!("the ISR is {{{}}}", joined(isr));
+                (*lagging, Evidence::new(reported.event, says))
+            });
         self.examine(Invariant::HighWatermarkWithinIsr);
-        let (behind, isr) = behind?;
-        Some(self.too_high(event, offset, behind, isr))
+        let (lagging, isr) = lagging?;
+        Some(self.too_high(event, offset, lagging, isr))
     }
 
     /// True if a replica lacks the record before `offset`. A replica that lost records by a fault does not count: it
@@ -375,16 +376,16 @@ impl<'a> Partition<'a> {
             })
     }
 
-    fn too_high(&self, event: &Event, offset: Offset, behind: &str, isr: Evidence) -> Detected {
-        let replica = self.replicas.get(behind);
+    fn too_high(&self, event: &Event, offset: Offset, lagging: &str, isr: Evidence) -> Detected {
+        let replica = self.replicas.get(lagging);
         let end = replica.map_or(Offset(0), |replica| replica.log.end());
         let id = self.id;
         let node = &event.node;
         let what =
-            format!("high watermark of {id} is {offset} on {node}, and {behind} ends at {end}");
+            format!("high watermark of {id} is {offset} on {node}, and {lagging} ends at {end}");
         let mut why = vec![isr];
         if let Some(last) = replica.and_then(|replica| replica.log.last()) {
-            why.push(Evidence::new(last.event, format!("{behind} has {id} up to {end}")));
+            why.push(Evidence::new(last.event, format!("{lagging} has {id} up to {end}")));
         }
         why.push(Evidence::new(event.id, what.clone()));
         let logs = [self.replicas.get(&**node), replica].into_iter().flatten().map(|it| &it.log);
@@ -419,10 +420,10 @@ impl<'a> Partition<'a> {
         let lacking = minority(setup, |voter| self.synced(voter) >= offset)?;
         let id = self.id;
         let node = &event.node;
-        let behind = lacking[0];
+        let lagging = lacking[0];
         let what = format!(
-            "high watermark of {id} is {offset} on {node}, and {behind} has synced up to {}",
-            self.synced(behind)
+            "high watermark of {id} is {offset} on {node}, and {lagging} has synced up to {}",
+            self.synced(lagging)
         );
         let says = format!("{} of {} voters have not synced it", lacking.len(), setup.voters.len());
         let why = vec![Evidence::new(event.id, says), Evidence::new(event.id, what.clone())];

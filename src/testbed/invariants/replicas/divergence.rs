@@ -109,8 +109,8 @@ impl Partition<'_> {
         Divergence { node, own, .. }: &Divergence,
     ) -> Option<(&Followed<'_>, StoredBatch)> {
         let log = &self.replicas.get(&**node)?.log;
-        let behind = log.between(own.batch.last + 1, log.end());
-        let (taken, followed) = behind.iter().find_map(|taken| {
+        let later_batches = log.between(own.batch.last + 1, log.end());
+        let (taken, followed) = later_batches.iter().find_map(|taken| {
             let followed = self.followed(node, taken.event)?;
             (taken.event > own.event && followed.leader.is_some()).then_some((taken, followed))
         })?;

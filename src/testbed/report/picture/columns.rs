@@ -65,11 +65,11 @@ mod tests {
 
     #[test]
     fn a_long_log_shows_where_it_changes() {
-        let told = columns(100, &[], |offset| (40..43).contains(&offset));
-        let shown: Vec<i64> = told.iter().flatten().copied().collect();
+        let laid_out = columns(100, &[], |offset| (40..43).contains(&offset));
+        let shown: Vec<i64> = laid_out.iter().flatten().copied().collect();
         let expected: Vec<i64> = (0..4).chain(36..47).chain(96..100).collect();
         assert_eq!(shown, expected);
-        assert_eq!(told[4], None, "{told:?}");
+        assert_eq!(laid_out[4], None, "{laid_out:?}");
         assert_eq!(columns(3, &[], |_| ()), [Some(0), Some(1), Some(2)]);
         assert!(columns(9999, &[], |offset| offset % 2).len() < 50);
     }

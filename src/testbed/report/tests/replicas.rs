@@ -16,15 +16,15 @@ fn page(election: &str) -> String {
         b2 copies 0..9 0
         b3 copies 0..9 0
         b1 shows 10
-        shop hears-of 0..9
+        shop is-acked 0..9
         step 0 b1 suffers network-partition b1 -> b2; b2 suffers network-partition b2 -> b1; b1 suffers network-partition b1 -> b3
         b1 writes 10..12 0
-        shop hears-of 10..12
+        shop is-acked 10..12
         b1 crashes
         {election}
         b2 writes 10..11 1
         b3 copies 10..11 1
-        till hears-of 10=till#0 11=till#1
+        till is-acked 10=till#0 11=till#1
         b1 boots
         b1 cuts 13..10
         c grows b1,b2,b3

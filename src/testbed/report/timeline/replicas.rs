@@ -222,7 +222,7 @@ impl Links {
 /// Number of links that are named before the rest is counted.
 const NAMED_LINKS: usize = 4;
 
-/// Joins `["sever b1 -> b2", "sever b2 -> b1"]` to `sever b1 <-> b2`.
+/// Joins `["healed b1 -> b2", "healed b2 -> b1"]` into `healed b1 <-> b2`.
 fn joined(all: &[String]) -> String {
     let mut lead = "";
     let mut links: Vec<(&str, &str, &str)> = Vec::new();

@@ -301,8 +301,8 @@ fn controllers_default_to_the_first_brokers() {
 #[test]
 fn a_variant_or_an_override_enables_a_historical_bug() {
     let step = "[[variant.step]]\nat = \"4s\"";
-    let behaviour = "[variant.set.historical-bugs]\ntruncation = \"high-watermark\"";
-    let text = CLUSTER.replace(step, &format!("{behaviour}\n{step}"));
+    let bugs = "[variant.set.historical-bugs]\ntruncation = \"high-watermark\"";
+    let text = CLUSTER.replace(step, &format!("{bugs}\n{step}"));
     let changed = |plan: &Plan| -> Vec<_> {
         plan.historical_bugs.changed().map(|(switch, choice)| (switch.key, choice.name)).collect()
     };

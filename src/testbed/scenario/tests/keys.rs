@@ -27,8 +27,8 @@ members = 2
 max.poll.records = 1
 "#;
 
-fn files(folder: &Path, found: &mut Vec<(String, String)>) {
-    for entry in std::fs::read_dir(folder).unwrap() {
+fn files(directory: &Path, found: &mut Vec<(String, String)>) {
+    for entry in std::fs::read_dir(directory).unwrap() {
         let path = entry.unwrap().path();
         if path.is_dir() {
             files(&path, found);
@@ -104,13 +104,13 @@ fn the_schema_accepts_every_scenario_and_rejects_errors() {
     for (name, text) in scenarios() {
         assert_eq!(mismatch(&read(&text).unwrap(), &schema, &schema), None, "{name}");
     }
-    for (mistake, message_text) in [
+    for (invalid, message_text) in [
         ("titel = 1", "`titel` is not allowed"),
         ("[producers.shop]\nconfig.linger.s = 1", "`s` is not allowed"),
         ("[[step]]\ndo = \"crahs\"", "\"crahs\" is none of"),
         ("[cluster]\nbrokers = \"3\"", "is no [\"integer\"]"),
     ] {
-        let why = mismatch(&read(mistake).unwrap(), &schema, &schema).unwrap();
+        let why = mismatch(&read(invalid).unwrap(), &schema, &schema).unwrap();
         assert!(why.contains(message_text), "{why}");
     }
 }

@@ -63,7 +63,7 @@ impl Seen {
 
     fn take(&mut self, message: ShareMessage) -> Vec<String> {
         let events = self.shares.apply(message, self.now, &Log).into_iter();
-        let told = events.map(|event| match event {
+        let described = events.map(|event| match event {
             Event::Group { change: GroupChange::ShareLoaded { start, .. }, .. } => {
                 format!("begins at {start}")
             }
@@ -78,7 +78,7 @@ impl Seen {
             }
             other => panic!("{other:?}"),
         });
-        told.collect()
+        described.collect()
     }
 
     /// Each member has the connection of its number.

@@ -52,7 +52,7 @@ fn append(file: &Path, bytes: &[u8]) {
 /// Summarises the changes since the last scan, such as `grown 2` for two batches.
 fn scanned(logs: &mut Logs) -> Vec<String> {
     let deltas = logs.scan().unwrap().into_iter();
-    let told = deltas.map(|deltas| match deltas {
+    let described = deltas.map(|deltas| match deltas {
         LogDelta::Appended(partition, bytes) => {
             format!("{partition} grown {}", bytes.len() / batch(0).len())
         }
@@ -61,7 +61,7 @@ fn scanned(logs: &mut Logs) -> Vec<String> {
         LogDelta::Rewritten(partition) => format!("{partition} rewritten"),
         LogDelta::Deleted(partition) => format!("{partition} gone"),
     });
-    told.collect()
+    described.collect()
 }
 
 /// Runs a machine with a formatted log directory. The program gets its directory and its start count.
@@ -270,8 +270,8 @@ fn a_vote_is_seen_once_and_a_pre_vote_is_none() {
         let topic = vote_request::TopicData::default().with_partitions(vec![asked]);
         let request = VoteRequest::default().with_topics(vec![topic]);
         requests.on_receive(1, &encode_request(7, "b2", 2, &request).unwrap());
-        let told = vote_response::PartitionData::default().with_vote_granted(is_granted);
-        let topic = vote_response::TopicData::default().with_partitions(vec![told]);
+        let vote = vote_response::PartitionData::default().with_vote_granted(is_granted);
+        let topic = vote_response::TopicData::default().with_partitions(vec![vote]);
         let response = VoteResponse::default().with_topics(vec![topic]);
         requests.on_send(1, &encode_response(7, 2, &response).unwrap())
     };

@@ -183,10 +183,10 @@ mod tests {
 
     #[test]
     fn a_record_is_reported_once() {
-        let told = Common::default();
-        assert!(told.mark_recorded(Offset(3)));
-        assert!(!told.clone().mark_recorded(Offset(3)));
-        assert!(!told.mark_recorded(Offset(2)));
-        assert!(told.mark_recorded(Offset(4)));
+        let common = Common::default();
+        assert!(common.mark_recorded(Offset(3)));
+        assert!(!common.clone().mark_recorded(Offset(3)));
+        assert!(!common.mark_recorded(Offset(2)));
+        assert!(common.mark_recorded(Offset(4)));
     }
 }

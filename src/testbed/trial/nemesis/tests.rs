@@ -159,6 +159,6 @@ fn steps_after_a_missed_step_are_missed_and_do_not_delay_the_end() {
     board.fire(3, None, secs(5));
     assert!(board.is_done(&steps));
     let unfired: Vec<_> = board.unfired(&steps).into_iter().map(|it| it.progress).collect();
-    let told = ["no machine was `leader:orders-0` at 1s", "step `kill` did not fire"];
-    assert_eq!(unfired, [&told[..], &["step `back` did not fire"]].concat());
+    let expected = ["no machine was `leader:orders-0` at 1s", "step `kill` did not fire"];
+    assert_eq!(unfired, [&expected[..], &["step `back` did not fire"]].concat());
 }

@@ -500,10 +500,10 @@ impl Observer for ProgramObserver {
         let mut streams = self.streams();
         if let Some(call) = streams.calls.get_mut(&connection) {
             // An empty read means that the peer closed the connection.
-            let unanswered = (call.waits && bytes.is_empty()).then(|| call.service.clone());
+            let awaited_service = (call.waits && bytes.is_empty()).then(|| call.service.clone());
             call.waits = false;
             drop(streams);
-            if let Some(service) = unanswered {
+            if let Some(service) = awaited_service {
                 self.record_no_response(&service);
             }
             return;

@@ -85,9 +85,9 @@ fn a_restart_of_a_role_hits_the_crashed_machine_after_the_role_has_moved() {
 "#;
     let trial = passes(steps);
     assert_eq!(done_by(&trial, 0), ["b1: stopped"]);
-    let severed =
+    let partitioned =
         ["b2: sever b2 -> b1", "b2: sever b2 -> b3", "b2: healed b2 -> b1", "b2: healed b2 -> b3"];
-    assert_eq!(done_by(&trial, 1), severed);
+    assert_eq!(done_by(&trial, 1), partitioned);
     assert_eq!(done_by(&trial, 2), ["b1: started"]);
 }
 

@@ -247,10 +247,10 @@ impl Progress {
 
     /// True if the plan's brokers are serving and its topics exist.
     pub(crate) fn has_cluster(&self) -> bool {
-        self.with_timelines(|Timelines { brokers, partitions: incarnations, .. }| {
+        self.with_timelines(|Timelines { brokers, partitions, .. }| {
             let serving = brokers.values().filter(|it| it.now() == Some(&BrokerState::Serving));
             serving.count() >= self.plan.cluster.brokers as usize
-                && self.plan.topics.keys().all(|it| incarnations.topics().contains_key(it.as_str()))
+                && self.plan.topics.keys().all(|it| partitions.topics().contains_key(it.as_str()))
         })
     }
 

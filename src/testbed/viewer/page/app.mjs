@@ -45,7 +45,7 @@ const Story = ({ run, event, all, go }) => {
   const list = useRef(null);
   const lines = all
     ? run.events.map(([at], index) => [index, at, run.says(index)])
-    : run.story.map(([index, at, , lane, word, text]) => [index, at, `${run.lanes[lane] ?? ""} ${word} ${text}`]);
+    : run.timeline.map(([index, at, , lane, word, text]) => [index, at, `${run.lanes[lane] ?? ""} ${word} ${text}`]);
   const now = lines.findLastIndex(([index]) => index <= event);
   // The full list is long, so only the events near the current one are rendered.
   const from = all ? Math.max(0, now - 60) : 0;
@@ -54,7 +54,7 @@ const Story = ({ run, event, all, go }) => {
     const [box, line] = [list.current, list.current.querySelector(".now")];
     if (line) box.scrollTop = line.offsetTop - box.offsetTop - box.clientHeight / 2;
   }, [event, run, all]);
-  return html`<ol class="story" ref=${list}>
+  return html`<ol class="event-list" ref=${list}>
     ${shown.map(
       ([index, at, text], place) => html`<li key=${index}>
         <button class=${from + place === now ? "now" : ""} onClick=${() => go(index)}>

@@ -33,7 +33,7 @@ export class Timeline {
       const { run } = this;
       this.marks = all
         ? run.events.map(([at, lane], index) => ({ event: index, at, until: at, lane }))
-        : run.story.map(([index, at, until, lane, word, , isBad]) => ({ event: index, at, until, lane, word, isBad }));
+        : run.timeline.map(([index, at, until, lane, word, , isBad]) => ({ event: index, at, until, lane, word, isBad }));
       this.marks = this.marks.filter(({ lane }) => lane !== null);
       this.resize();
     }
@@ -55,7 +55,7 @@ export class Timeline {
     const names = run.lanes.map((lane) => context.measureText(lane).width);
     this.labels = Math.min(Math.max(...names, 20) + 14, width / 3);
     Object.assign(this, { width, height, density });
-    const times = run.story.map(([, at]) => at);
+    const times = run.timeline.map(([, at]) => at);
     this.scale = foldedScale(times, run.end, width - this.labels - 12);
     const area = [[this.labels, 0], [width, height]];
     this.zoom.extent(area).translateExtent(area);

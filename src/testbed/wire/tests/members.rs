@@ -18,10 +18,10 @@ fn consumers_of_one_group_keep_their_own_partitions() {
     app.on(2).join("billing", "n", 1, &[1]);
     app.on(1).rejoin("billing", "m");
     assert_eq!(app.take_events(), "joined 1 [0]; joined 1 [0, 1]; revoked [0]");
-    for (member, told) in [("m", ""), ("n", "revoked [1]; left")] {
+    for (member, expected) in [("m", ""), ("n", "revoked [1]; left")] {
         let leave = LeaveGroupRequest::default().with_group_id(StrBytes::from("billing").into());
         app.request(1, &leave.with_member_id(member.into()));
-        assert_eq!(app.take_events(), told);
+        assert_eq!(app.take_events(), expected);
     }
 }
 

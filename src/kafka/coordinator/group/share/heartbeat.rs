@@ -1,6 +1,6 @@
 //! ShareGroupHeartbeat: members join, learn their partitions, and leave.
 
-use kafka_protocol::messages::share_group_heartbeat_response::{self as told, TopicPartitions};
+use kafka_protocol::messages::share_group_heartbeat_response::{self as wire, TopicPartitions};
 
 use super::{
     assignor::{Subscriber, assign},
@@ -215,10 +215,10 @@ impl Draft<'_> {
     }
 }
 
-fn to_wire(partitions: &Partitions) -> told::Assignment {
+fn to_wire(partitions: &Partitions) -> wire::Assignment {
     let topics = partitions.iter().map(|(topic, partitions)| {
         let partitions = partitions.iter().copied().collect();
         TopicPartitions::default().with_topic_id(*topic).with_partitions(partitions)
     });
-    told::Assignment::default().with_topic_partitions(topics.collect())
+    wire::Assignment::default().with_topic_partitions(topics.collect())
 }

@@ -126,11 +126,11 @@ impl GroupCoordinator {
         &mut self,
         now: Now,
         mut change: ShareChange,
-        answer: Option<Deferred>,
+        deferred: Option<Deferred>,
         effects: &mut Vec<Effect>,
     ) {
         if change.records.is_empty() {
-            let reply = answer
+            let reply = deferred
                 .map(|it| Effect::Reply { request: it.request, response: self.read(it.reply) });
             return effects.extend(reply);
         }
@@ -140,7 +140,7 @@ impl GroupCoordinator {
         change.is_first = !self.share_groups.contains_key(&change.id);
         self.share_groups.entry(change.id.clone()).or_default();
         self.changes.begin(&change.id, self.writes.next_token());
-        self.append(now, Write::ShareGroup(Box::new(change)), content, answer, effects);
+        self.append(now, Write::ShareGroup(Box::new(change)), content, deferred, effects);
     }
 
     /// Applies a committed change.

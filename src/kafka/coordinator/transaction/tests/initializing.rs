@@ -79,7 +79,7 @@ fn a_producer_continues_after_an_error() {
             + t Empty 1000:1
             * initialized 1000:1
             a <- init 1000:1
-        init a as=1000:0 # the answer was lost
+        init a as=1000:0 # the response was lost
             + t Empty 1000:1
             * initialized 1000:1
             a <- init 1000:1
@@ -112,7 +112,7 @@ fn a_producer_without_more_epochs_gets_a_new_id() {
             + t Empty 1000:0
             * initialized 1000:0
             a <- init 1000:0
-        init a as=7:32766 # the answer was lost
+        init a as=7:32766 # the response was lost
             + t Empty 1000:0
             * initialized 1000:0
             a <- init 1000:0

@@ -291,7 +291,7 @@ impl Suspect<'_> {
             (!is_disturbed || !probe.has_connected).then(|| {
                 format!(
                     "it failed at its start{}: {message}. Check `program` and `env`, and that the command runs in the \
-                     scenario's folder",
+                     scenario's directory",
                     unreachable(probe)
                 )
             })
