@@ -157,12 +157,25 @@ impl Wire {
         let (relation, is_guess) = self.sends.compare(&scope, outgoing, now);
         let topic = &outgoing.partition.topic.0;
         let node = Arc::clone(&self.producers[outgoing.producer].node);
-        if is_guess && self.ambiguous.insert((Arc::clone(&node), Arc::clone(topic))) {
-            let reason = format!(
-                "{node} sent equal records to {topic} around a failed or slow request, so a retry \
-                 cannot be distinguished from a new record. Put a unique id into each record's value or \
-                 headers, and set `unique = true` for the program"
-            );
+        // Sends are compared within one process, client id and transaction. Across those, the attempts cannot be linked.
+        let is_unlinked = self.sends.are_unique
+            && relation == Relation::New
+            && !self.written.insert_unique(&self.machine, topic, outgoing.content);
+        if (is_guess || is_unlinked)
+            && self.ambiguous.insert((Arc::clone(&node), Arc::clone(topic)))
+        {
+            let reason = if is_unlinked {
+                format!(
+                    "{node} sent a record to {topic} again from another process, producer or transaction. \
+                     Expect the fact `records` to see whether the log has it twice"
+                )
+            } else {
+                format!(
+                    "{node} sent equal records to {topic} around a failed or slow request, so a retry \
+                     cannot be distinguished from a new record. Put a unique id into each record's value or \
+                     headers, and set `unique = true` for the program"
+                )
+            };
             let about = Uncertainty::Sends;
             self.emit(&node, ProgramEvent::Uncertain { about, reason: reason.into() });
         }

@@ -9,9 +9,9 @@ use retrial_history::{GroupSetup, ProducerSetup, RecordId, Setup, TopicSetup};
 use retrial_plan::EffectKind;
 use retrial_protocol::ResponseError;
 use retrial_types::{Offset, SortedMap, SortedSet, TopicPartition};
-use rustc_hash::FxHashMap as HashMap;
+use rustc_hash::{FxHashMap as HashMap, FxHashSet as HashSet};
 
-use crate::identity::{Identities, Stored, Transmission};
+use crate::identity::{Content, Identities, Stored, Transmission};
 
 /// What the requests of all real programs in a trial have revealed: their records, groups, topics and settings.
 #[derive(Debug, Default)]
@@ -26,6 +26,8 @@ struct Known {
     has_transactions: bool,
     /// The number of records that each machine has written, over all starts of its program.
     counts: HashMap<Arc<str>, u64>,
+    /// The topic and content of each record of the machines whose records are declared unique.
+    unique: HashSet<(Arc<str>, Arc<str>, Content)>,
     producers: SortedMap<Arc<str>, ProducerSetup>,
     /// The consumers that read only committed records.
     read_committed: SortedSet<Arc<str>>,
@@ -88,6 +90,16 @@ impl Written {
         let number = *count;
         *count += 1;
         RecordId { producer: Arc::clone(machine), number, attempt: 1 }
+    }
+
+    /// Records a record that is declared unique. Returns false if any process of the machine has sent it before.
+    pub(crate) fn insert_unique(
+        &self,
+        machine: &Arc<str>,
+        topic: &Arc<str>,
+        content: Content,
+    ) -> bool {
+        self.0.lock().unique.insert((Arc::clone(machine), Arc::clone(topic), content))
     }
 
     /// Records a producer's settings. It counts as writing tombstones if it has never sent a value.

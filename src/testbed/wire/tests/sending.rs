@@ -169,6 +169,17 @@ fn equal_records_are_one_record_if_the_scenario_declares_them_unique() {
 }
 
 #[test]
+fn a_unique_record_that_another_transaction_sends_again_is_uncertain() {
+    for (second, is_uncertain) in [("a", true), ("b", false)] {
+        let mut app = Process::new();
+        app.wire.expect_unique_records(true);
+        app.send_in_transaction("one", "a", (7, 0, 0));
+        app.send_in_transaction("two", second, (8, 0, 0));
+        assert_eq!(app.take_events().contains("uncertain Sends"), is_uncertain);
+    }
+}
+
+#[test]
 fn equal_records_that_waited_in_the_buffer_are_no_proven_resend() {
     let mut app = Process::new();
     app.send(&["a"], 5, PLAIN);
