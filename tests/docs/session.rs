@@ -166,7 +166,9 @@ impl Session {
 /// Returns the lines from the first that contains `from` to the next that contains `to`, with its indented continuation.
 /// `...` replaces the rest.
 fn excerpt(output: &str, from: Option<&str>, to: Option<&str>) -> Result<String, String> {
-    let lines: Vec<&str> = output.lines().map(str::trim_end).collect();
+    // Whether `shrink` prints its progress depends on the speed of the machine.
+    let lines = output.lines().filter(|line| !line.trim_start().starts_with("shrinking:"));
+    let lines: Vec<&str> = lines.map(str::trim_end).collect();
     let find = |text: &str, start: usize| {
         let found = (start..lines.len()).find(|index| lines[*index].contains(text));
         found.ok_or_else(|| format!("no line contains `{text}`:\n{output}"))

@@ -69,7 +69,7 @@ fn files_that_cannot_be_scenarios_are_rejected_before_they_are_read_through() {
         file
     };
     let binary = write("binary.scenario.toml", b"scenario = 1\n\xff\xfe\x00\x80");
-    rejected(&["lint", &binary], &["not UTF-8 from here on", "binary.scenario.toml:2:1"]);
+    rejected(&["lint", &binary], &["not UTF-8", "binary.scenario.toml:2:1"]);
     let huge = write("huge.scenario.toml", &vec![b'#'; 3 << 20]);
     rejected(&["run", &huge], &["huge.scenario.toml", "too large", "1048576 bytes are allowed"]);
 }

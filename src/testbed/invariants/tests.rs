@@ -45,7 +45,7 @@ clock-skew: keeps-a-minute; shop acks 0; b1 suffers moved-clock; b1 expires 1
 producer-state-expired: shop initialises till; b1 takes 7@0/1 7@1:abort/2; wait 60000; b1 takes 7@2/1; log 0 2
     | wait 60000 => wait 1000
 late-transaction-request: shop ends; till initialises till; till opens; b1 takes 7@0/1; till acks 0;
-    b1 decides till commit asked; b1 takes 7@1:commit/1; till ends abort; till ends; billing/1 ends; still nothing; log 0 end=2;
+    b1 decides till commit requested; b1 takes 7@1:commit/1; till ends abort; till ends; billing/1 ends; still nothing; log 0 end=2;
     b1 holds orders-0 2 7@0 7@1:commit | takes 7@1:commit/1 => takes 7@1:commit/2
 deposed-leader: REPLICAS; c elects b2; b2 leads 1@2; billing/1 starts 1 seek; billing/1 errs OffsetOutOfRangeException;
     billing/1 starts 0 reset-to-earliest | b2 leads 1@2 => b2 leads 1@2; b1 follows b2 1

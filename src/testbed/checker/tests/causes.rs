@@ -401,7 +401,7 @@ const REJECTED: &str = "
     shop initialises till-1
     shop opens
     shop sends shop#0
-    b1 decides till-1 commit asked
+    b1 decides till-1 commit requested
     shop is-rejected shop#0 TransactionAbortableException
     log orders-0@
     = late-end shop writes-accepted

@@ -296,7 +296,7 @@ fn nothing_is_appended_to_a_transaction_after_its_end() {
         shop initialises till
         shop opens
         shop doubts shop#1
-        b1 decides till abort asked
+        b1 decides till abort requested
         b1 takes 7@0:abort
         shop ends abort
         b1 takes 7@1
@@ -420,7 +420,7 @@ fn a_coordinator_that_aborts_a_transaction_raises_the_epoch() {
         = holds cluster protocol-conformance
         * abort/4 => abort/3
         = not-fenced cluster protocol-conformance 0@0
-        * timeout; b1 takes 7@1:abort/4 => asked; b1 takes 7@1:abort/3
+        * timeout; b1 takes 7@1:abort/4 => requested; b1 takes 7@1:abort/3
         = holds cluster protocol-conformance
         ",
     );

@@ -235,7 +235,7 @@ const PRODUCERS: &str = "
     shop opens
     b1 appends 0
     shop acks 0
-    b1 decides till-1 commit asked
+    b1 decides till-1 commit requested
     shop ends abort
     b1 holds orders-0 2 7@0 7@1:commit
     log 0 end=2

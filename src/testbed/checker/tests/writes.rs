@@ -119,7 +119,7 @@ const REJECTED: &str = "
     shop opens
     shop acks 0
     shop ends commit
-    b1 decides till-1 commit asked
+    b1 decides till-1 commit requested
     b1 lacks-marker till-1 orders-0 NotEnoughReplicasException
     shop opens
     shop sends shop#1
