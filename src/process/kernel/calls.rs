@@ -7,6 +7,7 @@ use crate::{
     errno::Errno,
     kernel::{Kernel, Outcome},
     metadata::FileRef,
+    policy,
     processes::FIRST_PID,
 };
 
@@ -14,10 +15,11 @@ use crate::{
 /// leaves room below `FD_SETSIZE` (1024), the limit of select(2).
 pub(crate) const FIRST_VIRTUAL_FD: i32 = 600;
 
-/// Builds the rules of the seccomp filter. A call that is in no list is intercepted, and reported as an escape from the
-/// simulation if it has no handler. With `has_disk`, all writes and syncs are intercepted for the simulated disk.
+/// Builds the rules of the seccomp filter. A call that is in no list is intercepted, and fails with `ENOSYS` if it has
+/// no handler; see [`policy`]. With `has_disk`, all writes and syncs are intercepted for the simulated disk.
 pub(crate) fn filter(has_disk: bool) -> Filter {
-    let mut rules = Vec::new();
+    let mut rules: Vec<_> =
+        policy::GUARDS.iter().map(|(call, rule)| (call.id() as u32, *rule)).collect();
     if !has_disk {
         rules
             .extend(WRITES.iter().map(|call| (call.id() as u32, Rule::InterceptVirtualOrStdio(0))));
@@ -28,6 +30,8 @@ pub(crate) fn filter(has_disk: bool) -> Filter {
         (ON_A_DESCRIPTOR, Rule::InterceptVirtualOrStdio(0)),
         (ON_A_FILE, Rule::InterceptVirtual(0)),
         (UNSUPPORTED, Rule::Errno(libc::ENOSYS as u16)),
+        (policy::OPTIONAL, Rule::Errno(libc::ENOSYS as u16)),
+        (policy::PRIVILEGED, Rule::Errno(libc::EPERM as u16)),
         #[cfg(target_arch = "x86_64")]
         (PASS_THROUGH_ON_X86, Rule::Allow),
     ] {
@@ -53,12 +57,6 @@ const PASS_THROUGH: &[Sysno] = &[
     Sysno::mlockall,
     Sysno::munlockall,
     Sysno::membarrier,
-    Sysno::get_mempolicy,
-    Sysno::set_mempolicy,
-    Sysno::mbind,
-    Sysno::pkey_alloc,
-    Sysno::pkey_free,
-    Sysno::pkey_mprotect,
     Sysno::memfd_create,
     Sysno::rt_sigaction,
     Sysno::rt_sigreturn,
@@ -87,7 +85,6 @@ const PASS_THROUGH: &[Sysno] = &[
     Sysno::listxattr,
     Sysno::llistxattr,
     Sysno::flistxattr,
-    Sysno::sync,
     Sysno::getuid,
     Sysno::geteuid,
     Sysno::getgid,
@@ -97,12 +94,14 @@ const PASS_THROUGH: &[Sysno] = &[
     Sysno::getgroups,
     Sysno::setuid,
     Sysno::setgid,
+    Sysno::setreuid,
+    Sysno::setregid,
+    Sysno::setfsuid,
+    Sysno::setfsgid,
     Sysno::setresuid,
     Sysno::setresgid,
     Sysno::setgroups,
-    Sysno::capget,
     Sysno::capset,
-    Sysno::sched_getattr,
     Sysno::sched_get_priority_max,
     Sysno::sched_get_priority_min,
     Sysno::clock_getres,
@@ -140,8 +139,6 @@ const ON_A_FILE: &[Sysno] = &[
     Sysno::lseek,
     Sysno::pread64,
     Sysno::preadv,
-    #[cfg(target_arch = "x86_64")]
-    Sysno::getdents,
     Sysno::ftruncate,
     Sysno::fallocate,
     Sysno::flock,
@@ -197,7 +194,8 @@ impl Kernel {
     /// may be able to complete.
     #[allow(clippy::too_many_lines, reason = "a table: one line for each call")]
     pub(crate) fn dispatch(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
-        let Some(name) = Sysno::new(call.number as usize) else { return self.escape(call) };
+        let Some(name) = Sysno::new(call.number as usize) else { return Err(self.unknown(call)) };
+        self.screen(name, call)?;
         #[cfg(target_arch = "x86_64")]
         if let Some(outcome) = self.dispatch_legacy(name, call) {
             return outcome;
@@ -315,7 +313,7 @@ impl Kernel {
             Sysno::sendmsg => self.sendmsg(call),
             Sysno::recvmsg => self.recvmsg(call),
             Sysno::sendmmsg => self.sendmmsg(call),
-            _ => self.escape(call),
+            _ => self.dispatch_rare(name, call),
         }
     }
 
@@ -351,12 +349,5 @@ impl Kernel {
             Sysno::select => self.select(call),
             _ => return None,
         })
-    }
-
-    /// Passes a call without a handler through to the host kernel, and reports the loss of determinism.
-    fn escape(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
-        let name = name(call.number);
-        self.observer.on_escape(&format!("made the system call {name}, which is not simulated"));
-        Ok(Outcome::PassThrough)
     }
 }

@@ -22,6 +22,7 @@ use crate::{
     futex::Futex,
     metadata::{self, OwnFiles},
     noop::may_be_noop,
+    policy::Reported,
     processes::{FIRST_PID, PendingClone},
     signals::Alarm,
     time::{LocalClock, SYSCALL_COST},
@@ -184,6 +185,7 @@ pub(crate) struct Kernel {
     /// The canonical path of the working directory, where the program may write.
     pub directory: PathBuf,
     pub own_files: OwnFiles,
+    pub reported: Reported,
     printed: OutputLimit,
     calls: u64,
 }
@@ -292,6 +294,7 @@ impl Kernel {
             exit: None,
             directory,
             own_files: OwnFiles::default(),
+            reported: Reported::default(),
             printed: OutputLimit::default(),
             calls: 0,
         })

@@ -2,7 +2,7 @@
 //!
 //! `retrial-trap` intercepts every system call that blocks, reads a clock, returns random bytes or uses the network.
 //! This crate emulates those calls with the clock, network and random streams of an `Env`, so the same seed gives the
-//! same run. All other calls pass through to the host kernel. [`run()`] is the entry point.
+//! same run. Only calls that are known to be harmless pass through to the host kernel. [`run()`] is the entry point.
 //!
 //! - **One thread runs at a time**, until its next intercepted call. The seed then picks the next thread. File lookups
 //!   and `getpid` are *free calls*, which do not end the turn.
@@ -16,6 +16,7 @@
 //! | `program` | the public types: what to run, how it ended, and the [`Observer`] |
 //! | `run`, `unsupported` | the entry point on Linux, and the stub for other platforms |
 //! | `calls` | the system call table: filter rules and dispatch |
+//! | `policy` | limits on the arguments of calls that pass through; refused, rare and unknown calls |
 //! | `kernel` | the scheduler and the resource limits |
 //! | `processes`, `signals` | clone(2), execve(2), exit(2), wait4(2); kill(2), setitimer(2) |
 //! | `futex`, `time` | futex(2); clocks and sleeps |
@@ -46,6 +47,7 @@ cfg_if::cfg_if! {
         mod kernel;
         mod memory;
         mod meter;
+        mod policy;
         mod polling;
         mod processes;
         mod noop;

@@ -136,6 +136,10 @@ pub trait Observer: Send + Sync {
     /// All threads of the program are blocked, some of them with these timeouts.
     fn on_idle(&self, _timers: &mut dyn Iterator<Item = Timer>) {}
 
+    /// The program made a system call that is not simulated, and the call failed. `call` is its name, with the operation
+    /// if others are simulated. Called once for each.
+    fn on_unsupported(&self, _call: &str) {}
+
     /// The program escaped the simulation, so the run may not be reproducible. `how` completes a sentence whose subject
     /// is the program.
     fn on_escape(&self, how: &str);

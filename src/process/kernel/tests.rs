@@ -12,6 +12,8 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 use crate::{Hosts, Observer, Output, Program, Termination, Writer, run};
 
+mod policy;
+
 /// The output of a program, and when it ended.
 #[derive(Clone, PartialEq, Debug)]
 struct Ran {
@@ -39,6 +41,10 @@ impl Observer for Printed {
     fn on_send(&self, _: u64, _: &[u8]) {}
     fn on_receive(&self, _: u64, _: &[u8]) {}
     fn on_disconnect(&self, _: u64) {}
+
+    fn on_unsupported(&self, call: &str) {
+        self.0.lock().unwrap().extend(format!("[unsupported: {call}]").bytes());
+    }
 
     fn on_escape(&self, how: &str) {
         // A container may forbid disabling address space layout randomisation.

@@ -32,7 +32,7 @@ const MAX_COST_FACTOR: u64 = 20;
 
 /// Linux's default timer slack, by which a sleep may be extended (prctl(2)). Go's monitor thread repeatedly sleeps for
 /// 20 µs, and without the slack would wake three times as often as on Linux.
-const TIMER_SLACK: u64 = 50_000;
+pub(crate) const TIMER_SLACK: u64 = 50_000;
 
 /// The machine's uptime when the simulation starts. Programs treat a monotonic time near zero as "never".
 const UPTIME: u64 = 864_000_000_000_000;

@@ -13,23 +13,34 @@ pub enum Rule {
     InterceptVirtualOrStdio(u8),
     /// Fail it with this error number (`SECCOMP_RET_ERRNO`).
     Errno(u16),
+    /// Intercept it unless the low half of the argument with this index has one of these values. If it has, the call's
+    /// next rule applies.
+    InterceptUnless(u8, &'static [u32]),
+    /// Fail it with this error number if the low half of the argument with this index has one of these values. If it
+    /// has not, the call's next rule applies.
+    ErrnoIf(u8, &'static [u32], u16),
 }
 
 /// The rules for all system calls. A call without a rule is intercepted.
 #[derive(Clone, Debug)]
 pub struct Filter {
-    /// Rules by system call number.
+    /// Rules by system call number. The first that decides applies.
     pub rules: Vec<(u32, Rule)>,
     /// The lowest virtual descriptor, which the supervisor emulates. `RLIMIT_NOFILE` keeps real ones below it.
     pub first_virtual_fd: u32,
 }
 
-/// The socket on which the child sends its seccomp listener to the parent, after the filter is installed. The program
-/// may reuse the number later; no descriptor below [`Filter::first_virtual_fd`] should be a socket.
+/// The socket on which the child sends its seccomp listener to the parent, after the filter is installed.
 pub(crate) const REPORT_FD: i32 = 3;
 
+/// The flags of that `sendmsg`, by which the filter tells it from a program's. A Unix socket ignores them, and together
+/// they make no sense on any other. A program that imitates them gains nothing: it has no socket of the host.
+pub(crate) const REPORT_FLAGS: u32 =
+    (libc::MSG_DONTROUTE | libc::MSG_CONFIRM | libc::MSG_CTRUNC | libc::MSG_WAITALL) as u32;
+
 /// The calls that the [`fast_path`](crate::fast_path) makes itself. The filter allows them if their unused sixth argument
-/// is [`MARK`].
+/// is [`MARK`]. A program that forges the mark sees files without their virtual metadata, but stays confined: that is
+/// the work of Landlock, not of this filter.
 #[cfg(target_arch = "x86_64")]
 pub(crate) const ON_FILES: &[i64] = &[libc::SYS_openat, libc::SYS_newfstatat, libc::SYS_fstat];
 #[cfg(not(target_arch = "x86_64"))]
@@ -87,6 +98,13 @@ fn allow_with(call: i64, argument: u32, value: u32) -> [Instruction; 5] {
     ]
 }
 
+/// Skips the instruction after these if the argument has one of the values.
+fn compare(argument: u8, values: &[u32]) -> Vec<Instruction> {
+    let tests = values.iter().enumerate();
+    let tests = tests.map(|(index, value)| jump(IS_EQUAL, *value, (values.len() - index) as u8, 0));
+    [load(ARGUMENTS + 8 * u32::from(argument))].into_iter().chain(tests).collect()
+}
+
 impl Filter {
     /// Returns the BPF program. Calls of other architectures, such as 32-bit ones, fail with `ENOSYS`.
     pub(crate) fn compile(&self) -> Vec<Instruction> {
@@ -96,7 +114,7 @@ impl Filter {
             returning(libc::SECCOMP_RET_ERRNO | libc::ENOSYS as u32),
             load(NUMBER),
         ];
-        program.extend(allow_with(libc::SYS_sendmsg, 0, REPORT_FD as u32));
+        program.extend(allow_with(libc::SYS_sendmsg, 2, REPORT_FLAGS));
         program.extend(ON_FILES.iter().flat_map(|call| allow_with(*call, 5, MARK)));
         for (number, rule) in &self.rules {
             let body = self.body(*rule);
@@ -107,12 +125,24 @@ impl Filter {
         program
     }
 
-    /// Returns the instructions for a call whose number has matched. Every path through them returns.
+    /// Returns the instructions for a call whose number has matched. Every path through them returns, or
+    /// ends with the number loaded again.
     fn body(&self, rule: Rule) -> Vec<Instruction> {
         match rule {
             Rule::Allow => vec![ALLOW],
             Rule::Intercept => vec![INTERCEPT],
             Rule::Errno(error) => vec![returning(libc::SECCOMP_RET_ERRNO | u32::from(error))],
+            Rule::InterceptUnless(argument, values) => {
+                let mut body = compare(argument, values);
+                body.extend([INTERCEPT, load(NUMBER)]);
+                body
+            }
+            Rule::ErrnoIf(argument, values, error) => {
+                let mut body = compare(argument, values);
+                let fail = returning(libc::SECCOMP_RET_ERRNO | u32::from(error));
+                body.extend([jump(IS_AT_LEAST, 0, 1, 1), fail, load(NUMBER)]);
+                body
+            }
             Rule::InterceptVirtual(argument) => vec![
                 load_descriptor(argument),
                 jump(IS_AT_LEAST, 1 << 31, 1, 0),
@@ -175,6 +205,9 @@ mod tests {
             (3, Rule::InterceptVirtual(0)),
             (4, Rule::InterceptVirtualOrStdio(0)),
             (5, Rule::Errno(38)),
+            (7, Rule::ErrnoIf(0, &[1, 2], 25)),
+            (7, Rule::InterceptUnless(0, &[3, 4])),
+            (7, Rule::Allow),
         ];
         let program = Filter { rules, first_virtual_fd: 600 }.compile();
         let run = libc::SECCOMP_RET_ALLOW;
@@ -193,6 +226,11 @@ mod tests {
             (4, -1, run),
             (5, 0, libc::SECCOMP_RET_ERRNO | 38),
             (6, 0, intercepted),
+            (7, 1, libc::SECCOMP_RET_ERRNO | 25),
+            (7, 2, libc::SECCOMP_RET_ERRNO | 25),
+            (7, 3, run),
+            (7, 4, run),
+            (7, 5, intercepted),
         ];
         for (number, argument, expected) in cases {
             assert_eq!(decide(&program, number, argument), expected, "call {number}({argument})");

@@ -26,7 +26,7 @@ use rustix::{
 
 use crate::{
     Filter, Pid,
-    filter::{Instruction, REPORT_FD},
+    filter::{Instruction, REPORT_FD, REPORT_FLAGS},
 };
 
 /// Disables address space layout randomisation (personality(2)).
@@ -178,7 +178,6 @@ impl Prepared {
                     libc::_exit(127);
                 }
             };
-            // The filter allows `sendmsg` only on this descriptor.
             libc::dup3(self.report.as_raw_fd(), REPORT_FD, libc::O_CLOEXEC);
             let mut filter = libc::sock_fprog {
                 len: self.filter.len() as u16,
@@ -258,7 +257,12 @@ unsafe fn report_to_parent(report: RawFd, number: i32, descriptor: Option<RawFd>
         control.push(SendAncillaryMessage::ScmRights(descriptor));
     }
     let number = number.to_ne_bytes();
-    let _ = sendmsg(report, &[io::IoSlice::new(&number)], &mut control, SendFlags::empty());
+    let _ = sendmsg(
+        report,
+        &[io::IoSlice::new(&number)],
+        &mut control,
+        SendFlags::from_bits_retain(REPORT_FLAGS),
+    );
 }
 
 #[allow(clippy::disallowed_methods, reason = "a real program's stdin is the real /dev/null")]
