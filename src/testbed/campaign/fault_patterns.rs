@@ -432,7 +432,7 @@ impl ScheduleBuilder<'_> {
         let by = Span::from_millis(self.rng.random_range(2_500..=5_000));
         self.step(Action::Delay { links, by, lasts: lasting(5) });
         self.wait(50);
-        self.step(Action::Deploy { node: other, config: Default::default() });
+        self.step(Action::deploy(other, Default::default()));
         2_000
     }
 

@@ -253,7 +253,7 @@ fn once(at: Span, action: Action) -> (Span, GeneratedAction, Span) {
 }
 
 fn deploy(member: &str, config: ConfigMap) -> Action {
-    Action::Deploy { node: NodeRef::Name(member.into()), config }
+    Action::deploy(NodeRef::Name(member.into()), config)
 }
 
 fn assemble(group: GroupPlan, partitions: u32) -> Plan {

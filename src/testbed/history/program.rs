@@ -96,6 +96,10 @@ pub enum ProgramEvent {
     Forwarded { of: Delivery, copy: RecordId },
     /// Something about a real program cannot be inferred reliably. `reason` says what, and ends with the remedy.
     Uncertain { about: Uncertainty, reason: Arc<str> },
+    /// A real program was sent SIGTERM, and has this many milliseconds to exit.
+    Terminating { grace_period_ms: u64 },
+    /// It was still running after those, and is sent SIGKILL.
+    GracePeriodExpired { grace_period_ms: u64 },
 }
 
 impl ProgramEvent {

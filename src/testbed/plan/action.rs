@@ -11,7 +11,7 @@ use crate::named;
 
 use super::file_format::{FileValue, file_value};
 use super::settings::{consumer_settings, settings, topic_settings};
-use super::{ConfigMap, SeekTo, Span, Step};
+use super::{Command, ConfigMap, Environment, SeekTo, Span, Step};
 
 /// A machine, identified by name (`b1`, `c1`, `shop`, `billing/2`) or by the role it has when the step fires.
 ///
@@ -269,13 +269,15 @@ pub enum Action {
         actor: String,
     },
     /// Closes a client, or shuts a broker or controller down gracefully. A broker first transfers the leadership of its
-    /// partitions (controlled shutdown).
+    /// partitions (controlled shutdown). A real program gets SIGTERM, and SIGKILL if it still runs after its
+    /// `grace-period`.
     Stop {
         #[serde(alias = "actor")]
         node: NodeRef,
     },
     /// Closes a member and restarts it, as a rolling deployment does. `config` overrides the member's settings in the
-    /// file. If it sets `group.protocol`, the file's settings for the other protocol are dropped.
+    /// file. If it sets `group.protocol`, the file's settings for the other protocol are dropped. A real program,
+    /// which may also be a producer, is stopped as by `stop`, and restarts with `program` and `env`. Its files stay.
     Deploy {
         node: NodeRef,
         /// The settings to change.
@@ -286,6 +288,12 @@ pub enum Action {
         )]
         #[schemars(schema_with = "consumer_settings")]
         config: ConfigMap,
+        /// The command line of the new version of a real program. If omitted, that of the file applies.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        program: Option<Command>,
+        /// Environment variables of a real program, which override those of the file.
+        #[serde(default, skip_serializing_if = "Environment::is_empty")]
+        env: Environment,
     },
     /// Drops all packets on the links, for the time in `for` or until `heal`. Neither end gets an error.
     NetworkPartition {
@@ -484,6 +492,11 @@ pub enum Target<'a> {
 }
 
 impl Action {
+    /// Returns the `deploy` of a simulated member with these settings.
+    pub fn deploy(node: NodeRef, config: ConfigMap) -> Action {
+        Action::Deploy { node, config, program: None, env: Environment::new() }
+    }
+
     /// Returns the machine or links that the action targets, so that the caller can validate or replace them.
     pub fn target(&mut self) -> Target<'_> {
         match self {
@@ -551,8 +564,9 @@ impl fmt::Display for Action {
             Action::Seek { node, to } => write!(f, "{node} seeks to {to}"),
             Action::Start { actor } => write!(f, "start {actor}"),
             Action::Stop { node } => write!(f, "stop {node}"),
-            Action::Deploy { node, config } if config.is_empty() => write!(f, "deploy {node}"),
-            Action::Deploy { node, config } => write!(f, "deploy {node} with {}", listed(config)),
+            Action::Deploy { node, config, program, env } => {
+                write!(f, "deploy {node}{}", deployed(config, program.as_ref(), env))
+            }
             Action::NetworkPartition { links, .. } => write!(f, "network partition {links}"),
             Action::Hold { links, .. } => write!(f, "hold {links}"),
             Action::Delay { links, by, .. } => write!(f, "delay by {by} {links}"),
@@ -618,6 +632,15 @@ impl fmt::Display for Action {
 fn listed(config: &ConfigMap) -> String {
     let settings: Vec<_> = config.iter().map(|(name, it)| format!("{name} = {it}")).collect();
     settings.join(", ")
+}
+
+/// Describes what a `deploy` changes: ` with MODE=safe python3 billing.py`; empty if it changes nothing.
+fn deployed(config: &ConfigMap, program: Option<&Command>, env: &Environment) -> String {
+    let settings = Some(listed(config)).filter(|settings| !settings.is_empty());
+    let variables = env.iter().map(|(name, value)| format!("{name}={value}"));
+    let words = settings.into_iter().chain(variables).chain(program.into_iter().flatten().cloned());
+    let words: Vec<String> = words.collect();
+    if words.is_empty() { String::new() } else { format!(" with {}", words.join(" ")) }
 }
 
 fn one_partition() -> u32 {

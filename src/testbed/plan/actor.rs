@@ -157,6 +157,10 @@ pub struct ProducerPlan {
     /// Environment variables for the program. {member} expands to its machine name, and {i} to its number.
     #[serde(default, skip_serializing_if = "Environment::is_empty")]
     pub env: Environment,
+    /// How long the program has to exit after `stop` or `deploy` has sent it SIGTERM, before it gets SIGKILL. The
+    /// default is "30s", as for terminationGracePeriodSeconds in Kubernetes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub grace_period: Option<Span>,
     /// True if each record that the program sends differs from all its others, for example by an id in its value. Equal
     /// records are then duplicates. Otherwise a verdict is unknown if they could be either duplicates or separate records.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -287,6 +291,10 @@ pub struct GroupPlan {
     /// its number.
     #[serde(default, skip_serializing_if = "Environment::is_empty")]
     pub env: Environment,
+    /// How long the program has to exit after `stop` or `deploy` has sent it SIGTERM, before it gets SIGKILL. The
+    /// default is "30s", as for terminationGracePeriodSeconds in Kubernetes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub grace_period: Option<Span>,
     /// True if each record that the program sends differs from all its others, for example by an id in its value. Equal
     /// records are then duplicates. Otherwise a verdict is unknown if they could be either duplicates or separate records.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]

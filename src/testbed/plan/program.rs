@@ -1,5 +1,7 @@
 //! Real programs that replace simulated clients.
 
+use std::time::Duration;
+
 use indexmap::IndexMap;
 
 use crate::{GroupPlan, Plan, ProducerPlan};
@@ -11,7 +13,26 @@ pub type Command = Vec<String>;
 /// its number.
 pub type Environment = IndexMap<String, String>;
 
+/// The default of `grace-period`: that of `terminationGracePeriodSeconds` in Kubernetes.
+const GRACE_PERIOD: Duration = Duration::from_secs(30);
+
 impl Plan {
+    /// True if this machine runs a real program.
+    pub fn runs_program(&self, machine: &str) -> bool {
+        self.grace_period(machine).is_some()
+    }
+
+    /// Returns the time between SIGTERM and SIGKILL for the real program of a machine; `None` if it has none.
+    pub fn grace_period(&self, machine: &str) -> Option<Duration> {
+        let given = match self.producers.get(machine) {
+            Some(producer) => producer.is_program().then_some(producer.grace_period),
+            None => self
+                .group_of(machine)
+                .and_then(|(_, it)| it.is_program().then_some(it.grace_period)),
+        };
+        Some(given?.map_or(GRACE_PERIOD, |period| period.0))
+    }
+
     /// True if the trial is deterministic, which it is unless it uses real time or a real server.
     pub fn is_repeatable(&self) -> bool {
         !self.run.real_time && self.services.values().all(|service| service.real.is_none())

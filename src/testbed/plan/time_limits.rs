@@ -61,8 +61,12 @@ impl Plan {
         });
         let groups = self.groups.values().map(|group| &group.app);
         let apps = groups.chain(self.readers.values().map(|reader| &reader.app));
+        let members = self.groups.values().flat_map(|group| &group.members);
+        let grace_period =
+            members.chain(self.producers.keys()).filter_map(|it| self.grace_period(it)).max();
         let faults = self.steps.iter().map(|step| match step.action {
             Action::Stall { lasts, .. } => Some(lasts.0),
+            Action::Stop { .. } | Action::Deploy { .. } => grace_period,
             _ => step.action.end().map(|(lasts, _)| lasts.0),
         });
         let chaos = self.chaos.iter().map(|chaos| Some(chaos.every.max.0 + chaos.lasts.max.0));

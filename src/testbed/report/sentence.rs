@@ -163,6 +163,8 @@ sentences! {
         Observed { effect, of } "effect {} of {}@{}", effect + 1, of.partition, of.offset;
         Forwarded { of, copy } "forwards {}@{} as {copy}", of.partition, of.offset;
         Uncertain { reason } "uncertain: {reason}";
+        Terminating { grace_period_ms } "gets SIGTERM, and has {} to exit", retrial_plan::Span::from_millis(*grace_period_ms);
+        GracePeriodExpired { grace_period_ms } "gets SIGKILL: it still runs {} after SIGTERM", retrial_plan::Span::from_millis(*grace_period_ms);
     }
     EventKind::Final(event), event: FinalEvent {
         Transactions { partition, last_stable } "{partition} can be read up to {last_stable} with read_committed";

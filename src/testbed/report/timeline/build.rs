@@ -13,7 +13,7 @@ use retrial_history::{
     TransactionChange, TransactionResult, TrialEvent, Uncertainty,
 };
 use retrial_model::Timelines;
-use retrial_plan::Action;
+use retrial_plan::{Action, Span};
 use retrial_types::{Offset, SortedMap, SortedSet, TopicPartition};
 
 use super::super::layout::Tone;
@@ -455,6 +455,15 @@ impl<'a> TimelineWriter<'a> {
                     self.push(line(event, "? unclear", reason).tone(Tone::Warning).notable());
                 }
                 None
+            }
+            EventKind::Program(ProgramEvent::Terminating { grace_period_ms }) => {
+                let period = Span::from_millis(*grace_period_ms);
+                Some(line(event, "SIGTERM", format!("has {period} to exit")))
+            }
+            EventKind::Program(ProgramEvent::GracePeriodExpired { grace_period_ms }) => {
+                let period = Span::from_millis(*grace_period_ms);
+                let text = format!("still runs {period} after SIGTERM");
+                Some(line(event, "✗ SIGKILL", text).tone(Tone::Bad))
             }
             EventKind::Program(ProgramEvent::ConsumerClosed) => {
                 self.left.insert(event.node.clone(), event.id);

@@ -8,9 +8,10 @@ use super::{cursor::Cursor, references::References};
 use crate::problem::{Findings, Place};
 
 /// The keys that apply to a real program. All others configure a simulated client.
-pub(crate) const OF_PRODUCERS: [&str; 6] = ["program", "env", "unique", "topic", "start", "app"];
-pub(crate) const OF_GROUPS: [&str; 8] =
-    ["program", "env", "unique", "effect", "topics", "members", "start", "app"];
+pub(crate) const OF_PRODUCERS: [&str; 7] =
+    ["program", "env", "grace-period", "unique", "topic", "start", "app"];
+pub(crate) const OF_GROUPS: [&str; 9] =
+    ["program", "env", "grace-period", "unique", "effect", "topics", "members", "start", "app"];
 
 /// The only `app` key that applies to a real program, because a supervisor can restart any program.
 pub(crate) const OF_APP: [&str; 1] = ["restart-after"];
@@ -20,6 +21,7 @@ pub(super) fn producer(plan: &ProducerPlan, at: Cursor<'_>, found: &mut Findings
     let Some(program) = &plan.program else {
         without_effect("env", at, found);
         without_effect("unique", at, found);
+        without_effect("grace-period", at, found);
         return false;
     };
     command(program, at, found);
@@ -37,6 +39,7 @@ pub(super) fn group(
     let Some(program) = &plan.program else {
         without_effect("env", at, found);
         without_effect("unique", at, found);
+        without_effect("grace-period", at, found);
         without_effect("effect", at, found);
         return false;
     };
@@ -78,7 +81,7 @@ fn effect(plan: &EffectPlan, place: Place, references: References<'_>, found: &m
     }
 }
 
-fn command(program: &Command, at: Cursor<'_>, found: &mut Findings) {
+pub(super) fn command(program: &Command, at: Cursor<'_>, found: &mut Findings) {
     if program.is_empty() {
         found
             .add(at.value("program"), "`program` is empty")

@@ -2,13 +2,13 @@
 
 use retrial_config::Side;
 use retrial_plan::{
-    Action, ConfigMap, End, EventName, Links, NodeRef, Plan, RecordAt, SeekTo, Span, Step, Subject,
-    Target, Trigger,
+    Action, Command, ConfigMap, End, EventName, Links, NodeRef, Plan, RecordAt, SeekTo, Span, Step,
+    Subject, Target, Trigger,
 };
 use retrial_types::{SortedMap, SortedSet};
 
 use super::cluster::{MAX_BROKERS, MAX_PARTITIONS, check_probability, placed};
-use super::{cursor::Cursor, references::References, settings, validate::within};
+use super::{cursor::Cursor, programs, references::References, settings, validate::within};
 use crate::problem::{Findings, Place};
 
 const CLIENTS: &[Subject] = &[Subject::Producer, Subject::Group, Subject::Member, Subject::Reader];
@@ -85,11 +85,16 @@ impl Steps<'_> {
                 self.references.check(actor, at.value("node"), CLIENTS, found);
             }
             Action::Stop { node: who } => self.stop(who, node, found),
-            Action::Deploy { node: who, config } => {
+            Action::Deploy { node: who, program, .. }
+                if self.plan.runs_program(&who.to_string()) =>
+            {
+                deploy_program(who, program.as_ref(), at, found);
+            }
+            Action::Deploy { node: who, config, .. } => {
                 self.deploy(&who.to_string(), config, at, found)
             }
             Action::DamageLog { node: who, partition, offset, .. } => {
-                self.disk(who, node, found);
+                self.server_disk(who, node, found);
                 self.references.partition(partition, at.value("partition"), found);
                 within("offset", *offset, 0..=i64::MAX, at, found);
             }
@@ -162,10 +167,9 @@ impl Steps<'_> {
     fn deploy(&self, member: &str, config: &ConfigMap, at: Cursor<'_>, found: &mut Findings) {
         self.references.check(member, at.value("node"), &[Subject::Member], found);
         let Some((name, group)) = self.plan.group_of(member) else { return };
-        if group.is_program() {
-            let message = format!("`{member}` is a real program, which controls its own settings");
-            found.add(at.value("node"), message).help("use `stop`, and then `restart`");
-            return;
+        for key in ["program", "env"].into_iter().filter(|key| at.is_explicit(key)) {
+            let message = format!("`{key}` has no effect: `{member}` is simulated");
+            found.add(at.entry(key), message).help("change its settings with `config`");
         }
         let given = settings::given(at.inner("config"), Side::Consumer, &self.plan.ignored, found);
         given.view(|_| group.deployed_config(name, member, config), found);
@@ -185,8 +189,18 @@ impl Steps<'_> {
         self.references.node(who, place, found);
     }
 
-    /// Checks the target of a disk fault. It must be a broker or a controller, because clients store nothing on disk.
+    /// Checks the target of a disk fault: a broker, a controller, or a real program in virtual time.
     fn disk(&self, who: &NodeRef, place: Place, found: &mut Findings) {
+        if !self.plan.runs_program(&who.to_string()) {
+            self.server_disk(who, place, found);
+        } else if self.plan.run.real_time {
+            let message = format!("`{who}` runs in real time, so its disk is not simulated");
+            found.add(place, message).help("remove `real-time`, or this step");
+        }
+    }
+
+    /// Checks that the target is a broker or a controller. Simulated clients store nothing on disk.
+    fn server_disk(&self, who: &NodeRef, place: Place, found: &mut Findings) {
         self.references.node(who, place, found);
         if let NodeRef::Name(name) = who
             && !matches!(
@@ -194,7 +208,8 @@ impl Steps<'_> {
                 None | Some(Subject::Broker | Subject::Controller)
             )
         {
-            let message = format!("`{name}` stores nothing on disk");
+            let what = if self.plan.runs_program(name) { "no Kafka log" } else { "nothing" };
+            let message = format!("`{name}` stores {what} on disk");
             found.add(place, message).help("name a broker, or leader:orders-0");
         }
     }
@@ -248,6 +263,17 @@ impl Steps<'_> {
         } else if number.is_some_and(|number| number > MAX_BROKERS) {
             found.add(place, format!("at most {MAX_BROKERS} brokers are supported"));
         }
+    }
+}
+
+/// Checks the `deploy` of a real program.
+fn deploy_program(who: &NodeRef, program: Option<&Command>, at: Cursor<'_>, found: &mut Findings) {
+    if at.is_explicit("config") {
+        let message = format!("`{who}` is a real program, which controls its own settings");
+        found.add(at.entry("config"), message).help("give it a new `program` or `env`");
+    }
+    if let Some(program) = program {
+        programs::command(program, at, found);
     }
 }
 

@@ -3,7 +3,8 @@
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use retrial_env::{BoxFuture, Env, Lock};
-use retrial_history::{EventId, EventKind, Loss, MachineEvent, NodeName, Recorder};
+use retrial_history::{EventId, EventKind, Loss, MachineEvent, NodeName, ProgramEvent, Recorder};
+use retrial_plan::{Command, Environment};
 use retrial_sim::{MachineOptions, World};
 use retrial_types::SortedMap;
 use tokio::sync::Notify;
@@ -32,7 +33,7 @@ pub(crate) enum Status {
     Paused,
     /// Killed, without power, or ended by its own error.
     Down,
-    /// Shut down gracefully.
+    /// Shut down, gracefully or at the end of its grace period.
     Ended,
 }
 
@@ -41,6 +42,13 @@ impl Status {
     fn is_up(self) -> bool {
         matches!(self, Status::Running | Status::Paused)
     }
+}
+
+/// What the latest `deploy` changed about a real program.
+#[derive(Clone, Default)]
+pub(crate) struct Deployment {
+    pub program: Option<Command>,
+    pub env: Environment,
 }
 
 struct Machine {
@@ -55,6 +63,9 @@ struct Machine {
     restarts: bool,
     /// The delay after which a failed program is restarted.
     restart_after: Option<Duration>,
+    /// The time after which a real program that was asked to shut down is killed.
+    grace_period: Option<Duration>,
+    deployment: Deployment,
     /// True if the machine lost its power at its last stop.
     lost_power: bool,
     /// The program's operating system process, in real-time mode.
@@ -105,6 +116,8 @@ impl Machines {
             is_shutting_down: false,
             restarts: false,
             restart_after: None,
+            grace_period: None,
+            deployment: Deployment::default(),
             lost_power: false,
             process: None,
             log_directory: None,
@@ -123,6 +136,20 @@ impl Machines {
     /// Makes a supervisor restart the machine after this delay whenever its program fails.
     pub(crate) fn set_restart_delay(&self, node: &str, time: Duration) {
         self.change(node, |machine| machine.restart_after = Some(time.max(MIN_RESTART_DELAY)));
+    }
+
+    /// Makes a supervisor kill the machine's program if a shutdown takes longer than this.
+    pub(crate) fn set_grace_period(&self, node: &str, period: Option<Duration>) {
+        self.change(node, |machine| machine.grace_period = period);
+    }
+
+    /// Changes the machine's real program from its next start.
+    pub(crate) fn deploy(&self, node: &str, deployment: Deployment) {
+        self.change(node, |machine| machine.deployment = deployment);
+    }
+
+    pub(crate) fn deployment(&self, node: &str) -> Deployment {
+        self.by_name.lock().get(node).map(|it| it.deployment.clone()).unwrap_or_default()
     }
 
     /// Records that the machine's logs also exist as real files.
@@ -263,14 +290,33 @@ impl Machines {
     }
 
     /// Requests a graceful shutdown. Does nothing if the machine is not up.
-    pub(crate) fn shut_down(&self, node: &NodeName) {
-        if let Some(machine) = self.by_name.lock().get_mut(node)
-            && machine.status.is_up()
-        {
-            machine.is_shutting_down = true;
+    pub(crate) fn shut_down(&self, node: &NodeName, cause: Option<EventId>) {
+        let (period, start) = {
+            let mut locked = self.by_name.lock();
+            let Some(machine) = locked.get_mut(node).filter(|it| it.status.is_up()) else { return };
+            let is_first = !std::mem::replace(&mut machine.is_shutting_down, true);
             machine.restarts = false;
             machine.shutdown_signal.notify_one();
-        }
+            (machine.grace_period.filter(|_| is_first), machine.starts)
+        };
+        let Some(period) = period else { return };
+        let grace_period_ms = u64::try_from(period.as_millis()).unwrap_or(u64::MAX);
+        let asked = self.record(node, cause, ProgramEvent::Terminating { grace_period_ms });
+        let machines = self.clone();
+        let node = node.clone();
+        // The timer is not the machine's own, because a paused program is killed too.
+        self.world.spawn(Box::pin(async move {
+            machines.world.sleep(period).await;
+            if machines.runs(&node, start) {
+                let expired = ProgramEvent::GracePeriodExpired { grace_period_ms };
+                let expired = machines.record(&node, Some(asked), expired);
+                // It was meant to end, so neither its supervisor nor the heal phase restarts it.
+                let loss = Loss::Process;
+                machines.change(&node, |machine| machine.end(Status::Ended, loss));
+                machines.world.kill(&node);
+                machines.record_of_all(&node, Some(expired), MachineEvent::Stopped { loss });
+            }
+        }));
     }
 
     /// True if a shutdown has been requested and the machine is still up.

@@ -5,14 +5,14 @@ use std::{sync::Arc, time::Duration};
 use retrial_checker::UnfiredStep;
 use retrial_env::{Instant, Lock};
 use retrial_history::{Event, EventId, FaultKind, Loss, NodeName, TrialEvent, Watcher};
-use retrial_plan::{Action, ConfigMap, NodeRef, Plan};
+use retrial_plan::{Action, NodeRef, Plan};
 use retrial_sim::LinkOptions;
 use retrial_types::{Offset, SortedMap};
 use tokio::sync::Notify;
 
 use super::faults::{DiskFault, Injection, LinkFault};
 use super::{board::Board, roles, targets};
-use crate::cluster::{Machines, Placement};
+use crate::cluster::{Deployment, Machines, Placement};
 use crate::workload::{Actors, Progress};
 
 /// The nemesis, shared between the recorder, which passes it events, and the task for timed steps.
@@ -190,13 +190,18 @@ impl Nemesis {
         self.resolve(role).iter().for_each(act);
     }
 
-    /// Shuts a member down and restarts it with these settings.
-    fn deploy(&self, member: &NodeName, settings: &ConfigMap, cause: Option<EventId>) {
-        let (name, group) = self.plan.group_of(member).expect("the plan was checked");
+    /// Shuts a client down, and restarts it with the changes of a `deploy` step.
+    fn deploy(&self, member: &NodeName, action: &Action, cause: Option<EventId>) {
+        let Action::Deploy { config, program, env, .. } = action else { return };
         let control = self.actors.control(member);
-        control
-            .deploy(group.deployed_config(name, member, settings).expect("the plan was checked"));
-        self.machines.shut_down(member);
+        if self.plan.runs_program(member) {
+            self.machines.deploy(member, Deployment { program: program.clone(), env: env.clone() });
+        } else {
+            let (name, group) = self.plan.group_of(member).expect("the plan was checked");
+            control
+                .deploy(group.deployed_config(name, member, config).expect("the plan was checked"));
+        }
+        self.machines.shut_down(member, cause);
         control.stop();
         self.machines.start(member, cause);
     }
@@ -226,14 +231,14 @@ impl Nemesis {
                 self.actors.machines(actor).iter().for_each(|node| machines.start(node, cause));
             }
             Action::Stop { node } => self.on_each(node, |node| {
-                machines.shut_down(node);
+                machines.shut_down(node, cause);
                 for client in self.actors.machines(node) {
-                    machines.shut_down(&client);
+                    machines.shut_down(&client, cause);
                     self.actors.control(&client).stop();
                 }
             }),
-            Action::Deploy { node, config } => {
-                self.on_each(node, |node| self.deploy(node, config, cause))
+            Action::Deploy { node, .. } => {
+                self.on_each(node, |node| self.deploy(node, action, cause))
             }
             Action::NetworkPartition { links, .. } => {
                 injection.on_links(links, LinkFault::NetworkPartition)

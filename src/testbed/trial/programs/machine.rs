@@ -25,7 +25,7 @@ use super::{
     probe::Probes,
 };
 use crate::{
-    cluster::{Exit, Machines, Program},
+    cluster::{Deployment, Exit, Machines, Program},
     real_time,
 };
 
@@ -51,7 +51,11 @@ const MAX_RESTART_DELAY: Duration = Duration::from_secs(30);
 struct RealProgram {
     node: NodeName,
     command: Command,
-    environment: Vec<(OsString, OsString)>,
+    /// Its number among the members of its group, from 1.
+    index: usize,
+    environment: Environment,
+    /// `run.thread-switches`; 0 in real time.
+    thread_switches: f64,
     /// The group whose records it processes; `None` for a producer.
     group: Option<Arc<str>>,
     effects: Option<Arc<Effects>>,
@@ -91,7 +95,9 @@ pub fn add_programs(
         |node: &str, index: usize, command: &Command, environment: &Environment| RealProgram {
             node: node.into(),
             command: command.clone(),
-            environment: variables(node, index, environment, bootstrap),
+            index,
+            environment: environment.clone(),
+            thread_switches: if plan.run.real_time { 0.0 } else { plan.run.thread_switches },
             group: None,
             effects: None,
             has_unique_records: false,
@@ -195,10 +201,9 @@ fn add_paths(program: &mut retrial_kernel::Program) {
     }
 }
 
-fn add(plan: &Plan, mut real: RealProgram) -> Result<(), String> {
-    if plan.run.thread_switches > 0.0 && !plan.run.real_time {
-        switch_threads(plan.run.thread_switches, &mut real.environment)?;
-    }
+fn add(plan: &Plan, real: RealProgram) -> Result<(), String> {
+    // Builds the thread-switching agent, so that a failure is reported before the trial starts.
+    real.current_version()?;
     let machines = real.machines.clone();
     let node = real.node.clone();
     let real = Arc::new(real);
@@ -206,11 +211,24 @@ fn add(plan: &Plan, mut real: RealProgram) -> Result<(), String> {
         let real = Arc::clone(&real);
         Box::pin(async move { real.run(env, start).await })
     });
-    machines.add(node, program);
+    machines.add(node.clone(), program);
+    machines.set_grace_period(&node, plan.grace_period(&node));
     Ok(())
 }
 
 impl RealProgram {
+    /// Returns the command and the environment of the plan, with the changes of the latest `deploy`.
+    fn current_version(&self) -> Result<(Command, Vec<(OsString, OsString)>), String> {
+        let Deployment { program, env } = self.machines.deployment(&self.node);
+        let mut given = self.environment.clone();
+        given.extend(env);
+        let mut environment = variables(&self.node, self.index, &given, &self.brokers);
+        if self.thread_switches > 0.0 {
+            switch_threads(self.thread_switches, &mut environment)?;
+        }
+        Ok((program.unwrap_or_else(|| self.command.clone()), environment))
+    }
+
     async fn run(self: Arc<Self>, env: Env, start: u32) -> Exit {
         let directory = match self.directories.of_machine(&self.node, &self.scenario_directory) {
             Ok(directory) => directory,
@@ -219,10 +237,14 @@ impl RealProgram {
                     .on_exit(&Termination::Failed(format!("it has no folder: {error}")), "");
             }
         };
+        let (command, environment) = match self.current_version() {
+            Ok(version) => version,
+            Err(why) => return self.on_exit(&Termination::Failed(why), ""),
+        };
         let mut program = retrial_kernel::Program {
-            file: self.command.first().map(PathBuf::from).unwrap_or_default(),
-            arguments: self.command.iter().skip(1).cloned().collect(),
-            environment: self.environment.clone(),
+            file: command.first().map(PathBuf::from).unwrap_or_default(),
+            arguments: command.iter().skip(1).cloned().collect(),
+            environment,
             directory,
             host: self.node.to_string(),
             has_disk: false,

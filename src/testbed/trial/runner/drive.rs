@@ -526,7 +526,9 @@ impl Driver {
 /// faults has no dead members.
 fn notice_window(plan: &Plan, written: &Written) -> Duration {
     let mut actions = plan.steps.iter().map(|step| &step.action);
-    if actions.all(|action| is_harmless(action) || matches!(action, Action::Stop { .. })) {
+    // A real program that is stopped may end without leaving its group.
+    let leaves = |action: &Action| matches!(action, Action::Stop { .. }) && !plan.has_programs();
+    if actions.all(|action| is_harmless(action) || leaves(action)) {
         return Duration::ZERO;
     }
     longest_session(plan).max(written.longest_session())

@@ -54,8 +54,8 @@ pub(super) fn longest_session(plan: &Plan) -> Duration {
     let simulated = plan.groups.iter().filter(|(_, group)| !group.is_program());
     let configs = simulated.filter_map(|(name, group)| group.client_configs(name).ok());
     let deployed = plan.steps.iter().filter_map(|step| {
-        let Action::Deploy { node, config } = &step.action else { return None };
-        let (name, group) = plan.group_of(&node.to_string())?;
+        let Action::Deploy { node, config, .. } = &step.action else { return None };
+        let (name, group) = plan.group_of(&node.to_string()).filter(|(_, it)| !it.is_program())?;
         group.deployed_config(name, &node.to_string(), config).ok()
     });
     let of_brokers =
@@ -189,7 +189,7 @@ fn of_group(name: &str, plan: &GroupPlan, whole: &Plan, shares: ShareGroupConfig
 
 /// True if the step restarts a member of the group with different settings.
 fn reconfigures(step: &Step, group: &GroupPlan) -> bool {
-    matches!(&step.action, Action::Deploy { node, config }
+    matches!(&step.action, Action::Deploy { node, config, .. }
         if !config.is_empty() && group.members.contains(&node.to_string()))
 }
 
