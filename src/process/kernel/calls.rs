@@ -289,7 +289,7 @@ impl Kernel {
             Sysno::sendfile => self.sendfile(call),
             Sysno::fsync | Sysno::fdatasync => self.fsync(call),
 
-            Sysno::epoll_create1 => self.epoll_create(call, call.arguments[0]),
+            Sysno::epoll_create1 => self.epoll_create(call.arguments[0]),
             Sysno::epoll_ctl => self.epoll_ctl(call),
             Sysno::epoll_pwait => self.epoll_wait(call),
             Sysno::epoll_pwait2 => self.epoll_pwait2(call),
@@ -313,6 +313,8 @@ impl Kernel {
             Sysno::sendmsg => self.sendmsg(call),
             Sysno::recvmsg => self.recvmsg(call),
             Sysno::sendmmsg => self.sendmmsg(call),
+            Sysno::recvmmsg => self.recvmmsg(call),
+            Sysno::splice => self.splice(call),
             _ => self.dispatch_rare(name, call),
         }
     }
@@ -343,7 +345,8 @@ impl Kernel {
             Sysno::pipe => self.pipe(call, 0),
             Sysno::eventfd => self.eventfd(call, 0),
             Sysno::inotify_init => self.inotify_init(call),
-            Sysno::epoll_create => self.epoll_create(call, 0),
+            Sysno::epoll_create if call.arguments[0] as i32 <= 0 => Err(Errno(libc::EINVAL)),
+            Sysno::epoll_create => self.epoll_create(0),
             Sysno::epoll_wait => self.epoll_wait(call),
             Sysno::poll => self.poll(call),
             Sysno::select => self.select(call),

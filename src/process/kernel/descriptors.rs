@@ -15,8 +15,7 @@ use crate::{
     files,
     kernel::{Kernel, Outcome},
     polling::Epoll,
-    tcp::Tcp,
-    udp::Udp,
+    sockets::SocketId,
 };
 
 /// The capacity of a pipe in bytes, Linux's default (pipe(7)).
@@ -40,16 +39,15 @@ pub(crate) enum Object {
     Random,
     /// An emulated read-only file, such as `/proc/meminfo`.
     Text(Text),
-    /// One end of a pipe or socket pair.
+    /// One end of a pipe.
     Pipe(PipeEnd),
     /// eventfd(2).
     Eventfd(Eventfd),
     /// timerfd_create(2).
     Timerfd(Timerfd),
     Epoll(Epoll),
-    Tcp(Box<Tcp>),
-    Udp(Udp),
-    /// A stub that never becomes readable: an inotify(7) instance, or an `AF_UNIX` socket from socket(2).
+    Socket(SocketId),
+    /// A stub that never becomes readable: an inotify(7) instance.
     Stub,
 }
 
@@ -64,7 +62,7 @@ impl Text {
     }
 }
 
-/// The buffer of a pipe, or of one direction of a socket pair.
+/// The buffer of a pipe.
 #[derive(Default)]
 pub(crate) struct PipeBuffer {
     pub bytes: VecDeque<u8>,
@@ -81,7 +79,6 @@ pub(crate) struct PipeBuffer {
 pub(crate) struct PipeEnd {
     pub incoming: Option<Arc<Lock<PipeBuffer>>>,
     pub outgoing: Option<Arc<Lock<PipeBuffer>>>,
-    pub is_socket: bool,
 }
 
 impl Drop for PipeEnd {
@@ -115,7 +112,7 @@ pub(crate) struct Timerfd {
 pub(crate) struct OpenFile {
     pub object: Object,
     pub is_nonblocking: bool,
-    references: usize,
+    pub references: usize,
 }
 
 /// All open objects of a program.
@@ -260,6 +257,11 @@ impl Kernel {
         (0..FIRST_VIRTUAL_FD).contains(&number) && self.process().descriptors.get(number).is_none()
     }
 
+    /// True if the descriptor belongs to the host kernel and is open there.
+    pub fn is_open_on_host(&self, number: u64) -> bool {
+        self.is_host_fd(number) && files::is_open(self.process().id, u64::from(number as u32))
+    }
+
     pub fn opened(&mut self, id: ObjectId) -> &mut OpenFile {
         self.objects.get(id).expect("an object lives as long as its descriptors")
     }
@@ -280,7 +282,7 @@ impl Kernel {
     }
 
     /// Allocates the lowest unused virtual descriptor that is at least `from` for the object.
-    fn allocate_fd(&mut self, object: ObjectId, closes_on_exec: bool, from: i32) -> i32 {
+    pub fn allocate_fd(&mut self, object: ObjectId, closes_on_exec: bool, from: i32) -> i32 {
         self.opened(object).references += 1;
         let descriptors = &mut self.process_mut().descriptors;
         let number = descriptors.lowest_unused(from);
@@ -302,8 +304,8 @@ impl Kernel {
 
     pub fn release_all(&mut self, objects: Vec<ObjectId>) {
         for object in objects {
-            if let Some(Object::Tcp(tcp)) = self.objects.release(object) {
-                self.close_connection(*tcp);
+            if let Some(Object::Socket(socket)) = self.objects.release(object) {
+                self.close_socket(socket);
             }
         }
         self.needs_retry = true;

@@ -15,7 +15,7 @@ pub struct Hosts {
     aliases: Vec<(Address, Address)>,
 }
 
-const LOCALHOST: &str = "localhost";
+pub(crate) const LOCALHOST: &str = "localhost";
 
 /// The layout of a DNS query (RFC 1035).
 const HEADER_BYTES: usize = 12;

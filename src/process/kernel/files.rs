@@ -105,6 +105,13 @@ fn status_of(process: Pid, thread: Pid) -> String {
     fs::read_to_string(format!("/proc/{process}/task/{thread}/status")).unwrap_or_default()
 }
 
+/// Returns the file mode creation mask of a process.
+pub(crate) fn umask_of(process: Pid) -> u32 {
+    let status = status_of(process, process);
+    let mask = status.lines().find_map(|line| line.strip_prefix("Umask:"));
+    u32::from_str_radix(mask.unwrap_or_default().trim(), 8).unwrap_or(0o022)
+}
+
 /// Parses a signal mask, such as `SigBlk`, from `/proc/PID/status`.
 fn signals(status: &str, name: &str) -> u64 {
     let line = status.lines().find_map(|line| line.strip_prefix(name));
@@ -201,19 +208,4 @@ impl Kernel {
             }
         }
     }
-}
-
-/// Reads from a file that another process has open, without moving its file offset.
-pub(crate) fn read_open_file(
-    process: Pid,
-    descriptor: i32,
-    position: u64,
-    length: usize,
-) -> Result<Vec<u8>, Errno> {
-    use std::os::unix::fs::FileExt as _;
-    let file = fs::File::open(format!("/proc/{process}/fd/{descriptor}"))?;
-    let mut bytes = vec![0; length];
-    let read = file.read_at(&mut bytes, position)?;
-    bytes.truncate(read);
-    Ok(bytes)
 }

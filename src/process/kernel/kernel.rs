@@ -25,12 +25,13 @@ use crate::{
     policy::Reported,
     processes::{FIRST_PID, PendingClone},
     signals::Alarm,
+    sockets::Sockets,
     time::{LocalClock, SYSCALL_COST},
     watchdog::{WATCHDOG_INTERVAL, Watchdog},
 };
 
 /// The limit on the size of a file, in bytes (`RLIMIT_FSIZE`).
-const MAX_FILE_BYTES: u64 = 1 << 30;
+pub(crate) const MAX_FILE_BYTES: u64 = 1 << 30;
 
 /// The limit on the size of the working directory, in bytes.
 pub(crate) const MAX_DIRECTORY_BYTES: u64 = 2 << 30;
@@ -162,9 +163,7 @@ pub(crate) struct Kernel {
     pub next_virtual_tid: i32,
     /// The number of futex waits so far, which orders the waiters.
     pub waits: u64,
-    /// The last connection number and ephemeral port that were allocated.
-    pub connections: u64,
-    pub ports: u16,
+    pub sockets: Sockets,
     pub clock: LocalClock,
     pub objects: Objects,
     /// True if blocked calls must be retried because something they may wait for has changed.
@@ -277,8 +276,7 @@ impl Kernel {
             pending_clones: Vec::new(),
             next_virtual_tid: FIRST_PID + 1,
             waits: 0,
-            connections: 0,
-            ports: 0,
+            sockets: Sockets::default(),
             clock: LocalClock::new(env.clock.as_ref()),
             objects: Objects::new(),
             needs_retry: false,
@@ -466,6 +464,11 @@ impl Kernel {
             0..=MAX_DIRECTORY_BYTES => Ok(()),
             _ => Err(Stop::Limit("it wrote more than 2 GiB into its folder".into())),
         }
+    }
+
+    /// True once the program has exceeded the limits on its output, so that it will be stopped.
+    pub fn has_printed_too_much(&self) -> bool {
+        self.printed.excess().is_some()
     }
 
     /// Forwards the program's output to the observer.

@@ -23,7 +23,7 @@
 //! | `noop` | calls without side effects, which a process handles on its fast path |
 //! | `descriptors` | the descriptor table: dup(2), close(2), fcntl(2) |
 //! | `streams`, `polling` | read(2) and write(2) on pipes, eventfds and timerfds; poll(2), select(2), epoll(7) |
-//! | `sockets`, `tcp`, `udp`, `dns` | the socket calls, both transports, and DNS |
+//! | `sockets`, `dns`, `splice` | TCP, UDP, Unix and netlink sockets; DNS; sendfile(2) and splice(2) |
 //! | `files`, `metadata` | writes and fsync(2); stat(2) and getdents(2) |
 //! | `hardware` | open(2), uname(2) and the emulated files in `/proc`, `/sys` and `/etc` |
 //! | `memory`, `errno` | access to the caller's memory; error numbers |
@@ -54,13 +54,12 @@ cfg_if::cfg_if! {
         mod run;
         mod signals;
         mod sockets;
+        mod splice;
         mod metadata;
         mod streams;
-        mod tcp;
         #[cfg(test)]
         mod tests;
         mod time;
-        mod udp;
         mod watchdog;
 
         pub use run::run;

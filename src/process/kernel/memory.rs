@@ -18,6 +18,30 @@ pub(crate) struct Iovec {
 /// `IOV_MAX`.
 const IOV_MAX: u64 = 1024;
 
+/// The most bytes that one call transfers (`MAX_RW_COUNT`).
+const MAX_CALL_BYTES: usize = 0x7fff_f000;
+
+/// Returns how many bytes a call transfers to or from these buffers; `EINVAL` if a length is negative.
+pub(crate) fn total_length(iovecs: &[Iovec]) -> Result<usize, Errno> {
+    iovecs.iter().try_fold(0, |total: usize, iovec| match isize::try_from(iovec.length) {
+        Ok(_) => Ok((total + iovec.length).min(MAX_CALL_BYTES)),
+        Err(_) => Err(Errno(libc::EINVAL)),
+    })
+}
+
+/// Returns what follows the first `bytes` bytes of these buffers.
+pub(crate) fn without_first(iovecs: &[Iovec], mut bytes: usize) -> Vec<Iovec> {
+    let rest = iovecs.iter().map(|iovec| {
+        let skipped = iovec.length.min(bytes);
+        bytes -= skipped;
+        Iovec {
+            address: iovec.address.wrapping_add(skipped as u64),
+            length: iovec.length - skipped,
+        }
+    });
+    rest.collect()
+}
+
 impl Kernel {
     /// Reads exactly `length` bytes.
     pub fn read_bytes(&self, address: u64, length: usize) -> Result<Vec<u8>, Errno> {

@@ -56,7 +56,7 @@ const END_OF_DIRECTORY: u64 = 1 << 40;
 const EXTERNAL_AGE_MARGIN: u64 = 10;
 
 /// The user and the group that own all of a program's files.
-static OWNER: LazyLock<(u32, u32)> =
+pub(crate) static OWNER: LazyLock<(u32, u32)> =
     LazyLock::new(|| (rustix::process::geteuid().as_raw(), rustix::process::getegid().as_raw()));
 
 /// Tells the fast path which files need no virtualisation: those outside the working directory, which includes any file
@@ -334,8 +334,7 @@ impl Kernel {
         let (mode, size) = match &self.opened(object).object {
             Object::Text(text) => (libc::S_IFREG | 0o444, text.content.len()),
             Object::Random => (libc::S_IFCHR | 0o666, 0),
-            Object::Tcp(_) | Object::Udp(_) => (libc::S_IFSOCK | 0o777, 0),
-            Object::Pipe(end) if end.is_socket => (libc::S_IFSOCK | 0o777, 0),
+            Object::Socket(_) => (libc::S_IFSOCK | 0o777, 0),
             _ => (libc::S_IFIFO | 0o600, 0),
         };
         Ok(Status { mode, size: size as u64, links: 1, ..Status::default() })
@@ -364,6 +363,11 @@ impl Kernel {
             libc::AT_FDCWD => format!("/proc/{process}/cwd").into(),
             descriptor => format!("/proc/{process}/fd/{descriptor}").into(),
         }
+    }
+
+    /// Opens what the program finds at a path with `O_PATH`; `None` unless that is where it may write.
+    pub fn open_own_file(&self, path: &Path) -> Result<Option<fs::File>, Errno> {
+        Ok(self.own_file(FileRef::path(0, 0), path)?.map(|file| file.handle))
     }
 
     /// Opens a file with `O_PATH`; `None` if it is outside the working directory.
@@ -432,7 +436,7 @@ impl Kernel {
     }
 
     /// Duplicates one of the program's descriptors into this process (pidfd_getfd(2)). Both share the file offset.
-    fn duplicate_from_program(&self, descriptor: u64) -> Option<OwnedFd> {
+    pub fn duplicate_from_program(&self, descriptor: u64) -> Option<OwnedFd> {
         let process = pidfd_open(Pid::from_raw(self.process().id)?, PidfdFlags::empty()).ok()?;
         pidfd_getfd(process, descriptor as i32, PidfdGetfdFlags::empty()).ok()
     }

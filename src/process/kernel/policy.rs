@@ -302,7 +302,7 @@ impl Kernel {
             Sysno::preadv2 => self.vectored(call, Sysno::readv, Sysno::preadv),
             Sysno::pwritev2 => self.vectored(call, Sysno::writev, Sysno::pwritev),
             // As for a file that cannot be spliced. Callers then read and write.
-            Sysno::splice | Sysno::tee | Sysno::vmsplice => Err(Errno(libc::EINVAL)),
+            Sysno::tee | Sysno::vmsplice => Err(Errno(libc::EINVAL)),
             // These are intercepted only for virtual descriptors, none of which is a regular file.
             Sysno::ftruncate | Sysno::readahead => self.object(first).and(Err(Errno(libc::EINVAL))),
             Sysno::fallocate | Sysno::sync_file_range => {

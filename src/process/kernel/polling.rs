@@ -1,20 +1,27 @@
 //! I/O multiplexing: poll(2), select(2) and epoll(7).
 
-use std::task::Context;
-
 use retrial_trap::Syscall;
 
 use crate::{
     descriptors::{Object, ObjectId, PIPE_BYTES, PipeEnd},
     errno::Errno,
     kernel::{Kernel, On, Outcome, Wait},
+    time::SECOND,
 };
 
-const IN: u32 = libc::EPOLLIN as u32;
-const OUT: u32 = libc::EPOLLOUT as u32;
-const ERROR: u32 = libc::EPOLLERR as u32;
-const HANG_UP: u32 = libc::EPOLLHUP as u32;
-const READ_HANG_UP: u32 = libc::EPOLLRDHUP as u32;
+pub(crate) const IN: u32 = (libc::EPOLLIN | libc::EPOLLRDNORM) as u32;
+pub(crate) const OUT: u32 = (libc::EPOLLOUT | libc::EPOLLWRNORM) as u32;
+pub(crate) const URGENT: u32 = libc::EPOLLPRI as u32;
+pub(crate) const ERROR: u32 = libc::EPOLLERR as u32;
+pub(crate) const HANG_UP: u32 = libc::EPOLLHUP as u32;
+pub(crate) const READ_HANG_UP: u32 = libc::EPOLLRDHUP as u32;
+const INVALID: u32 = libc::POLLNVAL as u32;
+
+/// The limit on the descriptors of one poll(2) or select(2).
+const MAX_POLLED: usize = 1 << 16;
+
+/// How deeply epoll instances may be nested (`EP_MAX_NESTS`).
+const MAX_NESTING: usize = 4;
 
 /// The size of `struct epoll_event` and the offset of its `data`. The struct is packed only on x86-64.
 #[cfg(target_arch = "x86_64")]
@@ -37,6 +44,8 @@ pub(crate) struct Epoll {
     interests: Vec<Interest>,
     /// Where the next scan of the interest list starts, so that no descriptor starves.
     next: usize,
+    /// The most levels of other instances that have ever contained this one.
+    above: usize,
 }
 
 #[derive(Clone, Copy)]
@@ -61,16 +70,14 @@ impl Epoll {
 impl Kernel {
     /// Returns the object's readiness, and registers the kernel's waker for changes to it.
     pub fn readiness(&mut self, id: ObjectId) -> Readiness {
-        let waker = self.waker();
         let now = self.clock.now;
-        let context = &mut Context::from_waker(&waker);
         match &mut self.opened(id).object {
-            Object::Tcp(tcp) => tcp.readiness(context),
-            Object::Udp(udp) => udp.readiness(),
+            &mut Object::Socket(socket) => self.socket_readiness(socket),
             Object::Pipe(end) => pipe_readiness(end),
             Object::Eventfd(eventfd) => {
                 let readable = if eventfd.value > 0 { IN } else { 0 };
-                Readiness { events: readable | OUT, edge: eventfd.writes }
+                let writable = if eventfd.value < u64::MAX - 1 { OUT } else { 0 };
+                Readiness { events: readable | writable, edge: eventfd.writes }
             }
             Object::Timerfd(timer) => {
                 let has_ended = timer.deadline.is_some_and(|deadline| deadline <= now);
@@ -79,17 +86,22 @@ impl Kernel {
             }
             Object::Output(_) => Readiness { events: OUT, edge: 0 },
             Object::Random | Object::Text(_) => Readiness { events: IN | OUT, edge: 0 },
-            Object::Epoll(epoll) => {
-                let interests = epoll.interests.clone();
-                let mut ready = interests.into_iter().filter(|one| self.is_wanted(one));
-                Readiness { events: if ready.next().is_some() { IN } else { 0 }, edge: 0 }
-            }
+            Object::Epoll(_) => self.epoll_readiness(id),
             Object::Stub => Readiness::default(),
         }
     }
 
-    fn is_wanted(&mut self, interest: &Interest) -> bool {
-        self.readiness(interest.object).events & (interest.events | ERROR | HANG_UP) != 0
+    /// An epoll instance is readable if it has an event to report.
+    fn epoll_readiness(&mut self, id: ObjectId) -> Readiness {
+        let mut ready = Readiness::default();
+        for mut interest in self.epoll(id).map(|epoll| epoll.interests.clone()).unwrap_or_default()
+        {
+            if self.event_of(&mut interest).is_some() {
+                ready.events = IN;
+                ready.edge = ready.edge.wrapping_add(interest.reported_edge.unwrap_or(0));
+            }
+        }
+        ready
     }
 
     /// Returns the `revents` of a descriptor. Host descriptors are files, which are always ready.
@@ -97,12 +109,12 @@ impl Kernel {
         if number < 0 {
             return 0;
         }
-        if self.is_host_fd(number as u64) {
+        if self.is_open_on_host(number as u64) {
             return wanted & (IN | OUT);
         }
         match self.object(number as u64) {
             Ok(object) => self.readiness(object).events & (wanted | ERROR | HANG_UP),
-            Err(_) => libc::POLLNVAL as u32,
+            Err(_) => INVALID,
         }
     }
 
@@ -114,18 +126,20 @@ impl Kernel {
 
     pub fn ppoll(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         let deadline = self.deadline(call.arguments[2])?;
-        self.poll_all(call, deadline)
+        let outcome = self.poll_all(call, deadline)?;
+        Ok(self.with_time_left(outcome, call.arguments[2], deadline, 1))
     }
 
     /// The common part of poll(2) and ppoll(2): fills in an array of `struct pollfd`.
     fn poll_all(&mut self, call: &Syscall, deadline: Option<u64>) -> Result<Outcome, Errno> {
         let [address, count, ..] = call.arguments;
-        if count > 1 << 16 {
+        let count = count as u32 as usize;
+        if count > MAX_POLLED {
             return Err(Errno(libc::EINVAL));
         }
         let before = match self.thread().previous_wait {
             Some(_) => std::mem::take(&mut self.thread_mut().polled),
-            None => self.read_bytes(address, 8 * count as usize)?,
+            None => self.read_bytes(address, 8 * count)?,
         };
         let mut bytes = before.clone();
         let mut ready = 0;
@@ -142,6 +156,26 @@ impl Kernel {
         }
         self.thread_mut().polled = bytes;
         Ok(self.return_or_block(ready, deadline))
+    }
+
+    /// If the call returns, stores the rest of its timeout at `address`, with the fraction in units of so many
+    /// nanoseconds. As on Linux, a timeout in read-only memory is no error.
+    fn with_time_left(
+        &self,
+        outcome: Outcome,
+        address: u64,
+        deadline: Option<u64>,
+        unit: u64,
+    ) -> Outcome {
+        let earlier = self.thread().previous_wait.as_ref();
+        // Otherwise no time has passed.
+        if let (Outcome::Return(_), Some(earlier)) = (&outcome, earlier)
+            && let Some(deadline) = deadline.and(earlier.deadline)
+        {
+            let left = deadline.saturating_sub(self.clock.now);
+            let _ = self.write_words(address, &[left / SECOND, left % SECOND / unit]);
+        }
+        outcome
     }
 
     /// Returns the number of ready descriptors, or blocks if there is none and the deadline has not passed.
@@ -164,25 +198,37 @@ impl Kernel {
             0 => None,
             address => {
                 let [seconds, micros] = self.read_words(address)?;
-                Some(self.clock.now + seconds * 1_000_000_000 + micros * 1000)
+                if (seconds | micros) as i64 <= -1 {
+                    return Err(Errno(libc::EINVAL));
+                }
+                let timeout =
+                    seconds.saturating_mul(SECOND).saturating_add(micros.saturating_mul(1000));
+                Some(self.clock.now.saturating_add(timeout))
             }
         };
-        self.select_all(call, deadline)
+        let outcome = self.select_all(call, deadline)?;
+        Ok(self.with_time_left(outcome, call.arguments[4], deadline, 1000))
     }
 
     pub fn pselect(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         let deadline = self.deadline(call.arguments[4])?;
-        self.select_all(call, deadline)
+        let outcome = self.select_all(call, deadline)?;
+        Ok(self.with_time_left(outcome, call.arguments[4], deadline, 1))
     }
 
     /// The common part of select(2) and pselect(2): fills in `readfds`, `writefds` and `exceptfds`.
     fn select_all(&mut self, call: &Syscall, deadline: Option<u64>) -> Result<Outcome, Errno> {
         let [count, sets @ .., _, _] = call.arguments;
-        let count = (count as usize).min(libc::FD_SETSIZE);
+        let count = usize::try_from(count as i32).map_err(|_| Errno(libc::EINVAL))?.min(MAX_POLLED);
+        // Programs pass their limit on open files with sets of `FD_SETSIZE` bits. Linux reads only as far as its table.
+        let descriptors = &self.process().descriptors;
+        let highest =
+            (libc::FD_SETSIZE..count).rfind(|number| descriptors.get(*number as i32).is_some());
+        let count = count.min(highest.map_or(libc::FD_SETSIZE, |highest| highest + 1));
         let length = count.div_ceil(64) * 8;
         let mut ready = 0;
         let mut results = Vec::new();
-        for (set, wanted) in sets.into_iter().zip([IN | HANG_UP | ERROR, OUT | ERROR, 0]) {
+        for (set, wanted) in sets.into_iter().zip([IN | HANG_UP | ERROR, OUT | ERROR, URGENT]) {
             if set == 0 {
                 continue;
             }
@@ -190,7 +236,11 @@ impl Kernel {
             let mut found = vec![0; length];
             for number in (0..count).filter(|number| requested[number / 8] >> (number % 8) & 1 == 1)
             {
-                if self.poll_one(number as i32, wanted) & wanted != 0 {
+                let events = self.poll_one(number as i32, wanted);
+                if events == INVALID {
+                    return Err(Errno(libc::EBADF));
+                }
+                if events & wanted != 0 {
                     found[number / 8] |= 1 << (number % 8);
                     ready += 1;
                 }
@@ -207,7 +257,10 @@ impl Kernel {
         Ok(outcome)
     }
 
-    pub fn epoll_create(&mut self, _call: &Syscall, flags: u64) -> Result<Outcome, Errno> {
+    pub fn epoll_create(&mut self, flags: u64) -> Result<Outcome, Errno> {
+        if flags as i32 & !libc::EPOLL_CLOEXEC != 0 {
+            return Err(Errno(libc::EINVAL));
+        }
         self.open_object(Object::Epoll(Epoll::default()), flags)
     }
 
@@ -218,14 +271,43 @@ impl Kernel {
         }
     }
 
+    /// Looks up the descriptor that should be an epoll instance; `EINVAL` if it is a host file.
+    fn epoll_at(&mut self, number: u64) -> Result<ObjectId, Errno> {
+        if self.is_open_on_host(number) { Err(Errno(libc::EINVAL)) } else { self.object(number) }
+    }
+
+    /// Returns how many levels of epoll instances begin at this object; `ELOOP` if `outer` is among them.
+    fn nesting(&mut self, object: ObjectId, outer: ObjectId) -> Result<usize, Errno> {
+        if object == outer {
+            return Err(Errno(libc::ELOOP));
+        }
+        let Ok(epoll) = self.epoll(object) else { return Ok(0) };
+        let inner: Vec<ObjectId> = epoll.interests.iter().map(|interest| interest.object).collect();
+        inner.into_iter().try_fold(1, |deepest, one| Ok(deepest.max(1 + self.nesting(one, outer)?)))
+    }
+
+    /// Records that an epoll instance now has `above` levels of others above it.
+    fn nest(&mut self, object: ObjectId, above: usize) {
+        let Ok(epoll) = self.epoll(object) else { return };
+        if epoll.above < above {
+            epoll.above = above;
+            for interest in epoll.interests.clone() {
+                self.nest(interest.object, above + 1);
+            }
+        }
+    }
+
     pub fn epoll_ctl(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         let [epoll, operation, number, event, ..] = call.arguments;
-        let epoll = self.object(epoll)?;
+        let epoll = self.epoll_at(epoll)?;
         let descriptor = number as i32;
-        if self.is_host_fd(number) {
+        if self.is_open_on_host(number) {
             return Err(Errno(libc::EPERM));
         }
         let object = self.object(number)?;
+        if object == epoll {
+            return Err(Errno(libc::EINVAL));
+        }
         let operation = operation as i32;
         let mut interest = Interest {
             descriptor,
@@ -243,12 +325,21 @@ impl Kernel {
             let data = bytes[data..].first_chunk().expect("its data have 8 bytes");
             interest.data = u64::from_ne_bytes(*data);
         }
+        if operation == libc::EPOLL_CTL_ADD {
+            let above = self.epoll(epoll)?.above;
+            if above + self.nesting(object, epoll)? > MAX_NESTING {
+                return Err(Errno(libc::ELOOP));
+            }
+            self.nest(object, above + 1);
+        }
         let interests = &mut self.epoll(epoll)?.interests;
-        let known = interests.iter().position(|one| one.descriptor == descriptor);
+        // A number may have been closed and reused while a duplicate keeps its first object open.
+        let known =
+            interests.iter().position(|one| (one.descriptor, one.object) == (descriptor, object));
         match (operation, known) {
             (libc::EPOLL_CTL_ADD, Some(_)) => return Err(Errno(libc::EEXIST)),
             (libc::EPOLL_CTL_ADD, None) => interests.push(interest),
-            (_, None) => return Err(Errno(libc::ENOENT)),
+            (libc::EPOLL_CTL_MOD | libc::EPOLL_CTL_DEL, None) => return Err(Errno(libc::ENOENT)),
             (libc::EPOLL_CTL_MOD, Some(known)) => interests[known] = interest,
             (libc::EPOLL_CTL_DEL, Some(known)) => drop(interests.remove(known)),
             _ => return Err(Errno(libc::EINVAL)),
@@ -269,12 +360,13 @@ impl Kernel {
 
     fn epoll_events(&mut self, call: &Syscall, deadline: Option<u64>) -> Result<Outcome, Errno> {
         let [epoll, address, max_events, ..] = call.arguments;
-        let id = self.object(epoll)?;
+        let id = self.epoll_at(epoll)?;
         let epoll = self.epoll(id)?;
         let start = epoll.next;
         let mut interests = epoll.interests.clone();
         let count = interests.len();
-        let max_events = usize::try_from(max_events as i32).map_err(|_| Errno(libc::EINVAL))?;
+        let max_events = usize::try_from(max_events as i32).ok().filter(|most| *most > 0);
+        let max_events = max_events.ok_or(Errno(libc::EINVAL))?;
         let (size, data) = EVENT;
         let mut events = Vec::new();
         let mut next = start;
@@ -318,23 +410,23 @@ fn pipe_readiness(end: &PipeEnd) -> Readiness {
     let mut ready = Readiness::default();
     if let Some(incoming) = &end.incoming {
         let incoming = incoming.lock();
-        if !incoming.bytes.is_empty() || incoming.is_write_closed && end.is_socket {
+        if !incoming.bytes.is_empty() {
             ready.events |= IN;
         }
         if incoming.is_write_closed {
-            ready.events |= if end.is_socket { READ_HANG_UP | HANG_UP } else { HANG_UP };
+            ready.events |= HANG_UP;
         }
-        ready.edge += incoming.writes;
+        ready.edge += incoming.writes + u64::from(incoming.is_write_closed);
     }
     if let Some(outgoing) = &end.outgoing {
         let outgoing = outgoing.lock();
-        if outgoing.is_read_closed && !end.is_socket {
+        if outgoing.is_read_closed {
             ready.events |= ERROR;
         }
-        if outgoing.bytes.len() < PIPE_BYTES {
+        if outgoing.bytes.len() + libc::PIPE_BUF <= PIPE_BYTES {
             ready.events |= OUT;
         }
-        ready.edge += outgoing.reads;
+        ready.edge += outgoing.reads + u64::from(outgoing.is_read_closed);
     }
     ready
 }

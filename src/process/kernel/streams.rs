@@ -1,20 +1,30 @@
 //! read(2), write(2) and related calls on virtual descriptors, and the calls that create pipes, eventfds and timerfds.
 
 use retrial_env::Lock;
-use std::{sync::Arc, task::Context};
+use std::sync::Arc;
 
 use retrial_trap::Syscall;
 
 use crate::{
     descriptors::{Eventfd, Object, ObjectId, PIPE_BYTES, PipeBuffer, PipeEnd, Text, Timerfd},
     errno::Errno,
-    files,
     kernel::{Kernel, On, Outcome, Wait},
-    memory::Iovec,
+    memory::{Iovec, total_length, without_first},
+    polling::{ERROR, HANG_UP, OUT},
 };
 
-/// The most bytes that one call transfers.
+/// The most bytes that one read transfers, and the largest datagram.
 pub(crate) const MAX_TRANSFER_BYTES: usize = 1 << 20;
+
+/// How many bytes of a long write are copied at a time.
+pub(crate) const CHUNK_BYTES: usize = 128 << 10;
+
+/// What a blocked call wants to do with an object.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Direction {
+    Read,
+    Write,
+}
 
 impl Kernel {
     /// Returns the buffers of a read or write call, whether vectored or not.
@@ -33,53 +43,58 @@ impl Kernel {
         }
         let object = self.object(call.arguments[0])?;
         let iovecs = self.iovecs(call)?;
-        self.receive(object, &iovecs, 0)
-    }
-
-    /// Reads from an object into the caller's buffers. `flags` are those of recv(2).
-    pub fn receive(
-        &mut self,
-        object: ObjectId,
-        iovecs: &[Iovec],
-        flags: i32,
-    ) -> Result<Outcome, Errno> {
-        let limit = iovecs.iter().map(|iovec| iovec.length).sum::<usize>().min(MAX_TRANSFER_BYTES);
-        match self.try_read(object, limit, flags & libc::MSG_PEEK != 0)? {
+        let limit = total_length(&iovecs)?.min(MAX_TRANSFER_BYTES);
+        if limit == 0 && matches!(self.opened(object).object, Object::Pipe(_) | Object::Socket(_)) {
+            return Ok(Outcome::Return(0));
+        }
+        match self.try_read(object, limit, false)? {
             Some(bytes) => {
-                self.scatter(iovecs, &bytes)?;
+                self.scatter(&iovecs, &bytes)?;
                 Ok(Outcome::Return(bytes.len() as i64))
             }
-            None => self.wait_for(object, flags),
+            None => self.wait_for(object, Direction::Read, 0, 0),
         }
     }
 
-    /// Blocks until the object may be ready; `EAGAIN` if the descriptor or the call is non-blocking.
-    pub fn wait_for(&mut self, object: ObjectId, flags: i32) -> Result<Outcome, Errno> {
+    /// Blocks until the object may be ready, unless the descriptor or the call's `MSG_*` flags forbid that or the
+    /// socket's timeout has passed. A call that ends so returns `done`, what it has transferred, or else `EAGAIN`.
+    pub fn wait_for(
+        &mut self,
+        object: ObjectId,
+        direction: Direction,
+        flags: i32,
+        done: usize,
+    ) -> Result<Outcome, Errno> {
         let now = self.clock.now;
-        let opened = self.opened(object);
-        if opened.is_nonblocking || flags & libc::MSG_DONTWAIT != 0 {
-            return Err(Errno(libc::EAGAIN));
-        }
-        let timeout = match &opened.object {
-            Object::Tcp(tcp) => tcp.timeout,
-            Object::Udp(udp) => udp.timeout,
-            _ => None,
-        };
+        let timeout = self.as_socket(object).and_then(|id| self.socket_timeout(id, direction));
         let deadline = match &self.thread().previous_wait {
             Some(earlier) => earlier.deadline,
-            None => timeout.map(|timeout| now + timeout),
+            None => timeout.and_then(|timeout| now.checked_add(timeout)),
         };
-        Ok(Outcome::Block(Wait { on: On::Io, deadline, timeout_result: -i64::from(libc::EAGAIN) }))
+        let may_wait = !self.opened(object).is_nonblocking
+            && flags & libc::MSG_DONTWAIT == 0
+            && deadline.is_none_or(|deadline| deadline > now);
+        let timeout_result = if done > 0 { done as i64 } else { -i64::from(libc::EAGAIN) };
+        match done {
+            _ if may_wait => Ok(Outcome::Block(Wait { on: On::Io, deadline, timeout_result })),
+            0 => Err(Errno(libc::EAGAIN)),
+            _ => Ok(Outcome::Return(timeout_result)),
+        }
+    }
+
+    /// Returns what the current call had transferred when it blocked in [`Self::wait_for`].
+    pub fn transferred(&self) -> usize {
+        let wait = self.thread().previous_wait.as_ref();
+        wait.map_or(0, |wait| wait.timeout_result.max(0) as usize)
     }
 
     /// Reads up to `limit` bytes from an object. Returns no bytes at end of file, and `None` if the read would block.
-    fn try_read(
+    pub fn try_read(
         &mut self,
         id: ObjectId,
         limit: usize,
         peeks: bool,
     ) -> Result<Option<Vec<u8>>, Errno> {
-        let waker = self.waker();
         let now = self.clock.now;
         let taken = match &mut self.opened(id).object {
             Object::Random => return Ok(Some(self.random_bytes(limit))),
@@ -105,19 +120,11 @@ impl Kernel {
             Object::Timerfd(timer) => {
                 timer.take_expirations(now).map(|ends| ends.to_ne_bytes().to_vec())
             }
-            Object::Tcp(tcp) => {
-                let received = tcp.receive(&mut Context::from_waker(&waker), limit, peeks)?;
-                if let (Some(bytes), Some(connection), false) = (&received, tcp.number, peeks) {
-                    let observer = Arc::clone(&self.observer);
-                    observer.on_receive(connection, bytes);
-                }
-                received
-            }
-            Object::Udp(udp) => udp.receive(limit),
+            &mut Object::Socket(socket) => return self.read_socket(socket, limit, peeks),
             Object::Stub => None,
             Object::Output(_) | Object::Epoll(_) => return Err(Errno(libc::EINVAL)),
         };
-        if taken.as_ref().is_some_and(|bytes| !bytes.is_empty()) {
+        if !peeks && taken.as_ref().is_some_and(|bytes| !bytes.is_empty()) {
             self.needs_retry = true;
         }
         Ok(taken)
@@ -125,40 +132,82 @@ impl Kernel {
 
     pub fn write(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         if self.is_host_fd(call.arguments[0]) {
-            let length = self.iovecs(call)?.iter().map(|iovec| iovec.length).sum();
+            let length = total_length(&self.iovecs(call)?)?;
             return self.write_file(call, length);
         }
         let object = self.object(call.arguments[0])?;
         let iovecs = self.iovecs(call)?;
-        let bytes = self.gather(&iovecs, MAX_TRANSFER_BYTES)?;
-        self.send(object, &bytes, 0)
+        if [libc::SYS_pwrite64, libc::SYS_pwritev].contains(&call.number.into()) {
+            return Err(Errno(libc::ESPIPE));
+        }
+        match self.opened(object).object {
+            Object::Socket(_) => self.send_plain(call.arguments[0], &iovecs),
+            Object::Pipe(_) | Object::Output(_) => {
+                let write = |kernel: &mut Kernel, bytes: &[u8]| kernel.try_write(object, bytes);
+                self.write_whole(object, &iovecs, 0, self.transferred(), write)
+            }
+            _ => match self.try_write(object, &self.gather(&iovecs, MAX_TRANSFER_BYTES)?)? {
+                Some(written) => Ok(Outcome::Return(written as i64)),
+                None => self.wait_for(object, Direction::Write, 0, 0),
+            },
+        }
     }
 
-    /// Writes to an object, and raises `SIGPIPE` on `EPIPE`. `flags` are those of send(2).
-    pub fn send(&mut self, object: ObjectId, bytes: &[u8], flags: i32) -> Result<Outcome, Errno> {
-        match self.try_write(object, bytes) {
-            Ok(Some(written)) => Ok(Outcome::Return(written as i64)),
-            Ok(None) => self.wait_for(object, flags),
-            Err(Errno(libc::EPIPE)) if flags & libc::MSG_NOSIGNAL == 0 => {
-                self.signal_caller(libc::SIGPIPE)?;
-                Err(Errno(libc::EPIPE))
+    /// Writes all that follows the first `done` bytes to a byte stream, blocking as often as it takes. `flags` are
+    /// those of send(2), and `write` behaves as [`Self::try_write`].
+    pub fn write_whole(
+        &mut self,
+        object: ObjectId,
+        iovecs: &[Iovec],
+        flags: i32,
+        mut done: usize,
+        mut write: impl FnMut(&mut Kernel, &[u8]) -> Result<Option<usize>, Errno>,
+    ) -> Result<Outcome, Errno> {
+        let total = total_length(iovecs)?;
+        while !self.is_still_full(object) {
+            let bytes = match done {
+                0 => self.gather(iovecs, CHUNK_BYTES),
+                _ => self.gather(
+                    &without_first(iovecs, done),
+                    CHUNK_BYTES.min(total.saturating_sub(done)),
+                ),
+            };
+            match bytes.and_then(|bytes| write(self, &bytes)) {
+                Ok(Some(written)) => done += written,
+                Ok(None) => break,
+                Err(error) if done == 0 => return self.fail_write(error, flags),
+                Err(error) => {
+                    // A pipe raises `SIGPIPE` even so. A socket leaves its error to the next call.
+                    match self.as_socket(object) {
+                        Some(socket) => self.postpone_error(socket, error),
+                        None => drop(self.fail_write::<()>(error, flags)),
+                    }
+                    return Ok(Outcome::Return(done as i64));
+                }
             }
-            Err(error) => Err(error),
+            if done >= total || self.has_printed_too_much() {
+                return Ok(Outcome::Return(done as i64));
+            }
         }
+        self.wait_for(object, Direction::Write, flags, done)
+    }
+
+    /// True if the current call is a blocked write that need not try again yet, which saves copying its data.
+    pub fn is_still_full(&mut self, object: ObjectId) -> bool {
+        self.thread().previous_wait.is_some()
+            && self.readiness(object).events & (OUT | ERROR | HANG_UP) == 0
+    }
+
+    /// Returns the error of a write, and raises `SIGPIPE` if that is `EPIPE`. `flags` are those of send(2).
+    pub fn fail_write<T>(&mut self, error: Errno, flags: i32) -> Result<T, Errno> {
+        if error == Errno(libc::EPIPE) && flags & libc::MSG_NOSIGNAL == 0 {
+            self.signal_caller(libc::SIGPIPE)?;
+        }
+        Err(error)
     }
 
     /// Writes to an object and returns the number of bytes written; `None` if the write would block.
-    fn try_write(&mut self, id: ObjectId, bytes: &[u8]) -> Result<Option<usize>, Errno> {
-        let waker = self.waker();
-        if let Object::Tcp(tcp) = &self.opened(id).object
-            && let Some(connection) = tcp.number
-        {
-            self.observer.before_send(connection);
-            if !self.observer.is_alive() {
-                // A fault triggered by this send has stopped the machine.
-                return Ok(None);
-            }
-        }
+    pub fn try_write(&mut self, id: ObjectId, bytes: &[u8]) -> Result<Option<usize>, Errno> {
         let put = match &mut self.opened(id).object {
             Object::Output(output) => {
                 let output = *output;
@@ -171,6 +220,9 @@ impl Kernel {
             }
             Object::Eventfd(eventfd) => {
                 let number = bytes.first_chunk().ok_or(Errno(libc::EINVAL))?;
+                if *number == [u8::MAX; 8] {
+                    return Err(Errno(libc::EINVAL));
+                }
                 let sum = eventfd.value.checked_add(u64::from_ne_bytes(*number));
                 sum.filter(|sum| *sum < u64::MAX).map(|sum| {
                     eventfd.value = sum;
@@ -178,24 +230,13 @@ impl Kernel {
                     8
                 })
             }
-            Object::Tcp(tcp) => {
-                let sent = tcp.send(&mut Context::from_waker(&waker), bytes)?;
-                if let (Some(length), Some(connection)) = (sent, tcp.number) {
-                    let observer = Arc::clone(&self.observer);
-                    observer.on_send(connection, &bytes[..length]);
-                }
-                sent
-            }
-            Object::Udp(udp) => {
-                let server = udp.peer.ok_or(Errno(libc::EDESTADDRREQ))?;
-                return self.send_datagram(id, bytes, server).map(Some);
-            }
+            &mut Object::Socket(socket) => return self.write_socket(socket, bytes),
             Object::Random => Some(bytes.len()),
             Object::Text(_) | Object::Timerfd(_) | Object::Epoll(_) | Object::Stub => {
                 return Err(Errno(libc::EINVAL));
             }
         };
-        self.needs_retry = true;
+        self.needs_retry |= put.is_some();
         Ok(put)
     }
 
@@ -241,13 +282,16 @@ impl Kernel {
                 self.opened(object).is_nonblocking = self.read_int(argument)? != 0;
             }
             libc::FIONREAD => {
-                let readable = self.readable(object);
+                let readable = self.readable(object)?;
                 self.write_int(argument, readable as i32)?;
             }
             libc::FIOCLEX | libc::FIONCLEX => {
                 if let Some(descriptor) = self.process_mut().descriptors.get_mut(number as i32) {
                     descriptor.closes_on_exec = request as libc::Ioctl == libc::FIOCLEX;
                 }
+            }
+            _ if self.as_socket(object).is_some() => {
+                self.socket_ioctl(u64::from(request as u32), argument)?;
             }
             // No virtual descriptor is a terminal.
             _ => return Err(Errno(libc::ENOTTY)),
@@ -256,22 +300,23 @@ impl Kernel {
     }
 
     /// Returns the number of bytes that can be read without blocking (`FIONREAD`).
-    fn readable(&mut self, id: ObjectId) -> usize {
-        let waker = self.waker();
-        match &mut self.opened(id).object {
-            Object::Text(text) => text.content.len() - text.position,
-            Object::Pipe(PipeEnd { incoming: Some(incoming), .. }) => incoming.lock().bytes.len(),
-            Object::Tcp(tcp) => tcp.readable(&mut Context::from_waker(&waker)),
-            Object::Udp(udp) => udp.readable(),
-            _ => 0,
+    fn readable(&mut self, id: ObjectId) -> Result<usize, Errno> {
+        match &self.opened(id).object {
+            Object::Text(text) => Ok(text.content.len() - text.position),
+            Object::Pipe(end) => {
+                let buffer = end.incoming.as_ref().or(end.outgoing.as_ref());
+                Ok(buffer.map_or(0, |buffer| buffer.lock().bytes.len()))
+            }
+            &Object::Socket(socket) => self.socket_readable(socket),
+            _ => Ok(0),
         }
     }
 
     /// pipe(2) and pipe2(2).
     pub fn pipe(&mut self, call: &Syscall, flags: u64) -> Result<Outcome, Errno> {
         let queue = Some(Arc::new(Lock::new(PipeBuffer::default())));
-        let reader = PipeEnd { incoming: queue.clone(), outgoing: None, is_socket: false };
-        let writer = PipeEnd { incoming: None, outgoing: queue, is_socket: false };
+        let reader = PipeEnd { incoming: queue.clone(), outgoing: None };
+        let writer = PipeEnd { incoming: None, outgoing: queue };
         self.open_pair([Object::Pipe(reader), Object::Pipe(writer)], flags, call.arguments[0])
     }
 
@@ -331,27 +376,6 @@ impl Kernel {
     pub fn inotify_init(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         self.open_object(Object::Stub, call.arguments[0])
     }
-
-    /// sendfile(2).
-    pub fn sendfile(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
-        let [to, from, offset, length, ..] = call.arguments;
-        if self.is_host_fd(to) && self.is_host_fd(from) {
-            return Ok(Outcome::PassThrough);
-        }
-        // A null offset would require updating the file offset. On `EINVAL`, programs fall back to read and write.
-        if offset == 0 || !self.is_host_fd(from) {
-            return Err(Errno(libc::EINVAL));
-        }
-        let [position] = self.read_words(offset)?;
-        let length = (length as usize).min(MAX_TRANSFER_BYTES);
-        let bytes = files::read_open_file(self.process().id, from as i32, position, length)?;
-        let object = self.object(to)?;
-        let outcome = self.send(object, &bytes, 0)?;
-        if let Outcome::Return(sent) = outcome {
-            self.write_words(offset, &[position + sent as u64])?;
-        }
-        Ok(outcome)
-    }
 }
 
 impl Timerfd {
@@ -377,13 +401,16 @@ fn take_from(queue: &mut PipeBuffer, limit: usize, peeks: bool) -> Option<Vec<u8
     Some(queue.bytes.drain(..length).collect())
 }
 
-/// Writes as many bytes as fit into a pipe's buffer; `None` if it is full.
+/// Writes as many bytes as fit into a pipe's buffer; `None` if it is full. Up to `PIPE_BUF` bytes are never split.
 fn put_into(queue: &mut PipeBuffer, bytes: &[u8]) -> Result<Option<usize>, Errno> {
+    if bytes.is_empty() {
+        return Ok(Some(0));
+    }
     if queue.is_read_closed {
         return Err(Errno(libc::EPIPE));
     }
     let capacity = PIPE_BYTES.saturating_sub(queue.bytes.len()).min(bytes.len());
-    if capacity == 0 && !bytes.is_empty() {
+    if capacity < bytes.len().min(libc::PIPE_BUF) {
         return Ok(None);
     }
     queue.bytes.extend(&bytes[..capacity]);

@@ -13,6 +13,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use crate::{Hosts, Observer, Output, Program, Termination, Writer, run};
 
 mod policy;
+mod sockets;
 
 /// The output of a program, and when it ended.
 #[derive(Clone, PartialEq, Debug)]
@@ -56,6 +57,7 @@ impl Observer for Printed {
 
 /// An echo server that converts to upper case.
 async fn shout(env: Env) {
+    env.tasks.spawn("call back", Box::pin(sockets::call_back(env.clone())));
     let mut listener = env.network.listen(Address::new("0.0.0.0", 7)).await.unwrap();
     loop {
         let (mut stream, _) = listener.accept().await.unwrap();

@@ -260,6 +260,26 @@ impl Supervisor {
         if number < 0 { Err(io::Error::last_os_error()) } else { Ok(()) }
     }
 
+    /// Installs a descriptor in the caller under the lowest free number, and returns that number.
+    pub fn install_fd(
+        &self,
+        call: &Syscall,
+        descriptor: BorrowedFd,
+        closes_on_exec: bool,
+    ) -> io::Result<i32> {
+        let mut given = libc::seccomp_notif_addfd {
+            id: call.id,
+            flags: 0,
+            srcfd: descriptor.as_raw_fd() as u32,
+            newfd: 0,
+            newfd_flags: if closes_on_exec { libc::O_CLOEXEC as u32 } else { 0 },
+        };
+        let request = libc::SECCOMP_IOCTL_NOTIF_ADDFD;
+        // SAFETY: the pointer is to a live struct of the type that this ioctl reads.
+        let number = unsafe { libc::ioctl(self.listener.as_raw_fd(), request, &raw mut given) };
+        if number < 0 { Err(io::Error::last_os_error()) } else { Ok(number) }
+    }
+
     /// Starts watching a descendant process, so that [`Self::next`] reports its exit.
     pub fn watch(&mut self, process: Pid) -> io::Result<()> {
         self.processes.insert(process, open_pidfd(process)?);

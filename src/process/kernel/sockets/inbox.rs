@@ -1,0 +1,163 @@
+//! The receive queue of a socket.
+
+use std::{collections::VecDeque, net::IpAddr};
+
+use super::{
+    address::Name,
+    control::{Credentials, Right},
+};
+
+/// What a queued message costs beyond its data, in bytes: about the size of Linux's `sk_buff`.
+const MESSAGE_OVERHEAD: usize = 768;
+
+/// What travels with the data of a message.
+#[derive(Clone, Default)]
+pub(super) struct Envelope {
+    pub from: Option<Name>,
+    /// Unix sockets: the descriptors that are passed, and who sent them.
+    pub rights: Vec<Right>,
+    pub credentials: Option<Credentials>,
+    /// UDP: the fields of the IP header.
+    pub header: Option<IpHeader>,
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct IpHeader {
+    pub to: IpAddr,
+    pub hop_limit: i32,
+    pub traffic_class: i32,
+}
+
+struct Message {
+    bytes: VecDeque<u8>,
+    envelope: Envelope,
+}
+
+/// The result of a read.
+#[derive(Default)]
+pub(super) struct Received {
+    pub bytes: Vec<u8>,
+    /// The size of the whole datagram; for a stream, that of `bytes`.
+    pub length: usize,
+    pub envelope: Envelope,
+}
+
+#[derive(Default)]
+pub(super) struct Inbox {
+    messages: VecDeque<Message>,
+    bytes: usize,
+}
+
+/// Copies the first `length` bytes of a queue.
+fn copy_front(from: &VecDeque<u8>, length: usize, into: &mut Vec<u8>) {
+    let (front, back) = from.as_slices();
+    let first = length.min(front.len());
+    into.extend_from_slice(&front[..first]);
+    into.extend_from_slice(&back[..length - first]);
+}
+
+impl Inbox {
+    pub fn is_empty(&self) -> bool {
+        self.messages.is_empty()
+    }
+
+    pub fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    /// Returns how much of a socket buffer the queue occupies, in bytes.
+    pub fn footprint(&self) -> usize {
+        self.bytes + MESSAGE_OVERHEAD * self.messages.len()
+    }
+
+    /// Returns the size of the next datagram; 0 if there is none.
+    pub fn next_length(&self) -> usize {
+        self.messages.front().map_or(0, |message| message.bytes.len())
+    }
+
+    /// Adds a datagram.
+    pub fn push(&mut self, bytes: &[u8], envelope: Envelope) {
+        self.bytes += bytes.len();
+        self.messages.push_back(Message { bytes: bytes.to_vec().into(), envelope });
+    }
+
+    /// Adds the bytes of a stream. They join the previous ones unless a reader could tell them apart.
+    pub fn append(&mut self, bytes: &[u8], envelope: Envelope) {
+        match self.messages.back_mut() {
+            _ if bytes.is_empty() => {}
+            Some(last)
+                if last.envelope.rights.is_empty()
+                    && envelope.rights.is_empty()
+                    && last.envelope.credentials == envelope.credentials =>
+            {
+                self.bytes += bytes.len();
+                last.bytes.extend(bytes);
+            }
+            _ => self.push(bytes, envelope),
+        }
+    }
+
+    /// Reads the next datagram, truncated to `limit` bytes.
+    pub fn read_datagram(&mut self, limit: usize, peeks: bool) -> Option<Received> {
+        let message = self.messages.front()?;
+        let length = message.bytes.len();
+        let mut bytes = Vec::new();
+        copy_front(&message.bytes, length.min(limit), &mut bytes);
+        let envelope = if peeks {
+            message.envelope.clone()
+        } else {
+            self.bytes -= length;
+            self.messages.pop_front()?.envelope
+        };
+        Some(Received { bytes, length, envelope })
+    }
+
+    /// Reads up to `limit` bytes of a stream. Descriptors end the read (unix(7)), and so does a change of sender if the
+    /// reader asks for credentials.
+    pub fn read_stream(&mut self, limit: usize, peeks: bool, by_sender: bool) -> Option<Received> {
+        let first = &self.messages.front()?.envelope;
+        let mut envelope = Envelope {
+            from: first.from.clone(),
+            credentials: first.credentials,
+            ..Envelope::default()
+        };
+        let mut bytes = Vec::new();
+        for message in &mut self.messages {
+            let length = message.bytes.len().min(limit - bytes.len());
+            if length == 0 || by_sender && message.envelope.credentials != envelope.credentials {
+                break;
+            }
+            copy_front(&message.bytes, length, &mut bytes);
+            if peeks {
+                envelope.rights = message.envelope.rights.clone();
+            } else {
+                envelope.rights = std::mem::take(&mut message.envelope.rights);
+                message.bytes.drain(..length);
+                self.bytes -= length;
+            }
+            if !envelope.rights.is_empty() {
+                break;
+            }
+        }
+        while self.messages.front().is_some_and(|message| message.bytes.is_empty()) {
+            self.messages.pop_front();
+        }
+        Some(Received { length: bytes.len(), bytes, envelope })
+    }
+
+    /// Removes the byte of a stream that arrived last, unless descriptors came with it.
+    pub fn take_last_byte(&mut self) -> Option<u8> {
+        let last = self.messages.back_mut().filter(|last| last.envelope.rights.is_empty())?;
+        let byte = last.bytes.pop_back()?;
+        if last.bytes.is_empty() {
+            self.messages.pop_back();
+        }
+        self.bytes -= 1;
+        Some(byte)
+    }
+
+    /// Discards the queue, and returns the descriptors that were in it.
+    pub fn into_rights(self) -> Vec<Right> {
+        self.messages.into_iter().flat_map(|message| message.envelope.rights).collect()
+    }
+}

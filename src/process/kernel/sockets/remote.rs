@@ -1,0 +1,162 @@
+//! TCP between machines, over the network of the `Env`.
+
+use std::{
+    collections::BTreeSet,
+    mem::MaybeUninit,
+    net::{Ipv4Addr, SocketAddr},
+    pin::Pin,
+    task::{Context, Poll, Waker},
+};
+
+use retrial_env::{Address, Stream};
+use tokio::io::{AsyncRead as _, AsyncWrite as _, ReadBuf};
+
+use super::{Kind, Socket, SocketId, State, address::Name, inbox::Envelope};
+use crate::{errno::Errno, kernel::Kernel};
+
+/// How many bytes a socket reads ahead of the program.
+const READ_AHEAD_BYTES: usize = 64 << 10;
+
+/// The most bytes per read from the stream.
+const READ_BYTES: usize = 16 << 10;
+
+/// A connection to another machine. The stream is its send buffer, so what was written is sent even after a close.
+pub(super) struct Remote {
+    stream: Stream,
+    /// True from a short write until the stream has room again.
+    pub is_full: bool,
+    /// True once the peer's FIN has arrived.
+    has_ended: bool,
+}
+
+impl Remote {
+    fn new(stream: Stream) -> Remote {
+        Remote { stream, is_full: false, has_ended: false }
+    }
+
+    /// Returns the number of bytes that the stream took; `None` if it is full.
+    pub fn write(&mut self, waker: &Waker, bytes: &[u8]) -> Result<Option<usize>, Errno> {
+        let context = &mut Context::from_waker(waker);
+        let written = match Pin::new(&mut self.stream).poll_write(context, bytes) {
+            Poll::Ready(written) => Some(written?),
+            Poll::Pending => None,
+        };
+        self.is_full = written != Some(bytes.len());
+        Ok(written)
+    }
+
+    /// Sends a FIN.
+    pub fn shut_down(&mut self, waker: &Waker) {
+        // An error surfaces on the next read or write.
+        let _ = Pin::new(&mut self.stream).poll_shutdown(&mut Context::from_waker(waker));
+    }
+}
+
+impl Socket {
+    /// Reads what has arrived from another machine, and notices room for writing.
+    fn exchange(&mut self, waker: &Waker) -> Result<(), Errno> {
+        let State::Remote(remote) = &mut self.state else { return Ok(()) };
+        let context = &mut Context::from_waker(waker);
+        let mut buffer = [MaybeUninit::uninit(); READ_BYTES];
+        while !remote.has_ended && self.inbox.bytes() < READ_AHEAD_BYTES {
+            let mut read = ReadBuf::uninit(&mut buffer);
+            let Poll::Ready(result) = Pin::new(&mut remote.stream).poll_read(context, &mut read)
+            else {
+                break;
+            };
+            result?;
+            remote.has_ended = read.filled().is_empty();
+            self.is_read_shut |= remote.has_ended;
+            self.inbox.append(read.filled(), Envelope::default());
+            self.edge += 1;
+        }
+        // An empty write sends nothing, and waits for room. An error is left for the next real write, because there may
+        // be more to read before it.
+        if remote.is_full && remote.write(waker, &[]) != Ok(None) {
+            remote.is_full = false;
+            self.edge += 1;
+        }
+        Ok(())
+    }
+}
+
+impl Kernel {
+    /// Does what a real kernel does in the background for this socket: accepts connections, completes a connect, or
+    /// receives data. Registers the kernel's waker for more.
+    pub(super) fn make_progress(&mut self, id: SocketId) {
+        let waker = self.waker();
+        let socket = &mut self.sockets[id];
+        match &mut socket.state {
+            State::Listening { .. } => {
+                if let Some(local) = socket.local_address() {
+                    self.accept_from_network(local.port(), &waker);
+                }
+                return;
+            }
+            &mut State::Queued(to) => return self.connect_locally(id, to),
+            State::Connecting(attempt) => {
+                let Poll::Ready(result) = attempt.as_mut().poll(&mut Context::from_waker(&waker))
+                else {
+                    return;
+                };
+                socket.edge += 1;
+                match result {
+                    Ok(stream) => socket.state = State::Remote(Remote::new(stream)),
+                    Err(error) => socket.fail(error.into()),
+                }
+            }
+            _ => {}
+        }
+        if let Err(error) = socket.exchange(&waker) {
+            socket.fail(error);
+        }
+    }
+
+    /// Opens a port to other machines. Sockets with `SO_REUSEPORT` share it.
+    pub(super) fn listen_on_network(&mut self, port: u16) -> Result<(), Errno> {
+        if self.sockets.listeners.contains_key(&port) {
+            return Ok(());
+        }
+        let mut listening = self.env.network.listen(Address::new("0.0.0.0", port));
+        match listening.as_mut().poll(&mut Context::from_waker(&self.waker())) {
+            Poll::Ready(listener) => drop(self.sockets.listeners.insert(port, listener?)),
+            Poll::Pending => return Err(Errno(libc::EADDRNOTAVAIL)),
+        }
+        Ok(())
+    }
+
+    /// Closes the ports on which no socket listens for other machines any more.
+    pub(super) fn close_unused_ports(&mut self) {
+        let own = self.own_ip().into();
+        let listening = self.sockets.table.values().filter(|socket| socket.is_listening());
+        let used: BTreeSet<u16> = listening
+            .filter_map(|socket| {
+                let port = socket.local_address()?.port();
+                socket.is_at(SocketAddr::new(own, port)).then_some(port)
+            })
+            .collect();
+        self.sockets.listeners.retain(|port, _| used.contains(port));
+    }
+
+    /// Moves the connections that have arrived at a port to the queues of its listeners. The network has completed
+    /// their handshakes, so the backlog does not apply.
+    fn accept_from_network(&mut self, port: u16, waker: &Waker) {
+        while let Some(listener) = self.sockets.listeners.get_mut(&port) {
+            let polled = listener.accept().as_mut().poll(&mut Context::from_waker(waker));
+            let Poll::Ready(accepted) = polled else { return };
+            // An error affects only that connection.
+            let Ok((stream, from)) = accepted else { continue };
+            let ip = self.hosts.address_of(&from.host).unwrap_or(Ipv4Addr::LOCALHOST);
+            let from = SocketAddr::new(ip.into(), from.port);
+            let to = SocketAddr::new(self.own_ip().into(), port);
+            if let Some(listener) = self.sockets.receiver(Kind::Stream, from, to) {
+                let state = State::Remote(Remote::new(stream));
+                let socket =
+                    self.sockets[listener].offspring(state, Some(Name::Inet(to)), Name::Inet(from));
+                // At the limit on sockets, the connection is closed.
+                let _ = self.sockets.enqueue(listener, socket);
+                self.needs_retry = true;
+            }
+        }
+    }
+}
