@@ -8,7 +8,6 @@ use crate::{
     kernel::{Kernel, Outcome},
     metadata::FileRef,
     policy,
-    processes::FIRST_PID,
 };
 
 /// The lowest virtual descriptor, that is, one that this crate emulates. Lower numbers are the host kernel's. The value
@@ -59,8 +58,6 @@ const PASS_THROUGH: &[Sysno] = &[
     Sysno::membarrier,
     Sysno::memfd_create,
     Sysno::rt_sigaction,
-    Sysno::rt_sigreturn,
-    Sysno::rt_sigpending,
     Sysno::sigaltstack,
     Sysno::prctl,
     Sysno::personality,
@@ -104,7 +101,6 @@ const PASS_THROUGH: &[Sysno] = &[
     Sysno::capset,
     Sysno::sched_get_priority_max,
     Sysno::sched_get_priority_min,
-    Sysno::clock_getres,
     Sysno::prlimit64,
     Sysno::getrlimit,
     Sysno::setrlimit,
@@ -150,6 +146,8 @@ const ON_A_FILE: &[Sysno] = &[
 /// handle them in the process itself. An interpreter makes thousands of them at start-up.
 const FREE: &[Sysno] = &[
     Sysno::getpid,
+    Sysno::rt_sigaction,
+    Sysno::rt_sigreturn,
     Sysno::openat,
     FSTATAT,
     Sysno::fstat,
@@ -178,11 +176,7 @@ const UNSUPPORTED: &[Sysno] = &[
     Sysno::userfaultfd,
     Sysno::bpf,
     Sysno::openat2,
-    Sysno::pidfd_open,
 ];
-
-/// The raw result of getpriority(2) for a nice value of 0: the system call returns `20 - nice`.
-const DEFAULT_PRIORITY: i64 = 20;
 
 /// Returns the name of a call, for messages.
 pub(crate) fn name(number: u32) -> String {
@@ -203,6 +197,7 @@ impl Kernel {
         match name {
             Sysno::futex => self.futex(call),
             Sysno::clock_gettime => self.clock_gettime(call),
+            Sysno::clock_getres => self.clock_getres(call),
             Sysno::gettimeofday => self.gettimeofday(call),
             Sysno::nanosleep => self.nanosleep(call),
             Sysno::clock_nanosleep => self.clock_nanosleep(call),
@@ -210,7 +205,7 @@ impl Kernel {
             Sysno::getrusage => self.getrusage(call),
             Sysno::sched_yield => Ok(Outcome::Return(0)),
             Sysno::sched_getaffinity => self.sched_getaffinity(call),
-            Sysno::sched_setaffinity => Ok(Outcome::Return(0)),
+            Sysno::sched_setaffinity => self.sched_setaffinity(call),
             Sysno::getcpu => self.getcpu(call),
             Sysno::getrandom => self.getrandom(call),
 
@@ -220,7 +215,9 @@ impl Kernel {
             Sysno::set_tid_address => self.set_tid_address(call),
             // These are a new thread's first calls. Intercepting them stops it from running concurrently with its
             // creator.
-            Sysno::set_robust_list | Sysno::rt_sigprocmask => Ok(Outcome::PassThrough),
+            Sysno::rt_sigprocmask => Ok(Outcome::PassThrough),
+            Sysno::set_robust_list => self.set_robust_list(call),
+            Sysno::get_robust_list => self.get_robust_list(call),
             Sysno::rseq => Err(Errno(libc::ENOSYS)),
             Sysno::clone => self.clone_process(call),
             Sysno::clone3 => self.clone3(call),
@@ -229,26 +226,40 @@ impl Kernel {
             Sysno::exit_group => Ok(Outcome::ExitGroup),
             Sysno::wait4 => self.wait4(call),
             Sysno::waitid => self.waitid(call),
-            // All processes of a machine are in one process group, and have the same priority.
-            Sysno::getpgid | Sysno::getsid => Ok(Outcome::Return(FIRST_PID.into())),
-            Sysno::setsid => Ok(Outcome::Return(self.process().virtual_pid.into())),
-            Sysno::setpgid
-            | Sysno::setpriority
-            | Sysno::sched_setparam
-            | Sysno::sched_setscheduler
-            | Sysno::sched_setattr
-            | Sysno::sched_getscheduler => Ok(Outcome::Return(0)),
-            Sysno::sched_getparam => {
-                self.write_int(call.arguments[1], 0)?;
-                Ok(Outcome::Return(0))
-            }
-            Sysno::getpriority => Ok(Outcome::Return(DEFAULT_PRIORITY)),
+            Sysno::pidfd_open => self.pidfd_open(call),
+            Sysno::getpgid => self.getpgid(call.arguments[0]),
+            Sysno::getsid => self.getsid(call.arguments[0]),
+            Sysno::setpgid => self.setpgid(call),
+            Sysno::setsid => self.setsid(),
+            Sysno::getpriority => self.getpriority(call),
+            Sysno::setpriority => self.setpriority(call),
+            Sysno::sched_getscheduler => self.sched_getscheduler(call),
+            Sysno::sched_setscheduler => self.sched_setscheduler(call),
+            Sysno::sched_getparam => self.sched_getparam(call),
+            Sysno::sched_setparam => self.sched_setparam(call),
+            Sysno::sched_getattr => self.sched_getattr(call),
+            Sysno::sched_setattr => self.sched_setattr(call),
+            Sysno::sched_rr_get_interval => self.sched_rr_get_interval(call),
+
             Sysno::kill => self.kill(call),
             Sysno::tkill => self.tkill(call),
-            Sysno::tgkill => self.tgkill(call),
+            Sysno::tgkill => self.tgkill(call, None),
+            Sysno::rt_tgsigqueueinfo => self.tgkill(call, Some(call.arguments[3])),
+            Sysno::rt_sigqueueinfo => self.rt_sigqueueinfo(call),
+            Sysno::pidfd_send_signal => self.pidfd_send_signal(call),
+            Sysno::rt_sigaction => self.rt_sigaction(call),
+            Sysno::rt_sigreturn => Ok(self.rt_sigreturn()),
+            Sysno::rt_sigpending => self.rt_sigpending(call),
             Sysno::rt_sigtimedwait => self.rt_sigtimedwait(call),
+            Sysno::rt_sigsuspend => self.rt_sigsuspend(call),
+            Sysno::signalfd4 => self.signalfd(call, call.arguments[3]),
             Sysno::setitimer => self.setitimer(call),
-            Sysno::rt_sigsuspend => Ok(self.wait_for_signal()),
+            Sysno::getitimer => self.getitimer(call),
+            Sysno::timer_create => self.timer_create(call),
+            Sysno::timer_settime => self.timer_settime(call),
+            Sysno::timer_gettime => self.timer_gettime(call),
+            Sysno::timer_getoverrun => self.timer_getoverrun(call),
+            Sysno::timer_delete => self.timer_delete(call),
 
             Sysno::uname => self.uname(call),
             Sysno::sysinfo => self.sysinfo(call),
@@ -325,9 +336,10 @@ impl Kernel {
         Some(match name {
             Sysno::time => self.time(call),
             Sysno::fork | Sysno::vfork => self.fork(name == Sysno::vfork),
-            Sysno::getpgrp => Ok(Outcome::Return(FIRST_PID.into())),
+            Sysno::getpgrp => self.getpgid(0),
             Sysno::alarm => self.alarm(call),
-            Sysno::pause => Ok(self.wait_for_signal()),
+            Sysno::pause => Ok(self.pause()),
+            Sysno::signalfd => self.signalfd(call, 0),
             Sysno::open => self.open(FileRef::path(call.arguments[0], call.arguments[1] as i32)),
             Sysno::stat => self.stat(FileRef::path(call.arguments[0], 0), call.arguments[1]),
             Sysno::lstat => {

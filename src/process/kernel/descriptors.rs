@@ -16,6 +16,8 @@ use crate::{
     kernel::{Kernel, Outcome},
     polling::Epoll,
     sockets::SocketId,
+    time::ClockId,
+    timers::Countdown,
 };
 
 /// The capacity of a pipe in bytes, Linux's default (pipe(7)).
@@ -45,6 +47,10 @@ pub(crate) enum Object {
     Eventfd(Eventfd),
     /// timerfd_create(2).
     Timerfd(Timerfd),
+    /// signalfd(2), with the set of signals that it accepts.
+    Signalfd(u64),
+    /// pidfd_open(2), with the virtual pid.
+    Pidfd(i32),
     Epoll(Epoll),
     Socket(SocketId),
     /// A stub that never becomes readable: an inotify(7) instance.
@@ -99,13 +105,10 @@ pub(crate) struct Eventfd {
     pub writes: u64,
 }
 
-#[derive(Default)]
 pub(crate) struct Timerfd {
-    pub clock: u64,
-    /// The next expiration, in nanoseconds on the machine's clock; `None` if disarmed.
-    pub deadline: Option<u64>,
-    /// The period in nanoseconds; 0 for a one-shot timer.
-    pub interval: u64,
+    pub clock: ClockId,
+    /// On the machine's clock.
+    pub countdown: Countdown,
 }
 
 /// An open file description (open(2)): the state that duplicated descriptors share.
@@ -183,10 +186,10 @@ impl Objects {
         self.list[id.0].take().map(|opened| opened.object)
     }
 
-    /// Returns the earliest expiration of any timerfd.
-    pub fn next_timer(&self) -> Option<u64> {
+    /// Returns the earliest expiration of any timerfd that is later than `after`.
+    pub fn next_timer(&self, after: u64) -> Option<u64> {
         let timers = self.list.iter().flatten().filter_map(|opened| match &opened.object {
-            Object::Timerfd(timer) => timer.deadline,
+            Object::Timerfd(timer) => timer.countdown.deadline.filter(|deadline| *deadline > after),
             _ => None,
         });
         timers.min()

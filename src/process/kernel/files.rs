@@ -112,61 +112,17 @@ pub(crate) fn umask_of(process: Pid) -> u32 {
     u32::from_str_radix(mask.unwrap_or_default().trim(), 8).unwrap_or(0o022)
 }
 
-/// Parses a signal mask, such as `SigBlk`, from `/proc/PID/status`.
-fn signals(status: &str, name: &str) -> u64 {
-    let line = status.lines().find_map(|line| line.strip_prefix(name));
+/// Returns the signals that a thread blocks.
+pub(crate) fn signal_mask(process: Pid, thread: Pid) -> u64 {
+    let status = status_of(process, thread);
+    let line = status.lines().find_map(|line| line.strip_prefix("SigBlk:"));
     u64::from_str_radix(line.unwrap_or_default().trim(), 16).unwrap_or(0)
 }
 
-/// True if the named mask contains the signal.
-fn has_signal(status: &str, set: &str, signal: i32) -> bool {
-    signal > 0 && signals(status, set) >> (signal - 1) & 1 == 1
-}
-
-/// Returns the mask of signals that are pending for the thread or its process.
-pub(crate) fn pending_signals(process: Pid, thread: Pid) -> u64 {
-    let status = status_of(process, thread);
-    signals(&status, "SigPnd:") | signals(&status, "ShdPnd:")
-}
-
-/// True if a signal with a handler is pending.
-pub(crate) fn has_pending_signal(process: Pid, thread: Pid) -> bool {
-    let caught = signals(&status_of(process, thread), "SigCgt:");
-    pending_signals(process, thread) & caught != 0
-}
-
-/// The effect of a signal on a process, from its disposition and the thread's mask (signal(7)).
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Disposition {
-    /// A handler runs in this thread.
-    Caught,
-    Ignored,
-    /// The thread's mask blocks it.
-    Blocked,
-    /// It terminates the process.
-    Fatal,
-}
-
-impl Disposition {
-    /// Returns the effect of delivering the signal to this thread.
-    pub fn of(process: Pid, thread: Pid, signal: i32) -> Disposition {
-        let status = status_of(process, thread);
-        let is_harmless =
-            [0, libc::SIGCHLD, libc::SIGURG, libc::SIGWINCH, libc::SIGCONT].contains(&signal);
-        if signal == libc::SIGKILL {
-            Disposition::Fatal
-        } else if has_signal(&status, "SigIgn:", signal) {
-            Disposition::Ignored
-        } else if has_signal(&status, "SigBlk:", signal) {
-            Disposition::Blocked
-        } else if has_signal(&status, "SigCgt:", signal) {
-            Disposition::Caught
-        } else if is_harmless {
-            Disposition::Ignored
-        } else {
-            Disposition::Fatal
-        }
-    }
+/// Returns the ids of a process's threads.
+pub(crate) fn threads_of(process: Pid) -> impl Iterator<Item = Pid> {
+    let entries = fs::read_dir(format!("/proc/{process}/task")).into_iter().flatten().flatten();
+    entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok())
 }
 
 impl Kernel {

@@ -6,6 +6,7 @@ use crate::{
     errno::Errno,
     files,
     kernel::{Kernel, On, Outcome, Thread, ThreadState, Wait},
+    time::ClockId,
 };
 
 /// The smallest page size, in bytes.
@@ -47,13 +48,75 @@ pub(crate) struct Futex {
 /// `FUTEX_BITSET_MATCH_ANY`.
 const BITSET_MATCH_ANY: u32 = u32::MAX;
 
+/// The size of `struct robust_list_head`, and the most entries that Linux follows (`ROBUST_LIST_LIMIT`).
+const ROBUST_HEAD_BYTES: u64 = 24;
+const MAX_ROBUST_FUTEXES: usize = 2048;
+
+/// The bits of a futex word that holds its owner's thread id.
+const WAITERS: u32 = 1 << 31;
+const OWNER_DIED: u32 = 1 << 30;
+const OWNER: u32 = OWNER_DIED - 1;
+
 impl Kernel {
+    /// set_robust_list(2). The host must not have the list: its words hold virtual thread ids.
+    pub fn set_robust_list(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+        if call.arguments[1] != ROBUST_HEAD_BYTES {
+            return Err(Errno(libc::EINVAL));
+        }
+        self.thread_mut().robust_list = call.arguments[0];
+        Ok(Outcome::Return(0))
+    }
+
+    pub fn get_robust_list(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+        let [id, head, size, ..] = call.arguments;
+        let id = if id as i32 == 0 { self.thread().virtual_tid } else { id as i32 };
+        let thread = self.threads.iter().find(|thread| thread.virtual_tid == id);
+        self.write_words(head, &[thread.ok_or(Errno(libc::ESRCH))?.robust_list])?;
+        self.write_words(size, &[ROBUST_HEAD_BYTES])?;
+        Ok(Outcome::Return(0))
+    }
+
+    /// Marks the robust futexes that a dying thread holds, and wakes a waiter of each (the kernel's
+    /// `robust-futex-ABI.rst`). A list that is damaged is followed as far as it goes.
+    pub fn release_robust_futexes(&mut self, index: usize) -> Option<()> {
+        let Thread { process, virtual_tid, robust_list: head, .. } = self.threads[index];
+        // The lowest bit of a link marks priority inheritance.
+        let link = |address| self.read_word_of(process, address).map(|link| link & !1);
+        let entries = std::iter::successors(Some(link(head)?), |entry| link(*entry));
+        let mut entries: Vec<u64> =
+            entries.take_while(|entry| *entry != head).take(MAX_ROBUST_FUTEXES).collect();
+        // The entry of a lock that is being taken or released.
+        entries.extend(link(head.wrapping_add(16)).filter(|entry| *entry != 0));
+        for entry in entries {
+            let address = entry.wrapping_add(self.read_word_of(process, head.wrapping_add(8))?);
+            let mut word = [0; 4];
+            self.supervisor.read(process, address, &mut word).ok()?;
+            let word = u32::from_ne_bytes(word);
+            if word & OWNER == virtual_tid as u32 {
+                let released = word & WAITERS | OWNER_DIED;
+                self.supervisor.write(process, address, &released.to_ne_bytes()).ok()?;
+            } else if word != 0 {
+                continue;
+            }
+            self.futex_wake(
+                FutexKey { process, address, may_be_shared: true },
+                BITSET_MATCH_ANY,
+                1,
+            );
+        }
+        Some(())
+    }
+
     pub fn futex(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         let [address, operation, value, timeout, second, third] = call.arguments;
         let operation = operation as i32;
         let count = value as i32 as usize;
         let key = self.key(address, operation);
         let number = match operation & libc::FUTEX_CMD_MASK {
+            _ if address % 4 != 0 => return Err(Errno(libc::EINVAL)),
+            libc::FUTEX_WAIT_BITSET | libc::FUTEX_WAKE_BITSET if third as u32 == 0 => {
+                return Err(Errno(libc::EINVAL));
+            }
             libc::FUTEX_WAIT => {
                 let deadline = self.deadline(timeout)?;
                 return self.futex_wait(address, key, value as i32, BITSET_MATCH_ANY, deadline);
@@ -101,8 +164,8 @@ impl Kernel {
             return Ok(None);
         }
         let is_wall = operation & libc::FUTEX_CLOCK_REALTIME != 0;
-        let clock = if is_wall { libc::CLOCK_REALTIME } else { libc::CLOCK_MONOTONIC };
-        Ok(Some(self.to_env_time(clock as u64, self.read_time(address)?)))
+        let clock = if is_wall { ClockId::Wall } else { ClockId::Monotonic };
+        Ok(Some(self.to_env_time(clock, self.read_time(address)?)))
     }
 
     fn futex_wait(

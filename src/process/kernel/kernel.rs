@@ -16,6 +16,7 @@ use retrial_trap::{ClockPage, ExitStatus, Launch, Notification, Pid, Supervisor,
 
 use crate::{
     Hosts, Observer, Output, OutputLimit, Program, Reaper, Termination, Writer, calls,
+    children::Family,
     descriptors::{Descriptors, Objects},
     errno::Errno,
     files,
@@ -23,10 +24,12 @@ use crate::{
     metadata::{self, OwnFiles},
     noop::may_be_noop,
     policy::Reported,
-    processes::{FIRST_PID, PendingClone},
-    signals::Alarm,
+    priorities::Priority,
+    processes::{Ending, FIRST_PID, PendingClone},
+    signals::{Mask, Signals},
     sockets::Sockets,
     time::{LocalClock, SYSCALL_COST},
+    timers::Timers,
     watchdog::{WATCHDOG_INTERVAL, Watchdog},
 };
 
@@ -52,8 +55,6 @@ pub(crate) enum Outcome {
     PassThrough,
     /// Pass the call through; it creates a thread or process.
     Clone(PendingClone),
-    /// Reap this child and return its exit status.
-    Reap(Pid),
     /// Pass `execve` through and prepare the new image.
     Execve,
     /// Terminate the thread (`exit`).
@@ -83,7 +84,7 @@ pub(crate) enum On {
     Futex(Futex),
     /// A change in the readiness of any descriptor.
     Io,
-    /// The exit of a child process.
+    /// A change in the state of a child process.
     Child,
     /// A signal.
     Signal,
@@ -99,7 +100,7 @@ pub(crate) enum ThreadState {
     Runnable(Syscall, Outcome),
     Blocked(Syscall, Wait),
     /// Suspended by vfork(2) until this child execs or exits.
-    Vforked(Pid),
+    Vforked(Syscall, Pid),
 }
 
 #[derive(Debug)]
@@ -110,6 +111,12 @@ pub(crate) struct Thread {
     pub virtual_tid: i32,
     pub process: Pid,
     pub state: ThreadState,
+    /// True while a signal has stopped its process.
+    pub is_stopped: bool,
+    pub mask: Mask,
+    pub priority: Priority,
+    /// The head of its list of robust futexes; 0 if there is none.
+    pub robust_list: u64,
     /// The `clear_child_tid` address, which the kernel zeroes when the thread exits; 0 if there is none.
     pub clear_child_tid: u64,
     /// Its virtual CPU time, in nanoseconds.
@@ -136,10 +143,15 @@ impl Thread {
 pub(crate) struct Process {
     pub id: Pid,
     pub virtual_pid: i32,
+    /// `None` for the initial process and for orphans.
     pub parent: Option<Pid>,
     pub descriptors: Descriptors,
     /// True for a zombie: it has exited but has not been reaped.
     pub is_zombie: bool,
+    pub family: Family,
+    pub signals: Signals,
+    pub timers: Timers,
+    pub ending: Ending,
 }
 
 /// The simulated kernel of one program: handles its system calls in the time of its machine. As a future, it completes
@@ -157,8 +169,8 @@ pub(crate) struct Kernel {
     pub processes: Vec<Process>,
     pub threads: Vec<Thread>,
     /// The index of the current thread, whose call is being handled.
-    current: usize,
-    /// Threads and processes that have been cloned but have not made a call yet.
+    pub current: usize,
+    /// Threads that have been cloned but have not made a call yet.
     pub pending_clones: Vec<PendingClone>,
     pub next_virtual_tid: i32,
     /// The number of futex waits so far, which orders the waiters.
@@ -179,7 +191,10 @@ pub(crate) struct Kernel {
     pause: Option<BoxFuture<'static, ()>>,
     shutdown_signal: Option<BoxFuture<'static, ()>>,
     is_shutting_down: bool,
-    pub alarms: Vec<Alarm>,
+    /// When all blocked calls were last retried. A timerfd that had expired by then is no reason to wake.
+    retried_at: u64,
+    /// Identifies the last deadlock that was reported.
+    pub deadlocked_at: Option<u64>,
     exit: Option<ExitStatus>,
     /// The canonical path of the working directory, where the program may write.
     pub directory: PathBuf,
@@ -245,33 +260,14 @@ impl Kernel {
             observer.on_escape(ASLR_WARNING);
         }
         let first = supervisor.first();
-        let process = Process {
-            id: first,
-            virtual_pid: FIRST_PID,
-            parent: None,
-            descriptors: Descriptors::standard(),
-            is_zombie: false,
-        };
-        let thread = Thread {
-            id: first,
-            virtual_tid: FIRST_PID,
-            process: first,
-            state: ThreadState::Running,
-            clear_child_tid: 0,
-            cpu_time: 0,
-            called_at: 0,
-            started_at: 0,
-            previous_wait: None,
-            polled: Vec::new(),
-        };
         Ok(Kernel {
             host: program.host.clone(),
             hosts: names,
             observer,
             supervisor,
             reaper: None,
-            processes: vec![process],
-            threads: vec![thread],
+            processes: vec![Process::first(first)],
+            threads: vec![Thread::new(first, FIRST_PID, first)],
             current: 0,
             pending_clones: Vec::new(),
             next_virtual_tid: FIRST_PID + 1,
@@ -288,7 +284,8 @@ impl Kernel {
             pause: None,
             shutdown_signal: Some(shutdown_signal),
             is_shutting_down: false,
-            alarms: Vec::new(),
+            retried_at: 0,
+            deadlocked_at: None,
             exit: None,
             directory,
             own_files: OwnFiles::default(),
@@ -343,7 +340,7 @@ impl Kernel {
                 self.check_directory_size()?;
             }
             self.poll_shutdown()?;
-            self.expire_alarms()?;
+            self.expire_timers();
             if let Some(time) = self.clock.is_ahead(self.env.clock.as_ref()) {
                 if self.pause_until(time).is_pending() {
                     return Ok(Poll::Pending);
@@ -351,6 +348,9 @@ impl Kernel {
                 continue;
             }
             self.retry_blocked_calls();
+            if self.route_signals() {
+                continue;
+            }
             match self.pick_runnable() {
                 Some(thread) => self.resume(thread)?,
                 None => {
@@ -393,7 +393,11 @@ impl Kernel {
                 None => {
                     let running =
                         self.threads.iter().find(|it| matches!(it.state, ThreadState::Running));
-                    watchdog.check(running.map(|it| (it.process, it.id))).map_err(Stop::Limit)?;
+                    let running = running.map(|it| (it.process, it.id));
+                    watchdog.check(running).map_err(Stop::Limit)?;
+                    if running.is_none() {
+                        self.forget_failed_clone();
+                    }
                     self.check_directory_size()?;
                 }
             }
@@ -406,7 +410,9 @@ impl Kernel {
 
     /// True if this is a free call within the turn's budget, so that its thread continues without rescheduling.
     fn keeps_turn(&self, call: &Syscall) -> bool {
-        self.supervisor.free_calls() > 0 && calls::is_free(call.number)
+        self.supervisor.free_calls() > 0
+            && calls::is_free(call.number)
+            && !self.may_unblock_signal(call)
     }
 
     fn handle_free_call(&mut self, call: &Syscall) -> io::Result<()> {
@@ -440,14 +446,6 @@ impl Kernel {
             caller.state = ThreadState::Intercepted(call);
         }
         Ok(())
-    }
-
-    /// Matches an unknown thread id with a pending clone and registers the new thread.
-    fn on_new_thread(&mut self, id: Pid) -> Result<(), Errno> {
-        let mut pending_clones = self.pending_clones.iter();
-        let place = pending_clones.position(|pending| pending.id.is_none_or(|known| known == id));
-        let pending = self.pending_clones.remove(place.ok_or(Errno(libc::ESRCH))?);
-        self.finish_clone(pending, id)
     }
 
     /// Advances the local clock by the time that the program's vDSO clock reads and its call have taken.
@@ -513,13 +511,20 @@ impl Kernel {
     fn retry_blocked_calls(&mut self) {
         let now = self.clock.now;
         let needs_retry = std::mem::take(&mut self.needs_retry);
+        if needs_retry {
+            self.retried_at = now;
+        }
         for index in 0..self.threads.len() {
             let thread = &mut self.threads[index];
             let ThreadState::Blocked(call, wait) = &thread.state else { continue };
+            if thread.is_stopped {
+                continue;
+            }
             let call = *call;
             let wait = wait.clone();
             let has_timed_out = wait.deadline.is_some_and(|deadline| deadline <= now);
-            if matches!(wait.on, On::Io | On::Child) && (needs_retry || has_timed_out) {
+            if matches!(wait.on, On::Io | On::Child | On::Signal) && (needs_retry || has_timed_out)
+            {
                 thread.previous_wait = Some(wait.clone());
                 self.handle_call(index, call);
                 self.threads[index].previous_wait = None;
@@ -533,7 +538,9 @@ impl Kernel {
     /// Picks a runnable thread at random.
     fn pick_runnable(&mut self) -> Option<usize> {
         let threads = self.threads.iter().enumerate();
-        let ready = threads.filter(|(_, thread)| matches!(thread.state, ThreadState::Runnable(..)));
+        let ready = threads.filter(|(_, thread)| {
+            matches!(thread.state, ThreadState::Runnable(..)) && !thread.is_stopped
+        });
         let ready: Vec<usize> = ready.map(|(index, _)| index).collect();
         match ready.len() {
             0 => None,
@@ -558,13 +565,12 @@ impl Kernel {
         self.supervisor.set_pid(self.process().virtual_pid);
         self.allow_noop_calls();
         match outcome {
-            Outcome::Return(value) => self.supervisor.complete(&call, value)?,
-            Outcome::PassThrough => self.supervisor.pass_through(&call)?,
+            Outcome::Return(value) => self.respond(&call, Some(value))?,
+            Outcome::PassThrough => self.respond(&call, None)?,
             Outcome::Clone(pending) => self.run_clone(pending, &call)?,
-            Outcome::Reap(child) => self.reap(child, &call)?,
             Outcome::Execve => self.execve(&call)?,
             Outcome::ExitThread => self.exit_thread(&call)?,
-            Outcome::ExitGroup => self.supervisor.pass_through(&call)?,
+            Outcome::ExitGroup => self.exit_group(&call)?,
             Outcome::Block(_) => unreachable!("a blocked thread is not runnable"),
         }
         Ok(())
@@ -582,18 +588,22 @@ impl Kernel {
         }
         let now = self.clock.now;
         self.observer.on_idle(&mut self.threads.iter().filter_map(|thread| thread.timer(now)));
+        let deadline = self.next_deadline();
+        if deadline.is_none() {
+            self.check_deadlock();
+        }
         // Each blocked call registered the waker when it was handled.
-        self.pause_until(self.next_deadline().unwrap_or(u64::MAX))
+        self.pause_until(deadline.unwrap_or(u64::MAX))
     }
 
-    /// Returns the earliest deadline of any wait, timerfd or alarm.
+    /// Returns the earliest deadline of any wait or timer.
     pub fn next_deadline(&self) -> Option<u64> {
         let deadlines = self.threads.iter().filter_map(|thread| match &thread.state {
-            ThreadState::Blocked(_, wait) => wait.deadline,
+            ThreadState::Blocked(_, wait) if !thread.is_stopped => wait.deadline,
             _ => None,
         });
-        let alarms = self.alarms.iter().map(|alarm| alarm.deadline);
-        deadlines.chain(self.objects.next_timer()).chain(alarms).min()
+        let timers = self.processes.iter().flat_map(|process| process.timers.deadlines());
+        deadlines.chain(self.objects.next_timer(self.retried_at)).chain(timers).min()
     }
 
     /// Yields to the simulation until `time` on the machine's clock.

@@ -18,7 +18,9 @@
 //! | `calls` | the system call table: filter rules and dispatch |
 //! | `policy` | limits on the arguments of calls that pass through; refused, rare and unknown calls |
 //! | `kernel` | the scheduler and the resource limits |
-//! | `processes`, `signals` | clone(2), execve(2), exit(2), wait4(2); kill(2), setitimer(2) |
+//! | `processes`, `children` | clone(2), execve(2), exit(2); wait4(2), orphans, process groups and stops |
+//! | `signals`, `timers` | sending, routing and delivering signals; setitimer(2) and timer_create(2) |
+//! | `priorities` | nice values and scheduling policies |
 //! | `futex`, `time` | futex(2); clocks and sleeps |
 //! | `noop` | calls without side effects, which a process handles on its fast path |
 //! | `descriptors` | the descriptor table: dup(2), close(2), fcntl(2) |
@@ -28,6 +30,7 @@
 //! | `hardware` | open(2), uname(2) and the emulated files in `/proc`, `/sys` and `/etc` |
 //! | `memory`, `errno` | access to the caller's memory; error numbers |
 //! | `watchdog` | detects a program that spins or blocks outside the simulation |
+//! | `deadlock` | detects a program whose threads all wait for each other |
 //! | `reaper` | kills the program if this process dies |
 //! | `meter` | measures the overhead of supervision |
 
@@ -39,6 +42,8 @@ mod reaper;
 cfg_if::cfg_if! {
     if #[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))] {
         mod calls;
+        mod children;
+        mod deadlock;
         mod hardware;
         mod descriptors;
         mod errno;
@@ -49,6 +54,7 @@ cfg_if::cfg_if! {
         mod meter;
         mod policy;
         mod polling;
+        mod priorities;
         mod processes;
         mod noop;
         mod run;
@@ -60,6 +66,7 @@ cfg_if::cfg_if! {
         #[cfg(test)]
         mod tests;
         mod time;
+        mod timers;
         mod watchdog;
 
         pub use run::run;

@@ -1,5 +1,7 @@
 //! Reads and writes the memory of the calling process. A bad address gives `EFAULT`.
 
+use retrial_trap::Pid;
+
 use crate::{errno::Errno, kernel::Kernel};
 
 /// `PATH_MAX`.
@@ -67,6 +69,13 @@ impl Kernel {
         let bytes = self.read_bytes(address, 8 * N)?;
         let (numbers, _) = bytes.as_chunks::<8>();
         Ok(std::array::from_fn(|index| u64::from_ne_bytes(numbers[index])))
+    }
+
+    /// Reads a 64-bit word of any process; `None` for a null or bad address.
+    pub fn read_word_of(&self, process: Pid, address: u64) -> Option<u64> {
+        let mut bytes = [0; 8];
+        let is_read = address != 0 && self.supervisor.read(process, address, &mut bytes).ok()? == 8;
+        is_read.then(|| u64::from_ne_bytes(bytes))
     }
 
     /// Writes an array of 64-bit words.

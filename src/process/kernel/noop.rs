@@ -8,7 +8,7 @@ use retrial_trap::{NoopCalls, NoopConditions, Syscall};
 use syscalls::Sysno;
 
 use crate::{
-    kernel::{FREE_CALLS, Kernel, On, ThreadState},
+    kernel::{FREE_CALLS, Kernel, On, Process, ThreadState},
     time::LocalClock,
 };
 
@@ -23,6 +23,9 @@ impl Kernel {
     /// Sets the time up to which the fast path may handle no-op calls: while no other thread can become runnable.
     pub fn allow_noop_calls(&self) {
         let awaited = self.awaited().filter(|_| !self.needs_retry && self.observer.is_alive());
+        let is_quiet =
+            |process: &Process| process.signals.is_empty() && !process.timers.has_other_deadlines();
+        let awaited = awaited.filter(|_| self.processes.iter().all(is_quiet));
         let conditions = awaited.as_deref().map(|awaited| {
             let steady = self.clock.steady_until(self.env.clock.as_ref());
             let undisturbed = self.next_deadline().unwrap_or(u64::MAX);

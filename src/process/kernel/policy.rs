@@ -57,7 +57,6 @@ const PRCTLS: &[u32] = &[
     libc::PR_GET_NAME as u32,
     libc::PR_SET_VMA as u32,
     libc::PR_GET_DUMPABLE as u32,
-    libc::PR_GET_PDEATHSIG as u32,
     libc::PR_GET_KEEPCAPS as u32,
     libc::PR_SET_KEEPCAPS as u32,
     libc::PR_GET_SECUREBITS as u32,
@@ -94,6 +93,8 @@ pub(crate) const GUARDS: &[(Sysno, Rule)] = &[
     (Sysno::ioctl, Rule::InterceptUnless(1, IOCTLS)),
     (Sysno::fcntl, Rule::InterceptUnless(1, FCNTLS)),
     (Sysno::prctl, Rule::InterceptUnless(0, PRCTLS)),
+    // The actions of signals are recorded. A mere query, which interpreters make for each signal, passes.
+    (Sysno::rt_sigaction, Rule::InterceptUnless(1, &[0])),
     (Sysno::personality, Rule::InterceptUnless(0, PERSONALITIES)),
     // The host would take a virtual pid for one of its own processes.
     (Sysno::prlimit64, Rule::InterceptUnless(0, &[0])),
@@ -189,13 +190,14 @@ const NAMESPACES: i32 = libc::CLONE_NEWNS
     | libc::CLONE_NEWPID
     | libc::CLONE_NEWNET;
 
-/// The flags of clone(2) that the simulation follows. The others make a sibling, a pidfd or a traced child.
+/// The flags of clone(2) that the simulation follows. The others make a sibling or a traced child.
 const CLONE_FLAGS: u64 = CLONE_CLEAR_SIGHAND
     | (libc::CLONE_VM
         | libc::CLONE_FS
         | libc::CLONE_FILES
         | libc::CLONE_SIGHAND
         | libc::CLONE_VFORK
+        | libc::CLONE_PIDFD
         | libc::CLONE_THREAD
         | libc::CLONE_SYSVSEM
         | libc::CLONE_SETTLS
@@ -211,9 +213,6 @@ const CLONE_ARGS_BYTES: std::ops::RangeInclusive<u64> = 64..=88;
 
 /// The versions of `struct __user_cap_header_struct` (capget(2)). The first has one set of masks, the others two.
 const CAPABILITY_VERSIONS: [i32; 3] = [0x1998_0330, 0x2007_1026, 0x2008_0522];
-
-/// The size of the first version of `struct sched_attr`.
-const SCHED_ATTR_BYTES: u64 = 48;
 
 /// The unsupported calls that have been reported.
 #[derive(Default)]
@@ -282,11 +281,6 @@ impl Kernel {
             Sysno::personality => Err(Errno(libc::EPERM)),
             Sysno::prlimit64 => self.find_task(first).and(Err(Errno(libc::EPERM))),
             Sysno::capget => self.capget(first, second),
-            Sysno::sched_getattr => self.sched_getattr(first, second, third),
-            Sysno::sched_rr_get_interval => {
-                self.find_task(first)?;
-                self.write_words(second, &[0, 0]).map(|()| Outcome::Return(0))
-            }
             // The host's disks are not the machine's, and all of its I/O has the default priority.
             Sysno::sync | Sysno::syncfs | Sysno::ioprio_get | Sysno::ioprio_set => {
                 Ok(Outcome::Return(0))
@@ -348,11 +342,10 @@ impl Kernel {
     /// The options of prctl(2) that are not in [`PRCTLS`].
     fn prctl(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         match call.arguments[0] as i32 {
-            // The first process has this signal so that it dies with the supervisor. Its parent never exits otherwise.
-            libc::PR_SET_PDEATHSIG if self.process().id == self.supervisor.first() => {
-                Ok(Outcome::Return(0))
-            }
-            libc::PR_SET_PDEATHSIG => Ok(Outcome::PassThrough),
+            libc::PR_SET_PDEATHSIG
+            | libc::PR_GET_PDEATHSIG
+            | libc::PR_SET_CHILD_SUBREAPER
+            | libc::PR_GET_CHILD_SUBREAPER => self.prctl_family(call),
             // The supervisor must keep its access to the process's memory, and no other process has any.
             libc::PR_SET_DUMPABLE | libc::PR_SET_PTRACER => Ok(Outcome::Return(0)),
             // A sleep may be as precise as it likes.
@@ -377,16 +370,6 @@ impl Kernel {
             self.find_task(self.read_int(header.wrapping_add(4))? as u64)?;
             self.write_bytes(data, &[0; 24][..if version == first { 12 } else { 24 }])?;
         }
-        Ok(Outcome::Return(0))
-    }
-
-    /// sched_getattr(2): every thread has the policy `SCHED_OTHER` and a nice value of 0.
-    fn sched_getattr(&mut self, task: u64, address: u64, size: u64) -> Result<Outcome, Errno> {
-        if u64::from(size as u32) < SCHED_ATTR_BYTES {
-            return Err(Errno(libc::EINVAL));
-        }
-        self.find_task(task)?;
-        self.write_words(address, &[SCHED_ATTR_BYTES, 0, 0, 0, 0, 0])?;
         Ok(Outcome::Return(0))
     }
 

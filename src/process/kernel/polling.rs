@@ -80,10 +80,12 @@ impl Kernel {
                 Readiness { events: readable | writable, edge: eventfd.writes }
             }
             Object::Timerfd(timer) => {
-                let has_ended = timer.deadline.is_some_and(|deadline| deadline <= now);
-                let edge = timer.deadline.unwrap_or(0);
+                let has_ended = timer.countdown.deadline.is_some_and(|deadline| deadline <= now);
+                let edge = timer.countdown.deadline.unwrap_or(0);
                 Readiness { events: if has_ended { IN } else { 0 }, edge }
             }
+            &mut Object::Signalfd(set) => self.signalfd_readiness(set),
+            &mut Object::Pidfd(pid) => self.pidfd_readiness(pid),
             Object::Output(_) => Readiness { events: OUT, edge: 0 },
             Object::Random | Object::Text(_) => Readiness { events: IN | OUT, edge: 0 },
             Object::Epoll(_) => self.epoll_readiness(id),

@@ -1,36 +1,39 @@
-//! The life cycle of threads and processes: clone(2), execve(2), exit(2) and wait(2).
+//! The life cycle of threads and processes: clone(2), execve(2) and exit(2).
 
-use retrial_trap::{Pid, Syscall};
+use retrial_trap::{ExitStatus, Pid, Spawned, Syscall};
 
 use crate::{
     Reaper,
+    children::{Change, Family},
+    descriptors::{Descriptors, Object},
     errno::Errno,
+    files,
     futex::FutexKey,
-    kernel::{Kernel, On, Outcome, Process, Thread, ThreadState, Wait},
+    kernel::{Kernel, Outcome, Process, Thread, ThreadState},
+    priorities::Priority,
+    signals::{self, Mask, Signals},
+    timers::Timers,
 };
 
 /// The virtual pid of the initial process. Its threads and children get the following ids.
 pub(crate) const FIRST_PID: i32 = 100;
 
-/// The limits on threads and processes. Beyond them, clone(2) fails with `EAGAIN`.
+/// The pid of the parent of the initial process and of orphans. It exists only as a number.
+pub(crate) const INIT_PID: i32 = 1;
+
+/// The limits on threads and zombies together, and on living processes. Beyond them, clone(2) fails with `EAGAIN`.
 const MAX_THREADS: usize = 4_000;
 const MAX_PROCESSES: usize = 100;
 
-/// The offset of `si_pid` in `siginfo_t`.
-const SI_PID_OFFSET: u64 = 16;
-
-/// A thread or process that is being cloned and has not made its first call.
+/// A thread or process that is being cloned.
 #[derive(Clone, Debug)]
 pub(crate) struct PendingClone {
-    /// The host's id, if it is known yet.
-    pub id: Option<Pid>,
     /// The virtual id, which the program sees.
     virtual_tid: i32,
-    /// The `CLONE_*` flags.
+    /// The `CLONE_*` flags, and the exit signal.
     flags: u64,
     parent: Pid,
-    /// The thread that called clone(2).
-    caller: Pid,
+    priority: Priority,
     /// The `parent_tid` and `child_tid` pointers of clone(2).
     parent_tid: u64,
     child_tid: u64,
@@ -40,37 +43,97 @@ impl PendingClone {
     fn has(&self, flag: i32) -> bool {
         self.flags & flag as u32 as u64 != 0
     }
+
+    fn thread(&self, id: Pid, process: Pid, now: u64) -> Thread {
+        Thread {
+            clear_child_tid: if self.has(libc::CLONE_CHILD_CLEARTID) { self.child_tid } else { 0 },
+            started_at: now,
+            priority: self.priority,
+            ..Thread::new(id, self.virtual_tid, process)
+        }
+    }
+}
+
+/// How a process ends.
+#[derive(Default, Debug)]
+pub(crate) struct Ending {
+    /// The status that replaces the host's, if the supervisor has killed the process.
+    status: Option<ExitStatus>,
+    /// The CPU time of the threads that have exited, in nanoseconds.
+    pub cpu_time: u64,
+}
+
+impl Thread {
+    /// Returns a thread that is running.
+    pub fn new(id: Pid, virtual_tid: i32, process: Pid) -> Self {
+        Thread {
+            id,
+            virtual_tid,
+            process,
+            state: ThreadState::Running,
+            is_stopped: false,
+            mask: Mask::default(),
+            priority: Priority::default(),
+            robust_list: 0,
+            clear_child_tid: 0,
+            cpu_time: 0,
+            called_at: 0,
+            started_at: 0,
+            previous_wait: None,
+            polled: Vec::new(),
+        }
+    }
+}
+
+impl Process {
+    /// Returns the initial process.
+    pub fn first(id: Pid) -> Self {
+        Process {
+            id,
+            virtual_pid: FIRST_PID,
+            parent: None,
+            descriptors: Descriptors::standard(),
+            is_zombie: false,
+            family: Family::first(),
+            signals: Signals::default(),
+            timers: Timers::default(),
+            ending: Ending::default(),
+        }
+    }
 }
 
 impl Kernel {
-    pub fn getppid(&self) -> i64 {
-        let parent = self.process().parent;
-        let parent = self.processes.iter().find(|process| Some(process.id) == parent);
-        parent.map_or(1, |parent| parent.virtual_pid.into())
-    }
-
-    /// set_tid_address(2): returns the thread id. The address is ignored, because initial threads are not joined.
-    pub fn set_tid_address(&mut self, _call: &Syscall) -> Result<Outcome, Errno> {
-        Ok(Outcome::Return(self.thread().virtual_tid.into()))
+    /// set_tid_address(2). Only an initial thread calls it; the others get their address from clone(2).
+    pub fn set_tid_address(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+        let thread = self.thread_mut();
+        if thread.id == thread.process {
+            thread.clear_child_tid = call.arguments[0];
+        }
+        Ok(Outcome::Return(thread.virtual_tid.into()))
     }
 
     /// clone(2). On x86-64 the `child_tid` argument precedes `tls`; on ARM it follows.
     pub fn clone_process(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         let [flags, _stack, parent_tid, fourth, fifth, _] = call.arguments;
         let child_number = if cfg!(target_arch = "x86_64") { fourth } else { fifth };
-        self.prepare_clone(flags, parent_tid, child_number)
+        self.prepare_clone(flags & u64::from(u32::MAX), parent_tid, child_number)
     }
 
-    /// clone3(2). The first fields of `struct clone_args` are `flags`, `pidfd`, `child_tid` and `parent_tid`.
+    /// clone3(2), for threads. For a process it fails as in a container, and libraries fall back to clone(2), whose
+    /// arguments can be changed. The first fields of `struct clone_args` are `flags`, `pidfd`, `child_tid` and
+    /// `parent_tid`.
     pub fn clone3(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         let [flags, _pidfd, child_tid, parent_tid] = self.read_words(call.arguments[0])?;
+        if flags & libc::CLONE_THREAD as u64 == 0 {
+            return Err(Errno(libc::ENOSYS));
+        }
         self.prepare_clone(flags, parent_tid, child_tid)
     }
 
     #[cfg(target_arch = "x86_64")]
     pub fn fork(&mut self, is_vfork: bool) -> Result<Outcome, Errno> {
-        let vfork_flags = (libc::CLONE_VFORK | libc::CLONE_VM) as u64;
-        self.prepare_clone(if is_vfork { vfork_flags } else { 0 }, 0, 0)
+        let shares = if is_vfork { libc::CLONE_VFORK | libc::CLONE_VM } else { 0 };
+        self.prepare_clone((shares | libc::SIGCHLD) as u64, 0, 0)
     }
 
     fn prepare_clone(
@@ -79,239 +142,233 @@ impl Kernel {
         parent_tid: u64,
         child_tid: u64,
     ) -> Result<Outcome, Errno> {
-        let is_process = flags & libc::CLONE_THREAD as u64 == 0;
-        let living = self.processes.iter().filter(|process| !process.is_zombie).count();
-        if self.threads.len() >= MAX_THREADS || is_process && living >= MAX_PROCESSES {
+        let Thread { process: parent, priority, .. } = *self.thread();
+        let virtual_tid = self.next_virtual_tid;
+        let priority = priority.inherited();
+        let pending = PendingClone { virtual_tid, flags, parent, priority, parent_tid, child_tid };
+        let has = |flag| pending.has(flag);
+        let is_thread = has(libc::CLONE_THREAD);
+        if is_thread && has(libc::CLONE_VFORK | libc::CLONE_PIDFD)
+            || has(libc::CLONE_PIDFD) && has(libc::CLONE_PARENT_SETTID)
+        {
+            return Err(Errno(libc::EINVAL));
+        }
+        let zombies = self.processes.iter().filter(|process| process.is_zombie).count();
+        let living = self.processes.len() - zombies;
+        if self.threads.len() + zombies >= MAX_THREADS || !is_thread && living >= MAX_PROCESSES {
             return Err(Errno(libc::EAGAIN));
         }
-        let caller = self.thread();
-        let parent = caller.process;
-        let caller = caller.id;
-        let number = self.next_virtual_tid;
-        self.next_virtual_tid += 1;
-        Ok(Outcome::Clone(PendingClone {
-            id: None,
-            virtual_tid: number,
-            flags,
-            parent,
-            caller,
-            parent_tid,
-            child_tid,
-        }))
+        self.next_virtual_tid = virtual_tid.checked_add(1).ok_or(Errno(libc::EAGAIN))?;
+        Ok(Outcome::Clone(pending))
     }
 
-    /// Runs the clone in the host kernel. For a new process, the parent's result is replaced by the virtual pid.
-    pub fn run_clone(&mut self, mut pending: PendingClone, call: &Syscall) -> Result<(), Errno> {
+    /// Runs the clone in the host kernel. A new thread runs beside its creator until both have made a call. A new
+    /// process runs alone, and its parent gets its result in a later turn.
+    pub fn run_clone(&mut self, pending: PendingClone, call: &Syscall) -> Result<(), Errno> {
         if pending.has(libc::CLONE_THREAD) {
             self.supervisor.pass_through(call)?;
             self.pending_clones.push(pending);
             return Ok(());
         }
-        self.supervisor.restart_with(call, call.arguments)?;
-        // With `CLONE_VFORK` the parent blocks until the child execs or exits.
-        if !pending.has(libc::CLONE_VFORK) {
-            let id = self.supervisor.wait_for_result(call.thread)?;
-            if id < 0 {
-                self.supervisor.return_from(call.thread, id)?;
-                return Ok(());
-            }
-            pending.id = Some(id as Pid);
-            self.supervisor.return_from(call.thread, pending.virtual_tid.into())?;
-        }
-        self.pending_clones.push(pending);
-        Ok(())
-    }
-
-    /// Registers a cloned thread or process when it makes its first call.
-    pub fn finish_clone(&mut self, pending: PendingClone, id: Pid) -> Result<(), Errno> {
-        let number = pending.virtual_tid;
-        let process = if pending.has(libc::CLONE_THREAD) { pending.parent } else { id };
-        if process == id {
-            self.add_process(&pending, id, number)?;
-        }
-        // Overwrite the ids that the host kernel stored with the virtual one.
-        for (flag, process, address) in [
-            (libc::CLONE_PARENT_SETTID, pending.parent, pending.parent_tid),
-            (libc::CLONE_CHILD_SETTID, process, pending.child_tid),
-        ] {
-            if pending.has(flag) {
-                self.supervisor.write(process, address, &number.to_ne_bytes())?;
-            }
-        }
-        let clear_child_tid =
-            if pending.has(libc::CLONE_CHILD_CLEARTID) { pending.child_tid } else { 0 };
-        self.threads.push(Thread {
-            id,
-            virtual_tid: number,
-            process,
-            state: ThreadState::Running,
-            clear_child_tid,
-            cpu_time: 0,
-            called_at: 0,
-            started_at: self.clock.now,
-            previous_wait: None,
-            polled: Vec::new(),
-        });
-        if pending.has(libc::CLONE_VFORK) {
-            self.set_state(pending.caller, ThreadState::Vforked(id));
-        }
-        Ok(())
-    }
-
-    fn add_process(&mut self, pending: &PendingClone, id: Pid, number: i32) -> Result<(), Errno> {
-        self.supervisor.watch(id)?;
         if self.reaper.is_none() {
             self.reaper = Some(Reaper::spawn(self.supervisor.first() as u32, &[])?);
         }
-        let parent = self.processes.iter().find(|process| process.id == pending.parent);
-        let parent = parent.ok_or(Errno(libc::ESRCH))?;
-        let descriptors = parent.descriptors.clone();
-        self.objects.inherit(&descriptors);
-        self.processes.push(Process {
-            id,
-            virtual_pid: number,
-            parent: Some(pending.parent),
-            descriptors,
-            is_zombie: false,
-        });
+        let pid = pending.virtual_tid;
+        let mut arguments =
+            if i64::from(call.number) == libc::SYS_clone { call.arguments } else { [0; 6] };
+        let emulated = libc::CLONE_PIDFD | libc::CLONE_PARENT_SETTID | libc::CLONE_CHILD_SETTID;
+        arguments[0] = pending.flags & !(emulated as u64);
+        let store = pending.has(libc::CLONE_CHILD_SETTID).then_some((pending.child_tid, pid));
+        let Spawned { child, call } = self.supervisor.spawn(call, arguments, store.as_slice())?;
+        self.thread_mut().state = match child {
+            Ok(child) => {
+                self.add_process(&pending, child);
+                if pending.has(libc::CLONE_VFORK) {
+                    ThreadState::Vforked(call, child)
+                } else {
+                    ThreadState::Runnable(call, Outcome::Return(pid.into()))
+                }
+            }
+            Err(error) => ThreadState::Runnable(call, Outcome::Return((-error).into())),
+        };
         Ok(())
     }
 
-    fn set_state(&mut self, thread: Pid, state: ThreadState) {
-        if let Some(thread) = self.threads.iter_mut().find(|one| one.id == thread) {
-            thread.state = state;
+    fn add_process(&mut self, pending: &PendingClone, id: Pid) {
+        let pid = pending.virtual_tid;
+        let exit_signal = signals::number(pending.flags & libc::CSIGNAL as u64).ok().flatten();
+        let parent = self.process();
+        let child = Process {
+            virtual_pid: pid,
+            parent: Some(parent.id),
+            descriptors: parent.descriptors.clone(),
+            family: parent.family.of_child(exit_signal),
+            signals: parent.signals.inherited(),
+            ..Process::first(id)
+        };
+        self.objects.inherit(&child.descriptors);
+        self.processes.push(child);
+        self.threads.push(pending.thread(id, id, self.clock.now));
+        let for_parent = if pending.has(libc::CLONE_PIDFD) {
+            match self.open_object(Object::Pidfd(pid), libc::O_CLOEXEC as u64) {
+                Ok(Outcome::Return(descriptor)) => Some(descriptor as i32),
+                _ => Some(-1),
+            }
+        } else {
+            pending.has(libc::CLONE_PARENT_SETTID).then_some(pid)
+        };
+        if let Some(number) = for_parent {
+            // Linux ignores a bad address too.
+            let _ = self.write_int(pending.parent_tid, number);
         }
     }
 
-    /// execve(2). On success the process loses its other threads and its close-on-exec descriptors.
+    /// Registers a cloned thread when it makes its first call.
+    pub fn on_new_thread(&mut self, id: Pid) -> Result<(), Errno> {
+        let pending = self.pending_clones.pop().ok_or(Errno(libc::ESRCH))?;
+        // Overwrite the ids that the host kernel stored with the virtual one.
+        for (flag, address) in [
+            (libc::CLONE_PARENT_SETTID, pending.parent_tid),
+            (libc::CLONE_CHILD_SETTID, pending.child_tid),
+        ] {
+            if pending.has(flag) {
+                let _ = self.write_int(address, pending.virtual_tid);
+            }
+        }
+        self.threads.push(pending.thread(id, pending.parent, self.clock.now));
+        Ok(())
+    }
+
+    /// Stops waiting for a thread that the host has refused to create. Called when no thread is known to be running.
+    pub fn forget_failed_clone(&mut self) {
+        let Some(&PendingClone { parent, .. }) = self.pending_clones.last() else { return };
+        let is_known = |id| id == parent || self.threads.iter().any(|thread| thread.id == id);
+        if files::threads_of(parent).all(is_known) {
+            self.pending_clones.clear();
+        }
+    }
+
+    /// execve(2). On success the process loses its other threads, its handlers and its close-on-exec descriptors.
     pub fn execve(&mut self, call: &Syscall) -> Result<(), Errno> {
-        let process = self.thread().process;
+        let id = self.thread().process;
         let seeds = self.random_bytes(16).try_into().expect("16 bytes were requested");
-        if !self.supervisor.execve(call, process, seeds)? {
+        self.thread_mut().mask = Mask::default();
+        if !self.supervisor.execve(call, id, seeds)? {
             return Ok(());
         }
         let closed = self.process_mut().descriptors.close_on_exec();
         self.release_all(closed);
-        self.threads.retain(|thread| thread.process != process || thread.id == call.thread);
-        self.resume_vfork_parent(process)
+        self.remove_threads(id, |thread| thread != call.thread);
+        self.current = self.threads.iter().position(|thread| thread.process == id).unwrap_or(0);
+        let process = self.process_mut();
+        process.family.on_exec();
+        process.signals.actions.on_exec();
+        process.signals.on_thread_gone(call.thread, Some(id));
+        process.timers.on_exec(&mut process.signals);
+        // Whichever thread called, it is now the process's first.
+        let pid = process.virtual_pid;
+        let thread = self.thread_mut();
+        (thread.id, thread.virtual_tid) = (id, pid);
+        (thread.clear_child_tid, thread.robust_list) = (0, 0);
+        self.resume_vfork_parent(id, pid);
+        Ok(())
     }
 
-    /// Resumes the parent that vfork(2) suspended for this process, if any.
-    fn resume_vfork_parent(&mut self, process: Pid) -> Result<(), Errno> {
-        let child = self.processes.iter().find(|one| one.id == process);
-        let Some(number) = child.map(|child| child.virtual_pid.into()) else { return Ok(()) };
+    /// Forgets the threads of a process that `is_gone` selects by their ids.
+    fn remove_threads(&mut self, process: Pid, is_gone: impl Fn(Pid) -> bool) {
+        let Some(owner) = self.processes.iter_mut().find(|one| one.id == process) else { return };
+        for thread in self.threads.extract_if(.., |one| one.process == process && is_gone(one.id)) {
+            owner.ending.cpu_time += thread.cpu_time;
+            owner.signals.on_thread_gone(thread.id, None);
+            owner.timers.on_thread_gone(thread.id);
+        }
+    }
+
+    /// Ends the vfork(2) that created this process, if its parent is still suspended.
+    fn resume_vfork_parent(&mut self, child: Pid, pid: i32) {
         for thread in &mut self.threads {
-            if matches!(thread.state, ThreadState::Vforked(to) if to == process) {
-                // It is still the child's turn, even if a signal has killed it.
-                self.supervisor.set_free_calls(0);
-                self.supervisor.wait_for_result(thread.id)?;
-                self.supervisor.return_from(thread.id, number)?;
-                thread.state = ThreadState::Running;
+            if let ThreadState::Vforked(call, awaited) = thread.state
+                && awaited == child
+            {
+                thread.state = ThreadState::Runnable(call, Outcome::Return(pid.into()));
             }
         }
-        Ok(())
     }
 
     /// exit(2): terminates the thread and wakes a thread that joins it.
     pub fn exit_thread(&mut self, call: &Syscall) -> Result<(), Errno> {
-        let Thread { process, clear_child_tid, .. } = *self.thread();
-        self.supervisor.pass_through(call)?;
-        let is_last = self.threads.iter().filter(|thread| thread.process == process).count() == 1;
-        if is_last {
-            // The process exits with its last thread, and the supervisor reports that separately.
+        let Thread { id, process, clear_child_tid, .. } = *self.thread();
+        if self.threads.iter().filter(|thread| thread.process == process).count() == 1 {
+            self.kill_process(process, ExitStatus::Code(call.arguments[0] as i32 & 0xff));
             return Ok(());
         }
-        if clear_child_tid != 0 {
-            self.supervisor.wait_for_thread_exit(process, clear_child_tid);
-            self.futex_wake(
-                FutexKey { process, address: clear_child_tid, may_be_shared: true },
-                u32::MAX,
-                1,
-            );
+        self.release_robust_futexes(self.current);
+        if id != process {
+            self.supervisor.pass_through(call)?;
+            if clear_child_tid != 0 {
+                self.supervisor.wait_for_thread_exit(process, clear_child_tid);
+            }
+        } else if clear_child_tid != 0 {
+            // The first thread stays in its call on the host, where the pid gives access to the memory and descriptors
+            // of the process only while that thread lives.
+            let _ = self.write_int(clear_child_tid, 0);
         }
-        self.threads.retain(|thread| thread.id != call.thread);
+        if clear_child_tid != 0 {
+            let key = FutexKey { process, address: clear_child_tid, may_be_shared: true };
+            self.futex_wake(key, u32::MAX, 1);
+        }
+        self.remove_threads(process, |thread| thread == id);
         Ok(())
+    }
+
+    /// exit_group(2).
+    pub fn exit_group(&mut self, call: &Syscall) -> Result<(), Errno> {
+        self.before_exit(self.thread().process);
+        Ok(self.supervisor.pass_through(call)?)
+    }
+
+    /// Ends a process, with this status for its parent.
+    pub fn kill_process(&mut self, id: Pid, status: ExitStatus) {
+        self.before_exit(id);
+        if let Some(process) = self.find_process(id) {
+            process.ending.status = Some(status);
+        }
+        self.supervisor.kill(id);
+    }
+
+    /// Marks the threads of a process as running, so that the scheduler waits for its exit.
+    fn before_exit(&mut self, process: Pid) {
+        let is_alone = self.processes.len() == 1;
+        for thread in self.threads.iter_mut().filter(|thread| thread.process == process) {
+            thread.state = ThreadState::Running;
+        }
+        for index in 0..self.threads.len() {
+            if !is_alone && self.threads[index].process == process {
+                self.release_robust_futexes(index);
+            }
+        }
     }
 
     pub fn on_process_exit(&mut self, id: Pid) -> Result<(), Errno> {
-        self.threads.retain(|thread| thread.process != id);
-        self.resume_vfork_parent(id)?;
-        let Some(process) = self.processes.iter_mut().find(|process| process.id == id) else {
-            return Ok(());
-        };
+        let status = self.supervisor.exit_status(id)?;
+        let jobs = self.stopped_jobs();
+        self.pending_clones.retain(|pending| pending.parent != id);
+        self.remove_threads(id, |_| true);
+        let Some(process) = self.find_process(id) else { return Ok(()) };
+        let (status, pid) = (process.ending.status.unwrap_or(status), process.virtual_pid);
         process.is_zombie = true;
-        let parent = process.parent;
+        process.family.is_stopped = false;
+        (process.signals, process.timers) = Default::default();
         let closed = process.descriptors.close_all();
         self.release_all(closed);
-        self.needs_retry = true;
-        match parent {
-            None => {
-                let exit = self.supervisor.try_wait()?.ok_or(Errno(libc::ECHILD))?;
-                self.set_exit_status(exit);
-            }
-            Some(parent) => self.interrupt(parent, libc::SIGCHLD),
+        if id == self.supervisor.first() {
+            self.set_exit_status(status);
+            return Ok(());
         }
-        Ok(())
-    }
-
-    pub fn wait4(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
-        let [child, _, options, _, _, _] = call.arguments;
-        self.wait_for_child(child as i32, options as i32)
-    }
-
-    pub fn waitid(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
-        let [kind, child, siginfo, options, _, _] = call.arguments;
-        let child = if kind as u32 == libc::P_PID { child as i32 } else { -1 };
-        let outcome = self.wait_for_child(child, options as i32)?;
-        if matches!(outcome, Outcome::Return(0)) && siginfo != 0 {
-            self.write_int(siginfo + SI_PID_OFFSET, 0)?;
-        }
-        Ok(outcome)
-    }
-
-    /// Waits for the child with this virtual pid to exit, or for any child if `child` is not positive.
-    fn wait_for_child(&mut self, child: i32, options: i32) -> Result<Outcome, Errno> {
-        let parent = self.thread().process;
-        let mut has_child = false;
-        for process in &self.processes {
-            if process.parent == Some(parent) && (child <= 0 || process.virtual_pid == child) {
-                if process.is_zombie {
-                    return Ok(Outcome::Reap(process.id));
-                }
-                has_child = true;
-            }
-        }
-        if !has_child {
-            return Err(Errno(libc::ECHILD));
-        }
-        if options & libc::WNOHANG != 0 {
-            return Ok(Outcome::Return(0));
-        }
-        Ok(Outcome::Block(Wait { on: On::Child, deadline: None, timeout_result: 0 }))
-    }
-
-    /// Reaps a child in the host kernel, translating between its virtual and host pid.
-    pub fn reap(&mut self, child: Pid, call: &Syscall) -> Result<(), Errno> {
-        let ended =
-            self.processes.iter().position(|one| one.id == child).ok_or(Errno(libc::ECHILD))?;
-        let number = self.processes[ended].virtual_pid;
-        let mut arguments = call.arguments;
-        let is_waitid = i64::from(call.number) == libc::SYS_waitid;
-        if is_waitid {
-            arguments[0] = libc::P_PID.into();
-        }
-        arguments[usize::from(is_waitid)] = child as u64;
-        self.supervisor.restart_with(call, arguments)?;
-        let result = self.supervisor.wait_for_result(call.thread)?;
-        let [_, _, siginfo, options, ..] = call.arguments;
-        if is_waitid && siginfo != 0 {
-            self.write_int(siginfo + SI_PID_OFFSET, number)?;
-        }
-        let result = if result > 0 { number.into() } else { result };
-        self.supervisor.return_from(call.thread, result)?;
-        if !is_waitid || options as i32 & libc::WNOWAIT == 0 {
-            self.processes.remove(ended);
-        }
+        self.resume_vfork_parent(id, pid);
+        self.reparent_children(id);
+        self.hang_up(jobs);
+        self.announce(id, Change::Exited(status));
         Ok(())
     }
 }

@@ -140,6 +140,10 @@ pub trait Observer: Send + Sync {
     /// if others are simulated. Called once for each.
     fn on_unsupported(&self, _call: &str) {}
 
+    /// No thread of the program can run again, unless it is shut down. `how` completes a sentence whose subject is the
+    /// program.
+    fn on_deadlock(&self, _how: &str) {}
+
     /// The program escaped the simulation, so the run may not be reproducible. `how` completes a sentence whose subject
     /// is the program.
     fn on_escape(&self, how: &str);

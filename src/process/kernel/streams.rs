@@ -1,4 +1,4 @@
-//! read(2), write(2) and related calls on virtual descriptors, and the calls that create pipes, eventfds and timerfds.
+//! read(2), write(2) and related calls on virtual descriptors, and the calls that create pipes and eventfds.
 
 use retrial_env::Lock;
 use std::sync::Arc;
@@ -6,7 +6,7 @@ use std::sync::Arc;
 use retrial_trap::Syscall;
 
 use crate::{
-    descriptors::{Eventfd, Object, ObjectId, PIPE_BYTES, PipeBuffer, PipeEnd, Text, Timerfd},
+    descriptors::{Eventfd, Object, ObjectId, PIPE_BYTES, PipeBuffer, PipeEnd, Text},
     errno::Errno,
     kernel::{Kernel, On, Outcome, Wait},
     memory::{Iovec, total_length, without_first},
@@ -118,9 +118,14 @@ impl Kernel {
                 }
             },
             Object::Timerfd(timer) => {
-                timer.take_expirations(now).map(|ends| ends.to_ne_bytes().to_vec())
+                if limit < 8 {
+                    return Err(Errno(libc::EINVAL));
+                }
+                timer.countdown.take_expirations(now).map(|ends| ends.to_ne_bytes().to_vec())
             }
             &mut Object::Socket(socket) => return self.read_socket(socket, limit, peeks),
+            &mut Object::Signalfd(set) => self.read_signalfd(set, limit)?,
+            Object::Pidfd(_) => return Err(Errno(libc::EINVAL)),
             Object::Stub => None,
             Object::Output(_) | Object::Epoll(_) => return Err(Errno(libc::EINVAL)),
         };
@@ -232,6 +237,7 @@ impl Kernel {
             }
             &mut Object::Socket(socket) => return self.write_socket(socket, bytes),
             Object::Random => Some(bytes.len()),
+            Object::Signalfd(_) | Object::Pidfd(_) => return Err(Errno(libc::EINVAL)),
             Object::Text(_) | Object::Timerfd(_) | Object::Epoll(_) | Object::Stub => {
                 return Err(Errno(libc::EINVAL));
             }
@@ -326,65 +332,9 @@ impl Kernel {
         self.open_object(Object::Eventfd(Eventfd { value, is_semaphore, writes: 0 }), flags)
     }
 
-    pub fn timerfd_create(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
-        let timer = Timerfd { clock: call.arguments[0], ..Timerfd::default() };
-        self.open_object(Object::Timerfd(timer), call.arguments[1])
-    }
-
-    fn timer(&mut self, number: u64) -> Result<&mut Timerfd, Errno> {
-        let object = self.object(number)?;
-        match &mut self.opened(object).object {
-            Object::Timerfd(timer) => Ok(timer),
-            _ => Err(Errno(libc::EINVAL)),
-        }
-    }
-
-    pub fn timerfd_settime(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
-        let [number, flags, new, old, ..] = call.arguments;
-        if old != 0 {
-            self.write_timer(number, old)?;
-        }
-        let interval = self.read_time(new)?;
-        let first = self.read_time(new + 16)?;
-        let clock = self.timer(number)?.clock;
-        let is_absolute = flags as i32 & libc::TFD_TIMER_ABSTIME != 0;
-        let deadline =
-            if is_absolute { self.to_env_time(clock, first) } else { self.clock.now + first };
-        let timer = self.timer(number)?;
-        timer.deadline = (first != 0).then_some(deadline);
-        timer.interval = interval;
-        self.needs_retry = true;
-        Ok(Outcome::Return(0))
-    }
-
-    pub fn timerfd_gettime(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
-        self.write_timer(call.arguments[0], call.arguments[1])?;
-        Ok(Outcome::Return(0))
-    }
-
-    /// Writes a timerfd's interval and remaining time as a `struct itimerspec`.
-    fn write_timer(&mut self, number: u64, address: u64) -> Result<(), Errno> {
-        let now = self.clock.now;
-        let timer = self.timer(number)?;
-        let interval = timer.interval;
-        let left = timer.deadline.map_or(0, |deadline| deadline.saturating_sub(now).max(1));
-        self.write_time(address, interval)?;
-        self.write_time(address + 16, left)
-    }
-
     /// inotify_init(2). The instance never reports an event.
     pub fn inotify_init(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         self.open_object(Object::Stub, call.arguments[0])
-    }
-}
-
-impl Timerfd {
-    /// Returns the number of expirations since the last read and rearms the timer; `None` if there were none.
-    fn take_expirations(&mut self, now: u64) -> Option<u64> {
-        let deadline = self.deadline.filter(|deadline| *deadline <= now)?;
-        let more = (now - deadline).checked_div(self.interval);
-        self.deadline = more.map(|more| deadline + (more + 1) * self.interval);
-        Some(more.unwrap_or(0) + 1)
     }
 }
 

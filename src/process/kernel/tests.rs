@@ -13,6 +13,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use crate::{Hosts, Observer, Output, Program, Termination, Writer, run};
 
 mod policy;
+mod signals;
 mod sockets;
 
 /// The output of a program, and when it ended.
@@ -27,7 +28,7 @@ struct Ran {
 }
 
 #[derive(Default)]
-struct Printed(Mutex<Vec<u8>>);
+struct Printed(Mutex<Vec<u8>>, tokio::sync::Notify);
 
 impl Observer for Printed {
     fn is_alive(&self) -> bool {
@@ -45,6 +46,11 @@ impl Observer for Printed {
 
     fn on_unsupported(&self, call: &str) {
         self.0.lock().unwrap().extend(format!("[unsupported: {call}]").bytes());
+    }
+
+    fn on_deadlock(&self, how: &str) {
+        self.0.lock().unwrap().extend(format!("[{how}]").bytes());
+        self.1.notify_one();
     }
 
     fn on_escape(&self, how: &str) {
@@ -101,7 +107,11 @@ fn run_program(seed: u64, file: &str, arguments: &[&str]) -> Ran {
             world.start("client", move |env| {
                 Box::pin(async move {
                     let shutdown_signal = Box::pin(std::future::pending());
-                    let ended = run(&env, &program, names, observer, shutdown_signal).await;
+                    let ended = tokio::select! {
+                        biased;
+                        ended = run(&env, &program, names, observer.clone(), shutdown_signal) => ended,
+                        () = observer.1.notified() => Termination::Failed("it is stuck".into()),
+                    };
                     *result.lock().unwrap() = Some(ended);
                 })
             });

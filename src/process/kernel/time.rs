@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use retrial_env::Clock;
-use retrial_trap::{ClockPage, Syscall};
+use retrial_trap::{ClockPage, Pid, Syscall};
 
 use crate::{
     Timer,
@@ -38,6 +38,29 @@ pub(crate) const TIMER_SLACK: u64 = 50_000;
 const UPTIME: u64 = 864_000_000_000_000;
 
 pub(crate) const SECOND: u64 = 1_000_000_000;
+pub(crate) const MICROSECOND: u64 = 1_000;
+
+/// The unit of `clock_t`.
+pub(crate) const TICK: u64 = SECOND / 100;
+
+/// The resolution of the `*_COARSE` clocks, as in a kernel with `CONFIG_HZ=250`.
+const COARSE_RESOLUTION: u64 = 4_000_000;
+
+/// What a `clockid_t` measures.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum ClockId {
+    Wall,
+    Monotonic,
+    /// The CPU time of the process or thread with this id of the host.
+    Process(Pid),
+    Thread(Pid),
+}
+
+impl ClockId {
+    pub fn is_cpu_time(self) -> bool {
+        matches!(self, ClockId::Process(_) | ClockId::Thread(_))
+    }
+}
 
 /// The time that a program has reached, which may be slightly ahead of the simulation.
 pub(crate) struct LocalClock {
@@ -137,44 +160,101 @@ impl Thread {
 }
 
 impl Kernel {
-    /// Returns the time on one of the program's clocks, in nanoseconds.
-    fn time_on(&self, clock: u64) -> u64 {
-        let page = self.clock_page();
-        match clock as i32 {
-            libc::CLOCK_REALTIME | libc::CLOCK_REALTIME_COARSE | libc::CLOCK_TAI => {
-                page.monotonic.wrapping_add(page.wall_offset)
-            }
-            libc::CLOCK_THREAD_CPUTIME_ID => self.thread().cpu_time,
+    /// Decodes a `clockid_t` of the caller (clock_gettime(2)).
+    fn clock_id(&self, clock: u64) -> Result<ClockId, Errno> {
+        let caller = self.thread();
+        let found = match clock as i32 {
+            libc::CLOCK_REALTIME
+            | libc::CLOCK_REALTIME_COARSE
+            | libc::CLOCK_REALTIME_ALARM
+            | libc::CLOCK_TAI => Some(ClockId::Wall),
             libc::CLOCK_MONOTONIC
             | libc::CLOCK_MONOTONIC_RAW
             | libc::CLOCK_MONOTONIC_COARSE
-            | libc::CLOCK_BOOTTIME => page.monotonic,
-            // `CLOCK_PROCESS_CPUTIME_ID`, and the negative ids of other CPU-time clocks.
-            _ => self.process_cpu_time(),
+            | libc::CLOCK_BOOTTIME
+            | libc::CLOCK_BOOTTIME_ALARM => Some(ClockId::Monotonic),
+            libc::CLOCK_PROCESS_CPUTIME_ID => Some(ClockId::Process(caller.process)),
+            libc::CLOCK_THREAD_CPUTIME_ID => Some(ClockId::Thread(caller.id)),
+            // A negative id holds the complement of a pid, a bit for threads, and two bits for the kind of CPU time. The
+            // fourth kind is a descriptor's clock.
+            clock @ ..0 if clock & 3 != 3 => match (!(clock >> 3), clock & 4 != 0) {
+                (0, false) => Some(ClockId::Process(caller.process)),
+                (0, true) => Some(ClockId::Thread(caller.id)),
+                (pid, false) => self.process_by_pid(pid).ok().map(|it| ClockId::Process(it.id)),
+                (tid, true) => {
+                    let mut own = self.threads.iter().filter(|it| it.process == caller.process);
+                    own.find(|it| it.virtual_tid == tid).map(|it| ClockId::Thread(it.id))
+                }
+            },
+            _ => None,
+        };
+        found.ok_or(Errno(libc::EINVAL))
+    }
+
+    /// Decodes a `clockid_t` for a timer or a sleep, which not every clock supports.
+    pub fn clock_for_timer(&self, clock: u64) -> Result<ClockId, Errno> {
+        match clock as i32 {
+            libc::CLOCK_MONOTONIC_RAW
+            | libc::CLOCK_MONOTONIC_COARSE
+            | libc::CLOCK_REALTIME_COARSE => Err(Errno(libc::EOPNOTSUPP)),
+            libc::CLOCK_REALTIME_ALARM | libc::CLOCK_BOOTTIME_ALARM => Err(Errno(libc::EPERM)),
+            _ => self.clock_id(clock),
+        }
+    }
+
+    /// Returns the time on one of the program's clocks, in nanoseconds.
+    pub fn time_on(&self, clock: ClockId) -> u64 {
+        match clock {
+            ClockId::Wall => {
+                let page = self.clock_page();
+                page.monotonic.wrapping_add(page.wall_offset)
+            }
+            ClockId::Monotonic => LocalClock::for_program(self.clock.now),
+            ClockId::Process(id) => self.cpu_time_of(id),
+            ClockId::Thread(id) => {
+                self.threads.iter().find(|thread| thread.id == id).map_or(0, |it| it.cpu_time)
+            }
         }
     }
 
     /// Returns the time on the machine's wall clock, in nanoseconds.
     pub fn wall_time(&self) -> u64 {
-        self.time_on(libc::CLOCK_REALTIME as u64)
+        self.time_on(ClockId::Wall)
     }
 
-    /// Returns the virtual CPU time of the process's threads.
-    fn process_cpu_time(&self) -> u64 {
-        let process = self.thread().process;
-        let threads = self.threads.iter().filter(|thread| thread.process == process);
-        threads.map(|thread| thread.cpu_time).sum()
+    /// Returns the virtual CPU time of a process's threads, including those that have exited.
+    pub fn cpu_time_of(&self, id: Pid) -> u64 {
+        let process = self.processes.iter().find(|process| process.id == id);
+        let threads = self.threads.iter().filter(|thread| thread.process == id);
+        threads.map(|thread| thread.cpu_time).chain(process.map(|it| it.ending.cpu_time)).sum()
     }
 
     pub fn clock_gettime(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
-        let time = self.time_on(call.arguments[0]);
+        let time = self.time_on(self.clock_id(call.arguments[0])?);
         self.write_time(call.arguments[1], time)?;
+        Ok(Outcome::Return(0))
+    }
+
+    pub fn clock_getres(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+        let [clock, address, ..] = call.arguments;
+        self.clock_id(clock)?;
+        let is_coarse =
+            matches!(clock as i32, libc::CLOCK_REALTIME_COARSE | libc::CLOCK_MONOTONIC_COARSE);
+        if address != 0 {
+            self.write_time(address, if is_coarse { COARSE_RESOLUTION } else { 1 })?;
+        }
         Ok(Outcome::Return(0))
     }
 
     pub fn gettimeofday(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         let time = self.wall_time();
-        self.write_words(call.arguments[0], &[time / SECOND, time % SECOND / 1000])?;
+        let [address, zone, ..] = call.arguments;
+        if address != 0 {
+            self.write_words(address, &[time / SECOND, time % SECOND / MICROSECOND])?;
+        }
+        if zone != 0 {
+            self.write_words(zone, &[0])?;
+        }
         Ok(Outcome::Return(0))
     }
 
@@ -187,24 +267,33 @@ impl Kernel {
         Ok(Outcome::Return(seconds as i64))
     }
 
-    /// times(2), in ticks of 10 ms.
+    /// times(2).
     pub fn times(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
-        let tick = SECOND / 100;
         if call.arguments[0] != 0 {
-            let busy = self.process_cpu_time() / tick;
-            self.write_words(call.arguments[0], &[busy, 0, 0, 0])?;
+            let own = self.cpu_time_of(self.thread().process);
+            let children = self.process().family.children_cpu_time;
+            self.write_words(call.arguments[0], &[own / TICK, 0, children / TICK, 0])?;
         }
-        Ok(Outcome::Return((self.clock_page().monotonic / tick) as i64))
+        Ok(Outcome::Return((self.clock_page().monotonic / TICK) as i64))
     }
 
-    /// getrusage(2): reports virtual CPU time. The other fields are zero, since they would depend on the host.
     pub fn getrusage(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
-        let busy = self.process_cpu_time();
+        let busy = match call.arguments[0] as i32 {
+            libc::RUSAGE_SELF => self.cpu_time_of(self.thread().process),
+            libc::RUSAGE_THREAD => self.thread().cpu_time,
+            libc::RUSAGE_CHILDREN => self.process().family.children_cpu_time,
+            _ => return Err(Errno(libc::EINVAL)),
+        };
+        self.write_usage(call.arguments[1], busy)?;
+        Ok(Outcome::Return(0))
+    }
+
+    /// Writes a `struct rusage` with this CPU time. The other fields are zero, since they would depend on the host.
+    pub fn write_usage(&self, address: u64, busy: u64) -> Result<(), Errno> {
         let mut usage = [0; 18];
         usage[0] = busy / SECOND;
-        usage[1] = busy % SECOND / 1000;
-        self.write_words(call.arguments[1], &usage)?;
-        Ok(Outcome::Return(0))
+        usage[1] = busy % SECOND / MICROSECOND;
+        self.write_words(address, &usage)
     }
 
     /// nanosleep(2), which Go uses, with timer slack. glibc uses `clock_nanosleep`, which gets none; Linux allows both.
@@ -215,7 +304,16 @@ impl Kernel {
 
     pub fn clock_nanosleep(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         let [clock, flags, time, _, _, _] = call.arguments;
+        let clock = self.clock_for_timer(clock)?;
         let time = self.read_time(time)?;
+        match clock {
+            ClockId::Thread(id) if id == self.thread().id => return Err(Errno(libc::EINVAL)),
+            _ if clock.is_cpu_time() => {
+                let what = "clock_nanosleep on a CPU-time clock".to_owned();
+                return Err(self.unsupported(what, libc::EOPNOTSUPP));
+            }
+            _ => {}
+        }
         let deadline = if flags as i32 & libc::TIMER_ABSTIME != 0 {
             self.to_env_time(clock, time)
         } else {
@@ -224,12 +322,18 @@ impl Kernel {
         Ok(self.sleep_until(deadline))
     }
 
+    /// Returns how much of a call's timeout is left, without any slack.
+    pub fn sleep_left(&self, call: &Syscall, deadline: u64) -> u64 {
+        let slack = if i64::from(call.number) == libc::SYS_nanosleep { TIMER_SLACK } else { 0 };
+        deadline.saturating_sub(self.clock.now).saturating_sub(slack)
+    }
+
     fn sleep_until(&self, deadline: u64) -> Outcome {
         Outcome::Block(Wait { on: On::Time, deadline: Some(deadline), timeout_result: 0 })
     }
 
     /// Converts an absolute time on one of the program's clocks to the `env` clock.
-    pub fn to_env_time(&self, clock: u64, time: u64) -> u64 {
+    pub fn to_env_time(&self, clock: ClockId, time: u64) -> u64 {
         let left = time.saturating_sub(self.time_on(clock));
         self.clock.now.saturating_add(left)
     }
@@ -250,11 +354,16 @@ impl Kernel {
 
     /// Reads a `struct timespec`, as nanoseconds.
     pub fn read_time(&self, address: u64) -> Result<u64, Errno> {
-        let [seconds, nanos] = self.read_words(address)?;
-        if nanos >= SECOND || seconds as i64 <= -1 {
+        self.read_time_in(address, 1)
+    }
+
+    /// Reads seconds and a fraction in this unit, as nanoseconds. With [`MICROSECOND`] that is a `struct timeval`.
+    pub fn read_time_in(&self, address: u64, unit: u64) -> Result<u64, Errno> {
+        let [seconds, fraction] = self.read_words(address)?;
+        if fraction >= SECOND / unit || seconds as i64 <= -1 {
             return Err(Errno(libc::EINVAL));
         }
-        Ok(seconds.saturating_mul(SECOND).saturating_add(nanos))
+        Ok(seconds.saturating_mul(SECOND).saturating_add(fraction * unit))
     }
 
     pub fn write_time(&self, address: u64, time: u64) -> Result<(), Errno> {

@@ -22,7 +22,7 @@ pub struct ClockPage {
 core::arch::global_asm!(
     ".pushsection .text.retrial_clock, \"ax\", @progbits",
     ".globl retrial_clock_begin, retrial_clock_end, retrial_clock_gettime, retrial_gettimeofday",
-    ".globl retrial_time, retrial_getcpu, retrial_getrandom",
+    ".globl retrial_time, retrial_getcpu, retrial_getrandom, retrial_clock_getres",
     ".balign 16",
     "retrial_clock_begin:",
     // int clock_gettime(clockid_t clock, struct timespec *time)
@@ -111,6 +111,12 @@ core::arch::global_asm!(
     "retrial_getrandom:",
     "    mov rax, -38",
     "    ret",
+    // int clock_getres(clockid_t clock, struct timespec *resolution): makes the system call.
+    ".balign 16",
+    "retrial_clock_getres:",
+    "    mov eax, 229",
+    "    syscall",
+    "    ret",
     "retrial_clock_end:",
     ".popsection",
 );
@@ -119,7 +125,7 @@ core::arch::global_asm!(
 core::arch::global_asm!(
     ".pushsection .text.retrial_clock, \"ax\", @progbits",
     ".globl retrial_clock_begin, retrial_clock_end, retrial_clock_gettime, retrial_gettimeofday",
-    ".globl retrial_time, retrial_getcpu, retrial_getrandom",
+    ".globl retrial_time, retrial_getcpu, retrial_getrandom, retrial_clock_getres",
     ".balign 16",
     "retrial_clock_begin:",
     // int clock_gettime(clockid_t clock, struct timespec *time)
@@ -190,6 +196,12 @@ core::arch::global_asm!(
     "retrial_getrandom:",
     "    mov x0, #-38",
     "    ret",
+    // int clock_getres(clockid_t clock, struct timespec *resolution): makes the system call.
+    ".balign 16",
+    "retrial_clock_getres:",
+    "    mov x8, #114",
+    "    svc #0",
+    "    ret",
     "retrial_clock_end:",
     ".popsection",
 );
@@ -201,6 +213,7 @@ unsafe extern "C" {
     static retrial_time: u8;
     static retrial_getcpu: u8;
     static retrial_getrandom: u8;
+    static retrial_clock_getres: u8;
     static retrial_clock_end: u8;
 }
 
@@ -217,6 +230,7 @@ pub(crate) fn replacement(name: &str) -> Option<u64> {
     let function = match name {
         "__vdso_clock_gettime" | "__kernel_clock_gettime" => &raw const retrial_clock_gettime,
         "__vdso_gettimeofday" | "__kernel_gettimeofday" => &raw const retrial_gettimeofday,
+        "__vdso_clock_getres" | "__kernel_clock_getres" => &raw const retrial_clock_getres,
         "__vdso_time" => &raw const retrial_time,
         "__vdso_getcpu" => &raw const retrial_getcpu,
         "__vdso_getrandom" | "__kernel_getrandom" => &raw const retrial_getrandom,

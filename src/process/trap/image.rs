@@ -16,6 +16,8 @@ const STACK_BYTES: usize = 256 << 10;
 /// An upper bound on the size of the vDSO.
 const VDSO_BYTES: usize = 64 << 10;
 
+const KILLED: &str = "the program was killed while it was being traced";
+
 /// The values of `AT_SYSINFO_EHDR` and `AT_RANDOM` in the auxiliary vector (getauxval(3)).
 struct Auxv {
     vdso: Option<u64>,
@@ -143,7 +145,24 @@ pub(crate) fn wait_for_stop(thread: Pid) -> io::Result<i32> {
     match waited {
         -1 => Err(io::Error::last_os_error()),
         _ if libc::WIFSTOPPED(status) => Ok(status),
-        _ => Err(io::Error::other("the program was killed while it was being traced")),
+        _ => Err(io::Error::other(KILLED)),
+    }
+}
+
+/// Like [`wait_for_stop`], for a thread in execve(2) that is not its process's first. If the call succeeds, the thread
+/// takes the id of the process, and a blocking wait for either id might never return.
+pub(crate) fn wait_for_exec(thread: Pid, process: Pid) -> io::Result<i32> {
+    loop {
+        for id in [thread, process] {
+            let mut status = 0;
+            // SAFETY: the kernel writes the status into a live variable.
+            match unsafe { libc::waitpid(id, &raw mut status, libc::__WALL | libc::WNOHANG) } {
+                -1 if id == process => return Err(io::Error::last_os_error()),
+                -1 | 0 => std::thread::yield_now(),
+                _ if libc::WIFSTOPPED(status) => return Ok(status),
+                _ => return Err(io::Error::other(KILLED)),
+            }
+        }
     }
 }
 

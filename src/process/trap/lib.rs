@@ -18,6 +18,7 @@
 //! | `launch` | fork, resource limits, Landlock and exec |
 //! | `filter` | compiles the seccomp BPF filter |
 //! | `restart` | runs a call with different arguments, using ptrace(2) |
+//! | `spawn`, `delivery` | creates processes and delivers signals, with the ids that the supervisor chooses |
 //! | `image` | patches a process after `execve` |
 //! | `clock` | the replacements for the vDSO's functions |
 //! | `fast_path`, `noop` | the fast path, and its conditions for calls without side effects |
@@ -27,6 +28,7 @@
 #![cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
 
 mod clock;
+mod delivery;
 mod fast_path;
 mod filter;
 mod image;
@@ -36,15 +38,18 @@ mod noop;
 mod pages;
 mod registers;
 mod restart;
+mod spawn;
 mod supervisor;
 #[cfg(test)]
 mod tests;
 
 pub use clock::ClockPage;
+pub use delivery::{Held, RawSiginfo};
 pub use fast_path::ExternalFiles;
 pub use filter::{Filter, Rule};
 pub use launch::Launch;
 pub use noop::{NoopCalls, NoopConditions};
+pub use spawn::Spawned;
 pub use supervisor::{ExitStatus, Notification, Supervisor, Syscall};
 
 /// A process or thread id of the host kernel.

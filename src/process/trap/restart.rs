@@ -16,7 +16,7 @@ use crate::{
 const ERESTARTNOINTR: i64 = -513;
 
 /// The stop signal of a syscall-stop under `PTRACE_O_TRACESYSGOOD`.
-const SYSCALL_STOP: i32 = libc::SIGTRAP | 0x80;
+pub(crate) const SYSCALL_STOP: i32 = libc::SIGTRAP | 0x80;
 
 impl Supervisor {
     /// Runs a call in the kernel with different arguments. Its thread stays traced until [`Self::return_from`].
@@ -24,19 +24,33 @@ impl Supervisor {
     /// # Errors
     /// Fails if the thread cannot be traced, for example because it has died.
     pub fn restart_with(&mut self, call: &Syscall, arguments: [u64; 6]) -> io::Result<()> {
+        self.restart_as(call, call.number.into(), arguments, 0).map(drop)
+    }
+
+    /// Like [`Self::restart_with`], with further `PTRACE_O_*` options. Only on x86-64 may `number` be another call's.
+    /// Returns the registers with which the thread entered its own call.
+    pub(crate) fn restart_as(
+        &mut self,
+        call: &Syscall,
+        number: i64,
+        arguments: [u64; 6],
+        options: i32,
+    ) -> io::Result<Registers> {
         let thread = call.thread;
-        ptrace(libc::PTRACE_SEIZE, thread, 0, libc::PTRACE_O_TRACESYSGOOD as usize)?;
+        ptrace(libc::PTRACE_SEIZE, thread, 0, (libc::PTRACE_O_TRACESYSGOOD | options) as usize)?;
         ptrace(libc::PTRACE_INTERRUPT, thread, 0, 0)?;
         self.complete(call, ERESTARTNOINTR)?;
         wait_for_stop(thread)?;
         self.resume_until_syscall(thread)?;
-        let mut registers = Registers::read(thread)?;
-        registers.set_arguments(arguments);
+        let before = Registers::read(thread)?;
+        let mut registers = before.clone();
+        registers.replace_call(number, arguments);
         registers.write(thread)?;
         ptrace(libc::PTRACE_SYSCALL, thread, 0, 0)?;
         // The filter intercepts the restarted call too.
         let again = self.receive_from(thread)?;
-        self.pass_through(&again)
+        self.pass_through(&again)?;
+        Ok(before)
     }
 
     /// Resumes a stopped thread until its next syscall-enter-stop. Signals that arrive meanwhile are deferred until
@@ -63,6 +77,11 @@ impl Supervisor {
         let mut registers = Registers::read(thread)?;
         registers.set_result(result);
         registers.write(thread)?;
+        self.detach_after_restart(thread)
+    }
+
+    /// Resends deferred signals, and detaches.
+    pub(crate) fn detach_after_restart(&mut self, thread: Pid) -> io::Result<()> {
         for (_, signal) in self.deferred_signals.extract_if(.., |(to, _)| *to == thread) {
             // SAFETY: the call takes no pointers. The signal is delivered when the stopped thread resumes.
             unsafe { libc::syscall(libc::SYS_tkill, thread, signal) };

@@ -41,7 +41,7 @@ pub enum Notification {
     Exited(Pid),
 }
 
-/// How the initial process terminated.
+/// How a process terminated.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum ExitStatus {
     /// It exited with this code.
@@ -63,7 +63,8 @@ pub struct Supervisor {
     queued: VecDeque<Syscall>,
     /// Signals that ptrace suppressed while a call was being restarted, and that must be resent.
     pub(crate) deferred_signals: Vec<(Pid, i32)>,
-    has_reaped: bool,
+    /// The processes that have exited and have not been reaped, so that the host does not reuse their pids.
+    zombies: Vec<Pid>,
     /// The highest real descriptor, through which the shared pages are passed across `execve`.
     spare: i32,
     pages: Pages,
@@ -90,7 +91,7 @@ impl Supervisor {
             processes,
             queued: VecDeque::new(),
             deferred_signals: Vec::new(),
-            has_reaped: false,
+            zombies: Vec::new(),
             spare: launch.filter.first_virtual_fd as i32 - 1,
             pages,
             fast_paths: FastPaths::default(),
@@ -142,9 +143,8 @@ impl Supervisor {
             let ended = watched[1..].iter().position(|process| process.revents != 0);
             let ended = ended.and_then(|index| self.processes.keys().nth(index).copied());
             if let Some(process) = ended {
-                if process != self.first {
-                    self.processes.remove(&process);
-                }
+                self.processes.remove(&process);
+                self.zombies.push(process);
                 self.fast_paths.on_exit(process);
                 return Ok(Some(Notification::Exited(process)));
             }
@@ -222,7 +222,11 @@ impl Supervisor {
         // Stop the thread after the call, even if it fails.
         ptrace(libc::PTRACE_INTERRUPT, call.thread, 0, 0)?;
         self.pass_through(call)?;
-        let status = image::wait_for_stop(call.thread)?;
+        let status = if call.thread == process {
+            image::wait_for_stop(process)?
+        } else {
+            image::wait_for_exec(call.thread, process)?
+        };
         if status >> 16 != libc::PTRACE_EVENT_EXEC {
             image::close(call.thread, self.spare)?;
             image::detach(call.thread)?;
@@ -280,44 +284,36 @@ impl Supervisor {
         if number < 0 { Err(io::Error::last_os_error()) } else { Ok(number) }
     }
 
-    /// Starts watching a descendant process, so that [`Self::next`] reports its exit.
-    pub fn watch(&mut self, process: Pid) -> io::Result<()> {
+    /// Starts watching a new process, so that [`Self::next`] reports its exit.
+    pub(crate) fn watch(&mut self, process: Pid) -> io::Result<()> {
         self.processes.insert(process, open_pidfd(process)?);
         Ok(())
     }
 
-    /// Reaps the initial process and returns its exit status; `None` if it is still running.
-    pub fn try_wait(&mut self) -> io::Result<Option<ExitStatus>> {
-        let mut status = 0;
-        // SAFETY: the kernel writes the status into a live variable.
-        let waited = unsafe { libc::waitpid(self.first, &raw mut status, libc::WNOHANG) };
-        match waited {
-            -1 => Err(io::Error::last_os_error()),
-            0 => Ok(None),
-            _ => {
-                self.has_reaped = true;
-                self.processes.remove(&self.first);
-                Ok(Some(if libc::WIFSIGNALED(status) {
-                    ExitStatus::Signal(libc::WTERMSIG(status))
-                } else {
-                    ExitStatus::Code(libc::WEXITSTATUS(status))
-                }))
-            }
+    /// Returns the status of a process whose exit [`Self::next`] has reported. It stays a zombie until [`Self::reap`].
+    pub fn exit_status(&self, process: Pid) -> io::Result<ExitStatus> {
+        // SAFETY: all fields are integers.
+        let mut info: libc::siginfo_t = unsafe { std::mem::zeroed() };
+        let options = libc::WEXITED | libc::WNOWAIT;
+        // SAFETY: the kernel writes into a live variable.
+        if unsafe { libc::waitid(libc::P_PID, process as libc::id_t, &raw mut info, options) } == -1
+        {
+            return Err(io::Error::last_os_error());
         }
+        // SAFETY: waitid(2) fills in the fields of `SIGCHLD`.
+        let status = unsafe { info.si_status() };
+        let has_exited = info.si_code == libc::CLD_EXITED;
+        Ok(if has_exited { ExitStatus::Code(status) } else { ExitStatus::Signal(status) })
     }
 
-    /// Sends a signal to one thread (tgkill(2)). It is delivered when the thread's current call completes.
-    pub fn signal(&self, process: Pid, thread: Pid, signal: i32) -> io::Result<()> {
-        // SAFETY: the call takes no pointers.
-        let result = unsafe { libc::syscall(libc::SYS_tgkill, process, thread, signal) };
-        if result == -1 { Err(io::Error::last_os_error()) } else { Ok(()) }
+    /// Reaps a process whose exit [`Self::next`] has reported.
+    pub fn reap(&mut self, process: Pid) {
+        self.zombies.extract_if(.., |zombie| *zombie == process).for_each(wait_for_exit);
     }
 
-    /// Sends a signal to a process (kill(2)). It is delivered when the current call of one of its threads completes.
-    pub fn signal_process(&self, process: Pid, signal: i32) -> io::Result<()> {
-        // SAFETY: the call takes no pointers.
-        let result = unsafe { libc::kill(process, signal) };
-        if result == -1 { Err(io::Error::last_os_error()) } else { Ok(()) }
+    /// Kills a process. [`Self::next`] reports its exit.
+    pub fn kill(&self, process: Pid) {
+        self.processes.get(&process).into_iter().for_each(kill);
     }
 
     /// Reads up to `into.len()` bytes of a process's memory and returns how many. The read is short only if it reaches
@@ -410,9 +406,12 @@ fn pollfd(descriptor: &OwnedFd) -> libc::pollfd {
 impl Drop for Supervisor {
     fn drop(&mut self) {
         self.processes.values().for_each(kill);
-        if !self.has_reaped {
-            // SAFETY: the status pointer may be null. The process has been killed, so this returns promptly.
-            unsafe { libc::waitpid(self.first, std::ptr::null_mut(), 0) };
-        }
+        self.processes.keys().chain(&self.zombies).copied().for_each(wait_for_exit);
     }
+}
+
+/// Reaps a child that has exited or has been killed.
+fn wait_for_exit(process: Pid) {
+    // SAFETY: the status pointer may be null.
+    unsafe { libc::waitpid(process, std::ptr::null_mut(), 0) };
 }

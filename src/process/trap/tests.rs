@@ -62,7 +62,7 @@ fn output(mut supervisor: Supervisor, clock: ClockPage) -> (String, ExitStatus) 
             _ => supervisor.pass_through(&call).unwrap(),
         }
     }
-    let exit = supervisor.try_wait().unwrap().expect("it has ended");
+    let exit = supervisor.exit_status(supervisor.first()).unwrap();
     (String::from_utf8(printed).unwrap(), exit)
 }
 
@@ -105,7 +105,7 @@ fn a_program_that_does_not_exist_is_an_error() {
     let call = next_call(&mut nothing).unwrap();
     assert!(!nothing.execve(&call, process, [0; 16]).unwrap());
     assert_eq!(next_call(&mut nothing), None);
-    assert_eq!(nothing.try_wait().unwrap(), Some(ExitStatus::Code(127)));
+    assert_eq!(nothing.exit_status(nothing.first()).unwrap(), ExitStatus::Code(127));
 }
 
 /// Makes a shell stat a path 100 times, and returns how many of those calls were intercepted.
@@ -127,7 +127,7 @@ fn intercepted_stats(path: &str, external: &ExternalFiles, free_calls: u64) -> u
         }
         shell.pass_through(&call).unwrap();
     }
-    assert_eq!(shell.try_wait().unwrap(), Some(ExitStatus::Code(0)));
+    assert_eq!(shell.exit_status(shell.first()).unwrap(), ExitStatus::Code(0));
     intercepted
 }
 

@@ -1,0 +1,75 @@
+//! Creates a program's further processes as children of the supervisor (`CLONE_PARENT`).
+//!
+//! The host then sends the program no `SIGCHLD` and has no child for it to wait for, so the family of processes that
+//! the program sees is entirely the supervisor's to define. No process becomes an orphan of the host either.
+
+use std::io;
+
+use crate::{
+    Pid, Supervisor, Syscall,
+    image::{detach, wait_for_stop},
+    memory,
+    registers::{Registers, ptrace},
+    restart::SYSCALL_STOP,
+};
+
+/// The result of [`Supervisor::spawn`].
+#[derive(Debug)]
+pub struct Spawned {
+    /// The new process, which is running, or the host's error number.
+    pub child: Result<Pid, i32>,
+    /// The parent's call, intercepted anew. The parent waits in it for its result.
+    pub call: Syscall,
+}
+
+impl Supervisor {
+    /// Runs clone(2) with these arguments in place of a call to clone(2), fork(2) or vfork(2). `CLONE_VFORK` is ignored:
+    /// the parent is suspended in any case. Before the child runs, the `int` at each address of `stores` is set in its
+    /// memory.
+    ///
+    /// # Errors
+    /// Fails if the thread cannot be traced, for example because it has died.
+    pub fn spawn(
+        &mut self,
+        call: &Syscall,
+        mut arguments: [u64; 6],
+        stores: &[(u64, i32)],
+    ) -> io::Result<Spawned> {
+        let thread = call.thread;
+        let without = (libc::CLONE_VFORK | libc::CLONE_UNTRACED | libc::CSIGNAL) as u64;
+        arguments[0] = arguments[0] & !without | (libc::CLONE_PARENT | libc::SIGCHLD) as u64;
+        let before = self.restart_as(call, libc::SYS_clone, arguments, libc::PTRACE_O_TRACEFORK)?;
+        let child = if libc::WSTOPSIG(wait_for_stop(thread)?) == SYSCALL_STOP {
+            Err(-Registers::read(thread)?.result() as i32)
+        } else {
+            let mut child: libc::c_ulong = 0;
+            ptrace(libc::PTRACE_GETEVENTMSG, thread, 0, &raw mut child as usize)?;
+            self.watch(child as Pid)?;
+            ptrace(libc::PTRACE_SYSCALL, thread, 0, 0)?;
+            wait_for_stop(thread)?;
+            Ok(child as Pid)
+        };
+        before.repeating(call).write(thread)?;
+        self.detach_after_restart(thread)?;
+        let again = self.receive_from(thread)?;
+        if let Ok(child) = child {
+            start(child, call, stores)?;
+        }
+        Ok(Spawned { child, call: again })
+    }
+}
+
+/// Lets a new process run.
+fn start(child: Pid, call: &Syscall, stores: &[(u64, i32)]) -> io::Result<()> {
+    wait_for_stop(child)?;
+    // A system call preserves these registers, and glibc's vfork keeps its return address in one.
+    let mut registers = Registers::read(child)?;
+    registers.set_arguments(call.arguments);
+    registers.set_result(0);
+    registers.write(child)?;
+    for (address, number) in stores {
+        // Linux ignores a bad address too.
+        let _ = memory::write(child, *address, &number.to_ne_bytes());
+    }
+    detach(child)
+}
