@@ -26,6 +26,10 @@ pub(super) struct Args {
     /// Use only ASCII characters in the output
     #[arg(long, global = true)]
     pub ascii: bool,
+
+    /// Run programs even if the kernel has no Landlock to confine them
+    #[arg(long, global = true)]
+    pub unconfined: bool,
 }
 
 #[derive(Subcommand, Debug)]

@@ -51,6 +51,9 @@ fn dispatch<A: Into<OsString> + Clone>(
     if args.ascii {
         streams.charset = Charset::Ascii;
     }
+    if args.unconfined {
+        retrial_trial::allow_unconfined();
+    }
     let ended = match &args.subcommand {
         Subcommands::Run(run) => run::run(run, &mut streams),
         Subcommands::Hunt(hunt) => hunt::hunt(hunt, &mut streams),

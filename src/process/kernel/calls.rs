@@ -88,7 +88,6 @@ const PASS_THROUGH: &[Sysno] = &[
     Sysno::getegid,
     Sysno::getresuid,
     Sysno::getresgid,
-    Sysno::getgroups,
     Sysno::setuid,
     Sysno::setgid,
     Sysno::setreuid,
@@ -262,6 +261,7 @@ impl Kernel {
             Sysno::timer_delete => self.timer_delete(call),
 
             Sysno::uname => self.uname(call),
+            Sysno::getgroups => self.getgroups(call),
             Sysno::sysinfo => self.sysinfo(call),
             Sysno::openat => self.open(FileRef::at(call, call.arguments[2])),
 
@@ -352,7 +352,7 @@ impl Kernel {
             Sysno::lchown => {
                 self.change_metadata(FileRef::path(call.arguments[0], libc::AT_SYMLINK_NOFOLLOW))
             }
-            Sysno::creat => Ok(Outcome::PassThrough),
+            Sysno::creat => self.open(FileRef::path(call.arguments[0], libc::O_WRONLY)),
             Sysno::dup2 => self.dup3(call, call.arguments[1], 0),
             Sysno::pipe => self.pipe(call, 0),
             Sysno::eventfd => self.eventfd(call, 0),

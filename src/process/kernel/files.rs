@@ -1,4 +1,4 @@
-//! Host files: where a program may write, and how its writes and syncs reach the simulated disk.
+//! Host files: how a program's writes and syncs reach the simulated disk.
 //!
 //! Also reads the state of real processes from the host's `/proc` (proc(5)).
 #![allow(clippy::disallowed_methods, reason = "these are the host's files")]
@@ -16,40 +16,6 @@ use crate::{
     errno::Errno,
     kernel::{Kernel, On, Outcome, Wait},
 };
-
-/// The prefix of the per-user directory in which JVMs publish performance data for tools such as `jps`. A starting JVM
-/// scans it, so its run would depend on the host's other JVMs.
-pub(crate) const HSPERFDATA: &str = "/tmp/hsperfdata_";
-
-/// Creates the [`HSPERFDATA`] directory, because a JVM takes another code path if it is missing.
-pub(crate) fn create_hsperfdata_directory() {
-    let users = fs::read_to_string("/etc/passwd").unwrap_or_default();
-    let own = rustix::process::geteuid().as_raw().to_string();
-    // `anna:x:1000:1000::/home/anna:/bin/bash`
-    let mut lines = users.lines().map(|line| line.split(':').collect::<Vec<_>>());
-    let user = lines.find(|fields| fields.get(2) == Some(&&*own));
-    if let Some(user) = user.and_then(|fields| fields.first().copied()) {
-        // It already exists if the user has ever run a JVM.
-        let _ = fs::create_dir(format!("{HSPERFDATA}{user}"));
-    }
-}
-
-/// Returns the paths that a program may write to: its working directory, data sinks such as `/dev/null`, and shared
-/// memory.
-pub(crate) fn writable(directory: &Path) -> Vec<PathBuf> {
-    let others = ["/dev/null", "/dev/full", "/dev/zero", "/dev/shm"];
-    [directory.to_owned()].into_iter().chain(others.map(PathBuf::from)).collect()
-}
-
-/// Returns the descriptor that a path such as `/dev/stdout` refers to.
-pub(crate) fn descriptor_at(path: &Path) -> Option<u64> {
-    match path.to_str()? {
-        "/dev/stdin" => Some(0),
-        "/dev/stdout" => Some(1),
-        "/dev/stderr" => Some(2),
-        path => path.strip_prefix("/dev/fd/").or(path.strip_prefix("/proc/self/fd/"))?.parse().ok(),
-    }
-}
 
 /// True if the descriptor is open in the host kernel.
 pub(crate) fn is_open(process: Pid, descriptor: u64) -> bool {
@@ -127,7 +93,8 @@ pub(crate) fn threads_of(process: Pid) -> impl Iterator<Item = Pid> {
 
 impl Kernel {
     fn path_of(&self, file: u64) -> Result<PathBuf, Errno> {
-        Ok(fs::read_link(format!("/proc/{}/fd/{file}", self.process().id))?)
+        let path = fs::read_link(self.proc_link(file))?;
+        Ok(self.sandbox.host_path(&path).unwrap_or(path))
     }
 
     /// Passes a write to a host file through, unless the simulated disk fails it.

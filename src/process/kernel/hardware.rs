@@ -1,105 +1,135 @@
 //! The hardware that a program sees: one CPU, 4 GiB of memory, and the same `/proc` and `/sys` on every host.
+#![allow(clippy::disallowed_methods, reason = "some files in `/proc` are made from the host's")]
 
-use std::path::PathBuf;
+use std::{fs, path::Path, sync::LazyLock};
 
 use retrial_trap::Syscall;
 
 use crate::{
     descriptors::{Object, Text},
     errno::Errno,
-    files::{HSPERFDATA, descriptor_at},
     kernel::{Kernel, Outcome},
+    machine_files::BOOT_TIME,
     metadata::FileRef,
+    paths::Place,
 };
 
 /// The memory of every machine, in bytes.
 const MEMORY: u64 = 4 << 30;
 
 /// The entries of `/proc/self` that reveal nothing about the host and can be passed through.
-const PROC_SELF_PASS_THROUGH: [&str; 6] = ["auxv", "cmdline", "environ", "exe", "fd", "maps"];
+const PROC_SELF_PASS_THROUGH: [&str; 5] = ["auxv", "cwd", "exe", "fd", "root"];
+
+/// The prefix of the per-user directory in which JVMs publish performance data for tools such as `jps`. Nothing reads
+/// it on a machine, and on the host a starting JVM would find other JVMs there.
+pub(crate) const HSPERFDATA: &str = "/tmp/hsperfdata_";
 
 /// The prefixes of all paths that may be emulated.
 pub(crate) const EMULATED_PREFIXES: [&str; 5] = ["/dev/", "/etc/", "/proc", "/sys", HSPERFDATA];
 
+/// Returns the paths and contents of the files that are the same on every machine.
+pub(crate) fn fixed_files() -> &'static [(&'static str, String)] {
+    static FILES: LazyLock<Vec<(&str, String)>> = LazyLock::new(|| {
+        let kilobytes = MEMORY / 1024;
+        let memory = format!(
+            "MemTotal: {kilobytes} kB\nMemFree: {kilobytes} kB\nMemAvailable: {kilobytes} kB\n\
+             SwapTotal: 0 kB\nSwapFree: 0 kB\n"
+        );
+        let stat =
+            format!("cpu  0 0 0 0 0 0 0 0 0 0\ncpu0 0 0 0 0 0 0 0 0 0 0\nbtime {BOOT_TIME}\n");
+        let constant = [
+            ("/proc/cpuinfo", "processor\t: 0\nmodel name\t: Retrial\ncpu MHz\t\t: 2000.000\n\n"),
+            ("/proc/loadavg", "0.00 0.00 0.00 1/1 100\n"),
+            ("/proc/mounts", "/dev/root / ext4 rw 0 0\n"),
+            ("/proc/uptime", "864000.00 864000.00\n"),
+            ("/sys/devices/system/cpu/online", "0\n"),
+            ("/sys/devices/system/cpu/possible", "0\n"),
+            ("/etc/machine-id", "7265747269616c2d6d616368696e6521\n"),
+            ("/etc/nsswitch.conf", "passwd: files\ngroup: files\nhosts: files dns\n"),
+            ("/etc/resolv.conf", "nameserver 127.0.0.1\n"),
+        ];
+        let constant = constant.into_iter().map(|(path, content)| (path, content.to_owned()));
+        constant.chain([("/proc/meminfo", memory), ("/proc/stat", stat)]).collect()
+    });
+    &FILES
+}
+
 /// What a program finds at a path.
-enum Content {
-    /// The host's file.
-    Host,
+pub(crate) enum Content {
+    /// A real file, if there is one.
+    Real,
     Missing,
     Random,
     Text(String),
+}
+
+/// Removes the device and inode numbers from a line of `/proc/PID/maps`.
+fn anonymous_mapping(line: &str) -> String {
+    let fields: Vec<&str> = line.splitn(6, ' ').collect();
+    let name = fields.get(5).map_or("", |name| name.trim_start());
+    format!("{} 00:00 0 {name}\n", fields[..fields.len().min(3)].join(" "))
 }
 
 impl Kernel {
     /// open(2) and openat(2).
     pub fn open(&mut self, target: FileRef) -> Result<Outcome, Errno> {
         let flags = target.flags;
-        let named = self.path(target)?;
-        // Normalises `//` and `/./`.
-        let path: PathBuf = named.components().collect();
-        if let Some(kept) = descriptor_at(&path).filter(|number| !self.is_host_fd(*number)) {
-            return self.reopen(kept, flags);
-        }
-        let path = path.to_string_lossy();
-        // glibc's semaphore files are short-lived, so they are not reported.
-        if path.starts_with("/dev/shm/") && !path.starts_with("/dev/shm/sem.") {
-            self.observer.on_escape(&format!("opened {path}, which it shares with this computer"));
-        }
+        let follows = flags as i32 & libc::O_NOFOLLOW == 0;
+        let path = match self.locate(target.descriptor, &self.path(target)?, follows)? {
+            Place::Path(path) => path,
+            Place::Descriptor(number) if self.is_host_fd(number) => {
+                return Ok(Outcome::PassThrough);
+            }
+            Place::Descriptor(number) => return self.reopen(number, flags),
+        };
+        let writes = flags as i32 & (libc::O_WRONLY | libc::O_RDWR) != 0;
         match self.content(&path) {
-            Content::Host => {
-                if flags as i32 & (libc::O_WRONLY | libc::O_RDWR) != 0 {
-                    self.track_written_file(target.descriptor, &named);
+            Content::Real => {
+                if writes {
+                    self.track_written_file(path);
                 }
                 Ok(Outcome::PassThrough)
             }
             Content::Missing => Err(Errno(libc::ENOENT)),
+            _ if flags as i32 & libc::O_DIRECTORY != 0 => Err(Errno(libc::ENOTDIR)),
             Content::Random => self.open_object(Object::Random, flags),
+            Content::Text(_) if writes => Err(Errno(libc::EACCES)),
             Content::Text(text) => self.open_object(Object::Text(Text::new(text)), flags),
         }
     }
 
-    fn content(&self, path: &str) -> Content {
+    /// Returns what is at a canonical machine path.
+    pub fn content(&self, path: &Path) -> Content {
+        let path = &*path.to_string_lossy();
         if !EMULATED_PREFIXES.iter().any(|beginning| path.starts_with(beginning)) {
-            return Content::Host;
+            return Content::Real;
         }
-        let kilobytes = MEMORY / 1024;
-        Content::Text(match path {
-            "/dev/urandom" | "/dev/random" => return Content::Random,
-            "/proc/meminfo" => format!(
-                "MemTotal: {kilobytes} kB\nMemFree: {kilobytes} kB\nMemAvailable: {kilobytes} kB\n\
-                 SwapTotal: 0 kB\nSwapFree: 0 kB\n"
-            ),
-            "/proc/cpuinfo" => {
-                "processor\t: 0\nmodel name\t: Retrial\ncpu MHz\t\t: 2000.000\n\n".into()
+        let mut fixed = fixed_files().iter();
+        if let Some((_, content)) = fixed.clone().find(|(known, _)| *known == path) {
+            return Content::Text(content.clone());
+        }
+        match path {
+            "/dev/urandom" | "/dev/random" => Content::Random,
+            "/etc/hosts" => Content::Text(self.hosts.hosts_file()),
+            "/proc/self" | "/proc/thread-self" => Content::Real,
+            _ if path.starts_with(HSPERFDATA) => Content::Missing,
+            _ if !["/proc", "/sys"].iter().any(|top| Path::new(path).starts_with(top)) => {
+                Content::Real
             }
-            "/proc/loadavg" => "0.00 0.00 0.00 1/1 100\n".into(),
-            "/proc/uptime" => "864000.00 864000.00\n".into(),
-            "/proc/stat" => {
-                "cpu  0 0 0 0 0 0 0 0 0 0\ncpu0 0 0 0 0 0 0 0 0 0 0\nbtime 1766361600\n".into()
-            }
-            "/sys/devices/system/cpu/online" | "/sys/devices/system/cpu/possible" => "0\n".into(),
-            "/proc/mounts" => "/dev/root / ext4 rw 0 0\n".into(),
-            "/proc" | "/sys" => return Content::Missing,
-            "/etc/resolv.conf" => "nameserver 127.0.0.1\n".into(),
-            "/etc/hosts" => self.hosts.hosts_file(),
-            "/etc/nsswitch.conf" => "passwd: files\ngroup: files\nhosts: files dns\n".into(),
-            _ if path.starts_with("/proc/") => return self.proc_file(path),
-            _ if path.starts_with("/sys/") || path.starts_with(HSPERFDATA) => {
-                return Content::Missing;
-            }
-            _ => return Content::Host,
-        })
+            _ if fixed.any(|(known, _)| Path::new(known).starts_with(path)) => Content::Real,
+            _ => path.strip_prefix("/proc/self/").map_or(Content::Missing, |it| self.proc_file(it)),
+        }
     }
 
-    /// Emulates the remaining files in `/proc`. The real ones leak host state, such as the number of bytes that missed
-    /// the page cache.
-    fn proc_file(&self, path: &str) -> Content {
+    /// Emulates a file in `/proc/self`. The real ones leak host state, such as the number of bytes that missed the page
+    /// cache.
+    fn proc_file(&self, file: &str) -> Content {
         let number = self.process().virtual_pid;
-        let by_name = path.strip_prefix("/proc/self/");
-        let Some(file) = by_name.or_else(|| path.strip_prefix(&format!("/proc/{number}/"))) else {
-            return Content::Missing;
-        };
         let parent = self.getppid();
+        let real = || {
+            let bytes = fs::read(format!("/proc/{}/{file}", self.process().id));
+            String::from_utf8_lossy(&bytes.unwrap_or_default()).into_owned()
+        };
         Content::Text(match file {
             "io" => "rchar: 0\nwchar: 0\nsyscr: 0\nsyscw: 0\nread_bytes: 0\nwrite_bytes: 0\n\
                      cancelled_write_bytes: 0\n"
@@ -107,10 +137,10 @@ impl Kernel {
             "stat" => format!("{number} (program) R {parent}{}\n", " 0".repeat(48)),
             "statm" => "0 0 0 0 0 0 0\n".into(),
             "status" => format!("Name:\tprogram\nPid:\t{number}\nPPid:\t{parent}\nVmRSS:\t0 kB\n"),
-            _ if by_name.is_some()
-                && PROC_SELF_PASS_THROUGH.iter().any(|own| file.starts_with(own)) =>
-            {
-                return Content::Host;
+            "cmdline" | "comm" | "environ" => real(),
+            "maps" => real().lines().map(anonymous_mapping).collect(),
+            _ if PROC_SELF_PASS_THROUGH.iter().any(|own| Path::new(file).starts_with(own)) => {
+                return Content::Real;
             }
             _ => return Content::Missing,
         })
@@ -138,6 +168,16 @@ impl Kernel {
         let numbers = [uptime, 0, 0, 0, MEMORY, MEMORY, 0, 0, 0, 0, processes, 0, 0, 1];
         self.write_words(call.arguments[0], &numbers)?;
         Ok(Outcome::Return(0))
+    }
+
+    /// getgroups(2): the user is only in its own group.
+    pub fn getgroups(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+        match call.arguments[0] as i32 {
+            ..0 => return Err(Errno(libc::EINVAL)),
+            0 => {}
+            _ => self.write_int(call.arguments[1], self.sandbox.user().1 as i32)?,
+        }
+        Ok(Outcome::Return(1))
     }
 
     /// sched_getaffinity(2): every machine has one CPU.

@@ -3,7 +3,6 @@
 use std::{
     future::Future,
     io,
-    path::PathBuf,
     pin::Pin,
     sync::Arc,
     task::{Context, Poll, Waker},
@@ -21,11 +20,12 @@ use crate::{
     errno::Errno,
     files,
     futex::Futex,
-    metadata::{self, OwnFiles},
+    metadata::OwnFiles,
     noop::may_be_noop,
     policy::Reported,
     priorities::Priority,
     processes::{Ending, FIRST_PID, PendingClone},
+    sandbox::Sandbox,
     signals::{Mask, Signals},
     sockets::Sockets,
     time::{LocalClock, SYSCALL_COST},
@@ -196,8 +196,7 @@ pub(crate) struct Kernel {
     /// Identifies the last deadlock that was reported.
     pub deadlocked_at: Option<u64>,
     exit: Option<ExitStatus>,
-    /// The canonical path of the working directory, where the program may write.
-    pub directory: PathBuf,
+    pub sandbox: Sandbox,
     pub own_files: OwnFiles,
     pub reported: Reported,
     printed: OutputLimit,
@@ -238,24 +237,21 @@ impl Kernel {
         observer: Arc<dyn Observer>,
         shutdown_signal: BoxFuture<'static, ()>,
     ) -> io::Result<Kernel> {
-        let file = program.path()?;
         let mut arguments = vec![program.file.clone().into_os_string()];
         arguments.extend(program.arguments.iter().map(Into::into));
         let filter = calls::filter(program.has_disk);
-        files::create_hsperfdata_directory();
-        let writable = files::writable(&program.directory);
-        let launch = Launch {
-            program: &file,
-            arguments: &arguments,
-            environment: &program.environment,
-            directory: &program.directory,
-            writable: &writable,
-            max_file_bytes: MAX_FILE_BYTES,
-            filter: &filter,
-        };
-        let supervisor = Supervisor::start(&launch)?;
-        let directory = program.directory.canonicalize()?;
-        metadata::configure_external_files(&supervisor, &directory)?;
+        let (supervisor, sandbox) = Sandbox::start(program, &names.hosts_file(), |confined| {
+            Supervisor::start(&Launch {
+                program: confined.file,
+                arguments: &arguments,
+                environment: &confined.program.environment,
+                root: confined.root,
+                directory: confined.directory,
+                writable: confined.writable,
+                max_file_bytes: MAX_FILE_BYTES,
+                filter: &filter,
+            })
+        })?;
         if !supervisor.is_aslr_disabled() {
             observer.on_escape(ASLR_WARNING);
         }
@@ -287,7 +283,7 @@ impl Kernel {
             retried_at: 0,
             deadlocked_at: None,
             exit: None,
-            directory,
+            sandbox,
             own_files: OwnFiles::default(),
             reported: Reported::default(),
             printed: OutputLimit::default(),
@@ -458,7 +454,7 @@ impl Kernel {
     }
 
     fn check_directory_size(&self) -> Result<(), Stop> {
-        match files::directory_size(&self.directory) {
+        match self.sandbox.host_directories().map(files::directory_size).sum() {
             0..=MAX_DIRECTORY_BYTES => Ok(()),
             _ => Err(Stop::Limit("it wrote more than 2 GiB into its folder".into())),
         }

@@ -7,7 +7,7 @@
 //! - **One thread runs at a time**, until its next intercepted call. The seed then picks the next thread. File lookups
 //!   and `getpid` are *free calls*, which do not end the turn.
 //! - **Time advances while all threads are blocked**, and by a small fixed cost for each system call and clock read.
-//! - **Files are real**, and a program may write only to its working directory. Timestamps, inode numbers and directory
+//! - **Files are real**, and a program may write only to its machine's. Timestamps, inode numbers and directory
 //!   order are virtualised. Files that would reveal the host, such as `/proc/meminfo`, are emulated.
 //! - **IP addresses are virtual**: each machine has one, and a built-in DNS server resolves host names.
 //!
@@ -27,6 +27,7 @@
 //! | `streams`, `polling` | read(2) and write(2) on pipes, eventfds and timerfds; poll(2), select(2), epoll(7) |
 //! | `sockets`, `dns`, `splice` | TCP, UDP, Unix and netlink sockets; DNS; sendfile(2) and splice(2) |
 //! | `files`, `metadata` | writes and fsync(2); stat(2) and getdents(2) |
+//! | `sandbox`, `machine_files`, `paths` | a machine's mounts, user and environment; the host's files behind them; path lookup |
 //! | `hardware` | open(2), uname(2) and the emulated files in `/proc`, `/sys` and `/etc` |
 //! | `memory`, `errno` | access to the caller's memory; error numbers |
 //! | `watchdog` | detects a program that spins or blocks outside the simulation |
@@ -36,6 +37,8 @@
 
 #[cfg_attr(not(target_os = "linux"), allow(dead_code, reason = "only Linux resolves names"))]
 mod dns;
+#[cfg_attr(not(target_os = "linux"), allow(dead_code, reason = "only Linux has a sandbox"))]
+mod machine_files;
 mod program;
 mod reaper;
 
@@ -53,6 +56,8 @@ cfg_if::cfg_if! {
         mod memory;
         mod meter;
         mod policy;
+        mod paths;
+        mod sandbox;
         mod polling;
         mod priorities;
         mod processes;
@@ -70,13 +75,15 @@ cfg_if::cfg_if! {
         mod watchdog;
 
         pub use run::run;
+        pub use sandbox::{allow_unconfined, check_confinement, missing_namespaces};
     } else {
         mod unsupported;
 
-        pub use unsupported::run;
+        pub use unsupported::{allow_unconfined, check_confinement, missing_namespaces, run};
     }
 }
 
 pub use dns::Hosts;
+pub use machine_files::MachineFiles;
 pub use program::{Observer, Output, OutputLimit, Program, Termination, Timer, Writer};
 pub use reaper::Reaper;

@@ -1,12 +1,13 @@
 //! File metadata: stat(2), statfs(2) and getdents(2).
 //!
 //! A program's files are real, so their timestamps, inode numbers and directory order would differ between runs. This
-//! module substitutes deterministic ones. Files outside the working directory do not change and keep their metadata.
+//! module substitutes deterministic ones. The host's own files do not change, and keep all but their owner
+//! and their access and change times.
 
 use std::{
     collections::{BTreeMap, VecDeque},
     ffi::{OsStr, OsString},
-    fs, io,
+    fs,
     mem::offset_of,
     os::{
         fd::{AsRawFd, OwnedFd},
@@ -16,13 +17,15 @@ use std::{
         },
     },
     path::{Path, PathBuf},
-    sync::LazyLock,
     time::{Duration, UNIX_EPOCH},
 };
 
-use retrial_trap::{ExternalFiles, Supervisor, Syscall};
+use retrial_trap::Syscall;
 use rustix::{
-    fs::{AtFlags, CWD, Dir, FileType, Mode, OFlags, SeekFrom, Timespec, Timestamps, major, minor},
+    fs::{
+        AtFlags, CWD, Dir, FileType, Mode, OFlags, SeekFrom, Timespec, Timestamps, major, makedev,
+        minor,
+    },
     process::{Pid, PidfdFlags, PidfdGetfdFlags, pidfd_getfd, pidfd_open},
 };
 use xxhash_rust::xxh3::xxh3_64;
@@ -30,9 +33,11 @@ use xxhash_rust::xxh3::xxh3_64;
 use crate::{
     descriptors::Object,
     errno::Errno,
-    files::descriptor_at,
-    hardware::EMULATED_PREFIXES,
+    hardware::Content,
     kernel::{Kernel, MAX_DIRECTORY_BYTES, Outcome},
+    machine_files::{BOOT_TIME, UMASK},
+    paths::{PROC_SELF, Place, names_directory},
+    sandbox::Area,
     time::SECOND,
 };
 
@@ -40,7 +45,7 @@ const BLOCK: u64 = 4096;
 
 /// A write sets both mtime and ctime to real time. If they are at least this many seconds apart, mtime is already
 /// virtual.
-const VIRTUAL_MTIME_GAP: i64 = 24 * 60 * 60;
+const VIRTUAL_MTIME_GAP: u64 = 24 * 60 * 60;
 
 /// How many recent files are kept open, and how many are checked for writes when time advances.
 const RECENT_FILES: usize = 16;
@@ -48,31 +53,18 @@ const RECENT_FILES: usize = 16;
 /// The granularity of modification times, in nanoseconds.
 const MTIME_GRANULARITY: u64 = SECOND / 10;
 
-/// The directory offset after the last entry. Every file system accepts offsets up to this.
+/// The directory offset after the last entry. Every file system but procfs accepts offsets up to this.
 const END_OF_DIRECTORY: u64 = 1 << 40;
+const END_IN_PROCFS: u64 = 1 << 30;
 
-/// How many seconds older than the working directory a file must be to count as external. The margin allows for the
-/// real clock being set back.
-const EXTERNAL_AGE_MARGIN: u64 = 10;
+/// The modification time of the files that a machine starts with.
+const AT_BOOT: Timespec = Timespec { tv_sec: BOOT_TIME as i64, tv_nsec: 0 };
 
-/// The user and the group that own all of a program's files.
-pub(crate) static OWNER: LazyLock<(u32, u32)> =
-    LazyLock::new(|| (rustix::process::geteuid().as_raw(), rustix::process::getegid().as_raw()));
-
-/// Tells the fast path which files need no virtualisation: those outside the working directory, which includes any file
-/// that has not changed since that directory was created.
-pub(crate) fn configure_external_files(
-    supervisor: &Supervisor,
-    directory: &Path,
-) -> io::Result<()> {
-    let except = [&EMULATED_PREFIXES.map(Path::new)[..], &[directory]].concat();
-    let made = birth_time(&fs::metadata(directory)?).unwrap_or_default();
-    let before = made.as_secs().saturating_sub(EXTERNAL_AGE_MARGIN);
-    supervisor.set_external(&ExternalFiles { except: &except, before })
-}
+/// The major number of a machine's file systems. It is reserved for local use, so no host's file has it.
+const MAJOR: u32 = 60;
 
 /// Returns a file's birth time on the real clock; `None` if its file system does not record it.
-fn birth_time(real: &fs::Metadata) -> Option<Duration> {
+pub(crate) fn birth_time(real: &fs::Metadata) -> Option<Duration> {
     real.created().ok()?.duration_since(UNIX_EPOCH).ok()
 }
 
@@ -111,6 +103,12 @@ struct Status {
     links: u32,
     /// The modification time, on the machine's wall clock.
     mtime: Timespec,
+    /// The user id and the group id.
+    owner: (u32, u32),
+    /// The device that a special file represents.
+    represents: u64,
+    /// The block size, and the number of 512-byte blocks.
+    blocks: Option<(u32, u64)>,
 }
 
 /// The bytes of a C struct.
@@ -127,6 +125,25 @@ impl Structure {
 }
 
 impl Status {
+    /// The metadata of one of the host's own files. The fast path gives the same.
+    fn external(real: &fs::Metadata) -> Status {
+        Status {
+            mode: real.mode(),
+            size: real.size(),
+            device: real.dev(),
+            inode: real.ino(),
+            links: real.nlink() as u32,
+            mtime: real_mtime(real),
+            owner: (0, 0),
+            represents: real.rdev(),
+            blocks: Some((real.blksize() as u32, real.blocks())),
+        }
+    }
+
+    fn blocks(&self) -> (u32, u64) {
+        self.blocks.unwrap_or((BLOCK as u32, self.size.div_ceil(512)))
+    }
+
     fn to_stat(&self) -> Structure {
         use libc::stat;
         let mut all = Structure::of::<stat>();
@@ -134,11 +151,12 @@ impl Status {
         all.set(offset_of!(stat, st_size), self.size.to_ne_bytes());
         all.set(offset_of!(stat, st_ino), self.inode.to_ne_bytes());
         all.set(offset_of!(stat, st_dev), self.device.to_ne_bytes());
+        all.set(offset_of!(stat, st_rdev), self.represents.to_ne_bytes());
         all.set(offset_of!(stat, st_nlink), self.links.to_ne_bytes());
-        all.set(offset_of!(stat, st_uid), OWNER.0.to_ne_bytes());
-        all.set(offset_of!(stat, st_gid), OWNER.1.to_ne_bytes());
-        all.set(offset_of!(stat, st_blksize), (BLOCK as u32).to_ne_bytes());
-        all.set(offset_of!(stat, st_blocks), self.size.div_ceil(512).to_ne_bytes());
+        all.set(offset_of!(stat, st_uid), self.owner.0.to_ne_bytes());
+        all.set(offset_of!(stat, st_gid), self.owner.1.to_ne_bytes());
+        all.set(offset_of!(stat, st_blksize), self.blocks().0.to_ne_bytes());
+        all.set(offset_of!(stat, st_blocks), self.blocks().1.to_ne_bytes());
         for time in
             [offset_of!(stat, st_atime), offset_of!(stat, st_mtime), offset_of!(stat, st_ctime)]
         {
@@ -157,11 +175,13 @@ impl Status {
         all.set(offset_of!(statx, stx_ino), self.inode.to_ne_bytes());
         all.set(offset_of!(statx, stx_dev_major), major(self.device).to_ne_bytes());
         all.set(offset_of!(statx, stx_dev_minor), minor(self.device).to_ne_bytes());
+        all.set(offset_of!(statx, stx_rdev_major), major(self.represents).to_ne_bytes());
+        all.set(offset_of!(statx, stx_rdev_minor), minor(self.represents).to_ne_bytes());
         all.set(offset_of!(statx, stx_nlink), self.links.to_ne_bytes());
-        all.set(offset_of!(statx, stx_uid), OWNER.0.to_ne_bytes());
-        all.set(offset_of!(statx, stx_gid), OWNER.1.to_ne_bytes());
-        all.set(offset_of!(statx, stx_blksize), (BLOCK as u32).to_ne_bytes());
-        all.set(offset_of!(statx, stx_blocks), self.size.div_ceil(512).to_ne_bytes());
+        all.set(offset_of!(statx, stx_uid), self.owner.0.to_ne_bytes());
+        all.set(offset_of!(statx, stx_gid), self.owner.1.to_ne_bytes());
+        all.set(offset_of!(statx, stx_blksize), self.blocks().0.to_ne_bytes());
+        all.set(offset_of!(statx, stx_blocks), self.blocks().1.to_ne_bytes());
         for time in [
             offset_of!(statx, stx_atime),
             offset_of!(statx, stx_mtime),
@@ -174,13 +194,22 @@ impl Status {
     }
 }
 
-/// A file in the working directory.
-struct OwnFile {
-    handle: fs::File,
-    path: PathBuf,
+/// A file that a program has named.
+pub(crate) struct OwnFile {
+    /// Opened with `O_PATH`.
+    pub handle: fs::File,
+    /// Its canonical machine path.
+    pub path: PathBuf,
 }
 
-/// The virtual inode numbers and timestamps of the files in the working directory.
+/// What a [`FileRef`] refers to.
+enum Found {
+    File(OwnFile),
+    /// A virtual descriptor.
+    Object(u64),
+}
+
+/// The virtual inode numbers and timestamps of the files that a machine has written.
 #[derive(Default)]
 pub(crate) struct OwnFiles {
     /// Virtual inode numbers, by host inode number and birth time.
@@ -215,10 +244,14 @@ fn first_inode(path: &Path) -> u64 {
     xxh3_64(path.as_os_str().as_bytes()) % END_OF_DIRECTORY + 1
 }
 
+fn real_mtime(real: &fs::Metadata) -> Timespec {
+    Timespec { tv_sec: real.mtime(), tv_nsec: real.mtime_nsec() }
+}
+
 /// Returns a file's virtual mtime. A file written since the last check is first stamped with `now`.
 fn stamp_mtime(path: &Path, real: &fs::Metadata, now: u64) -> Result<Timespec, Errno> {
-    if (real.ctime() - real.mtime()).abs() >= VIRTUAL_MTIME_GAP {
-        return Ok(Timespec { tv_sec: real.mtime(), tv_nsec: real.mtime_nsec() });
+    if real.ctime().abs_diff(real.mtime()) >= VIRTUAL_MTIME_GAP {
+        return Ok(real_mtime(real));
     }
     let now = Timespec { tv_sec: (now / SECOND) as i64, tv_nsec: (now % SECOND) as i64 };
     let times = Timestamps { last_access: now, last_modification: now };
@@ -227,11 +260,11 @@ fn stamp_mtime(path: &Path, real: &fs::Metadata, now: u64) -> Result<Timespec, E
 }
 
 /// Returns the directory offset of a name: a hash, so that it is stable while other entries come and go.
-fn position(name: &[u8]) -> u64 {
+fn position(name: &[u8], end: u64) -> u64 {
     match name {
         b"." => 0,
         b".." => 1,
-        _ => xxh3_64(name) % (END_OF_DIRECTORY - 2) + 2,
+        _ => xxh3_64(name) % (end - 2) + 2,
     }
 }
 
@@ -240,51 +273,59 @@ fn link_to(handle: &impl AsRawFd) -> PathBuf {
     format!("/proc/self/fd/{}", handle.as_raw_fd()).into()
 }
 
+/// True for a file that has no name, such as a memfd or one that was opened with `O_TMPFILE`.
+fn is_unnamed(path: &Path) -> bool {
+    path.as_os_str().as_bytes().ends_with(b" (deleted)")
+}
+
 impl Kernel {
     /// The stat(2) family: writes a `struct stat` to `address`.
     pub fn stat(&mut self, target: FileRef, address: u64) -> Result<Outcome, Errno> {
-        let Some(status) = self.status(target)? else { return Ok(Outcome::PassThrough) };
+        let status = self.status(target)?;
         self.write_bytes(address, &status.to_stat().0)?;
         Ok(Outcome::Return(0))
     }
 
     pub fn statx(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         let [_, _, flags, _, address, _] = call.arguments;
-        let Some(status) = self.status(FileRef::at(call, flags))? else {
-            return Ok(Outcome::PassThrough);
-        };
+        let status = self.status(FileRef::at(call, flags))?;
         self.write_bytes(address, &status.to_statx().0)?;
         Ok(Outcome::Return(0))
     }
 
-    /// statfs(2). The working directory appears as an ext4 file system that is always empty.
+    /// statfs(2). Every file system is always empty, and those on a disk appear as ext4.
     pub fn statfs(&mut self, target: FileRef, address: u64) -> Result<Outcome, Errno> {
-        let (target, path) = self.resolve(target)?;
-        if self.own_file(target, &path)?.is_none() {
-            return Ok(Outcome::PassThrough);
-        }
-        let kind = libc::EXT4_SUPER_MAGIC as u64;
+        let path = match self.find(target, &self.path(target)?)? {
+            Found::File(file) => file.path,
+            Found::Object(_) => PathBuf::from("/dev"),
+        };
+        let kinds = [
+            ("/proc", libc::PROC_SUPER_MAGIC),
+            ("/sys", libc::SYSFS_MAGIC),
+            ("/dev", libc::TMPFS_MAGIC),
+        ];
+        let kind = kinds.iter().find(|(top, _)| path.starts_with(top));
+        let kind = kind.map_or(libc::EXT4_SUPER_MAGIC, |(_, kind)| *kind) as u64;
         let blocks = MAX_DIRECTORY_BYTES / BLOCK;
         let longest_name = 255;
+        // `ST_VALID` says that the flags are filled in.
+        let flags = 0x20 | if self.sandbox.is_writable(&path) { 0 } else { libc::ST_RDONLY };
         let numbers =
-            [kind, BLOCK, blocks, blocks, blocks, blocks, blocks, 0, longest_name, BLOCK, 0];
+            [kind, BLOCK, blocks, blocks, blocks, blocks, blocks, 0, longest_name, BLOCK, flags];
         self.write_words(address, &numbers)?;
         Ok(Outcome::Return(0))
     }
 
     /// chmod(2), chown(2) and utimensat(2). Landlock does not cover these, so they fail here with `EPERM` outside the
-    /// working directory.
+    /// machine's own directories.
     pub fn change_metadata(&mut self, target: FileRef) -> Result<Outcome, Errno> {
-        let (target, path) = self.resolve(target)?;
-        self.own_file(target, &path)?.ok_or(Errno(libc::EPERM))?;
+        self.own_file(target, &self.path(target)?)?.ok_or(Errno(libc::EPERM))?;
         Ok(Outcome::PassThrough)
     }
 
-    /// Records that the program is opening a file for writing.
-    pub fn track_written_file(&mut self, directory: u64, path: &Path) {
-        let Ok(start) = fs::read_link(self.proc_link(directory)) else { return };
-        let path = start.join(path);
-        if path.starts_with(&self.directory) {
+    /// Records that the program is opening the file at this canonical machine path for writing.
+    pub fn track_written_file(&mut self, path: PathBuf) {
+        if self.sandbox.is_writable(&path) {
             let written = &mut self.own_files.written;
             written.retain(|known| *known != path);
             written.truncate(RECENT_FILES - 1);
@@ -300,33 +341,75 @@ impl Kernel {
         }
         self.own_files.stamped_at = world;
         let now = self.wall_time();
-        // A symbolic link may point outside the working directory. Deleted files are skipped.
-        for path in self.own_files.written.iter().filter_map(|path| path.canonicalize().ok()) {
-            if let Some(real) =
-                fs::metadata(&path).ok().filter(|_| path.starts_with(&self.directory))
-            {
-                let _ = stamp_mtime(&path, &real, now);
+        for path in &self.own_files.written {
+            // Deleted files are skipped.
+            let Ok(handle) = self.sandbox.open(path) else { continue };
+            let Ok(real) = handle.metadata() else { continue };
+            let is_stamped = real.ctime().abs_diff(real.mtime()) >= VIRTUAL_MTIME_GAP;
+            if real.is_file() && !is_stamped && self.original(path, &real).is_none() {
+                let _ = stamp_mtime(&link_to(&handle), &real, now);
             }
         }
     }
 
-    /// Returns a file's virtual metadata; `None` if the call can be passed through.
-    fn status(&mut self, target: FileRef) -> Result<Option<Status>, Errno> {
-        let (target, path) = self.resolve(target)?;
-        if target.descriptor as i32 >= 0 && !self.is_host_fd(target.descriptor) {
-            return self.status_of_object(target.descriptor).map(Some);
-        }
-        let Some(file) = self.own_file(target, &path)? else { return Ok(None) };
+    /// Returns the metadata of the user's file that an overlay shows at this path; `None` if the program has written
+    /// it.
+    fn original(&self, path: &Path, real: &fs::Metadata) -> Option<fs::Metadata> {
+        let source = self.sandbox.source_path(path).filter(|_| self.sandbox.is_in_overlay(path))?;
+        source.symlink_metadata().ok().filter(|it| real_mtime(it) == real_mtime(real))
+    }
+
+    /// Returns a file's virtual metadata.
+    fn status(&mut self, target: FileRef) -> Result<Status, Errno> {
+        let mut file = match self.find(target, &self.path(target)?)? {
+            Found::File(file) => file,
+            Found::Object(descriptor) => return self.status_of_object(descriptor),
+        };
         let real = file.handle.metadata()?;
+        let mut area = self.sandbox.area(&file.path, real.dev());
+        if real.nlink() == 0 && is_unnamed(&file.path) {
+            // The name that the host gives it may contain its inode number.
+            file.path.set_file_name("(deleted)");
+            area = if let Area::Writable(index) = area {
+                Area::Writable(index)
+            } else {
+                Area::Writable(0)
+            };
+        }
+        let minor = match area {
+            Area::External => return Ok(Status::external(&real)),
+            Area::System => 0,
+            Area::Project => 1,
+            Area::Writable(index) => 2 + index as u32,
+        };
         // The size and link count of a directory depend on the host's file system.
-        Ok(Some(Status {
+        let mut status = Status {
             mode: real.mode(),
             size: if real.is_dir() { BLOCK } else { real.size() },
             links: if real.is_dir() { 1 } else { real.nlink() as u32 },
-            device: real.dev(),
-            mtime: stamp_mtime(&link_to(&file.handle), &real, self.wall_time())?,
-            inode: self.own_files.assign_inode(file, &real),
-        }))
+            device: makedev(MAJOR, minor),
+            inode: first_inode(&file.path),
+            mtime: AT_BOOT,
+            owner: self.sandbox.user(),
+            represents: real.rdev(),
+            blocks: None,
+        };
+        let original = self.original(&file.path, &real);
+        if area == Area::System {
+            status.owner = if file.path.starts_with(PROC_SELF) { status.owner } else { (0, 0) };
+        } else if area == Area::Project || original.is_some() {
+            if !real.is_symlink() && original.is_none_or(|it| it.mode() == real.mode()) {
+                status.mode &= !UMASK;
+            }
+            // Python would take the bytecode of installed packages for stale.
+            if file.path.iter().any(|name| name == "site-packages") {
+                status.mtime = real_mtime(&real);
+            }
+        } else {
+            status.mtime = stamp_mtime(&link_to(&file.handle), &real, self.wall_time())?;
+            status.inode = self.own_files.assign_inode(file, &real);
+        }
+        Ok(status)
     }
 
     fn status_of_object(&mut self, descriptor: u64) -> Result<Status, Errno> {
@@ -337,7 +420,13 @@ impl Kernel {
             Object::Socket(_) => (libc::S_IFSOCK | 0o777, 0),
             _ => (libc::S_IFIFO | 0o600, 0),
         };
-        Ok(Status { mode, size: size as u64, links: 1, ..Status::default() })
+        Ok(Status {
+            mode,
+            size: size as u64,
+            links: 1,
+            owner: self.sandbox.user(),
+            ..Status::default()
+        })
     }
 
     /// Reads a call's path argument; empty if it has none.
@@ -346,22 +435,47 @@ impl Kernel {
         Ok(OsString::from_vec(path).into())
     }
 
-    /// Reads a call's path argument, and turns a path such as `/proc/self/fd/3` into its descriptor.
-    fn resolve(&self, target: FileRef) -> Result<(FileRef, PathBuf), Errno> {
-        let path = self.path(target)?;
-        let follows = target.flags as i32 & libc::AT_SYMLINK_NOFOLLOW == 0;
-        Ok(match descriptor_at(&path).filter(|_| follows) {
-            Some(descriptor) => (FileRef::descriptor(descriptor), PathBuf::new()),
-            None => (target, path),
-        })
+    /// Looks up the file that a call names. `path` is its path argument.
+    fn find(&self, target: FileRef, path: &Path) -> Result<Found, Errno> {
+        let flags = target.flags as i32;
+        let is_meant = target.path == 0 || flags & libc::AT_EMPTY_PATH != 0;
+        let (place, opened) = if is_meant && path.as_os_str().is_empty() {
+            (Place::Descriptor(target.descriptor), None)
+        } else {
+            self.look_up(target.descriptor, path, flags & libc::AT_SYMLINK_NOFOLLOW == 0)?
+        };
+        let file = match place {
+            Place::Descriptor(number) if number as i32 >= 0 && !self.is_host_fd(number) => {
+                return Ok(Found::Object(number));
+            }
+            Place::Descriptor(number) => {
+                let missing = if path.as_os_str().is_empty() { libc::EBADF } else { libc::ENOENT };
+                let flags = OFlags::PATH | OFlags::CLOEXEC;
+                let opened = rustix::fs::open(self.proc_link(number), flags, Mode::empty());
+                let handle = fs::File::from(opened.map_err(|_| Errno(missing))?);
+                OwnFile { path: self.path_behind(&handle)?, handle }
+            }
+            Place::Path(path)
+                if path.starts_with("/proc") && matches!(self.content(&path), Content::Missing) =>
+            {
+                return Err(Errno(libc::ENOENT));
+            }
+            Place::Path(path) => {
+                OwnFile { handle: opened.unwrap_or_else(|| self.open_place(&path))?, path }
+            }
+        };
+        if names_directory(path) && !file.handle.metadata()?.is_dir() {
+            return Err(Errno(libc::ENOTDIR));
+        }
+        Ok(Found::File(file))
     }
 
-    /// Returns the `/proc` link for one of the program's descriptors, or for `AT_FDCWD`.
-    fn proc_link(&self, descriptor: u64) -> PathBuf {
-        let process = self.process().id;
-        match descriptor as i32 {
-            libc::AT_FDCWD => format!("/proc/{process}/cwd").into(),
-            descriptor => format!("/proc/{process}/fd/{descriptor}").into(),
+    /// Returns the canonical machine path of a file that this process has taken from the program.
+    fn path_behind(&self, handle: &impl AsRawFd) -> Result<PathBuf, Errno> {
+        let path = fs::read_link(link_to(handle))?;
+        match path.starts_with("/proc").then(|| self.walk(&path, false)) {
+            Some(Ok(Place::Path(canonical))) => Ok(canonical),
+            _ => Ok(path),
         }
     }
 
@@ -370,25 +484,11 @@ impl Kernel {
         Ok(self.own_file(FileRef::path(0, 0), path)?.map(|file| file.handle))
     }
 
-    /// Opens a file with `O_PATH`; `None` if it is outside the working directory.
-    fn own_file(&self, target: FileRef, path: &Path) -> Result<Option<OwnFile>, Errno> {
-        if path.is_absolute() && !path.starts_with(&self.directory) {
-            return Ok(None);
-        }
-        let mut found = self.proc_link(target.descriptor);
-        let mut flags = OFlags::PATH | OFlags::CLOEXEC;
-        if path.as_os_str().is_empty() {
-            let is_meant = target.path == 0 || target.flags as i32 & libc::AT_EMPTY_PATH != 0;
-            if !is_meant || !fs::read_link(&found).is_ok_and(|it| it.starts_with(&self.directory)) {
-                return Ok(None);
-            }
-        } else {
-            found.push(path);
-            flags.set(OFlags::NOFOLLOW, target.flags as i32 & libc::AT_SYMLINK_NOFOLLOW != 0);
-        }
-        let handle = fs::File::from(rustix::fs::open(found, flags, Mode::empty())?);
-        let path = fs::read_link(link_to(&handle))?;
-        Ok(path.starts_with(&self.directory).then_some(OwnFile { handle, path }))
+    /// Opens a file with `O_PATH`; `None` if it is outside the directories that the program may write to.
+    pub fn own_file(&self, target: FileRef, path: &Path) -> Result<Option<OwnFile>, Errno> {
+        let Found::File(file) = self.find(target, path)? else { return Ok(None) };
+        let is_memfd = file.path.as_os_str().as_bytes().starts_with(b"/memfd:");
+        Ok((is_memfd || self.sandbox.is_writable(&file.path)).then_some(file))
     }
 
     /// getdents64(2): lists a directory in an order that depends only on the names.
@@ -398,28 +498,31 @@ impl Kernel {
         let Some(directory) = self.duplicate_from_program(descriptor) else {
             return Ok(Outcome::PassThrough);
         };
-        let path = fs::read_link(link_to(&directory))?;
-        if path.starts_with("/proc") {
-            return Ok(Outcome::PassThrough);
-        }
+        let path = self.path_behind(&directory)?;
+        let area = self.sandbox.area(&path, rustix::fs::fstat(&directory)?.st_dev);
         let from = rustix::fs::tell(&directory)?;
-        if from >= END_OF_DIRECTORY {
+        let end = if path.starts_with("/proc") { END_IN_PROCFS } else { END_OF_DIRECTORY };
+        if from >= end {
             return Ok(Outcome::Return(0));
         }
         let mut entries = Vec::new();
         for entry in Dir::read_from(&directory)? {
             let entry = entry?;
-            entries.push((position(entry.file_name().to_bytes()), entry));
-        }
-        entries.retain(|(position, _)| *position >= from);
-        entries.sort_by_key(|(position, _)| *position);
-        let mut bytes = Vec::new();
-        let mut next = END_OF_DIRECTORY;
-        for (position, entry) in entries {
             let name = entry.file_name().to_bytes();
-            let is_own = path.starts_with(&self.directory);
-            let inode =
-                if is_own { first_inode(&path.join(OsStr::from_bytes(name))) } else { entry.ino() };
+            let whole = normal_entry(&path, name);
+            let is_missing =
+                area == Area::System && matches!(self.content(&whole), Content::Missing);
+            if !is_missing && !self.sandbox.is_hidden(&whole) {
+                let inode = if area == Area::External { entry.ino() } else { first_inode(&whole) };
+                entries.push((position(name, end), inode, entry));
+            }
+        }
+        entries.retain(|(position, ..)| *position >= from);
+        entries.sort_by_key(|(position, ..)| *position);
+        let mut bytes = Vec::new();
+        let mut next = end;
+        for (position, inode, entry) in entries {
+            let name = entry.file_name().to_bytes();
             let record = directory_entry(name, inode, entry.file_type(), position + 1);
             if bytes.len() + record.len() > capacity as usize {
                 next = position;
@@ -427,7 +530,7 @@ impl Kernel {
             }
             bytes.extend(record);
         }
-        if bytes.is_empty() && next != END_OF_DIRECTORY {
+        if bytes.is_empty() && next != end {
             return Err(Errno(libc::EINVAL));
         }
         self.write_bytes(address, &bytes)?;
@@ -439,6 +542,15 @@ impl Kernel {
     pub fn duplicate_from_program(&self, descriptor: u64) -> Option<OwnedFd> {
         let process = pidfd_open(Pid::from_raw(self.process().id)?, PidfdFlags::empty()).ok()?;
         pidfd_getfd(process, descriptor as i32, PidfdGetfdFlags::empty()).ok()
+    }
+}
+
+/// Returns the path of a directory's entry, without `.` or `..`.
+fn normal_entry(directory: &Path, name: &[u8]) -> PathBuf {
+    match name {
+        b"." => directory.into(),
+        b".." => directory.parent().unwrap_or(directory).into(),
+        name => directory.join(OsStr::from_bytes(name)),
     }
 }
 

@@ -9,6 +9,8 @@ use std::{
 
 use retrial_env::{Address, BoxFuture};
 
+use crate::MachineFiles;
+
 /// Enforces the limits on a program's output. Lines are limited too, because each becomes a history event.
 #[derive(Default)]
 pub struct OutputLimit {
@@ -37,10 +39,12 @@ pub struct Program {
     pub file: PathBuf,
     /// Its arguments, without `argv[0]`.
     pub arguments: Vec<String>,
-    /// The complete environment. Nothing is inherited.
+    /// Its environment. It overrides `HOME`, `USER` and [`MachineFiles::inherited`].
     pub environment: Vec<(OsString, OsString)>,
-    /// The working directory, where it may write.
+    /// The host's directory that stores what it writes below its working directory.
     pub directory: PathBuf,
+    /// The rest of its machine's file system.
+    pub files: MachineFiles,
     /// The host name of its machine.
     pub host: String,
     /// True if writes and syncs go through the observer's simulated disk; see [`Observer::before_file_write`] and

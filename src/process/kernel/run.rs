@@ -1,10 +1,6 @@
 //! Runs a program on Linux.
 
-use std::{
-    io,
-    path::{Path, PathBuf},
-    sync::Arc,
-};
+use std::sync::Arc;
 
 use retrial_env::{BoxFuture, Env};
 
@@ -30,26 +26,4 @@ pub async fn run(
         }
     })
     .await
-}
-
-impl Program {
-    /// Resolves the executable as a shell does, searching `PATH` for a bare name.
-    pub(crate) fn path(&self) -> io::Result<PathBuf> {
-        if self.file.components().count() > 1 {
-            return Ok(self.directory.join(&self.file));
-        }
-        let path = self.environment.iter().find(|(name, _)| name == "PATH");
-        let directories = path.map(|(_, directories)| std::env::split_paths(directories));
-        let mut files =
-            directories.into_iter().flatten().map(|directory| directory.join(&self.file));
-        files
-            .find(|file| is_executable(file))
-            .ok_or_else(|| io::Error::new(io::ErrorKind::NotFound, "no folder of PATH has it"))
-    }
-}
-
-fn is_executable(file: &Path) -> bool {
-    use std::os::unix::fs::PermissionsExt as _;
-    let found = std::fs::metadata(file);
-    found.is_ok_and(|found| found.is_file() && found.permissions().mode() & 0o111 != 0)
 }

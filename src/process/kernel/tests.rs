@@ -86,11 +86,13 @@ async fn shout(env: Env) {
 #[allow(clippy::disallowed_methods, reason = "each world needs a thread of its own")]
 fn run_program(seed: u64, file: &str, arguments: &[&str]) -> Ran {
     let directory = tempfile::tempdir().unwrap();
+    let private = tempfile::tempdir().unwrap();
     let program = Program {
         file: file.into(),
         arguments: arguments.iter().map(|one| (*one).to_owned()).collect(),
         environment: vec![("PATH".into(), "/usr/bin:/bin".into())],
         directory: directory.path().to_owned(),
+        files: crate::MachineFiles::new(private.path().to_owned()),
         host: "client".into(),
         has_disk: false,
     };
@@ -461,9 +463,9 @@ fn output_has_its_usual_paths() {
 #[ignore = "needs Linux 5.19 and ptrace"]
 fn a_program_changes_the_mode_of_its_own_files_only() {
     let outside = tempfile::NamedTempFile::new().unwrap();
-    let outside = outside.path().display();
-    let script = format!("ln -s {outside} link; :> own; chmod 777 own link {outside}");
-    let ran = run_program(1, "sh", &["-c", &script]);
+    let outside = outside.path().to_str().unwrap();
+    let script = "ln -s $0 link; :> own; chmod 777 own link $0";
+    let ran = run_program(1, "sh", &["-c", script, outside]);
     assert_eq!(ran.printed.matches("not permitted").count(), 2, "{ran:?}");
 }
 

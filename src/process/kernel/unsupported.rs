@@ -19,3 +19,19 @@ pub async fn run(
     let needed = "in virtual time programs run only on Linux, on x86-64 or ARM";
     Termination::Failed(format!("{file} could not be started: {needed}. Try --real-time"))
 }
+
+/// Does nothing: no program runs in virtual time here.
+pub fn allow_unconfined() {}
+
+/// Always succeeds: [`run`] reports that no program runs in virtual time here.
+///
+/// # Errors
+/// None on this platform.
+pub fn check_confinement() -> Result<(), String> {
+    Ok(())
+}
+
+/// Always `None`: no program runs in virtual time here.
+pub fn missing_namespaces() -> Option<String> {
+    None
+}

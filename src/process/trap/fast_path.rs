@@ -26,8 +26,11 @@ use crate::{
     registers::SYSTEM_CALL,
 };
 
-/// Offsets in the shared pages: the [`ExternalFiles::except`] list, the fast path's code, and one trampoline per call site.
-const EXCEPTIONS: usize = 8 * SLOTS;
+/// Offsets in the shared pages: the lists [`ExternalFiles::devices`] and [`ExternalFiles::except`], the fast path's
+/// code, and one trampoline per call site.
+const DEVICES: usize = 8 * SLOTS;
+const MAX_DEVICES: usize = 8;
+const EXCEPTIONS: usize = DEVICES + 8 * (MAX_DEVICES + 1);
 const FAST_PATH: usize = PAGE + PAGE / 4;
 const TRAMPOLINES: usize = PAGE + PAGE / 2;
 const TRAMPOLINE_BYTES: usize = 32;
@@ -49,13 +52,16 @@ const EMULATED: [i64; 3] = [libc::SYS_getpid, libc::SYS_gettid, libc::SYS_futex]
 /// An instruction that a jump can replace.
 type Instruction = [u8; INSTRUCTION_BYTES as usize];
 
-/// Defines the external files: those that need no virtualisation, so that opening them or reading their metadata is
-/// always passed through.
+/// Defines the external files: those that need no supervisor. The fast path opens them, and reads their metadata. In
+/// that it replaces what differs between users and runs: the owner by root, and all times by the modification time.
 pub struct ExternalFiles<'a> {
-    /// A path is external if it is absolute, contains neither `//` nor `./`, and has none of these prefixes.
+    /// A path is external if it is absolute, contains neither `//` nor `./`, and has none of these prefixes. It is
+    /// opened, or found to be missing, without the supervisor.
     pub except: &'a [&'a Path],
-    /// A regular file or directory is also external if its ctime is before this real Unix time, in seconds.
+    /// A regular file or directory is external if its ctime is before this real Unix time, in seconds,
     pub before: u64,
+    /// and it is on none of these devices. At most eight count.
+    pub devices: &'a [u64],
 }
 
 /// A call site in a program's code.
@@ -102,6 +108,9 @@ impl FastPaths {
         }
         assert!(EXCEPTIONS + list.len() < PAGE, "the data page holds at most 11 exceptions");
         pages.set(Slot::ExternalBefore, external.before);
+        // A zero ends the list.
+        let devices = external.devices.iter().take(MAX_DEVICES).flat_map(|it| it.to_ne_bytes());
+        pages.write(DEVICES, &devices.collect::<Vec<u8>>())?;
         pages.write(EXCEPTIONS, &list)?;
         pages.write(FAST_PATH, code())
     }
@@ -237,7 +246,11 @@ core::arch::global_asm!(
     ".Lexternal:",
     "    mov r9d, {mark}",
     "    syscall",
-    "    jmp .Ldone",
+    "    cmp dword ptr [rsp + 16], {openat}",
+    "    je .Ldone",
+    "    test rax, rax",
+    "    jnz .Ldone",
+    "    jmp .Lcheck_status",
     // A stat has no side effects, so the call can still be intercepted if the file turns out not to be external.
     ".Lby_status:",
     "    cmp eax, {openat}",
@@ -246,14 +259,31 @@ core::arch::global_asm!(
     "    syscall",
     "    test rax, rax",
     "    jnz .Lintercept",
+    ".Lcheck_status:",
     "    mov rcx, rdx",
     "    cmp dword ptr [rsp + 16], {fstat}",
     "    cmove rcx, rsi",
     "    test dword ptr [rcx + {mode}], {special}",
     "    jnz .Lintercept",
-    "    mov rcx, [rcx + {changed}]",
-    "    cmp rcx, [r8 + {before}]",
+    "    mov r11, [rcx + {changed}]",
+    "    cmp r11, [r8 + {before}]",
     "    jae .Lintercept",
+    "    lea r9, [r8 + {devices}]",
+    ".Lnext_device:",
+    "    mov r11, [r9]",
+    "    cmp r11, [rcx + {device}]",
+    "    je .Lintercept",
+    "    add r9, 8",
+    "    test r11, r11",
+    "    jnz .Lnext_device",
+    // The group follows the owner.
+    "    mov [rcx + {owner}], r11",
+    "    mov r11, [rcx + {modified}]",
+    "    mov [rcx + {accessed}], r11",
+    "    mov [rcx + {changed}], r11",
+    "    mov r11, [rcx + {modified} + 8]",
+    "    mov [rcx + {accessed} + 8], r11",
+    "    mov [rcx + {changed} + 8], r11",
     ".Ldone:",
     "    dec qword ptr [r8 + {free_calls}]",
     "    mov [rsp + 16], rax",
@@ -293,6 +323,11 @@ core::arch::global_asm!(
     openat = const libc::SYS_openat,
     working_directory = const libc::AT_FDCWD,
     mode = const std::mem::offset_of!(libc::stat, st_mode),
+    devices = const DEVICES,
+    device = const std::mem::offset_of!(libc::stat, st_dev),
+    owner = const std::mem::offset_of!(libc::stat, st_uid),
+    accessed = const std::mem::offset_of!(libc::stat, st_atime),
+    modified = const std::mem::offset_of!(libc::stat, st_mtime),
     changed = const std::mem::offset_of!(libc::stat, st_ctime),
     // Symbolic links and block devices have the `S_IFCHR` bit too.
     special = const libc::S_IFIFO | libc::S_IFCHR,

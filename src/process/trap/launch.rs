@@ -12,10 +12,6 @@ use std::{
     ptr,
 };
 
-use landlock::{
-    ABI, AccessFs, CompatLevel, Compatible, PathBeneath, PathFd, Ruleset, RulesetAttr,
-    RulesetCreatedAttr, RulesetError,
-};
 use rustix::{
     net::{
         RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, SendAncillaryBuffer,
@@ -25,8 +21,10 @@ use rustix::{
 };
 
 use crate::{
-    Filter, Pid,
+    Filter, Pid, Root,
+    confinement::Confinement,
     filter::{Instruction, REPORT_FD, REPORT_FLAGS},
+    namespaces::{Failure, PreparedRoot},
 };
 
 /// Disables address space layout randomisation (personality(2)).
@@ -34,6 +32,12 @@ const NO_ASLR: libc::c_ulong = libc::ADDR_NO_RANDOMIZE as libc::c_ulong;
 
 /// `RLIMIT_STACK`. It is fixed because the kernel derives the address space layout from it.
 const STACK_BYTES: u64 = 8 << 20;
+
+/// The highest signal number.
+const LAST_SIGNAL: libc::c_int = 64;
+
+/// A failed set-up is reported as `-(errno + STEP * n)`, where `n` counts the steps of the [`Root`] from 1.
+const STEP: i32 = 4096;
 
 /// A program to start, and its limits.
 #[derive(Clone, Debug)]
@@ -44,6 +48,8 @@ pub struct Launch<'a> {
     pub arguments: &'a [OsString],
     /// The complete environment. Nothing is inherited.
     pub environment: &'a [(OsString, OsString)],
+    /// Its file system, to which all other paths refer; `None` for the host's.
+    pub root: Option<&'a Root>,
     /// The working directory.
     pub directory: &'a Path,
     /// The only directories and files that the program may write to. Enforced if the kernel has Landlock (Linux 5.13).
@@ -77,7 +83,8 @@ struct Prepared {
     output: OwnedFd,
     /// The socket on which the child sends its listener or an error.
     report: UnixStream,
-    landlock_ruleset: Option<OwnedFd>,
+    root: Option<PreparedRoot>,
+    confinement: Option<Confinement>,
     filter: Vec<Instruction>,
     open_files: u64,
     max_file_bytes: u64,
@@ -97,7 +104,7 @@ impl Pointers {
     }
 }
 
-fn c_string(text: &OsStr) -> io::Result<CString> {
+pub(crate) fn c_string(text: &OsStr) -> io::Result<CString> {
     CString::new(text.as_bytes()).map_err(io::Error::from)
 }
 
@@ -121,7 +128,8 @@ impl Launch<'_> {
             input: open_null()?,
             output: program_output.into(),
             report,
-            landlock_ruleset: landlock_ruleset(self.writable).map_err(io::Error::other)?,
+            root: self.root.map(Root::prepare).transpose()?,
+            confinement: Confinement::new(self.writable)?,
             filter: self.filter.compile(),
             open_files: u64::from(self.filter.first_virtual_fd),
             max_file_bytes: self.max_file_bytes,
@@ -136,29 +144,17 @@ impl Launch<'_> {
         };
         let handle = open_pidfd(process)?;
         drop(prepared);
-        let (listener, is_aslr_disabled) = take_listener(&socket).inspect_err(|_| kill(&handle))?;
+        let (listener, is_aslr_disabled) = take_listener(&socket, self.root).inspect_err(|_| {
+            kill(&handle);
+            // SAFETY: the status pointer may be null.
+            unsafe { libc::waitpid(process, ptr::null_mut(), 0) };
+        })?;
         Ok(Launched { process, listener, is_aslr_disabled, pidfd: handle, output: output.into() })
     }
 }
 
-/// Builds a Landlock ruleset that allows writes only below these paths; `None` if the kernel lacks Landlock.
-fn landlock_ruleset(writable: &[PathBuf]) -> Result<Option<OwnedFd>, RulesetError> {
-    let writes = AccessFs::from_write(ABI::V3);
-    let mut rules = Ruleset::default()
-        .set_compatibility(CompatLevel::BestEffort)
-        .handle_access(writes)?
-        .create()?;
-    for path in writable {
-        // A path that does not exist cannot be written either.
-        let Ok(opened) = PathFd::new(path) else { continue };
-        let allowed = if path.is_dir() { writes } else { writes & AccessFs::from_file(ABI::V3) };
-        rules = rules.add_rule(PathBeneath::new(opened, allowed))?;
-    }
-    Ok(rules.into())
-}
-
 /// Converts a result of -1 to the current `errno`.
-fn check(result: libc::c_int) -> Result<(), i32> {
+pub(crate) fn check(result: libc::c_int) -> Result<(), i32> {
     // SAFETY: the pointer is to this thread's `errno`.
     if result == -1 { Err(unsafe { *libc::__errno_location() }) } else { Ok(()) }
 }
@@ -171,7 +167,7 @@ impl Prepared {
     unsafe fn exec(&self) -> ! {
         // SAFETY: all pointers are to memory of `self`, and all calls are system calls.
         unsafe {
-            let is_aslr_disabled = match self.set_up() {
+            let is_aslr_disabled = match self.enter_root().and_then(|()| self.set_up()) {
                 Ok(is_aslr_disabled) => is_aslr_disabled,
                 Err(error) => {
                     report_to_parent(self.report.as_raw_fd(), -error, None);
@@ -203,6 +199,14 @@ impl Prepared {
         }
     }
 
+    /// Fixes the umask, and enters the program's namespaces.
+    fn enter_root(&self) -> Result<(), i32> {
+        // SAFETY: the call takes no pointers.
+        unsafe { libc::umask(0o022) };
+        let encode = |(error, step): Failure| error + STEP * step.map_or(0, |step| step as i32 + 1);
+        self.root.as_ref().map_or(Ok(()), PreparedRoot::enter).map_err(encode)
+    }
+
     /// Sets up the process before the filter is installed, since it would intercept some of these calls. Returns
     /// whether address space layout randomisation was disabled, which Docker forbids by default.
     unsafe fn set_up(&self) -> Result<bool, i32> {
@@ -224,15 +228,19 @@ impl Prepared {
                 let limit = libc::rlimit { rlim_cur: limit, rlim_max: limit };
                 check(libc::setrlimit(resource, &limit))?;
             }
-            // The Rust runtime ignores `SIGPIPE`, and the program would inherit that.
-            libc::signal(libc::SIGPIPE, libc::SIG_DFL);
+            // Descriptors and ignored signals survive execve(2). The C library would not reset its own two signals.
+            let flags = libc::CLOSE_RANGE_CLOEXEC;
+            check(libc::syscall(libc::SYS_close_range, 3, u32::MAX, flags) as libc::c_int)?;
+            let default = [0_u64; 4];
+            for signal in 1..=LAST_SIGNAL {
+                libc::syscall(libc::SYS_rt_sigaction, signal, default.as_ptr(), 0_usize, 8_usize);
+            }
             let mut none: libc::sigset_t = std::mem::zeroed();
             libc::sigemptyset(&raw mut none);
             check(libc::sigprocmask(libc::SIG_SETMASK, &none, ptr::null_mut()))?;
             check(libc::prctl(libc::PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0))?;
-            if let Some(landlock_ruleset) = &self.landlock_ruleset {
-                let call = libc::SYS_landlock_restrict_self;
-                check(libc::syscall(call, landlock_ruleset.as_raw_fd(), 0) as libc::c_int)?;
+            if let Some(confinement) = &self.confinement {
+                confinement.enforce()?;
             }
             Ok(libc::personality(NO_ASLR) != -1)
         }
@@ -271,7 +279,7 @@ pub(crate) fn open_null() -> io::Result<OwnedFd> {
 }
 
 /// Receives the child's seccomp listener, and whether address space layout randomisation is disabled.
-fn take_listener(socket: &UnixStream) -> io::Result<(OwnedFd, bool)> {
+fn take_listener(socket: &UnixStream, root: Option<&Root>) -> io::Result<(OwnedFd, bool)> {
     let mut number = [0; 4];
     let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(1))];
     let mut control = RecvAncillaryBuffer::new(&mut space);
@@ -282,7 +290,11 @@ fn take_listener(socket: &UnixStream) -> io::Result<(OwnedFd, bool)> {
         return Err(io::Error::other("the child exited before it could execute the program"));
     }
     if number < 0 {
-        let error = io::Error::from_raw_os_error(-number);
+        let error = io::Error::from_raw_os_error(-number % STEP);
+        let step = usize::try_from(-number / STEP - 1).ok();
+        if let Some(step) = root.zip(step).and_then(|(root, step)| root.steps.get(step)) {
+            return Err(io::Error::other(format!("its root cannot be built: {step:?}: {error}")));
+        }
         let needed = "Linux 5.19, and a container that allows it";
         return Err(io::Error::other(format!(
             "its system calls cannot be intercepted ({error}): this needs {needed}"

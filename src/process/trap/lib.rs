@@ -15,7 +15,8 @@
 //! | module | contents |
 //! |---|---|
 //! | `supervisor` | receives intercepted calls and responds to them |
-//! | `launch` | fork, resource limits, Landlock and exec |
+//! | `launch` | fork, resource limits and exec |
+//! | `namespaces`, `confinement` | the program's own root directory and user; Landlock |
 //! | `filter` | compiles the seccomp BPF filter |
 //! | `restart` | runs a call with different arguments, using ptrace(2) |
 //! | `spawn`, `delivery` | creates processes and delivers signals, with the ids that the supervisor chooses |
@@ -28,12 +29,14 @@
 #![cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
 
 mod clock;
+mod confinement;
 mod delivery;
 mod fast_path;
 mod filter;
 mod image;
 mod launch;
 mod memory;
+mod namespaces;
 mod noop;
 mod pages;
 mod registers;
@@ -44,10 +47,12 @@ mod supervisor;
 mod tests;
 
 pub use clock::ClockPage;
+pub use confinement::has_landlock;
 pub use delivery::{Held, RawSiginfo};
 pub use fast_path::ExternalFiles;
 pub use filter::{Filter, Rule};
 pub use launch::Launch;
+pub use namespaces::{Root, Step};
 pub use noop::{NoopCalls, NoopConditions};
 pub use spawn::Spawned;
 pub use supervisor::{ExitStatus, Notification, Supervisor, Syscall};

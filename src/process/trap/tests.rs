@@ -28,6 +28,7 @@ fn start(program: &str, arguments: &[&str], intercepted: &[i64]) -> Supervisor {
         program: Path::new(program),
         arguments: &arguments,
         environment: &[("LC_ALL".into(), "C".into())],
+        root: None,
         directory: Path::new("/"),
         writable: &["/dev/null".into()],
         max_file_bytes: 1 << 20,
@@ -135,19 +136,18 @@ fn intercepted_stats(path: &str, external: &ExternalFiles, free_calls: u64) -> u
 #[ignore = "needs Linux 5.19 and ptrace"]
 #[cfg(target_arch = "x86_64")]
 fn the_fast_path_stats_external_files_while_it_has_free_calls() {
-    let by_path = ExternalFiles { except: &[Path::new("/dev/"), Path::new("/etc")], before: 0 };
-    for path in ["/usr", "/no/such/folder", "/et"] {
-        assert_eq!(intercepted_stats(path, &by_path, 1000), 1, "{path}");
+    let except = &[Path::new("/dev/"), Path::new("/etc")];
+    let old = ExternalFiles { except, before: u64::MAX, devices: &[] };
+    for path in ["/usr", "/no/such/folder", "/et", "usr", "/etc"] {
+        assert_eq!(intercepted_stats(path, &old, 1000), 1, "{path}");
     }
-    for path in ["/etc", "/dev/shm", "//etc", "/./etc", "usr"] {
-        assert_eq!(intercepted_stats(path, &by_path, 1000), 100, "{path}");
+    for path in ["/dev/null", "/etc/missing", "//missing", "/./missing", "missing"] {
+        assert_eq!(intercepted_stats(path, &old, 1000), 100, "{path}");
     }
-    assert_eq!(intercepted_stats("/usr", &by_path, 10), 10);
-    let by_age = ExternalFiles { before: u64::MAX, ..by_path };
-    assert_eq!(intercepted_stats("usr", &by_age, 1000), 1);
-    for path in ["/dev/null", "missing"] {
-        assert_eq!(intercepted_stats(path, &by_age, 1000), 100, "{path}");
-    }
+    assert_eq!(intercepted_stats("/usr", &old, 10), 10);
+    let devices = &[rustix::fs::stat("/usr").unwrap().st_dev];
+    assert_eq!(intercepted_stats("/usr", &ExternalFiles { devices, ..old }, 1000), 100);
+    assert_eq!(intercepted_stats("/usr", &ExternalFiles { before: 0, ..old }, 1000), 100);
 }
 
 /// Makes Perl issue a call 100 times, and returns how many were intercepted and how many took the fast path.
@@ -159,7 +159,7 @@ fn intercepted_and_noop(
     let script = format!("syscall({number}, {arguments}) for 1..100");
     let mut perl = start("/usr/bin/perl", &["-e", &script], &[number]);
     let process = perl.first();
-    perl.set_external(&ExternalFiles { except: &[], before: 0 }).unwrap();
+    perl.set_external(&ExternalFiles { except: &[], before: 0, devices: &[] }).unwrap();
     let call = next_call(&mut perl).unwrap();
     assert!(perl.execve(&call, process, [0; 16]).unwrap());
     perl.set_free_calls(2);

@@ -13,7 +13,7 @@ use super::{
     address::{as_ipv6, field},
     inbox::{Envelope, IpHeader},
 };
-use crate::{descriptors::ObjectId, errno::Errno, kernel::Kernel, metadata::OWNER};
+use crate::{descriptors::ObjectId, errno::Errno, kernel::Kernel};
 
 /// The size of `struct cmsghdr`, and the alignment of each.
 const HEADER_BYTES: usize = 16;
@@ -119,7 +119,8 @@ fn header_field(data: &[u8]) -> Result<Option<i32>, Errno> {
 impl Kernel {
     /// Returns the credentials of the calling process.
     pub(super) fn credentials(&self) -> Credentials {
-        Credentials { process: self.process().virtual_pid, user: OWNER.0, group: OWNER.1 }
+        let (user, group) = self.sandbox.user();
+        Credentials { process: self.process().virtual_pid, user, group }
     }
 
     /// Reads and checks the ancillary data of sendmsg(2). Items of another family's levels are ignored.

@@ -1,14 +1,14 @@
 //! Puts the nodes of a plan on its machines, each as a JVM, and creates the plan's topics.
 #![allow(clippy::disallowed_methods, reason = "a JVM has real files")]
 
-use std::{ffi::OsString, fs, io, path::PathBuf, sync::Arc, time::Duration};
+use std::{fs, io, path::PathBuf, sync::Arc, time::Duration};
 
 use retrial_client::{Admin, AdminConfig};
 use retrial_config::BrokerConfig;
 use retrial_env::{Address, Env, Lock};
 use retrial_events::{BrokerEvent, Event};
 use retrial_history::NodeName;
-use retrial_kernel::{Hosts, Observer, Program, Termination};
+use retrial_kernel::{Hosts, MachineFiles, Observer, Program, Termination};
 use retrial_plan::Plan;
 use retrial_types::{BrokerId, node_id};
 
@@ -106,7 +106,7 @@ pub fn add_apache_kafka(
 impl Node {
     async fn run(&self, env: Env, start: u32) -> Exit {
         let ended = match self.prepare(&env, start).await {
-            Ok((directory, logs)) => self.run_in(&env, start, directory, logs).await,
+            Ok((directory, files, logs)) => self.run_in(&env, start, directory, files, logs).await,
             Err(error) => Err(format!("it has no folder: {error}")),
         };
         let Err(error) = ended else { return Exit::Graceful };
@@ -115,8 +115,9 @@ impl Node {
         Exit::Died
     }
 
-    async fn prepare(&self, env: &Env, start: u32) -> io::Result<(PathBuf, Logs)> {
-        let directory = self.directories.of_node(&self.name)?;
+    async fn prepare(&self, env: &Env, start: u32) -> io::Result<(PathBuf, MachineFiles, Logs)> {
+        let (directory, mut files) = self.directories.of_machine(&self.name)?;
+        files.inherited.retain(|(name, _)| name == "PATH");
         fs::write(directory.join(PROPERTIES), &self.settings)?;
         let lost_power = self.machines.lost_power(&self.name);
         let disk = Arc::clone(&env.disk);
@@ -125,7 +126,7 @@ impl Node {
         let cleaned = Arc::clone(&self.cleaned);
         let logs =
             Logs::open(&directory, &formatted, self.id.0, start, disk, cleaned, lost_power).await?;
-        Ok((directory, logs))
+        Ok((directory, files, logs))
     }
 
     /// Runs the JVM until it exits. Returns an error if it failed without being asked to shut down.
@@ -134,15 +135,15 @@ impl Node {
         env: &Env,
         start: u32,
         directory: PathBuf,
+        files: MachineFiles,
         logs: Logs,
     ) -> Result<(), String> {
-        let path: Option<(OsString, OsString)> =
-            std::env::var_os("PATH").map(|path| ("PATH".into(), path));
         let program = Program {
             file: "java".into(),
             arguments: self.release.arguments(PROPERTIES),
-            environment: path.into_iter().collect(),
+            environment: Vec::new(),
             directory,
+            files,
             host: self.name.to_string(),
             has_disk: true,
         };

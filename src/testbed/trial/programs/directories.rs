@@ -1,109 +1,109 @@
-//! The working directories of real programs: one per machine and trial, populated from the scenario's directory.
+//! The host's directories behind the machines of a trial. They are private, and do not outlive it.
 #![allow(clippy::disallowed_methods, reason = "a real program has real files")]
 
 use std::{
-    fs::{self, Permissions},
+    fs::{self, DirBuilder, Permissions},
     hash::{DefaultHasher, Hash as _, Hasher as _},
-    io,
-    os::unix::fs::{MetadataExt as _, PermissionsExt as _, symlink},
+    io::{self, Write as _},
+    os::unix::{
+        fs::{DirBuilderExt as _, PermissionsExt as _},
+        process::CommandExt as _,
+    },
     path::{Path, PathBuf},
+    process::{Child, Command, Stdio},
+    sync::Once,
 };
 
+use retrial_kernel::{MachineFiles, check_confinement, missing_namespaces};
 use retrial_plan::Plan;
 
-/// The parent of all trial directories. A given trial always gets the same path, because programs can observe it.
-const ROOT: &str = "/tmp/retrial-trials";
+/// Removes a directory if standard input ends without a line, that is, if this process dies. Programs may still be
+/// writing to it at first, and may have made parts of it read-only.
+const JANITOR: &str = r#"read -r line && exit
+for try in 1 2 3; do chmod -R u+rwx "$1"; rm -rf "$1" && exit; sleep 1; done"#;
 
-/// World-writable with the sticky bit, like `/tmp`.
-const ROOT_MODE: u32 = 0o1777;
+/// The limit on names that are tried for a trial's directory.
+const MAX_ATTEMPTS: u32 = 10_000;
 
-/// Larger files are linked instead of copied, and are therefore read-only.
-const MAX_COPY_BYTES: u64 = 16 << 20;
-
-/// The directories of one trial, which are removed on drop.
+/// The directories of one trial, which are removed on drop or when this process is killed.
 #[derive(Debug)]
 pub struct TrialDirectories {
     trial: PathBuf,
-    /// Excludes other processes that run the same trial.
-    _lock: fs::File,
+    janitor: Child,
 }
 
 impl TrialDirectories {
-    /// Creates a trial's directory. Blocks while another process is running the same trial.
-    pub fn new(plan: &Plan, seed: u64) -> io::Result<Self> {
-        // Variants and overridden settings are different trials, which may run concurrently.
-        let anywhere = Plan { folder: String::new(), ..plan.clone() };
+    /// Creates a trial's directory in the temporary directory.
+    ///
+    /// # Errors
+    /// Fails if it cannot be created, or if its programs could not be confined.
+    pub fn new(plan: &Plan, seed: u64) -> Result<Self, String> {
+        if !plan.run.real_time {
+            check_confinement()?;
+            static WARNING: Once = Once::new();
+            WARNING.call_once(|| {
+                if let Some(warning) = missing_namespaces() {
+                    let _ = writeln!(io::stderr(), "warning: {warning}");
+                }
+            });
+        }
+        Self::create(plan, seed)
+            .map_err(|error| format!("the programs can have no folder: {error}"))
+    }
+
+    fn create(plan: &Plan, seed: u64) -> io::Result<Self> {
+        // Without namespaces programs see the path, so it is the same for the same trial, unless that is taken.
+        let anywhere = Plan { folder: String::new(), name: String::new(), ..plan.clone() };
         let mut content = DefaultHasher::new();
-        format!("{anywhere:?}").hash(&mut content);
-        let name = format!("{}-{:016x}-{seed}", plan.name, content.finish());
-        let trial = Path::new(ROOT).join(name);
-        fs::create_dir_all(ROOT)?;
-        // Let other users run trials too. This fails harmlessly unless we own the directory.
-        let _ = fs::set_permissions(ROOT, Permissions::from_mode(ROOT_MODE));
-        let lock = lock(&lock_of(&trial))?;
-        if trial.exists() {
-            fs::remove_dir_all(&trial)?;
-        }
-        fs::create_dir(&trial)?;
-        Ok(TrialDirectories { trial, _lock: lock })
-    }
-
-    /// Creates a machine's directory, with copies of the files in the scenario's directory and links to its
-    /// subdirectories. It persists across restarts of the machine.
-    pub fn of_machine(&self, machine: &str, scenario_directory: &Path) -> io::Result<PathBuf> {
-        let directory = self.trial.join(machine.replace('/', "-"));
-        if directory.exists() {
-            return Ok(directory);
-        }
-        fs::create_dir_all(directory.join("tmp"))?;
-        let scenario_directory = scenario_directory.canonicalize()?;
-        for entry in fs::read_dir(&scenario_directory)? {
-            let entry = entry?;
-            let found = entry.metadata()?;
-            let to = directory.join(entry.file_name());
-            if found.is_file() && found.len() <= MAX_COPY_BYTES {
-                fs::copy(entry.path(), to)?;
-            } else if entry.file_name() != "tmp" {
-                symlink(entry.path(), to)?;
+        (format!("{anywhere:?}"), seed).hash(&mut content);
+        let temporary = std::env::temp_dir().canonicalize()?;
+        for attempt in 0..MAX_ATTEMPTS {
+            let trial = temporary.join(format!("retrial-{:016x}-{attempt:04}", content.finish()));
+            match DirBuilder::new().mode(0o700).create(&trial) {
+                Err(error) if error.kind() == io::ErrorKind::AlreadyExists => continue,
+                created => created?,
             }
+            let janitor = spawn_janitor(&trial).inspect_err(|_| drop(fs::remove_dir(&trial)))?;
+            return Ok(TrialDirectories { trial, janitor });
         }
-        Ok(directory)
+        Err(io::ErrorKind::AlreadyExists.into())
     }
-}
 
-impl TrialDirectories {
-    /// Creates the initially empty directory of a broker or controller.
-    pub fn of_node(&self, node: &str) -> io::Result<PathBuf> {
-        let directory = self.trial.join(node);
-        fs::create_dir_all(&directory)?;
-        Ok(directory)
-    }
-}
-
-/// Locks a file. Retries if the previous holder unlinked it, since a lock on an unlinked file excludes no other
-/// process.
-fn lock(path: &Path) -> io::Result<fs::File> {
-    loop {
-        let file = fs::File::create(path)?;
-        file.lock()?;
-        let own = file.metadata()?.ino();
-        if fs::metadata(path).is_ok_and(|there| there.ino() == own) {
-            return Ok(file);
+    /// Returns the directory that stores a machine's working directory, and the rest of its file system. Both are
+    /// empty at first, and persist across restarts of the machine.
+    pub fn of_machine(&self, machine: &str) -> io::Result<(PathBuf, MachineFiles)> {
+        // No two names give the same directory, and none leads out of the trial's.
+        let name = machine.replace('+', "+2B").replace('/', "+2F");
+        let directory = self.trial.join(format!("work-{name}"));
+        if !directory.exists() {
+            fs::create_dir(&directory)?;
+            fs::set_permissions(&directory, Permissions::from_mode(0o755))?;
         }
+        let files = MachineFiles::new(self.trial.join(format!("system-{name}"))).inheriting();
+        Ok((directory, files))
     }
 }
 
-/// Returns the path of the lock file for a trial's directory.
-fn lock_of(trial: &Path) -> PathBuf {
-    let mut name = trial.as_os_str().to_owned();
-    name.push(".lock");
-    name.into()
+fn spawn_janitor(directory: &Path) -> io::Result<Child> {
+    Command::new("/bin/sh")
+        .args(["-c", JANITOR, "retrial-janitor"])
+        .arg(directory)
+        .stdin(Stdio::piped())
+        .stdout(Stdio::null())
+        .stderr(Stdio::null())
+        // Ctrl-C in a terminal must not reach it.
+        .process_group(0)
+        .spawn()
 }
 
 impl Drop for TrialDirectories {
     fn drop(&mut self) {
-        // If removal fails, the next run of the same trial removes the directory.
-        let _ = fs::remove_dir_all(&self.trial);
-        let _ = fs::remove_file(lock_of(&self.trial));
+        // Unless it is dismissed, the janitor removes what is left, such as a read-only directory.
+        if let Some(mut input) = self.janitor.stdin.take()
+            && fs::remove_dir_all(&self.trial).is_ok()
+        {
+            let _ = input.write_all(b"\n");
+        }
+        let _ = self.janitor.wait();
     }
 }

@@ -2,6 +2,7 @@
 
 use std::{
     ffi::OsString,
+    io,
     path::PathBuf,
     sync::{Arc, MutexGuard},
     time::Duration,
@@ -12,7 +13,7 @@ use retrial_env::{Address, Env, Lock};
 use retrial_history::{
     ClientEvent, Delivery, EventId, EventKind, NO_RESPONSE, NodeName, PROGRAM_FAILED, ProgramEvent,
 };
-use retrial_kernel::{Hosts, Observer, Output, Termination, Writer};
+use retrial_kernel::{Hosts, MachineFiles, Observer, Output, Termination, Writer};
 use retrial_plan::{Command, Environment, Plan, RealServer, Span};
 use retrial_types::SortedMap;
 use retrial_wire::{Content, Seen, Wire, Written};
@@ -28,19 +29,6 @@ use crate::{
     cluster::{Deployment, Exit, Machines, Program},
     real_time,
 };
-
-/// Variables of the caller's environment that a program needs to find its interpreter and libraries.
-const INHERITED_VARIABLES: [&str; 9] = [
-    "PATH",
-    "PYTHONPATH",
-    "VIRTUAL_ENV",
-    "JAVA_HOME",
-    "CLASSPATH",
-    "NODE_PATH",
-    "GEM_PATH",
-    "LD_LIBRARY_PATH",
-    "DOTNET_ROOT",
-];
 
 /// A program that fails this many times in a row without connecting is in a crash loop. Its restart delay then doubles
 /// each time, up to the maximum below, because every start costs real time.
@@ -182,23 +170,13 @@ fn variables(
     all
 }
 
-/// Adds the variables that hold host paths, unless the plan sets them.
-#[allow(
-    clippy::disallowed_methods,
-    reason = "the program needs the host's paths to find its interpreter"
-)]
-fn add_paths(program: &mut retrial_kernel::Program) {
-    let passed_on =
-        INHERITED_VARIABLES.into_iter().filter_map(|name| Some((name, std::env::var_os(name)?)));
-    let temporary = program.directory.join("tmp");
+/// Prepares a program to run on the host's paths, as it does in real time or without namespaces.
+fn use_host_paths(program: &mut retrial_kernel::Program) -> io::Result<()> {
+    program.use_host_paths()?;
     // A JVM ignores `TMPDIR`.
+    let temporary = program.files.private.join("tmp");
     add_jvm_option(&mut program.environment, &format!("-Djava.io.tmpdir={}", temporary.display()));
-    let own = [("HOME", program.directory.clone().into()), ("TMPDIR", temporary.into())];
-    for (name, value) in passed_on.chain(own) {
-        if program.environment.iter().all(|(given, _)| given != name) {
-            program.environment.push((name.into(), value));
-        }
-    }
+    Ok(())
 }
 
 fn add(plan: &Plan, real: RealProgram) -> Result<(), String> {
@@ -229,32 +207,37 @@ impl RealProgram {
         Ok((program.unwrap_or_else(|| self.command.clone()), environment))
     }
 
-    async fn run(self: Arc<Self>, env: Env, start: u32) -> Exit {
-        let directory = match self.directories.of_machine(&self.node, &self.scenario_directory) {
-            Ok(directory) => directory,
-            Err(error) => {
-                return self
-                    .on_exit(&Termination::Failed(format!("it has no folder: {error}")), "");
-            }
-        };
-        let (command, environment) = match self.current_version() {
-            Ok(version) => version,
-            Err(why) => return self.on_exit(&Termination::Failed(why), ""),
-        };
+    /// Creates the machine's directories, and says what to run there.
+    fn prepare(&self) -> Result<retrial_kernel::Program, String> {
+        let no_folder = |error: io::Error| format!("it has no folder: {error}");
+        let (directory, files) = self.directories.of_machine(&self.node).map_err(no_folder)?;
+        let source = Some(self.scenario_directory.canonicalize().map_err(no_folder)?);
+        let (command, environment) = self.current_version()?;
         let mut program = retrial_kernel::Program {
             file: command.first().map(PathBuf::from).unwrap_or_default(),
             arguments: command.iter().skip(1).cloned().collect(),
             environment,
             directory,
+            files: MachineFiles { source, ..files },
             host: self.node.to_string(),
             has_disk: false,
         };
-        if !real_time::starts_container(&program.file, &program.arguments) {
-            add_paths(&mut program);
-        } else if !self.in_real_time {
-            let why = "a container runs only in real time: add --real-time";
-            return self.on_exit(&Termination::Failed(why.into()), "");
+        if real_time::starts_container(&program.file, &program.arguments) {
+            if !self.in_real_time {
+                return Err("a container runs only in real time: add --real-time".into());
+            }
+            program.copy_source().map_err(no_folder)?;
+        } else if self.in_real_time || retrial_kernel::missing_namespaces().is_some() {
+            use_host_paths(&mut program).map_err(no_folder)?;
         }
+        Ok(program)
+    }
+
+    async fn run(self: Arc<Self>, env: Env, start: u32) -> Exit {
+        let program = match self.prepare() {
+            Ok(program) => program,
+            Err(why) => return self.on_exit(&Termination::Failed(why), ""),
+        };
         let names = self.machines.names().into_iter().map(|name| name.to_string());
         let mut names = Hosts::new(names);
         for (alias, broker) in &self.aliases {

@@ -143,9 +143,7 @@ impl Driver {
         add_services(&plan, &machines, &watches);
         let needs_directories = plan.has_programs() || plan.run.apache_kafka.is_some();
         let directories = needs_directories.then(|| TrialDirectories::new(&plan, seed)).transpose();
-        let directories =
-            directories.map_err(|error| format!("the programs can have no folder: {error}"))?;
-        let directories = directories.map(Arc::new);
+        let directories = directories?.map(Arc::new);
         let probes = Probes::default();
         let written =
             add_programs(&plan, directories.as_ref(), &machines, &watches, &probes, &addresses)?;

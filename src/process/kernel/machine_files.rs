@@ -1,0 +1,172 @@
+//! The host's files behind a machine's file system, and the copy that stands in for an overlay.
+#![allow(clippy::disallowed_methods, reason = "these are the host's files")]
+
+use std::{
+    ffi::OsString,
+    fs::{self, Permissions},
+    io,
+    os::unix::fs::{PermissionsExt as _, symlink},
+    path::{Component, Path, PathBuf},
+    time::{Duration, UNIX_EPOCH},
+};
+
+use crate::Program;
+
+/// When every machine booted, in Unix seconds. It is the modification time of the files that a machine starts with.
+pub(crate) const BOOT_TIME: u64 = 1_766_361_600;
+
+/// The permission bits that the umask of a checkout decides, and that a machine therefore never sees.
+pub(crate) const UMASK: u32 = 0o022;
+
+/// An entry of the source is copied only if it has at most this many files and bytes. Otherwise it is linked, and is
+/// therefore read-only.
+const MAX_COPY: Size = Size { files: 200, bytes: 16 << 20 };
+
+/// Variables that a program needs to find its interpreter and libraries, each with the commands that read it. One
+/// without commands concerns every program.
+pub(crate) const INHERITED_VARIABLES: [(&str, &[&str]); 9] = [
+    ("PATH", &[]),
+    ("PYTHONPATH", &["python", "pypy", "uv", "poetry"]),
+    ("VIRTUAL_ENV", &["uv", "poetry"]),
+    ("JAVA_HOME", &["mvn", "gradle"]),
+    ("CLASSPATH", &["java"]),
+    ("NODE_PATH", &["node", "npm", "npx", "yarn"]),
+    ("GEM_PATH", &["ruby", "bundle"]),
+    ("LD_LIBRARY_PATH", &[]),
+    ("DOTNET_ROOT", &["dotnet"]),
+];
+
+/// What a machine's file system is made of, besides [`Program::directory`].
+#[derive(Clone, Debug)]
+pub struct MachineFiles {
+    /// The host's directory for the machine's `/tmp`, home and the like. It is created if it is missing, and must not
+    /// be inside [`Program::directory`].
+    pub private: PathBuf,
+    /// The host's directory whose content the working directory starts with. It is never changed.
+    pub source: Option<PathBuf>,
+    /// Variables of the caller, such as `PATH`. The program gets as much of them as it needs.
+    pub inherited: Vec<(OsString, OsString)>,
+}
+
+impl MachineFiles {
+    /// A machine without a source and without inherited variables.
+    pub fn new(private: PathBuf) -> Self {
+        MachineFiles { private, source: None, inherited: Vec::new() }
+    }
+
+    /// Inherits the variables of this process with which programs find their interpreters and libraries.
+    #[must_use]
+    pub fn inheriting(self) -> Self {
+        let variables = INHERITED_VARIABLES.iter();
+        let set = variables.filter_map(|(name, _)| Some((name.into(), std::env::var_os(name)?)));
+        MachineFiles { inherited: set.collect(), ..self }
+    }
+
+    /// The file whose presence says that the source has been copied.
+    pub(crate) fn copy_marker(&self) -> PathBuf {
+        self.private.join("copied")
+    }
+}
+
+impl Program {
+    /// Prepares the program to run on the host's paths, without namespaces: copies its source, and adds the inherited
+    /// variables, `HOME` and `TMPDIR` to its environment.
+    ///
+    /// # Errors
+    /// Fails if the source cannot be read, or the copy cannot be written.
+    pub fn use_host_paths(&mut self) -> io::Result<()> {
+        self.copy_source()?;
+        let mut variables = std::mem::take(&mut self.files.inherited);
+        for (name, directory) in [("HOME", "home"), ("TMPDIR", "tmp")] {
+            let directory = self.files.private.join(directory);
+            create_directory(&directory, 0o755)?;
+            variables.push((name.into(), directory.into()));
+        }
+        self.add_missing_variables(variables);
+        Ok(())
+    }
+
+    pub(crate) fn add_missing_variables(&mut self, variables: Vec<(OsString, OsString)>) {
+        for (name, value) in variables {
+            if self.environment.iter().all(|(given, _)| *given != name) {
+                self.environment.push((name, value));
+            }
+        }
+    }
+
+    /// Copies the source to the working directory, unless an earlier start of the machine has.
+    ///
+    /// # Errors
+    /// Fails if the source cannot be read, or the copy cannot be written.
+    pub fn copy_source(&self) -> io::Result<()> {
+        let marker = self.files.copy_marker();
+        let Some(source) = self.files.source.as_ref().filter(|_| !marker.exists()) else {
+            return Ok(());
+        };
+        for entry in fs::read_dir(source)? {
+            let entry = entry?;
+            let (from, to) = (entry.path(), self.directory.join(entry.file_name()));
+            if to.symlink_metadata().is_ok() {
+                continue;
+            }
+            // A directory that contains the copy would never end.
+            let mut allowed = MAX_COPY;
+            if !self.directory.starts_with(&from) && allowed.spend_on(&from).is_some() {
+                copy(&from, &to)?;
+            } else {
+                symlink(from, to)?;
+            }
+        }
+        create_directory(&self.files.private, 0o700)?;
+        fs::write(marker, "")
+    }
+}
+
+#[derive(Clone, Copy)]
+struct Size {
+    files: u64,
+    bytes: u64,
+}
+
+impl Size {
+    /// Subtracts the size of a tree; `None` if it is larger, or cannot be listed.
+    fn spend_on(&mut self, path: &Path) -> Option<()> {
+        let found = path.symlink_metadata().ok()?;
+        self.files = self.files.checked_sub(1)?;
+        if found.is_dir() {
+            return fs::read_dir(path).ok()?.try_for_each(|it| self.spend_on(&it.ok()?.path()));
+        }
+        self.bytes = self.bytes.checked_sub(found.len())?;
+        Some(())
+    }
+}
+
+/// Copies a tree. What cannot be copied, such as an unreadable file or a link that leads upwards, is linked.
+fn copy(from: &Path, to: &Path) -> io::Result<()> {
+    let found = from.symlink_metadata()?;
+    if found.is_dir() {
+        fs::create_dir(to)?;
+        for entry in fs::read_dir(from)? {
+            let name = entry?.file_name();
+            copy(&from.join(&name), &to.join(&name))?;
+        }
+    } else if found.is_file() && fs::File::open(from).is_ok() {
+        fs::copy(from, to)?;
+    } else {
+        let is_downwards = |it: &PathBuf| it.components().all(|it| it != Component::ParentDir);
+        let target = fs::read_link(from).ok().filter(is_downwards);
+        return symlink(target.as_deref().unwrap_or(from), to);
+    }
+    let copied = fs::File::open(to)?;
+    copied.set_modified(UNIX_EPOCH + Duration::from_secs(BOOT_TIME))?;
+    copied.set_permissions(Permissions::from_mode(found.permissions().mode() & !UMASK))
+}
+
+/// Creates a directory and its parents if it is missing. Its mode does not depend on the umask.
+pub(crate) fn create_directory(path: &Path, mode: u32) -> io::Result<()> {
+    if path.symlink_metadata().is_ok() {
+        return Ok(());
+    }
+    fs::create_dir_all(path)?;
+    fs::set_permissions(path, Permissions::from_mode(mode))
+}

@@ -1,0 +1,167 @@
+//! Resolves a program's paths as its kernel would (path_resolution(7)), so that a file is recognised by whatever path
+//! it is reached.
+
+use std::{
+    ffi::OsString,
+    fs,
+    os::unix::ffi::{OsStrExt as _, OsStringExt as _},
+    path::{Component, Path, PathBuf},
+};
+
+use rustix::fs::OFlags;
+
+use crate::{errno::Errno, kernel::Kernel};
+
+/// The limit on the symbolic links in one lookup (`MAXSYMLINKS`).
+const MAX_LINKS: u32 = 40;
+
+/// The canonical name of the caller's directory in `/proc`.
+pub(crate) const PROC_SELF: &str = "/proc/self";
+
+/// Where a path leads.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) enum Place {
+    /// A canonical machine path. The file need not exist.
+    Path(PathBuf),
+    /// One of the caller's descriptors, through a path such as `/dev/stdout`.
+    Descriptor(u64),
+}
+
+/// True if the path can only name a directory.
+pub(crate) fn names_directory(path: &Path) -> bool {
+    let bytes = path.as_os_str().as_bytes();
+    bytes.ends_with(b"/") || bytes.ends_with(b"/.")
+}
+
+/// Removes `.` and `..` from an absolute path that has no symbolic links.
+fn normalise(path: &Path) -> PathBuf {
+    let mut normal = PathBuf::with_capacity(path.as_os_str().len());
+    for component in path.components() {
+        if component == Component::ParentDir {
+            normal.pop();
+        } else {
+            normal.push(component);
+        }
+    }
+    normal
+}
+
+impl Kernel {
+    /// Returns the host's `/proc` link for one of the program's descriptors, or for `AT_FDCWD`.
+    pub fn proc_link(&self, descriptor: u64) -> PathBuf {
+        let process = self.process().id;
+        match descriptor as i32 {
+            libc::AT_FDCWD => format!("/proc/{process}/cwd").into(),
+            descriptor => format!("/proc/{process}/fd/{descriptor}").into(),
+        }
+    }
+
+    /// Resolves a path relative to a directory descriptor or `AT_FDCWD`. A final link is resolved only if `follows`.
+    pub fn locate(&self, directory: u64, path: &Path, follows: bool) -> Result<Place, Errno> {
+        Ok(self.look_up(directory, path, follows)?.0)
+    }
+
+    /// Like [`Self::locate`], but also returns the result of opening the file with `O_PATH`, if that was tried.
+    pub fn look_up(
+        &self,
+        directory: u64,
+        path: &Path,
+        follows: bool,
+    ) -> Result<(Place, Option<Result<fs::File, Errno>>), Errno> {
+        if path.as_os_str().is_empty() {
+            return Err(Errno(libc::ENOENT));
+        }
+        let follows = follows || names_directory(path);
+        let whole = if path.is_absolute() {
+            path.into()
+        } else {
+            self.starting_directory(directory)?.join(path)
+        };
+        let normal = normalise(&whole);
+        // Most paths have no link, and need only this one call.
+        if !normal.starts_with("/proc") {
+            let flags = if follows { OFlags::empty() } else { OFlags::NOFOLLOW };
+            let file = self.sandbox.open_with(&whole, flags);
+            if !matches!(file, Err(Errno(libc::ELOOP))) {
+                return Ok((Place::Path(normal), Some(file)));
+            }
+        }
+        Ok((self.walk(&whole, follows)?, None))
+    }
+
+    /// Returns the path of the directory at which a relative path starts.
+    fn starting_directory(&self, directory: u64) -> Result<PathBuf, Errno> {
+        match fs::read_link(self.proc_link(directory)) {
+            Ok(start) if start.is_absolute() => Ok(start),
+            Err(_) if directory as i32 <= 0 || self.is_host_fd(directory) => {
+                Err(Errno(libc::EBADF))
+            }
+            _ => Err(Errno(libc::ENOTDIR)),
+        }
+    }
+
+    /// Resolves an absolute path one component at a time. The host cannot do that for the program, because
+    /// `/proc/self` would lead to this process.
+    pub fn walk(&self, path: &Path, follows: bool) -> Result<Place, Errno> {
+        let host_proc = Path::new(self.sandbox.host_proc());
+        let aliases = [
+            PathBuf::from(format!("/proc/{}", self.process().virtual_pid)),
+            PathBuf::from("/proc/thread-self"),
+            host_proc.join("self"),
+            host_proc.join(self.process().id.to_string()),
+        ];
+        let mut left: Vec<OsString> = path.iter().rev().map(Into::into).collect();
+        let mut done = PathBuf::new();
+        let mut links = 0;
+        while let Some(name) = left.pop() {
+            if name == "." {
+                continue;
+            } else if name == ".." {
+                if !done.starts_with("/proc") {
+                    self.sandbox.open_with(&done, OFlags::DIRECTORY)?;
+                }
+                done.pop();
+                continue;
+            }
+            // The root replaces everything before it.
+            done.push(name);
+            if aliases.contains(&done) {
+                done = PROC_SELF.into();
+            }
+            if left.is_empty() && !follows {
+                break;
+            }
+            let number = done.strip_prefix("/proc/self/fd").ok().and_then(Path::to_str);
+            if let Some(number) =
+                number.and_then(|it| it.parse::<u16>().ok()).filter(|_| left.is_empty())
+            {
+                return Ok(Place::Descriptor(number.into()));
+            }
+            let Some(target) = self.link_target(&done) else { continue };
+            links += 1;
+            if links > MAX_LINKS {
+                return Err(Errno(libc::ELOOP));
+            }
+            done.pop();
+            left.extend(target.iter().rev().map(Into::into));
+        }
+        Ok(Place::Path(done))
+    }
+
+    fn link_target(&self, path: &Path) -> Option<PathBuf> {
+        // The links of other processes are not the program's business.
+        if path.starts_with("/proc") && !path.starts_with(PROC_SELF) {
+            return None;
+        }
+        let target = rustix::fs::readlinkat(self.open_place(path).ok()?, "", Vec::new()).ok()?;
+        Some(OsString::from_vec(target.into_bytes()).into())
+    }
+
+    /// Opens a canonical machine path with `O_PATH`, without following it if it is a link.
+    pub fn open_place(&self, path: &Path) -> Result<fs::File, Errno> {
+        let Ok(rest) = path.strip_prefix(PROC_SELF) else { return self.sandbox.open(path) };
+        let real = Path::new("/proc").join(self.process().id.to_string()).join(rest);
+        let flags = OFlags::PATH | OFlags::NOFOLLOW | OFlags::CLOEXEC;
+        Ok(rustix::fs::open(real, flags, rustix::fs::Mode::empty())?.into())
+    }
+}

@@ -1,0 +1,349 @@
+//! The mounts of a machine.
+//!
+//! | path | content |
+//! |---|---|
+//! | [`WORKDIR`] | the scenario's directory, writable: an overlay, or else a bounded copy |
+//! | [`ANCESTORS`] | its parents, so that `..` leads where it does on the host |
+//! | [`PRIVATE`] | the machine's own, writable |
+//! | [`VENV`], [`COMMANDS`] | what the program needs of the caller's `PATH` |
+//! | `/proc`, `/sys`, `/dev`, a few files in `/etc` | the same on every host |
+//! | everything else | the host's |
+//!
+//! Only the first and the third are writable.
+
+use std::{
+    collections::BTreeSet,
+    ffi::OsStr,
+    fs, io,
+    os::unix::fs::MetadataExt as _,
+    path::{Path, PathBuf},
+};
+
+use retrial_trap::{Root, Step};
+
+use super::{Mount, USER, environment::Tools, is_executable};
+use crate::{Program, hardware::fixed_files, machine_files::create_directory};
+
+/// The working directory of every program.
+pub(super) const WORKDIR: &str = "/retrial/up3/up2/up1/workdir";
+
+/// The parents of [`WORKDIR`], nearest first.
+pub(super) const ANCESTORS: [&str; 3] =
+    ["/retrial/up3/up2/up1", "/retrial/up3/up2", "/retrial/up3"];
+
+pub(super) const HOME: &str = "/retrial/home";
+
+/// The caller's Python virtual environment.
+pub(super) const VENV: &str = "/retrial/venv";
+
+/// Links to the commands in the rest of the caller's `PATH`.
+pub(super) const COMMANDS: &str = "/retrial/bin";
+
+/// The host's procfs. `/proc/self` leads there, because only procfs has links such as `exe` and `fd/3`.
+pub(super) const HOST_PROC: &str = "/proc/.host";
+
+/// Holds the mount points that are added to the [`ANCESTORS`].
+const LAYERS: &str = "/retrial/layers";
+
+/// The machine's own directories: the path, the name in its private directory, and the mode.
+const PRIVATE: [(&str, &str, u32); 5] = [
+    ("/tmp", "tmp", 0o1777),
+    (HOME, "home", 0o755),
+    ("/dev/shm", "shm", 0o1777),
+    ("/var/tmp", "var-tmp", 0o1777),
+    ("/run", "run", 0o755),
+];
+
+/// The directories of the root that are not the host's.
+const OWN_TOP_LEVEL: [&str; 6] = ["dev", "proc", "retrial", "run", "sys", "tmp"];
+
+const DEVICES: [&str; 6] = ["full", "null", "random", "tty", "urandom", "zero"];
+
+const LINKS: [(&str, &str); 6] = [
+    ("/dev/fd", "/proc/self/fd"),
+    ("/dev/stdin", "/proc/self/fd/0"),
+    ("/dev/stdout", "/proc/self/fd/1"),
+    ("/dev/stderr", "/proc/self/fd/2"),
+    ("/proc/self", ".host/self"),
+    ("/proc/thread-self", ".host/thread-self"),
+];
+
+/// The limit on the entries of an ancestor that are linked if it cannot be mounted.
+const MAX_LINKS: usize = 256;
+
+/// The limit on [`Layout::borrowed`].
+const MAX_BORROWED: usize = 64;
+
+/// Where the host's directories appear on a machine.
+#[derive(Default)]
+pub(super) struct Layout {
+    /// The working directory comes first.
+    pub writable: Vec<Mount>,
+    /// The user's directories that appear at another path, innermost first.
+    moved: Vec<Mount>,
+    /// Entries of the host's `/tmp` and the like that the program needs. They appear, read-only, in the machine's.
+    pub borrowed: BTreeSet<PathBuf>,
+    /// The paths that directory listings omit.
+    pub hidden: Vec<PathBuf>,
+    /// The paths at which overlays are mounted.
+    pub overlays: Vec<&'static str>,
+    tools: Tools,
+}
+
+/// Returns the scratch directory of a machine's overlay.
+pub(super) fn work(program: &Program) -> PathBuf {
+    program.files.private.join("overlay")
+}
+
+impl Layout {
+    /// The layout without namespaces, in which machine paths are the host's.
+    pub fn on_host(program: &Program) -> Layout {
+        let writable = [&program.directory, &program.files.private];
+        let writable = writable.map(|host| Mount { path: host.clone(), host: host.clone() });
+        Layout { writable: writable.into(), ..Layout::default() }
+    }
+
+    /// Creates the machine's own directories, unless an earlier start has.
+    pub fn in_namespaces(program: &Program, tools: Tools) -> io::Result<Layout> {
+        let mut writable = vec![Mount { path: WORKDIR.into(), host: program.directory.clone() }];
+        for (path, name, mode) in PRIVATE {
+            // Only `/var/tmp` is mounted on a directory of the host, which a minimal container may lack.
+            if !path.starts_with("/var")
+                || fs::canonicalize(path).is_ok_and(|it| it == Path::new(path))
+            {
+                let host = program.files.private.join(name);
+                create_directory(&host, mode)?;
+                writable.push(Mount { path: path.into(), host });
+            }
+        }
+        create_service_directories(&program.files.private.join("run"))?;
+        let sources = program.files.source.iter().flat_map(|source| source.ancestors());
+        let moved = [WORKDIR].into_iter().chain(ANCESTORS).zip(sources);
+        let moved = moved.chain(tools.venv.as_deref().map(|venv| (VENV, venv)));
+        let moved = moved.map(|(path, host)| Mount { path: path.into(), host: host.into() });
+        let needed = tools.needed.iter().filter_map(|path| {
+            let mount = writable[1..].iter().find(|mount| path.starts_with(&mount.path))?;
+            let name = path.strip_prefix(&mount.path).ok()?.iter().next()?;
+            (name != "..").then(|| mount.path.join(name)).filter(|entry| entry.exists())
+        });
+        let mut borrowed: BTreeSet<PathBuf> = needed.collect();
+        borrowed = borrowed.into_iter().take(MAX_BORROWED).collect();
+        // Each ancestor also has the directory below it under the host's name.
+        let names = program.files.source.iter().flat_map(|source| source.iter().rev());
+        let originals = ANCESTORS.iter().zip(names).map(|(path, name)| Path::new(path).join(name));
+        let mut hidden: Vec<PathBuf> = originals.chain(borrowed.iter().cloned()).collect();
+        hidden.extend([HOST_PROC, LAYERS].map(PathBuf::from));
+        let moved = moved.collect();
+        Ok(Layout { writable, moved, borrowed, hidden, overlays: Vec::new(), tools })
+    }
+
+    pub fn source_path(&self, path: &Path) -> Option<PathBuf> {
+        self.moved.iter().find_map(|mount| mount.host_path(path))
+    }
+
+    /// Returns the machine path of the executable. Like a shell, it searches `PATH` for a bare name.
+    pub fn find_executable(&self, program: &Program) -> io::Result<PathBuf> {
+        let directory = &self.writable[0].path;
+        if program.file.components().count() > 1 {
+            return Ok(directory.join(&program.file));
+        }
+        let path = program.environment.iter().find(|(name, _)| name == "PATH");
+        let entries = path.into_iter().flat_map(|(_, entries)| std::env::split_paths(entries));
+        let mut files = entries.map(|entry| directory.join(entry).join(&program.file));
+        let found = files.find(|file| {
+            let written = self.writable.iter().find_map(|mount| mount.host_path(file));
+            let given = self.source_path(file).unwrap_or_else(|| file.clone());
+            is_executable(&given) || written.is_some_and(|written| is_executable(&written))
+        });
+        found.ok_or_else(|| io::Error::new(io::ErrorKind::NotFound, "no folder of PATH has it"))
+    }
+
+    /// Returns the steps that build the machine's root. Copies the source if it cannot be mounted.
+    pub fn root(&mut self, program: &Program, hosts: &str, may_overlay: bool) -> io::Result<Root> {
+        let mut steps = Steps::default();
+        self.overlays.clear();
+        steps.add_host()?;
+        steps.add_system(program, hosts);
+        for (name, target) in &self.tools.commands {
+            steps.link(Path::new(COMMANDS).join(name), target.clone());
+        }
+        if let Some(venv) = &self.tools.venv {
+            steps.directory(Path::new(VENV));
+            steps.bind(venv, VENV);
+        }
+        self.add_ancestors(&mut steps, may_overlay);
+        steps.list.push(Step::ReadOnly("/".into()));
+        match program.files.source.clone().filter(|it| may_overlay && can_overlay(it, program)) {
+            Some(lower) => {
+                // A volatile overlay refuses a scratch directory that has been used before.
+                let work = work(program);
+                let _ = fs::remove_dir_all(&work);
+                fs::create_dir(&work)?;
+                let upper = program.directory.clone();
+                steps.list.push(Step::Overlay { lower, upper, work, path: WORKDIR.into() });
+                self.overlays.push(WORKDIR);
+            }
+            None => {
+                program.copy_source()?;
+                steps.bind(&program.directory, WORKDIR);
+            }
+        }
+        for mount in &self.writable[1..] {
+            steps.bind(&mount.host, &mount.path);
+        }
+        for path in &self.borrowed {
+            let Some(point) = self.writable.iter().find_map(|it| it.host_path(path)) else {
+                continue;
+            };
+            // It exists after a restart.
+            let _ = if path.is_dir() {
+                fs::create_dir(point)
+            } else {
+                fs::File::create_new(point).map(drop)
+            };
+            steps.bind(path, path);
+            steps.list.push(Step::ReadOnly(path.clone()));
+        }
+        // The root never includes the host's `/sys`, so it is free as a stage.
+        Ok(Root { stage: "/sys".into(), steps: steps.list, user: USER })
+    }
+
+    /// Shows the parents of the source above the working directory.
+    fn add_ancestors(&mut self, steps: &mut Steps, may_overlay: bool) {
+        let mounts = fs::read_to_string("/proc/self/mounts").unwrap_or_default();
+        let points: Vec<&str> = mounts.lines().filter_map(|it| it.split(' ').nth(1)).collect();
+        for (level, path) in ANCESTORS.into_iter().enumerate().rev() {
+            let Some(Mount { host, .. }) = self.moved.iter().find(|it| it.path == Path::new(path))
+            else {
+                continue;
+            };
+            let below = Path::new(level.checked_sub(1).map_or(WORKDIR, |it| ANCESTORS[it]));
+            let below = below.file_name().unwrap_or_default();
+            // An unprivileged overlay may not uncover what mounts hide. A parent of such a directory is one too.
+            let has_mounts =
+                points.iter().map(Path::new).any(|it| it != host && it.starts_with(host));
+            if may_overlay && !has_mounts {
+                let own = Path::new(LAYERS).join(level.to_string());
+                steps.directory(&own.join(below));
+                steps.list.push(Step::Union { own, host: host.clone(), path: path.into() });
+                self.overlays.push(path);
+                continue;
+            }
+            let entries = fs::read_dir(host).into_iter().flatten().flatten().take(MAX_LINKS);
+            for entry in entries.filter(|entry| entry.file_name() != below) {
+                steps.link(Path::new(path).join(entry.file_name()), entry.path());
+            }
+        }
+    }
+}
+
+/// True unless an overlay would mount but then fail to write: it copies only files of the one user that the namespace
+/// knows, and needs extended attributes.
+fn can_overlay(source: &Path, program: &Program) -> bool {
+    let owner = |path: &Path| fs::metadata(path).ok().map(|found| (found.uid(), found.gid()));
+    let private = &program.files.private;
+    !program.files.copy_marker().exists()
+        && owner(source) == owner(private)
+        && rustix::fs::setxattr(private, "user.probe", b"", rustix::fs::XattrFlags::empty()).is_ok()
+}
+
+/// Creates, empty, the directories in `/run` that packages have installed for their services, such as
+/// `/run/postgresql`. They are those that root does not own.
+fn create_service_directories(run: &Path) -> io::Result<()> {
+    for entry in fs::read_dir("/run").into_iter().flatten().flatten() {
+        if entry.metadata().is_ok_and(|found| found.is_dir() && found.uid() != 0) {
+            create_directory(&run.join(entry.file_name()), 0o755)?;
+        }
+    }
+    Ok(())
+}
+
+/// A list of steps that creates parent directories as they are needed.
+#[derive(Default)]
+struct Steps {
+    list: Vec<Step>,
+    directories: BTreeSet<PathBuf>,
+}
+
+impl Steps {
+    fn directory(&mut self, path: &Path) {
+        let Some(parent) = path.parent().filter(|_| !self.directories.contains(path)) else {
+            return;
+        };
+        self.directory(parent);
+        self.directories.insert(path.into());
+        self.list.push(Step::Directory(path.into()));
+    }
+
+    fn file(&mut self, path: &Path, content: String) {
+        self.directory(path.parent().unwrap_or(path));
+        self.list.push(Step::File(path.into(), content));
+    }
+
+    fn link(&mut self, path: PathBuf, target: PathBuf) {
+        self.directory(path.parent().unwrap_or(&path));
+        self.list.push(Step::Symlink { path, target });
+    }
+
+    fn bind(&mut self, host: impl AsRef<OsStr>, path: impl AsRef<OsStr>) {
+        self.list.push(Step::Bind { host: host.as_ref().into(), path: path.as_ref().into() });
+    }
+
+    /// Adds the directories and links in the host's root. Its files, such as `.dockerenv`, only tell hosts apart.
+    fn add_host(&mut self) -> io::Result<()> {
+        for entry in fs::read_dir("/")? {
+            let entry = entry?;
+            let (path, kind) = (entry.path(), entry.file_type()?);
+            if OWN_TOP_LEVEL.iter().any(|own| entry.file_name() == *own) {
+                continue;
+            }
+            if kind.is_symlink() {
+                self.link(path.clone(), fs::read_link(path)?);
+            } else if kind.is_dir() && path.exists() {
+                self.directory(&path);
+                self.bind(&path, &path);
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds what is the same on every host.
+    fn add_system(&mut self, program: &Program, hosts: &str) {
+        let private = PRIVATE.iter().map(|(path, ..)| *path).filter(|it| !it.starts_with("/var"));
+        for path in private.chain([WORKDIR, COMMANDS, LAYERS, HOST_PROC]) {
+            self.directory(Path::new(path));
+        }
+        self.bind("/proc", HOST_PROC);
+        for device in DEVICES.map(|name| Path::new("/dev").join(name)) {
+            if device.exists() {
+                self.file(&device, String::new());
+                self.bind(&device, &device);
+            }
+        }
+        for (path, target) in LINKS {
+            self.link(path.into(), target.into());
+        }
+        let users = format!(
+            "root:x:0:0:root:/root:/bin/sh\nretrial:x:{USER}:{USER}::{HOME}:/bin/sh\n\
+             nobody:x:65534:65534:nobody:/nonexistent:/usr/sbin/nologin\n"
+        );
+        let own = [
+            ("/etc/passwd", users),
+            ("/etc/group", format!("root:x:0:\nretrial:x:{USER}:\nnogroup:x:65534:\n")),
+            ("/etc/hostname", format!("{}\n", program.host)),
+            ("/etc/hosts", hosts.to_owned()),
+        ];
+        for (path, content) in fixed_files().iter().cloned().chain(own) {
+            let Some(name) = path.strip_prefix("/etc/") else {
+                self.file(Path::new(path), content);
+                continue;
+            };
+            // The host's `/etc` cannot get new entries, but its files can be covered.
+            if fs::symlink_metadata(path).is_ok_and(|found| found.is_file()) {
+                let cover = Path::new(LAYERS).join(name);
+                self.file(&cover, content);
+                self.bind(format!(".{}", cover.display()), path);
+            }
+        }
+    }
+}
