@@ -15,6 +15,7 @@
 //! | `setup` | the topics, clients and settings that checkers need to know |
 //! | `recorder` | [`History`], and the [`Recorder`] that writes it and notifies watchers |
 //! | `digest` | the hash by which runs are compared |
+//! | `system` | the system calls and libraries of real programs, for traces |
 //! | `message` | requests and responses on the network, for diagrams |
 
 mod digest;
@@ -26,6 +27,7 @@ mod program;
 mod record;
 mod recorder;
 mod setup;
+mod system;
 mod transactions;
 mod trial;
 
@@ -44,5 +46,6 @@ pub use retrial_events::{
 };
 pub use retrial_types::TransactionResult;
 pub use setup::{EffectSetup, GroupSetup, ProducerSetup, Setup, TopicSetup};
+pub use system::SystemLog;
 pub use transactions::{TransactionOutcome, TransactionOutcomes, with_outcomes};
 pub use trial::{Loss, MachineEvent, Phase, TrialEvent};

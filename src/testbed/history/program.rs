@@ -73,7 +73,7 @@ pub enum ProgramEvent {
     /// A service received a call, such as `POST /charges`. `has_worked` is false if it did not execute the call.
     Called { caller: NodeName, request: Arc<str>, has_worked: bool },
     /// A real program did something that is not simulated, so the run may not be reproducible. `how` completes a
-    /// sentence whose subject is the program: `made the system call mq_open, which is not simulated`.
+    /// sentence whose subject is the program: `passes a connection on to the real server at db:5432`.
     Escaped { how: Arc<str> },
     /// `initTransactions()` returned.
     TransactionsInitialised { transactional_id: Arc<str>, outcome: Outcome },
@@ -100,6 +100,8 @@ pub enum ProgramEvent {
     Terminating { grace_period_ms: u64 },
     /// It was still running after those, and is sent SIGKILL.
     GracePeriodExpired { grace_period_ms: u64 },
+    /// A real program made a system call that is not simulated, so the call failed. The run is still reproducible.
+    Unsupported { call: Arc<str> },
 }
 
 impl ProgramEvent {

@@ -5,7 +5,7 @@
 use retrial_env::Lock;
 use std::{collections::VecDeque, sync::Arc};
 
-use super::{Event, EventId, EventKind, GroupChange, NodeName, Setup};
+use super::{Event, EventId, EventKind, GroupChange, NodeName, Setup, SystemLog};
 
 /// The finished history of one trial.
 #[derive(Clone, PartialEq, Debug, Default)]
@@ -13,6 +13,8 @@ use super::{Event, EventId, EventKind, GroupChange, NodeName, Setup};
 pub struct History {
     pub setup: Setup,
     pub events: Vec<Event>,
+    /// `None` unless [`Recorder::keep_system_log`] was called.
+    pub system: Option<SystemLog>,
 }
 
 impl History {
@@ -95,8 +97,19 @@ impl Recorder {
     pub fn new(setup: Setup) -> Self {
         let recorder = Recorder::default();
         // Enough capacity for most trials, which avoids copying the events as the vector grows.
-        recorder.inner.lock().history = History { setup, events: Vec::with_capacity(1 << 14) };
+        recorder.inner.lock().history =
+            History { setup, events: Vec::with_capacity(1 << 14), system: None };
         recorder
+    }
+
+    /// Makes the history keep a [`SystemLog`], which slows real programs down.
+    pub fn keep_system_log(&self) {
+        self.inner.lock().history.system = Some(SystemLog::default());
+    }
+
+    /// Calls `add` with the system log; `None` if there is none.
+    pub fn with_system_log<T>(&self, add: impl FnOnce(&mut SystemLog) -> T) -> Option<T> {
+        self.inner.lock().history.system.as_mut().map(add)
     }
 
     /// Adds a watcher. Watchers receive each event in the order in which they were added.

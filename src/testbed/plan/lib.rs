@@ -34,6 +34,7 @@ mod file_format;
 mod guarantee;
 mod placement;
 mod program;
+mod seed;
 mod service;
 mod settings;
 mod time_limits;

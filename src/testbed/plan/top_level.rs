@@ -89,7 +89,10 @@ pub(crate) fn is_default<T: Default + PartialEq>(value: &T) -> bool {
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields, default)]
 pub struct RunPlan {
-    /// The seed that determines every random choice.
+    /// The seed that determines every random choice. From 2^63 on it is written as a string, because TOML has no such
+    /// integers.
+    #[serde(with = "crate::seed")]
+    #[schemars(with = "u64")]
     pub seed: u64,
     /// When the workload and the faults end: at a fixed time, or "quiescent", once nothing is left to do.
     pub end: End,
