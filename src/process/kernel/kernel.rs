@@ -28,6 +28,7 @@ use crate::{
     sandbox::Sandbox,
     signals::{Mask, Signals},
     sockets::Sockets,
+    strace::Strace,
     time::{LocalClock, SYSCALL_COST},
     timers::Timers,
     watchdog::{WATCHDOG_INTERVAL, Watchdog},
@@ -199,6 +200,8 @@ pub(crate) struct Kernel {
     pub sandbox: Sandbox,
     pub own_files: OwnFiles,
     pub reported: Reported,
+    /// `None` unless the observer traces the program.
+    pub strace: Option<Strace>,
     printed: OutputLimit,
     calls: u64,
 }
@@ -259,6 +262,7 @@ impl Kernel {
         Ok(Kernel {
             host: program.host.clone(),
             hosts: names,
+            strace: observer.traces().then(Strace::default),
             observer,
             supervisor,
             reaper: None,
@@ -418,6 +422,7 @@ impl Kernel {
             self.clock.now += FREE_CALLS * SYSCALL_COST;
         }
         self.supervisor.patch_call_site(self.thread().process, call);
+        self.trace(call);
         let outcome = self.dispatch(call);
         self.allow_noop_calls();
         match outcome {
@@ -481,6 +486,8 @@ impl Kernel {
                     self.supervisor.patch_call_site(self.threads[index].process, &call);
                 }
                 self.threads[index].called_at = self.clock.now;
+                self.current = index;
+                self.trace(&call);
                 self.handle_call(index, call);
             }
         }

@@ -30,6 +30,7 @@
 //! | `sandbox`, `machine_files`, `paths` | a machine's mounts, user and environment; the host's files behind them; path lookup |
 //! | `hardware` | open(2), uname(2) and the emulated files in `/proc`, `/sys` and `/etc` |
 //! | `memory`, `errno` | access to the caller's memory; error numbers |
+//! | `strace` | describes calls and loaded files, for traces |
 //! | `watchdog` | detects a program that spins or blocks outside the simulation |
 //! | `deadlock` | detects a program whose threads all wait for each other |
 //! | `reaper` | kills the program if this process dies |
@@ -67,6 +68,7 @@ cfg_if::cfg_if! {
         mod sockets;
         mod splice;
         mod metadata;
+        mod strace;
         mod streams;
         #[cfg(test)]
         mod tests;

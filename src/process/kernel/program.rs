@@ -148,6 +148,17 @@ pub trait Observer: Send + Sync {
     /// program.
     fn on_deadlock(&self, _how: &str) {}
 
+    /// True if [`Observer::on_system_call`] and [`Observer::on_load`] are wanted. Asked once, when the program starts.
+    fn traces(&self) -> bool {
+        false
+    }
+
+    /// The program made the system call that this line describes.
+    fn on_system_call(&self, _line: &str) {}
+
+    /// The program loaded a binary, a library or a file of its working directory, whose content has this hash.
+    fn on_load(&self, _path: &str, _hash: u64) {}
+
     /// The program escaped the simulation, so the run may not be reproducible. `how` completes a sentence whose subject
     /// is the program.
     fn on_escape(&self, how: &str);

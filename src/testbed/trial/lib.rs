@@ -27,5 +27,5 @@ mod workload;
 pub use apache::Release;
 pub use retrial_kernel::allow_unconfined;
 pub use retrial_sim::Fork;
-pub use runner::{Job, run_fork, run_trial, run_trial_with_messages, sweep};
+pub use runner::{Job, run_fork, run_traced, run_trial, run_trial_with_messages, sweep};
 pub use watch::{Occurrence, occurrences};

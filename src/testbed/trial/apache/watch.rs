@@ -509,6 +509,22 @@ impl Observer for NodeObserver {
         }))
     }
 
+    fn on_unsupported(&self, call: &str) {
+        self.machines.record(&self.node, None, ProgramEvent::Unsupported { call: call.into() });
+    }
+
+    fn traces(&self) -> bool {
+        self.machines.recorder.with_system_log(|_| ()).is_some()
+    }
+
+    fn on_system_call(&self, line: &str) {
+        self.machines.recorder.with_system_log(|log| log.add_call(&self.node, line));
+    }
+
+    fn on_load(&self, path: &str, hash: u64) {
+        self.machines.recorder.with_system_log(|log| log.add_file(path, hash));
+    }
+
     fn on_escape(&self, how: &str) {
         self.machines.record(&self.node, None, ProgramEvent::Escaped { how: how.into() });
     }

@@ -531,6 +531,22 @@ impl Observer for ProgramObserver {
         }
     }
 
+    fn on_unsupported(&self, call: &str) {
+        self.real.record(None, ProgramEvent::Unsupported { call: call.into() });
+    }
+
+    fn traces(&self) -> bool {
+        self.real.machines.recorder.with_system_log(|_| ()).is_some()
+    }
+
+    fn on_system_call(&self, line: &str) {
+        self.real.machines.recorder.with_system_log(|log| log.add_call(&self.real.node, line));
+    }
+
+    fn on_load(&self, path: &str, hash: u64) {
+        self.real.machines.recorder.with_system_log(|log| log.add_file(path, hash));
+    }
+
     fn on_escape(&self, how: &str) {
         self.real.record(None, ProgramEvent::Escaped { how: how.into() });
     }

@@ -202,6 +202,22 @@ impl Observer for Probing {
         });
     }
 
+    fn on_unsupported(&self, call: &str) {
+        self.inner.on_unsupported(call);
+    }
+
+    fn traces(&self) -> bool {
+        self.inner.traces()
+    }
+
+    fn on_system_call(&self, line: &str) {
+        self.inner.on_system_call(line);
+    }
+
+    fn on_load(&self, path: &str, hash: u64) {
+        self.inner.on_load(path, hash);
+    }
+
     fn on_escape(&self, how: &str) {
         self.inner.on_escape(how);
     }

@@ -12,5 +12,5 @@ mod sweep;
 #[cfg(test)]
 mod tests;
 
-pub use run::{run_fork, run_trial, run_trial_with_messages};
+pub use run::{run_fork, run_traced, run_trial, run_trial_with_messages};
 pub use sweep::{Job, sweep};

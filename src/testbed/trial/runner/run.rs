@@ -19,7 +19,7 @@ const STACK_BYTES: usize = 16 << 20;
 /// Runs one trial on a new thread and checks it. The same plan and seed give the same trial, whatever else is running.
 /// The thread must be new, because the iteration order of hash maps depends on thread-local state.
 pub fn run_trial(plan: &Arc<Plan>, variant: Option<&str>, seed: u64) -> Trial {
-    run_on_new_thread(plan, variant, seed, WorldOptions::default()).0
+    run_on_new_thread(plan, variant, seed, WorldOptions::default(), false).0
 }
 
 /// Like [`run_trial`], and also returns the network messages in the order in which they were sent.
@@ -33,7 +33,14 @@ pub fn run_trial_with_messages(
         variant,
         seed,
         WorldOptions { keeps_messages: true, ..WorldOptions::default() },
+        false,
     )
+}
+
+/// Like [`run_trial_with_messages`], and also keeps the system calls and libraries of real programs in the history.
+pub fn run_traced(plan: &Arc<Plan>, variant: Option<&str>, seed: u64) -> (Trial, Vec<Message>) {
+    let options = WorldOptions { keeps_messages: true, ..WorldOptions::default() };
+    run_on_new_thread(plan, variant, seed, options, true)
 }
 
 /// Runs a fork of a trial. From the fork's time on, packet latencies and the faults of `[chaos]` differ.
@@ -43,6 +50,7 @@ pub fn run_fork(plan: &Arc<Plan>, seed: u64, fork: Fork) -> Trial {
         None,
         seed,
         WorldOptions { fork: Some(fork), ..WorldOptions::default() },
+        false,
     )
     .0
 }
@@ -52,12 +60,13 @@ fn run_on_new_thread(
     variant: Option<&str>,
     seed: u64,
     options: WorldOptions,
+    is_traced: bool,
 ) -> (Trial, Vec<Message>) {
     thread::scope(|scope| {
         let trial = thread::Builder::new()
             .name(format!("{} seed {seed}", plan.name))
             .stack_size(STACK_BYTES)
-            .spawn_scoped(scope, || run_here(plan, variant, seed, options))
+            .spawn_scoped(scope, || run_here(plan, variant, seed, options, is_traced))
             .expect("a thread can be spawned");
         // The simulator catches the panics of its machines; only the testbed itself can panic here.
         trial.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
@@ -69,9 +78,13 @@ fn run_here(
     variant: Option<&str>,
     seed: u64,
     options: WorldOptions,
+    is_traced: bool,
 ) -> (Trial, Vec<Message>) {
     let plan = &expand(plan, seed, options.fork);
     let recorder = Recorder::new(setup(plan));
+    if is_traced {
+        recorder.keep_system_log();
+    }
     // A broker rejects timestamps in the future, so its clock must agree with that of real processes.
     let began = plan.run.real_time.then(real_time::wall_time);
     let options = WorldOptions { link: link_options(plan), start_time: began, ..options };

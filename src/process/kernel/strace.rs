@@ -1,0 +1,199 @@
+//! Describes a program's system calls and the files that it loads, if the observer asks for that.
+//!
+//! When two runs differ, these say where and why. Calls that the fast path may handle are left out, because whether it
+//! does depends on the host.
+#![allow(clippy::disallowed_methods, reason = "these are the host's files")]
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt::Write as _,
+    fs,
+    io::Read as _,
+    path::Path,
+};
+
+use retrial_trap::{Pid, Syscall};
+use syscalls::Sysno;
+use xxhash_rust::xxh3::{Xxh3, xxh3_64};
+
+use crate::{
+    calls, kernel::Kernel, memory::Iovec, noop::may_be_noop, streams::MAX_TRANSFER_BYTES,
+    time::SECOND,
+};
+
+/// How much of the data of a write is shown. A hash stands for all of it.
+const SHOWN_BYTES: usize = 32;
+
+/// The most files that are hashed for one program, and the most bytes of each.
+const MAX_FILES: usize = 5_000;
+const MAX_FILE_BYTES: u64 = 1 << 30;
+
+/// The state of a program's tracing.
+#[derive(Default)]
+pub(crate) struct Strace {
+    /// The number of calls of each process since its last execve(2).
+    calls: BTreeMap<Pid, u64>,
+    /// The files that have been reported, or that the program has written.
+    files: BTreeSet<String>,
+}
+
+impl Kernel {
+    /// Reports a call of the current thread, before it is handled.
+    pub fn trace(&mut self, call: &Syscall) {
+        let (Some(_), Some(name)) = (&self.strace, Sysno::new(call.number as usize)) else {
+            return;
+        };
+        let [first, second, third, ..] = call.arguments;
+        match name {
+            Sysno::openat if first as i32 == libc::AT_FDCWD => self.trace_open(second, third),
+            #[cfg(target_arch = "x86_64")]
+            Sysno::open => self.trace_open(first, second),
+            _ if calls::is_free(call.number) || may_be_noop(call) => {}
+            _ => {
+                self.observer.on_system_call(&self.describe(name, call));
+                self.sample_mappings(name);
+            }
+        }
+    }
+
+    /// Returns `1.204500000s thread 100 write(1, 0x4052a0, 3) "hi\n" #9a3f0c11`.
+    fn describe(&self, name: Sysno, call: &Syscall) -> String {
+        let shown = call.arguments[..arity(name)].iter().map(|argument| match *argument {
+            small @ ..0x1_0000 => small.to_string(),
+            large => format!("{large:#x}"),
+        });
+        let mut text = format!(
+            "{}.{:09}s thread {} {name}({})",
+            self.clock.now / SECOND,
+            self.clock.now % SECOND,
+            self.thread().virtual_tid,
+            shown.collect::<Vec<_>>().join(", ")
+        );
+        if let Some(data) = self.written_data(name, call) {
+            let start = data[..data.len().min(SHOWN_BYTES)].escape_ascii();
+            let _ = write!(text, " \"{start}\" #{:08x}", xxh3_64(&data) as u32);
+        }
+        text
+    }
+
+    /// Returns the bytes that a call sends; `None` if it sends none, or cannot.
+    fn written_data(&self, name: Sysno, call: &Syscall) -> Option<Vec<u8>> {
+        let [_, address, length, ..] = call.arguments;
+        let iovecs = match name {
+            Sysno::write | Sysno::pwrite64 | Sysno::sendto => {
+                vec![Iovec { address, length: length as usize }]
+            }
+            Sysno::writev | Sysno::pwritev => self.read_iovecs(address, length).ok()?,
+            Sysno::sendmsg => {
+                let [_, _, list, count] = self.read_words(address).ok()?;
+                self.read_iovecs(list, count).ok()?
+            }
+            _ => return None,
+        };
+        self.gather(&iovecs, MAX_TRANSFER_BYTES).ok()
+    }
+
+    /// Reports a file of the working directory that is opened before the program has written it: a script, a jar or a
+    /// configuration that came with the scenario.
+    fn trace_open(&mut self, path: u64, flags: u64) {
+        let Some(path) = self.read_path(path).ok().and_then(|it| String::from_utf8(it).ok()) else {
+            return;
+        };
+        let directory = format!("/proc/{}/cwd", self.process().id);
+        let Ok(visible) = fs::read_link(&directory) else { return };
+        let full = visible.join(path);
+        let Some(path) = full.strip_prefix(&visible).ok().and_then(Path::to_str) else { return };
+        let is_input = flags as i32 & libc::O_ACCMODE == libc::O_RDONLY;
+        let file = format!("{directory}/{path}");
+        self.trace_file(path, is_input.then_some(&file));
+    }
+
+    /// Looks for new libraries before a process loses them, and at intervals that double, in case a signal kills it.
+    fn sample_mappings(&mut self, name: Sysno) {
+        let process = self.process().id;
+        let Some(strace) = &mut self.strace else { return };
+        let calls = strace.calls.entry(process).or_default();
+        *calls += 1;
+        let is_due = calls.is_power_of_two();
+        let is_last = matches!(name, Sysno::exit_group | Sysno::execve | Sysno::execveat);
+        if is_last {
+            strace.calls.remove(&process);
+        }
+        if (is_due || is_last) && !is_copy_of_supervisor(process) {
+            self.trace_mappings(process);
+        }
+    }
+
+    /// Reports the files whose code a process has mapped.
+    fn trace_mappings(&mut self, process: Pid) {
+        let maps = fs::read_to_string(format!("/proc/{process}/maps")).unwrap_or_default();
+        // `7f20a000-7f20b000 r-xp 00026000 fe:00 42    /usr/lib/libc.so.6`
+        for line in maps.lines().filter(|line| line.contains(" r-xp ")) {
+            if let Some(path) = line.find('/').map(|start| &line[start..]) {
+                self.trace_file(path, Some(&format!("/proc/{process}/root{path}")));
+            }
+        }
+    }
+
+    /// Reports the content of `file` under the name `path`, unless that was seen before.
+    fn trace_file(&mut self, path: &str, file: Option<&String>) {
+        let Some(Strace { files, .. }) = &mut self.strace else { return };
+        if files.len() < MAX_FILES
+            && files.insert(path.to_owned())
+            && let Some(hash) = file.and_then(|file| content_hash(file))
+        {
+            self.observer.on_load(path, hash);
+        }
+    }
+}
+
+impl Drop for Kernel {
+    /// Reports the libraries of the processes that are about to be killed with their machine.
+    fn drop(&mut self) {
+        let processes = self.strace.as_mut().map(|strace| std::mem::take(&mut strace.calls));
+        for process in processes.unwrap_or_default().into_keys() {
+            if self.threads.iter().any(|thread| thread.process == process) {
+                self.trace_mappings(process);
+            }
+        }
+    }
+}
+
+/// True if the process has not executed its program yet.
+fn is_copy_of_supervisor(process: Pid) -> bool {
+    let binary = |process: &str| fs::read_link(format!("/proc/{process}/exe")).ok();
+    binary(&process.to_string()) == binary("self")
+}
+
+/// Returns the hash of a regular file.
+fn content_hash(file: &str) -> Option<u64> {
+    // Opening a FIFO would block.
+    fs::metadata(file).ok().filter(fs::Metadata::is_file)?;
+    let mut file = fs::File::open(file).ok()?.take(MAX_FILE_BYTES);
+    let mut hash = Xxh3::new();
+    let mut buffer = vec![0; 1 << 16];
+    loop {
+        match file.read(&mut buffer).ok()? {
+            0 => return Some(hash.digest()),
+            length => hash.update(&buffer[..length]),
+        }
+    }
+}
+
+/// Returns how many arguments of a call are shown: at most three, and none that it lacks. The registers of those hold
+/// whatever the program computed last.
+fn arity(name: Sysno) -> usize {
+    match name.name() {
+        "sched_yield" | "getppid" | "getpgrp" | "setsid" | "fork" | "vfork" | "pause" | "sync"
+        | "inotify_init" | "rt_sigreturn" => 0,
+        "close" | "dup" | "exit" | "exit_group" | "uname" | "sysinfo" | "times" | "time"
+        | "alarm" | "pipe" | "eventfd" | "epoll_create" | "epoll_create1" | "inotify_init1"
+        | "fsync" | "fdatasync" | "set_tid_address" | "getpgid" | "getsid" | "prctl" => 1,
+        "clock_gettime" | "clock_getres" | "gettimeofday" | "nanosleep" | "getrusage" | "kill"
+        | "tkill" | "dup2" | "pipe2" | "eventfd2" | "listen" | "shutdown" | "fcntl" | "ioctl"
+        | "clone" | "clone3" | "set_robust_list" | "timerfd_create" | "timerfd_gettime"
+        | "statfs" | "fstatfs" | "fchmod" | "chmod" | "flock" | "ftruncate" | "setpgid"
+        | "getpriority" | "sched_getparam" | "rt_sigsuspend" | "arch_prctl" => 2,
+        _ => 3,
+    }
+}
