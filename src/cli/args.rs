@@ -30,6 +30,10 @@ pub(super) struct Args {
     /// Run programs even if the kernel has no Landlock to confine them
     #[arg(long, global = true)]
     pub unconfined: bool,
+
+    /// Let a scenario's services connect to the real servers that it names
+    #[arg(long, global = true)]
+    pub real_services: bool,
 }
 
 #[derive(Subcommand, Debug)]
@@ -140,7 +144,7 @@ pub(super) struct Run {
     #[arg(long)]
     pub twice: bool,
 
-    /// Run in wall-clock time, with real programs as ordinary processes or containers
+    /// Run in wall-clock time, with real programs as ordinary, unconfined processes or containers
     #[arg(long, conflicts_with = "twice")]
     pub real_time: bool,
 
@@ -239,6 +243,10 @@ pub(super) struct Failing {
     #[arg(long, value_name = "N", allow_negative_numbers = true, value_parser = seed)]
     pub seed: Option<u64>,
 
+    /// Allow a scenario that uses the Apache Kafka in this directory
+    #[arg(long, value_name = "DIR")]
+    pub kafka: Option<String>,
+
     /// Use the violation of this guarantee [default: the first anomaly]
     #[arg(long, value_name = "NAME")]
     pub guarantee: Option<String>,
@@ -297,6 +305,14 @@ pub(super) struct Replay {
     /// Stop at this time (12.5s) or event (e212), and show the state of the cluster
     #[arg(long, value_name = "TIME|EVENT", conflicts_with = "html")]
     pub until: Option<Moment>,
+
+    /// Allow a trace that was recorded in real time. Its programs run unconfined
+    #[arg(long)]
+    pub real_time: bool,
+
+    /// Allow a trace that uses the Apache Kafka in this directory
+    #[arg(long, value_name = "DIR")]
+    pub kafka: Option<String>,
 }
 
 #[derive(clap::Args, Debug)]
@@ -362,6 +378,10 @@ pub(super) struct Play {
     /// Play a game in the terminal
     #[arg(long, conflicts_with = "port")]
     pub terminal: bool,
+
+    /// Allow the scenario to set run.real-time. Its programs then run unconfined
+    #[arg(long)]
+    pub real_time: bool,
 }
 
 #[derive(clap::Args, Debug)]

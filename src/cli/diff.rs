@@ -1,7 +1,7 @@
 //! `retrial diff`: runs a scenario with and without a change, and shows where the runs diverge.
 
 use anyhow::bail;
-use retrial_report::{BASE, diff_trials};
+use retrial_report::{BASE, Notices, diff_trials};
 use retrial_trial::run_trial;
 
 use super::scenarios::{self, plan_of};
@@ -26,6 +26,8 @@ pub(super) fn diff(args: &Diff, streams: &mut Streams) -> anyhow::Result<Exit> {
     let own = scenario.plan.run.seed;
     let seed = args.seed.unwrap_or(own);
     let variant = args.variant.as_deref();
+    streams.consent.check(&scenario.plan)?;
+    streams.consent.check(plan_of(&changed, variant)?)?;
     let first = run_trial(&scenario.plan, None, own);
     let second = run_trial(plan_of(&changed, variant)?, variant, seed);
     let mut name: Vec<String> = variant.iter().map(|id| format!("variant {id}")).collect();
@@ -34,5 +36,8 @@ pub(super) fn diff(args: &Diff, streams: &mut Streams) -> anyhow::Result<Exit> {
     let one = format!("{BASE}, seed {own}");
     let other = name.join(", ");
     streams.print(&diff_trials([&first, &second], [&one, &other], &streams.layout()))?;
+    let mut notices = Notices::of(&first);
+    notices.merge(Notices::of(&second));
+    streams.eprint(&notices.lines("warning: "))?;
     Ok(Exit::AsExpected)
 }

@@ -6,6 +6,7 @@ use clap::{FromArgMatches, error::ErrorKind};
 use retrial_report::Charset;
 
 use super::args::{self, Args, Subcommands};
+use super::consent::Consent;
 use super::streams::{Destination, Streams};
 use super::{
     book, compare, diff, exit::Exit, explain, hunt, lint, list, logging, manual, play, replay, run,
@@ -54,6 +55,7 @@ fn dispatch<A: Into<OsString> + Clone>(
     if args.unconfined {
         retrial_trial::allow_unconfined();
     }
+    streams.consent = Consent::of(&args);
     let ended = match &args.subcommand {
         Subcommands::Run(run) => run::run(run, &mut streams),
         Subcommands::Hunt(hunt) => hunt::hunt(hunt, &mut streams),

@@ -203,6 +203,7 @@ fn print_summary(
     for (why, seeds) in &summary.left_out {
         text.push_str(&format!("skipped seeds: {seeds}. {why}\n"));
     }
+    text.push_str(&summary.notices.lines("! "));
     text.push_str(&format!("build: {}\n", journal.build));
     for found in &summary.found {
         let seeds: Vec<String> = found.seeds.iter().map(u64::to_string).collect();
@@ -211,7 +212,7 @@ fn print_summary(
             "\n✗ {find}\n  in {space}, seeds: {count} ({})\n",
             seeds.join(", ")
         ));
-        text.push_str(&format!("  reproduce  {}\n", reproduce(journal, found)));
+        text.push_str(&format!("  {}  {}\n", summary.notices.label(), reproduce(journal, found)));
     }
     streams.print(&streams.layout().finish(text))?;
     Ok(exit)

@@ -23,6 +23,7 @@ mod args;
 mod ask;
 mod book;
 mod compare;
+mod consent;
 mod diff;
 mod dispatch;
 mod exit;

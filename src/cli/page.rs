@@ -20,6 +20,12 @@ pub(super) fn run_one(plan: &Arc<Plan>, variant: Option<&str>, seed: u64) -> Rec
     (Report::new(trial), messages)
 }
 
+/// Like [`run_one`], and keeps what explains a difference between two runs of real programs.
+pub(super) fn run_traced(plan: &Arc<Plan>, variant: Option<&str>, seed: u64) -> RecordedRun {
+    let (trial, messages) = retrial_trial::run_traced(plan, variant, seed);
+    (Report::new(trial), messages)
+}
+
 /// Runs a scenario and its variants. If a seed is given, runs only the base scenario with that seed.
 pub(super) fn run_all(scenario: &Scenario, seed: Option<u64>) -> Vec<RecordedRun> {
     let variants = scenario.variants.iter().filter(|_| seed.is_none());

@@ -13,6 +13,7 @@ use retrial_viewer::{editor, game_page};
 use serde_json::{Value, json};
 use tiny_http::{Header, Method, Request, Response, Server};
 
+use super::consent::Consent;
 use super::game::{self, failures};
 use super::page::{page, run_all};
 use super::{args::Play, exit::Exit, scenarios, streams::Streams};
@@ -34,14 +35,17 @@ pub(super) fn play(args: &Play, streams: &mut Streams) -> anyhow::Result<Exit> {
     let server = Server::http(("127.0.0.1", args.port))
         .map_err(|error| anyhow!("failed to listen on port {}: {error}", args.port))?;
     let address = server.server_addr();
+    let secret = secret()?;
     streams.print(&format!(
-        "http://{address}/ shows {}. Press Ctrl-C to stop.\n",
+        "http://{address}/{secret}/ shows {}. Press Ctrl-C to stop.\n",
         args.file.display()
     ))?;
     streams.out.flush()?;
     let mut session = Session {
         file: &args.file,
         port: server.server_addr().to_ip().map_or(0, |it| it.port()),
+        secret,
+        consent: streams.consent.clone(),
         first,
         game: None,
     };
@@ -63,6 +67,12 @@ pub(super) fn play(args: &Play, streams: &mut Streams) -> anyhow::Result<Exit> {
     })
 }
 
+/// Returns 128 random bits in hexadecimal.
+fn secret() -> anyhow::Result<String> {
+    let bytes = scenarios::read(Path::new("/dev/urandom"), 16)?;
+    Ok(bytes.iter().map(|byte| format!("{byte:02x}")).collect())
+}
+
 fn read(file: &Path) -> anyhow::Result<String> {
     let bytes = scenarios::read(file, Scenario::MAX_BYTES as u64)?;
     let text = String::from_utf8(bytes);
@@ -72,6 +82,9 @@ fn read(file: &Path) -> anyhow::Result<String> {
 struct Session<'a> {
     file: &'a Path,
     port: u16,
+    /// The first segment of every path. Other users of this computer can reach the port, but do not know this.
+    secret: String,
+    consent: Consent,
     /// The file's text at startup, to which a game's changes apply.
     first: String,
     game: Option<Game>,
@@ -79,16 +92,16 @@ struct Session<'a> {
 
 impl Session<'_> {
     fn handle(&self, request: &mut Request) -> anyhow::Result<HttpResponse> {
-        if !self.is_from_page(request) {
-            return Ok(plain(403, "only the page of `retrial play` may send requests"));
-        }
+        let url = request.url().to_owned();
+        let Some(url) = self.after_secret(&url).filter(|_| self.is_from_page(request)) else {
+            return Ok(plain(403, "open the address that `retrial play` has printed"));
+        };
         let mut text = String::new();
         request.as_reader().take(MAX_BYTES as u64 + 1).read_to_string(&mut text)?;
         if text.len() > MAX_BYTES {
             return Ok(plain(413, "the text is too long for a scenario"));
         }
-        let url = request.url().to_owned();
-        let (path, query) = url.split_once('?').unwrap_or((&url, ""));
+        let (path, query) = url.split_once('?').unwrap_or((url, ""));
         match (request.method(), path) {
             (Method::Get, "/") => self.page(),
             (Method::Post, "/run") => self.run(&text, number(query, "seed")?),
@@ -100,6 +113,13 @@ impl Session<'_> {
             (Method::Post, "/save") if self.game.is_none() => self.save(&text),
             _ => Ok(plain(404, "not found")),
         }
+    }
+
+    /// Returns the rest of a URL that begins with the secret. The time taken does not reveal how much of it was right.
+    fn after_secret<'u>(&self, url: &'u str) -> Option<&'u str> {
+        let (given, rest) = url.strip_prefix('/')?.split_at_checked(self.secret.len())?;
+        let pairs = given.bytes().zip(self.secret.bytes());
+        (pairs.fold(0, |difference, (one, two)| difference | (one ^ two)) == 0).then_some(rest)
     }
 
     /// False for a request from another site, whether through DNS rebinding (a foreign `Host`) or from a foreign page.
@@ -160,6 +180,9 @@ impl Session<'_> {
             Ok(scenario) => scenario,
             Err(problems) => return Ok(data(422, &Value::Array(problems.to_json()))),
         };
+        if let Err(error) = self.consent.check_all(&scenario) {
+            return Ok(data(422, &json!([{ "message": error.to_string() }])));
+        }
         let file = self.file.display().to_string();
         let origin = Origin { file, overrides: Vec::new(), variants: scenario.variants.len() };
         Ok(html(&page(&scenario, &origin, &run_all(&scenario, seed), &[], None)))
@@ -168,6 +191,7 @@ impl Session<'_> {
     /// Runs these seeds, and returns the failing ones with their reasons.
     fn seeds(&self, text: &str, seeds: RangeInclusive<u64>) -> anyhow::Result<HttpResponse> {
         let Ok(scenario) = self.load(text) else { return Ok(plain(422, "the file has errors")) };
+        self.consent.check_all(&scenario)?;
         let failed = failures(&scenario, seeds);
         let failed = failed.iter().map(|(seed, why)| json!({ "seed": seed, "why": why }));
         Ok(data(200, &Value::Array(failed.collect())))

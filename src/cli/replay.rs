@@ -5,22 +5,28 @@ use retrial_checker::Trial;
 use retrial_report::{BASE, closing, logs, moment, read_trace, trial_page};
 use retrial_viewer::{Page, PageRun};
 
-use super::page::{RecordedRun, run_one};
+use super::page::{RecordedRun, run_traced};
 use super::{args::Replay, exit::Exit, scenarios, streams::Streams};
 
 /// Returns the exit code that `run` would, or 3 if a trial did not repeat exactly.
 #[allow(clippy::disallowed_methods, reason = "wall-clock time, only for the closing line")]
 pub(super) fn replay(args: &Replay, streams: &mut Streams) -> anyhow::Result<Exit> {
     let bytes = scenarios::read(&args.file, u64::MAX)?;
-    let recordings =
+    let mut recordings =
         read_trace(&bytes).with_context(|| format!("failed to read {}", args.file.display()))?;
+    for recording in &mut recordings {
+        streams.consent.check(&recording.plan)?;
+        let located = recording.locate(&args.file).map_err(anyhow::Error::msg);
+        located.with_context(|| format!("failed to replay {}", args.file.display()))?;
+    }
     let layout = streams.layout();
     let began = std::time::Instant::now();
     let mut exit = Exit::AsExpected;
     let mut runs: Vec<RecordedRun> = Vec::new();
     let mut comparison = String::new();
     for recording in &recordings {
-        let (report, sent) = run_one(&recording.plan, recording.variant.as_deref(), recording.seed);
+        let (report, sent) =
+            run_traced(&recording.plan, recording.variant.as_deref(), recording.seed);
         let trial = &report.trial;
         exit = exit.worst(Exit::of_trial(trial));
         if args.logs {

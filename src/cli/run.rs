@@ -9,11 +9,11 @@ use retrial_report::{
     BASE, RELEASE, Tally, closing, difference, logs, trial_page, variant_line, write_trace,
 };
 use retrial_scenario::Problems;
-use retrial_trial::{Release, run_trial};
+use retrial_trial::Release;
 
 use super::args::{Run, Seeds};
 use super::junit::{CaseResult, FirstFailure, Junit};
-use super::page::{RecordedRun, page, run_one};
+use super::page::{RecordedRun, page, run_one, run_traced};
 use super::scenarios::{self, Loaded, description};
 use super::sweep::{self, Case, Format};
 use super::{ask, exit::Exit, streams::Streams};
@@ -46,6 +46,7 @@ pub(super) fn run(args: &Run, streams: &mut Streams) -> anyhow::Result<Exit> {
         }
     };
     let cases = select(&loaded, &args.variant, args.seeds.as_ref(), args.seed)?;
+    cases.iter().try_for_each(|case| streams.consent.check(&case.plan))?;
     if args.kafka.is_some() && cases.iter().any(|case| case.plan.has_broker_bugs()) {
         streams.eprint("note: [historical-bugs] changes only simulated clients. Apache Kafka's brokers are not affected\n")?;
     }
@@ -143,7 +144,8 @@ fn report_in_full(
         let seed = *case.seeds.start();
         let variant = case.variant.as_deref();
         let started = Instant::now();
-        let (report, sent) = run_one(&case.plan, variant, seed);
+        let run = if args.twice || args.trace.is_some() { run_traced } else { run_one };
+        let (report, sent) = run(&case.plan, variant, seed);
         let mut tally = Tally::new(Arc::clone(&case.plan), case.variant.clone());
         tally.wall = started.elapsed();
         if args.logs {
@@ -214,7 +216,7 @@ fn repeat(
     tally: &mut Tally,
     streams: &mut Streams,
 ) -> anyhow::Result<Exit> {
-    let again = run_trial(&case.plan, case.variant.as_deref(), first.seed);
+    let (again, _) = retrial_trial::run_traced(&case.plan, case.variant.as_deref(), first.seed);
     let Some(difference) = difference(first, &again) else {
         streams.print(&format!("    twice: the same trace, {}\n", first.digest()))?;
         return Ok(Exit::AsExpected);

@@ -156,7 +156,9 @@ pub(super) fn load_plan(
 ) -> anyhow::Result<Arc<Plan>> {
     let scenario = load_one(file, overrides)?.map_err(|problems| anyhow!("\n{problems}"))?;
     warn(&scenario.warnings, streams)?;
-    plan_of(&scenario, variant).cloned()
+    let plan = plan_of(&scenario, variant)?;
+    streams.consent.check(plan)?;
+    Ok(Arc::clone(plan))
 }
 
 /// Returns the scenario's summary, or the variant's own description, because the summary may not hold for a variant.

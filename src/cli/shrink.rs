@@ -5,7 +5,7 @@ use std::{path::Path, time::Duration};
 use anyhow::bail;
 use retrial_checker::Trial;
 use retrial_hunt::{Anomaly, Curve, Find, Shrunk, finds};
-use retrial_report::{quoted, sentence};
+use retrial_report::{Notices, quoted, sentence};
 use retrial_scenario::{NameKind, Renamed};
 use retrial_trial::Job;
 
@@ -29,6 +29,7 @@ fn failing(args: &Failing, streams: &mut Streams) -> anyhow::Result<(Job, Trial,
     }
     let job = Job { seed: args.seed.unwrap_or(plan.run.seed), plan, variant: None };
     let trial = job.run();
+    streams.eprint(&Notices::of(&trial).lines("warning: "))?;
     let mut finds = finds(&trial);
     if let Some(wanted) = args.guarantee.as_deref() {
         let renamed = Renamed::find(NameKind::Guarantee, wanted);
@@ -96,7 +97,12 @@ pub(super) fn shrink_to_file(
 
 pub(super) fn json_line(shrunk: &Shrunk, file: &str) -> String {
     let steps = shrunk.trial.plan.steps.len();
-    format!("{}\n", serde_json::json!({ "file": file, "steps": steps, "find": shrunk.find }))
+    let mut line = serde_json::json!({ "file": file, "steps": steps, "find": shrunk.find });
+    let notices = Notices::of(&shrunk.trial);
+    if !notices.is_empty() {
+        line["notices"] = serde_json::json!(notices);
+    }
+    format!("{line}\n")
 }
 
 pub(super) fn sizes(trial: &Trial) -> String {

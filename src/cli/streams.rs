@@ -4,6 +4,8 @@ use std::io::{self, BufRead, IsTerminal, Write};
 
 use retrial_report::{Charset, Layout};
 
+use super::consent::Consent;
+
 /// Where the streams lead.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Destination {
@@ -22,6 +24,8 @@ pub(super) struct Streams<'a> {
     pub destination: Destination,
     width: usize,
     pub charset: Charset,
+    /// What the scenarios of this command may do.
+    pub consent: Consent,
 }
 
 impl<'a> Streams<'a> {
@@ -35,7 +39,15 @@ impl<'a> Streams<'a> {
             Destination::Process => terminal_width(),
             Destination::Buffers => Layout::DEFAULT_WIDTH,
         };
-        Streams { out, err, input, destination, width, charset: Charset::Unicode }
+        Streams {
+            out,
+            err,
+            input,
+            destination,
+            width,
+            charset: Charset::Unicode,
+            consent: Consent::default(),
+        }
     }
 
     pub(crate) fn layout(&self) -> Layout {

@@ -132,7 +132,10 @@ pub(super) fn sweep(
     retrial_trial::sweep(
         &jobs,
         options.threads,
-        |job| Report::new(job.run()),
+        |job| match options.trace {
+            Some(_) => super::page::run_traced(&job.plan, job.variant.as_deref(), job.seed).0,
+            None => Report::new(job.run()),
+        },
         |index, report| {
             let mut collector = collector.lock();
             collector.on_trial_finished(index, report);

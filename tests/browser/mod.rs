@@ -89,9 +89,9 @@ fn a_scenario_is_changed_run_won_and_kept_in_the_browser() {
 
 /// Sends a raw HTTP request. Returns the response's status and body.
 fn call(address: &str, head: &str, body: &str) -> String {
-    let host = address.trim_start_matches("http://").trim_end_matches('/');
+    let (host, secret) = address.trim_start_matches("http://").split_once('/').unwrap();
     let mut stream = TcpStream::connect(host).unwrap();
-    let head = head.replace("HOST", host);
+    let head = head.replace("HOST", host).replace("SECRET/", secret);
     let head = format!("{head}\r\nConnection: close\r\nContent-Length: {}", body.len());
     write!(stream, "{head}\r\n\r\n{body}").unwrap();
     let mut response = String::new();
@@ -107,10 +107,12 @@ fn a_change_of_the_file_needs_the_pages_origin_and_the_current_text() {
     std::fs::write(&file, &text).unwrap();
     let (_server, address) = play(&file);
     let keep = |before: &str| serde_json::to_string(&[before, "new"]).unwrap();
-    let own = "POST /save HTTP/1.1\r\nHost: HOST\r\nX-Retrial: play";
+    let own = "POST /SECRET/save HTTP/1.1\r\nHost: HOST\r\nX-Retrial: play";
     for (head, body, status) in [
-        ("GET / HTTP/1.1\r\nHost: evil.example", String::new(), "403"),
-        ("POST /save HTTP/1.1\r\nHost: HOST", keep(&text), "403"),
+        ("GET /SECRET/ HTTP/1.1\r\nHost: evil.example", String::new(), "403"),
+        ("POST /SECRET/save HTTP/1.1\r\nHost: HOST", keep(&text), "403"),
+        ("GET / HTTP/1.1\r\nHost: HOST", String::new(), "403"),
+        ("POST /save HTTP/1.1\r\nHost: HOST\r\nX-Retrial: play", keep(&text), "403"),
         (own, keep("another text"), "409"),
         (own, "x".repeat(5 << 20), "413"),
         (own, "no texts".to_owned(), "400"),

@@ -16,6 +16,7 @@ use rand_chacha::ChaCha8Rng;
 use retrial_checker::{Trial, Verdict};
 use retrial_env::Lock;
 use retrial_plan::{Expectation, Plan};
+use retrial_report::Notices;
 use retrial_trial::run_trial;
 
 use crate::anomaly::{unexpected, without_numbers};
@@ -278,6 +279,7 @@ fn sum(space: &SearchSpace, seed: u64, trials: &[Examined]) -> Summary {
     let mut summary = Summary { seeds: 1, trials: trials.len() as u64, ..Summary::default() };
     for Examined { trial, states, .. } in trials {
         summary.simulated += trial.virtual_time;
+        summary.notices.merge(Notices::of(trial));
         for state in states {
             let by_space = summary.reached.entry(state.clone()).or_default();
             *by_space.entry(space.name.clone()).or_default() += 1;

@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use retrial_plan::Guarantee;
+use retrial_report::Notices;
 use serde::{Deserialize, Serialize};
 
 use crate::{Anomaly, Find};
@@ -28,6 +29,9 @@ pub struct Summary {
     pub held: BTreeMap<Guarantee, u64>,
     /// How often each guarantee's verdict was unknown, by reason.
     pub unknown: BTreeMap<Guarantee, BTreeMap<String, u64>>,
+    /// The limits of the simulation that any trial met.
+    #[serde(default, skip_serializing_if = "Notices::is_empty")]
+    pub notices: Notices,
     /// The anomalies, sorted by kind and search space.
     pub found: Vec<FoundAnomaly>,
 }
@@ -51,6 +55,7 @@ impl Summary {
         self.seeds += other.seeds;
         self.trials += other.trials;
         add(&mut self.left_out, other.left_out);
+        self.notices.merge(other.notices);
         self.simulated += other.simulated;
         for (state, trials) in other.reached {
             add(self.reached.entry(state).or_default(), trials);

@@ -5,7 +5,7 @@
 //! output precedes them. `finished` ends the output. Times are in nanoseconds of virtual time. Keys and types may be
 //! added without a new version, but existing ones never change their meaning.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use retrial_checker::{ExpectationResult, Trial, TrialEnd, Verdict, Violation};
 use retrial_history::TrialEvent;
@@ -13,7 +13,7 @@ use schemars::{JsonSchema, schema_for};
 use serde::Serialize;
 
 use super::selection::{Report, ReportedVerdict};
-use super::{Origin, advice::bug, as_expected, engine, printed, summarise, text};
+use super::{Notices, Origin, advice::bug, as_expected, engine, printed, summarise, text};
 
 /// Version of the format.
 const VERSION: u32 = 1;
@@ -93,7 +93,14 @@ enum What<'a> {
         events: usize,
         virtual_time: u64,
         digest: String,
+        /// The command that runs the trial again. It gives the same trace unless there are `escapes`.
         reproduce: String,
+        /// Why the trial cannot be repeated exactly. Absent if it can.
+        #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+        escapes: BTreeSet<String>,
+        /// The system calls that failed because they are not simulated. Absent if there were none.
+        #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+        unsupported: BTreeSet<String>,
     },
     Finished {
         runs: usize,
@@ -194,6 +201,7 @@ pub fn run_lines(report: &Report, origin: &Origin) -> String {
     if let TrialEnd::SetupFailed { client, what, output } = &trial.end {
         lines.push(What::SetupFailed { client, what, output });
     }
+    let Notices { escapes, unsupported } = Notices::of(trial);
     lines.push(What::RunFinished {
         passed: as_expected(trial),
         finding: summarise(report).join(" "),
@@ -205,6 +213,8 @@ pub fn run_lines(report: &Report, origin: &Origin) -> String {
         virtual_time: u64::try_from(trial.virtual_time.as_nanos()).unwrap_or(u64::MAX),
         digest: trial.digest(),
         reproduce: origin.reproduce(variant, trial.seed),
+        escapes,
+        unsupported,
     });
     lines.into_iter().map(line).collect()
 }

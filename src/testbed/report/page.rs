@@ -7,7 +7,7 @@ use retrial_plan::Tolerance;
 
 use super::layout::{Tone, wrap};
 use super::{Layout, Origin, Report, as_expected, engine, log_tables, text, timeline, verdicts};
-use super::{repeat::unrepeatable, selection::tolerance};
+use super::{Notices, selection::tolerance};
 
 /// Renders the report of one trial, without the closing lines. `variants` is the number of other variants; `about` is
 /// the description of the scenario or of the variant.
@@ -113,16 +113,13 @@ pub fn closing(trials: &[&Trial], origin: &Origin, wall: Duration, layout: &Layo
         } else {
             origin.reproduce(trial.variant.as_deref(), trial.seed)
         };
-        match unrepeatable(trial) {
-            None => {
-                out.push_str(&format!("reproduce  {line}\n"));
-                out.push_str(&format!("           {}, trace {}\n", engine(), trial.digest()));
-            }
-            Some(why) => {
-                out.push_str(&format!("try again  {line}\n"));
-                out.push_str(&format!("           it cannot be repeated exactly: {why}\n"));
-            }
+        let mut notices = Notices::default();
+        trials.iter().for_each(|trial| notices.merge(Notices::of(trial)));
+        out.push_str(&format!("{}  {line}\n", notices.label()));
+        if notices.escapes.is_empty() {
+            out.push_str(&format!("           {}, trace {}\n", engine(), trial.digest()));
         }
+        out.push_str(&notices.lines("           "));
     }
     layout.finish(out)
 }

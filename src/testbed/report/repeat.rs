@@ -1,9 +1,12 @@
 //! Compares a trial with its repetition, for `--twice`, campaigns and tests.
 
 use retrial_checker::Trial;
-use retrial_history::ProgramEvent;
+use retrial_history::SystemLog;
 
 use crate::sentence::sentence;
+
+/// The most files that are listed as loaded by one run only.
+const MAX_FILES: usize = 5;
 
 /// Describes the first difference between a trial and its repetition with the same plan and seed; `None` if they are
 /// identical.
@@ -34,18 +37,39 @@ pub fn difference(first: &Trial, again: &Trial) -> Option<String> {
     } else {
         return None;
     };
-    Some(format!("seed {} gave trace {digest}, then {repeated}: {what}", first.seed))
+    let logs = first.history.system.as_ref().zip(again.history.system.as_ref());
+    let calls = logs.map(|logs| system_difference(logs.into(), ["first", "again"]));
+    let calls = calls.unwrap_or_default().replace('\n', "\n    ");
+    Some(format!("seed {} gave trace {digest}, then {repeated}: {what}{calls}", first.seed))
 }
 
-/// Returns why the trial cannot be repeated exactly; `None` if it can.
-pub(crate) fn unrepeatable(trial: &Trial) -> Option<String> {
-    if trial.plan.run.real_time {
-        return Some("it ran in real time".to_owned());
+/// Describes the files and the first system call in which two runs differ, as indented lines that each begin with a line
+/// break. `labels` name the runs.
+pub(crate) fn system_difference(logs: [&SystemLog; 2], labels: [&str; 2]) -> String {
+    let [first, again] = logs;
+    let [then, now] = labels;
+    let mut lines = Vec::new();
+    for (path, hash) in &first.loaded {
+        if again.loaded.get(path).is_some_and(|other| other != hash) {
+            lines.push(format!("{path} has changed"));
+        }
     }
-    trial.history.events.iter().find_map(|event| match event.kind.program() {
-        Some(ProgramEvent::Escaped { how }) => Some(format!("{} {how}", event.node)),
-        _ => None,
-    })
+    // A missing script or module follows from any difference, but another library may be its cause.
+    for (one, other, label) in [(first, again, then), (again, first, now)] {
+        let only = one.loaded.keys().filter(|path| !other.loaded.contains_key(*path));
+        let only = only.filter(|path| path.starts_with('/')).take(MAX_FILES);
+        lines.extend(only.map(|path| format!("{path} was loaded by one run only ({label})")));
+    }
+    lines.truncate(3 * MAX_FILES);
+    let same = first.calls.iter().zip(&again.calls).take_while(|(one, two)| one == two).count();
+    if first.calls.len().max(again.calls.len()) > same {
+        lines.push(format!("first system call that differs, after {same} equal ones"));
+        for (log, label) in [(first, then), (again, now)] {
+            let call = log.calls.get(same).map_or("(none)", String::as_str);
+            lines.push(format!("  {label:9} {call}"));
+        }
+    }
+    lines.iter().map(|line| format!("\n  {line}")).collect()
 }
 
 #[cfg(test)]

@@ -21,6 +21,7 @@ pub fn sweep_line(tally: &Tally, layout: &Layout) -> String {
         let symbol = if enough { Tone::Good.paint("✓") } else { Tone::Bad.paint("✗") };
         point(&symbol, &rate, layout, &mut out);
     }
+    notices(tally, layout, &mut out);
     let mut findings = tally.verdicts();
     findings.retain(|(severity, _)| *severity != Severity::Holds);
     if tally.expects_nothing() {
@@ -41,6 +42,12 @@ pub fn sweep_holds(tally: &Tally, layout: &Layout) -> String {
     let mut out = String::new();
     list(&findings, "", layout, &mut out);
     layout.finish(out)
+}
+
+fn notices(tally: &Tally, layout: &Layout, out: &mut String) {
+    for sentence in tally.notices.sentences() {
+        point(&Tone::Warning.paint("!"), &sentence, layout, out);
+    }
 }
 
 /// Writes a wrapped list item, with a symbol before its first line.
@@ -154,11 +161,15 @@ fn failed_tally(tally: &Tally, origin: &Origin, layout: &Layout, out: &mut Strin
             "             ✗ not deterministic: seed {} gave {first}, then {second}\n",
             difference.seed
         ));
+        if tally.has_programs() {
+            out.push_str("               → run this seed with --twice to see the first system call that differs\n");
+        }
         seeds.push(difference.seed);
     }
+    notices(tally, layout, out);
     seeds.dedup();
     for seed in seeds {
         let line = origin.reproduce(tally.variant.as_deref(), seed);
-        out.push_str(&format!("  reproduce  {line}\n"));
+        out.push_str(&format!("  {}  {line}\n", tally.notices.label()));
     }
 }

@@ -10,7 +10,7 @@ use retrial_types::SortedMap;
 
 use super::reasons::{Reasons, SeedGroup, Severity};
 use super::selection::{Report, tolerance, unmet};
-use super::{as_expected, text, verdicts};
+use super::{Notices, as_expected, text, verdicts};
 
 /// A trial that failed, and the reasons.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -61,6 +61,8 @@ pub struct Tally {
     /// Number of unknown verdicts among these.
     pub(super) unknown: usize,
     pub difference: Option<Difference>,
+    /// The limits of the simulation that any seed met.
+    pub notices: Notices,
     pub virtual_time: Duration,
     /// The wall-clock time of its runs; set by the caller.
     pub wall: Duration,
@@ -83,6 +85,7 @@ impl Tally {
             found: Reasons::default(),
             unknown: 0,
             difference: None,
+            notices: Notices::default(),
             virtual_time: Duration::ZERO,
             wall: Duration::ZERO,
             plan,
@@ -92,6 +95,7 @@ impl Tally {
     /// Counts a trial by its expectations. The order of trials does not matter.
     pub fn add(&mut self, trial: &Trial) {
         self.runs += 1;
+        self.notices.merge(Notices::of(trial));
         self.virtual_time += trial.virtual_time;
         match &trial.end {
             TrialEnd::Finished => {}
@@ -120,6 +124,11 @@ impl Tally {
     /// True if the scenario has no expectations, so that no verdict can fail it.
     pub fn expects_nothing(&self) -> bool {
         self.plan.expectations.is_empty()
+    }
+
+    /// True if a trial runs real programs, whose system calls can be compared.
+    pub(super) fn has_programs(&self) -> bool {
+        self.plan.has_programs()
     }
 
     /// Counts a trial like [`Tally::add`], and keeps all of its verdicts for the lines of a sweep.

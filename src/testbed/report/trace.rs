@@ -1,18 +1,18 @@
 //! Writes and reads trace files, which hold every event of a trial for inspection and replay.
 //!
-//! A recording is JSON lines: a header with the plan, the seed and the digest, then one line per event. The header
-//! suffices to rerun the trial; the events show where a repetition differs. A file may hold several recordings in a
+//! A recording is JSON lines: a header with the plan, the seed and the digest, then one line per event, then one per
+//! system call of a real program. The header suffices to rerun the trial; the rest shows where a repetition differs. A file may hold several recordings in a
 //! row.
 
-use std::{fmt, sync::Arc};
+use std::{collections::BTreeMap, fmt, path::Path, sync::Arc};
 
 use retrial_checker::Trial;
-use retrial_history::Event;
+use retrial_history::{Event, SystemLog};
 use retrial_plan::Plan;
-use retrial_scenario::{Scenario, to_toml};
+use retrial_scenario::{Scenario, try_to_toml};
 use serde::{Deserialize, Serialize, de::IgnoredAny};
 
-use super::{Origin, engine, sentence::sentence, text};
+use super::{Notices, Origin, engine, repeat::system_difference, sentence::sentence, text};
 
 /// Version of the format.
 const VERSION: u32 = 1;
@@ -31,9 +31,32 @@ pub struct Recording {
     digest: String,
     /// Number of events.
     events: usize,
+    /// Number of system calls.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    calls: usize,
+    #[serde(flatten)]
+    notices: Notices,
+    /// The hashes of the files that real programs loaded, by path.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    loaded: BTreeMap<String, String>,
+    /// The absolute path of the plan's folder, which may be relative to the directory in which the trace was written.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    folder: Option<String>,
     pub plan: Arc<Plan>,
     #[serde(skip)]
     lines: Vec<String>,
+    #[serde(skip)]
+    system: SystemLog,
+}
+
+fn is_zero(count: &usize) -> bool {
+    *count == 0
+}
+
+/// A system call.
+#[derive(Serialize, Deserialize)]
+struct CallLine {
+    call: String,
 }
 
 /// An event, with the most readable fields first.
@@ -67,6 +90,8 @@ impl std::error::Error for BadTrace {}
 
 /// Returns a trace file: a header with the plan, and a line of JSON for each event.
 pub fn write_trace(trial: &Trial, origin: &Origin) -> String {
+    let SystemLog { calls, loaded } = trial.history.system.clone().unwrap_or_default();
+    let folder = std::path::absolute(&trial.plan.folder).ok();
     let header = Recording {
         version: VERSION,
         engine: engine(),
@@ -75,13 +100,22 @@ pub fn write_trace(trial: &Trial, origin: &Origin) -> String {
         seed: trial.seed,
         digest: trial.digest(),
         events: trial.history.events.len(),
+        calls: calls.len(),
+        notices: Notices::of(trial),
+        loaded,
+        folder: folder.map(|folder| folder.to_string_lossy().into_owned()),
         plan: Arc::clone(&trial.plan),
         lines: Vec::new(),
+        system: SystemLog::default(),
     };
     let mut out = serde_json::to_string(&header).expect("a plan serialises");
     out.push('\n');
     for event in &trial.history.events {
         out.push_str(&line(event));
+        out.push('\n');
+    }
+    for call in calls {
+        out.push_str(&serde_json::to_string(&CallLine { call }).expect("a text serialises"));
         out.push('\n');
     }
     out
@@ -125,7 +159,9 @@ pub fn read_trace(bytes: &[u8]) -> Result<Vec<Recording>, BadTrace> {
             return Err(BadTrace { line, what });
         }
         let plan = &recording.plan;
-        if let Err(problems) = Scenario::load(&plan.name, "plan", &to_toml(plan), &[]) {
+        let file = try_to_toml(plan)
+            .map_err(|error| BadTrace { line, what: format!("the plan cannot be run: {error}") })?;
+        if let Err(problems) = Scenario::load(&plan.name, "plan", &file, &[]) {
             let problems: Vec<_> = problems.findings().map(|finding| finding.message).collect();
             let what = format!("the plan cannot be run: {}", problems.join("; "));
             return Err(BadTrace { line, what });
@@ -143,6 +179,19 @@ pub fn read_trace(bytes: &[u8]) -> Result<Vec<Recording>, BadTrace> {
             let what = format!("the trace is truncated: {have} of {want} events");
             return Err(BadTrace { line, what });
         }
+        for (index, call) in lines.by_ref().take(recording.calls) {
+            let CallLine { call } = serde_json::from_str(call).map_err(|error| BadTrace {
+                line: index + 1,
+                what: format!("not a system call: {}", without_line(&error)),
+            })?;
+            recording.system.calls.push(call);
+        }
+        let (have, want) = (recording.system.calls.len(), recording.calls);
+        if have < want {
+            let what = format!("the trace is truncated: {have} of {want} system calls");
+            return Err(BadTrace { line, what });
+        }
+        recording.system.loaded = std::mem::take(&mut recording.loaded);
         recordings.push(recording);
     }
     if recordings.is_empty() {
@@ -162,6 +211,33 @@ fn without_line(error: &serde_json::Error) -> String {
 }
 
 impl Recording {
+    /// Points the plan at the scenario's directory, from which its programs are copied. That is the first of these that
+    /// has the scenario file: the recorded path as seen from the current directory or one above it, as in another
+    /// checkout; the directory in which it was recorded; the directory of the trace.
+    ///
+    /// # Errors
+    /// Fails if the plan has programs and there is no such directory.
+    pub fn locate(&mut self, trace: &Path) -> Result<(), String> {
+        if !self.plan.has_programs() {
+            return Ok(());
+        }
+        let recorded = Path::new(&self.plan.folder);
+        let here = std::path::absolute(".").unwrap_or_default();
+        let mut places: Vec<_> = here.ancestors().map(|above| above.join(recorded)).collect();
+        places.extend(self.folder.as_ref().map(Into::into));
+        places.extend(trace.parent().map(|beside| here.join(beside)));
+        let name = Path::new(&self.origin.file).file_name().unwrap_or_default();
+        let found = places.into_iter().find(|place| place.join(name).is_file());
+        // The scenario file itself is not needed, and may have been removed.
+        let found = found.or_else(|| self.folder.as_ref().map(Into::into)).filter(|it| it.is_dir());
+        let found = found.ok_or_else(|| {
+            let file = &self.origin.file;
+            format!("its programs are beside {file}, which was not found: replay it from the directory of that run")
+        })?;
+        Arc::make_mut(&mut self.plan).folder = found.to_string_lossy().into_owned();
+        Ok(())
+    }
+
     /// Describes how a repeated trial differs from the recording; `None` if their digests are equal.
     pub fn difference(&self, again: &Trial) -> Option<String> {
         let digest = again.digest();
@@ -182,6 +258,15 @@ impl Recording {
             let [then, now] = pair.map(|line| line.unwrap_or_else(|| "(the end)".to_owned()));
             text += &format!("\n  first difference\n    recorded  {then}\n    again     {now}");
         }
+        if let Some(system) = again.history.system.as_ref().filter(|_| self.calls > 0) {
+            text += &system_difference([&self.system, system], ["recorded", "again"]);
+        }
+        text.extend(
+            self.notices
+                .escapes
+                .iter()
+                .map(|why| format!("\n  the recorded run could not be repeated exactly: {why}")),
+        );
         Some(text)
     }
 }

@@ -10,9 +10,17 @@ use super::{metadata::VERSION, tree::NAMED};
 /// Keys whose tables get a header of their own. All other tables are written inline.
 const SECTIONS: [&str; 4] = ["app", "config", "member", "historical-bugs"];
 
-/// Returns a scenario file that loads as this plan.
+/// Returns a scenario file that loads as this plan, which must come from a scenario file or a campaign.
 pub fn to_toml(plan: &Plan) -> String {
-    let written = Table::try_from(plan).expect("every value in a plan is representable in TOML");
+    try_to_toml(plan).expect("every value in a plan is representable in TOML")
+}
+
+/// Like [`to_toml`], for a plan from any source.
+///
+/// # Errors
+/// Fails if the plan has a value that TOML cannot represent, such as an integer of 64 bits.
+pub fn try_to_toml(plan: &Plan) -> Result<String, String> {
+    let written = Table::try_from(plan).map_err(|error| error.to_string())?;
     let mut text = format!("scenario = {VERSION}\n");
     for (key, value) in written {
         match value {
@@ -43,7 +51,7 @@ pub fn to_toml(plan: &Plan) -> String {
             value => line(&key, &value, &mut text),
         }
     }
-    text
+    Ok(text)
 }
 
 /// Removes the keys that configure a simulated client from the table of a real program.

@@ -158,7 +158,9 @@ const App = () => {
       </div>
       ${beside >= 0 && html`<${Other} other=${runs[beside]} />`}
       <footer>
-        <p>${t("To reproduce this run:")} <code>${run.result.reproduce}</code></p>
+        <p>${t(run.result.escapes ? "To try again:" : "To reproduce this run:")} <code>${run.result.reproduce}</code></p>
+        ${run.result.escapes?.map((why) => html`<p>${t("It cannot be repeated exactly: {}", why)}</p>`)}
+        ${run.result.unsupported?.map((call) => html`<p>${call}</p>`)}
         <p>${t("{}, trace {}", run.head.engine, run.result.digest)}</p>
       </footer>
     </div>

@@ -7,9 +7,9 @@ const PAUSE = 700;
 
 export const GONE = "retrial play has stopped";
 
-/** Sends a request to `retrial play`, which requires this header. Resolves to null if it fails. */
+/** Sends a request to `retrial play`, which requires this header and the secret path of the page. Resolves to null if it fails. */
 export const post = (path, body, signal) =>
-  fetch(path, { method: "POST", headers: { "X-Retrial": "play" }, body, signal }).catch(() => null);
+  fetch(`.${path}`, { method: "POST", headers: { "X-Retrial": "play" }, body, signal }).catch(() => null);
 
 /** Runs a text whenever it changes. Returns the page of the run, the errors in the text, and a status line. */
 export const useRuns = (text, first) => {

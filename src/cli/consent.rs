@@ -1,0 +1,77 @@
+//! What a scenario may do outside of the simulation. Only the command line can allow it, never a file or a trace, which
+//! may come from anybody.
+
+use std::path::Path;
+
+use anyhow::bail;
+use retrial_plan::Plan;
+use retrial_scenario::Scenario;
+
+use super::args::{Args, Subcommands};
+
+/// The permissions that the command line gives.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Consent {
+    /// Programs may run as ordinary processes or containers, which nothing confines.
+    real_time: bool,
+    /// Services may connect to real servers.
+    real_services: bool,
+    /// The release of Apache Kafka that may be used. Its jars run unconfined while it is prepared.
+    kafka: Option<String>,
+}
+
+impl Consent {
+    pub(super) fn of(args: &Args) -> Consent {
+        let (real_time, kafka) = match &args.subcommand {
+            Subcommands::Run(run) => (run.real_time, run.kafka.clone()),
+            Subcommands::Replay(replay) => (replay.real_time, replay.kafka.clone()),
+            Subcommands::Play(play) => (play.real_time, None),
+            Subcommands::Hunt(hunt) => (false, hunt.kafka.clone()),
+            Subcommands::Shrink(shrink) => (false, shrink.failing.kafka.clone()),
+            Subcommands::Forks(forks) => (false, forks.failing.kafka.clone()),
+            Subcommands::Compare(compare) => (false, Some(compare.kafka.clone())),
+            _ => (false, None),
+        };
+        Consent { real_time, real_services: real_time || args.real_services, kafka }
+    }
+
+    /// Fails if the plan needs a permission that was not given.
+    pub(super) fn check(&self, plan: &Plan) -> anyhow::Result<()> {
+        let name = &plan.name;
+        if plan.run.real_time && !self.real_time {
+            bail!(
+                "{name} sets `run.real-time`, so its programs would run unconfined, with all of your rights\n  \
+                 = help: if you trust it, pass --real-time to `run`, `replay` or `play`"
+            );
+        }
+        for (service, settings) in plan.services.iter().filter(|_| !self.real_services) {
+            if let Some(server) = &settings.real {
+                bail!(
+                    "{name} sets `services.{service}.real`, so its programs would reach the real server at {server}\n  \
+                     = help: if you trust it, pass --real-services, or --real-time"
+                );
+            }
+        }
+        // A version names Apache's own artefacts. A directory may hold any code.
+        if let Some(release) = &plan.run.apache_kafka
+            && (Path::new(release).is_dir() || !is_version(release))
+            && self.kafka.as_ref() != Some(release)
+        {
+            bail!(
+                "{name} sets `run.apache-kafka` to {release}, whose jars would run unconfined\n  \
+                 = help: if you trust them, pass --kafka {release}"
+            );
+        }
+        Ok(())
+    }
+
+    /// Checks a scenario and all of its variants.
+    pub(super) fn check_all(&self, scenario: &Scenario) -> anyhow::Result<()> {
+        self.check(&scenario.plan)?;
+        scenario.variants.iter().try_for_each(|variant| self.check(&variant.plan))
+    }
+}
+
+fn is_version(release: &str) -> bool {
+    release.chars().all(|letter| letter.is_ascii_alphanumeric() || ".-".contains(letter))
+}

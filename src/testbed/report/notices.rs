@@ -1,0 +1,76 @@
+//! What every report of a trial must mention, whatever its format: escapes, and system calls that are not simulated.
+
+use std::collections::BTreeSet;
+
+use retrial_checker::Trial;
+use retrial_history::ProgramEvent;
+
+use crate::sentence::sentence;
+
+/// The most notices of each kind that are kept of a sweep or a hunt.
+const MAX_NOTICES: usize = 10;
+
+/// The limits of the simulation that one or more trials met.
+#[derive(Clone, PartialEq, Eq, Debug, Default, serde::Serialize, serde::Deserialize)]
+pub struct Notices {
+    /// Why the trials cannot be repeated exactly.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub escapes: BTreeSet<String>,
+    /// The system calls that failed because they are not simulated.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub unsupported: BTreeSet<String>,
+}
+
+impl Notices {
+    /// Returns those of one trial.
+    pub fn of(trial: &Trial) -> Notices {
+        let mut notices = Notices::default();
+        if trial.plan.run.real_time {
+            notices.escapes.insert("it ran in real time".to_owned());
+        }
+        for event in &trial.history.events {
+            let kind = match event.kind.program() {
+                Some(ProgramEvent::Escaped { .. }) => &mut notices.escapes,
+                Some(ProgramEvent::Unsupported { .. }) => &mut notices.unsupported,
+                _ => continue,
+            };
+            keep(kind, format!("{} {}", event.node, sentence(&event.kind)));
+        }
+        notices
+    }
+
+    /// Adds those of other trials. The order of merges does not matter.
+    pub fn merge(&mut self, other: Notices) {
+        other.escapes.into_iter().for_each(|text| keep(&mut self.escapes, text));
+        other.unsupported.into_iter().for_each(|text| keep(&mut self.unsupported, text));
+    }
+
+    /// True if there are none.
+    pub fn is_empty(&self) -> bool {
+        self.escapes.is_empty() && self.unsupported.is_empty()
+    }
+
+    /// Returns a sentence for each.
+    pub fn sentences(&self) -> impl Iterator<Item = String> {
+        let escapes =
+            self.escapes.iter().map(|why| format!("it cannot be repeated exactly: {why}"));
+        escapes.chain(self.unsupported.iter().cloned())
+    }
+
+    /// Returns the sentences as lines that begin with `prefix`.
+    pub fn lines(&self, prefix: &str) -> String {
+        self.sentences().map(|sentence| format!("{prefix}{sentence}\n")).collect()
+    }
+
+    /// Returns the label of the command that runs a trial again. Both have the same length.
+    pub fn label(&self) -> &'static str {
+        if self.escapes.is_empty() { "reproduce" } else { "try again" }
+    }
+}
+
+fn keep(notices: &mut BTreeSet<String>, text: String) {
+    notices.insert(text);
+    if notices.len() > MAX_NOTICES {
+        notices.pop_last();
+    }
+}
