@@ -31,6 +31,7 @@ pub(super) fn book(args: &Book, streams: &mut Streams) -> anyhow::Result<Exit> {
             return Ok(Exit::BadInput);
         }
     };
+    lessons.iter().try_for_each(|lesson| streams.consent.check_all(&lesson.scenario))?;
     let mut chinese = Catalogue::chinese();
     for texts in args.lessons.iter().map(|dir| dir.join(CHINESE)) {
         if texts.is_file() {

@@ -11,7 +11,7 @@ use anyhow::{Context, bail};
 use retrial_env::Lock;
 use retrial_hunt::SearchSpace;
 use retrial_plan::Plan;
-use retrial_report::{BASE, Disagreement, Scope, disagreements};
+use retrial_report::{BASE, Disagreement, Notices, Scope, disagreements};
 use retrial_scenario::{NameKind, Renamed, to_toml};
 use retrial_trial::{Job, run_trial};
 use retrial_types::SortedMap;
@@ -40,6 +40,7 @@ struct Pair {
 struct Table<'s, 'io> {
     rows: ReorderBuffer,
     differing: usize,
+    notices: Notices,
     streams: &'s mut Streams<'io>,
 }
 
@@ -55,6 +56,7 @@ pub(super) fn compare(args: &Compare, streams: &mut Streams) -> anyhow::Result<E
         }
     };
     let mut pairs = file_trials(args, &loaded)?;
+    pairs.iter().try_for_each(|pair| streams.consent.check(&pair.job.plan))?;
     let names = campaigns.iter().filter_map(|name| name.to_str());
     scenarios::warn(names.filter_map(|name| Renamed::find(NameKind::Campaign, name)), streams)?;
     pairs.extend(generated_trials(args, &campaigns)?);
@@ -81,13 +83,19 @@ pub(super) fn compare(args: &Compare, streams: &mut Streams) -> anyhow::Result<E
     if !args.json {
         streams.print(HEAD)?;
     }
-    let table = Lock::new(Table { rows: ReorderBuffer::default(), differing: 0, streams });
+    let table = Lock::new(Table {
+        rows: ReorderBuffer::default(),
+        differing: 0,
+        notices: Notices::default(),
+        streams,
+    });
     retrial_trial::sweep(
         &pairs,
         threads(args.jobs),
         |pair| run_on_both(pair, &args.kafka),
-        |index, found| {
+        |index, (found, notices)| {
             let mut table = table.lock();
+            table.notices.merge(notices.clone());
             table.differing += usize::from(!found.is_empty());
             let job = &pairs[index].job;
             let text = if args.json { json(job, found) } else { rows(job, found) };
@@ -97,7 +105,8 @@ pub(super) fn compare(args: &Compare, streams: &mut Streams) -> anyhow::Result<E
             let _ = table.streams.print(&ready);
         },
     );
-    let Table { differing, streams, .. } = table.into_inner();
+    let Table { differing, notices, streams, .. } = table.into_inner();
+    streams.eprint(&notices.lines("warning: "))?;
     if !args.json {
         streams.print(&format!("\n{differing} of {} trials differ.\n", pairs.len()))?;
     }
@@ -158,13 +167,15 @@ fn skip_reason(plan: &Plan) -> Option<String> {
     plan.obstacles().into_iter().next().map(|obstacle| obstacle.why)
 }
 
-fn run_on_both(Pair { job, scope }: &Pair, release: &str) -> Vec<Disagreement> {
+fn run_on_both(Pair { job, scope }: &Pair, release: &str) -> (Vec<Disagreement>, Notices) {
     let [here, apache] = [None, Some(release.to_owned())].map(|brokers| {
         let mut plan = Plan::clone(&job.plan);
         plan.run.apache_kafka = brokers;
         run_trial(&Arc::new(plan), job.variant.as_deref(), job.seed)
     });
-    disagreements(&here, &apache, *scope)
+    let mut notices = Notices::of(&here);
+    notices.merge(Notices::of(&apache));
+    (disagreements(&here, &apache, *scope), notices)
 }
 
 fn rows(job: &Job, found: &[Disagreement]) -> String {

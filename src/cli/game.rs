@@ -93,6 +93,7 @@ fn key_of(change: &str) -> &str {
 
 /// Runs the seeds up to the first failure, and prints the outcome.
 fn is_won(scenario: &Scenario, streams: &mut Streams) -> anyhow::Result<bool> {
+    streams.consent.check(&scenario.plan)?;
     let mut first = *scenario.seeds.start();
     let last = *scenario.seeds.end();
     while first <= last {

@@ -181,7 +181,10 @@ impl Session<'_> {
             Err(problems) => return Ok(data(422, &Value::Array(problems.to_json()))),
         };
         if let Err(error) = self.consent.check_all(&scenario) {
-            return Ok(data(422, &json!([{ "message": error.to_string() }])));
+            return Ok(data(
+                422,
+                &json!([{ "line": 1, "column": 1, "message": error.to_string() }]),
+            ));
         }
         let file = self.file.display().to_string();
         let origin = Origin { file, overrides: Vec::new(), variants: scenario.variants.len() };

@@ -7,4 +7,6 @@ mod exits;
 mod hunts;
 mod junit;
 mod manual;
+mod numbers;
+mod programs;
 mod renamed;

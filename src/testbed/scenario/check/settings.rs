@@ -23,6 +23,10 @@ pub(crate) struct CheckedSettings {
     is_valid: bool,
 }
 
+/// The settings for which Kafka allows 0, although they are the period of a timer.
+const PERIODS: [&str; 3] =
+    ["heartbeat.interval.ms", "broker.heartbeat.interval.ms", "broker.session.timeout.ms"];
+
 /// Reads a client's `config` table with the defaults of its library. Settings in `ignored` may be unmodelled.
 pub(super) fn of_client(
     at: Cursor<'_>,
@@ -97,6 +101,13 @@ impl CheckedSettings {
         }
         // `read` reports values of the wrong type.
         let Some(text) = text_of(&entry.node) else { return true };
+        if PERIODS.contains(&row.name) && text.trim().parse() == Ok(0_i64) {
+            let message = format!("`{name}` cannot be 0 in a trial: expected at least 1");
+            let help =
+                "a timer with this period would fire forever, and virtual time would stand still";
+            found.add(entry.node.place, message).help(help);
+            return false;
+        }
         let Err(error) = self.settings.set(name, &text) else { return true };
         found.add(entry.node.place, error.to_string()).label(REJECTED);
         false

@@ -1,0 +1,85 @@
+//! What the commands allow real programs, and what they say about them.
+#![cfg(target_os = "linux")]
+#![allow(clippy::disallowed_methods, reason = "temporary files of the tests")]
+
+use std::{fs, process::Command};
+
+use tempfile::TempDir;
+
+use super::super::Exit;
+use super::commands::{assert_has, output_of, retrial, text_of};
+
+/// Writes a scenario whose producer is this C program, and returns its file and a path for a trace.
+fn with_program(dir: &TempDir, body: &str, rest: &str) -> [String; 2] {
+    let [source, binary, file, trace] =
+        ["main.c", "main", "s.scenario.toml", "out/trace"].map(|name| dir.path().join(name));
+    let headers = "#include <stdio.h>\n#include <unistd.h>\n#include <netinet/in.h>";
+    fs::write(&source, format!("{headers}\nint main() {{ {body} }}")).unwrap();
+    assert!(Command::new("cc").arg("-o").args([&binary, &source]).status().unwrap().success());
+    let head = "scenario = 1\ntitle = 's'\ntopics.t = {}\nproducers.p.program = ['./main']";
+    fs::write(&file, format!("{head}\n{rest}")).unwrap();
+    fs::create_dir_all(dir.path().join("out")).unwrap();
+    [file, trace].map(|path| path.to_str().unwrap().to_owned())
+}
+
+#[test]
+fn only_a_flag_lets_a_scenario_leave_the_simulation() {
+    let dir = tempfile::tempdir().unwrap();
+    for (rest, flag) in [
+        ("run.real-time = true", "--real-time"),
+        ("services.db.real = 'localhost:1'", "--real-services"),
+        ("run.apache-kafka = './kafka'", "--kafka ./kafka"),
+    ] {
+        let [file, _] = with_program(&dir, "", rest);
+        for command in [&["run"][..], &["hunt"], &["shrink"], &["forks"], &["diff", "--seed=2"]] {
+            let (exit, out, err) = retrial(&[command, &[&file]].concat());
+            assert_eq!((exit, out.as_str()), (Exit::BadInput, ""), "{command:?}");
+            assert_has(&err, &[flag]);
+        }
+    }
+    let [file, trace] = with_program(&dir, "", "services.db.real = 'localhost:1'");
+    retrial(&["run", &file, "--real-services", "--trace", &trace]);
+    assert_has(&retrial(&["replay", &trace]).2, &["--real-services"]);
+    assert_has(&retrial(&["replay", &trace, "--real-services"]).1, &["the same trace again"]);
+}
+
+#[test]
+fn every_format_reports_an_escape_and_an_unsupported_call() {
+    let dir = tempfile::tempdir().unwrap();
+    let body = "syscall(9999);
+        struct sockaddr_in to = {AF_INET, htons(1), {htonl(INADDR_LOOPBACK)}};
+        connect(socket(AF_INET, SOCK_STREAM, 0), (void *) &to, sizeof to);
+        sleep(1);";
+    let rest = "services.db.real = 'localhost:1'\nexpect = [{ fact = 'acked', of = 'p', is = 1 }]";
+    let [file, written] = with_program(&dir, body, rest);
+    for command in [
+        &["run"][..],
+        &["run", "--seeds=1..=2"],
+        &["run", "--json"],
+        &["run", "--junit", &written],
+        &["run", "--trace", &written],
+        &["run", "--html", &written],
+        &["hunt", "--seeds=1", "--no-shrink"],
+        &["hunt", "--seeds=1", "--no-shrink", "--json"],
+    ] {
+        let (_, out, _) = retrial(&[command, &[&file, "--real-services"]].concat());
+        assert!(!out.contains("reproduce  "), "{command:?}\n{out}");
+        let text = if command.contains(&&*written) { text_of(written.as_ref()) } else { out };
+        assert_has(&text, &["system call 9999", "localhost:1"]);
+    }
+}
+
+#[test]
+fn a_replay_names_the_binary_that_changed_and_the_first_call_that_differs() {
+    let dir = tempfile::tempdir().unwrap();
+    let [file, trace] = with_program(&dir, "puts(\"one\");", "");
+    let digest = |out: &str| out.lines().last().unwrap().to_owned();
+    let traced = retrial(&["run", &file, "--trace", &trace]).1;
+    assert_eq!(digest(&traced), digest(&retrial(&["run", &file]).1));
+    assert_has(&output_of(&["replay", &trace]), &["the same trace again"]);
+
+    with_program(&dir, "puts(\"two\");", "");
+    let (exit, out, _) = retrial(&["replay", &trace]);
+    assert_eq!(exit, Exit::NotDeterministic);
+    assert_has(&out, &["main has changed", "first system call that differs", "4) \"two\\n\""]);
+}
