@@ -31,6 +31,8 @@ const MAX_FILE_BYTES: u64 = 1 << 30;
 /// The state of a program's tracing.
 #[derive(Default)]
 pub(crate) struct Strace {
+    /// False until the first execve(2). Up to then the process is a copy of the supervisor, with its addresses.
+    has_started: bool,
     /// The number of calls of each process since its last execve(2).
     calls: BTreeMap<Pid, u64>,
     /// The files that have been reported, or that the program has written.
@@ -40,9 +42,14 @@ pub(crate) struct Strace {
 impl Kernel {
     /// Reports a call of the current thread, before it is handled.
     pub fn trace(&mut self, call: &Syscall) {
-        let (Some(_), Some(name)) = (&self.strace, Sysno::new(call.number as usize)) else {
+        let (Some(strace), Some(name)) = (&mut self.strace, Sysno::new(call.number as usize))
+        else {
             return;
         };
+        if !strace.has_started {
+            strace.has_started = name == Sysno::execve;
+            return;
+        }
         let [first, second, third, ..] = call.arguments;
         match name {
             Sysno::openat if first as i32 == libc::AT_FDCWD => self.trace_open(second, third),
@@ -119,7 +126,7 @@ impl Kernel {
         if is_last {
             strace.calls.remove(&process);
         }
-        if (is_due || is_last) && !is_copy_of_supervisor(process) {
+        if is_due || is_last {
             self.trace_mappings(process);
         }
     }
@@ -157,12 +164,6 @@ impl Drop for Kernel {
             }
         }
     }
-}
-
-/// True if the process has not executed its program yet.
-fn is_copy_of_supervisor(process: Pid) -> bool {
-    let binary = |process: &str| fs::read_link(format!("/proc/{process}/exe")).ok();
-    binary(&process.to_string()) == binary("self")
 }
 
 /// Returns the hash of a regular file.
