@@ -214,7 +214,7 @@ impl Kernel {
             Sysno::set_tid_address => self.set_tid_address(call),
             // These are a new thread's first calls. Intercepting them stops it from running concurrently with its
             // creator.
-            Sysno::rt_sigprocmask => Ok(Outcome::PassThrough),
+            Sysno::rt_sigprocmask => Ok(self.rt_sigprocmask(call)),
             Sysno::set_robust_list => self.set_robust_list(call),
             Sysno::get_robust_list => self.get_robust_list(call),
             Sysno::rseq => Err(Errno(libc::ENOSYS)),

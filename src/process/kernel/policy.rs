@@ -95,6 +95,8 @@ pub(crate) const GUARDS: &[(Sysno, Rule)] = &[
     (Sysno::prctl, Rule::InterceptUnless(0, PRCTLS)),
     // The actions of signals are recorded. A mere query, which interpreters make for each signal, passes.
     (Sysno::rt_sigaction, Rule::InterceptUnless(1, &[0])),
+    #[cfg(target_arch = "x86_64")]
+    (Sysno::rt_sigaction, Rule::InterceptIf(0, &[libc::SIGSEGV as u32])),
     (Sysno::personality, Rule::InterceptUnless(0, PERSONALITIES)),
     // The host would take a virtual pid for one of its own processes.
     (Sysno::prlimit64, Rule::InterceptUnless(0, &[0])),

@@ -9,6 +9,7 @@
 
 mod calls;
 mod delivery;
+mod faults;
 mod info;
 
 use retrial_trap::{ExitStatus, Pid};
@@ -69,6 +70,8 @@ pub(crate) struct Actions {
     caught_once: u64,
     /// The `sa_flags` of `SIGCHLD`.
     child_flags: i32,
+    /// The `struct sigaction` of `SIGSEGV`; see `faults`.
+    on_fault: [u64; 4],
 }
 
 impl Actions {
@@ -87,7 +90,8 @@ impl Actions {
 
     /// execve(2) resets handlers, and leaves ignored signals ignored.
     pub fn on_exec(&mut self) {
-        *self = Actions { ignored: self.ignored, ..Actions::default() };
+        let on_fault = [u64::from(self.ignored & bit(libc::SIGSEGV) != 0), 0, 0, 0];
+        *self = Actions { ignored: self.ignored, on_fault, ..Actions::default() };
     }
 
     /// True if the process is sent no signal for this change of a child.

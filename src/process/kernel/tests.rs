@@ -15,6 +15,7 @@ use crate::{Hosts, Observer, Output, Program, Termination, Writer, run};
 mod policy;
 mod signals;
 mod sockets;
+mod tsc;
 
 /// The output of a program, and when it ended.
 #[derive(Clone, PartialEq, Debug)]

@@ -31,7 +31,7 @@ use crate::{
 const DEVICES: usize = 8 * SLOTS;
 const MAX_DEVICES: usize = 8;
 const EXCEPTIONS: usize = DEVICES + 8 * (MAX_DEVICES + 1);
-const FAST_PATH: usize = PAGE + PAGE / 4;
+pub(crate) const FAST_PATH: usize = PAGE + PAGE / 4;
 const TRAMPOLINES: usize = PAGE + PAGE / 2;
 const TRAMPOLINE_BYTES: usize = 32;
 

@@ -16,6 +16,9 @@ pub enum Rule {
     /// Intercept it unless the low half of the argument with this index has one of these values. If it has, the call's
     /// next rule applies.
     InterceptUnless(u8, &'static [u32]),
+    /// Intercept it if the low half of the argument with this index has one of these values. If it has not, the call's
+    /// next rule applies.
+    InterceptIf(u8, &'static [u32]),
     /// Fail it with this error number if the low half of the argument with this index has one of these values. If it
     /// has not, the call's next rule applies.
     ErrnoIf(u8, &'static [u32], u16),
@@ -45,6 +48,14 @@ pub(crate) const REPORT_FLAGS: u32 =
 pub(crate) const ON_FILES: &[i64] = &[libc::SYS_openat, libc::SYS_newfstatat, libc::SYS_fstat];
 #[cfg(not(target_arch = "x86_64"))]
 pub(crate) const ON_FILES: &[i64] = &[];
+
+/// The calls that install and run the handler of [`tsc`](crate::tsc), which have the same mark.
+#[cfg(target_arch = "x86_64")]
+const ON_FAULTS: &[i64] =
+    &[libc::SYS_rt_sigaction, libc::SYS_rt_sigprocmask, libc::SYS_rt_sigreturn];
+#[cfg(not(target_arch = "x86_64"))]
+const ON_FAULTS: &[i64] = &[];
+
 pub(crate) const MARK: u32 = 0x7e71_a1ed;
 
 /// A classic BPF instruction (`struct sock_filter`).
@@ -105,6 +116,12 @@ fn compare(argument: u8, values: &[u32]) -> Vec<Instruction> {
     [load(ARGUMENTS + 8 * u32::from(argument))].into_iter().chain(tests).collect()
 }
 
+/// Executes `verdict` if the argument has one of the values.
+fn return_if(argument: u8, values: &[u32], verdict: Instruction) -> Vec<Instruction> {
+    let skip = jump(IS_AT_LEAST, 0, 1, 1);
+    [compare(argument, values), vec![skip, verdict, load(NUMBER)]].concat()
+}
+
 impl Filter {
     /// Returns the BPF program. Calls of other architectures, such as 32-bit ones, fail with `ENOSYS`.
     pub(crate) fn compile(&self) -> Vec<Instruction> {
@@ -115,7 +132,8 @@ impl Filter {
             load(NUMBER),
         ];
         program.extend(allow_with(libc::SYS_sendmsg, 2, REPORT_FLAGS));
-        program.extend(ON_FILES.iter().flat_map(|call| allow_with(*call, 5, MARK)));
+        program
+            .extend(ON_FILES.iter().chain(ON_FAULTS).flat_map(|call| allow_with(*call, 5, MARK)));
         for (number, rule) in &self.rules {
             let body = self.body(*rule);
             program.push(jump(IS_EQUAL, *number, 0, body.len() as u8));
@@ -137,11 +155,9 @@ impl Filter {
                 body.extend([INTERCEPT, load(NUMBER)]);
                 body
             }
+            Rule::InterceptIf(argument, values) => return_if(argument, values, INTERCEPT),
             Rule::ErrnoIf(argument, values, error) => {
-                let mut body = compare(argument, values);
-                let fail = returning(libc::SECCOMP_RET_ERRNO | u32::from(error));
-                body.extend([jump(IS_AT_LEAST, 0, 1, 1), fail, load(NUMBER)]);
-                body
+                return_if(argument, values, returning(libc::SECCOMP_RET_ERRNO | u32::from(error)))
             }
             Rule::InterceptVirtual(argument) => vec![
                 load_descriptor(argument),

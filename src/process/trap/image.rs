@@ -1,13 +1,16 @@
-//! Patches a process after execve(2): its vDSO clocks and its `AT_RANDOM` bytes.
+//! Patches a process after execve(2): its vDSO clocks, its time stamp counter and its `AT_RANDOM` bytes.
 
 use std::{io, ptr};
 
 use object::{Object, ObjectSymbol, read::elf::ElfFile64};
 
 use crate::{
-    Pid, clock, memory,
+    Pid, clock,
+    filter::MARK,
+    memory,
     pages::PAGE,
     registers::{Registers, SYSTEM_CALL, ptrace},
+    tsc,
 };
 
 /// An upper bound on the size of `argv`, `envp` and the auxiliary vector, without the strings.
@@ -38,6 +41,14 @@ pub(crate) fn prepare(process: Pid, shared: i32, random: [u8; 16]) -> io::Result
     let arguments = [0, length, protection as u64, libc::MAP_SHARED as u64, shared as u64, 0];
     let pages = inject_syscall(process, &before, libc::SYS_mmap, arguments)?;
     close(process, shared)?;
+    if tsc::HAS_VIRTUAL_TSC {
+        let action = tsc::action(pages).map(u64::to_ne_bytes);
+        // Below the stack pointer, where the program has nothing yet.
+        let address = before.stack() - size_of_val(&action) as u64;
+        memory::write(process, address, action.as_flattened())?;
+        let arguments = [libc::SIGSEGV as u64, address, 0, 8, 0, MARK.into()];
+        inject_syscall(process, &before, libc::SYS_rt_sigaction, arguments)?;
+    }
     if let Some(vdso) = auxv.vdso {
         replace_clocks(process, vdso, pages + PAGE as u64)?;
     }

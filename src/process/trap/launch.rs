@@ -238,6 +238,10 @@ impl Prepared {
             let mut none: libc::sigset_t = std::mem::zeroed();
             libc::sigemptyset(&raw mut none);
             check(libc::sigprocmask(libc::SIG_SETMASK, &none, ptr::null_mut()))?;
+            if crate::HAS_VIRTUAL_TSC {
+                // Only an emulated kernel, such as gVisor, refuses this. The counter is then the host's.
+                libc::prctl(libc::PR_SET_TSC, libc::PR_TSC_SIGSEGV, 0, 0, 0);
+            }
             check(libc::prctl(libc::PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0))?;
             if let Some(confinement) = &self.confinement {
                 confinement.enforce()?;

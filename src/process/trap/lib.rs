@@ -22,6 +22,7 @@
 //! | `spawn`, `delivery` | creates processes and delivers signals, with the ids that the supervisor chooses |
 //! | `image` | patches a process after `execve` |
 //! | `clock` | the replacements for the vDSO's functions |
+//! | `tsc` | the handler that emulates `rdtsc` |
 //! | `fast_path`, `noop` | the fast path, and its conditions for calls without side effects |
 //! | `pages` | the memory shared with the program |
 //! | `memory`, `registers` | access to a program's memory and registers |
@@ -45,6 +46,7 @@ mod spawn;
 mod supervisor;
 #[cfg(test)]
 mod tests;
+mod tsc;
 
 pub use clock::ClockPage;
 pub use confinement::has_landlock;
@@ -56,6 +58,7 @@ pub use namespaces::{Root, Step};
 pub use noop::{NoopCalls, NoopConditions};
 pub use spawn::Spawned;
 pub use supervisor::{ExitStatus, Notification, Supervisor, Syscall};
+pub use tsc::{HAS_VIRTUAL_TSC, is_fault_query};
 
 /// A process or thread id of the host kernel.
 pub type Pid = i32;

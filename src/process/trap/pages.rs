@@ -33,6 +33,8 @@ pub(crate) enum Slot {
     FreeCallsOfTurn,
     NoopCalls,
     NoopEnded,
+    /// The cycles that readings have added to the time stamp counter.
+    Cycles,
     /// The number of futex addresses that follow.
     Awaited,
 }

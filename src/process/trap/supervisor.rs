@@ -16,6 +16,7 @@ use crate::{
     memory,
     pages::{PAGE, Pages, Slot},
     registers::ptrace,
+    tsc,
 };
 
 /// An intercepted system call. Its thread is suspended until the supervisor responds.
@@ -80,6 +81,7 @@ impl Supervisor {
     pub fn start(launch: &Launch) -> io::Result<Self> {
         let pages = Pages::new()?;
         pages.write(PAGE, clock::code())?;
+        pages.write(tsc::HANDLER, tsc::code())?;
         let Launched { process, listener, is_aslr_disabled, pidfd: handle, output } =
             launch.start()?;
         let processes = BTreeMap::from([(process, handle)]);

@@ -2,7 +2,7 @@
 
 use retrial_trap::{Pid, Syscall};
 
-use super::{Effect, Siginfo, UNCATCHABLE, bit, info::INFO_BYTES, number};
+use super::{Effect, Siginfo, UNCATCHABLE, bit, faults::RESERVED, info::INFO_BYTES, number};
 use crate::{
     descriptors::Object,
     errno::Errno,
@@ -27,10 +27,14 @@ impl Kernel {
     pub fn rt_sigaction(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         let [signal, action, _, size, ..] = call.arguments;
         let signal = number(signal)?.ok_or(Errno(libc::EINVAL))?;
+        let is_reserved = bit(signal) & RESERVED != 0;
+        if is_reserved && action == 0 && size == SET_BYTES {
+            return self.exchange_fault_action(call, None);
+        }
         if action == 0 || size != SET_BYTES || bit(signal) & UNCATCHABLE != 0 {
             return Ok(Outcome::PassThrough);
         }
-        let [handler, flags, _restorer, _mask] = self.read_words(action)?;
+        let new @ [handler, flags, _restorer, mask] = self.read_words(action)?;
         let Process { signals, timers, .. } = self.process_mut();
         let actions = &mut signals.actions;
         for (set, has) in [
@@ -47,6 +51,10 @@ impl Kernel {
             signals.discard(bit(signal));
         }
         timers.on_listened_for(signal);
+        if is_reserved {
+            return self.exchange_fault_action(call, Some(new));
+        }
+        self.leave_reserved_open(action + 3 * SET_BYTES, mask);
         Ok(Outcome::PassThrough)
     }
 

@@ -3,7 +3,7 @@
 use retrial_trap::{Pid, Syscall};
 use syscalls::Sysno;
 
-use super::{Effect, MAX_SIGNAL, Siginfo, UNCATCHABLE, bit};
+use super::{Effect, MAX_SIGNAL, Siginfo, UNCATCHABLE, bit, faults::RESERVED};
 use crate::{
     errno::Errno,
     files,
@@ -83,7 +83,7 @@ impl Kernel {
             Sysno::pselect6 => word(call.arguments[5])?,
             _ => return None,
         };
-        Some(word(address)? & !UNCATCHABLE)
+        Some(word(address)? & !(UNCATCHABLE | RESERVED))
     }
 
     /// Ends the wait of a thread that has a handler to run.
