@@ -73,7 +73,6 @@ const PASS_THROUGH: &[Sysno] = &[
     Sysno::renameat2,
     Sysno::linkat,
     Sysno::symlinkat,
-    Sysno::readlinkat,
     Sysno::faccessat,
     Sysno::faccessat2,
     Sysno::getxattr,
@@ -110,7 +109,6 @@ const PASS_THROUGH: &[Sysno] = &[
 const PASS_THROUGH_ON_X86: &[Sysno] = &[
     Sysno::arch_prctl,
     Sysno::access,
-    Sysno::readlink,
     Sysno::mkdir,
     Sysno::rmdir,
     Sysno::unlink,
@@ -152,6 +150,9 @@ const FREE: &[Sysno] = &[
     Sysno::fstat,
     Sysno::statx,
     Sysno::getdents64,
+    Sysno::readlinkat,
+    #[cfg(target_arch = "x86_64")]
+    Sysno::readlink,
     #[cfg(target_arch = "x86_64")]
     Sysno::stat,
     #[cfg(target_arch = "x86_64")]
@@ -276,6 +277,7 @@ impl Kernel {
             Sysno::ioctl => self.ioctl(call),
             Sysno::fstat => self.stat(FileRef::descriptor(call.arguments[0]), call.arguments[1]),
             FSTATAT => self.stat(FileRef::at(call, call.arguments[3]), call.arguments[2]),
+            Sysno::readlinkat => self.readlink(FileRef::at(call, 0), &call.arguments[2..]),
             Sysno::statx => self.statx(call),
             Sysno::statfs => self.statfs(FileRef::path(call.arguments[0], 0), call.arguments[1]),
             Sysno::fstatfs => {
@@ -326,7 +328,7 @@ impl Kernel {
             Sysno::sendmmsg => self.sendmmsg(call),
             Sysno::recvmmsg => self.recvmmsg(call),
             Sysno::splice => self.splice(call),
-            _ => self.dispatch_rare(name, call),
+            _ => self.dispatch_ipc(name, call).unwrap_or_else(|| self.dispatch_rare(name, call)),
         }
     }
 
@@ -342,6 +344,9 @@ impl Kernel {
             Sysno::signalfd => self.signalfd(call, 0),
             Sysno::open => self.open(FileRef::path(call.arguments[0], call.arguments[1] as i32)),
             Sysno::stat => self.stat(FileRef::path(call.arguments[0], 0), call.arguments[1]),
+            Sysno::readlink => {
+                self.readlink(FileRef::path(call.arguments[0], 0), &call.arguments[1..])
+            }
             Sysno::lstat => {
                 let link = FileRef::path(call.arguments[0], libc::AT_SYMLINK_NOFOLLOW);
                 self.stat(link, call.arguments[1])

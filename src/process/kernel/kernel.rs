@@ -20,6 +20,7 @@ use crate::{
     errno::Errno,
     files,
     futex::Futex,
+    ipc::Ipc,
     metadata::OwnFiles,
     noop::may_be_noop,
     policy::Reported,
@@ -58,6 +59,8 @@ pub(crate) enum Outcome {
     Clone(PendingClone),
     /// Pass `execve` through and prepare the new image.
     Execve,
+    /// Run a call on System V shared memory in the host kernel, and correct its result.
+    SharedMemory,
     /// Terminate the thread (`exit`).
     ExitThread,
     /// Terminate the process (`exit_group`).
@@ -198,6 +201,7 @@ pub(crate) struct Kernel {
     pub deadlocked_at: Option<u64>,
     exit: Option<ExitStatus>,
     pub sandbox: Sandbox,
+    pub ipc: Ipc,
     pub own_files: OwnFiles,
     pub reported: Reported,
     /// `None` unless the observer traces the program.
@@ -288,6 +292,7 @@ impl Kernel {
             deadlocked_at: None,
             exit: None,
             sandbox,
+            ipc: Ipc::default(),
             own_files: OwnFiles::default(),
             reported: Reported::default(),
             printed: OutputLimit::default(),
@@ -572,6 +577,7 @@ impl Kernel {
             Outcome::PassThrough => self.respond(&call, None)?,
             Outcome::Clone(pending) => self.run_clone(pending, &call)?,
             Outcome::Execve => self.execve(&call)?,
+            Outcome::SharedMemory => self.run_shm(&call)?,
             Outcome::ExitThread => self.exit_thread(&call)?,
             Outcome::ExitGroup => self.exit_group(&call)?,
             Outcome::Block(_) => unreachable!("a blocked thread is not runnable"),

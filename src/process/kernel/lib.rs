@@ -28,6 +28,7 @@
 //! | `sockets`, `dns`, `splice` | TCP, UDP, Unix and netlink sockets; DNS; sendfile(2) and splice(2) |
 //! | `files`, `metadata` | writes and fsync(2); stat(2) and getdents(2) |
 //! | `sandbox`, `machine_files`, `paths` | a machine's mounts, user and environment; the host's files behind them; path lookup |
+//! | `ipc` | System V semaphores, message queues and shared memory |
 //! | `hardware` | open(2), uname(2) and the emulated files in `/proc`, `/sys` and `/etc` |
 //! | `memory`, `errno` | access to the caller's memory; error numbers |
 //! | `strace` | describes calls and loaded files, for traces |
@@ -53,6 +54,7 @@ cfg_if::cfg_if! {
         mod errno;
         mod files;
         mod futex;
+        mod ipc;
         mod kernel;
         mod memory;
         mod meter;

@@ -223,6 +223,8 @@ pub(crate) struct OwnFiles {
     written: VecDeque<PathBuf>,
     /// When those were last timestamped, on the machine's clock.
     stamped_at: u64,
+    /// True if the program may have closed a directory to itself, but this process, being root, can still search it.
+    checks_search: bool,
 }
 
 impl OwnFiles {
@@ -320,6 +322,7 @@ impl Kernel {
     /// machine's own directories.
     pub fn change_metadata(&mut self, target: FileRef) -> Result<Outcome, Errno> {
         self.own_file(target, &self.path(target)?)?.ok_or(Errno(libc::EPERM))?;
+        self.own_files.checks_search = rustix::process::geteuid().is_root();
         Ok(Outcome::PassThrough)
     }
 
@@ -460,6 +463,9 @@ impl Kernel {
             {
                 return Err(Errno(libc::ENOENT));
             }
+            Place::Path(path) if self.own_files.checks_search && self.is_closed(&path) => {
+                return Err(Errno(libc::EACCES));
+            }
             Place::Path(path) => {
                 OwnFile { handle: opened.unwrap_or_else(|| self.open_place(&path))?, path }
             }
@@ -468,6 +474,13 @@ impl Kernel {
             return Err(Errno(libc::ENOTDIR));
         }
         Ok(Found::File(file))
+    }
+
+    /// True if one of the program's own directories on the way to this path denies it search permission.
+    fn is_closed(&self, path: &Path) -> bool {
+        let parents = path.ancestors().skip(1).take_while(|it| self.sandbox.is_writable(it));
+        let mut found = parents.filter_map(|it| self.sandbox.open(it).ok()?.metadata().ok());
+        found.any(|it| it.is_dir() && it.mode() & libc::S_IXUSR == 0)
     }
 
     /// Returns the canonical machine path of a file that this process has taken from the program.

@@ -10,7 +10,13 @@ use std::{
 
 use rustix::fs::OFlags;
 
-use crate::{errno::Errno, kernel::Kernel};
+use crate::{
+    descriptors::Object,
+    errno::Errno,
+    hardware::Content,
+    kernel::{Kernel, Outcome},
+    metadata::FileRef,
+};
 
 /// The limit on the symbolic links in one lookup (`MAXSYMLINKS`).
 const MAX_LINKS: u32 = 40;
@@ -146,6 +152,66 @@ impl Kernel {
             left.extend(target.iter().rev().map(Into::into));
         }
         Ok(Place::Path(done))
+    }
+
+    /// readlink(2) and readlinkat(2). `buffer` begins with an address and a capacity. Only the links in `/proc` differ
+    /// from the host's.
+    pub fn readlink(&mut self, link: FileRef, buffer: &[u64]) -> Result<Outcome, Errno> {
+        let named = self.path(link)?;
+        let path = match self.locate(link.descriptor, &named, false) {
+            Ok(Place::Path(path)) if path.starts_with("/proc") => path,
+            _ => return Ok(Outcome::PassThrough),
+        };
+        let (pid, tid) = (self.process().virtual_pid, self.thread().virtual_tid);
+        let number =
+            path.strip_prefix("/proc/self/fd").ok().and_then(|it| it.to_str()?.parse().ok());
+        let target = match (named.file_name().and_then(|name| name.to_str()), number) {
+            _ if matches!(self.content(&path), Content::Missing) => {
+                return Err(Errno(libc::ENOENT));
+            }
+            (Some("self"), _) => pid.to_string().into(),
+            (Some("thread-self"), _) => format!("{pid}/task/{tid}").into(),
+            (_, Some(number)) if !self.is_host_fd(number) => self.object_name(number)?.into(),
+            _ => {
+                self.open_place(&path)?;
+                self.without_host_numbers(self.link_target(&path).ok_or(Errno(libc::EINVAL))?)
+            }
+        };
+        let capacity = usize::try_from(buffer[1] as i32).ok().filter(|capacity| *capacity > 0);
+        let mut bytes = target.into_os_string().into_vec();
+        bytes.truncate(capacity.ok_or(Errno(libc::EINVAL))?);
+        self.write_bytes(buffer[0], &bytes)?;
+        Ok(Outcome::Return(bytes.len() as i64))
+    }
+
+    /// Replaces the host's pid in the path of an open file, or the inode number that names an `O_TMPFILE`.
+    fn without_host_numbers(&self, path: PathBuf) -> PathBuf {
+        let own = Path::new(self.sandbox.host_proc()).join(self.process().id.to_string());
+        if let Ok(rest) = path.strip_prefix(own) {
+            return Path::new(&format!("/proc/{}", self.process().virtual_pid))
+                .iter()
+                .chain(rest)
+                .collect();
+        }
+        let name = path.file_name().unwrap_or_default().as_bytes();
+        if name.starts_with(b"#") && name.ends_with(b" (deleted)") {
+            return path.with_file_name("#0 (deleted)");
+        }
+        path
+    }
+
+    /// Returns what `/proc/self/fd` shows for a virtual descriptor. Its inode number is 0.
+    fn object_name(&mut self, descriptor: u64) -> Result<&'static str, Errno> {
+        let object = self.object(descriptor).map_err(|_| Errno(libc::ENOENT))?;
+        Ok(match self.opened(object).object {
+            Object::Output(_) | Object::Pipe(_) => "pipe:[0]",
+            Object::Socket(_) => "socket:[0]",
+            Object::Random => "/dev/urandom",
+            Object::Eventfd(_) => "anon_inode:[eventfd]",
+            Object::Timerfd(_) => "anon_inode:[timerfd]",
+            Object::Epoll(_) => "anon_inode:[eventpoll]",
+            _ => "anon_inode:[file]",
+        })
     }
 
     fn link_target(&self, path: &Path) -> Option<PathBuf> {

@@ -365,6 +365,7 @@ impl Kernel {
             self.set_exit_status(status);
             return Ok(());
         }
+        self.undo_semaphores(pid);
         self.resume_vfork_parent(id, pid);
         self.reparent_children(id);
         self.hang_up(jobs);

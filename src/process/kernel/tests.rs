@@ -13,6 +13,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use crate::{Hosts, Observer, Output, Program, Termination, Writer, run};
 
 mod policy;
+mod sandbox;
 mod signals;
 mod sockets;
 mod tsc;
@@ -84,7 +85,6 @@ async fn shout(env: Env) {
 }
 
 /// Runs a program on the machine `client`, beside a server named `server`.
-#[allow(clippy::disallowed_methods, reason = "each world needs a thread of its own")]
 fn run_program(seed: u64, file: &str, arguments: &[&str]) -> Ran {
     let directory = tempfile::tempdir().unwrap();
     let private = tempfile::tempdir().unwrap();
@@ -97,6 +97,11 @@ fn run_program(seed: u64, file: &str, arguments: &[&str]) -> Ran {
         host: "client".into(),
         has_disk: false,
     };
+    run_on_machine(seed, program)
+}
+
+#[allow(clippy::disallowed_methods, reason = "each world needs a thread of its own")]
+fn run_on_machine(seed: u64, program: Program) -> Ran {
     let ran = thread::spawn(move || {
         World::run(seed, WorldOptions::default(), |world| async move {
             world.add_machine("server", MachineOptions::default());

@@ -107,6 +107,7 @@ impl FastPaths {
             list.push(0);
         }
         assert!(EXCEPTIONS + list.len() < PAGE, "the data page holds at most 11 exceptions");
+        assert!(FAST_PATH + code().len() <= TRAMPOLINES, "the code ends before the trampolines");
         pages.set(Slot::ExternalBefore, external.before);
         // A zero ends the list.
         let devices = external.devices.iter().take(MAX_DEVICES).flat_map(|it| it.to_ne_bytes());
@@ -174,6 +175,8 @@ core::arch::global_asm!(
     "    je .Lby_path",
     "    cmp eax, {fstatat}",
     "    je .Lby_path",
+    "    cmp eax, {readlink}",
+    "    je .Lreadlink",
     "    cmp eax, {futex}",
     "    je .Lfutex",
     "    mov r11, [r8 + {thread}]",
@@ -208,12 +211,17 @@ core::arch::global_asm!(
     "    mov [r8 + {free_calls}], rcx",
     "    mov [rsp + 16], r11",
     "    jmp .Lreturn",
+    // Its path is in rdi. The registers are swapped back once the path has been examined.
+    ".Lreadlink:",
+    "    xchg rdi, rsi",
+    "    jmp .Lexamine_path",
     // The path is in rsi.
     ".Lby_path:",
     "    cmp edi, {working_directory}",
     "    jne .Lby_status",
+    ".Lexamine_path:",
     "    test rsi, rsi",
-    "    jz .Lintercept",
+    "    jz .Lby_status",
     "    cmp byte ptr [rsi], 0x2f", // "/"
     "    jne .Lby_status",
     "    mov rcx, rsi",
@@ -244,15 +252,24 @@ core::arch::global_asm!(
     "    jne .Lrest_of_exception",
     "    jmp .Lnext_exception",
     ".Lexternal:",
+    "    cmp eax, {readlink}",
+    "    jne .Lcall",
+    "    xchg rdi, rsi",
+    ".Lcall:",
     "    mov r9d, {mark}",
     "    syscall",
-    "    cmp dword ptr [rsp + 16], {openat}",
-    "    je .Ldone",
+    "    cmp dword ptr [rsp + 16], {fstatat}",
+    "    jne .Ldone",
     "    test rax, rax",
     "    jnz .Ldone",
     "    jmp .Lcheck_status",
     // A stat has no side effects, so the call can still be intercepted if the file turns out not to be external.
     ".Lby_status:",
+    "    cmp eax, {readlink}",
+    "    jne .Lnot_readlink",
+    "    xchg rdi, rsi",
+    "    jmp .Lintercept",
+    ".Lnot_readlink:",
     "    cmp eax, {openat}",
     "    je .Lintercept",
     "    mov r9d, {mark}",
@@ -316,6 +333,7 @@ core::arch::global_asm!(
     call_bytes = const SYSTEM_CALL.len(),
     fstat = const libc::SYS_fstat,
     fstatat = const libc::SYS_newfstatat,
+    readlink = const libc::SYS_readlink,
     futex = const libc::SYS_futex,
     wake = const libc::FUTEX_WAKE | libc::FUTEX_PRIVATE_FLAG,
     gettid = const libc::SYS_gettid,

@@ -45,7 +45,8 @@ pub(crate) const REPORT_FLAGS: u32 =
 /// is [`MARK`]. A program that forges the mark sees files without their virtual metadata, but stays confined: that is
 /// the work of Landlock, not of this filter.
 #[cfg(target_arch = "x86_64")]
-pub(crate) const ON_FILES: &[i64] = &[libc::SYS_openat, libc::SYS_newfstatat, libc::SYS_fstat];
+pub(crate) const ON_FILES: &[i64] =
+    &[libc::SYS_openat, libc::SYS_newfstatat, libc::SYS_fstat, libc::SYS_readlink];
 #[cfg(not(target_arch = "x86_64"))]
 pub(crate) const ON_FILES: &[i64] = &[];
 

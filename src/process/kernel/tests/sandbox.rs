@@ -1,0 +1,155 @@
+//! A machine's file system, user and environment, and System V IPC.
+#![allow(clippy::disallowed_methods, reason = "the tests make real files")]
+
+use std::{
+    fs,
+    os::unix::fs::PermissionsExt as _,
+    path::{Path, PathBuf},
+    process::Command,
+};
+
+use tempfile::TempDir;
+
+use super::{run_on_machine, run_program};
+use crate::{MachineFiles, Program, Termination};
+
+/// A machine whose source is `scenario` in a project, in the host's temporary directory.
+struct Machine {
+    host: TempDir,
+    source: PathBuf,
+    inherited: Vec<(&'static str, String)>,
+}
+
+fn write(path: &Path, content: &str, mode: u32) {
+    fs::create_dir_all(path.parent().unwrap()).unwrap();
+    fs::write(path, content).unwrap();
+    fs::set_permissions(path, fs::Permissions::from_mode(mode)).unwrap();
+}
+
+impl Machine {
+    fn new(scenario: &str, mode: u32) -> Machine {
+        let host = tempfile::tempdir().unwrap();
+        let source = host.path().join("project").join(scenario);
+        write(&source.join("logs/old"), "old\n", mode);
+        write(&source.join("../lib/shared"), "shared\n", mode);
+        fs::create_dir(host.path().join("work")).unwrap();
+        Machine { host, source, inherited: Vec::new() }
+    }
+
+    fn program(&self, script: &str) -> Program {
+        let inherited = self.inherited.iter().map(|(name, value)| (name.into(), value.into()));
+        Program {
+            file: "sh".into(),
+            arguments: vec!["-ec".into(), script.into()],
+            environment: Vec::new(),
+            directory: self.host.path().join("work"),
+            files: MachineFiles {
+                source: Some(self.source.clone()),
+                inherited: inherited.collect(),
+                ..MachineFiles::new(self.host.path().join("private"))
+            },
+            host: "client".into(),
+            has_disk: false,
+        }
+    }
+
+    fn run(&self, script: &str) -> String {
+        let ran = run_on_machine(1, self.program(script));
+        assert_eq!(ran.termination, Termination::Exited(0), "{}", ran.printed);
+        ran.printed
+    }
+}
+
+#[test]
+fn a_machine_keeps_its_writes_to_itself_and_across_restarts() {
+    for is_copied in [false, true] {
+        let machine = Machine::new("a,b:c", 0o644);
+        if is_copied {
+            machine.program("").copy_source().unwrap();
+        }
+        let files = "logs/old logs/new /tmp/own ~/own /dev/shm/own /var/tmp/own /run/own";
+        machine.run(&format!("for file in {files}; do echo new >> $file; done"));
+        assert_eq!(machine.run(&format!("cat {files}")), format!("old\n{}", "new\n".repeat(7)));
+        assert_eq!(machine.run("rm -r logs; mkdir logs; ls logs; cat ../lib/shared"), "shared\n");
+        assert_eq!(fs::read_to_string(machine.source.join("logs/old")).unwrap(), "old\n");
+        assert_eq!(Machine::new("a", 0o644).run("ls -A /tmp /dev/shm | wc -w"), "2\n");
+    }
+}
+
+#[test]
+fn everything_else_is_read_only() {
+    let machine = Machine::new("a", 0o644);
+    let source = machine.source.display();
+    let script = format!(
+        "for file in ../lib/shared ../new {source}/logs/old /new /dev/new /etc/passwd /proc/uptime; do
+            if (echo new > $file) 2> /dev/null; then echo $file; fi
+        done; cat {source}/logs/old"
+    );
+    assert_eq!(machine.run(&script), "old\n");
+}
+
+#[test]
+fn a_machine_looks_the_same_from_any_checkout() {
+    let script = "id; umask; pwd -P; env; ls -lai --full-time . logs .. ../lib /tmp ~ /dev /proc /proc/self/fd/
+        stat / /usr /etc/passwd; stat -f . /usr; cat /proc/self/maps; readlink -f /proc/self /dev/stdout; ls /proc/self/
+        sh -c 'cd logs; test ! old -nt ../../lib/shared -a ! old -ot ../../lib/shared'";
+    let one = Machine::new("a", 0o644).run(script);
+    assert!(
+        one.starts_with("uid=1000(retrial) gid=1000(retrial) groups=1000(retrial)\n0022\n"),
+        "{one}"
+    );
+    let mut other = Machine::new("a much longer name", 0o664);
+    let path = format!("{}:/bin:/usr/bin", other.source.display());
+    other.inherited =
+        vec![("PATH", path), ("VIRTUAL_ENV", "/a".into()), ("JAVA_HOME", "/b".into())];
+    let other = other.run(script);
+    assert_eq!(one.lines().zip(other.lines()).find(|(one, other)| one != other), None);
+    assert_eq!(one.len(), other.len());
+}
+
+#[test]
+fn virtual_files_are_found_by_any_path() {
+    let script = "ln -s /proc p; ln -s /dev/urandom r
+        for file in p/uptime ../../../../../proc/uptime /usr/../proc/uptime /proc/self/root/proc/uptime; do cat $file; done
+        (cd /proc/self; read -r pid rest < stat; test $pid -lt 200; test ! -e mountinfo -a ! -e ../1 -a ! -e ../.host/1)
+        head -c 8 r | od -x";
+    let printed = Machine::new("a", 0o644).run(script);
+    assert!(printed.starts_with(&"864000.00 864000.00\n".repeat(4)), "{printed}");
+    assert_eq!(printed, Machine::new("a", 0o644).run(script));
+}
+
+#[test]
+fn permissions_bind_the_user_even_if_root_runs_the_machine() {
+    let script = "mkdir d; :> d/f; chmod 0 d; test ! -e d/f; test ! -r d; chmod 700 d; test -e d/f";
+    Machine::new("a", 0o644).run(script);
+}
+
+#[test]
+fn a_program_finds_the_commands_that_its_caller_would() {
+    let mut machine = Machine::new("a", 0o644);
+    let [venv, tools] = ["venv", "tools"].map(|name| machine.host.path().join(name));
+    write(&venv.join("pyvenv.cfg"), "", 0o644);
+    write(&venv.join("bin/sort"), "#!/bin/sh\necho $0 $VIRTUAL_ENV", 0o755);
+    write(&tools.join("unnamed"), "#!/bin/sh\necho $0", 0o755);
+    write(&machine.source.join("run"), "#!/bin/sh\nsort; un$1", 0o755);
+    let path = format!("{}:{}/bin:/usr/bin:/bin", tools.display(), venv.display());
+    machine.inherited = vec![("PATH", path)];
+    let expected = "/retrial/venv/bin/sort /retrial/venv\n/retrial/bin/unnamed\n";
+    assert_eq!(machine.run("./run named"), expected);
+}
+
+#[test]
+fn system_v_objects_behave_as_on_linux() {
+    let directory = tempfile::tempdir().unwrap();
+    let binary = directory.path().join("ipc");
+    let source = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/ipc.c");
+    assert!(Command::new("cc").args(["-w", source, "-o"]).arg(&binary).status().unwrap().success());
+    let native = Command::new(&binary).output().unwrap();
+    assert_eq!(String::from_utf8_lossy(&native.stdout), "done\n", "on the host");
+    for seed in 1..=3 {
+        let run = || run_program(seed, binary.to_str().unwrap(), &["keys"]);
+        let ran = run();
+        assert_eq!(ran.printed, "done\n");
+        assert_eq!(ran, run());
+    }
+}
