@@ -41,6 +41,8 @@ jobs:
         with:
           python-version: "3.11"
       - uses: mamba-org/setup-micromamba@v2
+      - name: Allow user namespaces
+        run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
       - run: .ci/run
 
   # The first tier includes the stored digests, so this also checks that a seed means the same on every platform.
@@ -56,6 +58,9 @@ jobs:
       - uses: actions/checkout@v5
       - uses: dtolnay/rust-toolchain@stable
       - uses: Swatinem/rust-cache@v2
+      - name: Allow user namespaces
+        if: runner.os == 'Linux'
+        run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
       - run: cargo test --locked
 
   image:
@@ -64,8 +69,11 @@ jobs:
     timeout-minutes: 45
     steps:
       - uses: actions/checkout@v5
+      - name: Allow user namespaces
+        run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
       - run: docker build --tag retrial .
       - name: Run a real program in virtual time, twice
         run: >-
-          docker run --rm --security-opt seccomp=unconfined --volume "$PWD/examples/aiokafka:/work"
+          docker run --rm --security-opt seccomp=unconfined --security-opt apparmor=unconfined
+          --volume "$PWD/examples/aiokafka:/work"
           --entrypoint sh retrial -c 'pip install aiokafka && retrial run . --seeds 1..=2 --twice'
