@@ -10,8 +10,8 @@ use crate::{
     policy,
 };
 
-/// The lowest virtual descriptor, that is, one that this crate emulates. Lower numbers are the host kernel's. The value
-/// leaves room below `FD_SETSIZE` (1024), the limit of select(2).
+/// The preferred numbers of virtual descriptors, which this crate emulates, start here; see [`crate::numbers`]. The
+/// value leaves room below `FD_SETSIZE` (1024), the limit of select(2).
 pub(crate) const FIRST_VIRTUAL_FD: i32 = 600;
 
 /// Builds the rules of the seccomp filter. A call that is in no list is intercepted, and fails with `ENOSYS` if it has
@@ -19,6 +19,7 @@ pub(crate) const FIRST_VIRTUAL_FD: i32 = 600;
 pub(crate) fn filter(has_disk: bool) -> Filter {
     let mut rules: Vec<_> =
         policy::GUARDS.iter().map(|(call, rule)| (call.id() as u32, *rule)).collect();
+    rules.extend(ON_LOCKS.iter().map(|(call, rule)| (call.id() as u32, *rule)));
     if !has_disk {
         rules
             .extend(WRITES.iter().map(|call| (call.id() as u32, Rule::InterceptVirtualOrStdio(0))));
@@ -118,8 +119,29 @@ const PASS_THROUGH_ON_X86: &[Sysno] = &[
 ];
 
 /// Intercepted if the first argument is a virtual descriptor or a standard stream.
-const ON_A_DESCRIPTOR: &[Sysno] =
-    &[Sysno::read, Sysno::readv, Sysno::close, Sysno::ioctl, Sysno::fcntl, Sysno::dup];
+const ON_A_DESCRIPTOR: &[Sysno] = &[Sysno::read, Sysno::readv, Sysno::close, Sysno::fcntl];
+
+/// The commands that neither wait for a lock nor need a virtual descriptor's state. All others are intercepted.
+const ON_LOCKS: &[(Sysno, Rule)] = &[
+    (
+        Sysno::fcntl,
+        Rule::InterceptUnless(
+            1,
+            &[libc::F_GETFD as u32, libc::F_SETLK as u32, libc::F_OFD_SETLK as u32],
+        ),
+    ),
+    (
+        Sysno::flock,
+        Rule::InterceptUnless(
+            1,
+            &[
+                libc::LOCK_UN as u32,
+                (libc::LOCK_SH | libc::LOCK_NB) as u32,
+                (libc::LOCK_EX | libc::LOCK_NB) as u32,
+            ],
+        ),
+    ),
+];
 
 /// fstatat(2), whose name depends on the architecture.
 #[cfg(target_arch = "x86_64")]
@@ -139,7 +161,7 @@ const ON_A_FILE: &[Sysno] = &[
     Sysno::sync_file_range,
 ];
 
-/// Free calls: they never block, take no virtual time and do not end the thread's turn, so the fast path in `trap` may
+/// Free calls: they block only to open a FIFO, take no virtual time and do not end the thread's turn, so the fast path in `trap` may
 /// handle them in the process itself. An interpreter makes thousands of them at start-up.
 const FREE: &[Sysno] = &[
     Sysno::getpid,
@@ -189,6 +211,7 @@ impl Kernel {
     #[allow(clippy::too_many_lines, reason = "a table: one line for each call")]
     pub(crate) fn dispatch(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         let Some(name) = Sysno::new(call.number as usize) else { return Err(self.unknown(call)) };
+        self.begin_call(call);
         self.screen(name, call)?;
         #[cfg(target_arch = "x86_64")]
         if let Some(outcome) = self.dispatch_legacy(name, call) {
@@ -266,13 +289,20 @@ impl Kernel {
             Sysno::sysinfo => self.sysinfo(call),
             Sysno::openat => self.open(FileRef::at(call, call.arguments[2])),
 
+            Sysno::flock if self.is_host_fd(call.arguments[0]) => self.flock(call),
+            _ if ON_A_FILE.contains(&name) && self.is_host_fd(call.arguments[0]) => {
+                Ok(Outcome::PassThrough)
+            }
+            Sysno::prlimit64 if call.arguments[1] as u32 == libc::RLIMIT_NOFILE as u32 => {
+                self.prlimit_open_files(call)
+            }
             Sysno::read | Sysno::readv => self.read(call),
             Sysno::pread64 | Sysno::preadv => self.pread(call),
             Sysno::write | Sysno::writev | Sysno::pwrite64 | Sysno::pwritev => self.write(call),
             Sysno::close => self.close(call),
             Sysno::close_range => self.close_range(call),
             Sysno::dup => self.dup(call),
-            Sysno::dup3 => self.dup3(call, call.arguments[1], call.arguments[2]),
+            Sysno::dup3 => self.dup3(call),
             Sysno::fcntl => self.fcntl(call),
             Sysno::ioctl => self.ioctl(call),
             Sysno::fstat => self.stat(FileRef::descriptor(call.arguments[0]), call.arguments[1]),
@@ -358,7 +388,7 @@ impl Kernel {
                 self.change_metadata(FileRef::path(call.arguments[0], libc::AT_SYMLINK_NOFOLLOW))
             }
             Sysno::creat => self.open(FileRef::path(call.arguments[0], libc::O_WRONLY)),
-            Sysno::dup2 => self.dup3(call, call.arguments[1], 0),
+            Sysno::dup2 => self.dup2(call, 0),
             Sysno::pipe => self.pipe(call, 0),
             Sysno::eventfd => self.eventfd(call, 0),
             Sysno::inotify_init => self.inotify_init(call),

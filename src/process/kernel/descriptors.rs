@@ -10,10 +10,11 @@ use retrial_trap::Syscall;
 
 use crate::{
     Output,
-    calls::FIRST_VIRTUAL_FD,
     errno::Errno,
     files,
     kernel::{Kernel, Outcome},
+    locks::LOCK_COMMANDS,
+    numbers::UNWATCHED,
     polling::Epoll,
     sockets::SocketId,
     time::ClockId,
@@ -57,6 +58,17 @@ pub(crate) enum Object {
     Stub,
 }
 
+impl Object {
+    /// Returns `O_RDONLY`, `O_WRONLY` or `O_RDWR`.
+    fn access_mode(&self) -> i32 {
+        match self {
+            Object::Text(_) | Object::Pipe(PipeEnd { outgoing: None, .. }) => libc::O_RDONLY,
+            Object::Output(_) | Object::Pipe(PipeEnd { incoming: None, .. }) => libc::O_WRONLY,
+            _ => libc::O_RDWR,
+        }
+    }
+}
+
 pub(crate) struct Text {
     pub content: String,
     pub position: usize,
@@ -76,6 +88,11 @@ pub(crate) struct PipeBuffer {
     pub is_write_closed: bool,
     /// True once the read end is closed.
     pub is_read_closed: bool,
+    /// The number of open read ends and write ends of a FIFO; 0 for a pipe, which has one of each.
+    pub readers: usize,
+    pub writers: usize,
+    /// True for a FIFO that has had no writer yet, and therefore does not report a hang-up.
+    pub awaits_writer: bool,
     /// The number of writes, for edge-triggered epoll.
     pub writes: u64,
     /// The number of reads, for edge-triggered epoll.
@@ -87,13 +104,25 @@ pub(crate) struct PipeEnd {
     pub outgoing: Option<Arc<Lock<PipeBuffer>>>,
 }
 
+impl PipeEnd {
+    pub fn new(buffer: &Arc<Lock<PipeBuffer>>, reads: bool, writes: bool) -> Self {
+        let incoming = reads.then(|| Arc::clone(buffer));
+        let outgoing = writes.then(|| Arc::clone(buffer));
+        PipeEnd { incoming, outgoing }
+    }
+}
+
 impl Drop for PipeEnd {
     fn drop(&mut self) {
         if let Some(incoming) = &self.incoming {
-            incoming.lock().is_read_closed = true;
+            let mut buffer = incoming.lock();
+            buffer.readers = buffer.readers.saturating_sub(1);
+            buffer.is_read_closed = buffer.readers == 0;
         }
         if let Some(outgoing) = &self.outgoing {
-            outgoing.lock().is_write_closed = true;
+            let mut buffer = outgoing.lock();
+            buffer.writers = buffer.writers.saturating_sub(1);
+            buffer.is_write_closed = buffer.writers == 0;
         }
     }
 }
@@ -212,13 +241,13 @@ impl Descriptors {
         self.0.get_mut(&number)
     }
 
-    /// Returns the lowest unused virtual descriptor that is at least `from`.
-    fn lowest_unused(&self, from: i32) -> i32 {
-        let mut free = from.max(FIRST_VIRTUAL_FD);
-        while self.0.contains_key(&free) {
-            free += 1;
-        }
-        free
+    /// Returns the numbers whose calls the filter does not intercept; see [`crate::numbers`].
+    pub fn unwatched(&self) -> Vec<i32> {
+        self.0.range(UNWATCHED).map(|(number, _)| *number).collect()
+    }
+
+    pub fn has_unwatched(&self) -> bool {
+        self.0.range(UNWATCHED).next().is_some()
     }
 
     /// Closes the descriptors that have `FD_CLOEXEC`, and returns their objects.
@@ -254,10 +283,10 @@ impl Kernel {
         Ok(descriptor.ok_or(Errno(libc::EBADF))?.object)
     }
 
-    /// True if the descriptor belongs to the host kernel.
+    /// True if the descriptor is not virtual, so that the host kernel knows whether it is open.
     pub fn is_host_fd(&self, number: u64) -> bool {
         let number = number as i32;
-        (0..FIRST_VIRTUAL_FD).contains(&number) && self.process().descriptors.get(number).is_none()
+        number >= 0 && self.process().descriptors.get(number).is_none()
     }
 
     /// True if the descriptor belongs to the host kernel and is open there.
@@ -271,36 +300,52 @@ impl Kernel {
 
     /// Adds an object and returns a new descriptor for it. `flags` are those of open(2).
     pub fn open_object(&mut self, object: Object, flags: u64) -> Result<Outcome, Errno> {
+        Ok(Outcome::Return(self.add_descriptor(object, flags)?.into()))
+    }
+
+    fn add_descriptor(&mut self, object: Object, flags: u64) -> Result<i32, Errno> {
         let flags = flags as i32;
         let id = self.objects.add(object, flags & libc::O_NONBLOCK != 0)?;
-        let number = self.allocate_fd(id, flags & libc::O_CLOEXEC != 0, FIRST_VIRTUAL_FD);
-        Ok(Outcome::Return(number.into()))
+        self.allocate_fd(id, flags & libc::O_CLOEXEC != 0, 0).inspect_err(|_| {
+            self.opened(id).references = 1;
+            self.release_all(vec![id]);
+        })
     }
 
     /// Returns a new descriptor for the object of an existing one. `flags` are those of open(2).
     pub fn reopen(&mut self, number: u64, flags: u64) -> Result<Outcome, Errno> {
         let object = self.object(number)?;
         let closes_on_exec = flags as i32 & libc::O_CLOEXEC != 0;
-        Ok(Outcome::Return(self.allocate_fd(object, closes_on_exec, FIRST_VIRTUAL_FD).into()))
+        Ok(Outcome::Return(self.allocate_fd(object, closes_on_exec, 0)?.into()))
     }
 
-    /// Allocates the lowest unused virtual descriptor that is at least `from` for the object.
-    pub fn allocate_fd(&mut self, object: ObjectId, closes_on_exec: bool, from: i32) -> i32 {
-        self.opened(object).references += 1;
-        let descriptors = &mut self.process_mut().descriptors;
-        let number = descriptors.lowest_unused(from);
-        descriptors.0.insert(number, Descriptor { object, closes_on_exec });
-        number
+    /// Allocates an unused descriptor that is at least `from` for the object; `EMFILE` at the limit.
+    pub fn allocate_fd(
+        &mut self,
+        object: ObjectId,
+        closes_on_exec: bool,
+        from: i32,
+    ) -> Result<i32, Errno> {
+        let number = self.reserve_from(from, closes_on_exec)?;
+        self.insert_descriptor(number, Descriptor { object, closes_on_exec });
+        Ok(number)
+    }
+
+    /// Adds a descriptor whose placeholder has been installed, and closes the virtual one that it replaces.
+    fn insert_descriptor(&mut self, number: i32, descriptor: Descriptor) {
+        self.opened(descriptor.object).references += 1;
+        self.forget_descriptor(number);
+        self.process_mut().descriptors.0.insert(number, descriptor);
     }
 
     /// Opens two objects and stores their descriptors at `at`, as pipe(2) and socketpair(2) do.
     pub fn open_pair(&mut self, ends: [Object; 2], flags: u64, at: u64) -> Result<Outcome, Errno> {
-        let mut address = at;
-        for end in ends {
-            if let Outcome::Return(number) = self.open_object(end, flags)? {
-                self.write_int(address, number as i32)?;
-            }
-            address += 4;
+        // Only the program can close a placeholder, so what can fail is checked before the first is installed.
+        self.write_bytes(at, &self.read_bytes(at, 8)?)?;
+        self.check_room_for_pair()?;
+        for (end, offset) in ends.into_iter().zip([0, 4]) {
+            let number = self.add_descriptor(end, flags)?;
+            self.write_int(at + offset, number)?;
         }
         Ok(Outcome::Return(0))
     }
@@ -314,24 +359,28 @@ impl Kernel {
         self.needs_retry = true;
     }
 
-    pub fn close(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
-        let number = call.arguments[0] as i32;
-        let closed = self.process_mut().descriptors.0.remove(&number);
-        if let Some(closed) = closed {
+    /// Removes the virtual descriptor with this number, if there is one, but not its placeholder.
+    pub fn forget_descriptor(&mut self, number: i32) {
+        if let Some(closed) = self.process_mut().descriptors.0.remove(&number) {
             self.release_all(vec![closed.object]);
         }
-        match number {
-            // The host kernel has a descriptor with this number too.
-            0..FIRST_VIRTUAL_FD => Ok(Outcome::PassThrough),
-            _ if closed.is_some() => Ok(Outcome::Return(0)),
-            _ => Err(Errno(libc::EBADF)),
-        }
+    }
+
+    pub fn close(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+        self.forget_descriptor(call.arguments[0] as i32);
+        // The host kernel closes the placeholder.
+        Ok(Outcome::PassThrough)
     }
 
     pub fn close_range(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         let [first, last, flags, ..] = call.arguments;
         let first = first as u32;
         let last = last as u32;
+        if first > last
+            || flags as u32 & !(libc::CLOSE_RANGE_CLOEXEC | libc::CLOSE_RANGE_UNSHARE) != 0
+        {
+            return Err(Errno(libc::EINVAL));
+        }
         if flags as u32 & libc::CLOSE_RANGE_CLOEXEC != 0 {
             for (number, descriptor) in &mut self.process_mut().descriptors.0 {
                 descriptor.closes_on_exec |= (first..=last).contains(&(*number as u32));
@@ -350,50 +399,59 @@ impl Kernel {
         // Older programs close a standard stream and expect dup(2) to reuse its number.
         let process = self.process().id;
         match (0..STDIO_COUNT).find(|number| !files::is_open(process, *number)) {
-            Some(free) => self.dup3(call, free, 0),
+            Some(free) => self.duplicate(call.arguments[0], free as i32, 0),
             None => self.reopen(call.arguments[0], 0),
         }
     }
 
-    /// dup2(2) and dup3(2).
-    pub fn dup3(&mut self, call: &Syscall, to: u64, flags: u64) -> Result<Outcome, Errno> {
-        let from = call.arguments[0];
-        let number = to as i32;
-        if from as i32 == number {
-            return Ok(if self.is_host_fd(from) {
-                Outcome::PassThrough
-            } else {
-                Outcome::Return(to as i64)
-            });
+    pub fn dup3(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+        let [from, to, flags, ..] = call.arguments.map(|argument| argument as i32);
+        if from == to || flags & !libc::O_CLOEXEC != 0 {
+            return Err(Errno(libc::EINVAL));
         }
-        let descriptor = self.process().descriptors.get(from as i32);
-        let replaced = self.process_mut().descriptors.0.remove(&number);
-        if let Some(descriptor) = descriptor {
-            if to < STDIO_COUNT {
-                self.supervisor.reserve(call, number)?;
-            }
-            self.opened(descriptor.object).references += 1;
-            let closes_on_exec = flags as i32 & libc::O_CLOEXEC != 0;
-            let copy = Descriptor { object: descriptor.object, closes_on_exec };
-            self.process_mut().descriptors.0.insert(number, copy);
+        self.dup2(call, flags)
+    }
+
+    /// dup2(2), with the flags of dup3(2).
+    pub fn dup2(&mut self, call: &Syscall, flags: i32) -> Result<Outcome, Errno> {
+        let [from, to, ..] = call.arguments;
+        if !self.is_host_fd(from) {
+            return self.duplicate(from, to as i32, flags);
         }
-        self.release_all(replaced.into_iter().map(|replaced| replaced.object).collect());
-        let is_host_fd = descriptor.is_none();
-        Ok(if is_host_fd { Outcome::PassThrough } else { Outcome::Return(to as i64) })
+        if !self.is_host_fd(to) && self.is_open_on_host(from) {
+            self.forget_descriptor(to as i32);
+        }
+        Ok(Outcome::PassThrough)
+    }
+
+    /// Makes `to` refer to the object of the virtual descriptor `from`.
+    fn duplicate(&mut self, from: u64, to: i32, flags: i32) -> Result<Outcome, Errno> {
+        let object = self.object(from)?;
+        if to < 0 {
+            return Err(Errno(libc::EBADF));
+        }
+        if from as i32 != to {
+            let closes_on_exec = flags & libc::O_CLOEXEC != 0;
+            self.reserve_at(to, closes_on_exec)?;
+            self.insert_descriptor(to, Descriptor { object, closes_on_exec });
+        }
+        Ok(Outcome::Return(to.into()))
     }
 
     pub fn fcntl(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         let [number, command, argument, ..] = call.arguments;
         if self.is_host_fd(number) {
-            return Ok(Outcome::PassThrough);
+            let is_lock = LOCK_COMMANDS.contains(&(command as i32));
+            return if is_lock { self.lock_record(call) } else { Ok(Outcome::PassThrough) };
         }
         let object = self.object(number)?;
         let argument = argument as i32;
         let number = number as i32;
         let result = match command as i32 {
             libc::F_GETFL => {
-                let is_nonblocking = self.opened(object).is_nonblocking;
-                libc::O_RDWR | if is_nonblocking { libc::O_NONBLOCK } else { 0 }
+                let opened = self.opened(object);
+                opened.object.access_mode()
+                    | if opened.is_nonblocking { libc::O_NONBLOCK } else { 0 }
             }
             libc::F_SETFL => {
                 self.opened(object).is_nonblocking = argument & libc::O_NONBLOCK != 0;
@@ -407,10 +465,16 @@ impl Kernel {
                 if let Some(descriptor) = self.process_mut().descriptors.get_mut(number) {
                     descriptor.closes_on_exec = argument & libc::FD_CLOEXEC != 0;
                 }
-                0
+                // The placeholder has the flag too.
+                return Ok(Outcome::PassThrough);
             }
-            libc::F_DUPFD => self.allocate_fd(object, false, argument),
-            libc::F_DUPFD_CLOEXEC => self.allocate_fd(object, true, argument),
+            libc::F_DUPFD | libc::F_DUPFD_CLOEXEC
+                if u64::from(argument as u32) >= self.descriptor_limit() =>
+            {
+                return Err(Errno(libc::EINVAL));
+            }
+            libc::F_DUPFD => self.allocate_fd(object, false, argument)?,
+            libc::F_DUPFD_CLOEXEC => self.allocate_fd(object, true, argument)?,
             libc::F_GETPIPE_SZ | libc::F_SETPIPE_SZ => PIPE_BYTES as i32,
             _ => return Err(Errno(libc::EINVAL)),
         };

@@ -25,8 +25,29 @@ pub(crate) fn is_open(process: Pid, descriptor: u64) -> bool {
 /// Returns the system call in which a thread is blocked; `None` if it is running or waiting for disk I/O.
 pub(crate) fn blocked_in(process: Pid, thread: Pid) -> Option<u32> {
     status_of(process, thread).find("State:\tS")?;
+    Some(sleeping_call(process, thread)?.0)
+}
+
+/// Returns the number and the arguments of the system call in which a thread sleeps; `None` if it is running.
+pub(crate) fn sleeping_call(process: Pid, thread: Pid) -> Option<(u32, [u64; 6])> {
+    // `0 0x3 0x7ffd2c 0x400 0x0 0x0 0x0 0x7ffd18 0x7f6e4d`
     let call = fs::read_to_string(format!("/proc/{process}/task/{thread}/syscall")).ok()?;
-    call.split(' ').next()?.parse().ok()
+    let mut fields = call.split(' ');
+    let number = fields.next()?.parse().ok()?;
+    let mut arguments = [0; 6];
+    for argument in &mut arguments {
+        *argument = u64::from_str_radix(fields.next()?.strip_prefix("0x")?, 16).ok()?;
+    }
+    Some((number, arguments))
+}
+
+/// Returns the soft and the hard `RLIMIT_NOFILE` of a process.
+pub(crate) fn open_files_limit(process: Pid) -> (u64, u64) {
+    let limits = fs::read_to_string(format!("/proc/{process}/limits")).unwrap_or_default();
+    let line = limits.lines().find_map(|line| line.strip_prefix("Max open files"));
+    let mut numbers = line.unwrap_or_default().split_ascii_whitespace().map(str::parse);
+    let mut next = || numbers.next().and_then(Result::ok).unwrap_or(0);
+    (next(), next())
 }
 
 /// Returns the inode and file offset that back an address; `None` unless it is in a shared mapping.

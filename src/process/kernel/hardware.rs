@@ -75,7 +75,8 @@ impl Kernel {
     pub fn open(&mut self, target: FileRef) -> Result<Outcome, Errno> {
         let flags = target.flags;
         let follows = flags as i32 & libc::O_NOFOLLOW == 0;
-        let path = match self.locate(target.descriptor, &self.path(target)?, follows)? {
+        let (place, file) = self.look_up(target.descriptor, &self.path(target)?, follows)?;
+        let path = match place {
             Place::Path(path) => path,
             Place::Descriptor(number) if self.is_host_fd(number) => {
                 return Ok(Outcome::PassThrough);
@@ -85,6 +86,9 @@ impl Kernel {
         let writes = flags as i32 & (libc::O_WRONLY | libc::O_RDWR) != 0;
         match self.content(&path) {
             Content::Real => {
+                if let Some(fifo) = self.fifo_at(&path, file, flags) {
+                    return self.open_fifo(&fifo, flags);
+                }
                 if writes {
                     self.track_written_file(path);
                 }

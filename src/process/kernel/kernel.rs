@@ -23,6 +23,7 @@ use crate::{
     ipc::Ipc,
     metadata::OwnFiles,
     noop::may_be_noop,
+    numbers::FileState,
     policy::Reported,
     priorities::Priority,
     processes::{Ending, FIRST_PID, PendingClone},
@@ -32,7 +33,7 @@ use crate::{
     strace::Strace,
     time::{LocalClock, SYSCALL_COST},
     timers::Timers,
-    watchdog::{WATCHDOG_INTERVAL, Watchdog},
+    watchdog::Watchdog,
 };
 
 /// The limit on the size of a file, in bytes (`RLIMIT_FSIZE`).
@@ -182,6 +183,7 @@ pub(crate) struct Kernel {
     pub sockets: Sockets,
     pub clock: LocalClock,
     pub objects: Objects,
+    pub files: FileState,
     /// True if blocked calls must be retried because something they may wait for has changed.
     pub needs_retry: bool,
     /// Wakes this future.
@@ -279,6 +281,7 @@ impl Kernel {
             sockets: Sockets::default(),
             clock: LocalClock::new(env.clock.as_ref()),
             objects: Objects::new(),
+            files: FileState::default(),
             needs_retry: false,
             waker: Waker::noop().clone(),
             syncs: Vec::new(),
@@ -357,6 +360,7 @@ impl Kernel {
                 continue;
             }
             match self.pick_runnable() {
+                Some(thread) if self.has_lost_lock(thread) => {}
                 Some(thread) => self.resume(thread)?,
                 None => {
                     if self.idle().is_pending() {
@@ -385,7 +389,7 @@ impl Kernel {
         let mut has_run = false;
         while self.exit.is_none() && self.is_running() {
             has_run = true;
-            let notification = self.supervisor.next(WATCHDOG_INTERVAL)?;
+            let notification = self.next_notification()?;
             if notification.is_some() {
                 self.charge_noop_calls();
             }
@@ -434,6 +438,11 @@ impl Kernel {
             Ok(Outcome::Return(value)) => self.supervisor.complete(call, value),
             Err(Errno(error)) => self.supervisor.complete(call, -i64::from(error)),
             Ok(Outcome::PassThrough) => self.supervisor.pass_through(call),
+            // The open of a FIFO.
+            Ok(Outcome::Block(wait)) => {
+                self.thread_mut().state = ThreadState::Blocked(*call, wait);
+                Ok(())
+            }
             Ok(other) => unreachable!("a free call cannot have the outcome {other:?}"),
         }
     }
@@ -498,7 +507,7 @@ impl Kernel {
         }
     }
 
-    fn handle_call(&mut self, index: usize, call: Syscall) {
+    pub fn handle_call(&mut self, index: usize, call: Syscall) {
         self.current = index;
         let state = match self.dispatch(&call) {
             Ok(Outcome::Block(wait)) => ThreadState::Blocked(call, wait),

@@ -24,6 +24,8 @@
 //! | `futex`, `time` | futex(2); clocks and sleeps |
 //! | `noop` | calls without side effects, which a process handles on its fast path |
 //! | `descriptors` | the descriptor table: dup(2), close(2), fcntl(2) |
+//! | `numbers` | the numbers of virtual descriptors, and `RLIMIT_NOFILE` |
+//! | `fifos`, `locks` | named pipes; waits for file locks |
 //! | `streams`, `polling` | read(2) and write(2) on pipes, eventfds and timerfds; poll(2), select(2), epoll(7) |
 //! | `sockets`, `dns`, `splice` | TCP, UDP, Unix and netlink sockets; DNS; sendfile(2) and splice(2) |
 //! | `files`, `metadata` | writes and fsync(2); stat(2) and getdents(2) |
@@ -52,7 +54,10 @@ cfg_if::cfg_if! {
         mod hardware;
         mod descriptors;
         mod errno;
+        mod fifos;
         mod files;
+        mod locks;
+        mod numbers;
         mod futex;
         mod ipc;
         mod kernel;

@@ -415,7 +415,7 @@ fn pipe_readiness(end: &PipeEnd) -> Readiness {
         if !incoming.bytes.is_empty() {
             ready.events |= IN;
         }
-        if incoming.is_write_closed {
+        if incoming.is_write_closed && !incoming.awaits_writer {
             ready.events |= HANG_UP;
         }
         ready.edge += incoming.writes + u64::from(incoming.is_write_closed);

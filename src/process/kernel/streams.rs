@@ -295,6 +295,8 @@ impl Kernel {
                 if let Some(descriptor) = self.process_mut().descriptors.get_mut(number as i32) {
                     descriptor.closes_on_exec = request as libc::Ioctl == libc::FIOCLEX;
                 }
+                // The placeholder has the flag too.
+                return Ok(Outcome::PassThrough);
             }
             _ if self.as_socket(object).is_some() => {
                 self.socket_ioctl(u64::from(request as u32), argument)?;

@@ -12,6 +12,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 use crate::{Hosts, Observer, Output, Program, Termination, Writer, run};
 
+mod descriptors;
 mod policy;
 mod sandbox;
 mod signals;
@@ -478,7 +479,12 @@ fn a_program_changes_the_mode_of_its_own_files_only() {
 #[test]
 #[ignore = "needs Linux 5.19 and ptrace"]
 fn a_wait_that_is_not_simulated_is_named() {
-    let ran = run_program(1, "sh", &["-c", "mkfifo pipe; cat pipe"]);
+    let source = r#"int main() {
+        mkfifo("pipe", 0600);
+        dup2(open("pipe", O_PATH), 500);
+        open("/proc/self/fd/500", O_RDONLY);
+    }"#;
+    let ran = policy::run_c(1, source, &[]);
     let Termination::Failed(sentence) = ran.termination else { panic!("{ran:?}") };
     assert!(sentence.starts_with("it waits in the system call openat"), "{sentence}");
 }

@@ -40,7 +40,7 @@ impl Watchdog {
         if let Some(call) = call.filter(|_| self.blocked_checks == MAX_BLOCKED_CHECKS) {
             let name = calls::name(call);
             return Err(format!(
-                "it waits in the system call {name}, for a lock on a file or for a named pipe. These are not simulated"
+                "it waits in the system call {name} for something that is not simulated, such as a named pipe of the host"
             ));
         }
         let is_stuck =

@@ -9,7 +9,8 @@ pub enum Rule {
     Intercept,
     /// Intercept it if the argument with this index is a virtual descriptor, that is, at least [`Filter::first_virtual_fd`].
     InterceptVirtual(u8),
-    /// Intercept it if the argument with this index is a virtual descriptor or a standard stream (0, 1 or 2).
+    /// Intercept it if the argument with this index is a virtual descriptor or a standard stream (0, 1 or 2), or
+    /// if [`Supervisor::divert`](crate::Supervisor::divert) has marked it.
     InterceptVirtualOrStdio(u8),
     /// Fail it with this error number (`SECCOMP_RET_ERRNO`).
     Errno(u16),
@@ -29,7 +30,7 @@ pub enum Rule {
 pub struct Filter {
     /// Rules by system call number. The first that decides applies.
     pub rules: Vec<(u32, Rule)>,
-    /// The lowest virtual descriptor, which the supervisor emulates. `RLIMIT_NOFILE` keeps real ones below it.
+    /// The lowest descriptor that the rules treat as virtual, that is, as one that the supervisor may emulate.
     pub first_virtual_fd: u32,
 }
 
@@ -58,6 +59,9 @@ const ON_FAULTS: &[i64] =
 const ON_FAULTS: &[i64] = &[];
 
 pub(crate) const MARK: u32 = 0x7e71_a1ed;
+
+/// The upper half of the descriptor of a call that has been diverted from a placeholder.
+pub(crate) const DIVERTED: u32 = 0x7e71_d1fe;
 
 /// A classic BPF instruction (`struct sock_filter`).
 pub(crate) type Instruction = libc::sock_filter;
@@ -168,6 +172,8 @@ impl Filter {
                 INTERCEPT,
             ],
             Rule::InterceptVirtualOrStdio(argument) => vec![
+                load(ARGUMENTS + 8 * u32::from(argument) + 4),
+                jump(IS_EQUAL, DIVERTED, 5, 0),
                 load_descriptor(argument),
                 jump(IS_AT_LEAST, 1 << 31, 2, 0),
                 jump(IS_AT_LEAST, self.first_virtual_fd, 2, 0),
@@ -183,6 +189,7 @@ impl Filter {
 mod tests {
     use super::*;
 
+    const UPPER_HALF: u32 = ARGUMENTS + 4;
     const SIXTH: u32 = ARGUMENTS + 8 * 5;
 
     /// Interprets the BPF program for a call of the native architecture.
@@ -198,6 +205,7 @@ mod tests {
                         NUMBER => number,
                         ARCHITECTURE => THIS_ARCHITECTURE,
                         ARGUMENTS => first_argument as u32,
+                        UPPER_HALF => (first_argument >> 32) as u32,
                         SIXTH => 0,
                         other => panic!("nothing is at {other}"),
                     }
@@ -239,6 +247,7 @@ mod tests {
             (4, 0, intercepted),
             (4, 2, intercepted),
             (4, 3, run),
+            (4, i64::from(DIVERTED) << 32 | 3, intercepted),
             (4, 700, intercepted),
             (4, -1, run),
             (5, 0, libc::SECCOMP_RET_ERRNO | 38),

@@ -86,7 +86,6 @@ struct Prepared {
     root: Option<PreparedRoot>,
     confinement: Option<Confinement>,
     filter: Vec<Instruction>,
-    open_files: u64,
     max_file_bytes: u64,
 }
 
@@ -131,7 +130,6 @@ impl Launch<'_> {
             root: self.root.map(Root::prepare).transpose()?,
             confinement: Confinement::new(self.writable)?,
             filter: self.filter.compile(),
-            open_files: u64::from(self.filter.first_virtual_fd),
             max_file_bytes: self.max_file_bytes,
         };
         // SAFETY: the child calls only async-signal-safe functions, as required after `fork` in a multithreaded
@@ -221,13 +219,14 @@ impl Prepared {
             check(libc::dup2(self.output.as_raw_fd(), 2))?;
             for (resource, limit) in [
                 (libc::RLIMIT_STACK, STACK_BYTES),
-                (libc::RLIMIT_NOFILE, self.open_files),
                 (libc::RLIMIT_FSIZE, self.max_file_bytes),
                 (libc::RLIMIT_CORE, 0),
             ] {
                 let limit = libc::rlimit { rlim_cur: limit, rlim_max: limit };
                 check(libc::setrlimit(resource, &limit))?;
             }
+            let (rlim_cur, rlim_max) = crate::OPEN_FILES;
+            check(libc::setrlimit(libc::RLIMIT_NOFILE, &libc::rlimit { rlim_cur, rlim_max }))?;
             // Descriptors and ignored signals survive execve(2). The C library would not reset its own two signals.
             let flags = libc::CLOSE_RANGE_CLOEXEC;
             check(libc::syscall(libc::SYS_close_range, 3, u32::MAX, flags) as libc::c_int)?;
@@ -278,7 +277,7 @@ unsafe fn report_to_parent(report: RawFd, number: i32, descriptor: Option<RawFd>
 }
 
 #[allow(clippy::disallowed_methods, reason = "a real program's stdin is the real /dev/null")]
-pub(crate) fn open_null() -> io::Result<OwnedFd> {
+fn open_null() -> io::Result<OwnedFd> {
     Ok(std::fs::File::open("/dev/null")?.into())
 }
 

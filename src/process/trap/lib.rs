@@ -20,6 +20,7 @@
 //! | `filter` | compiles the seccomp BPF filter |
 //! | `restart` | runs a call with different arguments, using ptrace(2) |
 //! | `spawn`, `delivery` | creates processes and delivers signals, with the ids that the supervisor chooses |
+//! | `descriptors` | placeholders for emulated descriptors; file locks |
 //! | `image` | patches a process after `execve` |
 //! | `clock` | the replacements for the vDSO's functions |
 //! | `tsc` | the handler that emulates `rdtsc` |
@@ -32,6 +33,7 @@
 mod clock;
 mod confinement;
 mod delivery;
+mod descriptors;
 mod fast_path;
 mod filter;
 mod image;
@@ -51,6 +53,7 @@ mod tsc;
 pub use clock::ClockPage;
 pub use confinement::has_landlock;
 pub use delivery::{Held, RawSiginfo};
+pub use descriptors::{FileLock, OPEN_FILES};
 pub use fast_path::ExternalFiles;
 pub use filter::{Filter, Rule};
 pub use launch::Launch;

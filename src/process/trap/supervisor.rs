@@ -3,16 +3,18 @@
 use std::{
     collections::{BTreeMap, VecDeque},
     io,
-    os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd},
+    os::fd::{AsRawFd, BorrowedFd, OwnedFd},
     thread,
     time::Duration,
 };
 
 use crate::{
     ClockPage, Launch, NoopCalls, NoopConditions, Pid, clock,
+    descriptors::{Placeholder, link},
     fast_path::{CallSite, ExternalFiles, FastPaths},
+    filter::DIVERTED,
     image,
-    launch::{Launched, kill, open_null, open_pidfd},
+    launch::{Launched, kill, open_pidfd},
     memory,
     pages::{PAGE, Pages, Slot},
     registers::ptrace,
@@ -30,7 +32,7 @@ pub struct Syscall {
     pub arguments: [u64; 6],
     /// The address after the system call instruction.
     return_address: u64,
-    id: u64,
+    pub(crate) id: u64,
 }
 
 /// An event in a supervised program.
@@ -57,7 +59,7 @@ pub enum ExitStatus {
 #[derive(Debug)]
 pub struct Supervisor {
     first: Pid,
-    listener: OwnedFd,
+    pub(crate) listener: OwnedFd,
     is_aslr_disabled: bool,
     processes: BTreeMap<Pid, OwnedFd>,
     /// Calls that arrived while waiting for a specific thread.
@@ -66,8 +68,8 @@ pub struct Supervisor {
     pub(crate) deferred_signals: Vec<(Pid, i32)>,
     /// The processes that have exited and have not been reaped, so that the host does not reuse their pids.
     zombies: Vec<Pid>,
-    /// The highest real descriptor, through which the shared pages are passed across `execve`.
-    spare: i32,
+    first_virtual_fd: i32,
+    pub(crate) placeholder: Placeholder,
     pages: Pages,
     fast_paths: FastPaths,
     _output: OwnedFd,
@@ -80,6 +82,7 @@ impl Supervisor {
     /// Fails on kernels before Linux 5.19, or if a container forbids seccomp notifications.
     pub fn start(launch: &Launch) -> io::Result<Self> {
         let pages = Pages::new()?;
+        let placeholder = Placeholder::new()?;
         pages.write(PAGE, clock::code())?;
         pages.write(tsc::HANDLER, tsc::code())?;
         let Launched { process, listener, is_aslr_disabled, pidfd: handle, output } =
@@ -94,7 +97,8 @@ impl Supervisor {
             queued: VecDeque::new(),
             deferred_signals: Vec::new(),
             zombies: Vec::new(),
-            spare: launch.filter.first_virtual_fd as i32 - 1,
+            first_virtual_fd: launch.filter.first_virtual_fd as i32,
+            placeholder,
             pages,
             fast_paths: FastPaths::default(),
             _output: output,
@@ -173,6 +177,10 @@ impl Supervisor {
         let result =
             unsafe { libc::ioctl(self.listener.as_raw_fd(), request, &raw mut notification) };
         if result == 0 {
+            let first = &mut notification.data.args[0];
+            if *first >> 32 == u64::from(DIVERTED) {
+                *first = u64::from(*first as u32);
+            }
             return Ok(Some(Syscall {
                 thread: notification.pid as Pid,
                 number: notification.data.nr as u32,
@@ -218,7 +226,12 @@ impl Supervisor {
     /// Passes an `execve` through and prepares the new image: its clocks follow [`Self::set_clock`], and `random`
     /// becomes its `AT_RANDOM` bytes. Returns false if the call failed, in which case the old program continues.
     pub fn execve(&mut self, call: &Syscall, process: Pid, random: [u8; 16]) -> io::Result<bool> {
-        self.add_fd(call, self.pages.memory(), self.spare)?;
+        // The shared pages cross `execve` in a descriptor whose `close` the filter allows.
+        let spare = (3..self.first_virtual_fd).find(|number| link(process, *number).is_none());
+        let Some(spare) = spare.filter(|it| self.add_fd(call, self.pages.memory(), *it).is_ok())
+        else {
+            return self.complete(call, -i64::from(libc::EMFILE)).map(|()| false);
+        };
         let options = libc::PTRACE_O_TRACEEXEC as usize;
         ptrace(libc::PTRACE_SEIZE, call.thread, 0, options)?;
         // Stop the thread after the call, even if it fails.
@@ -230,7 +243,7 @@ impl Supervisor {
             image::wait_for_exec(call.thread, process)?
         };
         if status >> 16 != libc::PTRACE_EVENT_EXEC {
-            image::close(call.thread, self.spare)?;
+            image::close(call.thread, spare)?;
             image::detach(call.thread)?;
             return Ok(false);
         }
@@ -239,16 +252,10 @@ impl Supervisor {
         ptrace(libc::PTRACE_INTERRUPT, process, 0, 0)?;
         ptrace(libc::PTRACE_CONT, process, 0, 0)?;
         image::wait_for_stop(process)?;
-        let pages = image::prepare(process, self.spare, random)?;
+        let pages = image::prepare(process, spare, random)?;
         self.fast_paths.on_exec(process, pages);
         image::detach(process)?;
         Ok(true)
-    }
-
-    /// Occupies a descriptor number in the caller with `/dev/null`, so that the kernel does not allocate a number that
-    /// the supervisor emulates.
-    pub fn reserve(&self, call: &Syscall, number: i32) -> io::Result<()> {
-        self.add_fd(call, open_null()?.as_fd(), number)
     }
 
     /// Installs a descriptor in the caller under this number, without close-on-exec.

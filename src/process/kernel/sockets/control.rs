@@ -220,7 +220,7 @@ impl Kernel {
         closes_on_exec: bool,
     ) -> Option<i32> {
         match right {
-            Right::Virtual(object) => Some(self.allocate_fd(*object, closes_on_exec, 0)),
+            Right::Virtual(object) => self.allocate_fd(*object, closes_on_exec, 0).ok(),
             Right::Host(file) => {
                 self.supervisor.install_fd(call, file.as_fd(), closes_on_exec).ok()
             }
