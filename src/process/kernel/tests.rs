@@ -13,6 +13,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use crate::{Hosts, Observer, Output, Program, Termination, Writer, run};
 
 mod descriptors;
+mod fuzz;
 mod policy;
 mod sandbox;
 mod signals;

@@ -34,14 +34,20 @@ fn beside_the_tests() -> PathBuf {
     std::env::current_exe().unwrap().parent().unwrap().to_owned()
 }
 
-/// Compiles a C program, and runs it on a machine.
-pub(super) fn run_c(seed: u64, source: &str, arguments: &[&str]) -> Ran {
+/// Compiles a C program. Returns its directory, which must be kept, and its path.
+pub(super) fn build_c(source: &str) -> (tempfile::TempDir, String) {
     let directory = tempfile::tempdir_in(beside_the_tests()).unwrap();
     let [file, binary] = ["main.c", "main"].map(|name| directory.path().join(name));
     fs::write(&file, format!("{PRELUDE}{source}")).unwrap();
     let built = Command::new("cc").args(["-w", "-pthread", "-o"]).args([&binary, &file]).status();
     assert!(built.unwrap().success());
-    run_program(seed, binary.to_str().unwrap(), arguments)
+    (directory, binary.to_str().unwrap().to_owned())
+}
+
+/// Compiles a C program, and runs it on a machine.
+pub(super) fn run_c(seed: u64, source: &str, arguments: &[&str]) -> Ran {
+    let (_directory, binary) = build_c(source);
+    run_program(seed, &binary, arguments)
 }
 
 #[test]
