@@ -40,8 +40,9 @@ pub(crate) fn filter(has_disk: bool) -> Filter {
     Filter { rules, first_virtual_fd: FIRST_VIRTUAL_FD as u32 }
 }
 
-/// Passed through: these affect only the process's own memory, files or credentials.
+/// Passed through, for the reason above each group. [`policy::GUARDS`] limits the arguments of some.
 const PASS_THROUGH: &[Sysno] = &[
+    // The caller's own memory. Its layout repeats because address space layout randomisation is off.
     Sysno::mmap,
     Sysno::munmap,
     Sysno::mprotect,
@@ -58,6 +59,7 @@ const PASS_THROUGH: &[Sysno] = &[
     Sysno::munlockall,
     Sysno::membarrier,
     Sysno::memfd_create,
+    // The caller's own attributes, which no call here can take from the host or show to another process.
     Sysno::rt_sigaction,
     Sysno::sigaltstack,
     Sysno::prctl,
@@ -68,6 +70,7 @@ const PASS_THROUGH: &[Sysno] = &[
     Sysno::umask,
     Sysno::truncate,
     Sysno::copy_file_range,
+    // Names and attributes of files. They never block, and Landlock and the read-only mounts confine the changes.
     Sysno::mkdirat,
     Sysno::unlinkat,
     Sysno::renameat,
@@ -82,6 +85,7 @@ const PASS_THROUGH: &[Sysno] = &[
     Sysno::listxattr,
     Sysno::llistxattr,
     Sysno::flistxattr,
+    // The caller's credentials, which its user namespace fixes and `PR_SET_NO_NEW_PRIVS` keeps it from raising.
     Sysno::getuid,
     Sysno::geteuid,
     Sysno::getgid,
@@ -98,6 +102,7 @@ const PASS_THROUGH: &[Sysno] = &[
     Sysno::setresgid,
     Sysno::setgroups,
     Sysno::capset,
+    // Constants of Linux, and the caller's own limits.
     Sysno::sched_get_priority_max,
     Sysno::sched_get_priority_min,
     Sysno::prlimit64,
