@@ -89,17 +89,19 @@ static void make_calls(int count, char **numbers) {
     signal(SIGPIPE, SIG_IGN);
     setitimer(ITIMER_REAL, &(struct itimerval) {{0, 2000}, {0, 2000}}, 0);
     open_objects();
-    long number = 0;
+    for (int i = 0; i < COUNT(structures); i++) scramble(structures[i]);
+    long number = 0, self = getpid(), a[6];
     for (int round = 0; round < 200; round++) {
-        long a[6];
         if (round % 4 == 0) number = atol(numbers[next() % count]);
-        for (int i = 0; i < 6; i++) a[i] = argument();
+        /* Most calls fail at their first bad argument, so each is tried again with some of them changed. */
+        for (int i = 0; i < 6; i++) if (round % 4 == 0 || next() % 2) a[i] = argument();
         if (next() % 2) a[0] = ANY(descriptors);
-        for (int i = 0; i < COUNT(structures); i++) scramble(structures[i]);
+        scramble(ANY(structures));
         /* That would end the first process too. */
         if (number == SYS_kill && (int) a[0] == -1) continue;
-        dprintf(2, "%ld(%#lx, %#lx, %#lx, %#lx, %#lx, %#lx)\n", number, a[0], a[1], a[2], a[3], a[4], a[5]);
+        fprintf(stderr, "%ld(%#lx, %#lx, %#lx, %#lx, %#lx, %#lx)\n", number, a[0], a[1], a[2], a[3], a[4], a[5]);
         syscall(number, a[0], a[1], a[2], a[3], a[4], a[5]);
+        if (getpid() != self) _exit(0);
     }
 }
 

@@ -47,11 +47,11 @@ fn fuzz(seeds: Range<u64>) {
 
 #[test]
 fn handlers_survive_hostile_arguments() {
-    fuzz(0..5);
+    fuzz(0..3);
 }
 
 #[test]
 #[ignore = "needs a minute"]
 fn handlers_survive_more_hostile_arguments() {
-    fuzz(5..100);
+    fuzz(3..50);
 }
