@@ -3,6 +3,7 @@
  * Each of the processes opens one object of every kind and then makes random calls, which a timer interrupts if they
  * block. The first process kills it if it has lost that timer. Every call is printed before it is made. */
 #include <netinet/in.h>
+#include <pthread.h>
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
 #include <sys/inotify.h>
@@ -17,6 +18,8 @@
 #define ANY(array) (array)[next() % COUNT(array)]
 
 static unsigned long state;
+static char **numbers;
+static int count;
 static long descriptors[24], structures[16][32];
 
 static const long NUMBERS[] = {
@@ -57,12 +60,12 @@ static void scramble(long *words) {
 }
 
 static void open_objects(void) {
-    int ends[6], count = 0;
+    int ends[6];
     struct sockaddr_in address = {AF_INET, htons(4000), {htonl(INADDR_LOOPBACK)}};
     pipe(ends);
     socketpair(AF_UNIX, SOCK_STREAM, 0, ends + 2);
     socketpair(AF_UNIX, SOCK_DGRAM, 0, ends + 4);
-    for (int i = 0; i < 6; i++) write(descriptors[count++] = ends[i], "some bytes", 10);
+    for (int i = 0; i < 6; i++) write(descriptors[i] = ends[i], "some bytes", 10);
     int listener = socket(AF_INET, SOCK_STREAM, 0), client = socket(AF_INET, SOCK_STREAM, 0);
     int datagrams = socket(AF_INET, SOCK_DGRAM, 0);
     bind(listener, (void *) &address, sizeof address);
@@ -77,41 +80,51 @@ static void open_objects(void) {
         eventfd(1, 0), timerfd_create(CLOCK_REALTIME, 0), signalfd(-1, &(sigset_t) {{1 << 9}}, 0), inotify_init(),
         open("file", O_RDWR | O_CREAT | O_TRUNC, 0600), open(".", O_RDONLY), open("fifo", O_RDWR),
         open("/proc/meminfo", O_RDONLY), open("/dev/urandom", O_RDWR)};
-    memcpy(descriptors + count, others, sizeof others);
+    memcpy(descriptors + COUNT(ends), others, sizeof others);
     syscall(SYS_timer_create, CLOCK_MONOTONIC, 0, ends);
 }
 
 static void on_alarm(int unused) {}
 
-static void make_calls(int count, char **numbers) {
-    setsid();
-    sigaction(SIGALRM, &(struct sigaction) {.sa_handler = on_alarm}, 0);
-    signal(SIGPIPE, SIG_IGN);
-    setitimer(ITIMER_REAL, &(struct itimerval) {{0, 2000}, {0, 2000}}, 0);
-    open_objects();
-    for (int i = 0; i < COUNT(structures); i++) scramble(structures[i]);
+static void *make_calls(void *unused) {
     long number = 0, self = getpid(), a[6];
     for (int round = 0; round < 200; round++) {
         if (round % 4 == 0) number = atol(numbers[next() % count]);
         /* Most calls fail at their first bad argument, so each is tried again with some of them changed. */
         for (int i = 0; i < 6; i++) if (round % 4 == 0 || next() % 2) a[i] = argument();
         if (next() % 2) a[0] = ANY(descriptors);
+        if (next() % 8 == 0) a[1 + next() % 2] = ANY(descriptors);
         scramble(ANY(structures));
-        /* That would end the first process too. */
-        if (number == SYS_kill && (int) a[0] == -1) continue;
+        /* That could end the first process too. */
+        if (number == SYS_kill && (int) a[0] < 0) continue;
         fprintf(stderr, "%ld(%#lx, %#lx, %#lx, %#lx, %#lx, %#lx)\n", number, a[0], a[1], a[2], a[3], a[4], a[5]);
         syscall(number, a[0], a[1], a[2], a[3], a[4], a[5]);
         if (getpid() != self) _exit(0);
     }
+    return 0;
 }
 
-int main(int count, char **words) {
+static void run_process(int has_thread) {
+    setsid();
+    sigaction(SIGALRM, &(struct sigaction) {.sa_handler = on_alarm}, 0);
+    signal(SIGPIPE, SIG_IGN);
+    setitimer(ITIMER_REAL, &(struct itimerval) {{0, 2000}, {0, 2000}}, 0);
+    open_objects();
+    for (int i = 0; i < COUNT(structures); i++) scramble(structures[i]);
+    /* A second thread closes and changes what the first one waits for. */
+    if (has_thread) pthread_create(&(pthread_t) {0}, 0, make_calls, 0);
+    make_calls(0);
+}
+
+int main(int length, char **words) {
+    numbers = words + 3;
+    count = length - 3;
     for (int process = 0; process < atoi(words[2]); process++) {
         state = atol(words[1]) << 32 | process;
         state = next();
         int child = fork();
         if (child == 0) {
-            make_calls(count - 3, words + 3);
+            run_process(process % 2);
             _exit(0);
         }
         for (int wait = 0; wait < 10 && waitpid(child, 0, WNOHANG) == 0; wait++) usleep(5000);
