@@ -5,7 +5,10 @@ use std::{ops::Range, panic::catch_unwind};
 use retrial_trap::Rule;
 use syscalls::Sysno;
 
-use super::{policy::{build_c, run_c}, run_program};
+use super::{
+    policy::{build_c, run_c},
+    run_program,
+};
 use crate::{Termination, calls};
 
 /// The number of processes for each seed. Each makes up to 200 calls.
