@@ -41,6 +41,9 @@ pub(crate) fn fixed_files() -> &'static [(&'static str, String)] {
             ("/proc/cpuinfo", "processor\t: 0\nmodel name\t: Retrial\ncpu MHz\t\t: 2000.000\n\n"),
             ("/proc/loadavg", "0.00 0.00 0.00 1/1 100\n"),
             ("/proc/mounts", "/dev/root / ext4 rw 0 0\n"),
+            // A JVM uses IPv6 only if it finds an interface here.
+            ("/proc/net/if_inet6", "00000000000000000000000000000001 01 80 10 80       lo\n"),
+            ("/proc/sys/net/core/somaxconn", "4096\n"),
             ("/proc/uptime", "864000.00 864000.00\n"),
             ("/sys/devices/system/cpu/online", "0\n"),
             ("/sys/devices/system/cpu/possible", "0\n"),

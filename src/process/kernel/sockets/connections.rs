@@ -2,7 +2,6 @@
 
 use std::collections::VecDeque;
 
-use retrial_env::Address;
 use retrial_trap::Syscall;
 
 use super::{
@@ -20,7 +19,7 @@ use crate::{
 const TYPE_FLAGS: i32 = libc::SOCK_NONBLOCK | libc::SOCK_CLOEXEC;
 
 /// The largest backlog (`net.core.somaxconn`).
-pub(super) const MAX_BACKLOG: usize = 4096;
+const MAX_BACKLOG: usize = 4096;
 
 /// Checks the first three arguments of socket(2) or socketpair(2).
 fn family_and_kind(call: &Syscall) -> Result<(Family, Kind), Errno> {
@@ -58,13 +57,23 @@ impl Kernel {
     pub fn socket(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         let (family, kind) = family_and_kind(call)?;
         let id = self.sockets.add(Socket::new(family, kind))?;
-        self.open_socket(id, call.arguments[1])
+        self.open_socket(id, call.arguments[1]).inspect_err(|_| self.close_socket(id))
     }
 
-    /// Returns a new descriptor for a socket, or closes the socket if there is none to be had.
+    /// Returns the first descriptor for a socket. A failure leaves the socket as it is.
     fn open_socket(&mut self, id: SocketId, flags: u64) -> Result<Outcome, Errno> {
-        let opened = self.open_object(Object::Socket(id), flags & TYPE_FLAGS as u64);
-        opened.inspect_err(|_| self.close_socket(id))
+        let outcome = self.open_object(Object::Stub, flags & TYPE_FLAGS as u64)?;
+        if let Outcome::Return(number) = outcome {
+            self.attach(number as u64, id)?;
+        }
+        Ok(outcome)
+    }
+
+    /// Puts a socket behind a descriptor that was opened for a stub.
+    fn attach(&mut self, number: u64, id: SocketId) -> Result<(), Errno> {
+        let object = self.object(number)?;
+        self.opened(object).object = Object::Socket(id);
+        Ok(())
     }
 
     pub fn socketpair(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
@@ -72,7 +81,6 @@ impl Kernel {
         let (Family::Unix, kind) = family_and_kind(call)? else {
             return Err(Errno(libc::EOPNOTSUPP));
         };
-        self.write_bytes(address, &[0; 8])?;
         let one = self.sockets.add(Socket::new(Family::Unix, kind))?;
         let other = self.sockets.add(Socket::new(Family::Unix, kind));
         let other = other.inspect_err(|_| self.close_socket(one))?;
@@ -83,8 +91,15 @@ impl Kernel {
             socket.peer = Some(Name::unbound(Family::Unix));
             socket.peer_credentials = Some(credentials);
         }
-        let ends = [one, other].map(Object::Socket);
-        self.open_pair(ends, flags & TYPE_FLAGS as u64, address)
+        let opened =
+            self.open_pair([Object::Stub, Object::Stub], flags & TYPE_FLAGS as u64, address);
+        let numbers =
+            opened.and_then(|_| Ok([self.read_int(address)?, self.read_int(address + 4)?]));
+        let numbers = numbers
+            .inspect_err(|_| [one, other].into_iter().for_each(|id| self.close_socket(id)))?;
+        self.attach(numbers[0] as u64, one)?;
+        self.attach(numbers[1] as u64, other)?;
+        Ok(Outcome::Return(0))
     }
 
     pub fn bind(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
@@ -152,16 +167,14 @@ impl Kernel {
             self.write_address(&peer.encode(socket.family), address, length)?;
         }
         // Without a free descriptor, the connection stays in the queue.
-        let outcome = self.open_object(Object::Socket(accepted), flags)?;
+        let outcome = self.open_socket(accepted, flags)?;
         if let State::Listening { queue, .. } = &mut self.sockets[id].state {
             queue.pop_front();
         }
         self.needs_retry = true;
-        if let Some(peer) = peer.inet()
-            && let Some(host) = self.hosts.host_at(peer.ip())
-        {
+        if let Some(origin) = self.sockets[accepted].origin.take() {
             let connection = self.sockets.next_connection();
-            let is_observed = self.observer.on_accept(connection, &Address::new(host, peer.port()));
+            let is_observed = self.observer.on_accept(connection, &origin);
             self.sockets[accepted].observed = is_observed.then_some(connection);
         }
         Ok(outcome)

@@ -302,7 +302,9 @@ impl Kernel {
             Some(listener) if !self.sockets[listener].has_room() => return,
             Some(listener) => {
                 let (local, peer) = (Some(Name::Inet(to)), Name::Inet(from));
-                let accepted = self.sockets[listener].offspring(State::Local(id), local, peer);
+                let mut accepted = self.sockets[listener].offspring(State::Local(id), local, peer);
+                accepted.origin =
+                    self.sockets[id].observed.map(|_| Address::new(&*self.host, from.port()));
                 self.sockets.enqueue(listener, accepted).ok()
             }
             None => None,

@@ -31,7 +31,7 @@ use std::{
     net::SocketAddr,
 };
 
-use retrial_env::{BoxFuture, Listener, Stream};
+use retrial_env::{Address, BoxFuture, Listener, Stream};
 
 use self::{
     address::Name, control::Credentials, inbox::Inbox, options::Options, remote::Remote,
@@ -125,6 +125,8 @@ pub(crate) struct Socket {
     options: Options,
     /// `SO_PEERCRED`. For a listener, those of the process that called listen(2).
     peer_credentials: Option<Credentials>,
+    /// The machine that a connection came from, for the observer to hear of when it is accepted.
+    origin: Option<Address>,
     /// The number by which the observer knows the connection; `None` if it is not observed.
     observed: Option<u64>,
     /// See [`Readiness::edge`].
@@ -150,6 +152,7 @@ impl Socket {
             error: None,
             options: Options::default(),
             peer_credentials: None,
+            origin: None,
             observed: None,
             edge: 0,
         }

@@ -145,14 +145,15 @@ impl Kernel {
             let polled = listener.accept().as_mut().poll(&mut Context::from_waker(waker));
             let Poll::Ready(accepted) = polled else { return };
             // An error affects only that connection.
-            let Ok((stream, from)) = accepted else { continue };
-            let ip = self.hosts.address_of(&from.host).unwrap_or(Ipv4Addr::LOCALHOST);
-            let from = SocketAddr::new(ip.into(), from.port);
+            let Ok((stream, origin)) = accepted else { continue };
+            let ip = self.hosts.address_of(&origin.host).unwrap_or(Ipv4Addr::LOCALHOST);
+            let from = SocketAddr::new(ip.into(), origin.port);
             let to = SocketAddr::new(self.own_ip().into(), port);
             if let Some(listener) = self.sockets.receiver(Kind::Stream, from, to) {
                 let state = State::Remote(Remote::new(stream));
-                let socket =
+                let mut socket =
                     self.sockets[listener].offspring(state, Some(Name::Inet(to)), Name::Inet(from));
+                socket.origin = Some(origin);
                 // At the limit on sockets, the connection is closed.
                 let _ = self.sockets.enqueue(listener, socket);
                 self.needs_retry = true;

@@ -15,6 +15,7 @@
 #include <string.h>
 #include <sys/epoll.h>
 #include <sys/ioctl.h>
+#include <sys/resource.h>
 #include <sys/sendfile.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -211,6 +212,18 @@ static void interrupted_write(void) {
     ualarm(0, 0);
 }
 
+static void no_descriptors(void) {
+    int server = bound(SOCK_STREAM, "127.0.0.1", 0), last = -1;
+    struct sockaddr_in at = own(server);
+    CHECK(!listen(server, 1) && !connect(socket(AF_INET, SOCK_STREAM, 0), AT(at)));
+    if (CHECK(!setrlimit(RLIMIT_NOFILE, &(struct rlimit){700, 700}))) return;
+    for (int fd; (fd = socket(AF_UNIX, SOCK_STREAM, 0)) >= 0;) last = fd;
+    FAILS(EMFILE, accept(server, 0, 0));
+    close(last);
+    FAILS(EMFILE, socketpair(AF_UNIX, SOCK_STREAM, 0, ends));
+    CHECK(accept(server, 0, 0) == last);
+}
+
 static void splicing(void) {
     int file = open("file", O_RDWR | O_CREAT, 0600), pipe_ends[2];
     off_t offset = 1;
@@ -299,5 +312,6 @@ int main(int count, char **words) {
     setbuf(stdout, 0);
 #define CASE(name) if (!strcmp(words[1], #name)) name(), puts("done");
     CASE(unix_names) CASE(rights) CASE(datagrams) CASE(loopback) CASE(dual_stack) CASE(whole_transfers)
+    CASE(no_descriptors)
     CASE(interrupted_write) CASE(splicing) CASE(options) CASE(polling) CASE(interfaces) CASE(other_machines)
 }

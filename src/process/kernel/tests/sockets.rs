@@ -66,6 +66,16 @@ fn a_blocking_call_transfers_everything_or_times_out() {
 }
 
 #[test]
+fn an_interrupted_write_returns_what_it_wrote() {
+    as_on_linux("interrupted_write");
+}
+
+#[test]
+fn a_connection_waits_while_there_is_no_descriptor_for_it() {
+    as_on_linux("no_descriptors");
+}
+
+#[test]
 fn sendfile_and_splice_move_data_and_offsets() {
     as_on_linux("splicing");
 }
