@@ -160,8 +160,8 @@ pub fn directory(ended: Ended, edits: &[Edit]) {
         world.add_machine("broker", MachineOptions::default());
         put_files(&env_of(&world, "broker").await, &files);
         world.kill("broker");
-        world.add_machine("strangers", MachineOptions::default());
-        let untrusted_env = env_of(&world, "strangers").await;
+        world.add_machine("untrusted", MachineOptions::default());
+        let untrusted_env = env_of(&world, "untrusted").await;
         let broker = Address::new("broker", 9092);
         let config = small_segments(&broker);
         world.start("broker", |env| Box::pin(open(env, config)));

@@ -87,11 +87,11 @@ pub async fn serve(env: Env, config: NodeConfig, stop: oneshot::Receiver<()>) {
 pub fn simulated<F: Future<Output = ()>>(pairs: Pairs, attack: impl FnOnce(Fixture) -> F + Send) {
     in_a_world(|world| async move {
         let broker = Address::new("broker", 9092);
-        for name in ["honest", "strangers", "broker"] {
+        for name in ["honest", "untrusted", "broker"] {
             world.add_machine(name, MachineOptions::default());
         }
         let honest = env_of(&world, "honest").await;
-        let untrusted_env = env_of(&world, "strangers").await;
+        let untrusted_env = env_of(&world, "untrusted").await;
         let (stop, stopped) = oneshot::channel();
         let config = node(&broker, pairs);
         world.start("broker", |env| Box::pin(serve(env, config, stopped)));
@@ -122,7 +122,7 @@ pub fn over_tcp<F: Future<Output = ()> + Send + 'static>(pairs: Pairs, attack: f
         let (stop, stopped) = oneshot::channel();
         let served = tokio::spawn(serve(env.clone(), node(&broker, pairs), stopped));
         let env_of = |name| Env { rng: env.rng.child(name), ..env.clone() };
-        let (honest, untrusted_env) = (env_of("honest"), env_of("strangers"));
+        let (honest, untrusted_env) = (env_of("honest"), env_of("untrusted"));
         attack(Fixture { broker, well_behaved: honest, untrusted_env, simulated: false }).await;
         stop.send(()).unwrap();
         served.await.unwrap();
