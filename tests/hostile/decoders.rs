@@ -301,3 +301,9 @@ fn a_damaged_leader_epoch_fails_no_assertion() {
     let change = Change::Reseal { batch: 235, at: 205, bytes: vec![255; 4] };
     bodies::directory(Ended::Clean, &[Edit { file: 214, change }]);
 }
+
+/// This edit replaces the last segment of a log by a copy of an earlier one.
+#[test]
+fn a_segment_under_the_wrong_name_fails_no_assertion() {
+    bodies::directory(Ended::Clean, &[Edit { file: 136, change: Change::Copy { offset: 25 } }]);
+}

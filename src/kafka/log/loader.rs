@@ -91,7 +91,8 @@ impl Log {
         let bases = log.remove_segments_below_start(files.bases)?;
         let invalid_indexes = log.load_segments(&bases, options.wall_time)?;
         match log.recover(&invalid_indexes, options, log.first_to_check(options), &mut recovery) {
-            // Data before the recovery point is corrupt: the disk lost a synced write, or a sector went bad.
+            // Data before the recovery point is corrupt: the disk lost a synced write, a sector went bad, or a file was
+            // replaced.
             Err(LogError::Corrupt { .. }) => {
                 recovery = Recovery { corrupt_before_recovery_point: true, ..Recovery::default() };
                 log.recover(&invalid_indexes, options, 0, &mut recovery)?;

@@ -347,11 +347,25 @@ impl Segment {
         end
     }
 
+    /// True if a batch of this segment can have `offset` (`LogSegment.canConvertToRelativeOffset`).
+    fn can_hold(&self, offset: Offset) -> bool {
+        offset >= self.base && offset - self.base <= i64::from(i32::MAX)
+    }
+
     /// Returns the offset after the last batch, from the headers past the last index entry.
+    ///
+    /// A batch that cannot belong to this segment is corrupt. Its checksum does not cover its offset, and the file may
+    /// have been copied under the wrong name.
     pub(crate) fn read_next_offset(&self) -> Result<Offset> {
         let mut next = self.base;
         let mut scan = self.scan_from(self.index.last_position());
         while let Some(found) = scan.expect_next()? {
+            if !self.can_hold(found.header.last_offset()) {
+                let reason = "its offset is outside the range of its segment";
+                let source = BatchError::BadRecord { index: 0, reason };
+                let path = self.path.clone();
+                return Err(LogError::Corrupt { path, position: found.position, source });
+            }
             next = found.header.next_offset();
         }
         Ok(next)
@@ -379,7 +393,7 @@ impl Segment {
                 Err(ScanError::Log(error)) => return Err(error),
             };
             let header = found.header;
-            let fits = header.last_offset() - self.base <= i64::from(i32::MAX);
+            let fits = self.can_hold(header.last_offset());
             // Offsets or epochs that decrease are left over from before the file was truncated and written again.
             let stale = header.base_offset < recovered.end || header.leader_epoch < epoch;
             if stale || header.last_offset_delta < 0 || !fits {

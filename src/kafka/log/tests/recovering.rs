@@ -282,6 +282,39 @@ fn a_lying_sync_loses_only_the_tail_of_the_log() {
 }
 
 #[test]
+fn a_last_segment_with_the_batches_of_another_is_truncated() {
+    for shutdown in [Shutdown::Clean, Shutdown::Unclean] {
+        // Without index entries, nothing but the offsets reveals the copy.
+        let sparse = TopicConfig { index_interval_bytes: 4096, ..rolling() };
+        let mut log = Fixture::with(sparse.clone());
+        log.fill(8);
+        log.flush();
+        let first = log.disk.bytes(LOG);
+        log.disk.edit("orders-0/00000000000000000006.log", |bytes| *bytes = first);
+        let mut log = Fixture::open(log.disk.clone(), sparse, &options(8, shutdown));
+        assert_eq!(log.recovery.truncated.map(|cut| cut.offset), Some(Offset(6)));
+        assert_eq!((log.recovery_point(), log.contents().len()), (Offset(6), 6));
+        assert_eq!(log.append(&batch(&[b"x"])).unwrap().first_offset, Offset(6));
+    }
+}
+
+#[test]
+fn a_last_batch_with_an_offset_outside_its_segment_is_truncated() {
+    for offset in [-5, 2, 3 + (1 << 31)] {
+        let mut log = Fixture::with(rolling());
+        log.fill(5);
+        log.flush();
+        let size = batch(&[b"x"]).len();
+        log.disk.edit("orders-0/00000000000000000003.log", |bytes| {
+            retrial_protocol::batch::assign(&mut bytes[size..], Offset(offset), LeaderEpoch(0));
+        });
+        let log = Fixture::open(log.disk.clone(), rolling(), &options(5, Shutdown::Clean));
+        assert!(log.recovery.corrupt_before_recovery_point, "{offset}");
+        assert_eq!((log.end_offset(), log.contents().len()), (Offset(4), 4), "{offset}");
+    }
+}
+
+#[test]
 fn a_start_beyond_the_end_empties_the_log() {
     let mut log = Fixture::new();
     log.append(&batch(&[b"x"])).unwrap();
