@@ -134,6 +134,18 @@ fn every_exemption_of_the_invariants_has_a_case() {
 }
 
 #[test]
+fn a_leader_keeps_the_high_watermark_that_it_had_as_a_follower() {
+    // b2 leads with the high watermark of its checkpoint, so only b1 reports that offset 1 is committed again.
+    let history = "c makes b1,b2; b1 leads 0@0; b2 follows b1 0; b1 writes 0 0; b1 writes 1 0; b2 copies 0 0; b2 copies 1 0;
+        b1 shows 2; b1 recovers 1; c elects b1 unclean; b1 leads 1@1; b1 shows 1;
+        c elects b2 unclean; b2 leads 2@2; b1 follows b2 2; b1 copies 1 0; b1 shows 2;
+        c elects b1; b1 leads 3@2; b2 follows b1 3; wait 5000; trial checks";
+    assert_eq!(check(history).0, None);
+    let stuck = check(&history.replace("b1 copies 1 0; b1 shows 2", "b1 copies 1 0")).0.unwrap();
+    assert!(stuck.contains("ends at 2 on b1, committed up to 1"), "{stuck}");
+}
+
+#[test]
 fn an_upgrade_is_covered_only_if_the_group_was_rebalancing() {
     let covers = |history: &str| {
         let history = history_of(&lines(history));

@@ -40,8 +40,7 @@ impl<'a> Partition<'a> {
         let replica = self.replica(node);
         replica.leads = Some((epoch, event.id));
         replica.compared = replica.compared.min(same_upto);
-        // High watermarks from before this term do not count.
-        replica.high_watermark = Offset(0);
+        replica.inherits_high_watermark = true;
         detected
     }
 
@@ -248,8 +247,8 @@ impl<'a> Partition<'a> {
         setup: &Setup,
     ) -> Vec<Detected> {
         let replica = self.replica(&event.node);
-        let before = replica.high_watermark;
-        replica.high_watermark = offset;
+        let before = std::mem::replace(&mut replica.high_watermark, offset);
+        let is_first_of_term = std::mem::take(&mut replica.inherits_high_watermark);
         let from = replica.compared;
         replica.compared = from.max(offset);
         let Some((epoch, since)) = replica.leads else {
@@ -257,7 +256,7 @@ impl<'a> Partition<'a> {
         };
         let mut detected = Vec::new();
         self.examine(Invariant::HighWatermarkRises);
-        if offset < before {
+        if offset < before && !is_first_of_term {
             let node = &event.node;
             let what = format!("high watermark of {} on {node}: {before} to {offset}", self.id);
             let why = vec![

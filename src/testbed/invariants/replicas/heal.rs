@@ -97,7 +97,7 @@ fn unequal(partition: &Partition<'_>, leader: &str, recent: EventId) -> Option<U
     let mut committed =
         partition.committed.end().max(partition.compared_from).max(leads.high_watermark);
     // A leader that keeps the high watermark from its checkpoint reports none during its term, but its followers do.
-    if leads.high_watermark == Offset(0) {
+    if leads.inherits_high_watermark || leads.high_watermark == Offset(0) {
         let followed = partition.replicas.values().map(|replica| replica.high_watermark);
         committed = followed.fold(committed, Offset::max);
     }

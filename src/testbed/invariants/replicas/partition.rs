@@ -19,7 +19,10 @@ pub(crate) struct Replica<'a> {
     pub(super) synced: Offset,
     /// The truncation or append under the current leader that it must sync next.
     pub(super) pending_sync: Option<&'a Event>,
+    /// The last high watermark that it has reported, in any role.
     pub(super) high_watermark: Offset,
+    /// True if it has reported no high watermark since it last began to lead.
+    pub(super) inherits_high_watermark: bool,
     /// The log has been compared with the committed batches up to here.
     pub(super) compared: Offset,
     /// The epoch in which it leads, and since when.
