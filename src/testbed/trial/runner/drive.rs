@@ -495,11 +495,21 @@ impl Driver {
 
     /// Returns the disk of the broker with the longest log of the partition.
     fn longest_log(&self, partition: &TopicPartition) -> Option<DiskControl> {
-        let disks = self.placement.brokers().map(|broker| self.world.disk(&broker));
-        disks.max_by_key(|disk| {
+        let brokers = self.placement.brokers().filter(|it| !self.may_have_stray(it, partition));
+        brokers.map(|broker| self.world.disk(&broker)).max_by_key(|disk| {
             let batches = contents(disk, partition);
             // Each replica compacts its log independently.
             (batches.last().map(|batch| batch.last), batches.len())
+        })
+    }
+
+    /// True if the broker's directory of this name may belong to a deleted topic. A broker that was down during the
+    /// deletion keeps the directory until it gets a replica of the new topic.
+    fn may_have_stray(&self, broker: &NodeName, partition: &TopicPartition) -> bool {
+        self.progress.with_timelines(|timelines| {
+            let partitions = &timelines.partitions;
+            partitions.was_recreated(partition)
+                && !partitions.last(partition).replicas().contains(broker)
         })
     }
 
@@ -511,7 +521,7 @@ impl Driver {
         let added = self.plan.added_brokers().into_iter().map(|(name, _)| NodeName::from(name));
         for broker in self.placement.brokers().chain(added) {
             let disk = self.world.disk(&broker);
-            for partition in partitions.clone() {
+            for partition in partitions.clone().filter(|it| !self.may_have_stray(&broker, it)) {
                 let batches = contents(&disk, partition);
                 if !batches.is_empty() {
                     let found = LogChange::Found { batches }.of(partition.clone());
