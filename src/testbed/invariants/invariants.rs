@@ -123,6 +123,7 @@ impl<'a> Invariants<'a> {
         !violation.records.is_empty()
             && violation.records.iter().all(|record| {
                 waived.clone().any(|it| it.violation.records.contains(record))
+                    || exemptions::of_late_batch(model, record) == Some(exemption)
                     || group.is_some_and(|group| {
                         exemptions::of_lag(model, &self.replicas, group, record)
                             .contains(&exemption)

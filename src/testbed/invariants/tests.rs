@@ -14,6 +14,9 @@ const REPLICAS: &str =
 const MEMBER: &str = "shop acks 0; shop ends; billing/1 boots";
 /// The end of a trial that stalls before the group has read that record.
 const STALL: &str = "wait 60000; still billing is behind; log 0";
+/// A share group whose coordinator has a slow link, and whose second leader finds no state.
+const INITIALISED: &str = "is-a-share-group; b3 admits billing/1-7 billing/1; b3 suffers delay; b1 serves 0 reset-to-earliest; \
+    b1 locks 0 billing/1 1; billing/1 is-notified 0 accepted; b2 serves 0 reset-to-earliest; b2 locks 0 billing/1 1";
 
 /// Each case is an exemption, a history that uses it, and a replacement after which an invariant is violated.
 const CASES: &str = "
@@ -47,6 +50,8 @@ producer-state-expired: shop initialises till; b1 takes 7@0/1 7@1:abort/2; wait 
 late-transaction-request: shop ends; till initialises till; till opens; b1 takes 7@0/1; till acks 0;
     b1 decides till commit requested; b1 takes 7@1:commit/1; till ends abort; till ends; billing/1 ends; still nothing; log 0 end=2;
     b1 holds orders-0 2 7@0 7@1:commit | takes 7@1:commit/1 => takes 7@1:commit/2
+outcome-loaded: c makes T b1,b2,b3; shop initialises till; shop opens; shop acks 0; b1 writes T 0 0; b2 copies T 0 0;
+    c elects T b2; b2 leads T 1@1; shop ends commit | b2 copies T 0 0; c elects T b2; b2 leads T 1@1 => c elects T b2; b2 leads T 1@0
 deposed-leader: REPLICAS; c elects b2; b2 leads 1@2; billing/1 starts 1 seek; billing/1 errs OffsetOutOfRangeException;
     billing/1 starts 0 reset-to-earliest | b2 leads 1@2 => b2 leads 1@2; b1 follows b2 1
 deposed-leader: is-a-share-group; b1 serves 0 committed; b2 serves 0 committed; b2 locks 0 billing/1 1;
@@ -55,6 +60,10 @@ offsets-removed: b1 accepts billing/1 orders-0@1; b1 forgets orders-0; b2 loads 
     | forgets orders-0 => forgets orders-1
 late-share-state-deletion: is-a-share-group; is-deleted-by-step-0; MEMBER; step 0; b1 admits billing/1-7 billing/1; STALL
     | step 0 => step 0; wait 60000
+late-share-state-initialisation: INITIALISED | b2 serves 0 reset-to-earliest => b2 serves 0 committed
+late-share-state-initialisation: INITIALISED | b3 suffers delay => b2 suffers delay
+late-share-state-initialisation: INITIALISED
+    | b3 suffers delay; b1 serves 0 reset-to-earliest => b1 serves 0 reset-to-earliest; b3 suffers delay
 stale-commit: shop acks 0..1; shop ends; billing/1 boots; billing/1 joins 1 orders-0; b1 accepts billing/1 orders-0@1;
     b1 accepts billing/1 orders-0@0; STALL 1 | b1 accepts billing/1 orders-0@0 => wait 1
 static-leader-missed-partitions: is-static; b1 generation 1 billing/1=; c makes b1; MEMBER; b1 admits m billing/1;
@@ -109,7 +118,7 @@ fn check(history: &str) -> (Option<String>, Vec<String>) {
 #[test]
 fn an_exemption_applies_within_its_scope_and_not_outside() {
     let mut wrong = Vec::new();
-    for case in CASES.trim().replace("\n    ", " ").lines() {
+    for case in CASES.trim().replace("\n    ", " ").replace("INITIALISED", INITIALISED).lines() {
         let (name, rest) = case.split_once(": ").unwrap();
         let (history, twin) = rest.split_once(" | ").unwrap();
         let (old, new) = twin.split_once(" => ").unwrap();
@@ -128,7 +137,9 @@ fn an_exemption_applies_within_its_scope_and_not_outside() {
 #[test]
 fn every_exemption_of_the_invariants_has_a_case() {
     let own = Exemption::ALL.iter().skip_while(|it| **it != Exemption::UncleanElection);
-    for exemption in own.filter(|it| **it != Exemption::UpgradeDuringRebalance) {
+    // These cover only violations of guarantees, and have tests of their own.
+    let apart = [Exemption::UpgradeDuringRebalance, Exemption::BatchRenumbered];
+    for exemption in own.filter(|it| !apart.contains(it)) {
         assert!(CASES.contains(&format!("\n{exemption}: ")), "{exemption}");
     }
 }
@@ -158,4 +169,47 @@ fn an_upgrade_is_covered_only_if_the_group_was_rebalancing() {
     assert!(covers(&format!("b1 rebalances; {upgrade}; billing/2 joins 2 orders-0")));
     assert!(!covers(&format!("{upgrade}; billing/2 joins 2 orders-0")));
     assert!(!covers(&format!("b1 rebalances; {upgrade}; b1 rebalances; billing/2 joins 3")));
+}
+
+/// Asserts that the exemption covers the record in the history, and after none of the replacements.
+fn assert_covers_only(exemption: Exemption, record: &str, history: &str, twins: &[(&str, &str)]) {
+    let covers = |history: &str| {
+        let history = history_of(&lines(history));
+        let violation = Violation::new("", "", Cause::Unexplained).of([record.parse().unwrap()]);
+        Invariants::of(&history).covers(&Model::of(&history), exemption, "orders", &violation)
+    };
+    assert!(covers(history));
+    for (old, new) in twins {
+        assert!(history.contains(old), "{old}");
+        assert!(!covers(&history.replace(old, new)), "{old} => {new}");
+    }
+}
+
+#[test]
+fn a_late_batch_is_covered_only_if_the_next_transaction_has_its_partition_and_epoch() {
+    let history =
+        "shop initialises till; shop opens; shop sends shop#0; shop ends abort; shop opens;
+        shop sends shop#1; b1 takes 7@0; b1 takes 7@1; b1 takes 7@2:commit; shop ends commit;
+        log 0..1 end=3; b1 holds orders-0 3 7@0 7@1 7@2:commit";
+    let twins = [
+        ("shop sends shop#1; b1 takes 7@0", "b1 takes 7@0; shop sends shop#1"),
+        ("takes 7@2:commit", "takes 7@2:commit/1"),
+        ("shop ends abort", "shop ends abort; shop crashes; shop boots; shop initialises till"),
+    ];
+    assert_covers_only(Exemption::LateTransactionRequest, "orders-0@0", history, &twins);
+}
+
+#[test]
+fn a_duplicate_is_covered_only_if_a_failure_renumbered_it_and_it_is_not_committed() {
+    let history = "shop initialises till; shop opens; shop sends shop#0; shop sends shop#1;
+        shop is-rejected orders-0@shop#0 OutOfOrderSequenceException; b1 takes 7@0#1 7@1#2 7@2:abort; shop ends abort;
+        log 0=shop#1 1=shop#1 end=3; b1 holds orders-0 3 7@0 7@1 7@2:abort";
+    let twins = [
+        ("7@1#2", "7@1#1"),
+        ("7@1#2", "7@1/1#2"),
+        ("OutOfOrderSequenceException", "TimeoutException"),
+        ("orders-0@shop#0", "orders-1@shop#0"),
+        (":abort", ":commit"),
+    ];
+    assert_covers_only(Exemption::BatchRenumbered, "orders-0@1", history, &twins);
 }

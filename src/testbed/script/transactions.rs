@@ -46,8 +46,10 @@ fn batch(word: &str) -> TransactionalBatch {
     }
 }
 
-/// Parses a batch, perhaps with the epochs of its producer and its coordinator: `7@2:commit/3/1`.
+/// Parses a batch, perhaps with the epochs of its producer and its coordinator, `7@2:commit/3/1`, or with its base
+/// sequence: `7@2#5`.
 fn taken(word: &str) -> LogChange {
+    let (word, base_sequence) = word.split_once('#').unwrap_or((word, "0"));
     let mut parts = word.split('/');
     let batch = batch(parts.next().unwrap());
     let producer_epoch = parts.next().map_or(0, |epoch| epoch.parse().unwrap());
@@ -58,7 +60,7 @@ fn taken(word: &str) -> LogChange {
         epoch: 0,
         checksum: 0,
         producer_id: batch.producer_id,
-        base_sequence: 0,
+        base_sequence: base_sequence.parse().unwrap(),
         transaction: Some(TransactionPart {
             producer_epoch,
             marker: batch.marker.map(|it| (it, coordinator_epoch)),

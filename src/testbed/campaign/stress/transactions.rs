@@ -2,8 +2,8 @@
 
 use proptest::{prelude::*, test_runner::TestRng};
 use retrial_plan::{
-    Action, EventName, Guarantee, Plan, ProducerApp, ProducerExit, Span, SpanRange, Start,
-    TextTemplate,
+    Action, EventName, Exemption, Guarantee, Plan, ProducerApp, ProducerExit, Span, SpanRange,
+    Start, TextTemplate,
 };
 
 use super::parts::{
@@ -12,7 +12,7 @@ use super::parts::{
 };
 use crate::actors::{config, topic_name, up_to, writer};
 use crate::blank::{set, topic};
-use crate::claims::holds;
+use crate::claims::{except, holds};
 use crate::fault_patterns::{FaultPattern, FaultSchedule, one_of};
 use crate::nemeses::{named, step, when};
 
@@ -47,6 +47,7 @@ fn keep_transactions(plan: &mut Plan, rng: &mut TestRng) -> bool {
     let claims =
         [TransactionsAtomic, TransactionsInOrder, NoHangingTransaction, LastStableOffsetAdvances];
     plan.expectations.extend(claims.map(|guarantee| holds(guarantee, &topic_name(0))));
+    except(&mut plan.expectations, &[NoDuplicateAppend], &[Exemption::BatchRenumbered]);
     let is_second = rng.random_bool(0.6);
     set(plan, "transaction-version", if is_second { "2" } else { "1" });
     is_second
@@ -154,4 +155,9 @@ pub(super) fn late_requests(plan: &mut Plan, rng: &mut TestRng) {
     FaultSchedule { patterns, has_late_packets, ..fault_schedule(plan, &[], OF_TRANSACTIONS) }
         .add_to(plan, rng);
     add_reader(plan, "early", 0, RACKS[0], rng);
+    if !has_late_packets {
+        // A held batch may outlast the abort of its transaction, and arrive in the next one.
+        let claims = [Guarantee::TransactionsAtomic, Guarantee::ReadCommitted];
+        except(&mut plan.expectations, &claims, &[Exemption::LateTransactionRequest]);
+    }
 }

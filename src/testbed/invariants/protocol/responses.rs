@@ -7,7 +7,7 @@ use retrial_history::{
     ProgramEvent, RecordId, ReplicaChange, TransactionResult,
 };
 use retrial_model::{Model, OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
-use retrial_plan::Cause;
+use retrial_plan::{Cause, Exemption};
 use retrial_types::{Offset, SortedMap, TopicPartition};
 use rustc_hash::FxHashMap as HashMap;
 
@@ -23,6 +23,8 @@ struct Appends<'a> {
     waiting: SortedMap<&'a TopicPartition, VecDeque<(Offset, EventId)>>,
     /// The last one that is committed.
     committed: Option<EventId>,
+    /// The last one that a new leader had in its log, and so loaded, before it was committed.
+    loaded: Option<EventId>,
     /// The last one of all.
     last: Option<EventId>,
 }
@@ -48,6 +50,11 @@ impl<'a> Appends<'a> {
                     self.committed = self.committed.max(Some(*append));
                     waiting.pop_front();
                 }
+            }
+            EventKind::Replica { change: ReplicaChange::Leads { start, .. }, .. } => {
+                let mut waiting = self.waiting.get(partition).into_iter().flatten();
+                let kept = waiting.rfind(|(base, _)| base < start);
+                self.loaded = self.loaded.max(kept.map(|(_, append)| *append));
             }
             _ => {}
         }
@@ -195,7 +202,10 @@ impl<'a> Responses<'a> {
             .because(acked, "its last write was acked")
             .because(event.id, what);
         // The wire does not show to which transaction a repeated EndTxn belongs.
-        violations.add(model.group_of(node), violation).exempt_if_real(model, node);
+        violations
+            .add(model.group_of(node), violation)
+            .exempt_if_real(model, node)
+            .exempt_if(self.transactions.loaded > Some(acked), Exemption::OutcomeLoaded);
     }
 
     /// Checks that the controller confirms a new ISR only when it has committed something since the request.

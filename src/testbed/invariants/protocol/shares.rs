@@ -1,8 +1,11 @@
 //! Checks the locks of share groups: a record has one lock holder at a time, its acknowledgement is final, and it is
 //! redelivered until it is acknowledged.
 
+use std::ops::Range;
+
 use retrial_history::{
-    Event, EventId, GroupChange, Outcome, PositionReason, Settlement, TrialEvent,
+    Event, EventId, FaultKind, GroupChange, MachineEvent, Outcome, PositionReason, Settlement,
+    TrialEvent,
 };
 use retrial_model::{A_MINUTE, Model, RecordLock, ShareGroup};
 use retrial_plan::{Cause, Exemption, RecordAt};
@@ -84,7 +87,45 @@ fn delivered_again(
         .add(Some(group), violation)
         .since(reported.id)
         .exempt_if(is_reset, Exemption::OffsetsRemoved)
-        .exempt_if(is_deposed, Exemption::DeposedLeader);
+        .exempt_if(is_deposed, Exemption::DeposedLeader)
+        .exempt_if(
+            may_be_initialised_again(
+                model,
+                group,
+                &place.partition,
+                reported.id..again.acquired.id,
+            ),
+            Exemption::LateShareStateInitialisation,
+        );
+}
+
+/// True if a leader found the partition's state as it is after initialisation during these events, and the group's
+/// coordinator had a slow link before the first leader loaded it, so that its first request may have arrived last.
+fn may_be_initialised_again(
+    model: &Model<'_>,
+    group: &str,
+    partition: &TopicPartition,
+    during: Range<EventId>,
+) -> bool {
+    let loads = model.share_loads.get(&(group, partition));
+    let Some((first, later)) = loads.and_then(|it| it.split_first()) else { return false };
+    let is_cleared = later.iter().filter(|load| during.contains(&load.id)).any(|load| {
+        matches!(load.kind.group(), Some((_, GroupChange::ShareLoaded { why, .. }))
+            if *why != PositionReason::Committed)
+    });
+    let is_coordinator = |fault: &Event| {
+        let mut before =
+            model.group(group).coordinator_events.iter().take_while(|it| it.id < first.id);
+        before.any(|it| {
+            it.node == fault.node
+                && matches!(it.kind.group(), Some((_, GroupChange::MemberJoined { .. })))
+        })
+    };
+    is_cleared
+        && model.faults.iter().take_while(|fault| fault.id < first.id).any(|it| {
+            matches!(it.kind.machine(), Some(MachineEvent::Fault { fault: FaultKind::Delay, .. }))
+                && is_coordinator(it)
+        })
 }
 
 /// Checks that each committed record was processed, acknowledged or archived, and that a group that stalled has finished all.

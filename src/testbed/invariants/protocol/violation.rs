@@ -94,7 +94,9 @@ impl ProtocolViolation {
             AbortNotSkipped, MarkerMissed, TransactionNotEnded, Unexplained, WrongOutcome,
         };
         let is_cause = match self.exemption {
-            None | Some(Exemption::SequenceReused) => true,
+            None | Some(Exemption::SequenceReused | Exemption::LateShareStateInitialisation) => {
+                true
+            }
             // A missed marker changes only which records are visible.
             Some(Exemption::MarkerMissed) if self.violation.cause == MarkerMissed => matches!(
                 violation.cause,

@@ -1,0 +1,95 @@
+//! Recognises the records of a transactional batch that reached its leader after its request had timed out.
+
+use retrial_history::{EventId, LogChange, Outcome, ProgramEvent, RecordId};
+use retrial_model::{Append, Model, ReportedOutcome, Transaction};
+use retrial_plan::{Exemption, RecordAt};
+use retrial_types::{Offset, TopicPartition};
+
+/// Returns the exemption that explains why the final log has this record here.
+pub(crate) fn of_late_batch(model: &Model<'_>, place: &RecordAt) -> Option<Exemption> {
+    let record = model.logs.get(&place.partition)?.at(place.offset)?.id.as_ref()?;
+    let transaction = model.transactions.of_record(record)?;
+    if transaction.reported_outcome() == ReportedOutcome::Committed {
+        return None;
+    }
+    if model.transaction_outcomes.is_visible(&place.partition, place.offset) {
+        next_transaction_joined(model, transaction, place)
+            .map(|_| Exemption::LateTransactionRequest)
+    } else {
+        renumbering(model, transaction, record, place).map(|_| Exemption::BatchRenumbered)
+    }
+}
+
+/// Returns the later transaction of the same process in which the record was appended, if that had written to the
+/// partition itself and has the record's epoch. With transaction version 1 not even verification tells the two apart.
+fn next_transaction_joined<'m, 'a>(
+    model: &'m Model<'a>,
+    transaction: &Transaction<'_>,
+    RecordAt { partition, offset }: &RecordAt,
+) -> Option<&'m Transaction<'a>> {
+    let late = batch_at(model, partition, *offset)?;
+    let marker = model.transactions.marker_after(partition, *offset)?;
+    if late.part?.producer_epoch != marker.part?.producer_epoch {
+        return None;
+    }
+    let ends_with_marker = |(its, offset): &(&TopicPartition, Offset)| {
+        *its == partition
+            && model.transactions.marker_after(its, *offset).map(|it| it.event)
+                == Some(marker.event)
+    };
+    model.transactions.all.iter().find(|next| {
+        let mut sent = next.sent.iter().filter(|it| model.sent(it) < Some(late.event));
+        next.initialised == transaction.initialised
+            && next.begun > transaction.begun
+            && sent.any(|record| model.transactions.places(record).iter().any(ends_with_marker))
+    })
+}
+
+/// Returns the failure after which the producer gave the record a lower sequence number, if its first copy has that
+/// number and this one the original. A broker's error renumbers the batches behind the failed one; an expiry does not.
+fn renumbering(
+    model: &Model<'_>,
+    transaction: &Transaction<'_>,
+    record: &RecordId,
+    RecordAt { partition, offset }: &RecordAt,
+) -> Option<EventId> {
+    let &(its, first) = model.transactions.places(record).first()?;
+    let (renumbered, late) = (batch_at(model, its, first)?, batch_at(model, partition, *offset)?);
+    let is_renumbered = its == partition
+        && !model.transaction_outcomes.is_visible(partition, first)
+        && renumbered.part?.producer_epoch == late.part?.producer_epoch
+        && base_sequence(model, renumbered)? < base_sequence(model, late)?;
+    let sent = model.sent(record).filter(|_| is_renumbered)?;
+    let mut ends = model.send_ends.iter().filter(|it| (sent..renumbered.event).contains(&it.id));
+    let failure = ends.find(|event| match event.kind.program() {
+        Some(ProgramEvent::SendEnded {
+            record: earlier,
+            outcome: Outcome::Failed { error } | Outcome::Unknown { error },
+            partition: Some(its),
+            ..
+        }) => {
+            its == partition
+                && &*error.name != "TimeoutException"
+                && transaction.sent.iter().take_while(|it| **it != record).any(|it| *it == earlier)
+        }
+        _ => false,
+    });
+    failure.map(|event| event.id)
+}
+
+/// Returns the append of the batch with this offset.
+pub(crate) fn batch_at(
+    model: &Model<'_>,
+    partition: &TopicPartition,
+    offset: Offset,
+) -> Option<Append> {
+    let log = model.transactions.uncompacted(partition);
+    log.get(log.partition_point(|it| it.batch.last < offset)).copied()
+}
+
+fn base_sequence(model: &Model<'_>, append: Append) -> Option<i32> {
+    match model.history.event(append.event).kind.log()? {
+        (_, LogChange::Appended { base_sequence, .. }) => Some(*base_sequence),
+        _ => None,
+    }
+}
