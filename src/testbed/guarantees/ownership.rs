@@ -1,5 +1,7 @@
 //! Guarantees about partition ownership in a group, and about rebalances.
 
+use std::sync::Arc;
+
 use retrial_history::{ClientEvent, Event, EventId, GroupChange, Outcome, PartitionOffset};
 use retrial_history::{RemovalReason, TrialEvent};
 use retrial_model::{Assignment, CommitCall, Join, Model, Ownership};
@@ -194,10 +196,35 @@ fn needless_revocation<'a>(
         model.group(group).withdrawals.iter().filter(|it| it.node == revoked.node);
     let has_left = withdrawals.any(|it| between.contains(&it.id))
         || model.stops(&revoked.node).any(|(stop, _)| between.contains(&stop));
-    let (_, assignment) = assignments(model, group, revoked.id).last()?;
-    let is_own =
-        assignment.owners.iter().any(|(it, owner)| it == partition && *owner == revoked.node);
-    (is_own && !has_left).then_some(NeedlessRevocation { partition, revoked, next })
+    let is_needless = !has_left && was_still_assigned(model, group, partition, revoked);
+    is_needless.then_some(NeedlessRevocation { partition, revoked, next })
+}
+
+/// True if the coordinator assigned the partition to the member when it revoked it.
+///
+/// A coordinator reports a step of a KIP-848 reconciliation once it is committed. Its successor may load a step that
+/// was never reported, and act on it. So after a load the last report may be out of date, and the next one must agree.
+fn was_still_assigned(
+    model: &Model<'_>,
+    group: &str,
+    partition: &TopicPartition,
+    revoked: &Event,
+) -> bool {
+    let is_own = |owners: &[(TopicPartition, Arc<str>)]| {
+        owners.iter().any(|(it, owner)| it == partition && *owner == revoked.node)
+    };
+    let Some((reported, assignment)) = assignments(model, group, revoked.id).last() else {
+        return false;
+    };
+    let events = &model.group(group).coordinator_events;
+    let since = |from: EventId| {
+        let later = events[events.partition_point(|it| it.id <= from)..].iter();
+        later.filter_map(|event| Some((event.id, model.decided(event, group)?)))
+    };
+    let mut before = since(*reported).take_while(|(id, _)| *id < revoked.id);
+    let was_loaded = before.any(|(_, it)| matches!(it, GroupChange::Loaded { .. }));
+    is_own(&assignment.owners)
+        && (!was_loaded || since(revoked.id).find_map(|(_, it)| it.owners()).is_none_or(is_own))
 }
 
 /// `static-members-keep-partitions`: a static member that restarts within its session timeout gets the same generation

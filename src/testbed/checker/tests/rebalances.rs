@@ -33,6 +33,22 @@ const CASES: &str = "
     * billing/1 gives-up => b1 generation 2 billing/1= billing/2=; billing/1 gives-up
     = holds billing only-moved-partitions-stop
 
+    # a new coordinator loads a revocation that its predecessor never reported
+    b1 generation 1 billing/1=orders-0 billing/1=orders-1
+    billing/1 joins 1 orders-0 orders-1
+    b2 loads
+    billing/1 gives-up orders-1
+    b2 reconciles 2 billing/1=orders-0 billing/2=
+    b2 generation 3 billing/1=orders-0 billing/1=orders-1
+    billing/1 joins 3 orders-0 orders-1
+    = holds billing only-moved-partitions-stop
+    Without a load, the last report is what the coordinator knew.
+    * b2 loads =>
+    = unexplained billing only-moved-partitions-stop
+    The new coordinator had not taken the partition either.
+    * billing/2= => billing/1=orders-1 billing/2=
+    = unexplained billing only-moved-partitions-stop
+
     # a member commits after another one has got its partition
     billing/1 joins 1 orders-0
     billing/2 joins 2 orders-0
