@@ -381,10 +381,14 @@ fn guarantees_of(plan: &Plan, flavour: Flavour, has_twin: bool) -> Vec<Expectati
     expected.retain(|expectation| !has_twin || *expectation != holds(Guarantee::OneOwner, GROUP));
     let mut protocols = flavour.deployed.into_iter().chain([flavour.protocol]);
     let is_cooperative = protocols.any(|it| it == Protocol::Classic("cooperative-sticky"));
+    let need_an_owner =
+        [Guarantee::ProcessedAtLeastOnce, Guarantee::EffectAtLeastOnce, Guarantee::LagDrains];
     if flavour.is_static && is_cooperative {
-        use Guarantee::{EffectAtLeastOnce, LagDrains, ProcessedAtLeastOnce};
-        let known = [Exemption::StaticMemberSkippedRejoin];
-        except(&mut expected, &[ProcessedAtLeastOnce, EffectAtLeastOnce, LagDrains], &known);
+        except(&mut expected, &need_an_owner, &[Exemption::StaticMemberSkippedRejoin]);
+    }
+    // A deployment in either direction mixes the protocols. The group is downgraded once only classic members remain.
+    if flavour.deployed.is_some() {
+        except(&mut expected, &need_an_owner, &[Exemption::DowngradeInterrupted]);
     }
     if flavour.deployed.is_some() && is_cooperative {
         let guarantees = [Guarantee::OneOwner, Guarantee::ZombiesCannotCommit];

@@ -70,12 +70,24 @@ static-leader-missed-partitions: is-static; b1 generation 1 billing/1=; c makes 
     billing/1 joins 1; STALL | is-static => wait 1
 static-member-skipped-rejoin: is-static; MEMBER; b1 generation 1 billing/1=orders-0; b1 generation 2 billing/1=;
     b1 admits m billing/1; billing/1 joins 2; STALL | is-static => is-static; is-eager
+static-member-skipped-rejoin: is-static; MEMBER; b1 generation 1 billing/1=orders-0; b2 loads 2 billing/1;
+    b2 admits m billing/1; billing/1 joins 2; STALL
+    | 2 billing/1; b2 admits m billing/1; billing/1 joins 2 => 1 billing/1; b2 admits m billing/1; billing/1 joins 1
+static-member-skipped-rejoin: is-static; MEMBER; b1 generation 1 billing/1=orders-0; b2 loads 2 billing/1;
+    b2 admits m billing/1; billing/1 joins 2; STALL
+    | b2 admits m billing/1 => wait 1
 assignment-lost: MEMBER; billing/1 joins 1; billing/1 suffers delay; b1 reconciles 2 billing/1=orders-0; STALL
     | suffers delay => suffers delay; wait 10000
 pattern-matched-once: matches-once; billing/1 boots; billing/1 joins 1; c makes b1; shop acks 0; shop ends; STALL
     | billing/1 joins 1; c makes b1 => c makes b1; billing/1 joins 1
 downgrade-interrupted: on-apache-kafka; MEMBER; billing/1 joins 1; b1 reconciles 1 billing/1= mixed;
     b1 generation 1 billing/1=; b2 loads 1 billing/1; STALL | = mixed => =
+downgrade-interrupted: MEMBER; billing/1 joins 1; b1 admits m billing/2; b1 reconciles 1 billing/1= billing/2= mixed;
+    b1 removes billing/2; and b1 generation 1 billing/1=; and b1 crashes; b2 loads 1 billing/1; STALL
+    | and b1 crashes => b1 crashes
+downgrade-interrupted: MEMBER; billing/1 joins 1; b1 admits m billing/2; b1 reconciles 1 billing/1= billing/2= mixed;
+    b1 removes billing/2; and b1 generation 1 billing/1=; and b1 crashes; b2 loads 1 billing/1; STALL
+    | and b1 generation => and b1 rebalances again; and b1 generation
 commit-of-deleted-topic: c makes b1; c deletes orders; c makes b1; shop acks 0..3; shop ends; billing/1 boots;
     billing/1 joins 1 orders-0; billing/1 starts 2 committed; STALL..3 | starts 2 => starts 0
 no-leader: c makes O b1,b2; MEMBER; c elects O nobody; STALL | c elects O nobody => wait 1

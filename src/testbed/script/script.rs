@@ -10,6 +10,7 @@
 //! billing/1 crashes
 //! log 0..4                             what orders-0 holds at the end; 3=shop#9 names a record
 //! step 0 b1 crashes; b2 crashes        the plan's first step, and what it causes at once
+//! and b3 crashes                       in the same instant as the line before
 //! wait 3000                            milliseconds; each other line takes one
 //! ```
 //!
@@ -61,6 +62,10 @@ pub fn history_of(text: &str) -> History {
         let words: Vec<&str> = line.split_whitespace().collect();
         // Lines of a single word describe the setup.
         if words.len() < 2 && !matches!(words[..], ["panic" | "log"]) {
+            continue;
+        }
+        if let ["and", rest @ ..] = &words[..] {
+            script.line(rest);
             continue;
         }
         script.at += 1_000_000;

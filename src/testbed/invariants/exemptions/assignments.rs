@@ -1,6 +1,8 @@
 //! Detects the known ways in which Apache Kafka and its clients leave a partition of a stable group with no owner, or
 //! with two.
 
+use std::sync::Arc;
+
 use retrial_history::{ClientEvent, Event, EventId, FaultKind, GroupChange, MachineEvent};
 use retrial_model::{END, Model};
 use retrial_plan::Exemption;
@@ -72,6 +74,18 @@ fn last_changes<'a>(
     events.filter_map(move |event| Some((*event, model.decided(event, group)?)))
 }
 
+/// Returns the partition's owner in each assignment that the group's coordinators have reported, newest first.
+fn last_owners<'a>(
+    model: &Model<'a>,
+    group: &str,
+    partition: &TopicPartition,
+) -> impl Iterator<Item = (&'a Event, Option<&'a Arc<str>>)> {
+    last_changes(model, group).filter_map(move |(event, change)| {
+        let owner = change.owners()?.iter().find(|(it, _)| it == partition);
+        Some((event, owner.map(|(_, owner)| owner)))
+    })
+}
+
 /// Checks whether a group was downgraded to the classic protocol with no owner for the partition, and its coordinator
 /// moved before the rebalance finished. The new coordinator loads that group as stable.
 fn rebalance_forgotten(
@@ -90,19 +104,32 @@ fn rebalance_forgotten(
         Some((event, change.owners()?))
     })?;
     // Apache Kafka does not show that a classic group begins to rebalance.
-    let is_downgrade = (model.history.setup.apache_kafka || rebalance?.at == last.at)
+    let is_rebalance_due = model.history.setup.apache_kafka
+        || rebalance.is_some_and(|it| it.at == last.at)
+        || is_downgrade_cut_short(model, group, last);
+    let is_downgrade = is_rebalance_due
         && matches!(last.kind.group()?.1, GroupChange::Generation { .. })
         && last_changes(model, group)
             .any(|(_, it)| matches!(it, GroupChange::Reconciling { is_mixed: true, .. }));
     let load = load.filter(|_| is_downgrade)?;
     let why = [
-        Evidence::new(last.id, format!("{group} became a classic group, and began to rebalance")),
+        Evidence::new(last.id, format!("{group} became a classic group, and had to rebalance")),
         Evidence::new(load.id, format!("{} loaded it as stable", load.node)),
     ];
     // The stored assignment may also name a member that never received it.
     let held = &model.group(group).ownerships;
     let is_read = held.get(partition).into_iter().flatten().any(|it| it.ended.is_none());
     (!is_read).then_some(why)
+}
+
+/// True if the coordinator removed a member, reported this assignment and stopped, all in one instant, so that it could
+/// not report the rebalance. Only a downgrade puts an assignment right after a removal: otherwise a new epoch or a
+/// rebalance lies between them.
+fn is_downgrade_cut_short(model: &Model<'_>, group: &str, assignment: &Event) -> bool {
+    let before = last_changes(model, group).find(|(event, _)| event.id < assignment.id);
+    let stop = model.stop_after(&assignment.node, assignment.id);
+    matches!(before, Some((event, GroupChange::MemberLeft { .. })) if event.at == assignment.at)
+        && stop.is_some_and(|stop| model.history.event(stop).at == assignment.at)
 }
 
 /// Checks whether the last generation took the partition from a static member, and a new process replaced that member
@@ -114,22 +141,44 @@ fn never_reassigned(
     partition: &TopicPartition,
 ) -> ExemptionEvidence {
     let statics = &model.history.setup.groups.get(group).filter(|it| !it.is_eager)?.instance_ids;
-    let mut changes = last_changes(model, group);
-    let mut returns = Vec::new();
-    let (last, owners) = changes.find_map(|(event, change)| {
-        if let GroupChange::MemberJoined { client, .. } = change {
-            returns.extend(statics.get(client).map(|id| (event, id)));
-        }
-        Some((event, change.owners()?))
-    })?;
-    let before = changes.find_map(|(_, change)| change.owners())?;
-    let (_, owner) = before.iter().find(|(it, _)| it == partition)?;
-    let (returned, _) = returns.into_iter().rfind(|(_, id)| statics.get(owner) == Some(id))?;
-    let why = [
+    let (last, owner) = withheld(model, group, partition)?;
+    let instance = statics.get(owner)?;
+    let later = last_changes(model, group).take_while(|(event, _)| event.id > last.id);
+    let returns = later.filter(|(_, change)| {
+        matches!(change, GroupChange::MemberJoined { client, .. } if statics.get(client) == Some(instance))
+    });
+    let (returned, _) = returns.last()?;
+    Some([
         Evidence::new(last.id, format!("{owner} had to revoke {partition} and rejoin")),
         Evidence::new(returned.id, "another process took its place, without a rebalance"),
-    ];
-    owners.iter().all(|(it, _)| it != partition).then_some(why)
+    ])
+}
+
+/// If the last generation assigns the partition to no member, returns the first event that shows this generation, and
+/// the partition's owner in the one before.
+fn withheld<'a>(
+    model: &Model<'a>,
+    group: &str,
+    partition: &TopicPartition,
+) -> Option<(&'a Event, &'a Arc<str>)> {
+    let mut owners = last_owners(model, group, partition);
+    let (reported, owner) = owners.next()?;
+    let Some(owner) = owner else { return Some((reported, owners.next()?.1?)) };
+    // A coordinator reports an assignment once it is committed. If it is replaced before that, its successor may still
+    // load the assignment, and only the members show what it says.
+    let timeline = model.groups.get(group)?;
+    let known = timeline.assignments.now()?.generation;
+    let later = last_changes(model, group).take_while(|(event, _)| event.id > reported.id);
+    let loads = later.filter_map(|(event, change)| match change {
+        GroupChange::Loaded { generation, .. } if *generation > known => Some((event, *generation)),
+        _ => None,
+    });
+    let (load, generation) = loads.last()?;
+    let mut joins = model.group(group).joins.iter().filter(|it| it.event.id > load.id);
+    let is_withheld = joins.clone().all(|it| !it.partitions.contains(partition))
+        && joins.any(|it| it.event.node == *owner && it.generation == generation)
+        && timeline.is_rebalancing.now() != Some(&true);
+    is_withheld.then_some((load, owner))
 }
 
 /// Checks whether the members had evaluated their subscription pattern before the partition's topic was created.
@@ -157,11 +206,7 @@ fn sent_to_late_heartbeat(
     partition: &TopicPartition,
 ) -> ExemptionEvidence {
     last_changes(model, group).find(|(_, it)| matches!(it, GroupChange::Reconciling { .. }))?;
-    let owners = last_changes(model, group).filter_map(|(event, change)| {
-        let owner = change.owners()?.iter().find(|(it, _)| it == partition);
-        Some((event, owner.map(|(_, owner)| owner)))
-    });
-    let mut owners = owners.peekable();
+    let mut owners = last_owners(model, group, partition).peekable();
     let member = owners.peek()?.1?;
     let (given, _) = owners.take_while(|(_, owner)| *owner == Some(member)).last()?;
     let (before, after) = model.history.events.split_at(given.id.0 as usize);
