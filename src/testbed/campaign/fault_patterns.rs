@@ -604,7 +604,7 @@ impl ScheduleBuilder<'_> {
 
     /// Adds a step. The next one follows at once.
     fn step(&mut self, action: Action) {
-        let id = format!("gust-{}", self.steps.len() + 1);
+        let id = format!("pattern-{}", self.steps.len() + 1);
         let next = Trigger::After { step: id.clone(), wait: Span::default() };
         let trigger = std::mem::replace(&mut self.next, next);
         self.steps.push(Step { id: Some(id), trigger, action, say: None });

@@ -157,7 +157,7 @@ fn isr_change_request((at, propagation, held, victim): (Span, Span, u64, usize))
         step("wiped", after("request", NOW), crash(victim)),
         step("wipe", after("wiped", SOON), Action::WipeDisk { node: named(victim) }),
         step("again", after("wipe", SOON), restart(victim)),
-        step("answers", after("again", NOW), hold(one_way(leader(), named(victim)), 3_000)),
+        step("responses", after("again", NOW), hold(one_way(leader(), named(victim)), 3_000)),
         step("told", fenced, Action::Heal { links: controller }),
         step("still", grown, pause_leader.clone()),
         step("still-2", elected, pause_leader),
@@ -189,8 +189,12 @@ fn elected((wait, lasts, count): (Span, Span, u64)) -> Vec<Step> {
     let responses = one_way(leader(), NodeRef::Followers(first_partition()));
     let back = Action::Restart { node: NodeRef::Step(id("kill")) };
     vec![
-        step("answers", elected, Action::Delay { links: responses, by: lasts, lasts: Some(LATER) }),
-        step("kill", after("answers", wait), Action::Crash { node: leader() }),
+        step(
+            "responses",
+            elected,
+            Action::Delay { links: responses, by: lasts, lasts: Some(LATER) },
+        ),
+        step("kill", after("responses", wait), Action::Crash { node: leader() }),
         step("back", after("kill", LATER), back),
     ]
 }
