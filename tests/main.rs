@@ -3,6 +3,7 @@
 // Tests read files and the environment, and panic if a check fails.
 #![allow(clippy::unwrap_used, clippy::disallowed_methods)]
 
+use hang_guard::HANG_GUARD;
 use retrial_allocator as _;
 
 mod apache_kafka;
@@ -14,6 +15,7 @@ mod conformance;
 mod determinism;
 mod ending;
 mod examples;
+mod hang_guard;
 mod hostile;
 mod log_crashes;
 mod oracle;

@@ -3,12 +3,10 @@
 use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::{fs, sync::mpsc, time::Duration};
+use std::{fs, sync::mpsc};
 
 use tempfile::TempDir;
 
-/// The time limit for a start. A debug build on a busy machine takes a second.
-const START: Duration = Duration::from_secs(30);
 /// The number of log lines that a failed test shows.
 const SHOWN_LINES: usize = 60;
 
@@ -59,7 +57,7 @@ impl Broker {
                 let _ = say.send(line);
             }
         });
-        let line = ready.recv_timeout(START).expect("the broker says that it is ready");
+        let line = ready.recv_timeout(crate::HANG_GUARD).expect("the broker says that it is ready");
         let printed: serde_json::Value = serde_json::from_str(&line).expect("a line of JSON");
         self.listening = printed["listening"].as_str().expect("an address").to_owned();
     }

@@ -67,11 +67,11 @@ fn kafka_streams_counts_each_word_once_through_kills_and_restarts() {
     let lines = BufReader::new(judge.0.stdout.take().unwrap()).lines();
     let (say, printed) = mpsc::channel();
     std::thread::spawn(move || lines.map_while(Result::ok).try_for_each(|line| say.send(line)));
-    assert_eq!(printed.recv_timeout(program::BOUND).unwrap(), "ready");
+    assert_eq!(printed.recv_timeout(crate::HANG_GUARD).unwrap(), "ready");
     let mut application = count();
     let mut last = String::new();
     for turn in 0.. {
-        let Ok(line) = printed.recv_timeout(program::BOUND) else { break };
+        let Ok(line) = printed.recv_timeout(crate::HANG_GUARD) else { break };
         let counted = line.starts_with("counted");
         last = line;
         match turn % 3 {

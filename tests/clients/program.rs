@@ -1,10 +1,9 @@
 //! Runs a client program with a timeout, capturing stdout and stderr separately.
 
 use std::process::{Child, Command, Stdio};
-use std::{os::unix::process::CommandExt, path::Path, sync::mpsc, time::Duration};
+use std::{os::unix::process::CommandExt, path::Path, sync::mpsc};
 
-/// Twice the time of the slowest program on a busy machine with two cores.
-pub(super) const BOUND: Duration = Duration::from_secs(60);
+use crate::HANG_GUARD;
 
 /// A program's output, or its error.
 pub(crate) type Ran = Result<String, String>;
@@ -40,7 +39,7 @@ pub(crate) fn run(command: &mut Command) -> Ran {
     let group = format!("-{}", child.id());
     let (say, ended) = mpsc::channel();
     std::thread::spawn(move || say.send(child.wait_with_output()));
-    let (output, late) = match ended.recv_timeout(BOUND) {
+    let (output, late) = match ended.recv_timeout(HANG_GUARD) {
         Ok(output) => (output, false),
         Err(_) => {
             let _ = Command::new("kill").args(["-9", "--", &group]).status();
@@ -53,7 +52,8 @@ pub(crate) fn run(command: &mut Command) -> Ran {
     if output.status.success() && !late {
         return Ok(printed);
     }
-    let how = if late { format!("not done after {BOUND:?}") } else { output.status.to_string() };
+    let how =
+        if late { format!("not done after {HANG_GUARD:?}") } else { output.status.to_string() };
     Err(format!("{name}: {how}\n--- it printed\n{printed}--- it complained\n{stderr}"))
 }
 

@@ -29,8 +29,6 @@ both_worlds! {
     waiting_requests_hold_no_connection_for_ever with &[("connections.max.idle.ms", "3000")];
 }
 
-const SOON: Duration = Duration::from_secs(30);
-
 /// Returns frames after which Kafka closes the connection.
 fn nonsense() -> Vec<(&'static str, Bytes)> {
     let key = ApiKey::Metadata as i16;
@@ -57,14 +55,14 @@ async fn nonsense_closes_its_connection(fixture: &Fixture) {
     for (what, bytes) in nonsense() {
         let mut untrusted = UntrustedClient::open(fixture).await;
         untrusted.send(&bytes).await;
-        assert_eq!(untrusted.outcome(SOON).await, Outcome::Closed, "{what}");
+        assert_eq!(untrusted.outcome(fixture.soon()).await, Outcome::Closed, "{what}");
     }
     let whole = frame_of(1, 1, &MetadataRequest::default());
     for cut in 1..whole.len() {
         let mut untrusted = UntrustedClient::open(fixture).await;
         untrusted.send(&whole[..cut]).await;
         untrusted.stream.shutdown().await.unwrap();
-        assert_eq!(untrusted.outcome(SOON).await, Outcome::Closed, "cut after {cut}");
+        assert_eq!(untrusted.outcome(fixture.soon()).await, Outcome::Closed, "cut after {cut}");
     }
     let mut rng = fixture.untrusted_env.rng.stream("noise");
     for round in 0..200 {
@@ -73,7 +71,7 @@ async fn nonsense_closes_its_connection(fixture: &Fixture) {
         let mut untrusted = UntrustedClient::open(fixture).await;
         untrusted.send(&noise).await;
         untrusted.stream.shutdown().await.unwrap_or(());
-        assert_eq!(untrusted.outcome(SOON).await, Outcome::Closed, "noise {round}");
+        assert_eq!(untrusted.outcome(fixture.soon()).await, Outcome::Closed, "noise {round}");
     }
 }
 
@@ -85,7 +83,7 @@ async fn a_slow_writer_gets_a_response_in_the_end(fixture: &Fixture) {
             untrusted.send(&[byte]).await;
             fixture.pause(between).await;
         }
-        assert_eq!(untrusted.correlation(SOON).await, correlation);
+        assert_eq!(untrusted.correlation(fixture.soon()).await, correlation);
     }
 }
 
@@ -96,9 +94,9 @@ async fn half_closed_connections_get_what_they_asked_for(fixture: &Fixture) {
         both.extend(frame_of(2, 0, &ApiVersionsRequest::default()));
         untrusted.send(&both).await;
         untrusted.stream.shutdown().await.unwrap();
-        assert_eq!(untrusted.correlation(SOON).await, 1);
-        assert_eq!(untrusted.correlation(SOON).await, 2);
-        assert_eq!(untrusted.outcome(SOON).await, Outcome::Closed);
+        assert_eq!(untrusted.correlation(fixture.soon()).await, 1);
+        assert_eq!(untrusted.correlation(fixture.soon()).await, 2);
+        assert_eq!(untrusted.outcome(fixture.soon()).await, Outcome::Closed);
     }
 }
 
@@ -135,7 +133,7 @@ async fn a_client_that_never_reads_is_closed_as_idle(fixture: &Fixture) {
     }
     fixture.pause(Duration::from_secs(5)).await;
     let mut responses = 0;
-    while let Outcome::Response(_) = untrusted.outcome(SOON).await {
+    while let Outcome::Response(_) = untrusted.outcome(fixture.soon()).await {
         responses += 1;
     }
     assert!(responses < REQUESTS, "the broker waited for its reader");
@@ -151,7 +149,7 @@ async fn a_silent_crowd_disturbs_no_other_client(fixture: &Fixture) {
     if fixture.simulated {
         fixture.pause(Duration::from_secs(21)).await;
         for untrusted in &mut crowd {
-            assert_eq!(untrusted.outcome(SOON).await, Outcome::Closed);
+            assert_eq!(untrusted.outcome(fixture.soon()).await, Outcome::Closed);
         }
     }
 }
@@ -195,6 +193,6 @@ async fn waiting_requests_hold_no_connection_for_ever(fixture: &Fixture) {
         untrusted.send(&frame_of(1, 12, &fetch(0, i32::MAX, i32::MAX))).await;
     }
     for untrusted in &mut crowd {
-        assert_eq!(untrusted.outcome(SOON).await, Outcome::Closed);
+        assert_eq!(untrusted.outcome(fixture.soon()).await, Outcome::Closed);
     }
 }

@@ -41,6 +41,12 @@ impl Fixture {
         self.well_behaved.clock.sleep_until(self.well_behaved.clock.now() + time).await;
     }
 
+    /// Returns how long to wait for the broker to react. Over TCP it only guards against a hang, but it stays below the
+    /// default of `connections.max.idle.ms`, after which any connection is closed.
+    pub fn soon(&self) -> Duration {
+        self.pick(Duration::from_secs(30), crate::HANG_GUARD / 2)
+    }
+
     /// Returns the first value in the simulated world, and the second over TCP.
     pub fn pick<T>(&self, simulated: T, over_tcp: T) -> T {
         if self.simulated { simulated } else { over_tcp }

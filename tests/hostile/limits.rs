@@ -18,8 +18,6 @@ both_worlds! {
     absurd_topics_are_rejected with &[];
 }
 
-const SOON: Duration = Duration::from_secs(30);
-
 fn request() -> bytes::Bytes {
     frame_of(5, 0, &ApiVersionsRequest::default())
 }
@@ -31,7 +29,8 @@ async fn fill(fixture: &Fixture) -> (Vec<UntrustedClient>, UntrustedClient, Outc
         assert!(let_in.len() <= 12);
         let mut untrusted = UntrustedClient::open(fixture).await;
         untrusted.send(&request()).await;
-        match untrusted.outcome(Duration::from_secs(1)).await {
+        match untrusted.outcome(fixture.pick(Duration::from_secs(1), Duration::from_secs(10))).await
+        {
             Outcome::Response(_) => let_in.push(untrusted),
             outcome => return (let_in, untrusted, outcome),
         }
@@ -44,7 +43,7 @@ async fn at_max_connections_newcomers_wait_until_one_ends(fixture: &Fixture) {
     // The two well-behaved clients have connections too.
     assert!((5..12).contains(&let_in.len()), "{}", let_in.len());
     let_in.pop();
-    assert_eq!(waiting.correlation(SOON).await, 5);
+    assert_eq!(waiting.correlation(fixture.soon()).await, 5);
     for untrusted in &mut let_in {
         untrusted.call(0, &ApiVersionsRequest::default()).await;
     }
@@ -70,9 +69,9 @@ async fn a_slow_client_is_not_idle(fixture: &Fixture) {
         slow.send(part).await;
         fixture.pause(Duration::from_secs(1)).await;
     }
-    assert_eq!(slow.correlation(SOON).await, 5);
-    assert_eq!(silent.outcome(SOON).await, Outcome::Closed);
-    assert_eq!(slow.outcome(SOON).await, Outcome::Closed);
+    assert_eq!(slow.correlation(fixture.soon()).await, 5);
+    assert_eq!(silent.outcome(fixture.soon()).await, Outcome::Closed);
+    assert_eq!(slow.outcome(fixture.soon()).await, Outcome::Closed);
     let lived = fixture.untrusted_env.clock.now() - start;
     assert!(lived >= Duration::from_secs(6), "{lived:?}");
 }
@@ -89,7 +88,7 @@ async fn a_request_that_does_not_go_on_gives_way_to_others(fixture: &Fixture) {
         hogs.push(hog);
     }
     // Together they exceed the memory limit for requests.
-    assert_eq!(hogs[0].outcome(SOON).await, Outcome::Closed);
+    assert_eq!(hogs[0].outcome(fixture.soon()).await, Outcome::Closed);
     assert_eq!(hogs[1].outcome(Duration::from_secs(1)).await, Outcome::Nothing);
 }
 

@@ -20,9 +20,6 @@ use uuid::Uuid;
 use super::{batches, message::message, names::Names, server::Server, text};
 use crate::clients::recorder::read_frame;
 
-/// The timeout for a response, and for a change of the broker's state.
-const TIMEOUT: Duration = Duration::from_secs(30);
-
 pub struct Session<'a> {
     server: &'a Server,
     /// The user and the password of new connections.
@@ -159,7 +156,7 @@ impl<'a> Session<'a> {
             if let Some(response) = response.filter(&is_expected) {
                 return response;
             }
-            assert!(begin.elapsed() < TIMEOUT, "{request:?} got no expected response");
+            assert!(begin.elapsed() < crate::HANG_GUARD, "{request:?} got no expected response");
             sleep(Duration::from_millis(20));
         }
     }
@@ -202,7 +199,10 @@ impl<'a> Session<'a> {
         let begin = Instant::now();
         let mut segments = files(&directory);
         while segments.iter().any(|file| has_kind(file, "cleaned") || has_kind(file, "swap")) {
-            assert!(begin.elapsed() < TIMEOUT, "the cleaning of {partition} does not end");
+            assert!(
+                begin.elapsed() < crate::HANG_GUARD,
+                "the cleaning of {partition} does not end"
+            );
             sleep(Duration::from_millis(20));
             segments = files(&directory);
         }
@@ -240,7 +240,7 @@ impl<'a> Session<'a> {
         }
         self.connections[connection].get_or_insert_with(|| {
             let mut stream = TcpStream::connect(&self.server.address).unwrap();
-            stream.set_read_timeout(Some(TIMEOUT)).unwrap();
+            stream.set_read_timeout(Some(crate::HANG_GUARD)).unwrap();
             stream.set_nodelay(true).unwrap();
             if let Some((user, password)) = self.login {
                 let auth_bytes = Bytes::from(format!("\0{user}\0{password}"));

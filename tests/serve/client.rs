@@ -37,10 +37,11 @@ pub async fn create_topic(env: &Env, bootstrap: &[Address], partitions: i32, rep
     assert_eq!(created[&TopicName::from(TOPIC)], Ok(()));
 }
 
-/// Returns a producer whose sends time out soon after its broker has died.
+/// Returns a producer whose sends time out 20 s after its broker has died. A test has to wait that out, so it
+/// cannot be the hang guard.
 pub fn producer(env: &Env, bootstrap: &[Address]) -> Producer {
     let soon =
-        [("linger.ms", "0"), ("request.timeout.ms", "1000"), ("delivery.timeout.ms", "1000")];
+        [("linger.ms", "0"), ("request.timeout.ms", "20000"), ("delivery.timeout.ms", "20000")];
     producer_with(env, bootstrap, &soon)
 }
 
@@ -80,9 +81,8 @@ pub async fn consume(env: &Env, bootstrap: &[Address], count: usize) -> Vec<u32>
     consumer.subscribe([TopicName::from(TOPIC)], None).await.unwrap();
     let mut numbers = Vec::new();
     while numbers.len() < count {
-        // A killed broker can register again after its session of 9 s, and a retry.
-        let polled = consumer.poll(Duration::from_secs(30)).await.unwrap();
-        assert!(!polled.is_empty(), "30 s without a record after {} of {count}", numbers.len());
+        let polled = consumer.poll(crate::HANG_GUARD).await.unwrap();
+        assert!(!polled.is_empty(), "no more records after {} of {count}", numbers.len());
         for (_, record) in polled.iter() {
             let text = record.value.as_deref().unwrap();
             numbers.push(str::from_utf8(text).unwrap().parse().unwrap());

@@ -43,11 +43,11 @@ def produce():
         note = lambda error, _, number=number: error or acked.add(number)
         producer.produce("rolled", str(number), partition=number % PARTITIONS, on_delivery=note)
         producer.poll(0)
-    producer.flush(20)
+    producer.flush(300)
 
 
 def until(what, condition):
-    deadline = time.monotonic() + 30
+    deadline = time.monotonic() + 300
     while not condition():
         if time.monotonic() > deadline or any(member.process.poll() is not None for member in running.values()):
             sys.exit(f"never: {what}; {[(member.name, member.has) for member in running.values()]}")

@@ -43,7 +43,7 @@ print("altered:", settings("retention.ms", "max.message.bytes"))
 partition = TopicPartition("ruled", 2)
 producer = KafkaProducer(bootstrap_servers=bootstrap)
 for n in range(10):
-    producer.send("ruled", b"%d" % n, partition=2).get(20)
+    producer.send("ruled", b"%d" % n, partition=2).get(300)
 admin.delete_records({partition: 6})
 consumer = KafkaConsumer(bootstrap_servers=bootstrap, auto_offset_reset="earliest")
 consumer.assign([partition])
@@ -52,7 +52,7 @@ print("first offset:", consumer.beginning_offsets([partition])[partition])
 consumer.close()
 
 admin.delete_topics(["ruled"])
-deadline = time.monotonic() + 20
+deadline = time.monotonic() + 300
 while "ruled" in admin.list_topics() and time.monotonic() < deadline:
     time.sleep(0.05)
 print("listed:", "ruled" in admin.list_topics())

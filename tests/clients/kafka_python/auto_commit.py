@@ -36,7 +36,7 @@ def poll(consumer, count):
 
 consumer = member(auto_commit_interval_ms=100)
 print("the first reads:", poll(consumer, 4))
-deadline = time.monotonic() + 20
+deadline = time.monotonic() + 300
 while consumer.committed(partition) != 4 and time.monotonic() < deadline:
     # The commit is sent by a poll after the interval; a paused partition brings nothing new.
     consumer.pause(partition)

@@ -22,7 +22,7 @@ for codec in codecs:
         producer.send("packed", key=str(codec).encode(), value={"name": "开心麻花", "n": n, "pad": "a" * 200})
         for n in range(50)
     ]
-    offsets = [future.get(timeout=20).offset for future in sent]
+    offsets = [future.get(timeout=300).offset for future in sent]
     print(f"{codec}: offsets {offsets[0]} to {offsets[-1]}")
     producer.close()
 

@@ -11,14 +11,14 @@ with KafkaAdminClient(bootstrap_servers=bootstrap) as admin:
 partition = TopicPartition("read", 0)
 producer = KafkaProducer(bootstrap_servers=bootstrap)
 for i in range(3):
-    producer.send("read", key=b"k%d" % i, value=b"early %d" % i, headers=[("n", b"%d" % i)]).get(20)
+    producer.send("read", key=b"k%d" % i, value=b"early %d" % i, headers=[("n", b"%d" % i)]).get(300)
 
 # Without a group nothing is committed, and by default such a reader sees only what comes after it.
 late = KafkaConsumer("read", bootstrap_servers=bootstrap)
 while not late.assignment():
     late.poll(timeout_ms=100)
 late.position(partition)
-producer.send("read", b"late").get(20)
+producer.send("read", b"late").get(300)
 print("default begins at the end:", next(late).value)
 late.close()
 

@@ -10,7 +10,7 @@ with KafkaAdminClient(bootstrap_servers=bootstrap) as admin:
     admin.create_topics([NewTopic("quiet", num_partitions=1, replication_factor=1)])
 producer = KafkaProducer(bootstrap_servers=bootstrap)
 for i in range(3):
-    producer.send("quiet", b"%d" % i).get(20)
+    producer.send("quiet", b"%d" % i).get(300)
 producer.close()
 
 consumer = KafkaConsumer(

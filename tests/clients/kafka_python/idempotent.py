@@ -15,7 +15,7 @@ producer = KafkaProducer(
     batch_size=400,
 )
 sent = [producer.send("once", b"%d" % n) for n in range(1000)]
-print("offsets are in order:", [future.get(20).offset for future in sent] == list(range(1000)))
+print("offsets are in order:", [future.get(300).offset for future in sent] == list(range(1000)))
 producer.close()
 consumer = KafkaConsumer("once", bootstrap_servers=bootstrap, auto_offset_reset="earliest")
 values = [int(record.value) for _, record in zip(range(1000), consumer)]

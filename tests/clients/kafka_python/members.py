@@ -34,7 +34,7 @@ def member(name):
 
 
 def until(what, condition):
-    deadline = time.monotonic() + 40
+    deadline = time.monotonic() + 300
     while time.monotonic() < deadline:
         with lock:
             if condition():

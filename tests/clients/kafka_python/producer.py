@@ -14,7 +14,7 @@ producer = KafkaProducer(bootstrap_servers=bootstrap, acks="all")
 
 def send(what, **record):
     # `get` waits in seconds, and raises what went wrong: nothing may be swallowed.
-    told = producer.send("sent", **record).get(timeout=20)
+    told = producer.send("sent", **record).get(timeout=300)
     sizes = (told.serialized_key_size, told.serialized_value_size)
     print(f"{what}: {told.topic}-{told.partition}@{told.offset} sizes {sizes}")
     return told
@@ -29,7 +29,7 @@ told = send("given time", value=b"x", timestamp_ms=1577539258566, partition=1)
 print("the time is the producer's:", told.timestamp)
 
 # The same key goes to the same partition, each time.
-partitions = {producer.send("sent", key=b"count_num", value=b"%d" % i).get(20).partition for i in range(3)}
+partitions = {producer.send("sent", key=b"count_num", value=b"%d" % i).get(300).partition for i in range(3)}
 print("partitions of one key:", len(partitions))
 
 for what, record in [
@@ -38,7 +38,7 @@ for what, record in [
     ("a value above max_request_size", {"value": bytes(2_000_000)}),
 ]:
     try:
-        producer.send("sent", **record).get(timeout=20)
+        producer.send("sent", **record).get(timeout=300)
     except (TypeError, ValueError, AssertionError, MessageSizeTooLargeError) as error:
         print(f"{what}: {type(error).__name__}")
     except KafkaError as error:

@@ -22,7 +22,7 @@ for name, (serializer, deserializer, value) in kinds.items():
     producer = KafkaProducer(
         bootstrap_servers=bootstrap, key_serializer=str.encode, value_serializer=serializer
     )
-    told = producer.send(name, key="key", value=value).get(timeout=20)
+    told = producer.send(name, key="key", value=value).get(timeout=300)
     producer.close()
     consumer = KafkaConsumer(
         name,

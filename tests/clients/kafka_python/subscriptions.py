@@ -15,7 +15,7 @@ def create(*names):
 create("msgTopic", "msgTopic1", "unrelated")
 producer = KafkaProducer(bootstrap_servers=bootstrap)
 for name in ["msgTopic", "msgTopic1", "unrelated"]:
-    producer.send(name, name.encode()).get(20)
+    producer.send(name, name.encode()).get(300)
 
 
 def take(consumer, count):
@@ -38,7 +38,7 @@ pattern = KafkaConsumer(
 pattern.subscribe(pattern="^msg.*pic.*")
 print("by pattern:", take(pattern, 2))
 create("msgTopicLater")
-producer.send("msgTopicLater", b"msgTopicLater").get(20)
+producer.send("msgTopicLater", b"msgTopicLater").get(300)
 print("created later:", take(pattern, 1))
 print("assignment:", sorted(p.topic for p in pattern.assignment()))
 pattern.unsubscribe()

@@ -20,5 +20,5 @@ else:
 
     producer = KafkaProducer(bootstrap_servers=address)
     sent = [producer.send(topic, key=key.encode(), value=b"") for key in keys]
-    print(*[one.get(30).partition for one in sent])
+    print(*[one.get(300).partition for one in sent])
     producer.close()

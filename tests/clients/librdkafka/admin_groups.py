@@ -8,11 +8,11 @@ bootstrap = sys.argv[1]
 GROUP = "watched-group"
 admin = AdminClient({"bootstrap.servers": bootstrap})
 [created] = admin.create_topics([NewTopic("watched", 2, 1)]).values()
-created.result(20)
+created.result(300)
 producer = Producer({"bootstrap.servers": bootstrap})
 for n in range(4):
     producer.produce("watched", str(n), partition=n % 2)
-producer.flush(20)
+producer.flush(300)
 
 member = Consumer(
     {
@@ -32,7 +32,7 @@ member.commit(offsets=[TopicPartition("watched", 0, 1)], asynchronous=False)
 
 def only(futures):
     [future] = futures.values()
-    return future.result(20)
+    return future.result(300)
 
 
 def describe(when):
@@ -57,7 +57,7 @@ def delete(when):
 
 
 def listed():
-    return [group.group_id for group in admin.list_consumer_groups().result(20).valid if group.group_id == GROUP]
+    return [group.group_id for group in admin.list_consumer_groups().result(300).valid if group.group_id == GROUP]
 
 
 print("listed:", listed())

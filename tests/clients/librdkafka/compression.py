@@ -21,7 +21,7 @@ for codec in codecs:
             headers=[("n", str(n).encode()), ("nothing", None)],
             on_delivery=lambda error, message: reports.append(error or message.offset()),
         )
-    left = producer.flush(20)
+    left = producer.flush(300)
     print(f"{codec}: offsets {reports[0]} to {reports[-1]}, {left} left")
 
 consumer = Consumer(

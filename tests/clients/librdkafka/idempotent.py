@@ -21,7 +21,7 @@ offsets = []
 for n in range(2000):
     producer.produce("once", str(n), on_delivery=lambda error, message: offsets.append(error or message.offset()))
     producer.poll(0)
-producer.flush(20)
+producer.flush(300)
 print("offsets are in order:", offsets == list(range(2000)))
 consumer = Consumer({"bootstrap.servers": bootstrap, "group.id": "unused"})
 consumer.assign([TopicPartition("once", 0, 0)])

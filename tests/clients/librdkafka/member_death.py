@@ -40,7 +40,7 @@ def main(bootstrap):
     def produce():
         for n in range(RECORDS):
             producer.produce("inherited", str(n), partition=n % PARTITIONS)
-        producer.flush(20)
+        producer.flush(300)
 
     def start():
         return subprocess.Popen(

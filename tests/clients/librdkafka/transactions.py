@@ -36,13 +36,13 @@ def forward(producer, values, upto):
     producer.begin_transaction()
     for value in values:
         producer.produce("txn-out", value)
-    producer.flush(20)  # An abort would drop what is not sent yet.
+    producer.flush(300)  # An abort would drop what is not sent yet.
     offsets = [TopicPartition("txn-in", 0, upto)]
     producer.send_offsets_to_transaction(offsets, consumer.consumer_group_metadata(), 20)
 
 
 def committed():
-    return consumer.committed([PLACE], timeout=20)[0].offset
+    return consumer.committed([PLACE], timeout=300)[0].offset
 
 
 admin = AdminClient({"bootstrap.servers": bootstrap})
@@ -51,7 +51,7 @@ for created in admin.create_topics([NewTopic("txn-in", 1, 1), NewTopic("txn-out"
 source = Producer({"bootstrap.servers": bootstrap})
 for n in range(10):
     source.produce("txn-in", str(n))
-source.flush(20)
+source.flush(300)
 
 consumer = member("forwarders")
 consumer.subscribe(["txn-in"])

@@ -26,7 +26,7 @@ for codec in CODECS:
     producer = Producer({"bootstrap.servers": bootstrap, "compression.type": codec, "linger.ms": 20})
     for n in range(EACH):
         producer.produce("babel", value("librdkafka", codec, n))
-    producer.flush(20)
+    producer.flush(300)
 
     kind = None if codec == "none" else codec
     producer = KafkaProducer(bootstrap_servers=bootstrap, compression_type=kind, linger_ms=20)

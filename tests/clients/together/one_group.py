@@ -84,7 +84,7 @@ def aiokafka():
 
 
 def until(what, condition):
-    deadline = time.monotonic() + 40
+    deadline = time.monotonic() + 300
     while time.monotonic() < deadline:
         with lock:
             if condition():
@@ -106,7 +106,7 @@ for make in sorted(owned):
 producer = Producer({"bootstrap.servers": bootstrap})
 for n in range(RECORDS):
     producer.produce("together", str(n), partition=n % PARTITIONS)
-producer.flush(20)
+producer.flush(300)
 until("every record is read", lambda: len(seen) >= RECORDS)
 # A moment for what should not come.
 time.sleep(0.5)
