@@ -9,7 +9,8 @@ use schemars::schema_for;
 use serde_json::Value;
 
 use super::glossary::{
-    CALLS, CONCEPTS, ERRORS, Examples, Explanation, NAME, PROGRAM_ERRORS, Path, Word, keys, nearest,
+    CALLS, CONCEPTS, ENDS, ERRORS, Examples, Explanation, NAME, PROGRAM_ERRORS, Path, Word, keys,
+    nearest,
 };
 use super::renamed::{NameKind, RENAMED};
 use super::schema;
@@ -47,6 +48,11 @@ pub fn explain(name: &str) -> Result<String, Vec<String>> {
     if meant.is_empty() || !name.contains('.') {
         meant.extend(under_new_spelling(&all, name));
     }
+    if meant.is_empty() {
+        // A value without an entry of its own is described by the keys that accept it.
+        let keys = all.iter().filter(|one| one.choices.iter().any(|choice| choice == name));
+        meant.extend(keys.map(|key| format!("`{name}` is a value of {key}")));
+    }
     if !meant.is_empty() {
         return Ok(meant.join("\n"));
     }
@@ -75,8 +81,7 @@ fn under_new_spelling(all: &[Explanation], name: &str) -> Vec<String> {
             name.split('.').map(|part| if part == renamed.old { renamed.new } else { part });
         let respelt = parts.collect::<Vec<_>>().join(".");
         // Campaigns and plain values have no entry, and an unrelated name may be spelt like them.
-        let has_entry =
-            !matches!(renamed.kind, NameKind::Campaign | NameKind::End | NameKind::BugValue(_));
+        let has_entry = !matches!(renamed.kind, NameKind::Campaign | NameKind::BugValue(_));
         let meant: Vec<_> = meanings(all, &respelt).filter(|_| has_entry).collect();
         if name == renamed.old || !meant.is_empty() {
             texts.push(format!("{renamed}.\n"));
@@ -143,6 +148,7 @@ pub fn explanations() -> Vec<Explanation> {
             all.push(value(word, kind, example));
         }
     }
+    all.extend(words(ENDS, "a value of run.end"));
     all.extend(exemptions());
     all.extend(switches().iter().map(historical_bug));
     all.extend(words(CONCEPTS, "a term of Kafka"));
@@ -433,6 +439,14 @@ mod tests {
         assert!(text.starts_with("quorum-flush: a key of [historical-bugs]"), "{text}");
         assert!(text.contains("since 2.8, the default. "), "{text}");
         assert!(text.contains("    never "), "{text}");
+    }
+
+    #[test]
+    fn values_are_explained() {
+        assert!(explain("quiescent").unwrap().starts_with("quiescent: a value of run.end"));
+        assert!(explain("quiet").unwrap().ends_with(&explain("quiescent").unwrap()));
+        let text = explain("keeps-old-epoch").unwrap();
+        assert!(text.starts_with("`keeps-old-epoch` is a value of stale-broker-epoch: "), "{text}");
     }
 
     #[test]

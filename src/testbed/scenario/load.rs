@@ -106,7 +106,7 @@ fn load(name: &str, sources: &mut [Source]) -> Result<Scenario, Findings> {
     let mut sets = overrides(sources, &mut found);
     let mut deprecated = Uses::default();
     for tree in sets.iter_mut().chain([&mut root]) {
-        deprecated.respell(tree);
+        deprecated.respell(tree, &mut found);
     }
     variants::merge_checked(&mut root, &sets, &mut found);
     let base = plan(root.clone(), name, &mut found);

@@ -5,8 +5,8 @@
 
 use std::fmt;
 
-use super::problem::{Place, Source};
-use super::tree::{self, Node, Table, Value};
+use super::problem::{Findings, Place, Source};
+use super::tree::{self, Entry, Node, Table, Value};
 
 /// A name that has been renamed. The old spelling is still accepted, with a [`Warning`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -216,7 +216,7 @@ impl Warning {
     pub fn of_overrides(overrides: &[String]) -> Vec<Warning> {
         let mut uses = Uses::default();
         for (mut set, _) in overrides.iter().filter_map(|set| tree::parse_override(1, set)) {
-            uses.respell(&mut set);
+            uses.respell(&mut set, &mut Findings::default());
         }
         let located = |(_, renamed)| Warning { location: Source::OVERRIDE.to_owned(), renamed };
         uses.0.into_iter().map(located).collect()
@@ -234,9 +234,10 @@ impl fmt::Display for Warning {
 pub(crate) struct Uses(Vec<(Place, &'static Renamed)>);
 
 impl Uses {
-    /// Replaces every deprecated spelling in the tree of a file or of a `--set` argument.
-    pub(crate) fn respell(&mut self, root: &mut Table) {
-        self.visit_table(root, &[]);
+    /// Replaces every deprecated spelling in the tree of a file or of a `--set` argument. Reports each key that a table
+    /// has in both spellings.
+    pub(crate) fn respell(&mut self, root: &mut Table, found: &mut Findings) {
+        self.visit_table(root, &[], found);
     }
 
     /// Returns one warning per use, in source order.
@@ -253,8 +254,11 @@ impl Uses {
         warnings.collect()
     }
 
-    fn visit_table(&mut self, table: &mut Table, path: &[&str]) {
+    fn visit_table(&mut self, table: &mut Table, path: &[&str], found: &mut Findings) {
         let action = table.text("do").map(str::to_owned);
+        for renamed in RENAMED.iter().filter(|it| it.kind.has_keys_in(path, action.as_deref())) {
+            reject_both_spellings(table, renamed, found);
+        }
         for entry in &mut table.entries {
             self.respell_key(&mut entry.key, entry.key_place, path, action.as_deref());
             // A variant repeats the structure of the file, so its paths continue from the root.
@@ -263,14 +267,16 @@ impl Uses {
                 (["variant"], key @ ("step" | "expect")) => vec![key],
                 (_, key) => [path, &[key]].concat(),
             };
-            self.visit_value(&mut entry.node, &inner);
+            self.visit_value(&mut entry.node, &inner, found);
         }
     }
 
-    fn visit_value(&mut self, node: &mut Node, path: &[&str]) {
+    fn visit_value(&mut self, node: &mut Node, path: &[&str], found: &mut Findings) {
         match &mut node.value {
-            Value::Table(table) => self.visit_table(table, path),
-            Value::List(list) => list.iter_mut().for_each(|item| self.visit_value(item, path)),
+            Value::Table(table) => self.visit_table(table, path, found),
+            Value::List(list) => {
+                list.iter_mut().for_each(|item| self.visit_value(item, path, found))
+            }
             Value::Text(key) if path == ["variant", "unset"] => {
                 *key = self.respell_dotted_key(key, node.place);
             }
@@ -298,5 +304,18 @@ impl Uses {
             renamed.new.clone_into(name);
             self.0.push((place, renamed));
         }
+    }
+}
+
+/// If the table has a key in both spellings, reports the old one and removes it. Later stages could not tell the two
+/// apart, and merging a variant would silently keep the last.
+fn reject_both_spellings(table: &mut Table, renamed: &Renamed, found: &mut Findings) {
+    let Renamed { old, new, .. } = renamed;
+    let Some(current) = table.get(new).map(|entry| entry.key_place) else { return };
+    if let Some(Entry { key_place, .. }) = table.take(old) {
+        found
+            .add(key_place, format!("`{new}` is given twice: `{old}` is its old spelling"))
+            .also(current, "also given here")
+            .help(format!("use only `{new}`"));
     }
 }

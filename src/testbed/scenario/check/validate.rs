@@ -119,9 +119,11 @@ fn chaos(chaos: &ChaosPlan, references: References<'_>, at: Cursor<'_>, found: &
 
 fn profile(given: &str, top: Cursor<'_>, found: &mut Findings) {
     if given != PROFILE {
-        let message = format!("there is no profile for Kafka {given}");
+        let message = format!("the defaults of Kafka {given} are not available");
         let near = did_you_mean(given, [PROFILE]);
-        let help = near.unwrap_or_else(|| format!("the only profile is {PROFILE}"));
+        let help = near.unwrap_or_else(|| {
+            format!("only those of {PROFILE} are; `--kafka` runs a release of Apache Kafka")
+        });
         found.add(top.value("kafka"), message).help(help);
     }
 }

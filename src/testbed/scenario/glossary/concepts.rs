@@ -56,6 +56,12 @@ words! {
 }
 
 words! {
+    /// The values of `run.end` other than a time.
+    ENDS
+    "quiescent": "Every step has fired, and nothing is left to send, deliver, process or commit. By default the workload and the faults end then. The last line of a timeline says that the trial has become quiescent again after all faults were healed."
+}
+
+words! {
     /// The errors that Retrial records for real programs.
     PROGRAM_ERRORS
     "ProgramFailed": "A real program exited with an error, was killed by a signal, or exceeded a resource limit. The message contains the tail of its stderr."

@@ -56,7 +56,8 @@ impl Path {
 }
 
 impl Explanation {
-    pub(crate) fn new(name: &str, kind: &str, meaning: &str) -> Self {
+    /// Returns an entry without details.
+    pub fn new(name: &str, kind: &str, meaning: &str) -> Self {
         Self { name: name.into(), kind: kind.into(), meaning: meaning.into(), ..Self::default() }
     }
 

@@ -10,7 +10,7 @@ mod keys;
 mod nearest;
 
 pub(super) use calls::CALLS;
-pub(super) use concepts::{CONCEPTS, PROGRAM_ERRORS};
+pub(super) use concepts::{CONCEPTS, ENDS, PROGRAM_ERRORS};
 pub(super) use errors::ERRORS;
 pub(super) use examples::Examples;
 #[cfg(test)]

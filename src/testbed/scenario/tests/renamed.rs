@@ -138,9 +138,36 @@ step = [{ id = "sever", at = "1s", do = "note", say = "sever" }]
 
 #[test]
 fn both_spellings_of_one_key_are_an_error() {
-    let text = "scenario = 1\ntitle = \"t\"\n[services.mail]\ntakes = \"1s\"\nlatency = \"2s\"\n";
-    let problems = load(text).unwrap_err().to_string();
-    assert!(problems.contains("`latency` is given twice"), "{problems}");
+    let variant = "[[variant]]\nid = 'v'\n";
+    for (lines, line, old, new) in [
+        ("takes = '1s'\nlatency = '2s'".to_owned(), 4, "takes", "latency"),
+        ("latency = '2s'\ntakes = '1s'".to_owned(), 5, "takes", "latency"),
+        (
+            format!("{variant}set.services.mail = {{ latency = '2s', takes = '1s' }}"),
+            6,
+            "takes",
+            "latency",
+        ),
+        (
+            format!("{variant}add.services.fax.body = 'a'\nadd.services.fax.answer = 'b'"),
+            7,
+            "answer",
+            "body",
+        ),
+        (
+            format!(
+                "{variant}set.behaviour.truncation = 'high-watermark'\nset.historical-bugs.truncation = 'high-watermark'"
+            ),
+            6,
+            "behaviour",
+            "historical-bugs",
+        ),
+    ] {
+        let problems =
+            load(&format!("scenario = 1\ntitle = 't'\n[services.mail]\n{lines}\n")).unwrap_err();
+        let found: Vec<_> = problems.findings().map(|it| (it.line, it.message)).collect();
+        assert_eq!(found, [(line, format!("`{new}` is given twice: `{old}` is its old spelling"))]);
+    }
 }
 
 #[test]
