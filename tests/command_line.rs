@@ -119,5 +119,5 @@ for suite in junitparser.JUnitXml.fromfile('junit.xml'):
         for it in case.result:
             print(case.classname, case.name, type(it).__name__, 'reproduce  retrial run' in it.text)";
     let (out, _) = shell.run(&format!("'{}' -c \"{script}\"", python().display()));
-    assert_eq!(out, "20-acks-1-leader-loss base Failure True\n");
+    assert_eq!(out, "scenarios/lessons/20-acks-1-leader-loss base Failure True\n");
 }

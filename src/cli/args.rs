@@ -69,7 +69,7 @@ pub(super) enum Subcommands {
     /// List scenarios with their titles
     #[command(after_help = sections("list"))]
     List(List),
-    /// Explain a scenario key, Kafka setting, guarantee, cause, event or action
+    /// Explain a scenario key, Kafka setting, guarantee, cause, event, action or campaign
     #[command(after_help = sections("explain"))]
     Explain(Explain),
     /// Print the JSON Schema of scenario files, for completion and validation in editors

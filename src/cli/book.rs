@@ -24,6 +24,9 @@ const TO_ENGLISH: OtherLanguage = OtherLanguage { name: "English", dir: "../" };
 
 #[allow(clippy::disallowed_methods, reason = "the user's directory, outside any trial")]
 pub(super) fn book(args: &Book, streams: &mut Streams) -> anyhow::Result<Exit> {
+    for dir in &args.lessons {
+        scenarios::require_dir(dir, "retrial book OUT --lessons DIR")?;
+    }
     let lessons = match scenarios::load(&args.lessons, &[], streams)? {
         Ok(lessons) => lessons,
         Err(problems) => {

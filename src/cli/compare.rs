@@ -77,7 +77,7 @@ pub(super) fn compare(args: &Compare, streams: &mut Streams) -> anyhow::Result<E
         write_generated(&pairs, dir)?;
     }
     prepare_release(&args.kafka)?;
-    streams.eprint(&format!("Comparing {} trials\n", pairs.len()))?;
+    streams.eprint(&format!("Comparing {}\n", retrial_report::count(pairs.len(), "trial")))?;
     if !args.json {
         streams.print(HEAD)?;
     }

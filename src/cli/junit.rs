@@ -11,10 +11,9 @@ use retrial_report::{
     BASE, Layout, Origin, Report, Tally, as_expected, failure_details, failure_message, sweep_line,
     trial_page,
 };
-use retrial_scenario::Problems;
 use xml::writer::{EmitterConfig, EventWriter, XmlEvent};
 
-use super::{exit::Exit, scenarios};
+use super::{exit::Exit, outputs, scenarios};
 
 /// The full report of the smallest failing seed of one variant, with that seed.
 #[derive(Default)]
@@ -72,26 +71,23 @@ impl Junit {
         let CaseResult { origin, tally, .. } = result;
         self.cases.push(TestCase {
             suite: origin.file.clone(),
-            classname: tally.name.clone(),
+            // With its directory, because CI systems identify a test by this and its name alone.
+            classname: scenarios::without_suffix(origin.file.trim_start_matches("./")).to_owned(),
             name: tally.variant.as_deref().unwrap_or(BASE).to_owned(),
             time: tally.wall,
             child: self.child(result),
         });
     }
 
-    /// Adds one error for all scenario files that failed to load.
-    pub(super) fn add_problems(&mut self, problems: &[Problems]) {
-        let texts: Vec<String> = problems.iter().map(ToString::to_string).collect();
-        let attributes = vec![
-            ("type", "invalid-scenario".to_owned()),
-            ("message", "invalid scenario files; nothing was run".to_owned()),
-        ];
+    /// Adds an error of the whole command. CI systems would show a report without test cases as a success.
+    pub(super) fn add_error(&mut self, kind: &str, message: &str, text: String) {
+        let attributes = vec![("type", kind.to_owned()), ("message", message.to_owned())];
         self.cases.push(TestCase {
-            suite: "scenario files".to_owned(),
-            classname: "scenario files".to_owned(),
-            name: "load".to_owned(),
+            suite: "retrial".to_owned(),
+            classname: "retrial".to_owned(),
+            name: "run".to_owned(),
             time: Duration::ZERO,
-            child: Some(Child { tag: "error", attributes, text: texts.join("\n") }),
+            child: Some(Child { tag: "error", attributes, text }),
         });
     }
 
@@ -150,7 +146,7 @@ impl Junit {
         }
         xml.write(XmlEvent::end_element())?;
         let text = String::from_utf8(xml.into_inner())? + "\n";
-        scenarios::write(file, &text).context("failed to write the JUnit report")
+        outputs::write(file, &text).context("failed to write the JUnit report")
     }
 }
 

@@ -15,7 +15,7 @@
 //! | `play`, `game`, `book`, `page` | HTML pages and games |
 //! | `list`, `lint`, `explain`, `manual` | commands that run no trial, including `schema`, `completions` and `man` |
 //! | `serve` | the broker on real sockets and disks |
-//! | `scenarios` | finds and loads scenario files |
+//! | `scenarios`, `outputs` | finds and loads scenario files; keeps reports from overwriting them |
 //! | `streams`, `progress`, `logging`, `interrupt` | output, progress bars, `RETRIAL_LOG` and Ctrl-C |
 
 mod address;
@@ -37,6 +37,7 @@ mod lint;
 mod list;
 mod logging;
 mod manual;
+mod outputs;
 mod page;
 mod play;
 mod progress;

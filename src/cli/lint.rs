@@ -1,13 +1,15 @@
 //! `retrial lint`: checks scenario files without running them.
 
+use retrial_report::count;
+
 use super::{args::Lint, exit::Exit, scenarios, streams::Streams};
 
 pub(super) fn lint(args: &Lint, streams: &mut Streams) -> anyhow::Result<Exit> {
     match scenarios::load(&args.paths, &[], streams)? {
         Ok(loaded) => {
             let variants: usize = loaded.iter().map(|one| one.scenario.variants.len()).sum();
-            let files = loaded.len();
-            let text = format!("✓ {files} files, {variants} variants: no problems\n");
+            let (files, variants) = (count(loaded.len(), "file"), count(variants, "variant"));
+            let text = format!("✓ {files}, {variants}: no problems\n");
             let text = streams.layout().finish(text);
             streams.print(&text)?;
             Ok(Exit::AsExpected)

@@ -6,6 +6,7 @@ use retrial_scenario::Scenario;
 use super::{args::List, exit::Exit, scenarios, streams::Streams};
 
 pub(super) fn list(args: &List, streams: &mut Streams) -> anyhow::Result<Exit> {
+    scenarios::require_dir(&args.dir, "retrial list DIR")?;
     let files = scenarios::files(std::slice::from_ref(&args.dir))?;
     let mut exit = Exit::AsExpected;
     let mut rows = Vec::new();

@@ -9,10 +9,10 @@ use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 
 use super::streams::Streams;
 
-/// Without a terminal, a line is printed after each tenth of the runs.
+/// Without a terminal, a line is printed after each tenth of the trials.
 const STEPS: usize = 10;
-/// Sweeps with fewer runs print no progress lines.
-const MIN_RUNS: usize = 100;
+/// Sweeps with fewer trials print no progress lines.
+const MIN_TRIALS: usize = 100;
 
 pub(super) enum Progress {
     Bar(ProgressBar),
@@ -20,33 +20,33 @@ pub(super) enum Progress {
 }
 
 impl Progress {
-    pub(crate) fn new(streams: &Streams, runs: usize) -> Self {
+    pub(crate) fn new(streams: &Streams, trials: usize) -> Self {
         if !streams.is_interactive() {
-            return Progress::Lines { done: 0, all: runs };
+            return Progress::Lines { done: 0, all: trials };
         }
-        let bar = ProgressBar::with_draw_target(Some(runs as u64), ProgressDrawTarget::stderr());
-        let style = ProgressStyle::with_template("    {bar:30} {pos}/{len} runs, {eta} left")
+        let bar = ProgressBar::with_draw_target(Some(trials as u64), ProgressDrawTarget::stderr());
+        let style = ProgressStyle::with_template("    {bar:30} {pos}/{len} trials, {eta} left")
             .expect("the template is well formed");
         bar.set_style(style);
         Progress::Bar(bar)
     }
 
-    /// Counts a finished run.
+    /// Counts a finished trial.
     pub(crate) fn step(&mut self, err: &mut (dyn Write + Send)) -> std::io::Result<()> {
         match self {
             Progress::Bar(bar) => bar.inc(1),
             Progress::Lines { done, all } => {
                 *done += 1;
                 let share = (*all / STEPS).max(1);
-                if *all >= MIN_RUNS && done.is_multiple_of(share) {
-                    writeln!(err, "    {done}/{all} runs")?;
+                if *all >= MIN_TRIALS && done.is_multiple_of(share) {
+                    writeln!(err, "    {done}/{all} trials")?;
                 }
             }
         }
         Ok(())
     }
 
-    /// Hides the bar while `print` runs.
+    /// Hides the bar while `print` trials.
     pub(crate) fn suspend<T>(&self, print: impl FnOnce() -> T) -> T {
         match self {
             Progress::Bar(bar) => bar.suspend(print),

@@ -6,11 +6,12 @@ use retrial_report::{BASE, closing, logs, moment, read_trace, trial_page};
 use retrial_viewer::{Page, PageRun};
 
 use super::page::{RecordedRun, run_one};
-use super::{args::Replay, exit::Exit, scenarios, streams::Streams};
+use super::{args::Replay, exit::Exit, outputs, scenarios, streams::Streams};
 
 /// Returns the exit code that `run` would, or 3 if a trial did not repeat exactly.
 #[allow(clippy::disallowed_methods, reason = "wall-clock time, only for the closing line")]
 pub(super) fn replay(args: &Replay, streams: &mut Streams) -> anyhow::Result<Exit> {
+    outputs::check(&[("--html", args.html.as_deref())], std::slice::from_ref(&args.file))?;
     let bytes = scenarios::read(&args.file, u64::MAX)?;
     let recordings =
         read_trace(&bytes).with_context(|| format!("failed to read {}", args.file.display()))?;
@@ -64,7 +65,7 @@ pub(super) fn replay(args: &Replay, streams: &mut Streams) -> anyhow::Result<Exi
         };
         let shown = runs.iter().map(|(report, messages)| PageRun { report, about: None, messages });
         let html = page.html(&shown.collect::<Vec<_>>());
-        scenarios::write(file, &html).context("failed to write the page")?;
+        outputs::write(file, &html).context("failed to write the page")?;
     }
     Ok(exit)
 }

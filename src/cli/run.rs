@@ -16,55 +16,41 @@ use super::junit::{CaseResult, FirstFailure, Junit};
 use super::page::{RecordedRun, page, run_one};
 use super::scenarios::{self, Loaded, description};
 use super::sweep::{self, Case, Format};
-use super::{ask, exit::Exit, streams::Streams};
+use super::{ask, exit::Exit, outputs, streams::Streams};
 
 pub(super) fn run(args: &Run, streams: &mut Streams) -> anyhow::Result<Exit> {
-    if let Some(file) = &args.junit {
-        // Fail before the trials if the file is not writable, and never leave the results of an earlier run in it.
-        Junit::new(streams.layout()).write(file, Duration::ZERO)?;
-    }
-    let mut overrides = args.overrides.clone();
-    if args.real_time {
-        overrides.push("run.real-time=true".to_owned());
-    }
-    overrides.extend(args.kafka.as_deref().map(prepare_release).transpose()?);
-    let loaded = match scenarios::load(&args.paths, &overrides, streams)? {
-        Ok(loaded) => loaded,
-        Err(problems) => {
+    let reports = [("--junit", &args.junit), ("--trace", &args.trace), ("--html", &args.html)];
+    outputs::check(&reports.map(|(flag, file)| (flag, file.as_deref())), &args.paths)?;
+    let layout = streams.layout();
+    let write_error = |kind: &str, message: &str, text: String| {
+        let Some(file) = &args.junit else { return Ok(()) };
+        let mut junit = Junit::new(layout);
+        junit.add_error(kind, message, text);
+        junit.write(file, Duration::ZERO)
+    };
+    // Fail before the trials if the file is not writable. This also replaces the results of an earlier run, and remains
+    // if the process is killed.
+    write_error("unfinished", "the run ended before it had results", String::new())?;
+    let (loaded, cases) = match prepare(args, streams) {
+        Ok(Ok(prepared)) => prepared,
+        Ok(Err(problems)) => {
+            let texts: Vec<String> = problems.iter().map(ToString::to_string).collect();
+            let message = "invalid scenario files; nothing was run";
+            write_error("invalid-scenario", message, texts.join("\n"))?;
             if args.json {
                 for problem in problems.iter().flat_map(Problems::to_json) {
                     streams.print(&format!("{problem}\n"))?;
                 }
             }
-            if let Some(file) = &args.junit {
-                let mut junit = Junit::new(streams.layout());
-                junit.add_problems(&problems);
-                junit.write(file, Duration::ZERO)?;
-            }
             scenarios::print_problems(&problems, streams)?;
             return Ok(Exit::BadInput);
         }
-    };
-    let cases = select(&loaded, &args.variant, args.seeds.as_ref(), args.seed)?;
-    if args.kafka.is_some() && cases.iter().any(|case| case.plan.has_broker_bugs()) {
-        streams.eprint("note: [historical-bugs] changes only simulated clients. Apache Kafka's brokers are not affected\n")?;
-    }
-    let one_file = args.paths.len() == 1 && args.paths[0].is_file();
-    let is_full_report = one_file && args.seeds.is_none() && !args.json;
-    if args.ask && !is_full_report {
-        bail!("--ask needs exactly one scenario file and one seed");
-    }
-    if let Some(file) = &args.trace {
-        // Fail before the trials if the file is not writable.
-        scenarios::write(file, "").context("failed to write the trace")?;
-    }
-    if let Some(file) = &args.html {
-        if !is_full_report {
-            bail!("--html needs exactly one scenario file");
+        Err(error) => {
+            write_error("bad-input", &format!("{error}; nothing was run"), format!("{error:#}"))?;
+            return Err(error);
         }
-        scenarios::write(file, "").context("failed to write the page")?;
-    }
-    if is_full_report {
+    };
+    if is_full_report(args) {
         return report_in_full(args, &loaded[0], &cases, streams);
     }
     let options = sweep::Options {
@@ -74,9 +60,53 @@ pub(super) fn run(args: &Run, streams: &mut Streams) -> anyhow::Result<Exit> {
         trace: args.trace.clone(),
         junit: args.junit.clone(),
         shows_logs: args.logs,
-        shows_holds: one_file,
+        shows_holds: is_one_file(args),
     };
     sweep::sweep(cases, &options, streams)
+}
+
+fn is_one_file(args: &Run) -> bool {
+    args.paths.len() == 1 && args.paths[0].is_file()
+}
+
+fn is_full_report(args: &Run) -> bool {
+    is_one_file(args) && args.seeds.is_none() && !args.json
+}
+
+/// The scenarios, and the cases that the arguments select from them.
+type Prepared = (Vec<Loaded>, Vec<Case>);
+
+/// Does everything that can fail before the first trial. The inner error lists the problems in the scenario files.
+fn prepare(args: &Run, streams: &mut Streams) -> anyhow::Result<Result<Prepared, Vec<Problems>>> {
+    let mut overrides = args.overrides.clone();
+    if args.real_time {
+        overrides.push("run.real-time=true".to_owned());
+    }
+    overrides.extend(args.kafka.as_deref().map(prepare_release).transpose()?);
+    let loaded = match scenarios::load(&args.paths, &overrides, streams)? {
+        Ok(loaded) => loaded,
+        Err(problems) => return Ok(Err(problems)),
+    };
+    let cases = select(&loaded, &args.variant, args.seeds.as_ref(), args.seed)?;
+    if args.kafka.is_some() && cases.iter().any(|case| case.plan.has_broker_bugs()) {
+        streams.eprint("note: [historical-bugs] changes only simulated clients. Apache Kafka's brokers are not affected\n")?;
+    }
+    if args.ask && !is_full_report(args) {
+        bail!("--ask needs exactly one scenario file and one seed");
+    }
+    if args.ask && cases[0].variant.is_some() {
+        bail!("--ask applies to the base scenario: omit --variant");
+    }
+    if let Some(file) = &args.trace {
+        outputs::write(file, "").context("failed to write the trace")?;
+    }
+    if let Some(file) = &args.html {
+        if !is_full_report(args) {
+            bail!("--html needs exactly one scenario file");
+        }
+        outputs::write(file, "").context("failed to write the page")?;
+    }
+    Ok(Ok((loaded, cases)))
 }
 
 /// Prepares a release of Apache Kafka, downloading it if necessary, and returns the override that selects it in a plan.
@@ -126,9 +156,6 @@ fn report_in_full(
     streams: &mut Streams,
 ) -> anyhow::Result<Exit> {
     let layout = streams.layout();
-    if args.ask && cases[0].variant.is_some() {
-        bail!("--ask applies to the base scenario: omit --variant");
-    }
     let answer = match (&loaded.scenario.predict, args.ask) {
         (Some(predict), true) => ask::ask(predict, streams)?,
         _ => None,

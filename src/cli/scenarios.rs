@@ -78,8 +78,24 @@ fn collect(dir: &Path, files: &mut Vec<PathBuf>) -> anyhow::Result<()> {
 /// Returns the scenario's name in reports: the file name without its suffix.
 pub(super) fn name(file: &Path) -> String {
     let name = file.file_name().unwrap_or(file.as_os_str()).to_string_lossy();
-    let name = name.strip_suffix(SUFFIX).or_else(|| name.strip_suffix(".toml")).unwrap_or(&name);
-    name.to_owned()
+    without_suffix(&name).to_owned()
+}
+
+pub(super) fn without_suffix(file: &str) -> &str {
+    file.strip_suffix(SUFFIX).or_else(|| file.strip_suffix(".toml")).unwrap_or(file)
+}
+
+/// Fails if a directory is missing, as the defaults of `list` and `book` are outside a checkout. `usage` shows how to
+/// name another.
+pub(super) fn require_dir(dir: &Path, usage: &str) -> anyhow::Result<()> {
+    if !dir.exists() {
+        bail!(
+            "failed to read {}: no such directory\n  = help: Retrial's own scenarios and lessons come with its source code. Run this \
+             in a checkout, or name a directory: {usage}",
+            dir.display()
+        );
+    }
+    Ok(())
 }
 
 /// Loads one file. The outer error is an I/O error; the inner one lists the problems in the file.

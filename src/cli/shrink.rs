@@ -12,6 +12,7 @@ use retrial_trial::Job;
 use super::{
     args::{Failing, Forks, Shrink},
     exit::Exit,
+    outputs,
     progress::LiveLine,
     scenarios,
     streams::Streams,
@@ -50,9 +51,10 @@ fn failing(args: &Failing, streams: &mut Streams) -> anyhow::Result<(Job, Trial,
 
 pub(super) fn shrink(args: &Shrink, streams: &mut Streams) -> anyhow::Result<Exit> {
     let Failing { file, jobs, json, .. } = &args.failing;
-    let (job, trial, find) = failing(&args.failing, streams)?;
     let beside = file.with_file_name(format!("{}-shrunk.scenario.toml", scenarios::name(file)));
     let out = args.out.as_ref().unwrap_or(&beside);
+    outputs::check_is_no_input("--out", out, std::slice::from_ref(file))?;
+    let (job, trial, find) = failing(&args.failing, streams)?;
     if job.plan.has_programs() && out.parent() != file.parent() {
         bail!("--out must be in the scenario's directory, because its programs are there");
     }
@@ -66,7 +68,8 @@ pub(super) fn shrink(args: &Shrink, streams: &mut Streams) -> anyhow::Result<Exi
     } else {
         let after = sizes(trial);
         format!(
-            "{find}\n\nfrom  {before}\nto    {after}, in {trials} trials\nretrial run {}\n",
+            "{find}\n\nfrom  {before}\nto    {after}, in {}\nretrial run {}\n",
+            retrial_report::count(*trials, "trial"),
             quoted(&out)
         )
     })?;

@@ -10,8 +10,8 @@ use std::{io, num::NonZeroUsize, ops::RangeInclusive, path::PathBuf, sync::Arc};
 use anyhow::{Context, bail};
 use retrial_plan::Plan;
 use retrial_report::{
-    Layout, Origin, Report, Tally, finished_line, logs, printed_lines, run_lines, sweep_holds,
-    sweep_line, sweep_summary, write_trace,
+    Layout, Origin, Report, Tally, count, finished_line, logs, printed_lines, run_lines,
+    sweep_holds, sweep_line, sweep_summary, write_trace,
 };
 use retrial_trial::Job;
 use retrial_types::SortedMap;
@@ -120,14 +120,9 @@ pub(super) fn sweep(
         Destination::Buffers => Interrupt::default(),
     };
     if format == Format::Text {
-        streams.eprint(&format!(
-            "     Running {} trials of {} scenarios and variants, threads: {}\n",
-            jobs.len(),
-            cases.len(),
-            options.threads
-        ))?;
+        streams.eprint(&opening(runs, jobs.len() - runs, options.threads))?;
     }
-    let progress = Progress::new(streams, jobs.len());
+    let progress = Progress::new(streams, runs);
     let collector = Lock::new(Collector::new(cases, positions, options, layout, streams, progress));
     retrial_trial::sweep(
         &jobs,
@@ -154,6 +149,15 @@ pub(super) fn sweep(
         scenarios::write(file, &collector.traces.text).context("failed to write the trace")?;
     }
     Ok(exit)
+}
+
+/// Returns the first line of a sweep. A repetition is not a trial of its own, here or in any other count.
+fn opening(trials: usize, repeated: usize, threads: usize) -> String {
+    let twice = match repeated {
+        0 => String::new(),
+        _ => format!(", and repeating {repeated} to check determinism"),
+    };
+    format!("     Running {} on {}{twice}\n", count(trials, "trial"), count(threads, "thread"))
 }
 
 /// A reorder buffer: pieces of text arrive in any order and are released in the order of their indices.
@@ -298,14 +302,16 @@ impl<'s, 'io> Collector<'s, 'io> {
                 }
             }
         }
-        if let Err(error) = self.print() {
+        if let Err(error) = self.print(position.is_first) {
             self.failed_to_print.get_or_insert(error);
         }
     }
 
-    /// Prints the lines that are complete and next in order.
-    fn print(&mut self) -> io::Result<()> {
-        self.progress.step(self.streams.err)?;
+    /// Prints the lines that are complete and next in order. `is_new` is false after a repetition.
+    fn print(&mut self, is_new: bool) -> io::Result<()> {
+        if is_new {
+            self.progress.step(self.streams.err)?;
+        }
         let mut text = self.lines.take();
         while let Some(case) = self.cases.get_mut(self.next).filter(|case| case.left == 0) {
             case.tally.wall = self.since.elapsed();

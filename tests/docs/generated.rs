@@ -46,7 +46,7 @@ pub(crate) fn without_numbers(output: &str) -> String {
 #[test]
 fn masks_keep_what_a_seed_determines() {
     assert_eq!(without_wall_time("8.5 s of virtual time in 53 ms"), "8.5 s of virtual time");
-    assert_eq!(without_wall_time("50 runs in 0.9s (54/s): 1 failed"), "50 runs: 1 failed");
+    assert_eq!(without_wall_time("50 trials in 0.9s (54/s): 1 failed"), "50 trials: 1 failed");
     assert_eq!(without_numbers(" 4.1s  crashed"), without_numbers("14.7s crashed"));
     assert_ne!(without_numbers("1 holds"), without_numbers("1 violated"));
 }

@@ -6,8 +6,8 @@ use crate::generated::{check_file, without_wall_time};
 use crate::markdown::Page;
 use crate::session::Session;
 
-/// The heights of a full-screen terminal and of a default one, in lines.
-const FULL_SCREEN: usize = 50;
+/// The heights of a laptop's full-screen terminal and of a default one, in lines.
+const FULL_SCREEN: usize = 33;
 const SMALL_SCREEN: usize = 24;
 
 #[test]
@@ -16,7 +16,7 @@ fn the_picture_shows_the_first_command_on_one_screen() {
     let command = readme.blocks()[0].body.trim_end().to_owned();
     let output = Session::new().run(&format!("export CLICOLOR_FORCE=1; {command}"), 0).unwrap();
     assert!(output.lines().count() < FULL_SCREEN, "{output}");
-    for part in ["violated", "crashed", "--seed"] {
+    for part in ["violated", "lost power", "--seed"] {
         let mut visible = output.lines().rev().take(SMALL_SCREEN - 1);
         assert!(visible.any(|line| line.contains(part)), "`{part}` is not visible:\n{output}");
     }

@@ -77,8 +77,8 @@ fn files_that_cannot_be_scenarios_are_rejected_before_they_are_read_through() {
 #[test]
 fn an_unwritable_trace_is_reported_before_anything_runs() {
     let (dir, file) = small();
-    let nowhere = path(dir.path(), "no/such/dir/t.trace");
-    rejected(&["run", &file, "--trace", &nowhere], &["failed to write the trace", &nowhere]);
+    let nowhere = path(dir.path(), "small.scenario.toml/t.trace");
+    rejected(&["run", &file, "--trace", &nowhere], &["failed to write the trace", &file]);
 }
 
 #[test]
@@ -86,7 +86,7 @@ fn a_directory_that_links_to_itself_is_read_once() {
     let (dir, _) = small();
     std::os::unix::fs::symlink(dir.path(), dir.path().join("again")).unwrap();
     let out = output_of(&["lint", dir.path().to_str().unwrap()]);
-    assert_eq!(out, "✓ 1 files, 1 variants: no problems\n");
+    assert_eq!(out, "✓ 1 file, 1 variant: no problems\n");
 }
 
 #[test]
@@ -126,5 +126,16 @@ fn a_trace_whose_plan_no_scenario_could_have_is_rejected() {
         assert!(good.contains(part), "no {part} in the header");
         std::fs::write(&trace, good.replace(part, wrong)).unwrap();
         rejected(&["replay", &trace], &["line 1: the plan cannot be run: ", expected_error]);
+    }
+}
+
+#[test]
+fn outside_a_checkout_list_and_book_say_where_the_lessons_are() {
+    // Tests run in the crate's directory, which has no `scenarios`.
+    for (args, usage) in [(&["list"][..], "retrial list DIR"), (&["book", "out"], "--lessons DIR")]
+    {
+        let (exit, _, err) = retrial(args);
+        assert_eq!(exit, Exit::BadInput);
+        assert!(err.contains("in a checkout") && err.contains(usage), "{err}");
     }
 }

@@ -119,7 +119,7 @@ fn a_lesson_shows_its_timeline_evidence_and_reproduce_command() {
         "because  committed-before-processing",
         "variant commit-after",
         "variant auto-commit",
-        "expectations met, 3 runs, ",
+        "expectations met, 3 trials, ",
         "reproduce  retrial run ",
     ];
     assert_has(&out, &parts);
@@ -159,9 +159,9 @@ fn a_sweep_prints_the_same_on_one_thread_and_on_three() {
         |jobs: &str| retrial(&["run", &file, "--seeds", "1..=6", "--twice", "--jobs", jobs]);
     let (exit, one, err) = sweep("1");
     assert_eq!(exit, Exit::AsExpected, "{one}");
-    assert!(err.contains("threads: 1\n"), "{err}");
+    assert!(err.contains("on 1 thread,"), "{err}");
     assert_eq!(timeless(&one), timeless(&sweep("3").1));
-    assert!(one.contains("Summary 12 runs"), "{one}");
+    assert!(one.contains("Summary 12 trials"), "{one}");
 }
 
 #[test]
@@ -396,4 +396,12 @@ mod asking {
         assert!(compare(&predict(), 1).contains("You said offset 0. The answer is offset 5."));
         assert!(compare(&predict(), 2).contains("You said offset 5, which is correct."));
     }
+}
+
+#[test]
+fn a_sweep_counts_repetitions_apart_from_trials() {
+    let (_dir, file) = small();
+    let (_, out, err) = retrial(&["run", &file, "--seeds", "1", "--twice", "--jobs", "1"]);
+    assert_has(&err, &["Running 2 trials on 1 thread, and repeating 2 to check determinism"]);
+    assert_has(&out, &["Summary 2 trials"]);
 }

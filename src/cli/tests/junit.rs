@@ -22,7 +22,7 @@ impl Parsed {
 /// Runs `retrial run` with `--junit`, and parses the file.
 fn run(args: &[&str]) -> (Exit, Parsed) {
     let dir = tempfile::tempdir().unwrap();
-    let file = dir.path().join("junit.xml");
+    let file = dir.path().join("new/directory/junit.xml");
     let (exit, _, _) = retrial(&[&["run", "--junit", file.to_str().unwrap()], args].concat());
     let mut elements: BTreeMap<String, Vec<Element>> = BTreeMap::new();
     let mut last = String::new();
@@ -52,7 +52,11 @@ fn a_file_is_a_suite_and_a_variant_is_a_test_case() {
     assert_eq!(xml.values("testsuite", "name"), [&file, other.to_str().unwrap()]);
     assert_eq!(xml.values("testsuite", "failures"), ["0", "1"]);
     assert_eq!(xml.values("testsuites", "tests"), ["4"]);
-    assert_eq!(xml.values("testcase", "classname"), ["small", "small", "two", "two"]);
+    let classes = ["small", "small", "two", "two"].map(|name| dir.path().join(name));
+    assert_eq!(
+        xml.values("testcase", "classname"),
+        classes.each_ref().map(|it| it.to_str().unwrap())
+    );
     assert_eq!(xml.values("testcase", "name"), ["base", "more", "base", "more"]);
     assert_eq!(xml.values("failure", "message"), ["log-end orders-0: 3 seeds: 1..=3"]);
     let parts = ["--seed 1 --variant more", "--seeds 1..=3 --variant more", "Report of seed 1:"];
@@ -100,6 +104,20 @@ fn an_invalid_file_is_an_error() {
     let (exit, xml) = run(&[&file]);
     assert_eq!((exit, xml.values("testsuites", "errors")), (Exit::BadInput, vec!["1"]));
     assert_has(xml.values("error", "#text")[0], &["brokres", &file]);
+}
+
+#[test]
+fn whatever_keeps_the_trials_from_running_is_an_error() {
+    let (_dir, file) = small();
+    for (args, why) in [
+        (&["missing.scenario.toml"][..], "failed to read missing.scenario.toml"),
+        (&[&file, "--variant", "none"], "no variant `none`"),
+        (&[&file, "--seeds", "0..99999999999"], "ended before it had results"),
+    ] {
+        let (exit, xml) = run(args);
+        assert_eq!((exit, xml.values("testsuites", "errors")), (Exit::BadInput, vec!["1"]));
+        assert_has(xml.values("error", "message")[0], &[why]);
+    }
 }
 
 #[test]

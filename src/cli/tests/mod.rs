@@ -7,4 +7,5 @@ mod exits;
 mod hunts;
 mod junit;
 mod manual;
+mod outputs;
 mod renamed;

@@ -43,8 +43,12 @@ fn head(trial: &Trial, variants: usize, layout: &Layout) -> String {
     for line in wrap(&title, layout.width) {
         out.push_str(&format!("{}\n", Tone::Strong.paint(&line)));
     }
+    let kafka = match &plan.run.apache_kafka {
+        Some(release) => format!("Apache Kafka {release}"),
+        None => format!("defaults of Kafka {}", plan.kafka),
+    };
     let mut parts = vec![
-        format!("kafka {} profile", plan.kafka),
+        kafka,
         format!("seed {}", trial.seed),
         text::count(plan.cluster.brokers as usize, "broker"),
         text::count(plan.topics.len(), "topic"),
@@ -72,7 +76,7 @@ pub fn takeaway(text: &str, layout: &Layout) -> String {
     layout.finish(format!("\n    {}\n", lines.join("\n    ")))
 }
 
-/// Returns `7 of 7 expectations met, 3 runs, 27.4 s of virtual time in 31 ms`, and the command that reproduces the run.
+/// Returns `7 of 7 expectations met, 3 trials, 27.4 s of virtual time in 31 ms`, and the command that reproduces the run.
 pub fn closing(trials: &[&Trial], origin: &Origin, wall: Duration, layout: &Layout) -> String {
     let mut met = 0;
     let mut all = 0;
@@ -96,9 +100,9 @@ pub fn closing(trials: &[&Trial], origin: &Origin, wall: Duration, layout: &Layo
         text.push_str(&format!(" ({optional} not required on every seed)"));
     }
     let tone = if good { Tone::Good } else { Tone::Bad };
-    let runs = text::count(trials.len(), "run");
+    let count = text::count(trials.len(), "trial");
     let [virtual_time, wall] = [virtual_time, wall].map(text::length);
-    let text = format!("{text}, {runs}, {virtual_time} of virtual time in {wall}");
+    let text = format!("{text}, {count}, {virtual_time} of virtual time in {wall}");
     let mut out = "\n".to_owned();
     for (index, line) in wrap(&text, layout.width).iter().enumerate() {
         // Only the result, up to the first comma, is coloured.

@@ -100,7 +100,7 @@ pub fn sweep_summary<'a>(
     let speed = runs as f64 / wall.as_secs_f64().max(0.001);
     let mut out = format!(
         "     Summary {} in {:.1}s ({speed:.0}/s): {passed} passed, {failed} failed{unjudged}{unknown}\n",
-        text::count(runs, "run"),
+        text::count(runs, "trial"),
         wall.as_secs_f64(),
     );
     for (tally, origin) in tallies.filter(|(tally, _)| !tally.passed()) {

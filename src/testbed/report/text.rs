@@ -21,7 +21,7 @@ pub(super) fn length(length: std::time::Duration) -> String {
 }
 
 /// Returns `1 record`, `2 records`.
-pub(super) fn count(number: usize, noun: &str) -> String {
+pub fn count(number: usize, noun: &str) -> String {
     if number == 1 { format!("1 {noun}") } else { format!("{} {noun}s", thousands(number)) }
 }
 
