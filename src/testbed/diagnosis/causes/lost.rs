@@ -5,7 +5,6 @@
 
 use retrial_history::{
     Event, EventId, FaultKind, GroupChange, LogChange, Loss as Stop, MachineEvent, NodeName,
-    TrialEvent,
 };
 use retrial_invariants::{
     Evidence, Invariant, InvariantViolation, LostByElection, METADATA, Reason, Violation, at,
@@ -154,10 +153,8 @@ pub(super) fn loss_of_commit<'a>(
             if **of == *group && partitions.contains(partition))
     });
     if let Some(deleted) = deleted {
-        let steps = case.history.setup.groups.get(group).map_or(&[][..], |it| &it.deleted_by);
-        let is_requested = between.iter().take_while(|event| event.id < deleted.id).any(|event| {
-            matches!(event.kind.trial(), Some(TrialEvent::Step { step, .. }) if steps.contains(step))
-        });
+        let is_requested =
+            case.offset_deletions(group).any(|step| (accepted..deleted.id).contains(&step.id));
         return Some((
             if is_requested { Cause::OffsetsReset } else { Cause::OffsetsExpired },
             deleted,

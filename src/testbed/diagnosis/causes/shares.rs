@@ -8,7 +8,6 @@ use std::ops::Deref;
 use retrial_guarantees::Required;
 use retrial_history::{
     ClientEvent, Event, EventId, EventKind, GroupChange, PositionReason, ProgramEvent, Settlement,
-    TrialEvent,
 };
 use retrial_invariants::{Evidence, Reason, ranges};
 use retrial_model::{A_MINUTE, RecordLock, ShareGroup};
@@ -97,10 +96,7 @@ impl<'i, 'a> ShareCase<'i, 'a> {
 
     /// Returns the last step before a load in which an operator deleted or set the group's offsets.
     pub(crate) fn reset_step_before(&self, load: &Event) -> Option<&'a Event> {
-        let steps = &self.case.history.setup.groups.get(self.group)?.deleted_by;
-        self.case.history.events[..load.id.0 as usize].iter().rfind(|event| {
-            matches!(event.kind.trial(), Some(TrialEvent::Step { step, .. }) if steps.contains(step))
-        })
+        self.case.offset_deletions(self.group).rfind(|step| step.id < load.id)
     }
 
     /// Returns why the group never completed the record.

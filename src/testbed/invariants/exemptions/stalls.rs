@@ -6,7 +6,7 @@
 use retrial_history::{
     ClientEvent, DecisionReason, Event, EventId, EventKind, GroupChange, LeaveReason, MachineEvent,
     NO_RESPONSE, NodeName, Outcome, PROGRAM_FAILED, PositionReason, ProgramEvent,
-    TransactionChange, TransactionOutcome, TrialEvent,
+    TransactionChange, TransactionOutcome,
 };
 use retrial_model::{A_MINUTE, Model, OFFSETS_TOPIC, TRANSACTIONS_TOPIC, withdrawal};
 use retrial_plan::{Cause, Exemption, RecordAt};
@@ -48,12 +48,8 @@ pub(crate) fn of_lag(
 /// True if a member joined the share group while the deletion of its offsets could still be in flight, and the partition has
 /// not advanced since. The deletion then removes the new state, and the group coordinator never initialises it again.
 fn may_have_lost_share_state(model: &Model<'_>, group: &str, partition: &TopicPartition) -> bool {
-    let Some(setup) = model.history.setup.groups.get(group) else { return false };
-    let mut deletions = model.steps.iter().filter(|event| {
-        matches!(event.kind.trial(), Some(TrialEvent::Step { step, .. }) if setup.deleted_by.contains(step))
-    });
     model.shares.contains_key(group)
-        && deletions.any(|deletion| {
+        && model.offset_deletions(group).any(|deletion| {
             let after = model.group(group).coordinator_events.iter().filter(|it| it.id > deletion.id);
             let mut changes =
                 after.filter_map(|it| Some((it.at - deletion.at < A_MINUTE, it.kind.group()?.1)));

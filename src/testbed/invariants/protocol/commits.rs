@@ -4,8 +4,7 @@
 //! the end.
 
 use retrial_history::{
-    ClientEvent, Event, EventId, EventKind, GroupChange, MachineEvent, OUT_OF_RANGE,
-    PositionReason, TrialEvent,
+    ClientEvent, Event, EventId, EventKind, GroupChange, MachineEvent, OUT_OF_RANGE, PositionReason,
 };
 use retrial_model::{Model, OffsetWrite};
 use retrial_plan::{Cause, Exemption};
@@ -169,10 +168,7 @@ fn lost<'f>(
             if (since..then).contains(&event.id) && partitions.contains(partition))
     });
     // A coordinator may execute an operator's request and die before reporting it.
-    let deletions = model.history.setup.groups.get(group).map_or(&[][..], |it| &it.deleted_by);
-    let is_requested = model.steps.iter().any(|event| {
-        matches!(event.kind.trial(), Some(TrialEvent::Step { step, .. }) if event.id < then && deletions.contains(step))
-    });
+    let is_requested = model.offset_deletions(group).any(|step| step.id < then);
     let what = format!("{group} committed offset {last} of {partition}, but {says}");
     let violation = Violation::new("lost-commit", what, Cause::WrongCommittedOffset)
         .because(since, format!("{group}'s commit of offset {last} was accepted"))

@@ -5,7 +5,6 @@ use std::ops::Range;
 
 use retrial_history::{
     Event, EventId, FaultKind, GroupChange, MachineEvent, Outcome, PositionReason, Settlement,
-    TrialEvent,
 };
 use retrial_model::{A_MINUTE, Model, RecordLock, ShareGroup};
 use retrial_plan::{Cause, Exemption, RecordAt};
@@ -71,12 +70,8 @@ fn delivered_again(
     let is_deposed =
         loads.any(|it| it.id < reported.id && again.load.is_some_and(|own| own.id < it.id));
     // An operator's client retries for a minute.
-    let steps = &model.history.setup.groups[group].deleted_by;
-    let mut before =
-        model.steps.iter().filter(|step| again.load.is_some_and(|load| step.id < load.id));
-    let is_reset = before.any(|event| {
-        matches!(event.kind.trial(), Some(TrialEvent::Step { step, .. }) if steps.contains(step))
-            && event.at + A_MINUTE > reported.at
+    let is_reset = model.offset_deletions(group).any(|step| {
+        again.load.is_some_and(|load| step.id < load.id) && step.at + A_MINUTE > reported.at
     });
     let what = format!("{group} got {place} again after its acknowledgement");
     let violation = Violation::new("redelivery", what, Cause::WrongShareState)

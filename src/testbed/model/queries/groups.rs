@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use retrial_history::{
     ClientEvent, Delivery, Event, EventId, EventKind, GroupChange, MachineEvent, RecordId,
+    TrialEvent,
 };
 use retrial_types::{Offset, TopicPartition};
 
@@ -134,5 +135,13 @@ impl<'a> Model<'a> {
             matches!(self.history.event(*event).kind.machine(), Some(MachineEvent::Started { .. }))
         });
         joined.max(started).unwrap_or_default()
+    }
+
+    /// Returns the fired steps in which an operator deletes or resets the group's offsets without a commit, in order.
+    pub fn offset_deletions(&self, group: &str) -> impl DoubleEndedIterator<Item = &'a Event> {
+        let planned = self.history.setup.groups.get(group).map_or(&[][..], |it| &it.deleted_by);
+        self.steps.iter().copied().filter(move |event| {
+            matches!(event.kind.trial(), Some(TrialEvent::Step { step, .. }) if planned.contains(step))
+        })
     }
 }
