@@ -4,14 +4,15 @@
 
 use std::fmt;
 
-use retrial_history::{EventId, FaultKind};
+use retrial_history::{Event, EventId, FaultKind};
 use retrial_model::Model;
 use retrial_types::SortedMap;
 
 /// The faults that a guarantee survived.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct FaultModel {
-    /// The number of each kind; 0 for one that lasted for the whole trial.
+    /// The number of each kind; 0 for one that lasted for the whole trial. A network fault counts once, however many
+    /// links it affects. Other faults count once for each machine.
     pub survived: SortedMap<FaultKind, u64>,
     /// The number of faults that came after all work was done, and so tested nothing.
     pub too_late: u64,
@@ -21,7 +22,14 @@ impl FaultModel {
     /// Counts the faults up to `last_work`, or all faults if that is `None`.
     pub(crate) fn of(model: &Model<'_>, last_work: Option<EventId>) -> Self {
         let mut faults = FaultModel::default();
+        let mut last = None;
         for (event, kind) in &model.injected {
+            // The events of one fault on several links are consecutive, and have the same step and time.
+            let Event { cause, at, .. } = model.history.event(*event);
+            let injection = (kind, cause, at);
+            if last.replace(injection) == Some(injection) && kind.is_on_links() {
+                continue;
+            }
             match last_work.is_none_or(|last| *event <= last) {
                 true => *faults.survived.entry(*kind).or_default() += 1,
                 false => faults.too_late += 1,

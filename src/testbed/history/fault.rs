@@ -68,6 +68,15 @@ const SHOWN: &str = "network partition";
 const RECORDED: &str = "sever";
 
 impl FaultKind {
+    /// True if the history records one such fault once for each directed link that it affects.
+    pub fn is_on_links(self) -> bool {
+        use FaultKind::*;
+        matches!(
+            self,
+            NetworkPartition | Hold | Delay | Reset | LosePackets | Throttle | ForgottenConnections
+        )
+    }
+
     /// Returns the text that the history records for a fault with this description.
     pub fn recorded(self, description: &str) -> String {
         self.replace_prefix(description, SHOWN, RECORDED)

@@ -52,6 +52,21 @@ fn every_kind_of_fault_has_a_description() {
 }
 
 #[test]
+fn a_fault_on_several_links_counts_once() {
+    let at_once = |kind: &str, steps: [u32; 3]| {
+        let mut history = history_of(&format!("b1 suffers {kind}\n").repeat(3));
+        let faults = history.events.iter_mut().filter(|it| it.kind.machine().is_some());
+        for (event, step) in faults.rev().zip(steps) {
+            (event.at, event.cause) = (0, Some(retrial_history::EventId(step)));
+        }
+        FaultModel::of(&retrial_model::Model::of(&history), None).to_string()
+    };
+    assert_eq!(at_once("network-partition", [0, 0, 0]), "under 1 network partition");
+    assert_eq!(at_once("network-partition", [1, 0, 0]), "under 2 network partitions");
+    assert_eq!(at_once("full-disk", [0, 0, 0]), "under 3 full disks");
+}
+
+#[test]
 fn a_network_that_loses_packets_is_part_of_the_model() {
     let mut history = history_of("shop acks 0..1\n log 0..1");
     history.setup.loses_packets = true;
