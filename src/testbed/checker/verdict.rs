@@ -184,6 +184,11 @@ pub(crate) fn unknown(
         ),
         Unknown::HiddenWork(hidden) => describe_hidden(of, hidden),
         Unknown::Uncertain(event) => describe_hidden(of, HiddenWork::Uncertain(event)),
+        Unknown::EqualRecords([(one, at), (other, again)]) => format!(
+            "{one}@{at} and {other}@{again} are equal and come from different processes, producers or \
+             transactions of one machine, so a resend cannot be distinguished from a new record. Put a unique id \
+             into each record's value or headers, and set `unique = true` for the program"
+        ),
         Unknown::CutOff(event) | Unknown::SetupFailed(event) => match event.kind.trial() {
             Some(TrialEvent::CutOff { client, what, key }) => {
                 format!("the trial stopped waiting for {client}: {what}. Raise `{key}`")

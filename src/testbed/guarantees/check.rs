@@ -5,7 +5,7 @@ use retrial_model::{HiddenWork, MissingFinalState, Model};
 use retrial_plan::Exemption;
 use retrial_types::{SortedMap, TopicPartition};
 
-use crate::anomalies::Anomalies;
+use crate::anomalies::{Anomalies, Place};
 
 /// The reason why a guarantee can be neither confirmed nor refuted.
 #[derive(Clone, Copy, PartialEq, Debug)]
@@ -30,6 +30,9 @@ pub enum Unknown<'a> {
     HiddenWork(HiddenWork<'a>),
     /// This `Uncertain` event says what could not be determined from the network traffic.
     Uncertain(&'a Event),
+    /// A real program wrote these equal records from different processes, producers or transactions. They may be one
+    /// record or two.
+    EqualRecords([Place<'a>; 2]),
     /// At this `CutOff` event the trial stopped waiting for a client that could still have finished.
     CutOff(&'a Event),
     /// This `SetupFailed` event ended the trial.

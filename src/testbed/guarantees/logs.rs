@@ -1,14 +1,14 @@
 //! Guarantees about the records in the final logs. The subject is a topic, a partition or a producer.
 
 use retrial_history::{Outcome, ProgramEvent, RecordId};
-use retrial_model::{Acked, Model, is_part_of, may_remove, tombstone_removal};
+use retrial_model::{Acked, Likeness, Model, is_part_of, may_remove, tombstone_removal};
 use retrial_plan::Exemption;
 use retrial_types::{Offset, SortedMap, SortedSet, TopicPartition};
 use rustc_hash::{FxHashMap as HashMap, FxHashSet as HashSet};
 
 use crate::anomalies::{AppendedOutOfOrder, DeletedEarly, DuplicateAppend, KeySplit, Logged};
 use crate::anomalies::{LostWrite, SequenceGap};
-use crate::check::Check;
+use crate::check::{Check, Unknown};
 
 fn concerns(of: &str, id: &RecordId, partition: &TopicPartition) -> bool {
     is_part_of(&id.producer, of) || Model::matches_partition(partition, of)
@@ -83,9 +83,13 @@ pub(crate) fn is_lost(model: &Model<'_>, acked: &Acked<'_>) -> Result<bool, Exem
 /// `no-duplicate-append`: each send results in at most one record in the log.
 ///
 /// *Examines* every record in the final logs. On the wire, a real program's own resend cannot be distinguished from one
-/// by its client library, so for real programs two committed attempts at a record are also a duplicate.
+/// by its client library, so for real programs two committed attempts at a record are also a duplicate. If its records
+/// are declared `unique`, all records of its machine with the same topic and content are attempts at one record.
+/// Otherwise the verdict is unknown if the logs have two such records, both committed, from different processes,
+/// producers or transactions.
 ///
-/// *Excludes* `application-resend`. *Does not check* copies that are no longer in the log.
+/// *Excludes* `application-resend`. *Does not check* copies that are no longer in the log, that another machine sent, or
+/// whose content differs, for example by a time in the value.
 pub(crate) fn no_duplicate_append<'a>(model: &'a Model<'a>, of: &'a str) -> Check<'a> {
     Check::at_end(model, || {
         let mut check = Check::default();
@@ -109,7 +113,23 @@ pub(crate) fn no_duplicate_append<'a>(model: &'a Model<'a>, of: &'a str) -> Chec
                 check.examine(subject).flatten().map(|first| DuplicateAppend { first, again }),
             );
         }
-        check.with(duplicates)
+        check.with(duplicates).or_unknown(possible_resend(model, of))
+    })
+}
+
+/// Returns the first two committed records that may be copies of one, because different senders wrote equal content.
+fn possible_resend<'a>(model: &'a Model<'a>, of: &'a str) -> Option<Unknown<'a>> {
+    if !model.has_equal_records() {
+        return None;
+    }
+    let mut firsts = HashMap::default();
+    logged(model, of).find_map(|(Logged { place, id }, _)| {
+        if !model.transaction_outcomes.is_visible(place.0, place.1) {
+            return None;
+        }
+        let Likeness { first, sender_changes } = model.likeness(id);
+        let (other, changes) = *firsts.entry(first).or_insert((place, sender_changes));
+        (changes != sender_changes).then_some(Unknown::EqualRecords([other, place]))
     })
 }
 
@@ -131,11 +151,11 @@ fn in_send_order<'a>(model: &'a Model<'a>, of: &'a str, by_key: bool) -> Check<'
     let mut late = Vec::new();
     for (record @ Logged { place: (partition, _), id }, key) in logged(model, of) {
         let Some(sent) = model.first_sent(id) else { continue };
-        if !seen.insert((partition, id)) || (by_key && key.is_none()) {
+        if !seen.insert((partition, id)) || (by_key && key.is_none()) || is_second_copy(model, id) {
             continue;
         }
         check.checked += 1;
-        let stream = (partition, &*id.producer, key.filter(|_| by_key));
+        let stream = (partition, &*model.history.event(sent).node, key.filter(|_| by_key));
         let (last, overtaking) = latest.entry(stream).or_insert((sent, record));
         if sent < *last {
             late.push(AppendedOutOfOrder { late: record, overtaking: *overtaking });
@@ -144,6 +164,14 @@ fn in_send_order<'a>(model: &'a Model<'a>, of: &'a str, by_key: bool) -> Check<'
         }
     }
     check.with(late)
+}
+
+/// True if a real program resent a record that is in a log already, which is a duplicate and not a reordering.
+fn is_second_copy(model: &Model<'_>, id: &RecordId) -> bool {
+    id.attempt > 1
+        && model.is_program(&id.producer)
+        && model.transactions.of_record(id).is_none()
+        && (1..id.attempt).any(|attempt| model.is_logged(&RecordId { attempt, ..id.clone() }))
 }
 
 fn sequence_gaps<'a>(model: &'a Model<'a>, of: &'a str) -> Vec<SequenceGap<'a>> {

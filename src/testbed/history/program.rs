@@ -96,6 +96,11 @@ pub enum ProgramEvent {
     Forwarded { of: Delivery, copy: RecordId },
     /// Something about a real program cannot be inferred reliably. `reason` says what, and ends with the remedy.
     Uncertain { about: Uncertainty, reason: Arc<str> },
+    /// A real program sent a new record with the topic and content of `previous`, the last such record of its machine.
+    ///
+    /// `is_other_sender` is true if the two are from different processes, producers or transactions. The record may then
+    /// be a resend, which the traffic does not show.
+    SentEqual { record: RecordId, previous: RecordId, is_other_sender: bool },
 }
 
 impl ProgramEvent {

@@ -47,6 +47,7 @@ impl<'a> Model<'a> {
             acked: Vec::new(),
             targets: Default::default(),
             logged: Default::default(),
+            equals: HashMap::default(),
             retries: SortedMap::new(),
             producer_events: SortedMap::new(),
             late: HashMap::default(),
@@ -212,6 +213,11 @@ impl<'a> Model<'a> {
                     self.track_acked_key(&acked);
                     self.acked.push(acked);
                 }
+            }
+            EventKind::Program(ProgramEvent::SentEqual { record, previous, is_other_sender }) => {
+                let mut likeness = self.likeness(previous);
+                likeness.sender_changes += u64::from(*is_other_sender);
+                self.equals.insert((&record.producer, record.number), likeness);
             }
             EventKind::Program(ProducerDone { .. } | TransactionsInitialised { .. }) => {
                 self.producer_events.entry(&event.node).or_default().push(event);

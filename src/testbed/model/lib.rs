@@ -41,7 +41,7 @@ pub use groups::{Commit, CommitCall, Join, OffsetWrite, first_after};
 pub use model::{A_MINUTE, Model};
 pub use ownership::{Ownership, changes_ownerships, ends_ownership};
 pub use queries::{HiddenWork, MissingFinalState};
-pub use records::{Acked, FinalLog};
+pub use records::{Acked, FinalLog, Likeness};
 pub use shares::{RecordLock, ShareGroup};
 pub use timelines::{
     Assignment, BrokerState, END, MachineState, OFFSETS_TOPIC, PartitionTimeline, ReplicaLog,

@@ -9,7 +9,7 @@ use retrial_types::{Offset, SortedMap, SortedSet, TopicPartition};
 use rustc_hash::{FxHashMap as HashMap, FxHashSet as HashSet};
 
 use crate::groups::{Activity, Commit, GroupLog};
-use crate::records::{Acked, FinalLog};
+use crate::records::{Acked, FinalLog, Likeness};
 use crate::{
     consumption::Consumption, effective_ownership::EffectiveOwnerships, shares::ShareGroup,
 };
@@ -31,6 +31,8 @@ pub struct Model<'a> {
     pub sent: HashMap<&'a RecordId, EventId>,
     /// The event at which each attempt's outcome became known.
     pub(crate) ended: HashMap<&'a RecordId, EventId>,
+    /// The records of real programs that have the content of an earlier one, by producer and number.
+    pub(crate) equals: HashMap<(&'a str, u64), Likeness<'a>>,
     /// The `SendEnded` events of all sends.
     pub send_ends: Vec<&'a Event>,
     /// The acknowledged sends.

@@ -14,6 +14,15 @@ pub struct Acked<'a> {
     pub event: EventId,
 }
 
+/// The place of a record among those of its machine that have the same topic and content.
+#[derive(Clone, Copy, Debug)]
+pub struct Likeness<'a> {
+    /// The producer and the number of the first of them.
+    pub first: (&'a str, u64),
+    /// How often the sending process, producer or transaction has changed since the first.
+    pub sender_changes: u64,
+}
+
 /// A partition's log as read back at the end.
 #[derive(Clone, Copy, Debug)]
 #[allow(missing_docs)]

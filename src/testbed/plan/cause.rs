@@ -146,6 +146,9 @@ causes! {
     SequenceGap => "Set max.in.flight.requests.per.connection=1, so that no batch can overtake another.";
     /// The application sent the record again because the outcome of the first send was unknown.
     Resent => "Leave retries to the idempotent producer, or put an id into each record and deduplicate in the consumer.";
+    /// A real program restarted, and sent a record again that its previous process had already written. Idempotence
+    /// covers only the retries of one producer.
+    ResentAfterRestart => "Commit the program's progress in one transaction with its records, or deduplicate by an id in the consumer.";
     /// The consumer had no committed offset, or its position was out of range, so it started at the end of the log and
     /// skipped the earlier records.
     ResetToLatest => "Set auto.offset.reset=earliest, or none to handle a missing position yourself.";

@@ -93,8 +93,8 @@ guarantees! {
     /// A group receives a topic's records in the order in which they were sent, even across partitions. Kafka does not
     /// promise this.
     TopicOrder: Group;
-    /// No send is appended to the log more than once. For a real program, resending a record after a failure counts as
-    /// a duplicate too.
+    /// No send is appended to the log more than once. For a real program, resending a record after a failure or a
+    /// restart counts as a duplicate too.
     NoDuplicateAppend: Topic Partition Producer;
     /// At the end of the trial, every acknowledged record is still in the log at its acknowledged offset.
     AckedRecordsSurvive: Topic Partition Producer;

@@ -163,6 +163,7 @@ sentences! {
         Observed { effect, of } "effect {} of {}@{}", effect + 1, of.partition, of.offset;
         Forwarded { of, copy } "forwards {}@{} as {copy}", of.partition, of.offset;
         Uncertain { reason } "uncertain: {reason}";
+        SentEqual { record, previous } "{record} has the content of {previous}";
     }
     EventKind::Final(event), event: FinalEvent {
         Transactions { partition, last_stable } "{partition} can be read up to {last_stable} with read_committed";

@@ -33,6 +33,12 @@ impl Script {
                 let of = self.all_of(&words[..1]).remove(0);
                 self.event(node, ProgramEvent::Forwarded { of, copy: words[1].parse().unwrap() });
             }
+            // `equals shop#1 shop#0`: the first has the content of the second. `equals-elsewhere`: from another sender.
+            "equals" | "equals-elsewhere" => {
+                let [record, previous] = [0, 1].map(|index| words[index].parse().unwrap());
+                let is_other_sender = verb == "equals-elsewhere";
+                self.event(node, ProgramEvent::SentEqual { record, previous, is_other_sender });
+            }
             // `is-unsure positions`
             "is-unsure" => {
                 use retrial_history::Uncertainty::{Drops, Effects, Positions, Sends};

@@ -12,7 +12,7 @@ use retrial_protocol::batch::{Batch, Batches, Record};
 use retrial_types::{Offset, TopicPartition};
 
 use crate::identity::{Stored, Transmission};
-use crate::sends::{Outgoing, Relation, Scope, Sequenced};
+use crate::sends::{Outgoing, Relation, Scope, Sender, Sequenced};
 use crate::wire::{Origin, RequestContext, Wire, failure};
 
 /// A batch in flight.
@@ -98,7 +98,7 @@ impl Wire {
                     attempt: count,
                     error: last_error(attempt.failed.as_ref()),
                 };
-                retried = Some((Arc::clone(&attempt.id.producer), retry.into()));
+                retried = Some((Arc::clone(&attempt.node), retry.into()));
             }
             let Outgoing { content, timestamp, .. } = outgoing;
             let transmission = Transmission { id: attempt.id.clone(), content, timestamp };
@@ -157,45 +157,69 @@ impl Wire {
         let (relation, is_guess) = self.sends.compare(&scope, outgoing, now);
         let topic = &outgoing.partition.topic.0;
         let node = Arc::clone(&self.producers[outgoing.producer].node);
-        // Sends are compared within one process, client id and transaction. Across those, the attempts cannot be linked.
-        let is_unlinked = self.sends.are_unique
-            && relation == Relation::New
-            && !self.written.insert_unique(&self.machine, topic, outgoing.content);
-        if (is_guess || is_unlinked)
-            && self.ambiguous.insert((Arc::clone(&node), Arc::clone(topic)))
-        {
-            let reason = if is_unlinked {
-                format!(
-                    "{node} sent a record to {topic} again from another process, producer or transaction. \
-                     Expect the fact `records` to see whether the log has it twice"
-                )
-            } else {
-                format!(
-                    "{node} sent equal records to {topic} around a failed or slow request, so a retry \
-                     cannot be distinguished from a new record. Put a unique id into each record's value or \
-                     headers, and set `unique = true` for the program"
-                )
-            };
+        if is_guess && self.ambiguous.insert((Arc::clone(&node), Arc::clone(topic))) {
+            let reason = format!(
+                "{node} sent equal records to {topic} around a failed or slow request, so a retry \
+                 cannot be distinguished from a new record. Put a unique id into each record's value or \
+                 headers, and set `unique = true` for the program"
+            );
             let about = Uncertainty::Sends;
             self.emit(&node, ProgramEvent::Uncertain { about, reason: reason.into() });
         }
-        let id = match relation {
+        let resent = match relation {
             Relation::Retry(send) => return send,
             Relation::Resend(send) => {
                 // A request that is still in flight may yet be acknowledged.
                 if self.sends.all[send].failed.is_some() {
                     self.abandon(send);
                 }
-                let earlier = &self.sends.all[send].id;
-                RecordId { attempt: earlier.attempt + 1, ..earlier.clone() }
+                Some(self.sends.all[send].id.clone())
             }
-            Relation::New => self.written.next_record_id(&node),
+            Relation::New => None,
         };
+        let (id, equal) = self.identify_send(&scope, outgoing, resent);
         let key = record.key.as_deref().and_then(|key| str::from_utf8(key).ok()).map(Into::into);
-        let sent = ProgramEvent::Sent { record: id.clone(), topic: Arc::clone(topic), key };
-        self.emit(&id.producer, sent);
+        self.emit(&node, ProgramEvent::Sent { record: id.clone(), topic: Arc::clone(topic), key });
+        self.events.extend(equal.map(|equal| (Arc::clone(&node), equal.into())));
         self.seen.sent.insert(id.clone(), record.into());
-        self.sends.add(id, scope, outgoing.clone(), now)
+        self.sends.add(id, node, scope, outgoing.clone(), now)
+    }
+
+    /// Returns the id of a send, and the `SentEqual` event of a new record whose content the machine has sent before.
+    /// `resent` is the attempt within the scope that the send repeats.
+    fn identify_send(
+        &self,
+        scope: &Scope,
+        outgoing: &Outgoing,
+        resent: Option<RecordId>,
+    ) -> (RecordId, Option<ProgramEvent>) {
+        let next_attempt = |earlier: RecordId| RecordId { attempt: earlier.attempt + 1, ..earlier };
+        // Another scope may have made later attempts at a unique record, so only the machine's last one counts.
+        if let Some(earlier) = resent.filter(|_| !self.sends.are_unique) {
+            return (next_attempt(earlier), None);
+        }
+        let topic = Arc::clone(&outgoing.partition.topic.0);
+        let content = (Arc::clone(&self.machine), topic, outgoing.content);
+        let sender = Sender {
+            process: self.process,
+            scope: scope.clone(),
+            producer: outgoing.producer,
+            producer_id: outgoing.sequenced.map(|it| it.session.0),
+        };
+        let (id, equal) = match self.written.last_equal(&content) {
+            Some((earlier, _)) if self.sends.are_unique => (next_attempt(earlier), None),
+            last => {
+                let id = self.written.next_record_id(&self.producers[outgoing.producer].node);
+                let equal = last.map(|(previous, from)| ProgramEvent::SentEqual {
+                    record: id.clone(),
+                    previous,
+                    is_other_sender: from != sender,
+                });
+                (id, equal)
+            }
+        };
+        self.written.record_content(content, id.clone(), sender);
+        (id, equal)
     }
 
     pub(crate) fn on_produce_response(&mut self, sendings: &[Sending], response: &ProduceResponse) {
@@ -291,7 +315,7 @@ impl Wire {
         let partition = Some(attempt.last.partition.clone());
         let ended =
             ProgramEvent::SendEnded { record: attempt.id.clone(), outcome, partition, offset };
-        self.events.push((Arc::clone(&attempt.id.producer), EventKind::from(ended)));
+        self.events.push((Arc::clone(&attempt.node), EventKind::from(ended)));
     }
 }
 

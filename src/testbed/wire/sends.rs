@@ -7,11 +7,14 @@
 //! 3. Anything else is a new send, even if it reuses a sequence number.
 //!
 //! Rule 2 is a guess if the program also sends that content repeatedly on purpose. That is reported as uncertain.
-//! If the scenario declares a program's records `unique`, equal content is always the same record.
+//!
+//! These rules compare sends within one process and one [`Scope`]. If the scenario declares a program's records
+//! `unique`, equal content on one topic is always the same record, from whichever process, producer or transaction of
+//! the machine. Otherwise it is a new record, and a `SentEqual` event says whether it has another [`Sender`].
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-use retrial_history::{Failure, RecordId};
+use retrial_history::{Failure, NodeName, RecordId};
 use retrial_types::{Timestamp, TopicName, TopicPartition};
 use rustc_hash::FxHashMap as HashMap;
 
@@ -45,16 +48,28 @@ pub(crate) struct Outgoing {
 }
 
 /// Sends with equal content are compared only within one scope.
-#[derive(Clone, PartialEq, Eq, Hash)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(crate) enum Scope {
     /// The client id. A producer may get a new producer id and new connections between two attempts.
     Client(Arc<str>),
     Transaction(u64),
 }
 
+/// Where a record came from. When any of this changes, a program may start over without a visible failure.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) struct Sender {
+    pub process: u64,
+    pub scope: Scope,
+    /// The index of its producer.
+    pub producer: usize,
+    pub producer_id: Option<i64>,
+}
+
 /// One call of the application's `send()`.
 pub(crate) struct Attempt {
     pub id: RecordId,
+    /// The producer that was called. The id names the one that first sent the record, which may be another.
+    pub node: NodeName,
     /// Its last transmission.
     pub last: Outgoing,
     pub transmissions: u32,
@@ -211,6 +226,7 @@ impl Sends {
     pub(crate) fn add(
         &mut self,
         id: RecordId,
+        node: NodeName,
         scope: Scope,
         last: Outgoing,
         now: Duration,
@@ -221,6 +237,7 @@ impl Sends {
         self.open.insert(index);
         self.all.push(Attempt {
             id,
+            node,
             last,
             transmissions: 0,
             failed: None,

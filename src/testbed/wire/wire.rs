@@ -27,6 +27,8 @@ use crate::{producers::Producer, producing::Sending, readers::Reader, sends::Sen
 /// Turns the bytes of one process's connections into events, each with the name of its client.
 pub struct Wire {
     pub(crate) machine: NodeName,
+    /// Its number among all processes of the trial.
+    pub(crate) process: u64,
     /// Returns the time since the trial began.
     clock: Box<dyn Fn() -> Duration + Send>,
     connections: BTreeMap<u64, Connection>,
@@ -117,8 +119,8 @@ impl Wire {
         written: Arc<Written>,
         clock: impl Fn() -> Duration + Send + 'static,
     ) -> Self {
-        written.record_program();
         Wire {
+            process: written.record_process(),
             readers: vec![Reader::new(Arc::clone(&machine), None)],
             machine,
             clock: Box::new(clock),

@@ -9,25 +9,29 @@ use retrial_history::{GroupSetup, ProducerSetup, RecordId, Setup, TopicSetup};
 use retrial_plan::EffectKind;
 use retrial_protocol::ResponseError;
 use retrial_types::{Offset, SortedMap, SortedSet, TopicPartition};
-use rustc_hash::{FxHashMap as HashMap, FxHashSet as HashSet};
+use rustc_hash::FxHashMap as HashMap;
 
 use crate::identity::{Content, Identities, Stored, Transmission};
+use crate::sends::Sender;
 
 /// What the requests of all real programs in a trial have revealed: their records, groups, topics and settings.
 #[derive(Debug, Default)]
 pub struct Written(Lock<Known>);
 
+/// A machine, a topic, and the content of a record that the machine sent to it.
+pub(crate) type MachineContent = (Arc<str>, Arc<str>, Content);
+
 #[derive(Debug, Default)]
 struct Known {
     partitions: HashMap<TopicPartition, Identities>,
-    /// True once a real program has started.
-    has_programs: bool,
+    /// The number of processes of real programs that have started.
+    processes: u64,
     /// True once a real program has used a transactional id.
     has_transactions: bool,
     /// The number of records that each machine has written, over all starts of its program.
     counts: HashMap<Arc<str>, u64>,
-    /// The topic and content of each record of the machines whose records are declared unique.
-    unique: HashSet<(Arc<str>, Arc<str>, Content)>,
+    /// The last record of each machine, topic and content, with its sender.
+    last_equal: HashMap<MachineContent, (RecordId, Sender)>,
     producers: SortedMap<Arc<str>, ProducerSetup>,
     /// The consumers that read only committed records.
     read_committed: SortedSet<Arc<str>>,
@@ -92,14 +96,13 @@ impl Written {
         RecordId { producer: Arc::clone(machine), number, attempt: 1 }
     }
 
-    /// Records a record that is declared unique. Returns false if any process of the machine has sent it before.
-    pub(crate) fn insert_unique(
-        &self,
-        machine: &Arc<str>,
-        topic: &Arc<str>,
-        content: Content,
-    ) -> bool {
-        self.0.lock().unique.insert((Arc::clone(machine), Arc::clone(topic), content))
+    /// Returns the last record with this content that any process of the machine has sent, and its sender.
+    pub(crate) fn last_equal(&self, content: &MachineContent) -> Option<(RecordId, Sender)> {
+        self.0.lock().last_equal.get(content).cloned()
+    }
+
+    pub(crate) fn record_content(&self, content: MachineContent, id: RecordId, sender: Sender) {
+        self.0.lock().last_equal.insert(content, (id, sender));
     }
 
     /// Records a producer's settings. It counts as writing tombstones if it has never sent a value.
@@ -246,8 +249,11 @@ impl Written {
         }
     }
 
-    pub(crate) fn record_program(&self) {
-        self.0.lock().has_programs = true;
+    /// Records the start of a process, and returns its number.
+    pub(crate) fn record_process(&self) -> u64 {
+        let mut known = self.0.lock();
+        known.processes += 1;
+        known.processes
     }
 
     pub(crate) fn record_transactions(&self) {
@@ -280,7 +286,7 @@ impl Written {
     /// Returns the identity of a record that was read from a log, whether a real or a simulated client wrote it.
     pub fn identify(&self, partition: &TopicPartition, record: Stored<'_>) -> Option<RecordId> {
         let mut known = self.0.lock();
-        if !known.has_programs {
+        if known.processes == 0 {
             return record.header();
         }
         known.partitions.entry(partition.clone()).or_default().identify(record)

@@ -177,6 +177,32 @@ const UNKNOWN: &str = "
     * billing/1 processes 0 => billing/1 is-misconfigured no such host
     = unknown billing processed-at-least-once lag-drains
 
+    # a restarted program sends a unique record again
+    shop-is-a-program
+    shop acks 0..1
+    shop crashes
+    shop acks 2=shop#0.2
+    log 0..1 2=shop#0.2
+    = resent-after-restart orders no-duplicate-append 0@2
+    = holds orders partition-order
+    * shop crashes => b1 crashes
+    = resent orders no-duplicate-append 0@2
+
+    # equal records may be one record if the log has them from different senders
+    shop-is-a-program
+    shop acks 0..2
+    shop equals shop#1 shop#0
+    shop equals-elsewhere shop#2 shop#1
+    log 0..2
+    = unknown orders no-duplicate-append
+    = holds orders partition-order
+    * log 0..2 => log 1..2
+    = unknown orders no-duplicate-append
+    * log 0..2 => log 0..1
+    = holds orders no-duplicate-append
+    * log 0..2 => log 2
+    = holds orders no-duplicate-append
+
     # a library may drop records that never leave it
     shop-is-a-program
     payments crashes

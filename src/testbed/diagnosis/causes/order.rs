@@ -1,7 +1,8 @@
 //! Diagnoses why a log has two copies of a record, or has it after a record that was sent later.
 
-use retrial_history::{ClientEvent, Event, RecordId};
+use retrial_history::{ClientEvent, Event, EventId, RecordId};
 use retrial_invariants::{Evidence, Reason};
+use retrial_model::machine_of;
 use retrial_plan::Cause;
 use retrial_types::TopicPartition;
 
@@ -19,7 +20,11 @@ pub(crate) fn why_duplicated(
             let says = format!("the application sent the record, as {id}");
             Some(Evidence::new(case.sent(id)?, says))
         });
-        return Reason::new(Cause::Resent, sent);
+        let Some(stop) = stop_between(case, [one, other]) else {
+            return Reason::new(Cause::Resent, sent);
+        };
+        let stopped = Evidence::new(stop, format!("{} stopped", machine_of(&one.producer)));
+        return Reason::new(Cause::ResentAfterRestart, sent.chain([stopped]));
     }
     let sent = case.sent(one).map(|sent| Evidence::new(sent, format!("{one} was sent, once")));
     let retry = retry.and_then(|event| match event.kind.client() {
@@ -31,6 +36,13 @@ pub(crate) fn why_duplicated(
     });
     let cause = if retry.is_some() { Cause::RetryDuplicate } else { Cause::Unexplained };
     Reason::new(cause, sent.into_iter().chain(retry))
+}
+
+/// Returns the end of the real program's process that made the earlier of two attempts, if a later process made the other.
+fn stop_between(case: &Case<'_>, [one, other]: [&RecordId; 2]) -> Option<EventId> {
+    let machine = Some(machine_of(&one.producer)).filter(|it| case.is_program(it))?;
+    let (one, other) = (case.sent(one)?, case.sent(other)?);
+    case.stop_after(machine, one.min(other)).filter(|stop| *stop < one.max(other))
 }
 
 /// Returns why a record follows one that was sent later, with the retry or the process exit that explains it.

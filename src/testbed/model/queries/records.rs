@@ -5,7 +5,8 @@ use retrial_types::{Offset, TopicPartition};
 use rustc_hash::FxHashSet as HashSet;
 
 use crate::clients::is_part_of;
-use crate::{model::Model, records::Acked, transactions::Transaction};
+use crate::records::{Acked, Likeness};
+use crate::{model::Model, transactions::Transaction};
 
 impl<'a> Model<'a> {
     /// Returns the event at which the record was sent; `None` if the workload did not send it.
@@ -55,7 +56,7 @@ impl<'a> Model<'a> {
     /// Returns the producer's first batch retry to the partition between the record's send and its outcome.
     pub fn retry_of(&self, id: &RecordId, partition: &TopicPartition) -> Option<&'a Event> {
         let sent = self.sent(id)?;
-        let retries = self.retries.get(&id.producer)?;
+        let retries = self.retries.get(&self.history.event(sent).node)?;
         let later = &retries[retries.partition_point(|event| event.id <= sent)..];
         let ended = self.ended.get(id).copied().unwrap_or(EventId(u32::MAX));
         later.iter().copied().take_while(|event| event.id < ended).find(|event| {
@@ -104,6 +105,17 @@ impl<'a> Model<'a> {
             None if id.attempt > 1 => self.sent(&RecordId { attempt: 1, ..id.clone() }),
             _ => self.sent(id),
         }
+    }
+
+    /// Returns the record's place among the equal records of a real program. Any other record is the first of its kind.
+    pub fn likeness(&self, id: &'a RecordId) -> Likeness<'a> {
+        let own = (&*id.producer, id.number);
+        self.equals.get(&own).copied().unwrap_or(Likeness { first: own, sender_changes: 0 })
+    }
+
+    /// True if a real program has sent two records with the same topic and content.
+    pub fn has_equal_records(&self) -> bool {
+        !self.equals.is_empty()
     }
 
     /// True if this attempt at a record is in any final log.

@@ -44,7 +44,17 @@ struct Pending(u64, i32, i16);
 
 impl Process {
     fn new() -> Self {
-        let written = Arc::<Written>::default();
+        Process::start(Arc::default())
+    }
+
+    /// Returns the next process of the same machine.
+    fn restart(self) -> Self {
+        let mut next = Process::start(self.written);
+        next.wire.expect_unique_records(self.wire.sends.are_unique);
+        next
+    }
+
+    fn start(written: Arc<Written>) -> Self {
         let millis = Arc::<AtomicU64>::default();
         let clock = Arc::clone(&millis);
         let mut wire = Wire::new("app".into(), Arc::clone(&written), move || {
@@ -221,6 +231,9 @@ fn text(event: &EventKind) -> String {
             format!("polled {:?}", records.iter().map(|it| it.offset.0).collect::<Vec<_>>())
         }
         Program(P::Uncertain { about, .. }) => format!("uncertain {about:?}"),
+        Program(P::SentEqual { previous, is_other_sender, .. }) => {
+            format!("{} {previous}", if *is_other_sender { "perhaps again" } else { "like" })
+        }
         Program(P::TransactionBegun) => "begun".into(),
         Program(P::TransactionsInitialised { .. }) => "initialised".into(),
         Program(P::TransactionEnding { result }) => format!("{result:?}"),

@@ -121,7 +121,10 @@ fn equal_records_are_separate_sends_if_nothing_went_wrong() {
     app.deliver(&["a"], 5, PLAIN);
     app.send(&["a", "a"], 5, PLAIN);
     app.send(&["a"], 5, PLAIN);
-    assert_eq!(app.take_events(), "sent app#0; ok app#0; sent app#1; sent app#2; sent app#3");
+    assert_eq!(
+        app.take_events(),
+        "sent app#0; ok app#0; sent app#1; like app#0; sent app#2; like app#1; sent app#3; like app#2"
+    );
 }
 
 #[test]
@@ -142,7 +145,7 @@ fn an_equal_record_after_a_slow_acknowledgement_may_be_a_resend() {
     app.wait(30);
     app.produced(sent, None);
     app.send(&["a"], 9, PLAIN);
-    assert_eq!(app.take_events(), "sent app#0; ok app#0; uncertain Sends; sent app#1");
+    assert_eq!(app.take_events(), "sent app#0; ok app#0; uncertain Sends; sent app#1; like app#0");
 }
 
 #[test]
@@ -169,14 +172,49 @@ fn equal_records_are_one_record_if_the_scenario_declares_them_unique() {
 }
 
 #[test]
-fn a_unique_record_that_another_transaction_sends_again_is_uncertain() {
-    for (second, is_uncertain) in [("a", true), ("b", false)] {
-        let mut app = Process::new();
-        app.wire.expect_unique_records(true);
-        app.send_in_transaction("one", "a", (7, 0, 0));
-        app.send_in_transaction("two", second, (8, 0, 0));
-        assert_eq!(app.take_events().contains("uncertain Sends"), is_uncertain);
-    }
+fn a_unique_record_is_known_after_each_restart() {
+    let mut app = Process::new();
+    app.wire.expect_unique_records(true);
+    app.send(&["a"], 5, PLAIN);
+    let mut app = app.restart();
+    app.send(&["a", "b"], 9, PLAIN);
+    assert_eq!(app.take_events(), "sent app#0.2; sent app#1");
+    let mut app = app.restart();
+    app.send(&["b", "a"], 13, PLAIN);
+    assert_eq!(app.take_events(), "sent app#1.2; sent app#0.3");
+}
+
+#[test]
+fn an_attempt_at_a_unique_record_belongs_to_the_transaction_that_made_it() {
+    let mut app = Process::new();
+    app.wire.expect_unique_records(true);
+    app.send_in_transaction("one", "a", (7, 0, 0));
+    app.take_events();
+    app.send_in_transaction("two", "a", (8, 0, 0));
+    assert_eq!(
+        app.take_events(),
+        "+producer-2 begun; +producer-2 sent app#0.2; +producer-2 ok app#0.2"
+    );
+    app.send_in_transaction("one", "a", (7, 0, 1));
+    assert_eq!(app.take_events(), "sent app#0.3; ok app#0.3");
+}
+
+#[test]
+fn an_equal_record_after_a_restart_may_be_a_resend() {
+    let mut app = Process::new();
+    app.deliver(&["a"], 5, PLAIN);
+    let mut app = app.restart();
+    app.send(&["a", "b"], 9, PLAIN);
+    assert_eq!(app.take_events(), "sent app#1; perhaps again app#0; sent app#2");
+}
+
+#[test]
+fn an_equal_record_of_a_replacement_producer_may_be_a_resend() {
+    let mut app = Process::new();
+    app.deliver(&["a"], 5, (7, 0, 0));
+    app.disconnect();
+    app.send(&["a"], 9, (8, 0, 0));
+    assert_eq!(app.take_events(), "sent app#0; ok app#0; sent app#1; perhaps again app#0");
 }
 
 #[test]
@@ -184,7 +222,7 @@ fn equal_records_that_waited_in_the_buffer_are_no_proven_resend() {
     let mut app = Process::new();
     app.send(&["a"], 5, PLAIN);
     app.send(&["a"], 5005, PLAIN);
-    assert_eq!(app.take_events(), "sent app#0; uncertain Sends; sent app#1");
+    assert_eq!(app.take_events(), "sent app#0; uncertain Sends; sent app#1; like app#0");
 }
 
 #[test]
@@ -263,7 +301,7 @@ fn each_transactional_id_has_its_own_transactions() {
     assert_eq!(
         app.take_events(),
         "Abort; ended ok; +producer-2 sent app+producer-2#1; +producer-2 ok app+producer-2#1; begun; \
-         sent app#1; ok app#1"
+         sent app#1; perhaps again app+producer-2#0; ok app#1"
     );
 }
 
@@ -277,7 +315,7 @@ fn a_new_epoch_ends_the_open_transaction() {
     app.send_in_transaction("one", "a", (7, 1, 0));
     assert_eq!(
         app.take_events(),
-        "begun; sent app#0; ok app#0; initialised; begun; sent app#1; ok app#1"
+        "begun; sent app#0; ok app#0; initialised; begun; sent app#1; perhaps again app#0; ok app#1"
     );
 }
 
