@@ -46,7 +46,7 @@ fn next_transaction_joined<'m, 'a>(
 }
 
 /// Returns the failure after which the producer gave the record a lower sequence number, if its first copy has that
-/// number and this one the original. A broker's error renumbers the batches behind the failed one; an expiry does not.
+/// number and this one the original. A broker's error renumbers the batches after the failed one; an expiry does not.
 fn renumbering(
     model: &Model<'_>,
     transaction: &Transaction<'_>,
