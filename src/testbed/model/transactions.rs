@@ -326,10 +326,20 @@ impl<'a> Transactions<'a> {
         (marker.marker() == Some(TransactionResult::Abort)).then_some(marker)
     }
 
+    /// Returns the uncompacted batches from the one with this offset on.
+    fn batches_from(&self, partition: &TopicPartition, offset: Offset) -> &[Append] {
+        let log = self.uncompacted(partition);
+        &log[log.partition_point(|it| it.batch.last < offset)..]
+    }
+
+    /// Returns the append of the batch with this offset.
+    pub fn batch_at(&self, partition: &TopicPartition, offset: Offset) -> Option<Append> {
+        self.batches_from(partition, offset).first().copied()
+    }
+
     /// Returns the first marker of the record's producer after the record.
     pub fn marker_after(&self, partition: &TopicPartition, offset: Offset) -> Option<Append> {
-        let log = self.uncompacted(partition);
-        let (own, later) = log[log.partition_point(|it| it.batch.last < offset)..].split_first()?;
+        let (own, later) = self.batches_from(partition, offset).split_first()?;
         later.iter().copied().find(|it| it.producer == own.producer && it.marker().is_some())
     }
 }

@@ -27,7 +27,7 @@ fn next_transaction_joined<'m, 'a>(
     transaction: &Transaction<'_>,
     RecordAt { partition, offset }: &RecordAt,
 ) -> Option<&'m Transaction<'a>> {
-    let late = batch_at(model, partition, *offset)?;
+    let late = model.transactions.batch_at(partition, *offset)?;
     let marker = model.transactions.marker_after(partition, *offset)?;
     if late.part?.producer_epoch != marker.part?.producer_epoch {
         return None;
@@ -54,7 +54,10 @@ fn renumbering(
     RecordAt { partition, offset }: &RecordAt,
 ) -> Option<EventId> {
     let &(its, first) = model.transactions.places(record).first()?;
-    let (renumbered, late) = (batch_at(model, its, first)?, batch_at(model, partition, *offset)?);
+    let (renumbered, late) = (
+        model.transactions.batch_at(its, first)?,
+        model.transactions.batch_at(partition, *offset)?,
+    );
     let is_renumbered = its == partition
         && !model.transaction_outcomes.is_visible(partition, first)
         && renumbered.part?.producer_epoch == late.part?.producer_epoch
@@ -75,16 +78,6 @@ fn renumbering(
         _ => false,
     });
     failure.map(|event| event.id)
-}
-
-/// Returns the append of the batch with this offset.
-pub(crate) fn batch_at(
-    model: &Model<'_>,
-    partition: &TopicPartition,
-    offset: Offset,
-) -> Option<Append> {
-    let log = model.transactions.uncompacted(partition);
-    log.get(log.partition_point(|it| it.batch.last < offset)).copied()
 }
 
 fn base_sequence(model: &Model<'_>, append: Append) -> Option<i32> {

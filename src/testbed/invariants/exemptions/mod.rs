@@ -11,7 +11,7 @@ mod stalls;
 pub(crate) use assignments::is_in_upgrade;
 pub use assignments::unassigned;
 pub(crate) use historical_bugs::is_historical;
-pub(crate) use late_batches::{batch_at, of_late_batch};
+pub(crate) use late_batches::of_late_batch;
 pub(crate) use losses::Losses;
 pub use stalls::stale_commit;
 pub(crate) use stalls::{of_lag, of_ownership, of_producer, of_settling};

@@ -11,7 +11,7 @@ use retrial_plan::{Cause, Exemption};
 use retrial_types::{SortedMap, TopicPartition};
 
 use super::violation::ProtocolViolations;
-use crate::exemptions::{batch_at, may_forget_producer};
+use crate::exemptions::may_forget_producer;
 use crate::violation::{Evidence, Violation, at};
 
 pub(super) fn check(model: &Model<'_>, violations: &mut ProtocolViolations) {
@@ -134,7 +134,7 @@ fn not_fenced(model: &Model<'_>, transaction: &Transaction<'_>) -> Option<Violat
 /// would continue, and commit the rest of its records.
 fn aborted_in_same_epoch(model: &Model<'_>, transaction: &Transaction<'_>) -> Option<Violation> {
     let acked = transaction.sent.iter().find_map(|record| model.ack_of(record))?;
-    let batch = batch_at(model, acked.partition, acked.offset)?;
+    let batch = model.transactions.batch_at(acked.partition, acked.offset)?;
     let marker = model.transactions.abort_of(&acked)?;
     let (decided, _, reason) = decisions(model, transaction, batch.event..marker.event).next()?;
     let is_same = batch.part?.producer_epoch == marker.part?.producer_epoch;

@@ -7,7 +7,7 @@ use retrial_types::{Offset, TopicPartition};
 
 use super::fencing::{decisions, lifetime};
 use super::violation::{ProtocolViolations, is_real};
-use crate::exemptions::{batch_at, may_forget_producer};
+use crate::exemptions::may_forget_producer;
 use crate::violation::{Evidence, Violation, at};
 
 type Place<'a> = (&'a TopicPartition, Offset);
@@ -173,7 +173,7 @@ fn wrong_outcome(
 fn may_keep_epoch(model: &Model<'_>, transaction: &Transaction<'_>) -> bool {
     let mut places = transaction.sent.iter().flat_map(|record| model.transactions.places(record));
     places.any(|(partition, offset)| {
-        let batch = batch_at(model, partition, *offset);
+        let batch = model.transactions.batch_at(partition, *offset);
         let epochs = [batch, model.transactions.marker_after(partition, *offset)]
             .map(|append| Some(append?.part?.producer_epoch));
         epochs[0] == epochs[1]
