@@ -83,7 +83,7 @@ impl UntrustedClient {
 
     pub async fn call<R: Request>(&mut self, version: i16, request: &R) -> R::Response {
         self.send(&frame_of(9, version, request)).await;
-        match self.outcome(crate::HANG_GUARD).await {
+        match self.outcome(Duration::from_secs(60)).await {
             Outcome::Response(frame) => decode_response(frame, 9, version).unwrap(),
             other => panic!("expected a response, got {other:?}"),
         }

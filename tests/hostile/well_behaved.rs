@@ -52,7 +52,7 @@ async fn produce(fixture: &Fixture, progress: &Progress) -> Vec<String> {
     let config = ProducerConfig::from_settings(&Settings::new(Side::Producer)).unwrap();
     let env = env_of(fixture, "producer");
     let producer = Producer::new(&env, std::slice::from_ref(&fixture.broker), config, None);
-    let longest = fixture.pick(Duration::from_secs(1), crate::HANG_GUARD);
+    let longest = fixture.pick(Duration::from_secs(1), Duration::from_secs(20));
     let mut acked = Vec::new();
     while !progress.attack_is_over.load(Relaxed) {
         let value = format!("{}", acked.len());
