@@ -46,7 +46,7 @@ impl Progress {
         Ok(())
     }
 
-    /// Hides the bar while `print` trials.
+    /// Hides the bar while `print` runs.
     pub(crate) fn suspend<T>(&self, print: impl FnOnce() -> T) -> T {
         match self {
             Progress::Bar(bar) => bar.suspend(print),
