@@ -8,5 +8,6 @@ mod hunts;
 mod junit;
 mod manual;
 mod numbers;
+mod outputs;
 mod programs;
 mod renamed;

@@ -164,6 +164,7 @@ sentences! {
         Observed { effect, of } "effect {} of {}@{}", effect + 1, of.partition, of.offset;
         Forwarded { of, copy } "forwards {}@{} as {copy}", of.partition, of.offset;
         Uncertain { reason } "uncertain: {reason}";
+        SentEqual { record, previous } "{record} has the content of {previous}";
         Terminating { grace_period_ms } "gets SIGTERM, and has {} to exit", retrial_plan::Span::from_millis(*grace_period_ms);
         GracePeriodExpired { grace_period_ms } "gets SIGKILL: it still runs {} after SIGTERM", retrial_plan::Span::from_millis(*grace_period_ms);
     }

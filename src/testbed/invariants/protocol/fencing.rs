@@ -134,8 +134,7 @@ fn not_fenced(model: &Model<'_>, transaction: &Transaction<'_>) -> Option<Violat
 /// would continue, and commit the rest of its records.
 fn aborted_in_same_epoch(model: &Model<'_>, transaction: &Transaction<'_>) -> Option<Violation> {
     let acked = transaction.sent.iter().find_map(|record| model.ack_of(record))?;
-    let log = model.transactions.uncompacted(acked.partition);
-    let batch = log.get(log.partition_point(|it| it.batch.last < acked.offset))?;
+    let batch = model.transactions.batch_at(acked.partition, acked.offset)?;
     let marker = model.transactions.abort_of(&acked)?;
     let (decided, _, reason) = decisions(model, transaction, batch.event..marker.event).next()?;
     let is_same = batch.part?.producer_epoch == marker.part?.producer_epoch;

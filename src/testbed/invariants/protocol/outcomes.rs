@@ -173,8 +173,7 @@ fn wrong_outcome(
 fn may_keep_epoch(model: &Model<'_>, transaction: &Transaction<'_>) -> bool {
     let mut places = transaction.sent.iter().flat_map(|record| model.transactions.places(record));
     places.any(|(partition, offset)| {
-        let log = model.transactions.uncompacted(partition);
-        let batch = log.get(log.partition_point(|it| it.batch.last < *offset)).copied();
+        let batch = model.transactions.batch_at(partition, *offset);
         let epochs = [batch, model.transactions.marker_after(partition, *offset)]
             .map(|append| Some(append?.part?.producer_epoch));
         epochs[0] == epochs[1]
