@@ -9,7 +9,8 @@
 //! shop fails-to commit                  its result is an error
 //! billing/1 adds 5                      offsets of orders-0 to its transaction
 //! billing/1 makes billing/1#0 from 2    a record that it sends for the one that it processes, orders-0@2
-//! b1 decides till-1 abort timeout       as a coordinator, and why: `asked`, `timeout`, `replaced`
+//! b1 decides till-1 abort timeout       as a coordinator, and why: `requested`, `timeout`, `replaced`
+//! b1 completes till-1 abort             all markers are written
 //! b1 lacks-marker till-1 orders-0 NotEnoughReplicasException   the partition rejected it
 //! b1 gets-marker till-1 orders-0        it accepted the marker after such an error
 //! b1 takes 7@0..1 7@2:commit            as the leader of orders-0, a batch and a marker of producer 7
@@ -92,6 +93,7 @@ impl Script {
                 result: result(words[1]),
                 reason: serde_json::from_value(words[2].into()).unwrap(),
             },
+            "completes" => TransactionChange::Completed { result: result(words[1]) },
             "lacks-marker" => TransactionChange::MarkerRejected {
                 partition: partition(words[1]),
                 error: words[2].into(),

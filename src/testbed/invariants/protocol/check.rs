@@ -62,6 +62,7 @@ impl Protocol {
             shares::at_end(model, replicas, &mut end);
             stuck::of_groups(model, replicas, &mut end);
             hangs::of_markers(model, &stalls, &mut end);
+            hangs::of_decisions(model, replicas, &mut end);
         }
         let losses = Losses::of(model, replicas);
         let missed: Vec<ProtocolViolation> = events.of_kind(Cause::MarkerMissed).cloned().collect();

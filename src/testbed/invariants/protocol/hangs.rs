@@ -1,7 +1,9 @@
 //! Checks that a trial stalls only for a reason: every simulated client has done its work by then, or has an exemption.
 
-use retrial_history::{Event, EventId, Failure, TransactionChange};
-use retrial_model::Model;
+use retrial_history::{
+    Event, EventId, Failure, Outcome, Phase, ProgramEvent, TransactionChange, TrialEvent,
+};
+use retrial_model::{A_MINUTE, Model};
 use retrial_plan::Cause;
 use retrial_types::SortedMap;
 
@@ -81,6 +83,65 @@ pub(super) fn of_markers(
     }
 }
 
+/// Checks that a coordinator completes each transaction that it has decided, once the cluster is healthy.
+///
+/// A coordinator that stops may leave a completion unreported. So the evidence is a call of the transaction's producer
+/// that still times out a minute later.
+pub(super) fn of_decisions(
+    model: &Model<'_>,
+    replicas: &Replicas<'_>,
+    violations: &mut ProtocolViolations,
+) {
+    use TransactionChange::{Decided, Fenced, MarkerRejected, MarkerWritten};
+    if model.stalled.is_none() || !replicas.partitions().all(|it| it.accepts_writes()) {
+        return;
+    }
+    let events = &model.history.events;
+    let is_heal =
+        |it: &&Event| matches!(it.kind.trial(), Some(TrialEvent::Phase { phase: Phase::Heal }));
+    let Some(heal) = events.iter().find(is_heal) else { return };
+    let changed = events.iter().rfind(|it| it.kind.partition_change().is_some()).unwrap_or(heal);
+    let mut undone = SortedMap::new();
+    for &event in &model.transactions.coordinated {
+        match event.kind.transaction() {
+            Some((id, Decided { .. })) => drop(undone.insert(&**id, event)),
+            Some((_, Fenced { .. } | MarkerRejected { .. } | MarkerWritten { .. })) | None => {}
+            Some((id, _)) => drop(undone.remove(&**id)),
+        }
+    }
+    for (id, decision) in undone {
+        let due = decision.at.max(heal.at).max(changed.at) + A_MINUTE;
+        let mut later = events[events.partition_point(|it| it.at < due)..].iter();
+        let Some(timeout) = later.find(|it| timed_out_id(model, it) == Some(id)) else { continue };
+        let what = format!("the last transaction of {id} was decided, and never completed");
+        let violation = Violation::new("hanging-transaction", what, Cause::TransactionNotEnded)
+            .because(decision.id, format!("{} decided it", decision.node))
+            .because(timeout.id, format!("{} still waits for it", timeout.node));
+        violations.add(None, violation);
+    }
+}
+
+/// Returns the transactional id, if the event is the timeout of `initTransactions()`, a commit or an abort.
+fn timed_out_id<'a>(model: &Model<'a>, event: &'a Event) -> Option<&'a str> {
+    let (id, outcome) = match event.kind.program()? {
+        ProgramEvent::TransactionsInitialised { transactional_id, outcome } => {
+            (&**transactional_id, outcome)
+        }
+        ProgramEvent::TransactionEnded { outcome, .. } => {
+            (transactional_id(model, &event.node, event.id)?, outcome)
+        }
+        _ => return None,
+    };
+    let (Outcome::Failed { error } | Outcome::Unknown { error }) = outcome else { return None };
+    (&*error.name == "TimeoutException").then_some(id)
+}
+
+/// Returns the transactional id that the machine last initialised before `then`.
+fn transactional_id<'a>(model: &Model<'a>, node: &str, then: EventId) -> Option<&'a str> {
+    let mut initialised = model.transactions.initialised.iter();
+    initialised.rfind(|(event, by, _)| *event < then && ***by == *node).map(|(.., id)| *id)
+}
+
 /// Returns the error that has kept the producer's previous transaction without a marker until `then`. The records of
 /// its next transaction have to wait for that marker.
 pub fn rejected_marker<'a>(
@@ -88,11 +149,10 @@ pub fn rejected_marker<'a>(
     node: &str,
     then: EventId,
 ) -> Option<(&'a Event, &'a Failure)> {
-    let initialised = &model.transactions.initialised;
-    let (.., id) = initialised.iter().rfind(|(event, by, _)| *event < then && ***by == *node)?;
+    let id = transactional_id(model, node, then)?;
     let mut rejected = SortedMap::new();
     for event in model.transactions.coordinated.iter().take_while(|event| event.id < then) {
-        match event.kind.transaction().filter(|(of, _)| ***of == **id) {
+        match event.kind.transaction().filter(|(of, _)| ***of == *id) {
             Some((_, TransactionChange::MarkerRejected { partition, error })) => {
                 rejected.insert(partition, (*event, error));
             }

@@ -179,6 +179,12 @@ impl<'a> Partition<'a> {
         self.reported.as_ref().filter(|it| it.leader.is_none()).map(|it| it.event)
     }
 
+    /// False if it was last reported without a leader, or with fewer in-sync replicas than `min.insync.replicas`.
+    pub(crate) fn accepts_writes(&self) -> bool {
+        let minimum = self.min_insync_replicas as usize;
+        self.reported.as_ref().is_none_or(|it| it.leader.is_some() && it.isr.len() >= minimum)
+    }
+
     pub(crate) fn examined(&self, invariant: Invariant) -> u64 {
         self.examined[invariant as usize]
     }
