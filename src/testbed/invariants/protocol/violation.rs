@@ -115,9 +115,13 @@ impl ProtocolViolation {
         // A guarantee of a topic may report the same anomaly of a group.
         let is_same = violation.anomaly == self.violation.anomaly
             && !model.history.setup.groups.contains_key(of);
+        // The evidence of a record that was never processed ends with its acknowledgement, before its transaction does.
+        let is_later = violation.why.last().is_none_or(|last| last.event >= self.at)
+            || self.violation.cause == WrongOutcome
+                && violation.records.iter().any(|it| self.violation.records.contains(it));
         is_cause
             && is_there
-            && violation.why.last().is_none_or(|last| last.event >= self.at)
+            && is_later
             && self.group.as_ref().is_none_or(|group| group == of || is_same)
     }
 }
