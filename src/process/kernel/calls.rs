@@ -92,14 +92,8 @@ const PASS_THROUGH: &[Sysno] = &[
     Sysno::getegid,
     Sysno::getresuid,
     Sysno::getresgid,
-    Sysno::setuid,
-    Sysno::setgid,
-    Sysno::setreuid,
-    Sysno::setregid,
     Sysno::setfsuid,
     Sysno::setfsgid,
-    Sysno::setresuid,
-    Sysno::setresgid,
     Sysno::setgroups,
     Sysno::capset,
     // Constants of Linux, and the caller's own limits.
@@ -318,12 +312,15 @@ impl Kernel {
             Sysno::fstatfs => {
                 self.statfs(FileRef::descriptor(call.arguments[0]), call.arguments[1])
             }
-            Sysno::fchmod | Sysno::fchown => {
-                self.change_metadata(FileRef::descriptor(call.arguments[0]))
+            Sysno::fchmod => self.chmod(FileRef::descriptor(call.arguments[0])),
+            Sysno::fchmodat => self.chmod(FileRef::at(call, 0)),
+            Sysno::fchown => {
+                self.chown(FileRef::descriptor(call.arguments[0]), &call.arguments[1..])
             }
-            Sysno::fchmodat => self.change_metadata(FileRef::at(call, 0)),
-            Sysno::fchownat => self.change_metadata(FileRef::at(call, call.arguments[4])),
-            Sysno::utimensat => self.change_metadata(FileRef::at(call, call.arguments[3])),
+            Sysno::fchownat => {
+                self.chown(FileRef::at(call, call.arguments[4]), &call.arguments[2..])
+            }
+            Sysno::utimensat => self.utimensat(call),
             Sysno::getdents64 => self.getdents(call),
             Sysno::lseek => self.lseek(call),
             Sysno::pipe2 => self.pipe(call, call.arguments[1]),
@@ -386,11 +383,11 @@ impl Kernel {
                 let link = FileRef::path(call.arguments[0], libc::AT_SYMLINK_NOFOLLOW);
                 self.stat(link, call.arguments[1])
             }
-            Sysno::chmod | Sysno::chown => {
-                self.change_metadata(FileRef::path(call.arguments[0], 0))
-            }
+            Sysno::chmod => self.chmod(FileRef::path(call.arguments[0], 0)),
+            Sysno::chown => self.chown(FileRef::path(call.arguments[0], 0), &call.arguments[1..]),
             Sysno::lchown => {
-                self.change_metadata(FileRef::path(call.arguments[0], libc::AT_SYMLINK_NOFOLLOW))
+                let link = FileRef::path(call.arguments[0], libc::AT_SYMLINK_NOFOLLOW);
+                self.chown(link, &call.arguments[1..])
             }
             Sysno::creat => self.open(FileRef::path(call.arguments[0], libc::O_WRONLY)),
             Sysno::dup2 => self.dup2(call, 0),

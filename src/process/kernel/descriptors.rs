@@ -21,8 +21,9 @@ use crate::{
     timers::Countdown,
 };
 
-/// The capacity of a pipe in bytes, Linux's default (pipe(7)).
-pub(crate) const PIPE_BYTES: usize = 64 << 10;
+/// The default capacity of a pipe in bytes, and the largest that an ordinary user may set (pipe(7)).
+const PIPE_BYTES: usize = 64 << 10;
+pub(crate) const MAX_PIPE_BYTES: usize = 1 << 20;
 
 /// The limit on open objects, so that a program that leaks descriptors gets `ENFILE`.
 const MAX_OBJECTS: usize = 20_000;
@@ -84,6 +85,8 @@ impl Text {
 #[derive(Default)]
 pub(crate) struct PipeBuffer {
     pub bytes: VecDeque<u8>,
+    /// The capacity that `F_SETPIPE_SZ` has set.
+    pub resized_to: Option<usize>,
     /// True once the write end is closed.
     pub is_write_closed: bool,
     /// True once the read end is closed.
@@ -97,6 +100,12 @@ pub(crate) struct PipeBuffer {
     pub writes: u64,
     /// The number of reads, for edge-triggered epoll.
     pub reads: u64,
+}
+
+impl PipeBuffer {
+    pub fn capacity(&self) -> usize {
+        self.resized_to.unwrap_or(PIPE_BYTES)
+    }
 }
 
 pub(crate) struct PipeEnd {
@@ -475,9 +484,34 @@ impl Kernel {
             }
             libc::F_DUPFD => self.allocate_fd(object, false, argument)?,
             libc::F_DUPFD_CLOEXEC => self.allocate_fd(object, true, argument)?,
-            libc::F_GETPIPE_SZ | libc::F_SETPIPE_SZ => PIPE_BYTES as i32,
+            libc::F_GETPIPE_SZ => self.pipe_capacity(object, None)? as i32,
+            libc::F_SETPIPE_SZ => self.pipe_capacity(object, Some(argument))? as i32,
             _ => return Err(Errno(libc::EINVAL)),
         };
         Ok(Outcome::Return(result.into()))
+    }
+
+    /// Returns the capacity of a pipe. With `wanted`, first sets it to the next power of two, and at least a page.
+    fn pipe_capacity(&mut self, id: ObjectId, wanted: Option<i32>) -> Result<usize, Errno> {
+        let buffer = match &self.opened(id).object {
+            Object::Pipe(end) => end.incoming.as_ref().or(end.outgoing.as_ref()),
+            Object::Output(_) => return Ok(PIPE_BYTES),
+            _ => None,
+        };
+        let buffer = Arc::clone(buffer.ok_or(Errno(libc::EBADF))?);
+        let mut buffer = buffer.lock();
+        if let Some(wanted) = wanted {
+            let wanted = usize::try_from(wanted).map_err(|_| Errno(libc::EINVAL))?;
+            let wanted = wanted.max(libc::PIPE_BUF).next_power_of_two();
+            if wanted > MAX_PIPE_BYTES {
+                return Err(Errno(libc::EPERM));
+            }
+            if wanted < buffer.bytes.len() {
+                return Err(Errno(libc::EBUSY));
+            }
+            buffer.resized_to = Some(wanted);
+            self.needs_retry = true;
+        }
+        Ok(buffer.capacity())
     }
 }

@@ -1,17 +1,19 @@
 //! The hardware that a program sees: one CPU, 4 GiB of memory, and the same `/proc` and `/sys` on every host.
 #![allow(clippy::disallowed_methods, reason = "some files in `/proc` are made from the host's")]
 
-use std::{fs, path::Path, sync::LazyLock};
+use std::{fs, os::fd::AsFd as _, path::Path, sync::LazyLock};
 
 use retrial_trap::Syscall;
+use rustix::fs::OFlags;
 
 use crate::{
-    descriptors::{Object, Text},
+    descriptors::{MAX_PIPE_BYTES, Object, Text},
     errno::Errno,
     kernel::{Kernel, Outcome},
     machine_files::BOOT_TIME,
-    metadata::FileRef,
-    paths::Place,
+    metadata::{FileRef, link_to},
+    paths::{PROC_SELF, Place},
+    signals::Actions,
 };
 
 /// The memory of every machine, in bytes.
@@ -52,7 +54,8 @@ pub(crate) fn fixed_files() -> &'static [(&'static str, String)] {
             ("/etc/resolv.conf", "nameserver 127.0.0.1\n"),
         ];
         let constant = constant.into_iter().map(|(path, content)| (path, content.to_owned()));
-        constant.chain([("/proc/meminfo", memory), ("/proc/stat", stat)]).collect()
+        let pipes = ("/proc/sys/fs/pipe-max-size", format!("{MAX_PIPE_BYTES}\n"));
+        constant.chain([("/proc/meminfo", memory), ("/proc/stat", stat), pipes]).collect()
     });
     &FILES
 }
@@ -78,7 +81,14 @@ impl Kernel {
     pub fn open(&mut self, target: FileRef) -> Result<Outcome, Errno> {
         let flags = target.flags;
         let follows = flags as i32 & libc::O_NOFOLLOW == 0;
-        let (place, file) = self.look_up(target.descriptor, &self.path(target)?, follows)?;
+        let named = self.path(target)?;
+        let (place, file) = match self.look_up(target.descriptor, &named, follows) {
+            // The host fails too, and knows when that is `EISDIR`.
+            Err(Errno(libc::ENOTDIR)) if flags as i32 & libc::O_CREAT != 0 => {
+                return Ok(Outcome::PassThrough);
+            }
+            found => found?,
+        };
         let path = match place {
             Place::Path(path) => path,
             Place::Descriptor(number) if self.is_host_fd(number) => {
@@ -88,6 +98,11 @@ impl Kernel {
         };
         let writes = flags as i32 & (libc::O_WRONLY | libc::O_RDWR) != 0;
         match self.content(&path) {
+            Content::Real
+                if !writes && path.starts_with(PROC_SELF) && !named.starts_with(PROC_SELF) =>
+            {
+                self.open_proc_directory(&path, flags)
+            }
             Content::Real => {
                 if let Some(fifo) = self.fifo_at(&path, file, flags) {
                     return self.open_fifo(&fifo, flags);
@@ -103,6 +118,21 @@ impl Kernel {
             Content::Text(_) if writes => Err(Errno(libc::EACCES)),
             Content::Text(text) => self.open_object(Object::Text(Text::new(text)), flags),
         }
+    }
+
+    /// Opens `/proc/self` or a directory in it for a program that may have named it by its virtual pid, which the host
+    /// does not know.
+    fn open_proc_directory(&self, path: &Path, flags: u64) -> Result<Outcome, Errno> {
+        let own = Path::new(self.sandbox.host_proc()).join(self.process().id.to_string());
+        let rest = path.strip_prefix(PROC_SELF).unwrap_or(path);
+        let Ok(handle) = self.sandbox.open_with(&own.join(rest), OFlags::DIRECTORY) else {
+            return Ok(Outcome::PassThrough);
+        };
+        let directory = fs::File::open(link_to(&handle))?;
+        let call = self.files.call.as_ref().ok_or(Errno(libc::ESRCH))?;
+        let closes_on_exec = flags as i32 & libc::O_CLOEXEC != 0;
+        let number = self.supervisor.install_fd(call, directory.as_fd(), closes_on_exec)?;
+        Ok(Outcome::Return(number.into()))
     }
 
     /// Returns what is at a canonical machine path.
@@ -143,7 +173,17 @@ impl Kernel {
                 .into(),
             "stat" => format!("{number} (program) R {parent}{}\n", " 0".repeat(48)),
             "statm" => "0 0 0 0 0 0 0\n".into(),
-            "status" => format!("Name:\tprogram\nPid:\t{number}\nPPid:\t{parent}\nVmRSS:\t0 kB\n"),
+            "status" => {
+                let (user, group) = self.sandbox.user();
+                let [user, group] = [user, group].map(|id| format!("\t{id}").repeat(4));
+                let threads = self.threads.iter().filter(|it| it.process == self.process().id);
+                let Actions { ignored, caught, .. } = self.process().signals.actions;
+                format!(
+                    "Name:\tprogram\nPid:\t{number}\nPPid:\t{parent}\nUid:{user}\nGid:{group}\nVmRSS:\t0 kB\n\
+                     Threads:\t{}\nSigIgn:\t{ignored:016x}\nSigCgt:\t{caught:016x}\n",
+                    threads.count()
+                )
+            }
             "cmdline" | "comm" | "environ" => real(),
             "maps" => real().lines().map(anonymous_mapping).collect(),
             _ if PROC_SELF_PASS_THROUGH.iter().any(|own| Path::new(file).starts_with(own)) => {
@@ -189,10 +229,11 @@ impl Kernel {
 
     /// sched_getaffinity(2): every machine has one CPU.
     pub fn sched_getaffinity(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
-        let [_, size, mask, ..] = call.arguments;
+        let [thread, size, mask, ..] = call.arguments;
         if size < 8 {
             return Err(Errno(libc::EINVAL));
         }
+        self.priority_of(thread).map_err(|_| Errno(libc::ESRCH))?;
         self.write_words(mask, &[1])?;
         Ok(Outcome::Return(8))
     }

@@ -11,7 +11,9 @@ use std::{
 use rand::{Rng as _, RngExt as _};
 use rand_chacha::ChaCha8Rng;
 use retrial_env::{BoxFuture, Env};
-use retrial_trap::{ClockPage, ExitStatus, Launch, Notification, Pid, Supervisor, Syscall};
+use retrial_trap::{
+    ClockPage, ExitStatus, Launch, MAX_CLOCK_SPIN, Notification, Pid, Supervisor, Syscall,
+};
 
 use crate::{
     Hosts, Observer, Output, OutputLimit, Program, Reaper, Termination, Writer, calls,
@@ -469,6 +471,9 @@ impl Kernel {
         let passed = self.clock.charge_call(reached);
         if let Some(thread) = self.threads.get_mut(self.current) {
             thread.cpu_time += passed;
+            if passed > MAX_CLOCK_SPIN {
+                self.clock.spinner = Some(thread.id);
+            }
         }
     }
 
@@ -596,7 +601,7 @@ impl Kernel {
 
     /// Returns the current state of the program's clocks.
     pub fn clock_page(&self) -> ClockPage {
-        self.clock.page(self.env.clock.as_ref())
+        self.clock.page(self.env.clock.as_ref(), self.threads.get(self.current).map(|it| it.id))
     }
 
     /// Waits for the earliest deadline or for network activity.
@@ -605,6 +610,7 @@ impl Kernel {
             return Poll::Ready(());
         }
         let now = self.clock.now;
+        self.clock.spinner = None;
         self.observer.on_idle(&mut self.threads.iter().filter_map(|thread| thread.timer(now)));
         let deadline = self.next_deadline();
         if deadline.is_none() {

@@ -15,8 +15,28 @@ use crate::Program;
 /// When every machine booted, in Unix seconds. It is the modification time of the files that a machine starts with.
 pub(crate) const BOOT_TIME: u64 = 1_766_361_600;
 
-/// The permission bits that the umask of a checkout decides, and that a machine therefore never sees.
-pub(crate) const UMASK: u32 = 0o022;
+/// How a source was checked out. A machine sees the modes that the umask 022 would have given.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Checkout {
+    /// The permissions to read and execute that its umask has withheld.
+    withheld: u32,
+}
+
+impl Checkout {
+    /// Infers the umask from the mode of the source itself. So a private file among ordinary ones stays private.
+    pub fn of(source: &Path) -> Checkout {
+        let found = fs::metadata(source);
+        found.map_or_else(
+            |_| Checkout::default(),
+            |it| Checkout { withheld: !it.permissions().mode() & 0o055 },
+        )
+    }
+
+    pub fn usual_mode(self, mode: u32) -> u32 {
+        let as_for_owner = (mode >> 6 & 0o5) * 0o011;
+        mode & !0o022 | as_for_owner & self.withheld
+    }
+}
 
 /// An entry of the source is copied only if it has at most this many files and bytes. Otherwise it is linked, and is
 /// therefore read-only.
@@ -44,6 +64,8 @@ pub struct MachineFiles {
     pub private: PathBuf,
     /// The host's directory whose content the working directory starts with. It is never changed.
     pub source: Option<PathBuf>,
+    /// The names in the source that a listing of the working directory omits. They can still be opened.
+    pub unlisted: Vec<OsString>,
     /// Variables of the caller, such as `PATH`. The program gets as much of them as it needs.
     pub inherited: Vec<(OsString, OsString)>,
 }
@@ -51,7 +73,7 @@ pub struct MachineFiles {
 impl MachineFiles {
     /// A machine without a source and without inherited variables.
     pub fn new(private: PathBuf) -> Self {
-        MachineFiles { private, source: None, inherited: Vec::new() }
+        MachineFiles { private, source: None, unlisted: Vec::new(), inherited: Vec::new() }
     }
 
     /// Inherits the variables of this process with which programs find their interpreters and libraries.
@@ -103,6 +125,7 @@ impl Program {
         let Some(source) = self.files.source.as_ref().filter(|_| !marker.exists()) else {
             return Ok(());
         };
+        let checkout = Checkout::of(source);
         for entry in fs::read_dir(source)? {
             let entry = entry?;
             let (from, to) = (entry.path(), self.directory.join(entry.file_name()));
@@ -112,7 +135,7 @@ impl Program {
             // A directory that contains the copy would never end.
             let mut allowed = MAX_COPY;
             if !self.directory.starts_with(&from) && allowed.spend_on(&from).is_some() {
-                copy(&from, &to)?;
+                copy(&from, &to, checkout)?;
             } else {
                 symlink(from, to)?;
             }
@@ -142,13 +165,13 @@ impl Size {
 }
 
 /// Copies a tree. What cannot be copied, such as an unreadable file or a link that leads upwards, is linked.
-fn copy(from: &Path, to: &Path) -> io::Result<()> {
+fn copy(from: &Path, to: &Path, checkout: Checkout) -> io::Result<()> {
     let found = from.symlink_metadata()?;
     if found.is_dir() {
         fs::create_dir(to)?;
         for entry in fs::read_dir(from)? {
             let name = entry?.file_name();
-            copy(&from.join(&name), &to.join(&name))?;
+            copy(&from.join(&name), &to.join(&name), checkout)?;
         }
     } else if found.is_file() && fs::File::open(from).is_ok() {
         fs::copy(from, to)?;
@@ -159,7 +182,7 @@ fn copy(from: &Path, to: &Path) -> io::Result<()> {
     }
     let copied = fs::File::open(to)?;
     copied.set_modified(UNIX_EPOCH + Duration::from_secs(BOOT_TIME))?;
-    copied.set_permissions(Permissions::from_mode(found.permissions().mode() & !UMASK))
+    copied.set_permissions(Permissions::from_mode(checkout.usual_mode(found.permissions().mode())))
 }
 
 /// Creates a directory and its parents if it is missing. Its mode does not depend on the umask.

@@ -4,8 +4,10 @@
 //! module substitutes deterministic ones. The host's own files do not change, and keep all but their owner
 //! and their access and change times.
 
+mod changes;
+
 use std::{
-    collections::{BTreeMap, VecDeque},
+    collections::{BTreeMap, BTreeSet, VecDeque},
     ffi::{OsStr, OsString},
     fs,
     mem::offset_of,
@@ -35,7 +37,7 @@ use crate::{
     errno::Errno,
     hardware::Content,
     kernel::{Kernel, MAX_DIRECTORY_BYTES, Outcome},
-    machine_files::{BOOT_TIME, UMASK},
+    machine_files::BOOT_TIME,
     paths::{PROC_SELF, Place, names_directory},
     sandbox::Area,
     time::SECOND,
@@ -103,6 +105,8 @@ struct Status {
     links: u32,
     /// The modification time, on the machine's wall clock.
     mtime: Timespec,
+    /// The access time, if the program has set it. Reading does not change it, as with `noatime`.
+    atime: Option<Timespec>,
     /// The user id and the group id.
     owner: (u32, u32),
     /// The device that a special file represents.
@@ -134,6 +138,7 @@ impl Status {
             inode: real.ino(),
             links: real.nlink() as u32,
             mtime: real_mtime(real),
+            atime: None,
             owner: (0, 0),
             represents: real.rdev(),
             blocks: Some((real.blksize() as u32, real.blocks())),
@@ -157,11 +162,13 @@ impl Status {
         all.set(offset_of!(stat, st_gid), self.owner.1.to_ne_bytes());
         all.set(offset_of!(stat, st_blksize), self.blocks().0.to_ne_bytes());
         all.set(offset_of!(stat, st_blocks), self.blocks().1.to_ne_bytes());
-        for time in
-            [offset_of!(stat, st_atime), offset_of!(stat, st_mtime), offset_of!(stat, st_ctime)]
-        {
-            all.set(time, self.mtime.tv_sec.to_ne_bytes());
-            all.set(time + 8, self.mtime.tv_nsec.to_ne_bytes());
+        for (offset, time) in [
+            (offset_of!(stat, st_atime), self.atime.unwrap_or(self.mtime)),
+            (offset_of!(stat, st_mtime), self.mtime),
+            (offset_of!(stat, st_ctime), self.mtime),
+        ] {
+            all.set(offset, time.tv_sec.to_ne_bytes());
+            all.set(offset + 8, time.tv_nsec.to_ne_bytes());
         }
         all
     }
@@ -182,13 +189,13 @@ impl Status {
         all.set(offset_of!(statx, stx_gid), self.owner.1.to_ne_bytes());
         all.set(offset_of!(statx, stx_blksize), self.blocks().0.to_ne_bytes());
         all.set(offset_of!(statx, stx_blocks), self.blocks().1.to_ne_bytes());
-        for time in [
-            offset_of!(statx, stx_atime),
-            offset_of!(statx, stx_mtime),
-            offset_of!(statx, stx_ctime),
+        for (offset, time) in [
+            (offset_of!(statx, stx_atime), self.atime.unwrap_or(self.mtime)),
+            (offset_of!(statx, stx_mtime), self.mtime),
+            (offset_of!(statx, stx_ctime), self.mtime),
         ] {
-            all.set(time, self.mtime.tv_sec.to_ne_bytes());
-            all.set(time + 8, (self.mtime.tv_nsec as u32).to_ne_bytes());
+            all.set(offset, time.tv_sec.to_ne_bytes());
+            all.set(offset + 8, (time.tv_nsec as u32).to_ne_bytes());
         }
         all
     }
@@ -223,6 +230,10 @@ pub(crate) struct OwnFiles {
     written: VecDeque<PathBuf>,
     /// When those were last timestamped, on the machine's clock.
     stamped_at: u64,
+    /// The access times that the program has set, by virtual inode number.
+    atimes: BTreeMap<u64, Timespec>,
+    /// The user's files whose mode the program has set.
+    chosen_modes: BTreeSet<PathBuf>,
     /// True if the program may have closed a directory to itself, but this process, being root, can still search it.
     checks_search: bool,
 }
@@ -271,7 +282,7 @@ fn position(name: &[u8], end: u64) -> u64 {
 }
 
 /// Returns the `/proc/self/fd` link for one of this process's descriptors.
-fn link_to(handle: &impl AsRawFd) -> PathBuf {
+pub(crate) fn link_to(handle: &impl AsRawFd) -> PathBuf {
     format!("/proc/self/fd/{}", handle.as_raw_fd()).into()
 }
 
@@ -318,14 +329,6 @@ impl Kernel {
         Ok(Outcome::Return(0))
     }
 
-    /// chmod(2), chown(2) and utimensat(2). Landlock does not cover these, so they fail here with `EPERM` outside the
-    /// machine's own directories.
-    pub fn change_metadata(&mut self, target: FileRef) -> Result<Outcome, Errno> {
-        self.own_file(target, &self.path(target)?)?.ok_or(Errno(libc::EPERM))?;
-        self.own_files.checks_search = rustix::process::geteuid().is_root();
-        Ok(Outcome::PassThrough)
-    }
-
     /// Records that the program is opening the file at this canonical machine path for writing.
     pub fn track_written_file(&mut self, path: PathBuf) {
         if self.sandbox.is_writable(&path) {
@@ -349,25 +352,43 @@ impl Kernel {
             let Ok(handle) = self.sandbox.open(path) else { continue };
             let Ok(real) = handle.metadata() else { continue };
             let is_stamped = real.ctime().abs_diff(real.mtime()) >= VIRTUAL_MTIME_GAP;
-            if real.is_file() && !is_stamped && self.original(path, &real).is_none() {
+            if real.is_file() && !is_stamped && !self.is_original(path, &real) {
                 let _ = stamp_mtime(&link_to(&handle), &real, now);
             }
         }
     }
 
-    /// Returns the metadata of the user's file that an overlay shows at this path; `None` if the program has written
-    /// it.
-    fn original(&self, path: &Path, real: &fs::Metadata) -> Option<fs::Metadata> {
+    /// Returns the metadata of the user's file that an overlay had at this path at first.
+    fn source_file(&self, path: &Path) -> Option<fs::Metadata> {
         let source = self.sandbox.source_path(path).filter(|_| self.sandbox.is_in_overlay(path))?;
-        source.symlink_metadata().ok().filter(|it| real_mtime(it) == real_mtime(real))
+        source.symlink_metadata().ok()
+    }
+
+    /// True if an overlay shows the user's file at this path, which the program has not written.
+    fn is_original(&self, path: &Path, real: &fs::Metadata) -> bool {
+        self.source_file(path).is_some_and(|source| real_mtime(&source) == real_mtime(real))
+    }
+
+    /// Returns a file's mode. That of a user's file does not depend on the umask with which it was checked out.
+    fn mode_of(&self, path: &Path, area: Area, real: &fs::Metadata) -> u32 {
+        let usual = self.sandbox.checkout.usual_mode(real.mode());
+        let is_users = || {
+            !self.own_files.chosen_modes.contains(path)
+                && self.source_file(path).is_some_and(|source| source.mode() == real.mode())
+        };
+        let differs = usual != real.mode() && !real.is_symlink();
+        if differs && (area == Area::Project || is_users()) { usual } else { real.mode() }
     }
 
     /// Returns a file's virtual metadata.
     fn status(&mut self, target: FileRef) -> Result<Status, Errno> {
-        let mut file = match self.find(target, &self.path(target)?)? {
-            Found::File(file) => file,
-            Found::Object(descriptor) => return self.status_of_object(descriptor),
-        };
+        match self.find(target, &self.path(target)?)? {
+            Found::File(file) => self.status_of_file(file),
+            Found::Object(descriptor) => self.status_of_object(descriptor),
+        }
+    }
+
+    fn status_of_file(&mut self, mut file: OwnFile) -> Result<Status, Errno> {
         let real = file.handle.metadata()?;
         let mut area = self.sandbox.area(&file.path, real.dev());
         if real.nlink() == 0 && is_unnamed(&file.path) {
@@ -387,23 +408,20 @@ impl Kernel {
         };
         // The size and link count of a directory depend on the host's file system.
         let mut status = Status {
-            mode: real.mode(),
+            mode: self.mode_of(&file.path, area, &real),
             size: if real.is_dir() { BLOCK } else { real.size() },
             links: if real.is_dir() { 1 } else { real.nlink() as u32 },
             device: makedev(MAJOR, minor),
             inode: first_inode(&file.path),
             mtime: AT_BOOT,
+            atime: None,
             owner: self.sandbox.user(),
             represents: real.rdev(),
             blocks: None,
         };
-        let original = self.original(&file.path, &real);
         if area == Area::System {
             status.owner = if file.path.starts_with(PROC_SELF) { status.owner } else { (0, 0) };
-        } else if area == Area::Project || original.is_some() {
-            if !real.is_symlink() && original.is_none_or(|it| it.mode() == real.mode()) {
-                status.mode &= !UMASK;
-            }
+        } else if area == Area::Project || self.is_original(&file.path, &real) {
             // Python would take the bytecode of installed packages for stale.
             if file.path.iter().any(|name| name == "site-packages") {
                 status.mtime = real_mtime(&real);
@@ -412,6 +430,7 @@ impl Kernel {
             status.mtime = stamp_mtime(&link_to(&file.handle), &real, self.wall_time())?;
             status.inode = self.own_files.assign_inode(file, &real);
         }
+        status.atime = self.own_files.atimes.get(&status.inode).copied();
         Ok(status)
     }
 
@@ -534,8 +553,12 @@ impl Kernel {
         entries.sort_by_key(|(position, ..)| *position);
         let mut bytes = Vec::new();
         let mut next = end;
+        // Only in a directory that the program has changed can a file's number come from another path.
+        let is_changed = self.sandbox.host_path(&path).is_some_and(|own| own.exists());
         for (position, inode, entry) in entries {
             let name = entry.file_name().to_bytes();
+            let own = is_changed.then(|| self.inode_at(normal_entry(&path, name)).ok());
+            let inode = own.flatten().unwrap_or(inode);
             let record = directory_entry(name, inode, entry.file_type(), position + 1);
             if bytes.len() + record.len() > capacity as usize {
                 next = position;
@@ -549,6 +572,11 @@ impl Kernel {
         self.write_bytes(address, &bytes)?;
         rustix::fs::seek(&directory, SeekFrom::Start(next))?;
         Ok(Outcome::Return(bytes.len() as i64))
+    }
+
+    /// Returns the virtual inode number of the file at a canonical machine path.
+    fn inode_at(&mut self, path: PathBuf) -> Result<u64, Errno> {
+        Ok(self.status_of_file(OwnFile { handle: self.sandbox.open(&path)?, path })?.inode)
     }
 
     /// Duplicates one of the program's descriptors into this process (pidfd_getfd(2)). Both share the file offset.

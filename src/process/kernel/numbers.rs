@@ -39,7 +39,7 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(1);
 #[derive(Default)]
 pub(crate) struct FileState {
     /// The call that is being handled, through which placeholders are installed.
-    call: Option<Syscall>,
+    pub call: Option<Syscall>,
     pub fifos: Fifos,
     pub lock_waits: LockWaits,
 }

@@ -14,7 +14,7 @@ use crate::{
     descriptors::Object,
     errno::Errno,
     hardware::Content,
-    kernel::{Kernel, Outcome},
+    kernel::{Kernel, Outcome, Process},
     metadata::FileRef,
 };
 
@@ -60,6 +60,13 @@ impl Kernel {
             libc::AT_FDCWD => format!("/proc/{process}/cwd").into(),
             descriptor => format!("/proc/{process}/fd/{descriptor}").into(),
         }
+    }
+
+    /// Returns the process whose directory in `/proc` this descriptor refers to.
+    pub fn process_of_directory(&self, descriptor: u64) -> Option<&Process> {
+        let path = fs::read_link(self.proc_link(descriptor)).ok()?;
+        let id = path.strip_prefix(self.sandbox.host_proc()).ok()?.to_str()?.parse().ok();
+        self.processes.iter().find(|process| Some(process.id) == id)
     }
 
     /// Resolves a path relative to a directory descriptor or `AT_FDCWD`. A final link is resolved only if `follows`.
@@ -121,6 +128,10 @@ impl Kernel {
         let mut links = 0;
         while let Some(name) = left.pop() {
             if name == "." {
+                let found = self.sandbox.open_with(&done, OFlags::DIRECTORY);
+                if let Err(error @ Errno(libc::ENOTDIR)) = found {
+                    return Err(error);
+                }
                 continue;
             } else if name == ".." {
                 if !done.starts_with("/proc") {
@@ -149,6 +160,7 @@ impl Kernel {
                 return Err(Errno(libc::ELOOP));
             }
             done.pop();
+            left.extend(names_directory(&target).then(|| ".".into()));
             left.extend(target.iter().rev().map(Into::into));
         }
         Ok(Place::Path(done))

@@ -226,7 +226,7 @@ impl Kernel {
         let [first, second, ..] = call.arguments;
         match name {
             Sysno::ioctl if !IOCTLS.contains(&(second as u32)) && self.is_host_fd(first) => {
-                Err(Errno(libc::ENOTTY))
+                Err(Errno(if self.is_open_on_host(first) { libc::ENOTTY } else { libc::EBADF }))
             }
             Sysno::fcntl if !FCNTLS.contains(&(second as u32)) && self.is_host_fd(first) => {
                 Err(self.unsupported(format!("fcntl with command {}", second as i32), libc::EINVAL))
@@ -282,6 +282,9 @@ impl Kernel {
             Sysno::prctl => self.prctl(call),
             Sysno::personality => Err(Errno(libc::EPERM)),
             Sysno::prlimit64 => self.find_task(first).and(Err(Errno(libc::EPERM))),
+            Sysno::setuid | Sysno::setgid => self.pass_own_ids(&[first]),
+            Sysno::setreuid | Sysno::setregid => self.pass_own_ids(&[first, second]),
+            Sysno::setresuid | Sysno::setresgid => self.pass_own_ids(&[first, second, third]),
             Sysno::capget => self.capget(first, second),
             // The host's disks are not the machine's, and all of its I/O has the default priority.
             Sysno::sync | Sysno::syncfs | Sysno::ioprio_get | Sysno::ioprio_set => {
@@ -293,7 +296,7 @@ impl Kernel {
             Sysno::fsetxattr | Sysno::fremovexattr => {
                 self.change_metadata(FileRef::descriptor(first))
             }
-            Sysno::fchmodat2 => self.change_metadata(FileRef::at(call, fourth)),
+            Sysno::fchmodat2 => self.chmod(FileRef::at(call, fourth)),
             Sysno::mknodat => mknod(third),
             Sysno::preadv2 => self.vectored(call, Sysno::readv, Sysno::preadv),
             Sysno::pwritev2 => self.vectored(call, Sysno::writev, Sysno::pwritev),
@@ -339,6 +342,17 @@ impl Kernel {
         let id = id as i32;
         let exists = id == 0 || self.threads.iter().any(|thread| thread.virtual_tid == id);
         if exists { Ok(()) } else { Err(Errno(libc::ESRCH)) }
+    }
+
+    /// Passes a call through unless it names another user or group than the machine's, which an ordinary user may not.
+    /// The host would say `EINVAL`, because the user namespace knows no others.
+    pub fn pass_own_ids(&self, ids: &[u64]) -> Result<Outcome, Errno> {
+        let (own, _) = self.sandbox.user();
+        let is_other = ids.iter().any(|id| ![own, u32::MAX].contains(&(*id as u32)));
+        if is_other && self.sandbox.has_namespaces() {
+            return Err(Errno(libc::EPERM));
+        }
+        Ok(Outcome::PassThrough)
     }
 
     /// The options of prctl(2) that are not in [`PRCTLS`].

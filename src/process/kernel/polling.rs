@@ -3,7 +3,7 @@
 use retrial_trap::Syscall;
 
 use crate::{
-    descriptors::{Object, ObjectId, PIPE_BYTES, PipeEnd},
+    descriptors::{Object, ObjectId, PipeEnd},
     errno::Errno,
     kernel::{Kernel, On, Outcome, Wait},
     time::SECOND,
@@ -425,7 +425,7 @@ fn pipe_readiness(end: &PipeEnd) -> Readiness {
         if outgoing.is_read_closed {
             ready.events |= ERROR;
         }
-        if outgoing.bytes.len() + libc::PIPE_BUF <= PIPE_BYTES {
+        if outgoing.bytes.len() + libc::PIPE_BUF <= outgoing.capacity() {
             ready.events |= OUT;
         }
         ready.edge += outgoing.reads + u64::from(outgoing.is_read_closed);

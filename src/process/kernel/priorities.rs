@@ -6,6 +6,7 @@ use retrial_trap::Syscall;
 use crate::{
     errno::Errno,
     kernel::{Kernel, Outcome},
+    processes::INIT_PID,
 };
 
 /// getpriority(2) returns this minus the nice value, so that its result is never negative.
@@ -52,9 +53,15 @@ impl Priority {
 
 impl Kernel {
     /// Returns the attributes of the thread with this virtual id, or with 0, of the caller.
-    pub fn priority(&mut self, id: u64) -> Result<&mut Priority, Errno> {
+    pub fn priority_of(&mut self, id: u64) -> Result<Priority, Errno> {
+        if id as i32 == INIT_PID { Ok(Priority::default()) } else { self.priority(id).copied() }
+    }
+
+    /// Like [`Self::priority_of`], for a change. Init belongs to root.
+    fn priority(&mut self, id: u64) -> Result<&mut Priority, Errno> {
         let id = match id as i32 {
             ..0 => return Err(Errno(libc::EINVAL)),
+            INIT_PID => return Err(Errno(libc::EPERM)),
             0 => self.thread().virtual_tid,
             id => id,
         };
@@ -86,6 +93,9 @@ impl Kernel {
     }
 
     pub fn getpriority(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+        if let [0, INIT_PID, ..] = call.arguments.map(|it| it as i32) {
+            return Ok(Outcome::Return(NICE_BIAS.into()));
+        }
         let lowest = self.priorities(call)?.iter().map(|priority| priority.nice).min();
         Ok(Outcome::Return((NICE_BIAS - lowest.unwrap_or(0)).into()))
     }
@@ -104,7 +114,7 @@ impl Kernel {
     }
 
     pub fn sched_getscheduler(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
-        let Priority { policy, resets_on_fork, .. } = *self.priority(call.arguments[0])?;
+        let Priority { policy, resets_on_fork, .. } = self.priority_of(call.arguments[0])?;
         let flag = if resets_on_fork { libc::SCHED_RESET_ON_FORK } else { 0 };
         Ok(Outcome::Return((policy | flag).into()))
     }
@@ -134,7 +144,7 @@ impl Kernel {
     }
 
     pub fn sched_getparam(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
-        self.priority(call.arguments[0])?;
+        self.priority_of(call.arguments[0])?;
         self.write_int(not_null(call.arguments[1])?, 0)?;
         Ok(Outcome::Return(0))
     }
@@ -158,14 +168,14 @@ impl Kernel {
         if u64::from(size as u32) < ATTRIBUTES_BYTES {
             return Err(Errno(libc::EINVAL));
         }
-        let Priority { nice, policy, resets_on_fork } = *self.priority(thread)?;
+        let Priority { nice, policy, resets_on_fork } = self.priority_of(thread)?;
         let head = ATTRIBUTES_BYTES | (policy as u64) << 32;
         self.write_words(not_null(address)?, &[head, resets_on_fork.into(), nice as u64, 0, 0, 0])?;
         Ok(Outcome::Return(0))
     }
 
     pub fn sched_rr_get_interval(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
-        self.priority(call.arguments[0])?;
+        self.priority_of(call.arguments[0])?;
         self.write_time(call.arguments[1], TIME_SLICE)?;
         Ok(Outcome::Return(0))
     }

@@ -23,7 +23,7 @@ pub(crate) const INIT_PID: i32 = 1;
 
 /// The limits on threads and zombies together, and on living processes. Beyond them, clone(2) fails with `EAGAIN`.
 const MAX_THREADS: usize = 4_000;
-const MAX_PROCESSES: usize = 100;
+const MAX_PROCESSES: usize = 256;
 
 /// A thread or process that is being cloned.
 #[derive(Clone, Debug)]
@@ -180,6 +180,8 @@ impl Kernel {
         arguments[0] = pending.flags & !(emulated as u64);
         let store = pending.has(libc::CLONE_CHILD_SETTID).then_some((pending.child_tid, pid));
         let Spawned { child, call } = self.supervisor.spawn(call, arguments, store.as_slice())?;
+        // The placeholder of a pidfd goes through the call in which the parent waits now.
+        self.files.call = Some(call);
         self.thread_mut().state = match child {
             Ok(child) => {
                 self.add_process(&pending, child);

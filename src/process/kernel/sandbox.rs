@@ -28,6 +28,7 @@ use crate::{
     Program,
     errno::Errno,
     hardware::{EMULATED_PREFIXES, HSPERFDATA},
+    machine_files::Checkout,
     metadata::birth_time,
 };
 
@@ -122,6 +123,7 @@ pub(crate) struct Sandbox {
     /// The device of the root; `None` if it is the host's.
     root_device: Option<u64>,
     layout: Layout,
+    pub checkout: Checkout,
 }
 
 impl Sandbox {
@@ -144,10 +146,11 @@ impl Sandbox {
             let tools = environment::complete(&mut program);
             Layout::in_namespaces(&program, tools)?
         };
+        let directory = layout.writable[0].path.clone();
+        layout.hidden.extend(program.files.unlisted.iter().map(|name| directory.join(name)));
         let file = layout.find_executable(&program)?;
         let mut writable: Vec<PathBuf> = SINKS.map(PathBuf::from).into();
         writable.extend(layout.writable.iter().map(|mount| mount.path.clone()));
-        let directory = layout.writable[0].path.clone();
         let launch_in = |root: Option<&Root>| {
             let (program, file) = (&program, &file);
             launch(&Confined { program, file, directory: &directory, writable: &writable, root })
@@ -169,7 +172,8 @@ impl Sandbox {
         );
         let root = fs::File::open(format!("/proc/{}/root", supervisor.first()))?;
         let root_device = NO_NAMESPACES.is_none().then_some(root.metadata()?.dev());
-        let sandbox = Sandbox { root, root_device, layout };
+        let checkout = program.files.source.as_deref().map(Checkout::of).unwrap_or_default();
+        let sandbox = Sandbox { root, root_device, layout, checkout };
         sandbox.configure_fast_path(&supervisor, &program)?;
         Ok((supervisor, sandbox))
     }

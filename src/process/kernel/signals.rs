@@ -64,8 +64,8 @@ enum Effect {
 /// The actions of a process (sigaction(2)), as sets of signals.
 #[derive(Clone, Copy, Default, Debug)]
 pub(crate) struct Actions {
-    caught: u64,
-    ignored: u64,
+    pub caught: u64,
+    pub ignored: u64,
     /// `SA_RESETHAND`.
     caught_once: u64,
     /// The `sa_flags` of `SIGCHLD`.

@@ -1,12 +1,12 @@
 //! read(2), write(2) and related calls on virtual descriptors, and the calls that create pipes and eventfds.
 
 use retrial_env::Lock;
-use std::sync::Arc;
+use std::{collections::VecDeque, sync::Arc};
 
 use retrial_trap::Syscall;
 
 use crate::{
-    descriptors::{Eventfd, Object, ObjectId, PIPE_BYTES, PipeBuffer, PipeEnd, Text},
+    descriptors::{Eventfd, Object, ObjectId, PipeBuffer, PipeEnd, Text},
     errno::Errno,
     kernel::{Kernel, On, Outcome, Wait},
     memory::{Iovec, total_length, without_first},
@@ -340,17 +340,27 @@ impl Kernel {
     }
 }
 
+/// Copies the first `length` bytes of a queue.
+pub(crate) fn copy_front(from: &VecDeque<u8>, length: usize, into: &mut Vec<u8>) {
+    let (front, back) = from.as_slices();
+    let first = length.min(front.len());
+    into.extend_from_slice(&front[..first]);
+    into.extend_from_slice(&back[..length - first]);
+}
+
 /// Reads up to `limit` bytes from a pipe's buffer; `None` if the read would block.
 fn take_from(queue: &mut PipeBuffer, limit: usize, peeks: bool) -> Option<Vec<u8>> {
     if queue.bytes.is_empty() {
         return queue.is_write_closed.then(Vec::new);
     }
     let length = limit.min(queue.bytes.len());
-    if peeks {
-        return Some(queue.bytes.range(..length).copied().collect());
+    let mut bytes = Vec::new();
+    copy_front(&queue.bytes, length, &mut bytes);
+    if !peeks {
+        queue.reads += 1;
+        queue.bytes.drain(..length);
     }
-    queue.reads += 1;
-    Some(queue.bytes.drain(..length).collect())
+    Some(bytes)
 }
 
 /// Writes as many bytes as fit into a pipe's buffer; `None` if it is full. Up to `PIPE_BUF` bytes are never split.
@@ -361,7 +371,7 @@ fn put_into(queue: &mut PipeBuffer, bytes: &[u8]) -> Result<Option<usize>, Errno
     if queue.is_read_closed {
         return Err(Errno(libc::EPIPE));
     }
-    let capacity = PIPE_BYTES.saturating_sub(queue.bytes.len()).min(bytes.len());
+    let capacity = queue.capacity().saturating_sub(queue.bytes.len()).min(bytes.len());
     if capacity < bytes.len().min(libc::PIPE_BUF) {
         return Ok(None);
     }

@@ -68,11 +68,14 @@ pub(crate) struct LocalClock {
     pub now: u64,
     /// The number of calls since the program last blocked.
     calls: u64,
+    /// The thread that has last used up a turn by reading the clock, unless the program has been idle since. Its reads
+    /// cost as much as calls: an interpreter would otherwise compute for minutes to pass a virtual second.
+    pub spinner: Option<Pid>,
 }
 
 impl LocalClock {
     pub fn new(clock: &dyn Clock) -> Self {
-        LocalClock { now: clock.now().as_nanos(), calls: 0 }
+        LocalClock { now: clock.now().as_nanos(), calls: 0, spinner: None }
     }
 
     /// Converts from the program's monotonic clock to the `env` clock.
@@ -125,12 +128,13 @@ impl LocalClock {
         self.now
     }
 
-    /// Returns the state of the program's clocks, for the shared page.
-    pub fn page(&self, clock: &dyn Clock) -> ClockPage {
+    /// Returns the state of the program's clocks during a thread's turn, for the shared page.
+    pub fn page(&self, clock: &dyn Clock, thread: Option<Pid>) -> ClockPage {
+        let spins = self.spinner.is_some() && self.spinner == thread;
         ClockPage {
             monotonic: Self::for_program(self.now),
             wall_offset: self.wall_offset(clock),
-            step: CLOCK_READ_COST,
+            step: if spins { SYSCALL_COST } else { CLOCK_READ_COST },
         }
     }
 

@@ -3,9 +3,10 @@
 //! They read the shared page that precedes their own: the monotonic time, the wall clock's offset from it, and the cost
 //! of a read. Each read advances the clock by that cost, so that a loop that spins until a deadline terminates.
 
-/// After this many consecutive reads, `clock_gettime` makes a real system call so that other threads get a turn. A Java
-/// thread whose timed wait has just been signalled spins on the clock until the signaller proceeds (`awaitNanos`).
-pub(crate) const MAX_CLOCK_READS: u64 = 100_000;
+/// Once the reads of one turn have cost this many nanoseconds, `clock_gettime` makes a real system call so that other
+/// threads get a turn. A Java thread whose timed wait has just been signalled spins on the clock until the signaller
+/// proceeds (`awaitNanos`).
+pub const MAX_CLOCK_SPIN: u64 = 1_000_000;
 
 /// The state of a program's clocks.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]

@@ -96,7 +96,10 @@ impl Held {
         self.send(signal)?;
         loop {
             ptrace(libc::PTRACE_CONT, self.thread, 0, 0)?;
-            match libc::WSTOPSIG(wait_for_stop(self.thread)?) {
+            let status = wait_for_stop(self.thread)?;
+            match libc::WSTOPSIG(status) {
+                // `SIGCONT` first notifies the tracer, which looks like `SIGTRAP`.
+                _ if status >> 16 == libc::PTRACE_EVENT_STOP => {}
                 stopped_by if stopped_by == signal => break,
                 other => self.deferred.push(other),
             }

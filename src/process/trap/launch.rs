@@ -33,6 +33,9 @@ const NO_ASLR: libc::c_ulong = libc::ADDR_NO_RANDOMIZE as libc::c_ulong;
 /// `RLIMIT_STACK`. It is fixed because the kernel derives the address space layout from it.
 const STACK_BYTES: u64 = 8 << 20;
 
+/// `RLIMIT_NPROC`. It is set only in a user namespace, where it does not count the user's other threads.
+const MAX_TASKS: u64 = 4096;
+
 /// The highest signal number.
 const LAST_SIGNAL: libc::c_int = 64;
 
@@ -217,6 +220,27 @@ impl Prepared {
             check(libc::dup2(self.input.as_raw_fd(), 0))?;
             check(libc::dup2(self.output.as_raw_fd(), 1))?;
             check(libc::dup2(self.output.as_raw_fd(), 2))?;
+            // These depend on the host's memory, or on the caller. A lower hard limit of the host remains.
+            for (resource, wanted) in [
+                (libc::RLIMIT_CPU, libc::RLIM_INFINITY),
+                (libc::RLIMIT_DATA, libc::RLIM_INFINITY),
+                (libc::RLIMIT_RSS, libc::RLIM_INFINITY),
+                (libc::RLIMIT_AS, libc::RLIM_INFINITY),
+                (libc::RLIMIT_LOCKS, libc::RLIM_INFINITY),
+                (libc::RLIMIT_RTTIME, libc::RLIM_INFINITY),
+                (libc::RLIMIT_NPROC, if self.root.is_some() { MAX_TASKS } else { u64::MAX }),
+                (libc::RLIMIT_SIGPENDING, 1024),
+                (libc::RLIMIT_MEMLOCK, 64 << 10),
+                (libc::RLIMIT_MSGQUEUE, 0),
+                (libc::RLIMIT_NICE, 0),
+                (libc::RLIMIT_RTPRIO, 0),
+            ] {
+                let mut limit = libc::rlimit { rlim_cur: 0, rlim_max: 0 };
+                check(libc::getrlimit(resource, &raw mut limit))?;
+                limit.rlim_max = limit.rlim_max.min(wanted);
+                limit.rlim_cur = limit.rlim_max;
+                check(libc::setrlimit(resource, &limit))?;
+            }
             for (resource, limit) in [
                 (libc::RLIMIT_STACK, STACK_BYTES),
                 (libc::RLIMIT_FSIZE, self.max_file_bytes),

@@ -50,7 +50,7 @@ mod supervisor;
 mod tests;
 mod tsc;
 
-pub use clock::ClockPage;
+pub use clock::{ClockPage, MAX_CLOCK_SPIN};
 pub use confinement::has_landlock;
 pub use delivery::{Held, RawSiginfo};
 pub use descriptors::{FileLock, OPEN_FILES};

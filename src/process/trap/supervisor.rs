@@ -346,7 +346,7 @@ impl Supervisor {
         self.pages.set(Slot::Monotonic, clock.monotonic);
         self.pages.set(Slot::WallOffset, clock.wall_offset);
         self.pages.set(Slot::Step, clock.step);
-        self.pages.set(Slot::ReadsUntil, clock.monotonic + clock::MAX_CLOCK_READS * clock.step);
+        self.pages.set(Slot::ReadsUntil, clock.monotonic + clock::MAX_CLOCK_SPIN);
     }
 
     /// Installs the fast path and defines the files that it may handle. Must precede [`Self::patch_call_site`].

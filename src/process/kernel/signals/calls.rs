@@ -200,7 +200,10 @@ impl Kernel {
         if flags as u32 != 0 {
             return Err(Errno(libc::EINVAL));
         }
-        let (target, _) = self.pidfd(descriptor)?;
+        let target = match self.process_of_directory(descriptor) {
+            Some(process) => process.virtual_pid,
+            None => self.pidfd(descriptor)?.0,
+        };
         let info = match info {
             0 => Siginfo::sent(0, libc::SI_USER, self.process().virtual_pid),
             address => self.supplied_siginfo(address, target)?,

@@ -6,6 +6,7 @@ use super::{
     address::Name,
     control::{Credentials, Right},
 };
+use crate::streams::copy_front;
 
 /// What a queued message costs beyond its data, in bytes: about the size of Linux's `sk_buff`.
 const MESSAGE_OVERHEAD: usize = 768;
@@ -46,14 +47,6 @@ pub(super) struct Received {
 pub(super) struct Inbox {
     messages: VecDeque<Message>,
     bytes: usize,
-}
-
-/// Copies the first `length` bytes of a queue.
-fn copy_front(from: &VecDeque<u8>, length: usize, into: &mut Vec<u8>) {
-    let (front, back) = from.as_slices();
-    let first = length.min(front.len());
-    into.extend_from_slice(&front[..first]);
-    into.extend_from_slice(&back[..length - first]);
 }
 
 impl Inbox {

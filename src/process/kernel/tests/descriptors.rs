@@ -75,6 +75,45 @@ fn a_pipe_works_under_any_number() {
 }
 
 #[test]
+fn a_pipe_can_be_resized() {
+    check(
+        r#"int main() {
+        int p[2]; static char bytes[1 << 20];
+        pipe2(p, O_NONBLOCK);
+        CHECK(fcntl(p[1], F_SETPIPE_SZ, 5000) == 8192 && fcntl(p[0], F_GETPIPE_SZ) == 8192);
+        CHECK(write(p[1], bytes, sizeof bytes) == 8192);
+        EXPECT(EBUSY, fcntl(p[1], F_SETPIPE_SZ, 1));
+        EXPECT(EPERM, fcntl(p[1], F_SETPIPE_SZ, 2 << 20));
+        CHECK(fcntl(p[0], F_SETPIPE_SZ, 1 << 20) == 1 << 20 && write(p[1], bytes, sizeof bytes) == (1 << 20) - 8192);
+        EXPECT(EBADF, ioctl(99, TIOCGPGRP, bytes));
+    }"#,
+    );
+}
+
+#[test]
+fn metadata_is_consistent() {
+    check(
+        r#"#include <dirent.h>
+        int main() {
+        struct stat found; struct dirent *entry; char byte;
+        int file = open("first", O_RDWR | O_CREAT, 0600);
+        write(file, "x", 1);
+        futimens(file, (struct timespec[]) {{1, 2}, {3, 4}});
+        futimens(file, (struct timespec[]) {{0, UTIME_OMIT}, {5, 6}});
+        pread(file, &byte, 1, 0);
+        CHECK(!stat("first", &found) && found.st_atime == 1 && found.st_atim.tv_nsec == 2 && found.st_mtime == 5);
+        rename("first", "second"); link("second", "third"); symlink("third/", "slash");
+        for (DIR *all = opendir("."); entry = readdir(all);)
+            CHECK(!lstat(entry->d_name, &found) && found.st_ino == entry->d_ino || entry->d_name[0] == '.');
+        EXPECT(ENOTDIR, stat("slash", &found));
+        EXPECT(0, fchown(file, getuid(), -1));
+        EXPECT(EPERM, chown("third", 0, -1));
+        EXPECT(EPERM, setgid(0));
+    }"#,
+    );
+}
+
+#[test]
 fn a_shell_redirects_its_descriptors() {
     let script = "exec 3>&1; x=$( (echo a >&3; echo b) ); echo $x; echo c | (exec 9<&0; cat <&9)
         mkfifo f; (sleep 5; echo d >f) & exec 4<f; read y <&4; echo $y >&3";

@@ -32,6 +32,10 @@ impl Machine {
         let source = host.path().join("project").join(scenario);
         write(&source.join("logs/old"), "old\n", mode);
         write(&source.join("../lib/shared"), "shared\n", mode);
+        for directory in ["logs", ".", "../lib"] {
+            let searchable = fs::Permissions::from_mode(mode | (mode & 0o444) >> 2);
+            fs::set_permissions(source.join(directory), searchable).unwrap();
+        }
         fs::create_dir(host.path().join("work")).unwrap();
         Machine { host, source, inherited: Vec::new() }
     }
@@ -105,6 +109,23 @@ fn a_machine_looks_the_same_from_any_checkout() {
     let other = other.run(script);
     assert_eq!(one.lines().zip(other.lines()).find(|(one, other)| one != other), None);
     assert_eq!(one.len(), other.len());
+}
+
+#[test]
+fn modes_depend_on_the_program_but_not_on_the_umask_of_the_checkout() {
+    let script = "show() { stat -c %a logs logs/old ../lib/shared; }; show; echo new | tee logs/new >> logs/old; show
+        chmod 700 logs; chmod 600 logs/old; show";
+    for (mode, is_copied) in [(0o600, false), (0o600, true), (0o640, false), (0o664, false)] {
+        let machine = Machine::new("a", mode);
+        if is_copied {
+            machine.program("").copy_source().unwrap();
+        }
+        let expected = "755 644 644 755 644 644 700 600 644 ";
+        assert_eq!(machine.run(script).replace('\n', " "), expected, "{mode:o}");
+    }
+    let machine = Machine::new("a", 0o644);
+    write(&machine.source.join("key"), "", 0o600);
+    assert_eq!(machine.run("stat -c %a key"), "600\n");
 }
 
 #[test]

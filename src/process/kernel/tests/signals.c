@@ -1,6 +1,7 @@
 /* Checks of signals, processes and timers. Each prints what fails, and runs on the host too, at any speed. */
 #define _GNU_SOURCE
 #include <errno.h>
+#include <fcntl.h>
 #include <limits.h>
 #include <poll.h>
 #include <pthread.h>
@@ -184,6 +185,18 @@ static void stops(void) {
     CHECK(waitpid(child, 0, WNOHANG) == 0);
     kill(child, SIGCONT);
     CHECK(status_of(child, 0) == SIGTERM);
+    handle(SIGCONT, note, 0);
+    CHECK(!raise(SIGCONT) && count == 1 && seen->si_signo == SIGCONT);
+}
+
+static void pidfds(void) {
+    int fd = -1, child = syscall(SYS_clone, CLONE_PIDFD | SIGCHLD, 0, &fd, 0, 0);
+    if (!child) _exit(7);
+    CHECK(!waitid(P_PIDFD, fd, seen, WEXITED) && seen->si_pid == child && seen->si_status == 7);
+    char path[32];
+    sprintf(path, "/proc/%d", getpid());
+    handle(SIGUSR1, note, 0);
+    CHECK(!syscall(SYS_pidfd_send_signal, open(path, O_DIRECTORY), SIGUSR1, 0, 0) && count == 1);
 }
 
 static void orphans(void) {
@@ -244,6 +257,8 @@ static void settings(void) {
     CHECK(!setpriority(PRIO_PROCESS, 0, 19) && !sched_setscheduler(0, SCHED_BATCH, &(struct sched_param){0}));
     status_of(IN_CHILD(CHECK(getpriority(PRIO_PROCESS, 0) == 19 && sched_getscheduler(0) == SCHED_BATCH)), 0);
     FAILS(EINVAL, sched_setaffinity(0, sizeof(cpu_set_t), &(cpu_set_t){0}));
+    FAILS(ESRCH, sched_getaffinity(-1, sizeof(cpu_set_t), &(cpu_set_t){0}));
+    CHECK(sched_getscheduler(getppid()) >= 0);
 }
 
 /* The remaining ones are for a simulated machine only. */
@@ -253,6 +268,18 @@ static void unheard_timers(void) {
     tick(ITIMER_REAL, 1);
     timerfd_settime(timerfd_create(CLOCK_MONOTONIC, 0), 0, &(struct itimerspec){{0, 1}, {0, 1}}, 0);
     sleep(1000);
+}
+
+static void spins(void) {
+    struct timespec start, now;
+    long reads = 0;
+    clock_gettime(CLOCK_MONOTONIC, &start);
+    do clock_gettime(CLOCK_MONOTONIC, &now), reads++; while (now.tv_sec < start.tv_sec + 2);
+    CHECK(reads < 500000);
+    usleep(1000);
+    clock_gettime(CLOCK_MONOTONIC, &start);
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    CHECK(now.tv_nsec - start.tv_nsec < 1000);
 }
 
 static void daemon_stays(void) { IN_CHILD(setsid(); IN_CHILD(forever()); forever()); usleep(1000); }
@@ -267,6 +294,6 @@ int main(int argc, char **argv) {
     pipe(ends);
 #define RUN(check) if (!strcmp(argv[1], #check)) return check(), puts("done"), 0
     RUN(restart); RUN(origins); RUN(masks); RUN(waits); RUN(timers); RUN(groups); RUN(stops); RUN(orphans);
-    RUN(threads); RUN(is_one_thread); RUN(settings); RUN(unheard_timers); RUN(daemon_stays); RUN(deadlock); RUN(stop_self);
+    RUN(pidfds); RUN(threads); RUN(is_one_thread); RUN(settings); RUN(unheard_timers); RUN(spins); RUN(daemon_stays); RUN(deadlock); RUN(stop_self);
     return 1;
 }

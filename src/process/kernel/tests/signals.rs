@@ -61,6 +61,7 @@ fn timers_expire() {
 #[test]
 fn processes_have_groups_sessions_and_pidfds() {
     passes_as_on_linux("groups");
+    passes_as_on_linux("pidfds");
 }
 
 #[test]
@@ -87,6 +88,11 @@ fn clocks_and_priorities_are_those_of_linux() {
 fn timers_that_nobody_hears_do_not_stop_time() {
     let ran = run_check(1, "unheard_timers");
     assert_eq!((&*ran.printed, ran.ended / 1000), ("done\n", 1000));
+}
+
+#[test]
+fn the_clock_runs_faster_while_a_thread_spins_on_it() {
+    assert_eq!(run_check(1, "spins").printed, "done\n");
 }
 
 #[test]
