@@ -47,6 +47,17 @@ pub(super) fn write(file: &Path, text: &str) -> anyhow::Result<()> {
     scenarios::write(file, text)
 }
 
+/// Checks that a file can be written, and removes what an earlier run has left there. No empty file remains, which a
+/// program would find in its directory.
+pub(super) fn clear(file: &Path) -> anyhow::Result<()> {
+    write(file, "")?;
+    if fs::symlink_metadata(file).is_ok_and(|found| found.is_file()) {
+        // The file may be writable although its directory is not.
+        let _ = fs::remove_file(file);
+    }
+    Ok(())
+}
+
 fn is_toml(file: &Path) -> bool {
     file.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("toml"))
 }

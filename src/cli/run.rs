@@ -99,13 +99,13 @@ fn prepare(args: &Run, streams: &mut Streams) -> anyhow::Result<Result<Prepared,
         bail!("--ask applies to the base scenario: omit --variant");
     }
     if let Some(file) = &args.trace {
-        outputs::write(file, "").context("failed to write the trace")?;
+        outputs::clear(file).context("failed to write the trace")?;
     }
     if let Some(file) = &args.html {
         if !is_full_report(args) {
             bail!("--html needs exactly one scenario file");
         }
-        outputs::write(file, "").context("failed to write the page")?;
+        outputs::clear(file).context("failed to write the page")?;
     }
     Ok(Ok((loaded, cases)))
 }

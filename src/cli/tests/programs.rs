@@ -70,6 +70,21 @@ fn every_format_reports_an_escape_and_an_unsupported_call() {
 }
 
 #[test]
+fn a_program_lists_neither_scenarios_nor_the_outputs_of_earlier_runs() {
+    let dir = tempfile::tempdir().unwrap();
+    let [file, _] = with_program(&dir, r#"execlp("ls", "ls", "-m", NULL);"#, "");
+    let [renamed, trace, page, junit] =
+        ["other.toml", "t", "p", "j"].map(|name| dir.path().join(name).display().to_string());
+    fs::write(dir.path().join("settings.toml"), "[test]\nscenario = 1").unwrap();
+    let listing = "main, main.c, out, settings.toml\n";
+    let outputs = ["--trace", &trace, "--html", &page, "--junit", &junit];
+    assert_has(&retrial(&[&["run", &file, "--logs"][..], &outputs].concat()).1, &[listing]);
+    assert!([&trace, &page, &junit].iter().all(|output| fs::exists(output).unwrap()));
+    fs::copy(&file, &renamed).unwrap();
+    assert_has(&retrial(&["run", &renamed, "--logs"]).1, &[listing]);
+}
+
+#[test]
 fn a_replay_names_the_binary_that_changed_and_the_first_call_that_differs() {
     let dir = tempfile::tempdir().unwrap();
     let [file, trace] = with_program(&dir, "puts(\"one\");", "");

@@ -22,6 +22,7 @@ use super::{
     directories::TrialDirectories,
     effects::Effects,
     java::{add_jvm_option, switch_threads},
+    own_files::own_files,
     printed::{StderrTail, Writers, shortened},
     probe::Probes,
 };
@@ -211,14 +212,14 @@ impl RealProgram {
     fn prepare(&self) -> Result<retrial_kernel::Program, String> {
         let no_folder = |error: io::Error| format!("it has no folder: {error}");
         let (directory, files) = self.directories.of_machine(&self.node).map_err(no_folder)?;
-        let source = Some(self.scenario_directory.canonicalize().map_err(no_folder)?);
+        let source = self.scenario_directory.canonicalize().map_err(no_folder)?;
         let (command, environment) = self.current_version()?;
         let mut program = retrial_kernel::Program {
             file: command.first().map(PathBuf::from).unwrap_or_default(),
             arguments: command.iter().skip(1).cloned().collect(),
             environment,
             directory,
-            files: MachineFiles { source, ..files },
+            files: MachineFiles { unlisted: own_files(&source), source: Some(source), ..files },
             host: self.node.to_string(),
             has_disk: false,
         };

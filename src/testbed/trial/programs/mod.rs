@@ -7,6 +7,7 @@ mod directories;
 mod effects;
 pub mod java;
 mod machine;
+mod own_files;
 mod printed;
 mod probe;
 
