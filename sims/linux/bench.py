@@ -47,6 +47,7 @@ heal = false
 [producers.tests]
 program = {command}
 """
+TIMED_OUT = "it exceeded the real-time limit"
 # The lines of `go test -v` about top-level tests. unit.py prints the same.
 STARTED = re.compile(r"=== (?:RUN|CONT|NAME) +([^/\s]+)")
 ENDED = re.compile(r"--- (PASS|FAIL|SKIP): ([^/\s]+) \(")
@@ -119,18 +120,30 @@ def folder_of(module):
         yield folder
 
 
+def children(process):
+    return [int(child) for child in subprocess.run(["pgrep", "-P", str(process)], capture_output=True).stdout.split()]
+
+
 def execute(command, folder, timeout):
     """Runs a command as the unprivileged user. Returns the lines that it printed, and how it ended."""
     variables = {"PATH": "/usr/bin:/bin", "HOME": folder, "TMPDIR": folder.parent, "LANG": "C.UTF-8", "TZ": "UTC",
                  "PYTHONUNBUFFERED": "1", "PYTHONDONTWRITEBYTECODE": "1"}
     # A file, because a process that a test leaves behind would keep a pipe open.
     with tempfile.TemporaryFile("a+", errors="replace") as output:
-        process = subprocess.Popen(["env", "--default-signal", *command], cwd=folder, env=variables, umask=0o22,
+        # The shell leads the session, so that a terminal that a test opens does not become its controlling terminal.
+        command = ["env", "--default-signal", "sh", "-c", '"$@"; exit', "sh", *command]
+        process = subprocess.Popen(command, cwd=folder, env=variables, umask=0o22,
                                    stdin=subprocess.DEVNULL, stdout=output, stderr=output, start_new_session=True, **USER)
         try:
             ending = f"exit code {process.wait(timeout)}"
         except subprocess.TimeoutExpired:
-            ending = f"no end after {timeout} s of real time"
+            ending = f"{TIMED_OUT} of {timeout} s"
+            # If only the program under test dies, Retrial still writes the trace, which names the test.
+            for program in [program for child in children(process.pid) for program in children(child)]:
+                with suppress(ProcessLookupError):
+                    os.kill(program, signal.SIGKILL)
+            with suppress(subprocess.TimeoutExpired):
+                process.wait(20)
         finally:
             with suppress(ProcessLookupError):
                 os.killpg(process.pid, signal.SIGKILL)
@@ -156,6 +169,8 @@ def run_in_virtual_time(module, tests, options):
     lines = [event["line"] for event in events if event.get("event") == "printed"]
     if options.verbose:
         print("\n".join(f"{event['time']} {event['says']}" for event in events))
+    if ending.startswith(TIMED_OUT):
+        return lines, ending
     endings = [event["says"] for event in events if event.get("event") in ("error", "producer-done")]
     return lines, endings[-1][:300] if endings else "it still ran when the trial ended"
 
@@ -233,7 +248,7 @@ def measure(name, options):
     tests = [test for test in tests if re.search(options.filter, test) and test not in native.fatal]
     expected = set(native.passed).intersection(tests)
     began = time.monotonic()
-    virtual = run_all(run_in_virtual_time, module, tests, options) if tests and not options.native_only else Results()
+    virtual = run_all(run_in_virtual_time, module, tests, options) if tests else Results()
     passed = expected.intersection(virtual.passed)
     failures = [f"    {test.removeprefix(f'test.{name}.')}: {message}\n" for test, message in virtual.messages.items()
                 if test in expected or test in virtual.fatal]
@@ -270,13 +285,16 @@ def main():
         parser.error(f"unknown names {sorted(unknown)}; there are: {', '.join([*SUITES, *modules])}")
     options.work = options.work.resolve()
     options.work.mkdir(parents=True, exist_ok=True)
-    if not options.retrial and not options.native_only:
+    if options.native_only:
+        with ThreadPoolExecutor(options.jobs) as pool:
+            list(pool.map(lambda name: native_results(name, options), names))
+        return
+    if not options.retrial:
         subprocess.run(["cargo", "build", "--release", "--bin", "retrial"], cwd=ROOT, check=True)
     with tempfile.TemporaryDirectory() as folder, ThreadPoolExecutor(options.jobs) as pool:
-        if not options.native_only:
-            # The unprivileged user may be unable to reach the checkout.
-            os.chmod(folder, 0o755)
-            options.retrial = shutil.copy(options.retrial or ROOT / "target/release/retrial", folder)
+        # The unprivileged user may be unable to reach the checkout.
+        os.chmod(folder, 0o755)
+        options.retrial = shutil.copy(options.retrial or ROOT / "target/release/retrial", folder)
         report(dict(zip(names, pool.map(lambda name: measure(name, options), names))))
 
 
