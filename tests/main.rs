@@ -17,6 +17,7 @@ mod ending;
 mod examples;
 mod hang_guard;
 mod hostile;
+mod linux;
 mod log_crashes;
 mod oracle;
 mod outside;
