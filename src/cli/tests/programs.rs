@@ -44,12 +44,15 @@ fn only_a_flag_lets_a_scenario_leave_the_simulation() {
 }
 
 #[test]
-fn every_format_reports_an_escape_and_an_unsupported_call() {
+fn every_format_reports_an_escape_an_unsupported_call_and_a_deadlock() {
     let dir = tempfile::tempdir().unwrap();
     let body = "syscall(9999);
         struct sockaddr_in to = {AF_INET, htons(1), {htonl(INADDR_LOOPBACK)}};
         connect(socket(AF_INET, SOCK_STREAM, 0), (void *) &to, sizeof to);
-        sleep(1);";
+        sleep(1);
+        int ends[2];
+        pipe(ends);
+        read(ends[0], &to, 1);";
     let rest = "services.db.real = 'localhost:1'\nexpect = [{ fact = 'acked', of = 'p', is = 1 }]";
     let [file, written] = with_program(&dir, body, rest);
     for command in [
@@ -65,7 +68,7 @@ fn every_format_reports_an_escape_and_an_unsupported_call() {
         let (_, out, _) = retrial(&[command, &[&file, "--real-services"]].concat());
         assert!(!out.contains("reproduce  "), "{command:?}\n{out}");
         let text = if command.contains(&&*written) { text_of(written.as_ref()) } else { out };
-        assert_has(&text, &["system call 9999", "localhost:1"]);
+        assert_has(&text, &["system call 9999", "localhost:1", "p is deadlocked", "waits for a pipe"]);
     }
 }
 

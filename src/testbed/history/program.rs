@@ -107,6 +107,9 @@ pub enum ProgramEvent {
     GracePeriodExpired { grace_period_ms: u64 },
     /// A real program made a system call that is not simulated, so the call failed. The run is still reproducible.
     Unsupported { call: Arc<str> },
+    /// No thread of a real program can run again: it is deadlocked or stopped. `how` completes a sentence whose subject is
+    /// the program.
+    Stuck { how: Arc<str> },
 }
 
 impl ProgramEvent {

@@ -101,6 +101,9 @@ enum What<'a> {
         /// The system calls that failed because they are not simulated. Absent if there were none.
         #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
         unsupported: BTreeSet<String>,
+        /// The programs that were deadlocked or stopped. Absent if there were none.
+        #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+        stuck: BTreeSet<String>,
     },
     Finished {
         runs: usize,
@@ -201,7 +204,7 @@ pub fn run_lines(report: &Report, origin: &Origin) -> String {
     if let TrialEnd::SetupFailed { client, what, output } = &trial.end {
         lines.push(What::SetupFailed { client, what, output });
     }
-    let Notices { escapes, unsupported } = Notices::of(trial);
+    let Notices { escapes, unsupported, stuck } = Notices::of(trial);
     lines.push(What::RunFinished {
         passed: as_expected(trial),
         finding: summarise(report).join(" "),
@@ -215,6 +218,7 @@ pub fn run_lines(report: &Report, origin: &Origin) -> String {
         reproduce: origin.reproduce(variant, trial.seed),
         escapes,
         unsupported,
+        stuck,
     });
     lines.into_iter().map(line).collect()
 }

@@ -1,4 +1,5 @@
-//! What every report of a trial must mention, whatever its format: escapes, and system calls that are not simulated.
+//! What every report of a trial must mention, whatever its format: escapes, system calls that are not simulated, and
+//! programs that are stuck.
 
 use std::collections::BTreeSet;
 
@@ -19,6 +20,9 @@ pub struct Notices {
     /// The system calls that failed because they are not simulated.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub unsupported: BTreeSet<String>,
+    /// The programs that were deadlocked or stopped, with what each thread waited for.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub stuck: BTreeSet<String>,
 }
 
 impl Notices {
@@ -32,6 +36,7 @@ impl Notices {
             let kind = match event.kind.program() {
                 Some(ProgramEvent::Escaped { .. }) => &mut notices.escapes,
                 Some(ProgramEvent::Unsupported { .. }) => &mut notices.unsupported,
+                Some(ProgramEvent::Stuck { .. }) => &mut notices.stuck,
                 _ => continue,
             };
             keep(kind, format!("{} {}", event.node, sentence(&event.kind)));
@@ -43,18 +48,19 @@ impl Notices {
     pub fn merge(&mut self, other: Notices) {
         other.escapes.into_iter().for_each(|text| keep(&mut self.escapes, text));
         other.unsupported.into_iter().for_each(|text| keep(&mut self.unsupported, text));
+        other.stuck.into_iter().for_each(|text| keep(&mut self.stuck, text));
     }
 
     /// True if there are none.
     pub fn is_empty(&self) -> bool {
-        self.escapes.is_empty() && self.unsupported.is_empty()
+        self.escapes.is_empty() && self.unsupported.is_empty() && self.stuck.is_empty()
     }
 
     /// Returns a sentence for each.
     pub fn sentences(&self) -> impl Iterator<Item = String> {
         let escapes =
             self.escapes.iter().map(|why| format!("it cannot be repeated exactly: {why}"));
-        escapes.chain(self.unsupported.iter().cloned())
+        escapes.chain(self.unsupported.iter().chain(&self.stuck).cloned())
     }
 
     /// Returns the sentences as lines that begin with `prefix`.

@@ -154,6 +154,7 @@ sentences! {
         Called { caller, request, has_worked: true } "{caller} calls {request}";
         Called { caller, request } "{caller} calls {request}, which changes nothing";
         Escaped { how } "{how}";
+        Stuck { how } "{how}";
         Unsupported { call } "made the system call {call}, which is not simulated and failed";
         Printed { line } "prints: {line}";
         TransactionsInitialised { transactional_id, outcome } "is the producer with transactional.id {transactional_id}: {}", ended(outcome);

@@ -513,6 +513,10 @@ impl Observer for NodeObserver {
         self.machines.record(&self.node, None, ProgramEvent::Unsupported { call: call.into() });
     }
 
+    fn on_deadlock(&self, how: &str) {
+        self.machines.record(&self.node, None, ProgramEvent::Stuck { how: how.into() });
+    }
+
     fn traces(&self) -> bool {
         self.machines.recorder.with_system_log(|_| ()).is_some()
     }

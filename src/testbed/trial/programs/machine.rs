@@ -536,6 +536,10 @@ impl Observer for ProgramObserver {
         self.real.record(None, ProgramEvent::Unsupported { call: call.into() });
     }
 
+    fn on_deadlock(&self, how: &str) {
+        self.real.record(None, ProgramEvent::Stuck { how: how.into() });
+    }
+
     fn traces(&self) -> bool {
         self.real.machines.recorder.with_system_log(|_| ()).is_some()
     }

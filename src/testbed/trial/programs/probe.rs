@@ -206,6 +206,10 @@ impl Observer for Probing {
         self.inner.on_unsupported(call);
     }
 
+    fn on_deadlock(&self, how: &str) {
+        self.inner.on_deadlock(how);
+    }
+
     fn traces(&self) -> bool {
         self.inner.traces()
     }

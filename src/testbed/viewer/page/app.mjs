@@ -161,6 +161,7 @@ const App = () => {
         <p>${t(run.result.escapes ? "To try again:" : "To reproduce this run:")} <code>${run.result.reproduce}</code></p>
         ${run.result.escapes?.map((why) => html`<p>${t("It cannot be repeated exactly: {}", why)}</p>`)}
         ${run.result.unsupported?.map((call) => html`<p>${call}</p>`)}
+        ${run.result.stuck?.map((how) => html`<p>${how}</p>`)}
         <p>${t("{}, trace {}", run.head.engine, run.result.digest)}</p>
       </footer>
     </div>
