@@ -38,7 +38,7 @@ mod world;
 #[cfg(test)]
 pub(crate) use clock::EPOCH_MS;
 pub use crash::Crash;
-pub use disk::{DiskControl, DiskFault, Effect, Operation, Repeat};
+pub use disk::{DiskControl, DiskFault, Effect, Entry, Inode, Operation, Repeat, Volume};
 pub use fork::Fork;
 pub use harness::run_client;
 pub use machine::MachineOptions;

@@ -2,7 +2,8 @@
 //!
 //! A change (create, remove, rename) atomically updates one or two directory entries. Any subset of the unsynced
 //! changes may survive a power loss, together with all earlier changes to the same entries and inodes. A journaling
-//! file system could leave the same states, and the tree is always consistent.
+//! file system could leave the same states, and the tree is always consistent. In an *ordered* tree, a change also
+//! depends on all earlier ones in the same directories.
 
 use retrial_env::Lock;
 use std::collections::{BTreeMap, BTreeSet};
@@ -26,7 +27,7 @@ pub(super) enum Node {
 }
 
 impl Node {
-    fn id(&self) -> u64 {
+    pub(crate) fn id(&self) -> u64 {
         match self {
             Node::File(file) => file.id,
             Node::Directory(directory) => directory.id,
@@ -86,6 +87,9 @@ pub(super) struct Tree {
     pub root: Arc<Directory>,
     pending: Vec<Change>,
     changes: u64,
+    pub is_ordered: bool,
+    /// True once a file has had two names.
+    pub has_hard_links: bool,
 }
 
 /// A resolved path: the parent directory and the final component.
@@ -107,7 +111,8 @@ impl Location<'_> {
 
 impl Tree {
     pub(crate) fn new() -> Self {
-        Tree { root: Arc::new(Directory::new(0)), pending: Vec::new(), changes: 0 }
+        let root = Arc::new(Directory::new(0));
+        Tree { root, pending: Vec::new(), changes: 0, is_ordered: false, has_hard_links: false }
     }
 
     pub(crate) fn directory(&self, path: &str) -> io::Result<Arc<Directory>> {
@@ -161,6 +166,21 @@ impl Tree {
         self.change(node.id(), vec![from.set(None), to.set(Some(node))]);
     }
 
+    /// Swaps two entries (`RENAME_EXCHANGE`).
+    pub(crate) fn exchange(&mut self, one: Location<'_>, other: Location<'_>) -> io::Result<()> {
+        let (first, second) = (one.node()?, other.node()?);
+        self.change(first.id(), vec![one.set(Some(second)), other.set(Some(first))]);
+        Ok(())
+    }
+
+    /// Adds an entry that is durable already.
+    pub(crate) fn adopt(location: Location<'_>, node: Node) {
+        let update = location.set(Some(node));
+        let entries = &mut *update.directory.entries.lock();
+        set(&mut entries.cached, &update);
+        set(&mut entries.durable, &update);
+    }
+
     fn change(&mut self, subject: u64, updates: Vec<EntryUpdate>) {
         for update in &updates {
             let cached = &mut update.directory.entries.lock().cached;
@@ -175,6 +195,10 @@ impl Tree {
         self.changes
     }
 
+    pub(crate) fn unsynced_changes(&self) -> usize {
+        self.pending.len()
+    }
+
     pub(crate) fn is_synced(&self, directory: &Arc<Directory>) -> bool {
         !self.pending.iter().any(|change| change.touches(directory))
     }
@@ -183,6 +207,16 @@ impl Tree {
     /// they depend.
     pub(crate) fn sync(&mut self, directory: &Arc<Directory>, last: u64) {
         self.commit(|change| change.number <= last && change.touches(directory));
+    }
+
+    /// True unless an unsynced change involves the inode with this id, or any inode for `None`.
+    pub(crate) fn is_inode_synced(&self, inode: Option<u64>) -> bool {
+        !self.pending.iter().any(|change| change.involves(inode))
+    }
+
+    /// Like [`Self::sync`], for the changes that involve the inode with this id, or any inode for `None`.
+    pub(crate) fn sync_inode(&mut self, inode: Option<u64>, last: u64) {
+        self.commit(|change| change.number <= last && change.involves(inode));
     }
 
     /// Applies a power loss. Returns how many unsynced changes survived.
@@ -201,11 +235,15 @@ impl Tree {
         let mut kept: Vec<bool> = Vec::with_capacity(self.pending.len());
         for change in self.pending.iter().rev() {
             let is_dependency = subjects.contains(&change.subject)
-                || change.updates.iter().any(|update| names.contains(&update.key()));
+                || change.updates.iter().any(|update| names.contains(&update.key()))
+                || self.is_ordered && change.inodes().any(|inode| subjects.contains(&inode));
             let keep = wanted(change) || is_dependency;
             if keep {
                 names.extend(change.updates.iter().map(EntryUpdate::key));
                 subjects.insert(change.subject);
+                if self.is_ordered {
+                    subjects.extend(change.inodes());
+                }
             }
             kept.push(keep);
         }
@@ -248,6 +286,16 @@ impl Tree {
 }
 
 impl Change {
+    /// Returns the ids of what is named or removed, and of the directories in which that happens.
+    fn inodes(&self) -> impl Iterator<Item = u64> {
+        let named = self.updates.iter().filter_map(|update| update.node.as_ref().map(Node::id));
+        self.updates.iter().map(|update| update.directory.id).chain(named).chain([self.subject])
+    }
+
+    fn involves(&self, inode: Option<u64>) -> bool {
+        inode.is_none_or(|inode| self.inodes().any(|own| own == inode))
+    }
+
     fn touches(&self, directory: &Arc<Directory>) -> bool {
         self.updates.iter().any(|update| Arc::ptr_eq(&update.directory, directory))
     }

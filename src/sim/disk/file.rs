@@ -55,6 +55,12 @@ impl FileState {
         FileState { linked: true, ..FileState::default() }
     }
 
+    /// Returns an unlinked file whose contents are durable.
+    pub(crate) fn durable(data: Vec<u8>) -> Self {
+        let len = data.len() as u64;
+        FileState { data, len, durable_len: len, ..FileState::default() }
+    }
+
     pub(crate) fn len(&self) -> u64 {
         self.len
     }

@@ -3,6 +3,7 @@
 //! - `file`: one file's contents, its dirty pages, and their on-disk versions.
 //! - `directory`: the directory tree and its unsynced changes.
 //! - `storage`: a whole disk, with capacity, syncs in progress and power loss. Implements `env::Disk`.
+//! - `volume`: the same disk by inode, for the kernel of real programs.
 //! - [`faults`]: fault injection, and inspection for tests.
 //!
 //! A write dirties 4 KiB pages. A sync makes durable the pages that were dirty when it started. It takes virtual time,
@@ -18,7 +19,9 @@ mod file;
 mod storage;
 #[cfg(test)]
 mod tests;
+mod volume;
 
 pub(crate) use faults::DiskOptions;
 pub use faults::{DiskControl, DiskFault, Effect, Operation, Repeat};
 pub(super) use storage::{SimDisk, Storage};
+pub use volume::{Entry, Inode, Volume};

@@ -96,7 +96,7 @@ impl Storage {
         self.used.store(0, Ordering::Relaxed);
     }
 
-    fn id(&self) -> u64 {
+    pub(super) fn id(&self) -> u64 {
         self.next_id.fetch_add(1, Ordering::Relaxed)
     }
 
@@ -119,7 +119,7 @@ impl Storage {
         Some(effect)
     }
 
-    fn check(&self, operation: Operation, path: &str) -> io::Result<()> {
+    pub(super) fn check(&self, operation: Operation, path: &str) -> io::Result<()> {
         match self.fault(operation, path) {
             Some(_) => Err(io_error(path)),
             None => Ok(()),
@@ -137,12 +137,17 @@ impl Storage {
         available
     }
 
-    fn release(&self, bytes: u64) {
+    /// Counts bytes as used, even beyond the capacity.
+    pub(super) fn occupy(&self, bytes: u64) {
+        self.used.fetch_add(bytes, Ordering::Relaxed);
+    }
+
+    pub(super) fn release(&self, bytes: u64) {
         self.used.fetch_sub(bytes, Ordering::Relaxed);
     }
 
     /// Releases the space used by all files at or below `node`.
-    fn unlink(&self, node: &Node) {
+    pub(super) fn unlink(&self, node: &Node) {
         let files = match node {
             Node::File(file) => vec![file.clone()],
             Node::Directory(directory) => {
@@ -157,7 +162,7 @@ impl Storage {
         }
     }
 
-    fn record_change(&self, path: &str, kind: u64) {
+    pub(super) fn record_change(&self, path: &str, kind: u64) {
         self.record(Event::DirectoryChanged, kind, fingerprint(path.as_bytes()));
     }
 
@@ -173,6 +178,52 @@ impl Storage {
         tree.create(location, Node::File(file.clone()));
         self.record_change(path, 1);
         Ok(file)
+    }
+
+    pub(super) fn set_len(&self, file: &FileNode, len: u64) {
+        let mut state = file.state.lock();
+        let before = state.allocated_bytes();
+        state.set_len(len);
+        if state.linked {
+            self.release(before - state.allocated_bytes());
+        }
+        self.record(Event::FileTruncated, file.id, len);
+    }
+
+    /// Starts a sync of a file's contents and length.
+    pub(super) fn sync_file(
+        self: &Arc<Self>,
+        file: &Arc<FileNode>,
+        path: &str,
+    ) -> BoxFuture<'static, io::Result<()>> {
+        let effect = self.fault(Operation::Sync, path);
+        let mut state = file.state.lock();
+        if effect.is_none() && state.is_clean() {
+            return ready(Ok(()));
+        }
+        let id = self.id();
+        let pages = state.begin_sync(id);
+        self.record(Event::SyncBegun, file.id, pages);
+        let due = (self.timers.now() + self.sync_latency()).max(state.last_sync_due + 1);
+        state.last_sync_due = due;
+        drop(state);
+        SyncInProgress::start(self, Target::File(file.clone(), id), effect, path, due)
+    }
+
+    /// Starts a sync of the directory changes that involve the inode with this id, or of all for `None`.
+    pub(super) fn sync_entries(
+        self: &Arc<Self>,
+        inode: Option<u64>,
+        path: &str,
+    ) -> BoxFuture<'static, io::Result<()>> {
+        let last = match &*self.tree.lock() {
+            tree if tree.is_inode_synced(inode) => return ready(Ok(())),
+            tree => tree.latest_change(),
+        };
+        let effect = self.fault(Operation::SyncDirectory, path);
+        self.record(Event::SyncBegun, inode.unwrap_or_default(), last);
+        let due = self.timers.now() + self.sync_latency();
+        SyncInProgress::start(self, Target::Entries(inode, last), effect, path, due)
     }
 
     fn sync_latency(&self) -> u64 {
@@ -380,31 +431,12 @@ impl File for SimFile {
 
     fn set_len(&self, len: u64) -> io::Result<()> {
         self.check_writable()?;
-        let mut state = self.node.state.lock();
-        let before = state.allocated_bytes();
-        state.set_len(len);
-        if state.linked {
-            self.storage.release(before - state.allocated_bytes());
-        }
-        self.storage.record(Event::FileTruncated, self.node.id, len);
+        self.storage.set_len(&self.node, len);
         Ok(())
     }
 
     fn sync(&self) -> BoxFuture<'static, io::Result<()>> {
-        let storage = &self.storage;
-        let effect = storage.fault(Operation::Sync, &self.path);
-        let mut state = self.node.state.lock();
-        if effect.is_none() && state.is_clean() {
-            return ready(Ok(()));
-        }
-        let id = storage.id();
-        let pages = state.begin_sync(id);
-        storage.record(Event::SyncBegun, self.node.id, pages);
-        let due = (storage.timers.now() + storage.sync_latency()).max(state.last_sync_due + 1);
-        state.last_sync_due = due;
-        drop(state);
-        let target = Target::File(self.node.clone(), id);
-        SyncInProgress::start(storage, target, effect, &self.path, due)
+        self.storage.sync_file(&self.node, &self.path)
     }
 }
 
@@ -416,6 +448,8 @@ enum Target {
     File(Arc<FileNode>, u64),
     /// A directory, and the sequence number of the last change that the sync covers.
     Directory(Arc<Directory>, u64),
+    /// The same for the changes that involve an inode; see [`Storage::sync_entries`].
+    Entries(Option<u64>, u64),
 }
 
 /// A sync in progress. It is completed by a timer's waker rather than by a task, so that it finishes even if the
@@ -478,6 +512,12 @@ impl Wake for SyncInProgress {
                     self.storage.tree.lock().sync(directory, *last);
                 }
                 directory.id
+            }
+            Target::Entries(inode, last) => {
+                if self.effect.is_none() {
+                    self.storage.tree.lock().sync_inode(*inode, *last);
+                }
+                inode.unwrap_or_default()
             }
         };
         let is_faulty = u64::from(self.effect.is_some());
