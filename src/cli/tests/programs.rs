@@ -68,7 +68,10 @@ fn every_format_reports_an_escape_an_unsupported_call_and_a_deadlock() {
         let (_, out, _) = retrial(&[command, &[&file, "--real-services"]].concat());
         assert!(!out.contains("reproduce  "), "{command:?}\n{out}");
         let text = if command.contains(&&*written) { text_of(written.as_ref()) } else { out };
-        assert_has(&text, &["system call 9999", "localhost:1", "p is deadlocked", "waits for a pipe"]);
+        assert_has(
+            &text,
+            &["system call 9999", "localhost:1", "p is deadlocked", "waits for a pipe"],
+        );
     }
 }
 

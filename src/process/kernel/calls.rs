@@ -15,18 +15,22 @@ use crate::{
 pub(crate) const FIRST_VIRTUAL_FD: i32 = 600;
 
 /// Builds the rules of the seccomp filter. A call that is in no list is intercepted, and fails with `ENOSYS` if it has
-/// no handler; see [`policy`]. With `has_disk`, all writes and syncs are intercepted for the simulated disk.
+/// no handler; see [`policy`]. With `has_disk`, so is every call that changes a file or makes it durable.
 pub(crate) fn filter(has_disk: bool) -> Filter {
     let mut rules: Vec<_> =
         policy::GUARDS.iter().map(|(call, rule)| (call.id() as u32, *rule)).collect();
     rules.extend(ON_LOCKS.iter().map(|(call, rule)| (call.id() as u32, *rule)));
-    if !has_disk {
+    if has_disk {
+        rules.extend(ON_THE_DISK.iter().map(|(call, rule)| (call.id() as u32, *rule)));
+        rules.extend(ON_NAMES.iter().map(|call| (call.id() as u32, Rule::Intercept)));
+    } else {
         rules
             .extend(WRITES.iter().map(|call| (call.id() as u32, Rule::InterceptVirtualOrStdio(0))));
         rules.extend(SYNCS.iter().map(|call| (call.id() as u32, Rule::InterceptVirtual(0))));
     }
     for (calls, rule) in [
         (PASS_THROUGH, Rule::Allow),
+        (ON_NAMES, Rule::Allow),
         (ON_A_DESCRIPTOR, Rule::InterceptVirtualOrStdio(0)),
         (ON_A_FILE, Rule::InterceptVirtual(0)),
         (UNSUPPORTED, Rule::Errno(libc::ENOSYS as u16)),
@@ -68,15 +72,8 @@ const PASS_THROUGH: &[Sysno] = &[
     Sysno::chdir,
     Sysno::fchdir,
     Sysno::umask,
-    Sysno::truncate,
     Sysno::copy_file_range,
-    // Names and attributes of files. They never block, and Landlock and the read-only mounts confine the changes.
-    Sysno::mkdirat,
-    Sysno::unlinkat,
-    Sysno::renameat,
-    Sysno::renameat2,
-    Sysno::linkat,
-    Sysno::symlinkat,
+    // Attributes of files, which are only read.
     Sysno::faccessat,
     Sysno::faccessat2,
     Sysno::getxattr,
@@ -106,15 +103,40 @@ const PASS_THROUGH: &[Sysno] = &[
 ];
 
 #[cfg(target_arch = "x86_64")]
-const PASS_THROUGH_ON_X86: &[Sysno] = &[
-    Sysno::arch_prctl,
-    Sysno::access,
+const PASS_THROUGH_ON_X86: &[Sysno] = &[Sysno::arch_prctl, Sysno::access];
+
+/// Changes of files by their names. They never block, and Landlock and the read-only mounts confine them, so they are
+/// passed through. A simulated disk takes note of them on the way.
+const ON_NAMES: &[Sysno] = &[
+    Sysno::truncate,
+    Sysno::mkdirat,
+    Sysno::unlinkat,
+    Sysno::renameat,
+    Sysno::renameat2,
+    Sysno::linkat,
+    Sysno::symlinkat,
+    #[cfg(target_arch = "x86_64")]
     Sysno::mkdir,
+    #[cfg(target_arch = "x86_64")]
     Sysno::rmdir,
+    #[cfg(target_arch = "x86_64")]
     Sysno::unlink,
+    #[cfg(target_arch = "x86_64")]
     Sysno::rename,
+    #[cfg(target_arch = "x86_64")]
     Sysno::link,
+    #[cfg(target_arch = "x86_64")]
     Sysno::symlink,
+];
+
+/// What else a simulated disk must see, besides [`WRITES`] and [`SYNCS`]. sync_file_range(2) is not among it, because it
+/// makes nothing durable.
+const ON_THE_DISK: &[(Sysno, Rule)] = &[
+    (Sysno::ftruncate, Rule::Intercept),
+    (Sysno::fallocate, Rule::Intercept),
+    (Sysno::copy_file_range, Rule::Intercept),
+    (Sysno::mmap, Rule::InterceptIfSet(3, libc::MAP_SHARED as u32)),
+    (Sysno::msync, Rule::InterceptIfSet(2, libc::MS_SYNC as u32)),
 ];
 
 /// Intercepted if the first argument is a virtual descriptor or a standard stream.
@@ -181,7 +203,7 @@ const FREE: &[Sysno] = &[
 ];
 
 pub(crate) fn is_free(number: u32) -> bool {
-    FREE.iter().any(|call| call.id() as u32 == number)
+    FREE.iter().chain(ON_NAMES).any(|call| call.id() as u32 == number)
 }
 
 /// The last two apply only to regular files.
@@ -211,6 +233,9 @@ impl Kernel {
     pub(crate) fn dispatch(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         let Some(name) = Sysno::new(call.number as usize) else { return Err(self.unknown(call)) };
         self.begin_call(call);
+        if let Some(outcome) = self.continue_sync() {
+            return outcome;
+        }
         self.screen(name, call)?;
         #[cfg(target_arch = "x86_64")]
         if let Some(outcome) = self.dispatch_legacy(name, call) {
@@ -289,6 +314,8 @@ impl Kernel {
             Sysno::openat => self.open(FileRef::at(call, call.arguments[2])),
 
             Sysno::flock if self.is_host_fd(call.arguments[0]) => self.flock(call),
+            Sysno::ftruncate if self.is_host_fd(call.arguments[0]) => self.ftruncate(call),
+            Sysno::fallocate if self.is_host_fd(call.arguments[0]) => self.fallocate(call),
             _ if ON_A_FILE.contains(&name) && self.is_host_fd(call.arguments[0]) => {
                 Ok(Outcome::PassThrough)
             }
@@ -333,6 +360,10 @@ impl Kernel {
             Sysno::inotify_rm_watch => Ok(Outcome::Return(0)),
             Sysno::sendfile => self.sendfile(call),
             Sysno::fsync | Sysno::fdatasync => self.fsync(call),
+            Sysno::sync | Sysno::syncfs => self.sync_all(name == Sysno::syncfs),
+            Sysno::copy_file_range => self.copy_file_range(call),
+            Sysno::mmap => self.mmap(call),
+            Sysno::msync => self.msync(call),
 
             Sysno::epoll_create1 => self.epoll_create(call.arguments[0]),
             Sysno::epoll_ctl => self.epoll_ctl(call),
@@ -360,6 +391,7 @@ impl Kernel {
             Sysno::sendmmsg => self.sendmmsg(call),
             Sysno::recvmmsg => self.recvmmsg(call),
             Sysno::splice => self.splice(call),
+            _ if ON_NAMES.contains(&name) => Ok(Outcome::PassThrough),
             _ => self.dispatch_ipc(name, call).unwrap_or_else(|| self.dispatch_rare(name, call)),
         }
     }

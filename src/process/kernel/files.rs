@@ -1,21 +1,9 @@
-//! Host files: how a program's writes and syncs reach the simulated disk.
-//!
-//! Also reads the state of real processes from the host's `/proc` (proc(5)).
+//! Reads the state of real processes from the host's `/proc` (proc(5)).
 #![allow(clippy::disallowed_methods, reason = "these are the host's files")]
 
-use std::{
-    fs,
-    path::{Path, PathBuf},
-    task::{Context, Poll},
-    time::Duration,
-};
+use std::{fs, ops::Range, path::Path, time::Duration};
 
-use retrial_trap::{Pid, Syscall};
-
-use crate::{
-    errno::Errno,
-    kernel::{Kernel, On, Outcome, Wait},
-};
+use retrial_trap::Pid;
 
 /// True if the descriptor is open in the host kernel.
 pub(crate) fn is_open(process: Pid, descriptor: u64) -> bool {
@@ -50,21 +38,36 @@ pub(crate) fn open_files_limit(process: Pid) -> (u64, u64) {
     (next(), next())
 }
 
+/// A mapping with `MAP_SHARED`.
+pub(crate) struct SharedMapping {
+    pub addresses: Range<u64>,
+    /// The host's inode number, the offset of the first address in that file, and its machine path.
+    pub inode: u64,
+    pub offset: u64,
+    pub path: Vec<u8>,
+}
+
+pub(crate) fn shared_mappings(process: Pid) -> Vec<SharedMapping> {
+    let maps = fs::read(format!("/proc/{process}/maps")).unwrap_or_default();
+    // `7f20a000-7f20b000 rw-s 00000000 00:1b 42    /dev/shm/queue`
+    let mappings = maps.split(|byte| *byte == b'\n').filter_map(|line| {
+        let mut fields = line.splitn(6, |byte| *byte == b' ');
+        let mut next = || std::str::from_utf8(fields.next()?).ok();
+        let hex = |number| u64::from_str_radix(number, 16).ok();
+        let (start, end) = next()?.split_once('-')?;
+        next().filter(|permissions| permissions.ends_with('s'))?;
+        let offset = hex(next()?)?;
+        let inode = next().and(next())?.parse().ok()?;
+        let path = fields.next().unwrap_or_default().trim_ascii_start().to_vec();
+        Some(SharedMapping { addresses: hex(start)?..hex(end)?, inode, offset, path })
+    });
+    mappings.collect()
+}
+
 /// Returns the inode and file offset that back an address; `None` unless it is in a shared mapping.
 pub(crate) fn shared_memory(process: Pid, address: u64) -> Option<(u64, u64)> {
-    let maps = fs::read_to_string(format!("/proc/{process}/maps")).ok()?;
-    // `7f20a000-7f20b000 rw-s 00000000 00:1b 42 /dev/shm/queue`
-    maps.lines().find_map(|line| {
-        let mut fields = line.split_ascii_whitespace();
-        let (start, end) = fields.next()?.split_once('-')?;
-        let start = u64::from_str_radix(start, 16).ok()?;
-        let end = u64::from_str_radix(end, 16).ok()?;
-        let is_here = (start..end).contains(&address);
-        let is_shared = fields.next()?.ends_with('s');
-        let offset = u64::from_str_radix(fields.next()?, 16).ok()?;
-        let file = fields.nth(1)?.parse().ok()?;
-        (is_here && is_shared).then(|| (file, offset + (address - start)))
-    })
+    let found = shared_mappings(process).into_iter().find(|it| it.addresses.contains(&address))?;
+    Some((found.inode, found.offset + (address - found.addresses.start)))
 }
 
 /// Returns the CPU time that a process has used; zero if it has exited.
@@ -110,46 +113,4 @@ pub(crate) fn signal_mask(process: Pid, thread: Pid) -> u64 {
 pub(crate) fn threads_of(process: Pid) -> impl Iterator<Item = Pid> {
     let entries = fs::read_dir(format!("/proc/{process}/task")).into_iter().flatten().flatten();
     entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok())
-}
-
-impl Kernel {
-    fn path_of(&self, file: u64) -> Result<PathBuf, Errno> {
-        let path = fs::read_link(self.proc_link(file))?;
-        Ok(self.sandbox.host_path(&path).unwrap_or(path))
-    }
-
-    /// Passes a write to a host file through, unless the simulated disk fails it.
-    pub fn write_file(&mut self, call: &Syscall, length: usize) -> Result<Outcome, Errno> {
-        let path = self.path_of(call.arguments[0])?;
-        match self.observer.before_file_write(&path, length) {
-            Some(error) => Err(error.into()),
-            None => Ok(Outcome::PassThrough),
-        }
-    }
-
-    /// fsync(2) and fdatasync(2). If the file is on a simulated disk, blocks until that disk has synced it.
-    pub fn fsync(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
-        let file = call.arguments[0];
-        if !self.is_host_fd(file) {
-            return Err(Errno(libc::EINVAL));
-        }
-        let begun = self.syncs.iter().position(|(thread, _)| *thread == call.thread);
-        let mut syncing = match begun {
-            Some(begun) => self.syncs.swap_remove(begun).1,
-            None => match self.observer.on_fsync(&self.path_of(file)?) {
-                Some(syncing) => syncing,
-                None => return Ok(Outcome::PassThrough),
-            },
-        };
-        match syncing.as_mut().poll(&mut Context::from_waker(&self.waker())) {
-            Poll::Ready(result) => {
-                result?;
-                Ok(Outcome::Return(0))
-            }
-            Poll::Pending => {
-                self.syncs.push((call.thread, syncing));
-                Ok(Outcome::Block(Wait { on: On::Io, deadline: None, timeout_result: 0 }))
-            }
-        }
-    }
 }

@@ -19,6 +19,7 @@ use crate::{
     Hosts, Observer, Output, OutputLimit, Program, Reaper, Termination, Writer, calls,
     children::Family,
     descriptors::{Descriptors, Objects},
+    disk::{Disk, SyncWait},
     errno::Errno,
     files,
     futex::Futex,
@@ -190,8 +191,8 @@ pub(crate) struct Kernel {
     pub needs_retry: bool,
     /// Wakes this future.
     waker: Waker,
-    /// Syncs in progress on the simulated disk, by thread.
-    pub syncs: Vec<(Pid, BoxFuture<'static, io::Result<()>>)>,
+    pub disk: Option<Disk>,
+    pub syncs: Vec<SyncWait>,
     /// The source of the program's random bytes.
     pub random: ChaCha8Rng,
     /// Picks the next thread to run.
@@ -204,7 +205,7 @@ pub(crate) struct Kernel {
     /// Identifies the last deadlock that was reported.
     pub deadlocked_at: Option<u64>,
     exit: Option<ExitStatus>,
-    pub sandbox: Sandbox,
+    pub sandbox: Arc<Sandbox>,
     pub ipc: Ipc,
     pub own_files: OwnFiles,
     pub reported: Reported,
@@ -250,7 +251,8 @@ impl Kernel {
     ) -> io::Result<Kernel> {
         let mut arguments = vec![program.file.clone().into_os_string()];
         arguments.extend(program.arguments.iter().map(Into::into));
-        let filter = calls::filter(program.has_disk);
+        let filter = calls::filter(program.disk.is_some());
+        program.disk.iter().try_for_each(|disk| disk.boot(program))?;
         let (supervisor, sandbox) = Sandbox::start(program, &names.hosts_file(), |confined| {
             Supervisor::start(&Launch {
                 program: confined.file,
@@ -263,6 +265,7 @@ impl Kernel {
                 filter: &filter,
             })
         })?;
+        let sandbox = Arc::new(sandbox);
         if !supervisor.is_aslr_disabled() {
             observer.on_escape(ASLR_WARNING);
         }
@@ -286,6 +289,7 @@ impl Kernel {
             files: FileState::default(),
             needs_retry: false,
             waker: Waker::noop().clone(),
+            disk: program.disk.as_ref().map(|disk| disk.mount(&sandbox)).transpose()?,
             syncs: Vec::new(),
             random: env.rng.stream("program/random"),
             schedule: env.rng.stream("program/threads"),
@@ -362,6 +366,8 @@ impl Kernel {
                 continue;
             }
             match self.pick_runnable() {
+                // Its next change of a directory would reach a disk that has already lost its power.
+                Some(_) if self.disk.is_some() && !self.observer.is_alive() => {}
                 Some(thread) if self.has_lost_lock(thread) => {}
                 Some(thread) => self.resume(thread)?,
                 None => {
@@ -395,6 +401,9 @@ impl Kernel {
             if notification.is_some() {
                 self.charge_noop_calls();
             }
+            if matches!(notification, Some(Notification::Syscall(_))) {
+                self.after_pass_through()?;
+            }
             match notification {
                 Some(Notification::Syscall(call)) if self.keeps_turn(&call) => {
                     self.handle_free_call(&call)?
@@ -413,6 +422,7 @@ impl Kernel {
                 }
             }
         }
+        self.after_pass_through()?;
         if has_run && self.exit.is_none() {
             self.read_clocks();
         }
@@ -434,7 +444,7 @@ impl Kernel {
         }
         self.supervisor.patch_call_site(self.thread().process, call);
         self.trace(call);
-        let outcome = self.dispatch(call);
+        let outcome = self.dispatch(call).map(|outcome| self.through_disk(call, outcome));
         self.allow_noop_calls();
         match outcome {
             Ok(Outcome::Return(value)) => self.supervisor.complete(call, value),
@@ -586,7 +596,7 @@ impl Kernel {
         self.supervisor.set_free_calls(if runs_alone { FREE_CALLS } else { 0 });
         self.supervisor.set_pid(self.process().virtual_pid);
         self.allow_noop_calls();
-        match outcome {
+        match self.through_disk(&call, outcome) {
             Outcome::Return(value) => self.respond(&call, Some(value))?,
             Outcome::PassThrough => self.respond(&call, None)?,
             Outcome::Clone(pending) => self.run_clone(pending, &call)?,

@@ -28,7 +28,8 @@
 //! | `fifos`, `locks` | named pipes; waits for file locks |
 //! | `streams`, `polling` | read(2) and write(2) on pipes, eventfds and timerfds; poll(2), select(2), epoll(7) |
 //! | `sockets`, `dns`, `splice` | TCP, UDP, Unix and netlink sockets; DNS; sendfile(2) and splice(2) |
-//! | `files`, `metadata` | writes and fsync(2); stat(2) and getdents(2) |
+//! | `disk` | keeps files in step with the simulated disk: writes, syncs, faults and power losses |
+//! | `files`, `metadata` | the state of real processes; stat(2) and getdents(2) |
 //! | `sandbox`, `machine_files`, `paths` | a machine's mounts, user and environment; the host's files behind them; path lookup |
 //! | `ipc` | System V semaphores, message queues and shared memory |
 //! | `hardware` | open(2), uname(2) and the emulated files in `/proc`, `/sys` and `/etc` |
@@ -51,6 +52,7 @@ cfg_if::cfg_if! {
         mod calls;
         mod children;
         mod deadlock;
+        mod disk;
         mod hardware;
         mod descriptors;
         mod errno;
@@ -83,12 +85,13 @@ cfg_if::cfg_if! {
         mod timers;
         mod watchdog;
 
+        pub use disk::MachineDisk;
         pub use run::run;
         pub use sandbox::{allow_unconfined, check_confinement, missing_namespaces};
     } else {
         mod unsupported;
 
-        pub use unsupported::{allow_unconfined, check_confinement, missing_namespaces, run};
+        pub use unsupported::{MachineDisk, allow_unconfined, check_confinement, missing_namespaces, run};
     }
 }
 

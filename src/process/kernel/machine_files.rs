@@ -193,3 +193,18 @@ pub(crate) fn create_directory(path: &Path, mode: u32) -> io::Result<()> {
     fs::create_dir_all(path)?;
     fs::set_permissions(path, Permissions::from_mode(mode))
 }
+
+/// Removes a file or a tree if it exists, even if a program has made parts of it read-only. Follows no link.
+pub(crate) fn remove_tree(path: &Path) -> io::Result<()> {
+    match path.symlink_metadata() {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
+        Ok(found) if found.is_dir() => {}
+        _ => return fs::remove_file(path),
+    }
+    if fs::remove_dir_all(path).is_ok() {
+        return Ok(());
+    }
+    fs::set_permissions(path, Permissions::from_mode(0o700))?;
+    fs::read_dir(path)?.try_for_each(|entry| remove_tree(&entry?.path()))?;
+    fs::remove_dir(path)
+}

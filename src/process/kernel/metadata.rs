@@ -287,7 +287,7 @@ pub(crate) fn link_to(handle: &impl AsRawFd) -> PathBuf {
 }
 
 /// True for a file that has no name, such as a memfd or one that was opened with `O_TMPFILE`.
-fn is_unnamed(path: &Path) -> bool {
+pub(crate) fn is_unnamed(path: &Path) -> bool {
     path.as_os_str().as_bytes().ends_with(b" (deleted)")
 }
 
@@ -306,7 +306,7 @@ impl Kernel {
         Ok(Outcome::Return(0))
     }
 
-    /// statfs(2). Every file system is always empty, and those on a disk appear as ext4.
+    /// statfs(2). A file system is empty unless its disk is simulated, and those on a disk appear as ext4.
     pub fn statfs(&mut self, target: FileRef, address: u64) -> Result<Outcome, Errno> {
         let path = match self.find(target, &self.path(target)?)? {
             Found::File(file) => file.path,
@@ -320,11 +320,12 @@ impl Kernel {
         let kind = kinds.iter().find(|(top, _)| path.starts_with(top));
         let kind = kind.map_or(libc::EXT4_SUPER_MAGIC, |(_, kind)| *kind) as u64;
         let blocks = MAX_DIRECTORY_BYTES / BLOCK;
+        let free = self.disk.as_ref().and_then(|it| it.free(&path)).map_or(blocks, |it| it / BLOCK);
         let longest_name = 255;
         // `ST_VALID` says that the flags are filled in.
         let flags = 0x20 | if self.sandbox.is_writable(&path) { 0 } else { libc::ST_RDONLY };
         let numbers =
-            [kind, BLOCK, blocks, blocks, blocks, blocks, blocks, 0, longest_name, BLOCK, flags];
+            [kind, BLOCK, blocks, free, free, blocks, blocks, 0, longest_name, BLOCK, flags];
         self.write_words(address, &numbers)?;
         Ok(Outcome::Return(0))
     }

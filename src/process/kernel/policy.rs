@@ -286,10 +286,8 @@ impl Kernel {
             Sysno::setreuid | Sysno::setregid => self.pass_own_ids(&[first, second]),
             Sysno::setresuid | Sysno::setresgid => self.pass_own_ids(&[first, second, third]),
             Sysno::capget => self.capget(first, second),
-            // The host's disks are not the machine's, and all of its I/O has the default priority.
-            Sysno::sync | Sysno::syncfs | Sysno::ioprio_get | Sysno::ioprio_set => {
-                Ok(Outcome::Return(0))
-            }
+            // All of a machine's I/O has the default priority.
+            Sysno::ioprio_get | Sysno::ioprio_set => Ok(Outcome::Return(0)),
 
             Sysno::setxattr | Sysno::removexattr => self.change_metadata(FileRef::path(first, 0)),
             Sysno::lsetxattr | Sysno::lremovexattr => self.change_metadata(link),

@@ -1,15 +1,10 @@
 //! The public types: the program to run, how it ended, and the observer of its I/O.
 
-use std::{
-    ffi::OsString,
-    io,
-    path::{Path, PathBuf},
-    time::Duration,
-};
+use std::{ffi::OsString, path::PathBuf, time::Duration};
 
-use retrial_env::{Address, BoxFuture};
+use retrial_env::Address;
 
-use crate::MachineFiles;
+use crate::{MachineDisk, MachineFiles};
 
 /// Enforces the limits on a program's output. Lines are limited too, because each becomes a history event.
 #[derive(Default)]
@@ -47,9 +42,8 @@ pub struct Program {
     pub files: MachineFiles,
     /// The host name of its machine.
     pub host: String,
-    /// True if writes and syncs go through the observer's simulated disk; see [`Observer::before_file_write`] and
-    /// [`Observer::on_fsync`].
-    pub has_disk: bool,
+    /// The simulated disk behind its files. Without one, writes and syncs are not intercepted, and never fail.
+    pub disk: Option<MachineDisk>,
 }
 
 /// How a program ended.
@@ -120,14 +114,8 @@ pub trait Observer: Send + Sync {
     /// The program received these bytes.
     fn on_receive(&self, connection: u64, bytes: &[u8]);
 
-    /// The program is about to write this many bytes to a file. Returns an error to fail the write.
-    fn before_file_write(&self, _file: &Path, _length: usize) -> Option<io::Error> {
-        None
-    }
-
-    /// The program called fsync(2) or fdatasync(2). Returns the simulated sync to wait for, or `None` to pass the call
-    /// through.
-    fn on_fsync(&self, _file: &Path) -> Option<BoxFuture<'static, io::Result<()>>> {
+    /// The program is about to sync the file with this path on its simulated disk. Returns what to call if that succeeds.
+    fn on_fsync(&self, _file: &str) -> Option<Box<dyn FnOnce() + Send>> {
         None
     }
 

@@ -23,7 +23,8 @@ use std::{
 use retrial_trap::{ExternalFiles, Root, Step, Supervisor, has_landlock};
 use rustix::fs::{Mode, OFlags, ResolveFlags};
 
-use self::layout::{ANCESTORS, HOST_PROC, Layout, WORKDIR};
+pub(crate) use self::layout::clear_memory_file_systems;
+use self::layout::{ANCESTORS, HOST_PROC, IN_MEMORY, Layout, WORKDIR};
 use crate::{
     Program,
     errno::Errno,
@@ -286,6 +287,12 @@ impl Sandbox {
     /// True if the working directory is an overlay, and this path is in it.
     pub fn is_in_overlay(&self, path: &Path) -> bool {
         self.layout.overlays.contains(&WORKDIR) && path.starts_with(WORKDIR)
+    }
+
+    /// Returns the machine paths of the writable directories that are on a disk. The working directory comes first.
+    pub fn disk_directories(&self) -> impl Iterator<Item = &Path> {
+        let paths = self.layout.writable.iter().map(|mount| &*mount.path);
+        paths.filter(|path| !IN_MEMORY.map(Path::new).contains(path))
     }
 
     /// Returns the host's directories that hold everything that the program has written.

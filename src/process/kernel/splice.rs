@@ -1,11 +1,11 @@
-//! sendfile(2) and splice(2), which move data between two descriptors.
+//! sendfile(2), splice(2) and copy_file_range(2), which move data between two descriptors.
 //!
-//! Both look at the source, write what fits, and only then consume that much, so a call that blocks has no effect.
+//! All look at the source, write what fits, and only then consume that much, so a call that blocks has no effect.
 
 use std::{
     fs::File,
     io::{Seek as _, SeekFrom},
-    os::unix::fs::FileExt as _,
+    os::unix::fs::{FileExt as _, MetadataExt as _},
 };
 
 use retrial_trap::Syscall;
@@ -36,17 +36,43 @@ struct FileEnd {
 impl Kernel {
     pub fn sendfile(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         let [to, from, offset, length, ..] = call.arguments;
-        if self.is_host_fd(to) && self.is_host_fd(from) {
-            return self.write_file(call, (length as usize).min(CHUNK_BYTES));
+        if self.is_host_fd(to) && self.is_host_fd(from) && self.writable_disk_file(to)?.is_none() {
+            return Ok(Outcome::PassThrough);
         }
-        let (mut from, mut to) = (self.end(from, offset)?, self.end(to, 0)?);
+        let (from, to) = (self.end(from, offset)?, self.end(to, 0)?);
         if matches!(from, End::Virtual(_)) {
             return Err(Errno(libc::EINVAL));
         }
+        self.move_all(from, to, length as usize)
+    }
+
+    /// Intercepted only for a simulated disk.
+    pub fn copy_file_range(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+        let [from, from_offset, to, to_offset, length, flags] = call.arguments;
+        if self.writable_disk_file(to)?.is_none() {
+            return Ok(Outcome::PassThrough);
+        }
+        let (from, to) = (self.end(from, from_offset)?, self.end(to, to_offset)?);
+        let (End::File(source), End::File(target), 0) = (&from, &to, flags as u32) else {
+            return Err(Errno(libc::EINVAL));
+        };
+        if rustix::fs::fcntl_getfl(&target.file)?.contains(OFlags::APPEND) {
+            return Err(Errno(libc::EBADF));
+        }
+        let (read, written) = (source.file.metadata()?, target.file.metadata()?);
+        let length = length.min(read.len().saturating_sub(source.position));
+        let is_same = (read.dev(), read.ino()) == (written.dev(), written.ino());
+        if !read.is_file() || is_same && source.position.abs_diff(target.position) < length {
+            return Err(Errno(libc::EINVAL));
+        }
+        self.move_all(from, to, length as usize)
+    }
+
+    /// Unlike splice(2), this blocks until everything is written.
+    fn move_all(&mut self, mut from: End, mut to: End, length: usize) -> Result<Outcome, Errno> {
         let mut done = self.transferred();
-        // Unlike splice(2), it blocks until everything is written.
         loop {
-            match self.move_once(call, &mut from, &mut to, (length as usize).saturating_sub(done)) {
+            match self.move_once(&mut from, &mut to, length.saturating_sub(done)) {
                 Ok(Ok(0)) => break,
                 Ok(Ok(moved)) => done += moved,
                 Ok(Err((object, direction))) => return self.wait_for(object, direction, 0, done),
@@ -58,7 +84,15 @@ impl Kernel {
                 break;
             }
         }
-        Ok(Outcome::Return(done as i64))
+        self.finish_move(&to, done)
+    }
+
+    fn finish_move(&mut self, to: &End, moved: usize) -> Result<Outcome, Errno> {
+        let End::File(end) = to else { return Ok(Outcome::Return(moved as i64)) };
+        match self.writable_disk_file(end.number)? {
+            Some(file) => self.finish_write(&file, moved as i64),
+            None => Ok(Outcome::Return(moved as i64)),
+        }
     }
 
     pub fn splice(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
@@ -69,8 +103,8 @@ impl Kernel {
         if is_same || !(self.is_pipe(&from) || self.is_pipe(&to)) {
             return Err(Errno(libc::EINVAL));
         }
-        match self.move_once(call, &mut from, &mut to, length as usize)? {
-            Ok(moved) => Ok(Outcome::Return(moved as i64)),
+        match self.move_once(&mut from, &mut to, length as usize)? {
+            Ok(moved) => self.finish_move(&to, moved),
             // The flag applies to the pipe only.
             Err((object, _))
                 if flags as u32 & libc::SPLICE_F_NONBLOCK != 0
@@ -106,7 +140,6 @@ impl Kernel {
     /// Moves up to `length` bytes and returns how many, or else the object to wait for.
     fn move_once(
         &mut self,
-        call: &Syscall,
         from: &mut End,
         to: &mut End,
         length: usize,
@@ -141,7 +174,7 @@ impl Kernel {
                     None => return Ok(Err((*object, Direction::Write))),
                 }
             }
-            End::File(end) => self.write_to_file(call, end, &bytes)?,
+            End::File(end) => self.write_to_file(end, &bytes)?,
         };
         match from {
             End::Virtual(object) => drop(self.try_read(*object, moved, false)?),
@@ -151,23 +184,17 @@ impl Kernel {
     }
 
     /// Writes on the program's behalf, subject to its simulated disk and its limit on the size of a file.
-    fn write_to_file(
-        &mut self,
-        call: &Syscall,
-        end: &mut FileEnd,
-        bytes: &[u8],
-    ) -> Result<usize, Errno> {
+    fn write_to_file(&mut self, end: &mut FileEnd, bytes: &[u8]) -> Result<usize, Errno> {
         if rustix::fs::fcntl_getfl(&end.file)?.contains(OFlags::APPEND) {
             return Err(Errno(libc::EINVAL));
         }
         if end.position + bytes.len() as u64 > MAX_FILE_BYTES {
             return Err(Errno(libc::EFBIG));
         }
-        let mut as_write = *call;
-        as_write.number = libc::SYS_pwrite64 as u32;
-        as_write.arguments = [end.number, 0, bytes.len() as u64, end.position, 0, 0];
-        self.write_file(&as_write, bytes.len())?;
-        let written = end.file.write_at(bytes, end.position)?;
+        let written = match self.writable_disk_file(end.number)? {
+            Some(file) => file.write_at(bytes, end.position)?,
+            None => end.file.write_at(bytes, end.position)?,
+        };
         self.advance(end, written)?;
         Ok(written)
     }

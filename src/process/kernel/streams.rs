@@ -136,13 +136,14 @@ impl Kernel {
     }
 
     pub fn write(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+        let has_offset = [libc::SYS_pwrite64, libc::SYS_pwritev].contains(&call.number.into());
         if self.is_host_fd(call.arguments[0]) {
-            let length = total_length(&self.iovecs(call)?)?;
-            return self.write_file(call, length);
+            let offset = has_offset.then_some(call.arguments[3]);
+            return self.write_file(call.arguments[0], &self.iovecs(call)?, offset);
         }
         let object = self.object(call.arguments[0])?;
         let iovecs = self.iovecs(call)?;
-        if [libc::SYS_pwrite64, libc::SYS_pwritev].contains(&call.number.into()) {
+        if has_offset {
             return Err(Errno(libc::ESPIPE));
         }
         match self.opened(object).object {

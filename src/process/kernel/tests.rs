@@ -10,9 +10,10 @@ use retrial_env::{Address, Env};
 use retrial_sim::{MachineOptions, World, WorldOptions};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
-use crate::{Hosts, Observer, Output, Program, Termination, Writer, run};
+use crate::{Hosts, MachineDisk, Observer, Output, Program, Termination, Writer, run};
 
 mod descriptors;
+mod disk;
 mod fuzz;
 mod policy;
 mod sandbox;
@@ -88,6 +89,10 @@ async fn shout(env: Env) {
 
 /// Runs a program on the machine `client`, beside a server named `server`.
 fn run_program(seed: u64, file: &str, arguments: &[&str]) -> Ran {
+    run_with_disk(seed, file, arguments, false)
+}
+
+fn run_with_disk(seed: u64, file: &str, arguments: &[&str], has_disk: bool) -> Ran {
     let directory = tempfile::tempdir().unwrap();
     let private = tempfile::tempdir().unwrap();
     let program = Program {
@@ -97,18 +102,19 @@ fn run_program(seed: u64, file: &str, arguments: &[&str]) -> Ran {
         directory: directory.path().to_owned(),
         files: crate::MachineFiles::new(private.path().to_owned()),
         host: "client".into(),
-        has_disk: false,
+        disk: None,
     };
-    run_on_machine(seed, program)
+    run_on_machine(seed, program, has_disk)
 }
 
 #[allow(clippy::disallowed_methods, reason = "each world needs a thread of its own")]
-fn run_on_machine(seed: u64, program: Program) -> Ran {
+fn run_on_machine(seed: u64, mut program: Program, has_disk: bool) -> Ran {
     let ran = thread::spawn(move || {
         World::run(seed, WorldOptions::default(), |world| async move {
             world.add_machine("server", MachineOptions::default());
             world.start("server", |env| Box::pin(shout(env)));
             world.add_machine("client", MachineOptions::default());
+            program.disk = has_disk.then(|| MachineDisk::new(&world.disk("client"), None));
             let printed = Arc::new(Printed::default());
             let termination = Arc::new(Mutex::new(None));
             let names = Arc::new(Hosts::new(["server", "client"].map(str::to_owned)));

@@ -20,6 +20,28 @@ pub async fn run(
     Termination::Failed(format!("{file} could not be started: {needed}. Try --real-time"))
 }
 
+/// A disk without effect: no program runs in virtual time here.
+#[derive(Clone, Debug)]
+pub struct MachineDisk;
+
+impl MachineDisk {
+    /// Ignores its arguments.
+    pub fn new(_disk: &retrial_sim::DiskControl, _mount_point: Option<&str>) -> Self {
+        MachineDisk
+    }
+
+    /// Does nothing.
+    pub fn before_power_loss(&self) {}
+
+    /// Does nothing.
+    ///
+    /// # Errors
+    /// None on this platform.
+    pub fn after_wipe(&self) -> std::io::Result<()> {
+        Ok(())
+    }
+}
+
 /// Does nothing: no program runs in virtual time here.
 pub fn allow_unconfined() {}
 

@@ -20,6 +20,9 @@ pub enum Rule {
     /// Intercept it if the low half of the argument with this index has one of these values. If it has not, the call's
     /// next rule applies.
     InterceptIf(u8, &'static [u32]),
+    /// Intercept it if the low half of the argument with this index has one of these bits. If it has none, the call's
+    /// next rule applies.
+    InterceptIfSet(u8, u32),
     /// Fail it with this error number if the low half of the argument with this index has one of these values. If it
     /// has not, the call's next rule applies.
     ErrnoIf(u8, &'static [u32], u16),
@@ -41,6 +44,11 @@ pub(crate) const REPORT_FD: i32 = 3;
 /// they make no sense on any other. A program that imitates them gains nothing: it has no socket of the host.
 pub(crate) const REPORT_FLAGS: u32 =
     (libc::MSG_DONTROUTE | libc::MSG_CONFIRM | libc::MSG_CTRUNC | libc::MSG_WAITALL) as u32;
+
+/// The flags with which the supervisor maps the shared pages, by which the filter tells that call from a program's. Linux
+/// ignores the last two.
+pub(crate) const PAGES_FLAGS: u32 =
+    (libc::MAP_SHARED | libc::MAP_DENYWRITE | libc::MAP_EXECUTABLE) as u32;
 
 /// The calls that the [`fast_path`](crate::fast_path) makes itself. The filter allows them if their unused sixth argument
 /// is [`MARK`]. A program that forges the mark sees files without their virtual metadata, but stays confined: that is
@@ -74,6 +82,7 @@ const ARGUMENTS: u32 = 16;
 const LOAD: u16 = (libc::BPF_LD | libc::BPF_W | libc::BPF_ABS) as u16;
 const IS_EQUAL: u16 = (libc::BPF_JMP | libc::BPF_JEQ | libc::BPF_K) as u16;
 const IS_AT_LEAST: u16 = (libc::BPF_JMP | libc::BPF_JGE | libc::BPF_K) as u16;
+const HAS_BITS: u16 = (libc::BPF_JMP | libc::BPF_JSET | libc::BPF_K) as u16;
 const RETURN: u16 = (libc::BPF_RET | libc::BPF_K) as u16;
 
 /// `AUDIT_ARCH_X86_64` and `AUDIT_ARCH_AARCH64`.
@@ -140,6 +149,10 @@ impl Filter {
         program
             .extend(ON_FILES.iter().chain(ON_FAULTS).flat_map(|call| allow_with(*call, 5, MARK)));
         for (number, rule) in &self.rules {
+            // Only here, because Linux skips the filter for a call that it allows whatever the arguments.
+            if i64::from(*number) == libc::SYS_mmap && *rule != Rule::Allow {
+                program.extend(allow_with(libc::SYS_mmap, 3, PAGES_FLAGS));
+            }
             let body = self.body(*rule);
             program.push(jump(IS_EQUAL, *number, 0, body.len() as u8));
             program.extend(body);
@@ -161,6 +174,10 @@ impl Filter {
                 body
             }
             Rule::InterceptIf(argument, values) => return_if(argument, values, INTERCEPT),
+            Rule::InterceptIfSet(argument, bits) => {
+                let test = jump(HAS_BITS, bits, 0, 1);
+                vec![load(ARGUMENTS + 8 * u32::from(argument)), test, INTERCEPT, load(NUMBER)]
+            }
             Rule::ErrnoIf(argument, values, error) => {
                 return_if(argument, values, returning(libc::SECCOMP_RET_ERRNO | u32::from(error)))
             }
@@ -214,6 +231,7 @@ mod tests {
                 code => {
                     let holds = match code {
                         IS_EQUAL => value == instruction.k,
+                        HAS_BITS => value & instruction.k != 0,
                         _ => value >= instruction.k,
                     };
                     at += usize::from(if holds { instruction.jt } else { instruction.jf });

@@ -6,7 +6,7 @@ use object::{Object, ObjectSymbol, read::elf::ElfFile64};
 
 use crate::{
     Pid, clock,
-    filter::MARK,
+    filter::{MARK, PAGES_FLAGS},
     memory,
     pages::PAGE,
     registers::{Registers, SYSTEM_CALL, ptrace},
@@ -38,7 +38,7 @@ pub(crate) fn prepare(process: Pid, shared: i32, random: [u8; 16]) -> io::Result
     }
     let protection = libc::PROT_READ | libc::PROT_WRITE | libc::PROT_EXEC;
     let length = 2 * PAGE as u64;
-    let arguments = [0, length, protection as u64, libc::MAP_SHARED as u64, shared as u64, 0];
+    let arguments = [0, length, protection as u64, PAGES_FLAGS.into(), shared as u64, 0];
     let pages = inject_syscall(process, &before, libc::SYS_mmap, arguments)?;
     close(process, shared)?;
     if tsc::HAS_VIRTUAL_TSC {

@@ -22,7 +22,11 @@ use std::{
 use retrial_trap::{Root, Step};
 
 use super::{Mount, USER, environment::Tools, is_executable};
-use crate::{Program, hardware::fixed_files, machine_files::create_directory};
+use crate::{
+    Program,
+    hardware::fixed_files,
+    machine_files::{create_directory, remove_tree},
+};
 
 /// The working directory of every program.
 pub(super) const WORKDIR: &str = "/retrial/up3/up2/up1/workdir";
@@ -53,6 +57,9 @@ const PRIVATE: [(&str, &str, u32); 5] = [
     ("/var/tmp", "var-tmp", 0o1777),
     ("/run", "run", 0o755),
 ];
+
+/// Those of them that are a tmpfs on Linux.
+pub(super) const IN_MEMORY: [&str; 2] = ["/dev/shm", "/run"];
 
 /// The directories of the root that are not the host's.
 const OWN_TOP_LEVEL: [&str; 6] = ["dev", "proc", "retrial", "run", "sys", "tmp"];
@@ -93,6 +100,12 @@ pub(super) struct Layout {
 /// Returns the scratch directory of a machine's overlay.
 pub(super) fn work(program: &Program) -> PathBuf {
     program.files.private.join("overlay")
+}
+
+/// Empties the directories that are [`IN_MEMORY`], as a reboot does. The machine must not be running.
+pub(crate) fn clear_memory_file_systems(program: &Program) -> io::Result<()> {
+    let mut in_memory = PRIVATE.iter().filter(|(path, ..)| IN_MEMORY.contains(path));
+    in_memory.try_for_each(|(_, name, _)| remove_tree(&program.files.private.join(name)))
 }
 
 impl Layout {

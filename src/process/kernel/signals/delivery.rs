@@ -34,11 +34,10 @@ fn name(call: &Syscall) -> Option<Sysno> {
     Sysno::new(call.number as usize)
 }
 
-/// Returns the result of a blocked call that a handler interrupts; `None` if it cannot be interrupted. The cases are
+/// Returns the result of a blocked call that a handler interrupts; `None` for an unknown one. The cases are
 /// those of signal(7), "Interruption of system calls and library functions by signal handlers".
 fn interrupted_result(call: &Syscall, wait: &Wait) -> Option<i64> {
     Some(match name(call)? {
-        Sysno::fsync | Sysno::fdatasync | Sysno::sync | Sysno::syncfs => return None,
         // A transfer that has begun returns its length so far.
         _ if matches!(wait.on, On::Io) && wait.timeout_result > 0 => wait.timeout_result,
         // Sleeps, and waits on a futex or socket with a timeout.
@@ -90,6 +89,7 @@ impl Kernel {
     pub(super) fn interrupt(&mut self, index: usize) {
         let thread = &self.threads[index];
         let (call, result) = match &thread.state {
+            _ if self.syncs.iter().any(|wait| wait.virtual_tid == thread.virtual_tid) => return,
             ThreadState::Blocked(call, wait) => {
                 let Some(result) = interrupted_result(call, wait) else { return };
                 if let Some(deadline) = wait.deadline {

@@ -7,7 +7,7 @@ use syscalls::Sysno;
 
 use super::{
     policy::{build_c, run_c},
-    run_program,
+    run_with_disk,
 };
 use crate::{Termination, calls};
 
@@ -34,7 +34,7 @@ fn fuzz(seeds: Range<u64>) {
         let text = seed.to_string();
         let mut arguments = vec![text.as_str(), PROCESSES];
         arguments.extend(numbers.iter().map(String::as_str));
-        match catch_unwind(|| run_program(seed, &binary, &arguments)) {
+        match catch_unwind(|| run_with_disk(seed, &binary, &arguments, seed % 2 == 1)) {
             Ok(ran) if ran.termination == Termination::Exited(0) => {
                 assert!(ran.printed.lines().count() > 500, "seed {seed} made few calls");
             }

@@ -53,12 +53,12 @@ impl Machine {
                 ..MachineFiles::new(self.host.path().join("private"))
             },
             host: "client".into(),
-            has_disk: false,
+            disk: None,
         }
     }
 
     fn run(&self, script: &str) -> String {
-        let ran = run_on_machine(1, self.program(script));
+        let ran = run_on_machine(1, self.program(script), false);
         assert_eq!(ran.termination, Termination::Exited(0), "{}", ran.printed);
         ran.printed
     }

@@ -84,6 +84,10 @@ impl Steps<'_> {
             Action::Start { actor } => {
                 self.references.check(actor, at.value("node"), CLIENTS, found);
             }
+            Action::PowerLoss { node: who } => {
+                self.target(action, at, found);
+                power_loss(self.plan, who, node, found);
+            }
             Action::Stop { node: who } => self.stop(who, node, found),
             Action::Deploy { node: who, program, .. }
                 if self.plan.runs_program(&who.to_string()) =>
@@ -263,6 +267,14 @@ impl Steps<'_> {
         } else if number.is_some_and(|number| number > MAX_BROKERS) {
             found.add(place, format!("at most {MAX_BROKERS} brokers are supported"));
         }
+    }
+}
+
+/// Checks that a power loss of this machine would take its unsynced writes.
+pub(super) fn power_loss(plan: &Plan, who: &NodeRef, place: Place, found: &mut Findings) {
+    if plan.run.real_time && plan.runs_program(&who.to_string()) {
+        let message = format!("`{who}` runs in real time, so a power loss cannot reach its files");
+        found.add(place, message).help("use `crash` instead, or run in virtual time");
     }
 }
 

@@ -3,7 +3,7 @@
 use std::{ops::RangeInclusive, time::Duration};
 
 use retrial_config::{BrokerConfig, Side};
-use retrial_plan::{ChaosPlan, End, NodeRef, Plan, Span};
+use retrial_plan::{ChaosFault, ChaosPlan, End, NodeRef, Plan, Span};
 
 use super::settings::{self, CheckedSettings};
 use super::{
@@ -57,6 +57,9 @@ pub(crate) fn plan(
     Steps { references, plan }.all(top.list("step").collect(), found);
     if let Some(chaos) = &plan.chaos {
         self::chaos(chaos, references, top.inner("chaos"), found);
+        for node in chaos.nodes.iter().filter(|_| chaos.faults.contains(&ChaosFault::PowerLoss)) {
+            super::steps::power_loss(plan, node, top.inner("chaos").value("nodes"), found);
+        }
     }
     Expectations { references }.all(&plan.expectations, top.list("expect").collect(), found);
     if plan.run.apache_kafka.is_some() {

@@ -1,34 +1,21 @@
-//! Mirrors the real log files that a node's JVM writes onto its simulated disk.
-//!
-//! The simulated disk tracks what has been synced, so it determines what a power loss destroys. Only log segments are
-//! mirrored: Kafka syncs small files such as checkpoints as soon as it writes them, and rebuilds indexes.
+//! Finds out how a node's logs have changed, by scanning the real files that its JVM writes.
 #![allow(clippy::disallowed_methods, reason = "a JVM has real files")]
 
 use std::{
     fs, io,
     os::unix::fs::{DirEntryExt as _, FileExt as _, MetadataExt as _},
     path::{Path, PathBuf},
-    sync::Arc,
 };
 
 use bytes::Bytes;
-use retrial_env::{BoxFuture, Disk, File, Lock, OpenMode};
+use retrial_sim::DiskControl;
 use retrial_types::{Offset, SortedMap, TopicPartition};
 
-use super::{
-    release::copy_formatted,
-    settings::{LOG_DIRECTORY, META_PROPERTIES},
-};
+use crate::cluster::{segments, stored_batch};
 
-/// A marker file on the simulated disk for a formatted directory. A disk without it was wiped.
-const FORMATTED: &str = META_PROPERTIES;
 const LOG: &str = ".log";
-/// The suffix of a segment while compaction is writing it.
-const CLEANED: &str = ".cleaned";
 /// A file in each partition directory. A new leader writes its epoch there.
 const EPOCHS: &str = "leader-epoch-checkpoint";
-/// The files that Kafka rebuilds from a segment.
-const INDEXES: [&str; 3] = [".index", ".timeindex", ".txnindex"];
 
 /// A change in a log since the last scan.
 #[derive(Debug)]
@@ -49,184 +36,102 @@ pub enum LogDelta {
 struct Segment {
     /// Detects that the real file has been replaced.
     inode: u64,
-    simulated: Arc<dyn File>,
-    /// The number of bytes mirrored so far.
+    /// The number of bytes scanned so far.
     length: u64,
 }
 
 /// The inode of each log's directory.
 type LogDirectories = SortedMap<TopicPartition, u64>;
 
-/// For each segment of a node, the latest content that compaction synced under the `.cleaned` name. Survives restarts.
-pub type Cleaned = Arc<Lock<SortedMap<String, Vec<u8>>>>;
-
 pub struct Logs {
     /// The real log directory.
     directory: PathBuf,
-    disk: Arc<dyn Disk>,
     /// By path, relative to the log directory.
     segments: SortedMap<String, Segment>,
     directories: LogDirectories,
-    cleaned: Cleaned,
+    /// The bytes that the history already has of each segment from an earlier run, until it is first scanned.
+    recovered: SortedMap<String, u64>,
 }
 
 impl Logs {
-    /// Prepares a node's log directory for a start. After a power loss it contains only what the simulated disk kept.
-    pub async fn open(
-        dir: &Path,
-        formatted: &Path,
-        node: i32,
-        start: u32,
-        disk: Arc<dyn Disk>,
-        cleaned: Cleaned,
-        lost_power: bool,
-    ) -> io::Result<Logs> {
-        let directory = dir.join(LOG_DIRECTORY);
-        let logs = Logs {
-            directory,
-            disk,
-            cleaned,
-            segments: SortedMap::new(),
-            directories: SortedMap::new(),
-        };
-        if !logs.disk.list("")?.iter().any(|name| name == FORMATTED) {
-            copy_formatted(formatted, &logs.directory, node, start)?;
-            logs.mark_formatted().await?;
-            return Ok(logs);
-        }
-        logs.remove_deleted()?;
-        logs.keep_cleaned()?;
-        if lost_power {
-            logs.restore()?;
-        }
-        Ok(logs)
+    pub fn new(directory: PathBuf) -> Logs {
+        let (segments, directories, recovered) = Default::default();
+        Logs { directory, segments, directories, recovered }
     }
 
-    async fn mark_formatted(&self) -> io::Result<()> {
-        let formatted = self.disk.open(FORMATTED, OpenMode::Create)?;
-        formatted.write_at(0, FORMATTED.as_bytes())?;
-        formatted.sync().await?;
-        self.disk.sync_dir("").await
-    }
-
-    /// Removes the segments that Kafka has deleted from the simulated disk. A power loss can resurrect them there, and
-    /// a crash may precede the next scan.
-    fn remove_deleted(&self) -> io::Result<()> {
-        for log in self.disk.list("")?.into_iter().filter(|name| name != FORMATTED) {
-            for name in self.disk.list(&log)? {
-                let path = format!("{log}/{name}");
-                if !self.directory.join(&path).exists() {
-                    self.disk.remove(&path)?;
-                }
-            }
+    /// Takes over a log that an earlier run has left on the disk, and that the history has up to the offset `recorded`.
+    ///
+    /// Returns true if that run appended more after its last scan. The next scan reports those batches as appended.
+    pub fn recover(&mut self, disk: &DiskControl, log: &TopicPartition, recorded: Offset) -> bool {
+        let unscanned = stored_batch(disk, log, recorded).filter(|batch| batch.base == recorded);
+        for (name, size) in segments(disk, log) {
+            let path = format!("{log}/{name}");
+            let known = match &unscanned {
+                Some(first) if first.path == path => first.position,
+                Some(first) if first.path < path => 0,
+                _ => size,
+            };
+            self.recovered.insert(path, known);
         }
-        Ok(())
+        unscanned.is_some()
     }
 
-    /// Copies to the simulated disk the segments that compaction synced before it renamed them into place.
-    fn keep_cleaned(&self) -> io::Result<()> {
-        for (path, content) in self.cleaned.lock().iter() {
-            if fs::read(self.directory.join(path)).is_ok_and(|real| real == *content) {
-                self.disk.create_dir(path.split_once('/').map_or("", |(log, _)| log))?;
-                self.disk.open(path, OpenMode::Truncate)?.write_at(0, content)?;
-            }
-        }
-        Ok(())
-    }
-
-    /// Overwrites the real files with what survived on the simulated disk.
-    fn restore(&self) -> io::Result<()> {
-        for (_, path) in segments_in(&self.directory, &directories_in(&self.directory)?)? {
-            let real = self.directory.join(&path);
-            match self.disk.open(&path, OpenMode::Read) {
-                Ok(file) => {
-                    let mut kept = vec![0; file.len() as usize];
-                    let read = file.read_at(0, &mut kept)?;
-                    fs::write(&real, &kept[..read])?;
-                }
-                Err(error) if error.kind() == io::ErrorKind::NotFound => fs::remove_file(&real)?,
-                Err(error) => return Err(error),
-            }
-            let stem = path.strip_suffix(LOG).unwrap_or(&path);
-            for index in INDEXES {
-                // Not every segment has every index.
-                let _ = fs::remove_file(self.directory.join(format!("{stem}{index}")));
-            }
-        }
-        Ok(())
-    }
-
-    /// Scans all logs, mirrors their changes, and returns what has changed since the last scan.
+    /// Scans all logs, and returns what has changed since the last scan.
     pub fn scan(&mut self) -> io::Result<Vec<LogDelta>> {
         let mut deltas = Vec::new();
         let directories = directories_in(&self.directory)?;
         let found = segments_in(&self.directory, &directories)?;
-        self.forget_logs(directories, &mut deltas)?;
-        self.forget_deleted_segments(&found, &mut deltas)?;
+        self.forget_logs(directories, &mut deltas);
+        self.forget_deleted_segments(&found, &mut deltas);
         for (partition, path) in found {
             let real = self.directory.join(&path);
             let now = fs::metadata(&real)?;
             let known = self.segments.get(&path).map(|segment| segment.inode);
             if known != Some(now.ino()) {
-                self.disk.create_dir(&partition.to_string())?;
-                let is_rewritten = known.is_some();
-                let mode = if is_rewritten { OpenMode::Truncate } else { OpenMode::Create };
-                let simulated = self.disk.open(&path, mode)?;
-                let length = simulated.len();
-                let segment = Segment { inode: now.ino(), simulated, length };
-                self.segments.insert(path.clone(), segment);
-                if is_rewritten {
+                let length = self.recovered.remove(&path).unwrap_or(0);
+                self.segments.insert(path.clone(), Segment { inode: now.ino(), length });
+                if known.is_some() {
                     deltas.push(LogDelta::Rewritten(partition.clone()));
                 }
             }
             let segment = self.segments.get_mut(&path).expect("the segment was just inserted");
             if now.len() < segment.length {
-                segment.simulated.set_len(now.len())?;
                 deltas.push(LogDelta::Truncated(partition, segment.length - now.len()));
             } else if now.len() > segment.length {
                 let mut new = vec![0; (now.len() - segment.length) as usize];
                 fs::File::open(&real)?.read_exact_at(&mut new, segment.length)?;
-                segment.simulated.write_at(segment.length, &new)?;
                 if !matches!(deltas.last(), Some(LogDelta::Rewritten(of)) if *of == partition) {
                     deltas.push(LogDelta::Appended(partition, new.into()));
                 }
             }
             segment.length = now.len();
         }
+        self.recovered.clear();
         Ok(deltas)
     }
 
-    /// Removes from the simulated disk the logs whose directories were deleted or replaced.
-    fn forget_logs(
-        &mut self,
-        directories: LogDirectories,
-        deltas: &mut Vec<LogDelta>,
-    ) -> io::Result<()> {
+    /// Forgets the logs whose directories were deleted or replaced.
+    fn forget_logs(&mut self, directories: LogDirectories, deltas: &mut Vec<LogDelta>) {
         let before = std::mem::replace(&mut self.directories, directories);
         for (partition, inode) in before {
             if self.directories.get(&partition) == Some(&inode) {
                 continue;
             }
             let dir = format!("{partition}/");
-            for path in self.segments.keys().filter(|path| path.starts_with(&dir)) {
-                self.disk.remove(path)?;
-            }
             self.segments.retain(|path, _| !path.starts_with(&dir));
             deltas.push(LogDelta::Deleted(partition));
         }
-        Ok(())
     }
 
-    /// Removes deleted segments from the simulated disk. If they were a log's first, its start offset has advanced.
+    /// Forgets deleted segments. If they were a log's first, its start offset has advanced.
     fn forget_deleted_segments(
         &mut self,
         found: &[(TopicPartition, String)],
         deltas: &mut Vec<LogDelta>,
-    ) -> io::Result<()> {
+    ) {
         let known: Vec<String> = self.segments.keys().cloned().collect();
         for path in known.into_iter().filter(|path| found.iter().all(|(_, it)| it != path)) {
             self.segments.remove(&path);
-            self.disk.remove(&path)?;
             let Some((log, _)) = path.split_once('/') else { continue };
             let first =
                 found.iter().find(|(_, it)| it.split_once('/').is_some_and(|it| it.0 == log));
@@ -234,12 +139,6 @@ impl Logs {
                 deltas.push(LogDelta::StartMoved(partition.clone(), base_of(first)));
             }
         }
-        Ok(())
-    }
-
-    /// Returns the partitions that have a directory, even if it has no segments.
-    pub fn partitions(&self) -> io::Result<Vec<TopicPartition>> {
-        Ok(directories_in(&self.directory)?.keys().cloned().collect())
     }
 
     /// Returns the start offset of a leader epoch, once this node has checkpointed it.
@@ -253,44 +152,13 @@ impl Logs {
         })
     }
 
-    /// Returns the error with which the simulated disk fails a write to this file, if any.
-    pub fn write_error(&self, path: &Path, length: usize) -> Option<io::Error> {
-        path.strip_prefix(&self.directory).ok()?;
-        // Probe for injected I/O errors with a write that changes nothing.
-        let tried = self.disk.open(FORMATTED, OpenMode::ReadWrite);
-        if let Err(error) = tried.and_then(|file| file.write_at(0, FORMATTED.as_bytes())) {
-            return Some(error);
-        }
-        let free = self.disk.space().ok()??.free;
-        (free < length as u64).then(|| io::ErrorKind::StorageFull.into())
-    }
-
-    /// Returns a segment's partition, and the base offset of the next segment if there is one.
-    pub fn segment(&self, path: &Path) -> Option<(TopicPartition, Option<Offset>)> {
-        let path = path.strip_prefix(&self.directory).ok()?.to_str()?;
+    /// Returns a segment's partition, and the base offset of the next segment if there is one; `None` for another file.
+    pub fn segment(&self, path: &str) -> Option<(TopicPartition, Option<Offset>)> {
+        self.segments.get(path)?;
         let (log, _) = path.split_once('/')?;
         let next = self.segments.keys().find(|other| other.as_str() > path);
         let next = next.filter(|next| next.split_once('/').is_some_and(|(of, _)| of == log));
         Some((TopicPartition::try_from(log.to_owned()).ok()?, next.map(|next| base_of(next))))
-    }
-
-    /// Returns a sync of this file's mirror; `None` if it is not a log segment. The sync also makes the directory entry
-    /// durable, as on ext4 and XFS.
-    pub fn sync(&self, path: &Path) -> Option<BoxFuture<'static, io::Result<()>>> {
-        let path = path.strip_prefix(&self.directory).ok()?.to_str()?;
-        if let Some(segment) = path.strip_suffix(CLEANED).filter(|path| path.ends_with(LOG)) {
-            let content = fs::read(self.directory.join(path)).ok()?;
-            self.cleaned.lock().insert(segment.to_owned(), content);
-        }
-        let content = self.segments.get(path)?.simulated.sync();
-        let (log, _) = path.split_once('/')?;
-        let name = self.disk.sync_dir(log);
-        let directory = self.disk.sync_dir("");
-        Some(Box::pin(async move {
-            content.await?;
-            name.await?;
-            directory.await
-        }))
     }
 }
 

@@ -10,17 +10,17 @@ use retrial_events::{BrokerEvent, Event};
 use retrial_history::NodeName;
 use retrial_kernel::{Hosts, MachineFiles, Observer, Program, Termination};
 use retrial_plan::Plan;
-use retrial_types::{BrokerId, node_id};
+use retrial_types::{BrokerId, SortedMap, TopicPartition, node_id};
 
 use super::{
     coordinator_logs::CoordinatorLogs,
-    logs::{Cleaned, Logs},
+    logs::Logs,
     metadata::Metadata,
     operator,
-    release::Release,
+    release::{Release, copy_formatted},
     requests::Requests,
     settings,
-    watch::{NodeObserver, Stderr},
+    watch::{NodeObserver, Seen, Stderr},
 };
 use crate::{
     cluster::{Exit, Machines, Placement, bootstrap},
@@ -52,7 +52,7 @@ struct Node {
     machines: Machines,
     metadata: Metadata,
     coordinator_logs: CoordinatorLogs,
-    cleaned: Cleaned,
+    seen: Arc<Lock<SortedMap<TopicPartition, Seen>>>,
 }
 
 /// Installs every broker and controller of the plan on its machine, without starting it. `defaults` holds the plan's
@@ -90,22 +90,23 @@ pub fn add_apache_kafka(
             machines: machines.clone(),
             metadata: metadata.clone(),
             coordinator_logs: Arc::clone(&coordinator_logs),
-            cleaned: Cleaned::default(),
+            seen: Arc::default(),
         });
         machines.add(
-            name,
+            name.clone(),
             Arc::new(move |env, start| {
                 let node = Arc::clone(&node);
                 Box::pin(async move { node.run(env, start).await })
             }),
         );
+        machines.mount_disk(&name, Some(settings::LOG_DIRECTORY));
     }
     Ok(Apache { plan: Arc::clone(plan), release, metadata, topics: Lock::default() })
 }
 
 impl Node {
     async fn run(&self, env: Env, start: u32) -> Exit {
-        let ended = match self.prepare(&env, start).await {
+        let ended = match self.prepare(start) {
             Ok((directory, files, logs)) => self.run_in(&env, start, directory, files, logs).await,
             Err(error) => Err(format!("it has no folder: {error}")),
         };
@@ -115,18 +116,17 @@ impl Node {
         Exit::Died
     }
 
-    async fn prepare(&self, env: &Env, start: u32) -> io::Result<(PathBuf, MachineFiles, Logs)> {
+    fn prepare(&self, start: u32) -> io::Result<(PathBuf, MachineFiles, Logs)> {
         let (directory, mut files) = self.directories.of_machine(&self.name)?;
         files.inherited.retain(|(name, _)| name == "PATH");
         fs::write(directory.join(PROPERTIES), &self.settings)?;
-        let lost_power = self.machines.lost_power(&self.name);
-        let disk = Arc::clone(&env.disk);
-        let formatted = self.release.formatted();
-        self.machines.set_log_directory(&self.name, directory.join(settings::LOG_DIRECTORY));
-        let cleaned = Arc::clone(&self.cleaned);
-        let logs =
-            Logs::open(&directory, &formatted, self.id.0, start, disk, cleaned, lost_power).await?;
-        Ok((directory, files, logs))
+        let logs = directory.join(settings::LOG_DIRECTORY);
+        // The disk is new, or was wiped.
+        if !logs.exists() {
+            copy_formatted(&self.release.formatted(), &logs, self.id.0, start)?;
+        }
+        self.machines.set_log_directory(&self.name, logs.clone());
+        Ok((directory, files, Logs::new(logs)))
     }
 
     /// Runs the JVM until it exits. Returns an error if it failed without being asked to shut down.
@@ -145,7 +145,7 @@ impl Node {
             directory,
             files,
             host: self.name.to_string(),
-            has_disk: true,
+            disk: self.machines.mounted_disk(&self.name),
         };
         let names = self.machines.names().into_iter().map(|name| name.to_string());
         let names = Arc::new(Hosts::new(names));
@@ -164,7 +164,7 @@ impl Node {
             requests: Lock::new(Requests::new(self.metadata.clone())),
             coordinator_logs: Arc::clone(&self.coordinator_logs),
             markers: Lock::default(),
-            seen: Lock::default(),
+            seen: Arc::clone(&self.seen),
             leading: Lock::default(),
             stderr: Lock::new(Stderr::default()),
         });

@@ -200,11 +200,8 @@ fn free_ports() -> io::Result<[u16; 4]> {
     Ok(ports)
 }
 
-/// Replaces a node's log directory with a copy of the formatted one. `start` is the machine's start count.
+/// Creates a node's log directory as a copy of the formatted one. `start` is the machine's start count.
 pub(super) fn copy_formatted(formatted: &Path, to: &Path, node: i32, start: u32) -> io::Result<()> {
-    if to.exists() {
-        fs::remove_dir_all(to)?;
-    }
     copy_directory(formatted, to)?;
     // The directory id is a UUID that must be unique, even across the node's earlier disks (KIP-858).
     let directory = format!("cmV0cmlhbC1kaXJl{:03}{:02}A", start % 1000, node % 100);

@@ -1,13 +1,7 @@
-//! Tests how a node's files are mirrored to and restored from its simulated disk, and what its traffic reveals. The
-//! tests write files as a JVM would.
+//! Tests what a node's files and its traffic reveal. The tests write files as a JVM would.
 #![allow(clippy::disallowed_methods, reason = "a JVM has real files")]
 
-use std::{
-    fs,
-    io::Write as _,
-    path::{Path, PathBuf},
-    sync::{Arc, LazyLock},
-};
+use std::{fs, io::Write as _, path::Path};
 
 use kafka_protocol::messages::{
     AlterPartitionRequest, AlterPartitionResponse, FetchRequest, FetchResponse,
@@ -15,7 +9,7 @@ use kafka_protocol::messages::{
     VoteResponse, alter_partition_request, alter_partition_response, fetch_response, vote_request,
     vote_response,
 };
-use retrial_env::{Address, Disk, Env};
+use retrial_env::Address;
 use retrial_events::{BrokerEvent, DecisionReason, Event, ReplicaChange};
 use retrial_protocol::batch::{BatchBuilder, BatchOptions, Compression, assign};
 use retrial_protocol::message::{encode_request, encode_response};
@@ -24,8 +18,9 @@ use retrial_types::{LeaderEpoch, Offset, Timestamp, TopicPartition};
 
 use super::{
     coordinator_logs::CoordinatorLog,
-    logs::{Cleaned, LogDelta, Logs},
+    logs::{LogDelta, Logs},
     metadata::Metadata,
+    release::copy_formatted,
     requests::{Observation, Requests},
 };
 
@@ -64,134 +59,73 @@ fn scanned(logs: &mut Logs) -> Vec<String> {
     described.collect()
 }
 
-/// Runs a machine with a formatted log directory. The program gets its directory and its start count.
-fn on_a_node<F: Future<Output = ()> + Send + 'static>(
-    starts: usize,
-    run: impl Fn(Arc<dyn Disk>, PathBuf, usize) -> F + Copy + Send + Sync + 'static,
-) {
+#[test]
+fn each_change_of_a_log_is_reported_once() {
+    let temporary = tempfile::tempdir().unwrap();
+    let directory = temporary.path();
+    fs::create_dir_all(directory.join("data/orders-0")).unwrap();
+    let mut logs = Logs::new(directory.join("data"));
+    let log = directory.join(LOG);
+    append(&log, &[batch(0), batch(1)].concat());
+    assert_eq!(scanned(&mut logs), ["orders-0 grown 2"]);
+    assert_eq!(scanned(&mut logs), [""; 0]);
+
+    fs::File::options().write(true).open(&log).unwrap().set_len(batch(0).len() as u64).unwrap();
+    assert_eq!(scanned(&mut logs), ["orders-0 cut"]);
+
+    // Compaction replaces the file.
+    let cleaned = directory.join("cleaned");
+    append(&cleaned, &batch(1));
+    fs::rename(cleaned, &log).unwrap();
+    assert_eq!(scanned(&mut logs), ["orders-0 rewritten"]);
+
+    append(&directory.join("data/orders-0/00000000000000000002.log"), &batch(2));
+    assert_eq!(scanned(&mut logs), ["orders-0 grown 1"]);
+    fs::remove_file(&log).unwrap();
+    assert_eq!(scanned(&mut logs), ["orders-0 begins 2"]);
+
+    // The topic is deleted and recreated between two scans.
+    fs::rename(directory.join("data/orders-0"), directory.join("data/orders-0.1-delete")).unwrap();
+    fs::create_dir(directory.join("data/orders-0")).unwrap();
+    append(&log, &batch(0));
+    assert_eq!(scanned(&mut logs), ["orders-0 gone", "orders-0 grown 1"]);
+}
+
+#[test]
+fn what_a_node_appended_after_its_last_scan_is_reported_after_its_restart() {
+    let ran = World::run(1, WorldOptions::default(), |world| async move {
+        world.add_machine("b1", MachineOptions::default());
+        let (disk, directory) = (world.disk("b1"), tempfile::tempdir().unwrap());
+        let volume = disk.volume();
+        volume.adopt("orders-0", &volume.new_directory()).unwrap();
+        fs::create_dir(directory.path().join("orders-0")).unwrap();
+        for base in [0, 2] {
+            let path = format!("orders-0/{base:020}.log");
+            let content = [batch(base), batch(base + 1)].concat();
+            append(&directory.path().join(&path), &content);
+            volume.adopt(&path, &volume.new_file(content)).unwrap();
+        }
+        [1, 4].map(|recorded| {
+            let mut logs = Logs::new(directory.path().to_owned());
+            let has_more = logs.recover(&disk, &TopicPartition::new("orders", 0), Offset(recorded));
+            (has_more, scanned(&mut logs).join(", "))
+        })
+    });
+    let expected = [(true, "orders-0 grown 1, orders-0 grown 2"), (false, "")];
+    assert_eq!(ran.unwrap(), expected.map(|(has_more, found)| (has_more, found.to_owned())));
+}
+
+#[test]
+fn a_wiped_disk_is_formatted_with_another_id() {
     let directory = tempfile::tempdir().unwrap();
     let formatted = directory.path().join("formatted");
     fs::create_dir(&formatted).unwrap();
-    let path = directory.path().to_owned();
-    let ran = World::run(1, WorldOptions::default(), |world| async move {
-        world.add_machine("b1", MachineOptions::default());
-        for start in 0..starts {
-            let path = path.clone();
-            world.start("b1", move |env: Env| Box::pin(run(env.disk, path, start)));
-            world.wait_for_exit("b1").await;
-            world.power_loss("b1");
-        }
+    let ids = [1, 2].map(|start| {
+        let data = directory.path().join(start.to_string());
+        copy_formatted(&formatted, &data, 1, start).unwrap();
+        fs::read(data.join("meta.properties")).unwrap()
     });
-    ran.unwrap();
-}
-
-async fn open(disk: &Arc<dyn Disk>, directory: &Path, start: u32, lost_power: bool) -> Logs {
-    open_with(disk, directory, start, Cleaned::default(), lost_power).await
-}
-
-async fn open_with(
-    disk: &Arc<dyn Disk>,
-    directory: &Path,
-    start: u32,
-    cleaned: Cleaned,
-    lost_power: bool,
-) -> Logs {
-    let formatted = directory.join("formatted");
-    let logs = Logs::open(directory, &formatted, 1, start, Arc::clone(disk), cleaned, lost_power)
-        .await
-        .unwrap();
-    fs::create_dir_all(directory.join("data/orders-0")).unwrap();
-    logs
-}
-
-#[test]
-fn each_change_of_a_log_is_reported_once() {
-    on_a_node(1, |disk, directory, _| async move {
-        let mut logs = open(&disk, &directory, 1, false).await;
-        let log = directory.join(LOG);
-        append(&log, &[batch(0), batch(1)].concat());
-        assert_eq!(scanned(&mut logs), ["orders-0 grown 2"]);
-        assert_eq!(scanned(&mut logs), [""; 0]);
-
-        fs::File::options().write(true).open(&log).unwrap().set_len(batch(0).len() as u64).unwrap();
-        assert_eq!(scanned(&mut logs), ["orders-0 cut"]);
-
-        // Compaction replaces the file.
-        let cleaned = directory.join("cleaned");
-        append(&cleaned, &batch(1));
-        fs::rename(cleaned, &log).unwrap();
-        assert_eq!(scanned(&mut logs), ["orders-0 rewritten"]);
-
-        append(&directory.join("data/orders-0/00000000000000000002.log"), &batch(2));
-        assert_eq!(scanned(&mut logs), ["orders-0 grown 1"]);
-        fs::remove_file(&log).unwrap();
-        assert_eq!(scanned(&mut logs), ["orders-0 begins 2"]);
-
-        // The topic is deleted and recreated between two scans.
-        fs::rename(directory.join("data/orders-0"), directory.join("data/orders-0.1-delete"))
-            .unwrap();
-        fs::create_dir(directory.join("data/orders-0")).unwrap();
-        append(&log, &batch(0));
-        assert_eq!(scanned(&mut logs), ["orders-0 gone", "orders-0 grown 1"]);
-    });
-}
-
-#[test]
-fn a_power_loss_takes_what_was_not_synced() {
-    on_a_node(2, |disk, directory, start| async move {
-        let mut logs = open(&disk, &directory, 1, start > 0).await;
-        let log = directory.join(LOG);
-        if start == 0 {
-            append(&log, &batch(0));
-            logs.scan().unwrap();
-            logs.sync(&log).unwrap().await.unwrap();
-            append(&log, &vec![7; 1 << 20]);
-            logs.scan().unwrap();
-            return;
-        }
-        let kept = fs::read(&log).unwrap();
-        assert!(kept.starts_with(&batch(0)), "{} bytes", kept.len());
-        assert!(kept.len() < 1 << 20 || kept.contains(&0), "nothing was lost");
-    });
-}
-
-#[test]
-fn a_power_loss_undoes_neither_a_deletion_nor_a_compaction() {
-    static CLEANED: LazyLock<Cleaned> = LazyLock::new(Cleaned::default);
-    on_a_node(2, |disk, directory, start| async move {
-        let mut logs = open_with(&disk, &directory, 1, CLEANED.clone(), start > 0).await;
-        let first = directory.join(LOG);
-        let second = first.with_file_name("00000000000000000001.log");
-        if start > 0 {
-            assert_eq!(disk.list("orders-0").unwrap(), ["00000000000000000001.log"]);
-            assert_eq!(fs::read(&second).unwrap(), batch(2));
-            return;
-        }
-        append(&first, &batch(0));
-        append(&second, &[batch(1), batch(2)].concat());
-        logs.scan().unwrap();
-        logs.sync(&first).unwrap().await.unwrap();
-        logs.sync(&second).unwrap().await.unwrap();
-        fs::remove_file(&first).unwrap();
-        let cleaned = second.with_extension("log.cleaned");
-        append(&cleaned, &batch(2));
-        assert!(logs.sync(&cleaned).is_none());
-        fs::rename(&cleaned, &second).unwrap();
-    });
-}
-
-#[test]
-fn a_wiped_disk_is_formatted_again_with_another_id() {
-    on_a_node(1, |disk, directory, _| async move {
-        open(&disk, &directory, 1, false).await;
-        let ids = directory.join("data/meta.properties");
-        let before = fs::read(&ids).unwrap();
-        append(&directory.join(LOG), &batch(0));
-        disk.remove("meta.properties").unwrap();
-        open(&disk, &directory, 2, false).await;
-        assert!(!directory.join(LOG).exists());
-        assert_ne!(fs::read(&ids).unwrap(), before);
-    });
+    assert_ne!(ids[0], ids[1]);
 }
 
 /// Returns the requests of a node that has opened connection 1 to b2.

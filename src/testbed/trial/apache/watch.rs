@@ -1,13 +1,13 @@
 //! Observes one run of an Apache Kafka node: its output, traffic, syncs and logs.
 
-use std::{io, path::Path, sync::Arc};
+use std::{io, sync::Arc};
 
 use bytes::Bytes;
 use retrial_config::{BrokerConfig, ShareGroupConfig};
 use retrial_coordinator::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
-use retrial_env::{Address, BoxFuture, Lock};
+use retrial_env::{Address, Lock};
 use retrial_events::{BrokerEvent, Event, LogChange, ReplicaChange, TransactionPart, names_of};
-use retrial_history::{NodeName, ProgramEvent, TransactionOutcome, with_outcomes};
+use retrial_history::{BatchAt, NodeName, ProgramEvent, TransactionOutcome, with_outcomes};
 use retrial_kernel::{Hosts, Observer, Output, Writer};
 use retrial_metadata::{ConfigResource, METADATA_TOPIC};
 use retrial_protocol::batch::{Batch, Batches, EndTransactionMarker};
@@ -42,7 +42,8 @@ pub struct NodeObserver {
     pub markers: Lock<RejectedMarkers>,
     pub defaults: Arc<BrokerConfig>,
     pub shares: Lock<Shares>,
-    pub seen: Lock<SortedMap<TopicPartition, Seen>>,
+    /// Shared with the node's next run, which begins by taking it.
+    pub seen: Arc<Lock<SortedMap<TopicPartition, Seen>>>,
     pub leading: Lock<Leading>,
     pub stderr: Lock<Stderr>,
 }
@@ -101,17 +102,28 @@ impl NodeObserver {
 
     /// Records the contents of the node's logs after a restart.
     pub fn on_restart(&self) {
-        let partitions = match self.logs.lock().partitions() {
-            Ok(partitions) => partitions,
-            Err(error) => return self.on_escape(&format!("has logs that cannot be read: {error}")),
-        };
+        let before = std::mem::take(&mut *self.seen.lock());
+        let disk = self.machines.world.disk(&self.node);
+        // Other entries are plain files, or logs that are scheduled for deletion.
+        let names = disk.names("").into_iter();
+        let mut partitions: Vec<_> = names.flat_map(TopicPartition::try_from).collect();
+        partitions.sort();
         // A wiped disk has no metadata log.
-        self.metadata.truncate(&self.node, self.end(&TopicPartition::new(METADATA_TOPIC, 0)));
-        partitions.into_iter().for_each(|partition| self.on_recovery(partition, 0));
+        if !partitions.iter().any(is_metadata) {
+            self.metadata.truncate(&self.node, Offset(0));
+        }
+        for partition in partitions {
+            let recorded = before.get(&partition).map_or(Offset(0), |seen| seen.end);
+            let mut batches = contents(&disk, &partition);
+            if self.logs.lock().recover(&disk, &partition, recorded) {
+                let known = batches.iter().take_while(|batch| batch.base != recorded).count();
+                batches.truncate(known);
+            }
+            self.on_recovery(partition, batches, 0);
+        }
     }
 
-    fn on_recovery(&self, partition: TopicPartition, cut_bytes: u64) {
-        let batches = contents(&self.machines.world.disk(&self.node), &partition);
+    fn on_recovery(&self, partition: TopicPartition, batches: Vec<BatchAt>, cut_bytes: u64) {
         let end = batches.last().map_or(Offset(0), |batch| batch.last + 1);
         self.set_end(&partition, end);
         self.with(&partition, |seen| seen.start = None);
@@ -143,7 +155,8 @@ impl NodeObserver {
                 LogDelta::Truncated(partition, bytes)
                     if !self.with(&partition, |seen| seen.follows) =>
                 {
-                    self.on_recovery(partition, bytes);
+                    let batches = contents(&self.machines.world.disk(&self.node), &partition);
+                    self.on_recovery(partition, batches, bytes);
                 }
                 LogDelta::Truncated(partition, _) => {
                     let to = self.end(&partition);
@@ -247,7 +260,8 @@ impl NodeObserver {
 
     fn on_append(&self, partition: &TopicPartition, batches: Bytes) {
         let leads = self.metadata.leads(self.id, partition);
-        let mut end = Offset(0);
+        // A full disk may have taken only a part of a batch.
+        let mut end = self.with(partition, |seen| seen.end);
         for batch in Batches::new(batches.clone()).flatten() {
             let header = &batch.header;
             // A leader may not know that it has been deposed, and a follower may fetch batches that it once wrote
@@ -491,21 +505,14 @@ impl Observer for NodeObserver {
         self.on_observation(Observation::Share(ShareMessage::Closed(connection)));
     }
 
-    fn before_file_write(&self, file: &Path, length: usize) -> Option<io::Error> {
-        self.logs.lock().write_error(file, length)
-    }
-
-    fn on_fsync(&self, file: &Path) -> Option<BoxFuture<'static, io::Result<()>>> {
+    fn on_fsync(&self, file: &str) -> Option<Box<dyn FnOnce() + Send>> {
         self.scan_logs();
-        let sync = self.logs.lock().sync(file)?;
         let (partition, next) = self.logs.lock().segment(file)?;
         let upto = next.unwrap_or_else(|| self.with(&partition, |seen| seen.end));
         let machines = self.machines.clone();
         let node = self.node.clone();
-        Some(Box::pin(async move {
-            sync.await?;
+        Some(Box::new(move || {
             machines.record(&node, None, LogChange::Flushed { upto }.of(partition));
-            Ok(())
         }))
     }
 

@@ -4,6 +4,7 @@ use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use retrial_env::{BoxFuture, Env, Lock};
 use retrial_history::{EventId, EventKind, Loss, MachineEvent, NodeName, ProgramEvent, Recorder};
+use retrial_kernel::MachineDisk;
 use retrial_plan::{Command, Environment};
 use retrial_sim::{MachineOptions, World};
 use retrial_types::SortedMap;
@@ -66,21 +67,14 @@ struct Machine {
     /// The time after which a real program that was asked to shut down is killed.
     grace_period: Option<Duration>,
     deployment: Deployment,
-    /// True if the machine lost its power at its last stop.
-    lost_power: bool,
+    /// Ties its real files to its simulated disk; `None` if it has none, or no fault is aimed at them.
+    disk: Option<MachineDisk>,
     /// The program's operating system process, in real-time mode.
     process: Option<Handle>,
     /// Where Apache Kafka keeps its logs, in real files.
     log_directory: Option<PathBuf>,
     /// The names of the additional clients in its process, such as `billing/1+audit`.
     clients: Vec<NodeName>,
-}
-
-impl Machine {
-    fn end(&mut self, status: Status, loss: Loss) {
-        self.status = status;
-        self.lost_power = loss == Loss::Power;
-    }
 }
 
 /// The minimum delay before a supervisor restarts a program.
@@ -118,7 +112,7 @@ impl Machines {
             restart_after: None,
             grace_period: None,
             deployment: Deployment::default(),
-            lost_power: false,
+            disk: None,
             process: None,
             log_directory: None,
             clients: Vec::new(),
@@ -162,9 +156,14 @@ impl Machines {
         self.by_name.lock().get(node)?.log_directory.clone()
     }
 
-    /// True if the machine lost its power when it was last stopped.
-    pub(crate) fn lost_power(&self, node: &str) -> bool {
-        self.by_name.lock().get(node).is_some_and(|machine| machine.lost_power)
+    /// Puts the machine's real files on its simulated disk; see [`MachineDisk::new`].
+    pub(crate) fn mount_disk(&self, node: &str, mount_point: Option<&str>) {
+        let disk = MachineDisk::new(&self.world.disk(node), mount_point);
+        self.change(node, |machine| machine.disk = Some(disk));
+    }
+
+    pub(crate) fn mounted_disk(&self, node: &str) -> Option<MachineDisk> {
+        self.by_name.lock().get(node)?.disk.clone()
     }
 
     /// Records the operating system process that runs the machine's program.
@@ -312,7 +311,7 @@ impl Machines {
                 let expired = machines.record(&node, Some(asked), expired);
                 // It was meant to end, so neither its supervisor nor the heal phase restarts it.
                 let loss = Loss::Process;
-                machines.change(&node, |machine| machine.end(Status::Ended, loss));
+                machines.change(&node, |machine| machine.status = Status::Ended);
                 machines.world.kill(&node);
                 machines.record_of_all(&node, Some(expired), MachineEvent::Stopped { loss });
             }
@@ -353,7 +352,7 @@ impl Machines {
             Exit::Graceful | Exit::Failed => (Status::Ended, Loss::Nothing),
             Exit::Died => (Status::Down, Loss::Process),
         };
-        self.change(node, |machine| machine.end(status, loss));
+        self.change(node, |machine| machine.status = status);
         let stopped = self.record_of_all(node, None, MachineEvent::Stopped { loss });
         let supervised = self.by_name.lock().get(node).and_then(|machine| machine.restart_after);
         if let (Exit::Failed | Exit::Died, Some(time)) = (exit, supervised) {
@@ -373,13 +372,16 @@ impl Machines {
             return;
         }
         self.change(node, |machine| {
-            machine.end(Status::Down, loss);
+            machine.status = Status::Down;
             // Cancel any pending shutdown and restart.
             machine.is_shutting_down = false;
             machine.restarts = false;
         });
         match loss {
-            Loss::Power => self.world.power_loss(node),
+            Loss::Power => {
+                self.mounted_disk(node).inspect(MachineDisk::before_power_loss);
+                self.world.power_loss(node);
+            }
             Loss::Process | Loss::Nothing => self.world.kill(node),
         }
         self.record_of_all(node, cause, MachineEvent::Stopped { loss });

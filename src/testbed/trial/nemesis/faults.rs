@@ -144,6 +144,11 @@ impl Injection<'_> {
         let (kind, description) = fault.kind();
         for node in self.nemesis.resolve(node) {
             fault.apply(&self.nemesis.machines.world.disk(&node));
+            if let (DiskFault::Wiped, Some(disk)) =
+                (fault, self.nemesis.machines.mounted_disk(&node))
+            {
+                disk.after_wipe().expect("a machine's files can be removed");
+            }
             self.record(&node, kind, description.to_owned());
         }
     }

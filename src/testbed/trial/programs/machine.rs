@@ -20,6 +20,7 @@ use retrial_wire::{Content, Seen, Wire, Written};
 
 use super::{
     directories::TrialDirectories,
+    disk::is_disk_at_risk,
     effects::Effects,
     java::{add_jvm_option, switch_threads},
     own_files::own_files,
@@ -191,6 +192,9 @@ fn add(plan: &Plan, real: RealProgram) -> Result<(), String> {
         Box::pin(async move { real.run(env, start).await })
     });
     machines.add(node.clone(), program);
+    if !plan.run.real_time && is_disk_at_risk(plan, &node) {
+        machines.mount_disk(&node, None);
+    }
     machines.set_grace_period(&node, plan.grace_period(&node));
     Ok(())
 }
@@ -221,7 +225,7 @@ impl RealProgram {
             directory,
             files: MachineFiles { unlisted: own_files(&source), source: Some(source), ..files },
             host: self.node.to_string(),
-            has_disk: false,
+            disk: self.machines.mounted_disk(&self.node),
         };
         if real_time::starts_container(&program.file, &program.arguments) {
             if !self.in_real_time {

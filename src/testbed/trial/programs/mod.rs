@@ -4,6 +4,7 @@
 //! `retrial_effects` infers from its output which records it has processed.
 
 mod directories;
+mod disk;
 mod effects;
 pub mod java;
 mod machine;

@@ -17,6 +17,18 @@ pub(super) fn expand(plan: &Arc<Plan>, seed: u64, fork: Option<Fork>) -> Arc<Pla
     let Some(chaos) = &plan.chaos else { return Arc::clone(plan) };
     let mut expanded = Plan { chaos: None, ..(**plan).clone() };
     expanded.steps.extend(steps(chaos, seed, fork));
+    // A program's disk is simulated only if a step concerns it. That must not depend on which faults the seed picks, or
+    // a fork would change the past.
+    let nodes = chaos.nodes.iter().filter(|_| chaos.faults.contains(&ChaosFault::PowerLoss));
+    for node in nodes.filter(|node| plan.runs_program(&node.to_string())) {
+        let action = Action::HealDisk { node: node.clone() };
+        expanded.steps.push(Step {
+            id: None,
+            trigger: Trigger::At(Span::default()),
+            action,
+            say: None,
+        });
+    }
     Arc::new(expanded)
 }
 
