@@ -284,9 +284,11 @@ impl Sandbox {
         self.layout.source_path(path)
     }
 
-    /// True if the working directory is an overlay, and this path is in it.
+    /// True if the working directory is an overlay, and this path is below it. The directory itself is always the
+    /// machine's own.
     pub fn is_in_overlay(&self, path: &Path) -> bool {
-        self.layout.overlays.contains(&WORKDIR) && path.starts_with(WORKDIR)
+        self.layout.overlays.contains(&WORKDIR)
+            && path.parent().is_some_and(|it| it.starts_with(WORKDIR))
     }
 
     /// Returns the machine paths of the writable directories that are on a disk. The working directory comes first.
