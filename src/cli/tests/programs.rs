@@ -104,3 +104,41 @@ fn a_replay_names_the_binary_that_changed_and_the_first_call_that_differs() {
     assert_eq!(exit, Exit::NotDeterministic);
     assert_has(&out, &["main has changed", "first system call that differs", "4) \"two\\n\""]);
 }
+
+/// Counts its starts in a file that it syncs, and in one that it does not.
+const COUNTS_STARTS: &str = r#"
+    FILE *synced = fopen("synced", "a"), *unsynced = fopen("unsynced", "a");
+    printf("found %ld and %s\n", ftell(synced), ftell(unsynced) == ftell(synced) << 16 ? "all" : "less");
+    fputc('x', synced), fflush(synced);
+    if (fsync(fileno(synced))) perror("fsync");
+    fprintf(unsynced, "%65536s", ""), fflush(unsynced), fflush(stdout);
+    sleep(100);"#;
+
+#[test]
+fn steps_and_chaos_reach_the_files_of_a_program() {
+    let dir = tempfile::tempdir().unwrap();
+    let [file, _] = with_program(&dir, COUNTS_STARTS, "run.end = '5s'");
+    let steps = |first: &str, second: &str| {
+        format!(
+            "step = [{{ id = 'a', at = '2s', do = '{first}', node = 'p' }}, \
+             {{ at = '3s', do = '{second}', node = 'step:a' }}, {{ at = '4s', do = 'restart', node = 'p' }}]"
+        )
+    };
+    let chaos = "chaos = { faults = ['power-loss'], nodes = ['p'], every = '2s', for = '1s', until = '3s' }";
+    let head = text_of(file.as_ref());
+    let shows = |faults: &str, text: &str, seeds: u64| {
+        fs::write(&file, format!("{head}\n{faults}")).unwrap();
+        (1..=seeds).any(|seed| {
+            output_of(&["run", &file, "--logs", &format!("--seed={seed}")]).contains(text)
+        })
+    };
+    assert!(shows(&steps("crash", "heal-disk"), "found 1 and all", 1));
+    assert!(shows(&steps("crash", "failing-disk"), "fsync: Input/output error", 1));
+    assert!(!shows(&steps("crash", "wipe-disk"), "found 1", 1));
+    for faults in [&steps("power-loss", "heal-disk"), chaos] {
+        assert!(shows(faults, "found 1 and less", 20), "{faults}");
+        let (exit, _, err) = retrial(&["run", &file, "--real-time"]);
+        assert_eq!(exit, Exit::BadInput);
+        assert_has(&err, &["a power loss cannot reach its files"]);
+    }
+}
