@@ -10,7 +10,7 @@ use std::{
     time::{Duration, UNIX_EPOCH},
 };
 
-use crate::Program;
+use crate::{MachineFiles, Program};
 
 /// When every machine booted, in Unix seconds. It is the modification time of the files that a machine starts with.
 pub(crate) const BOOT_TIME: u64 = 1_766_361_600;
@@ -55,20 +55,6 @@ pub(crate) const INHERITED_VARIABLES: [(&str, &[&str]); 9] = [
     ("LD_LIBRARY_PATH", &[]),
     ("DOTNET_ROOT", &["dotnet"]),
 ];
-
-/// What a machine's file system is made of, besides [`Program::directory`].
-#[derive(Clone, Debug)]
-pub struct MachineFiles {
-    /// The host's directory for the machine's `/tmp`, home and the like. It is created if it is missing, and must not
-    /// be inside [`Program::directory`].
-    pub private: PathBuf,
-    /// The host's directory whose content the working directory starts with. It is never changed.
-    pub source: Option<PathBuf>,
-    /// The names in the source that a listing of the working directory omits. They can still be opened.
-    pub unlisted: Vec<OsString>,
-    /// Variables of the caller, such as `PATH`. The program gets as much of them as it needs.
-    pub inherited: Vec<(OsString, OsString)>,
-}
 
 impl MachineFiles {
     /// A machine without a source and without inherited variables.

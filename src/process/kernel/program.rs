@@ -4,7 +4,21 @@ use std::{ffi::OsString, path::PathBuf, time::Duration};
 
 use retrial_env::Address;
 
-use crate::{MachineDisk, MachineFiles};
+use crate::MachineDisk;
+
+/// What a machine's file system is made of, besides [`Program::directory`].
+#[derive(Clone, Debug)]
+pub struct MachineFiles {
+    /// The host's directory for the machine's `/tmp`, home and the like. It is created if it is missing, and must not
+    /// be inside [`Program::directory`].
+    pub private: PathBuf,
+    /// The host's directory whose content the working directory starts with. It is never changed.
+    pub source: Option<PathBuf>,
+    /// The names in the source that a listing of the working directory omits. They can still be opened.
+    pub unlisted: Vec<OsString>,
+    /// Variables of the caller, such as `PATH`. The program gets as much of them as it needs.
+    pub inherited: Vec<(OsString, OsString)>,
+}
 
 /// Enforces the limits on a program's output. Lines are limited too, because each becomes a history event.
 #[derive(Default)]

@@ -11,7 +11,7 @@ use std::{
 
 use landlock::{ABI, Access as _, AccessFs, AccessNet, Ruleset, RulesetAttr, RulesetError, Scope};
 
-use crate::launch::{c_string, check};
+use crate::ffi::{c_string, check};
 
 /// `LANDLOCK_CREATE_RULESET_VERSION` and `LANDLOCK_RULE_PATH_BENEATH`.
 const VERSION: libc::c_uint = 1;

@@ -34,7 +34,7 @@ impl Supervisor {
     /// one of the kernel's `ERESTART*` codes.
     ///
     /// # Errors
-    /// This and the methods of [`Held`] fail if the thread cannot be traced, for example because it has died.
+    /// This and the methods of its result fail if the thread cannot be traced, for example because it has died.
     pub fn hold(&self, call: &Syscall, process: Pid, result: Option<i64>) -> io::Result<Held> {
         ptrace(libc::PTRACE_SEIZE, call.thread, 0, 0)?;
         ptrace(libc::PTRACE_INTERRUPT, call.thread, 0, 0)?;

@@ -169,7 +169,8 @@ pub(crate) fn wait_for_exec(thread: Pid, process: Pid) -> io::Result<i32> {
             // SAFETY: the kernel writes the status into a live variable.
             match unsafe { libc::waitpid(id, &raw mut status, libc::__WALL | libc::WNOHANG) } {
                 -1 if id == process => return Err(io::Error::last_os_error()),
-                -1 | 0 => std::thread::yield_now(),
+                // SAFETY: the call has no arguments.
+                -1 | 0 => _ = unsafe { libc::sched_yield() },
                 _ if libc::WIFSTOPPED(status) => return Ok(status),
                 _ => return Err(io::Error::other(KILLED)),
             }

@@ -1,12 +1,12 @@
 //! Forks a child, sandboxes it, installs the seccomp filter and executes the program.
 
 use std::{
-    ffi::{CString, OsStr, OsString},
+    ffi::{CString, OsString},
     io,
     mem::MaybeUninit,
     os::{
         fd::{AsRawFd, BorrowedFd, OwnedFd, RawFd},
-        unix::{ffi::OsStrExt, net::UnixStream},
+        unix::net::UnixStream,
     },
     path::{Path, PathBuf},
     ptr,
@@ -23,6 +23,7 @@ use rustix::{
 use crate::{
     Filter, Pid, Root,
     confinement::Confinement,
+    ffi::{c_string, check},
     filter::{Instruction, REPORT_FD, REPORT_FLAGS},
     namespaces::{Failure, PreparedRoot},
 };
@@ -106,10 +107,6 @@ impl Pointers {
     }
 }
 
-pub(crate) fn c_string(text: &OsStr) -> io::Result<CString> {
-    CString::new(text.as_bytes()).map_err(io::Error::from)
-}
-
 impl Launch<'_> {
     /// Starts the process. Its first intercepted call is the `execve` of the program.
     pub(crate) fn start(&self) -> io::Result<Launched> {
@@ -152,12 +149,6 @@ impl Launch<'_> {
         })?;
         Ok(Launched { process, listener, is_aslr_disabled, pidfd: handle, output: output.into() })
     }
-}
-
-/// Converts a result of -1 to the current `errno`.
-pub(crate) fn check(result: libc::c_int) -> Result<(), i32> {
-    // SAFETY: the pointer is to this thread's `errno`.
-    if result == -1 { Err(unsafe { *libc::__errno_location() }) } else { Ok(()) }
 }
 
 impl Prepared {

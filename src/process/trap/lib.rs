@@ -14,19 +14,20 @@
 //!
 //! | module | contents |
 //! |---|---|
-//! | `supervisor` | receives intercepted calls and responds to them |
+//! | `supervisor`, `syscall` | receives intercepted calls and responds to them |
 //! | `launch` | fork, resource limits and exec |
 //! | `namespaces`, `confinement` | the program's own root directory and user; Landlock |
 //! | `filter` | compiles the seccomp BPF filter |
 //! | `restart` | runs a call with different arguments, using ptrace(2) |
 //! | `spawn`, `delivery` | creates processes and delivers signals, with the ids that the supervisor chooses |
-//! | `descriptors` | placeholders for emulated descriptors; file locks |
+//! | `placeholder`, `descriptors` | placeholders for emulated descriptors; file locks |
 //! | `image` | patches a process after `execve` |
 //! | `clock` | the replacements for the vDSO's functions |
 //! | `tsc` | the handler that emulates `rdtsc` |
 //! | `fast_path`, `noop` | the fast path, and its conditions for calls without side effects |
 //! | `pages` | the memory shared with the program |
 //! | `memory`, `registers` | access to a program's memory and registers |
+//! | `ffi` | C strings and `errno` |
 
 #![cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
 
@@ -35,6 +36,7 @@ mod confinement;
 mod delivery;
 mod descriptors;
 mod fast_path;
+mod ffi;
 mod filter;
 mod image;
 mod launch;
@@ -42,25 +44,29 @@ mod memory;
 mod namespaces;
 mod noop;
 mod pages;
+mod placeholder;
 mod registers;
 mod restart;
 mod spawn;
 mod supervisor;
+mod syscall;
 #[cfg(test)]
 mod tests;
 mod tsc;
 
 pub use clock::{ClockPage, MAX_CLOCK_SPIN};
 pub use confinement::has_landlock;
-pub use delivery::{Held, RawSiginfo};
-pub use descriptors::{FileLock, OPEN_FILES};
+pub use delivery::RawSiginfo;
+pub use descriptors::FileLock;
 pub use fast_path::ExternalFiles;
 pub use filter::{Filter, Rule};
 pub use launch::Launch;
 pub use namespaces::{Root, Step};
 pub use noop::{NoopCalls, NoopConditions};
+pub use placeholder::OPEN_FILES;
 pub use spawn::Spawned;
-pub use supervisor::{ExitStatus, Notification, Supervisor, Syscall};
+pub use supervisor::{ExitStatus, Notification, Supervisor};
+pub use syscall::Syscall;
 pub use tsc::{HAS_VIRTUAL_TSC, is_fault_query};
 
 /// A process or thread id of the host kernel.

@@ -11,7 +11,7 @@ use std::{
     ptr,
 };
 
-use crate::launch::{c_string, check};
+use crate::ffi::{c_string, check};
 
 /// One step in building a [`Root`]. Paths are those that the program will see, unless they are the host's.
 #[derive(Clone, Debug)]

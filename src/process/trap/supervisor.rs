@@ -9,31 +9,17 @@ use std::{
 };
 
 use crate::{
-    ClockPage, Launch, NoopCalls, NoopConditions, Pid, clock,
-    descriptors::{Placeholder, link},
+    ClockPage, Launch, NoopCalls, NoopConditions, Pid, Syscall, clock,
     fast_path::{CallSite, ExternalFiles, FastPaths},
     filter::DIVERTED,
     image,
     launch::{Launched, kill, open_pidfd},
     memory,
     pages::{PAGE, Pages, Slot},
+    placeholder::{Placeholder, link},
     registers::ptrace,
     tsc,
 };
-
-/// An intercepted system call. Its thread is suspended until the supervisor responds.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Syscall {
-    /// The calling thread.
-    pub thread: Pid,
-    /// The system call number, which depends on the architecture.
-    pub number: u32,
-    /// The raw arguments.
-    pub arguments: [u64; 6],
-    /// The address after the system call instruction.
-    return_address: u64,
-    pub(crate) id: u64,
-}
 
 /// An event in a supervised program.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
