@@ -401,9 +401,6 @@ impl Kernel {
             if notification.is_some() {
                 self.charge_noop_calls();
             }
-            if matches!(notification, Some(Notification::Syscall(_))) {
-                self.after_pass_through()?;
-            }
             match notification {
                 Some(Notification::Syscall(call)) if self.keeps_turn(&call) => {
                     self.handle_free_call(&call)?
@@ -437,6 +434,7 @@ impl Kernel {
     }
 
     fn handle_free_call(&mut self, call: &Syscall) -> io::Result<()> {
+        self.after_pass_through()?;
         let left = self.supervisor.free_calls().saturating_sub(1);
         self.supervisor.set_free_calls(left);
         if left == 0 {

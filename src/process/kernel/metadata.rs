@@ -321,6 +321,8 @@ impl Kernel {
         let kind = kind.map_or(libc::EXT4_SUPER_MAGIC, |(_, kind)| *kind) as u64;
         let blocks = MAX_DIRECTORY_BYTES / BLOCK;
         let free = self.disk.as_ref().and_then(|it| it.free(&path)).map_or(blocks, |it| it / BLOCK);
+        // The root directory takes a block.
+        let free = free.min(blocks - 1);
         let longest_name = 255;
         // `ST_VALID` says that the flags are filled in.
         let flags = 0x20 | if self.sandbox.is_writable(&path) { 0 } else { libc::ST_RDONLY };

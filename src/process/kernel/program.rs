@@ -128,7 +128,7 @@ pub trait Observer: Send + Sync {
     /// The program received these bytes.
     fn on_receive(&self, connection: u64, bytes: &[u8]);
 
-    /// The program is about to sync the file with this path on its simulated disk. Returns what to call if that succeeds.
+    /// The program is about to sync this path of its simulated disk. Returns what to call if that succeeds.
     fn on_fsync(&self, _file: &str) -> Option<Box<dyn FnOnce() + Send>> {
         None
     }

@@ -45,8 +45,8 @@ pub(crate) const REPORT_FD: i32 = 3;
 pub(crate) const REPORT_FLAGS: u32 =
     (libc::MSG_DONTROUTE | libc::MSG_CONFIRM | libc::MSG_CTRUNC | libc::MSG_WAITALL) as u32;
 
-/// The flags with which the supervisor maps the shared pages, by which the filter tells that call from a program's. Linux
-/// ignores the last two.
+/// The flags with which the supervisor maps the shared pages, by which the filter tells that call from a program's.
+/// Linux ignores the last two.
 pub(crate) const PAGES_FLAGS: u32 =
     (libc::MAP_SHARED | libc::MAP_DENYWRITE | libc::MAP_EXECUTABLE) as u32;
 

@@ -247,8 +247,8 @@ impl Kernel {
     /// msync(2) with `MS_SYNC`. Stores outside of its range stay unsynced.
     pub fn msync(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         let [start, length, flags, ..] = call.arguments;
-        let is_valid =
-            flags as i32 & !libc::MS_INVALIDATE == libc::MS_SYNC && start % PAGE as u64 == 0;
+        let is_valid = flags as i32 & !libc::MS_INVALIDATE == libc::MS_SYNC
+            && start.is_multiple_of(PAGE as u64);
         let end = start.checked_add(length).and_then(|it| it.checked_next_multiple_of(PAGE as u64));
         let (Some(Disk { files, .. }), Some(end), true) = (&self.disk, end, is_valid) else {
             return Ok(Outcome::PassThrough);
