@@ -190,7 +190,7 @@ impl Layout {
             Some(lower) => {
                 // A volatile overlay refuses a scratch directory that has been used before.
                 let work = work(program);
-                let _ = fs::remove_dir_all(&work);
+                remove_tree(&work)?;
                 fs::create_dir(&work)?;
                 let upper = program.directory.clone();
                 steps.list.push(Step::Overlay { lower, upper, work, path: WORKDIR.into() });

@@ -75,6 +75,8 @@ fn a_machine_keeps_its_writes_to_itself_and_across_restarts() {
         machine.run(&format!("for file in {files}; do echo new >> $file; done"));
         assert_eq!(machine.run(&format!("cat {files}")), format!("old\n{}", "new\n".repeat(7)));
         assert_eq!(machine.run("rm -r logs; mkdir logs; ls logs; cat ../lib/shared"), "shared\n");
+        machine.run("rmdir logs");
+        assert_eq!(machine.run("ls"), "", "a removal outlasts a restart");
         assert_eq!(fs::read_to_string(machine.source.join("logs/old")).unwrap(), "old\n");
         assert_eq!(Machine::new("a", 0o644).run("ls -A /tmp /dev/shm | wc -w"), "2\n");
     }
