@@ -123,7 +123,7 @@ guarantees! {
     /// Once all faults are repaired, the group becomes stable.
     GroupSettles: Group;
     /// No two replicas expose different records at the same offset, and their logs are identical at the end of the
-    /// trial.
+    /// trial. The scope `cluster` includes Kafka's internal topics.
     ReplicasAgree: Cluster Topic Partition;
     /// The group reads only below the high watermark, the records it read are still in the log at the end, and no
     /// offset returns two different records.
