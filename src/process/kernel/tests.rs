@@ -229,7 +229,7 @@ fn a_program_that_exceeds_a_limit_fails_with_a_message() {
     };
     assert!(failed("yes").contains("printed more than 16 MiB"));
     // This loop makes no system calls.
-    assert!(failed("while :; do :; done").contains("computed for 10 s"));
+    assert!(failed("while :; do :; done").contains("computed for 30 s"));
 }
 
 #[test]

@@ -13,8 +13,9 @@ pub(crate) const WATCHDOG_INTERVAL: Duration = Duration::from_secs(1);
 /// that cannot be scheduled before it yields.
 const MAX_BLOCKED_CHECKS: u32 = 3;
 
-/// The limit on CPU time between two intercepted calls. The whole simulation waits meanwhile.
-const MAX_TURN_CPU_TIME: Duration = Duration::from_secs(10);
+/// The limit on CPU time between two intercepted calls. The whole simulation waits meanwhile. Ordinary work can take
+/// more than 10 s, such as the garbage collections in CPython's `test_asyncio`.
+const MAX_TURN_CPU_TIME: Duration = Duration::from_secs(30);
 
 /// The limit on the real time of a passed-through call, such as a read from a slow disk.
 const MAX_CALL_TIME: Duration = Duration::from_secs(60);
@@ -46,7 +47,7 @@ impl Watchdog {
         let is_stuck =
             computed - since < WATCHDOG_INTERVAL && self.checks * WATCHDOG_INTERVAL > MAX_CALL_TIME;
         if is_stuck || computed - since > MAX_TURN_CPU_TIME {
-            return Err("it computed for 10 s, or waited for a minute, without a system call that is simulated".into());
+            return Err("it computed for 30 s, or waited for a minute, without a system call that is simulated".into());
         }
         Ok(())
     }
