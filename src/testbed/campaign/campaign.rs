@@ -5,9 +5,9 @@ use std::sync::Arc;
 use proptest::strategy::{BoxedStrategy, Strategy, ValueTree};
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
 use retrial_checker::CoverageGoal;
-use retrial_plan::{Guarantee, Plan};
+use retrial_plan::{Action, Exemption, Guarantee, Plan};
 
-use super::claims::holds;
+use super::claims::{except, holds};
 
 /// A family of plans, and the claim about them.
 #[allow(missing_docs)]
@@ -30,6 +30,10 @@ impl Campaign {
         let mut plan = tree.current();
         plan.name = format!("{}-{seed}", self.name);
         plan.run.seed = seed;
+        // A shutdown may coincide with a registration. Kafka then tolerates no power loss.
+        if plan.steps.iter().any(|step| matches!(step.action, Action::PowerLoss { .. })) {
+            except(&mut plan.expectations, Guarantee::ALL, &[Exemption::RegistrationInterrupted]);
+        }
         plan.expectations.insert(0, holds(Guarantee::ProtocolConformance, "cluster"));
         Arc::new(plan)
     }

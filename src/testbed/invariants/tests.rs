@@ -150,7 +150,11 @@ fn an_exemption_applies_within_its_scope_and_not_outside() {
 fn every_exemption_of_the_invariants_has_a_case() {
     let own = Exemption::ALL.iter().skip_while(|it| **it != Exemption::UncleanElection);
     // These cover only violations of guarantees, and have tests of their own.
-    let apart = [Exemption::UpgradeDuringRebalance, Exemption::BatchRenumbered];
+    let apart = [
+        Exemption::UpgradeDuringRebalance,
+        Exemption::BatchRenumbered,
+        Exemption::RegistrationInterrupted,
+    ];
     for exemption in own.filter(|it| !apart.contains(it)) {
         assert!(CASES.contains(&format!("\n{exemption}: ")), "{exemption}");
     }
@@ -209,6 +213,19 @@ fn a_late_batch_is_covered_only_if_the_next_transaction_has_its_partition_and_ep
         ("shop ends abort", "shop ends abort; shop crashes; shop boots; shop initialises till"),
     ];
     assert_covers_only(Exemption::LateTransactionRequest, "orders-0@0", history, &twins);
+}
+
+#[test]
+fn an_unclean_election_is_covered_only_if_a_replica_was_shut_down_while_it_registered() {
+    let history =
+        "REPLICAS; c registers b3; b3 ends; b2 recovers 1; c elects b2 unclean; b2 leads 1@1";
+    let twins = [
+        ("b3 ends", "b3 crashes"),
+        ("b3 ends", "c unfences b3; b3 ends"),
+        ("b3 ends", "b3 ends; c elects b1"),
+        ("c registers b3; b3 ends", "c registers b4; b4 ends"),
+    ];
+    assert_covers_only(Exemption::RegistrationInterrupted, "orders-0@1", history, &twins);
 }
 
 #[test]

@@ -95,6 +95,12 @@ exemptions! {
         scope: "one partition: the records of leader epochs before the election",
         source: "unclean.leader.election.enable=true; KIP-106"
     }
+    /// A broker was shut down while it registered, so its clean shutdown file lacked its new broker epoch. The controller
+    /// took that for an unclean shutdown, had no eligible replica left, and elected the last leader.
+    RegistrationInterrupted {
+        scope: "one partition: the losses of an unclean election after a replica was shut down between its registration and its unfencing",
+        source: "KIP-966; ClusterControlManager.registerBroker"
+    }
     /// At least min.insync.replicas replicas, or the only one, lost records to a power loss, a lying disk or a wiped one.
     ReplicasLostData {
         scope: "one partition: the records of leader epochs up to the loss",

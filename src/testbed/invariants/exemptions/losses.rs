@@ -1,10 +1,13 @@
 //! Lists the losses of committed records that Kafka permits. Whatever was read from these records, or stored in them,
 //! may differ from the final logs.
 
-use retrial_history::{Event, EventId, FaultKind, Loss, MachineEvent};
+use retrial_history::{
+    ClusterEvent, ElectionKind, Event, EventId, EventKind, FaultKind, Loss, MachineEvent,
+    PartitionChange,
+};
 use retrial_model::{Model, OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use retrial_plan::Exemption;
-use retrial_types::{Offset, TopicPartition};
+use retrial_types::{Offset, SortedSet, TopicPartition};
 
 use crate::replicas::{Invariant, METADATA, Replicas};
 use crate::violation::Violation;
@@ -38,6 +41,14 @@ impl<'a> Losses<'a> {
             let since = found.violation.why.first().map(|it| it.event).unwrap_or_default();
             let from = first.map_or(Offset(0), |record| record.offset);
             all.push(PermittedLoss { partition, from, since, exemption });
+            if exemption == Exemption::UncleanElection
+                && election_after_interrupted_registration(model, partition).is_some_and(
+                    |election| found.violation.why.iter().any(|it| it.event == election),
+                )
+            {
+                let exemption = Exemption::RegistrationInterrupted;
+                all.push(PermittedLoss { partition, from, since, exemption });
+            }
         }
         for damage in &model.damages {
             let Some((partition, _)) = damage.kind.log() else { continue };
@@ -72,12 +83,14 @@ impl<'a> Losses<'a> {
         let is_of_group = group.is_some();
         self.0.iter().filter_map(move |loss| {
             let is_later = violation.why.last().is_none_or(|last| last.event >= loss.since);
+            let of_coordinator = match loss.exemption {
+                Exemption::RegistrationInterrupted => loss.exemption,
+                _ => Exemption::CoordinatorStateLost,
+            };
             match loss.partition.topic.as_str() {
                 METADATA => is_later.then_some(Exemption::MetadataLost),
-                OFFSETS_TOPIC | SHARE_TOPIC => {
-                    (is_later && is_of_group).then_some(Exemption::CoordinatorStateLost)
-                }
-                TRANSACTIONS_TOPIC => is_later.then_some(Exemption::CoordinatorStateLost),
+                OFFSETS_TOPIC | SHARE_TOPIC => (is_later && is_of_group).then_some(of_coordinator),
+                TRANSACTIONS_TOPIC => is_later.then_some(of_coordinator),
                 _ => {
                     let mut records = violation.records.iter();
                     // Offset 0 also stands for the whole partition.
@@ -90,6 +103,45 @@ impl<'a> Losses<'a> {
             }
         })
     }
+}
+
+/// Returns the partition's first unclean election after one of its replicas was shut down while it registered, with no
+/// clean election or ISR expansion in between.
+fn election_after_interrupted_registration(
+    model: &Model<'_>,
+    partition: &TopicPartition,
+) -> Option<EventId> {
+    let mut registering = SortedSet::new();
+    let mut is_interrupted = false;
+    for event in &model.history.events {
+        match &event.kind {
+            EventKind::Cluster(ClusterEvent::BrokerRegistered { broker, .. }) => {
+                registering.insert(broker);
+            }
+            EventKind::Cluster(ClusterEvent::BrokerUnfenced { broker }) => {
+                registering.remove(&broker);
+            }
+            EventKind::Machine(MachineEvent::Stopped { loss }) => {
+                is_interrupted |= registering.remove(&&event.node)
+                    && *loss == Loss::Nothing
+                    && model.partitions.at(partition, event.id).replicas().contains(&event.node);
+            }
+            kind => match kind.partition_change().filter(|(of, _)| *of == partition) {
+                Some((_, PartitionChange::Elected { how: ElectionKind::Unclean, .. }))
+                    if is_interrupted =>
+                {
+                    return Some(event.id);
+                }
+                Some((
+                    _,
+                    PartitionChange::Elected { how: ElectionKind::Clean, .. }
+                    | PartitionChange::IsrExpanded { .. },
+                )) => is_interrupted = false,
+                _ => {}
+            },
+        }
+    }
+    None
 }
 
 fn loses_data(event: &Event) -> bool {
