@@ -2,7 +2,7 @@
 
 use retrial_diagnosis::{explain, with_root_cause};
 use retrial_guarantees::{Status, Unknown};
-use retrial_history::{FaultKind, History};
+use retrial_history::{EventId, EventKind, FaultKind, History, ProgramEvent};
 use retrial_invariants::{Invariant, Invariants, METADATA, Violation, above_high_watermark};
 use retrial_model::Model;
 use retrial_plan::{Exemption, Guarantee};
@@ -59,7 +59,11 @@ impl<'a> Checker<'a> {
         let Described { status, checked, excluded, violations } = described;
         assert_eq!(status == Status::Violated, !violations.is_empty(), "each anomaly is described");
         match status {
-            Status::Violated => Verdict::Violated { violations },
+            Status::Violated => {
+                let violations =
+                    violations.into_iter().map(|it| self.with_caveat(guarantee, of, it));
+                Verdict::Violated { violations: violations.collect() }
+            }
             Status::Unknown(why) => unknown(guarantee, of, why, &excluded),
             Status::Holds => Verdict::Holds {
                 examined: checked,
@@ -77,19 +81,34 @@ impl<'a> Checker<'a> {
             let is_exposed = self.model.is_program(of) && !self.model.injected.is_empty();
             return is_exposed.then_some(HIDDEN_IN_CLIENT);
         }
-        (guarantee.depends_on_processing() && self.may_have_lost_lines(of))
-            .then_some(HIDDEN_BY_KILL)
+        self.kill_of_printer(guarantee, of).map(|_| HIDDEN_BY_KILL)
     }
 
-    /// True if a member was killed whose effects are printed lines.
-    fn may_have_lost_lines(&self, group: &str) -> bool {
+    /// Adds the kill to the evidence of missing work, if that work may only have been hidden by it.
+    fn with_caveat(&self, guarantee: Guarantee, of: &str, violation: Violation) -> Violation {
+        let is_missing_work = matches!(&*violation.anomaly, "unseen" | "commit-ahead");
+        match self.kill_of_printer(guarantee, of).filter(|_| is_missing_work) {
+            Some(kill) => violation.because(kill, HIDDEN_BY_KILL),
+            None => violation,
+        }
+    }
+
+    /// Returns the first kill of a member, if the guarantee rests on its printed lines. SIGTERM kills too,
+    /// unless the program handles it.
+    fn kill_of_printer(&self, guarantee: Guarantee, group: &str) -> Option<EventId> {
         let model = &self.model;
-        let effects = model.history.setup.groups.get(group).map_or(&[][..], |it| &it.effects);
-        effects.iter().any(|effect| effect.is_printed)
-            && model.injected.iter().any(|(event, kind)| {
-                matches!(kind, FaultKind::ClientCrash | FaultKind::ClientPowerLoss)
-                    && model.is_member(group, &model.history.event(*event).node)
-            })
+        let effects = &model.history.setup.groups.get(group)?.effects;
+        if !guarantee.depends_on_processing() || !effects.iter().any(|effect| effect.is_printed) {
+            return None;
+        }
+        let faults = model.injected.iter().filter(|(_, kind)| {
+            matches!(kind, FaultKind::ClientCrash | FaultKind::ClientPowerLoss)
+        });
+        let stops = model.history.events.iter().filter(|event| {
+            matches!(event.kind, EventKind::Program(ProgramEvent::Terminating { .. }))
+        });
+        let kills = faults.map(|(event, _)| *event).chain(stops.map(|event| event.id));
+        kills.filter(|event| model.is_member(group, &model.history.event(*event).node)).min()
     }
 
     /// Checks a guarantee about the cluster's internal state. It reports a violated invariant even where an exemption

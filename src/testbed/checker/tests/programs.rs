@@ -222,7 +222,20 @@ const UNKNOWN: &str = "
     billing/1 processes 0
     log 0
     = holds billing effect-at-most-once
-    ! holds: 1 record checked under 1 client crash; effects are printed lines, and a kill can hide those still in a buffer";
+    ! holds: 1 record checked under 1 client crash; effects are printed lines, and a kill can hide those still in a buffer
+
+    # a kill can hide the line of a committed record
+    is-a-program
+    shop acks 0..1
+    billing/1 starts 0 committed
+    billing/1 polls 0..1
+    billing/1 processes 0
+    billing/1 commits 2
+    billing/1 crashes
+    log 0..1
+    = unseen billing effect-at-least-once
+    - ...
+    - effects are printed lines, and a kill can hide those still in a buffer";
 
 const CAUSES: &str = "
     # a commit passes a record
@@ -243,6 +256,7 @@ const CAUSES: &str = "
     = skipped-as-duplicate billing effect-at-least-once 0@1
     - billing/1 received orders-0@1
     - billing/1 crashed
+    - effects are printed lines, and a kill can hide those still in a buffer
     - billing/2 received orders-0@1 again, and did not work on it
     - billing/2 committed past orders-0@1
 
