@@ -319,7 +319,7 @@ impl Kernel {
             _ if ON_A_FILE.contains(&name) && self.is_host_fd(call.arguments[0]) => {
                 Ok(Outcome::PassThrough)
             }
-            Sysno::prlimit64 if call.arguments[1] as u32 == libc::RLIMIT_NOFILE as u32 => {
+            Sysno::prlimit64 if call.arguments[1] as u32 == libc::RLIMIT_NOFILE => {
                 self.prlimit_open_files(call)
             }
             Sysno::read | Sysno::readv => self.read(call),

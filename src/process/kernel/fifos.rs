@@ -74,7 +74,7 @@ impl Fifos {
 }
 
 impl Kernel {
-    /// Returns the metadata of the machine's FIFO that an open(2) of this canonical path would open, if any. `file` is
+    /// Returns the metadata of the FIFO that an open(2) of this canonical path would open, if any. `file` is
     /// what the lookup has found, if it has tried.
     pub fn fifo_at(
         &self,
@@ -83,7 +83,7 @@ impl Kernel {
         flags: u64,
     ) -> Option<fs::Metadata> {
         let opens_none = flags as i32 & (libc::O_PATH | libc::O_DIRECTORY | libc::O_EXCL) != 0;
-        if opens_none || !self.sandbox.is_writable(path) {
+        if opens_none || path.starts_with("/proc") {
             return None;
         }
         let found = file.unwrap_or_else(|| self.sandbox.open(path)).ok()?.metadata().ok()?;

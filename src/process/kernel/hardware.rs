@@ -105,6 +105,10 @@ impl Kernel {
             }
             Content::Real => {
                 if let Some(fifo) = self.fifo_at(&path, file, flags) {
+                    // A read-only mount does not protect a FIFO of the host.
+                    if !self.sandbox.is_writable(&path) {
+                        return Err(Errno(libc::EACCES));
+                    }
                     return self.open_fifo(&fifo, flags);
                 }
                 if writes {

@@ -190,7 +190,26 @@ pub(crate) fn remove_tree(path: &Path) -> io::Result<()> {
     if fs::remove_dir_all(path).is_ok() {
         return Ok(());
     }
-    fs::set_permissions(path, Permissions::from_mode(0o700))?;
-    fs::read_dir(path)?.try_for_each(|entry| remove_tree(&entry?.path()))?;
+    // The tree may be deeper than `PATH_MAX`, so each directory moves to the top before it is emptied.
+    let open_up = |directory: &Path| fs::set_permissions(directory, Permissions::from_mode(0o700));
+    let mut free_names = (0_u64..).map(|number| path.join(number.to_string()));
+    open_up(path)?;
+    while let Some(entry) = fs::read_dir(path)?.next().transpose()? {
+        let top = entry.path();
+        if !entry.file_type()?.is_dir() {
+            fs::remove_file(top)?;
+            continue;
+        }
+        open_up(&top)?;
+        for entry in fs::read_dir(&top)? {
+            let entry = entry?;
+            if entry.file_type()?.is_dir() {
+                open_up(&entry.path())?;
+            }
+            let name = free_names.find(|name| name.symlink_metadata().is_err());
+            fs::rename(entry.path(), name.expect("the numbers do not run out"))?;
+        }
+        fs::remove_dir(top)?;
+    }
     fs::remove_dir(path)
 }

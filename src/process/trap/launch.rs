@@ -313,7 +313,8 @@ fn take_listener(socket: &UnixStream, root: Option<&Root>) -> io::Result<(OwnedF
         if let Some(step) = root.zip(step).and_then(|(root, step)| root.steps.get(step)) {
             return Err(io::Error::other(format!("its root cannot be built: {step:?}: {error}")));
         }
-        let needed = "Linux 5.19, and a container that allows it";
+        let needed =
+            "Linux 5.19, a container that allows it, and a stack limit (ulimit -Hs) of 8 MiB";
         return Err(io::Error::other(format!(
             "its system calls cannot be intercepted ({error}): this needs {needed}"
         )));

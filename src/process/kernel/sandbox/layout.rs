@@ -137,7 +137,10 @@ impl Layout {
         let needed = tools.needed.iter().filter_map(|path| {
             let mount = writable[1..].iter().find(|mount| path.starts_with(&mount.path))?;
             let name = path.strip_prefix(&mount.path).ok()?.iter().next()?;
-            (name != "..").then(|| mount.path.join(name)).filter(|entry| entry.exists())
+            // A path that the host lacks is one that the program is going to create, or a wildcard of a class path.
+            let exists =
+                path.exists() || path.ends_with("*") && path.parent().is_some_and(Path::exists);
+            (name != ".." && exists).then(|| mount.path.join(name))
         });
         let mut borrowed: BTreeSet<PathBuf> = needed.collect();
         borrowed = borrowed.into_iter().take(MAX_BORROWED).collect();

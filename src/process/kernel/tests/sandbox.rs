@@ -95,6 +95,23 @@ fn everything_else_is_read_only() {
 }
 
 #[test]
+fn a_fifo_of_the_host_cannot_be_opened() {
+    let machine = Machine::new("a", 0o644);
+    let fifo = machine.host.path().join("fifo");
+    assert!(Command::new("mkfifo").arg(&fifo).status().unwrap().success());
+    let fifo = fifo.display();
+    let script = format!("test -p {fifo}; (: <> {fifo}) 2> /dev/null || echo refused");
+    assert_eq!(machine.run(&script), "refused\n");
+}
+
+#[test]
+fn a_program_creates_a_path_in_tmp_whose_parent_the_host_has() {
+    let other = tempfile::tempdir_in("/tmp").unwrap();
+    Machine::new("a", 0o644).run(&format!("mkdir -p {}/state", other.path().display()));
+    assert!(!other.path().join("state").exists());
+}
+
+#[test]
 fn a_machine_looks_the_same_from_any_checkout() {
     let script = "id; umask; pwd -P; env; ls -lai --full-time . logs .. ../lib /tmp ~ /dev /proc /proc/self/fd/
         stat / /usr /etc/passwd; stat -f . /usr; cat /proc/self/maps; readlink -f /proc/self /dev/stdout; ls /proc/self/
