@@ -8,6 +8,7 @@ use retrial_types::TopicPartition;
 
 /// An action at a random time, optionally followed by a second one.
 #[derive(Clone, Debug)]
+#[allow(clippy::large_enum_variant, reason = "a plan has only a few")]
 pub(super) enum GeneratedAction {
     /// The action alone.
     Once(Action),

@@ -99,6 +99,31 @@ fn a_poll_has_the_records_at_its_position() {
 }
 
 #[test]
+fn a_decided_transaction_is_completed() {
+    check_cases(
+        "
+        # a trial stalls, and a coordinator has not completed the transaction that it decided
+        shop initialises till
+        shop acks 0
+        b1 decides till commit requested
+        trial heals
+        wait 60000
+        shop cannot-initialise till TimeoutException
+        still shop has not sent everything
+        log 0
+        = transaction-not-ended cluster protocol-conformance
+        A call may time out during a fault, and a coordinator that stops may leave its completion unreported.
+        * trial heals; wait 60000 => wait 60000; trial heals
+        = holds cluster protocol-conformance
+        * TimeoutException => ProducerFencedException
+        = holds cluster protocol-conformance
+        * trial heals => b1 completes till commit; trial heals
+        = holds cluster protocol-conformance
+        ",
+    );
+}
+
+#[test]
 fn unexplained_anomalies_are_attributed_to_their_component() {
     check_cases(
         "
@@ -170,24 +195,6 @@ fn unexplained_anomalies_are_attributed_to_their_component() {
         log 0
         = transaction-not-ended cluster protocol-conformance
         * still => b1 gets-marker till orders-0; still
-        = holds cluster protocol-conformance
-
-        # a trial stalls, and a coordinator has not completed the transaction that it decided
-        shop initialises till
-        shop acks 0
-        b1 decides till commit requested
-        trial heals
-        wait 60000
-        shop cannot-initialise till TimeoutException
-        still shop has not sent everything
-        log 0
-        = transaction-not-ended cluster protocol-conformance
-        A call may time out during a fault, and a coordinator that stops may leave its completion unreported.
-        * trial heals; wait 60000 => wait 60000; trial heals
-        = holds cluster protocol-conformance
-        * TimeoutException => ProducerFencedException
-        = holds cluster protocol-conformance
-        * trial heals => b1 completes till commit; trial heals
         = holds cluster protocol-conformance
 
         # a member exceeds max.poll.interval.ms once
