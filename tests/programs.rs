@@ -167,7 +167,8 @@ fn a_program_that_never_starts_is_a_set_up_error_unless_a_fault_explains_it() {
 #[ignore = "needs Java"]
 fn a_jvm_can_write_temporary_files_and_their_path_is_not_recorded() {
     require("a JDK", environment::run(Command::new("javac").arg("-version")));
-    let script = "cd tmp && java -XX:TieredStopAtLevel=1 ../Temporary.java";
+    let script =
+        "mkdir elsewhere && cd elsewhere && java -XX:TieredStopAtLevel=1 ../Temporary.java";
     let trial = run(&[&format!("producers.shop.program=['sh', '-c', '{script}']")], 1);
     assert_eq!(outputs(&trial), ["created"]);
 }
@@ -236,22 +237,24 @@ fn wait_until(what: &str, is_so: impl Fn() -> bool) {
 #[test]
 #[ignore = "needs Linux 5.19 and ptrace"]
 fn no_process_of_a_program_outlives_a_killed_run() {
-    for (number, time) in ["run.real-time=false", "run.real-time=true"].into_iter().enumerate() {
-        // The child blocks in a system call that is not intercepted, so it never learns that the run has ended.
-        let pipe = format!("pipe-{}-{number}", std::process::id());
-        let program =
-            format!("producers.shop.program=['sh', '-c', 'mkfifo {pipe}; cat {pipe}; :']");
+    for (number, flag) in [None, Some("--real-time")].into_iter().enumerate() {
+        // The child makes no system call, so it never learns that the run has ended.
+        let name = format!("child-{}-{number}", std::process::id());
+        let program = format!(
+            "producers.shop.program=['sh', '-c', 'sh -c \"while :; do :; done\" {name}; :']"
+        );
         let mut retrial = Command::new(env!("CARGO_BIN_EXE_retrial"))
             .arg("run")
             .arg(file())
-            .args(["--set", time, "--set", &program])
+            .args(["--set", &program])
+            .args(flag)
             .stdout(Stdio::null())
             .spawn()
             .unwrap();
-        wait_until("the child began", || is_running(&pipe));
+        wait_until("the child began", || is_running(&name));
         retrial.kill().unwrap();
         retrial.wait().unwrap();
-        wait_until("the child ended", || !is_running(&pipe));
+        wait_until("the child ended", || !is_running(&name));
     }
 }
 
