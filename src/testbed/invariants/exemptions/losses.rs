@@ -132,11 +132,13 @@ fn election_after_interrupted_registration(
                 {
                     return Some(event.id);
                 }
-                Some((
-                    _,
-                    PartitionChange::Elected { how: ElectionKind::Clean, .. }
-                    | PartitionChange::IsrExpanded { .. },
-                )) => is_interrupted = false,
+                Some((_, PartitionChange::Elected { how: ElectionKind::Clean, .. })) => {
+                    is_interrupted = false
+                }
+                // An unclean election itself fills the empty ISR first.
+                Some((_, PartitionChange::IsrExpanded { was, .. })) => {
+                    is_interrupted &= was.is_empty()
+                }
                 _ => {}
             },
         }
