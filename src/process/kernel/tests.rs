@@ -250,7 +250,7 @@ except BlockingIOError:
     print(len(children), 'children')
 ",
     );
-    assert!(ran.printed.contains("99 children"), "{}", ran.printed);
+    assert!(ran.printed.contains("255 children"), "{}", ran.printed);
 }
 
 #[test]
