@@ -313,7 +313,7 @@ open('a', 'a').write('more')
 ages.append(age())
 with open('a') as file:
     print(ages, os.stat('a') == os.fstat(file.fileno()), os.stat('a').st_size)
-print(''.join(os.listdir()), shutil.disk_usage('.').free >> 30)
+print(''.join(os.listdir()), shutil.disk_usage('.').total >> 30)
 os.mkdir('many')
 for number in range(3000):
     open(f'many/{number}', 'w').close()
