@@ -18,7 +18,7 @@ use crate::{
 pub struct Spawned {
     /// The new process, which is running, or the host's error number.
     pub child: Result<Pid, i32>,
-    /// The parent's call, intercepted anew. The parent waits in it for its result.
+    /// The parent's call, intercepted again. The parent waits in it for its result.
     pub call: Syscall,
 }
 

@@ -103,8 +103,7 @@ impl CheckedSettings {
         let Some(text) = text_of(&entry.node) else { return true };
         if PERIODS.contains(&row.name) && text.trim().parse() == Ok(0_i64) {
             let message = format!("`{name}` cannot be 0 in a trial: expected at least 1");
-            let help =
-                "a timer with this period would fire forever, and virtual time would stand still";
+            let help = "a timer with this period would fire forever, and virtual time would stall";
             found.add(entry.node.place, message).help(help);
             return false;
         }
