@@ -1,8 +1,6 @@
 //! Checks that a trial stalls only for a reason: every simulated client has done its work by then, or has an exemption.
 
-use retrial_history::{
-    Event, EventId, Failure, Outcome, Phase, ProgramEvent, TransactionChange, TrialEvent,
-};
+use retrial_history::{Event, EventId, Failure, Outcome, ProgramEvent, TransactionChange};
 use retrial_model::{A_MINUTE, Model};
 use retrial_plan::Cause;
 use retrial_types::SortedMap;
@@ -97,10 +95,7 @@ pub(super) fn of_decisions(
         return;
     }
     let events = &model.history.events;
-    let is_heal =
-        |it: &&Event| matches!(it.kind.trial(), Some(TrialEvent::Phase { phase: Phase::Heal }));
-    let Some(heal) = events.iter().find(is_heal) else { return };
-    let changed = events.iter().rfind(|it| it.kind.partition_change().is_some()).unwrap_or(heal);
+    let Some(healed) = stuck::healed(model) else { return };
     let mut undone = SortedMap::new();
     for &event in &model.transactions.coordinated {
         match event.kind.transaction() {
@@ -110,7 +105,7 @@ pub(super) fn of_decisions(
         }
     }
     for (id, decision) in undone {
-        let due = decision.at.max(heal.at).max(changed.at) + A_MINUTE;
+        let due = decision.at.max(healed.at) + A_MINUTE;
         let mut later = events[events.partition_point(|it| it.at < due)..].iter();
         let Some(timeout) = later.find(|it| timed_out_id(model, it) == Some(id)) else { continue };
         let what = format!("the last transaction of {id} was decided, and never completed");

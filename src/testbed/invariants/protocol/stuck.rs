@@ -4,7 +4,7 @@
 //! The last two checks do not need the final logs, because the client that reads them back may hang in the same way.
 
 use retrial_history::{
-    ClientEvent, EventId, EventKind, GroupChange, MachineEvent, NodeName, Outcome, Phase,
+    ClientEvent, Event, EventId, EventKind, GroupChange, MachineEvent, NodeName, Outcome, Phase,
     ProgramEvent, TrialEvent,
 };
 use retrial_model::{A_MINUTE, Model};
@@ -97,15 +97,21 @@ pub(super) fn unprocessed(
     (!is_done).then_some(first)
 }
 
-/// Checks whether all of a producer's records since the heal phase have expired unsent, although earlier ones were
-/// acknowledged.
-fn stuck_producer(model: &Model<'_>, producer: &str) -> Option<Violation> {
+/// Returns the start of the heal phase, or the last change of a partition if that is later.
+pub(super) fn healed<'a>(model: &Model<'a>) -> Option<&'a Event> {
     let events = &model.history.events;
     let heal = events.iter().position(|event| {
         matches!(event.kind.trial(), Some(TrialEvent::Phase { phase: Phase::Heal }))
     })?;
     let changed = events[heal..].iter().rfind(|it| it.kind.partition_change().is_some());
-    let calm = changed.unwrap_or(&events[heal]);
+    Some(changed.unwrap_or(&events[heal]))
+}
+
+/// Checks whether all of a producer's records since the heal phase have expired unsent, although earlier ones were
+/// acknowledged.
+fn stuck_producer(model: &Model<'_>, producer: &str) -> Option<Violation> {
+    let events = &model.history.events;
+    let calm = healed(model)?;
     let mut failures = Vec::new();
     for event in events[calm.id.0 as usize..].iter().filter(|event| *event.node == *producer) {
         match &event.kind {
