@@ -60,8 +60,8 @@ impl<'a> Checker<'a> {
         assert_eq!(status == Status::Violated, !violations.is_empty(), "each anomaly is described");
         match status {
             Status::Violated => {
-                let violations =
-                    violations.into_iter().map(|it| self.with_caveat(guarantee, of, it));
+                let kill = self.kill_of_printer(guarantee, of);
+                let violations = violations.into_iter().map(|it| with_caveat(it, kill));
                 Verdict::Violated { violations: violations.collect() }
             }
             Status::Unknown(why) => unknown(guarantee, of, why, &excluded),
@@ -82,15 +82,6 @@ impl<'a> Checker<'a> {
             return is_exposed.then_some(HIDDEN_IN_CLIENT);
         }
         self.kill_of_printer(guarantee, of).map(|_| HIDDEN_BY_KILL)
-    }
-
-    /// Adds the kill to the evidence of missing work, if that work may only have been hidden by it.
-    fn with_caveat(&self, guarantee: Guarantee, of: &str, violation: Violation) -> Violation {
-        let is_missing_work = matches!(&*violation.anomaly, "unseen" | "commit-ahead");
-        match self.kill_of_printer(guarantee, of).filter(|_| is_missing_work) {
-            Some(kill) => violation.because(kill, HIDDEN_BY_KILL),
-            None => violation,
-        }
     }
 
     /// Returns the first kill of a member, if the guarantee rests on its printed lines. SIGTERM kills too,
@@ -167,5 +158,14 @@ impl<'a> Checker<'a> {
             _ => with_root_cause(model, invariants, of, violation),
         });
         Described { status, checked, excluded, violations: violations.collect() }
+    }
+}
+
+/// Adds the kill to the evidence of missing work, which it may only have hidden.
+fn with_caveat(violation: Violation, kill: Option<EventId>) -> Violation {
+    let is_missing_work = matches!(&*violation.anomaly, "unseen" | "commit-ahead");
+    match kill.filter(|_| is_missing_work) {
+        Some(kill) => violation.because(kill, HIDDEN_BY_KILL),
+        None => violation,
     }
 }
