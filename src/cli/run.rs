@@ -6,7 +6,8 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, bail};
 use retrial_checker::Trial;
 use retrial_report::{
-    BASE, RELEASE, Tally, closing, difference, logs, trial_page, variant_line, write_trace,
+    BASE, REAL_TIME, RELEASE, Tally, closing, difference, logs, trial_page, variant_line,
+    write_trace,
 };
 use retrial_scenario::Problems;
 use retrial_trial::Release;
@@ -80,7 +81,7 @@ type Prepared = (Vec<Loaded>, Vec<Case>);
 fn prepare(args: &Run, streams: &mut Streams) -> anyhow::Result<Result<Prepared, Vec<Problems>>> {
     let mut overrides = args.overrides.clone();
     if args.real_time {
-        overrides.push("run.real-time=true".to_owned());
+        overrides.push(REAL_TIME.to_owned());
     }
     overrides.extend(args.kafka.as_deref().map(prepare_release).transpose()?);
     let loaded = match scenarios::load(&args.paths, &overrides, streams)? {

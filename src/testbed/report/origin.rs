@@ -19,7 +19,7 @@ pub struct Origin {
 pub const RELEASE: &str = "run.apache-kafka=";
 
 /// The override that `--real-time` sets.
-const REAL_TIME: &str = "run.real-time=true";
+pub const REAL_TIME: &str = "run.real-time=true";
 
 impl Origin {
     /// Returns `retrial run FILE --seed 17 --variant acks-all --set producers.shop.config.acks=all`.
