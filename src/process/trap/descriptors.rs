@@ -25,17 +25,7 @@ impl Supervisor {
         number: Option<i32>,
         closes_on_exec: bool,
     ) -> io::Result<i32> {
-        let mut given = libc::seccomp_notif_addfd {
-            id: call.id,
-            flags: if number.is_some() { libc::SECCOMP_ADDFD_FLAG_SETFD as u32 } else { 0 },
-            srcfd: self.placeholder.socket.as_fd().as_raw_fd() as u32,
-            newfd: number.unwrap_or(0) as u32,
-            newfd_flags: if closes_on_exec { libc::O_CLOEXEC as u32 } else { 0 },
-        };
-        let request = libc::SECCOMP_IOCTL_NOTIF_ADDFD;
-        // SAFETY: the pointer is to a live struct of the type that this ioctl reads.
-        let number = unsafe { libc::ioctl(self.listener.as_raw_fd(), request, &raw mut given) };
-        if number < 0 { Err(io::Error::last_os_error()) } else { Ok(number) }
+        self.add_fd(call, self.placeholder.socket.as_fd(), number, closes_on_exec)
     }
 
     /// True if the process has a placeholder with this number.

@@ -144,8 +144,7 @@ impl Launch<'_> {
         drop(prepared);
         let (listener, is_aslr_disabled) = take_listener(&socket, self.root).inspect_err(|_| {
             kill(&handle);
-            // SAFETY: the status pointer may be null.
-            unsafe { libc::waitpid(process, ptr::null_mut(), 0) };
+            wait_for_exit(process);
         })?;
         Ok(Launched { process, listener, is_aslr_disabled, pidfd: handle, output: output.into() })
     }
@@ -338,4 +337,10 @@ pub(crate) fn open_pidfd(process: Pid) -> io::Result<OwnedFd> {
 /// Sends `SIGKILL`. Does nothing if the process has already exited.
 pub(crate) fn kill(process: &OwnedFd) {
     let _ = pidfd_send_signal(process, Signal::KILL);
+}
+
+/// Reaps a child that has exited or has been killed.
+pub(crate) fn wait_for_exit(process: Pid) {
+    // SAFETY: the status pointer may be null.
+    unsafe { libc::waitpid(process, ptr::null_mut(), 0) };
 }

@@ -13,7 +13,7 @@ use crate::{
     fast_path::{CallSite, ExternalFiles, FastPaths},
     filter::DIVERTED,
     image,
-    launch::{Launched, kill, open_pidfd},
+    launch::{Launched, kill, open_pidfd, wait_for_exit},
     memory,
     pages::{PAGE, Pages, Slot},
     placeholder::{Placeholder, link},
@@ -214,7 +214,8 @@ impl Supervisor {
     pub fn execve(&mut self, call: &Syscall, process: Pid, random: [u8; 16]) -> io::Result<bool> {
         // The shared pages cross `execve` in a descriptor whose `close` the filter allows.
         let spare = (3..self.first_virtual_fd).find(|number| link(process, *number).is_none());
-        let Some(spare) = spare.filter(|it| self.add_fd(call, self.pages.memory(), *it).is_ok())
+        let Some(spare) =
+            spare.filter(|it| self.add_fd(call, self.pages.memory(), Some(*it), false).is_ok())
         else {
             return self.complete(call, -i64::from(libc::EMFILE)).map(|()| false);
         };
@@ -244,21 +245,6 @@ impl Supervisor {
         Ok(true)
     }
 
-    /// Installs a descriptor in the caller under this number, without close-on-exec.
-    fn add_fd(&self, call: &Syscall, descriptor: BorrowedFd, number: i32) -> io::Result<()> {
-        let mut given = libc::seccomp_notif_addfd {
-            id: call.id,
-            flags: libc::SECCOMP_ADDFD_FLAG_SETFD as u32,
-            srcfd: descriptor.as_raw_fd() as u32,
-            newfd: number as u32,
-            newfd_flags: 0,
-        };
-        let request = libc::SECCOMP_IOCTL_NOTIF_ADDFD;
-        // SAFETY: the pointer is to a live struct of the type that this ioctl reads.
-        let number = unsafe { libc::ioctl(self.listener.as_raw_fd(), request, &raw mut given) };
-        if number < 0 { Err(io::Error::last_os_error()) } else { Ok(()) }
-    }
-
     /// Installs a descriptor in the caller under the lowest free number, and returns that number.
     pub fn install_fd(
         &self,
@@ -266,11 +252,22 @@ impl Supervisor {
         descriptor: BorrowedFd,
         closes_on_exec: bool,
     ) -> io::Result<i32> {
+        self.add_fd(call, descriptor, None, closes_on_exec)
+    }
+
+    /// Installs a descriptor in the caller under `number`, or else the lowest free one, and returns its number.
+    pub(crate) fn add_fd(
+        &self,
+        call: &Syscall,
+        descriptor: BorrowedFd,
+        number: Option<i32>,
+        closes_on_exec: bool,
+    ) -> io::Result<i32> {
         let mut given = libc::seccomp_notif_addfd {
             id: call.id,
-            flags: 0,
+            flags: if number.is_some() { libc::SECCOMP_ADDFD_FLAG_SETFD as u32 } else { 0 },
             srcfd: descriptor.as_raw_fd() as u32,
-            newfd: 0,
+            newfd: number.unwrap_or(0) as u32,
             newfd_flags: if closes_on_exec { libc::O_CLOEXEC as u32 } else { 0 },
         };
         let request = libc::SECCOMP_IOCTL_NOTIF_ADDFD;
@@ -403,10 +400,4 @@ impl Drop for Supervisor {
         self.processes.values().for_each(kill);
         self.processes.keys().chain(&self.zombies).copied().for_each(wait_for_exit);
     }
-}
-
-/// Reaps a child that has exited or has been killed.
-fn wait_for_exit(process: Pid) {
-    // SAFETY: the status pointer may be null.
-    unsafe { libc::waitpid(process, std::ptr::null_mut(), 0) };
 }
