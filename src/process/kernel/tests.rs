@@ -313,7 +313,7 @@ open('a', 'a').write('more')
 ages.append(age())
 with open('a') as file:
     print(ages, os.stat('a') == os.fstat(file.fileno()), os.stat('a').st_size)
-print(''.join(os.listdir()), shutil.disk_usage('.').total >> 30)
+print(''.join(os.listdir()), shutil.disk_usage('.').total >> 30, (2 << 30) - shutil.disk_usage('.').free)
 os.mkdir('many')
 for number in range(3000):
     open(f'many/{number}', 'w').close()
@@ -321,7 +321,7 @@ for entry in os.scandir('many'):
     os.remove(entry)
 os.rmdir('many')
 ";
-    assert_eq!(run_python(1, script).printed, "[3, 103, 0] True 5\nbedfca 2\n");
+    assert_eq!(run_python(1, script).printed, "[3, 103, 0] True 5\nbedfca 2 4096\n");
 }
 
 #[test]
