@@ -544,15 +544,18 @@ impl Kernel {
         for entry in Dir::read_from(&directory)? {
             let entry = entry?;
             let name = entry.file_name().to_bytes();
+            let at = position(name, end);
+            if at < from {
+                continue;
+            }
             let whole = normal_entry(&path, name);
             let is_missing =
                 area == Area::System && matches!(self.content(&whole), Content::Missing);
             if !is_missing && !self.sandbox.is_hidden(&whole) {
                 let inode = if area == Area::External { entry.ino() } else { first_inode(&whole) };
-                entries.push((position(name, end), inode, entry));
+                entries.push((at, inode, entry));
             }
         }
-        entries.retain(|(position, ..)| *position >= from);
         entries.sort_by_key(|(position, ..)| *position);
         let mut bytes = Vec::new();
         let mut next = end;
