@@ -8,7 +8,7 @@ use retrial_trap::{ExitStatus, Pid, Syscall};
 use crate::{
     descriptors::Object,
     errno::Errno,
-    kernel::{Kernel, On, Outcome, Process, Wait},
+    kernel::{Kernel, On, Outcome, Process, Thread, Wait},
     polling::Readiness,
     processes::{FIRST_PID, INIT_PID},
     signals::{self, Siginfo},
@@ -103,6 +103,11 @@ impl Kernel {
     /// Looks up a process, which may be a zombie, by its virtual pid.
     pub fn process_by_pid(&self, pid: i32) -> Result<&Process, Errno> {
         self.processes.iter().find(|process| process.virtual_pid == pid).ok_or(Errno(libc::ESRCH))
+    }
+
+    /// Looks up a thread by its virtual id.
+    pub fn thread_by_tid(&self, tid: i32) -> Result<&Thread, Errno> {
+        self.threads.iter().find(|thread| thread.virtual_tid == tid).ok_or(Errno(libc::ESRCH))
     }
 
     fn process_or_caller(&self, pid: u64) -> Result<&Process, Errno> {

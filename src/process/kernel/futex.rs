@@ -70,8 +70,7 @@ impl Kernel {
     pub fn get_robust_list(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         let [id, head, size, ..] = call.arguments;
         let id = if id as i32 == 0 { self.thread().virtual_tid } else { id as i32 };
-        let thread = self.threads.iter().find(|thread| thread.virtual_tid == id);
-        self.write_words(head, &[thread.ok_or(Errno(libc::ESRCH))?.robust_list])?;
+        self.write_words(head, &[self.thread_by_tid(id)?.robust_list])?;
         self.write_words(size, &[ROBUST_HEAD_BYTES])?;
         Ok(Outcome::Return(0))
     }

@@ -106,8 +106,7 @@ impl Kernel {
     /// prlimit(2) for the `RLIMIT_NOFILE` of a process of the machine, given by its virtual pid.
     pub fn prlimit_open_files(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         let [target, _, new, old, ..] = call.arguments;
-        let thread = self.threads.iter().find(|thread| thread.virtual_tid == target as i32);
-        let process = thread.ok_or(Errno(libc::ESRCH))?.process;
+        let process = self.thread_by_tid(target as i32)?.process;
         let (soft, hard) = files::open_files_limit(process);
         if new != 0 {
             let [current, maximum] = self.read_words(new)?;

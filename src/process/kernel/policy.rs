@@ -338,8 +338,7 @@ impl Kernel {
     /// Fails with `ESRCH` unless this is 0, for the caller, or the id of one of the machine's threads.
     fn find_task(&self, id: u64) -> Result<(), Errno> {
         let id = id as i32;
-        let exists = id == 0 || self.threads.iter().any(|thread| thread.virtual_tid == id);
-        if exists { Ok(()) } else { Err(Errno(libc::ESRCH)) }
+        if id == 0 { Ok(()) } else { self.thread_by_tid(id).map(drop) }
     }
 
     /// Passes a call through unless it names another user or group than the machine's, which an ordinary user may not.

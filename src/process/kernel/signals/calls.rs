@@ -126,7 +126,7 @@ impl Kernel {
 
     /// Returns the process that a pid names. Linux also accepts the id of any of its threads.
     fn signalled_process(&self, target: i32) -> Result<Pid, Errno> {
-        let thread = self.threads.iter().find(|thread| thread.virtual_tid == target);
+        let thread = self.thread_by_tid(target).ok();
         let process = self.process_by_pid(target).map(|process| process.id);
         let missing = if target == INIT_PID { libc::EPERM } else { libc::ESRCH };
         process.ok().or(thread.map(|thread| thread.process)).ok_or(Errno(missing))
