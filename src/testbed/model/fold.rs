@@ -35,12 +35,13 @@ impl<'a> Model<'a> {
         let groups = history.setup.groups.iter();
         let members = groups
             .clone()
-            .flat_map(|(name, it)| it.members.iter().map(move |member| (&**member, &**name)));
+            .flat_map(|(name, it)| it.members.iter().map(move |member| (&**member, name)));
         let shares =
             groups.filter_map(|(name, it)| Some((&**name, ShareGroup::new(it.delivery_limit?))));
         Model {
             history,
             timelines,
+            indexes: Default::default(),
             sent: HashMap::default(),
             ended: HashMap::default(),
             send_ends: Vec::new(),
@@ -66,6 +67,7 @@ impl<'a> Model<'a> {
             shares: shares.collect(),
             share_loads: SortedMap::new(),
             uncertainties: Vec::new(),
+            phases: Vec::new(),
             steps: Vec::new(),
             injected: Vec::new(),
             faults: Vec::new(),
@@ -130,7 +132,12 @@ impl<'a> Model<'a> {
 
     fn apply_to_trial(&mut self, event: &'a Event, change: &TrialEvent) {
         match change {
-            TrialEvent::Phase { phase: Phase::Check } => self.read_back = event.id,
+            TrialEvent::Phase { phase } => {
+                self.phases.push((*phase, event));
+                if *phase == Phase::Check {
+                    self.read_back = event.id;
+                }
+            }
             TrialEvent::Step { .. } => self.steps.push(event),
             TrialEvent::Stalled { .. } => self.stalled = Some(event.id),
             TrialEvent::NoProgress { .. } => _ = self.aborted_by.get_or_insert(event),

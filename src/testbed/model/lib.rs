@@ -15,6 +15,7 @@
 //! | `transactions` | transactions as their programs ran them, and the batches that leaders appended |
 //! | `compaction`, `damage` | the records that compaction may remove, and log corruption |
 //! | `clients` | the names of clients that share a process |
+//! | `index` | the events of one machine, partition, topic or group in a range |
 //! | `queries` | queries that combine several tables |
 
 mod clients;
@@ -24,6 +25,7 @@ mod damage;
 mod effective_ownership;
 mod fold;
 mod groups;
+mod index;
 mod model;
 mod ownership;
 mod queries;
@@ -38,6 +40,7 @@ pub use consumption::{Entry, SeenRecord};
 pub use damage::{damage_before, is_stopped_by_damage};
 pub use effective_ownership::{EffectiveOwnership, withdrawal};
 pub use groups::{Commit, CommitCall, Join, OffsetWrite, first_after};
+pub use index::Events;
 pub use model::{A_MINUTE, Model};
 pub use ownership::{Ownership, changes_ownerships, ends_ownership};
 pub use queries::{HiddenWork, MissingFinalState};

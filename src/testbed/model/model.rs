@@ -1,9 +1,9 @@
 //! Defines the tables of a finished history.
 
-use std::{cell::OnceCell, ops::Deref};
+use std::{cell::OnceCell, ops::Deref, sync::Arc};
 
 use retrial_history::{
-    Event, EventId, FaultKind, History, NodeName, RecordId, TransactionOutcomes,
+    Event, EventId, FaultKind, History, NodeName, Phase, RecordId, TransactionOutcomes,
 };
 use retrial_types::{Offset, SortedMap, SortedSet, TopicPartition};
 use rustc_hash::{FxHashMap as HashMap, FxHashSet as HashSet};
@@ -13,7 +13,7 @@ use crate::records::{Acked, FinalLog, Likeness};
 use crate::{
     consumption::Consumption, effective_ownership::EffectiveOwnerships, shares::ShareGroup,
 };
-use crate::{timelines::Timelines, transactions::Transactions};
+use crate::{index::Indexes, timelines::Timelines, transactions::Transactions};
 
 /// In nanoseconds. The runner waits at least this long for a stalled trial before it moves on.
 pub const A_MINUTE: u64 = 60_000_000_000;
@@ -26,6 +26,7 @@ pub struct Model<'a> {
     /// The history that the tables are about.
     pub history: &'a History,
     pub(crate) timelines: Timelines,
+    pub(crate) indexes: Indexes,
 
     /// The event at which each attempt at a record was sent.
     pub sent: HashMap<&'a RecordId, EventId>,
@@ -52,7 +53,7 @@ pub struct Model<'a> {
 
     /// Deliveries, processing and effects of each record.
     pub consumption: Consumption<'a>,
-    pub(crate) group_of: SortedMap<&'a str, &'a str>,
+    pub(crate) group_of: SortedMap<&'a str, &'a Arc<str>>,
     pub(crate) group_logs: SortedMap<&'a str, GroupLog<'a>>,
     pub(crate) no_group: GroupLog<'a>,
     /// The intervals in which each member effectively owned a partition.
@@ -73,6 +74,8 @@ pub struct Model<'a> {
     pub share_loads: ByGroup<'a, Vec<&'a Event>>,
     pub(crate) uncertainties: Vec<&'a Event>,
 
+    /// The start of each phase.
+    pub(crate) phases: Vec<(Phase, &'a Event)>,
     /// The steps that fired.
     pub steps: Vec<&'a Event>,
     /// Every fault that took effect. A step may find its machine already down.

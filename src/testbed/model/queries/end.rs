@@ -1,10 +1,10 @@
 //! Queries about faults, machines, and how the trial ended.
 
-use retrial_history::{Event, EventId, EventKind, FaultKind, MachineEvent, TrialEvent};
+use retrial_history::{Event, EventId, EventKind, FaultKind, MachineEvent, Phase, TrialEvent};
 use retrial_types::TopicPartition;
 
 use crate::clients::machine_of;
-use crate::model::Model;
+use crate::{model::Model, timelines::Timeline};
 
 /// The reason why the history lacks the final logs and offsets.
 #[derive(Clone, Copy, PartialEq, Debug)]
@@ -18,6 +18,19 @@ pub enum MissingFinalState<'a> {
 }
 
 impl<'a> Model<'a> {
+    /// Returns the event at which the phase began, if it did.
+    pub fn phase(&self, wanted: Phase) -> Option<&'a Event> {
+        self.phases.iter().find(|(phase, _)| *phase == wanted).map(|(_, event)| *event)
+    }
+
+    /// Returns the starts of a machine, in order.
+    pub fn starts(&self, node: &str) -> impl DoubleEndedIterator<Item = EventId> {
+        let changes = self.machines.get(node).map_or(&[][..], Timeline::changes);
+        changes.iter().map(|(event, _)| *event).filter(|event| {
+            matches!(self.history.event(*event).kind.machine(), Some(MachineEvent::Started { .. }))
+        })
+    }
+
     /// Returns the first stop of the machine after the event.
     pub fn stop_after(&self, node: &str, from: EventId) -> Option<EventId> {
         self.stops(node).map(|(stop, _)| stop).find(|stop| *stop > from)
@@ -25,10 +38,9 @@ impl<'a> Model<'a> {
 
     /// True if the machine's process exists at the end.
     pub fn is_running(&self, node: &str) -> bool {
-        let stop = self.stops(node).next_back().map(|(stop, _)| stop.0 as usize + 1);
-        let later = self.history.events[stop.unwrap_or(0)..].iter();
+        let stop = self.stops(node).next_back().map(|(stop, _)| EventId(stop.0 + 1));
         // A fault may be injected into the links of a process that has ended.
-        later.filter(|event| *event.node == *node).any(|event| {
+        self.events_on(node, stop.unwrap_or_default()..).any(|event| {
             use MachineEvent::{Fault, Healed};
             !matches!(event.kind.machine(), Some(Fault { .. } | Healed { .. }))
         })

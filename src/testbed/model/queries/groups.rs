@@ -3,8 +3,7 @@
 use std::sync::Arc;
 
 use retrial_history::{
-    ClientEvent, Delivery, Event, EventId, EventKind, GroupChange, MachineEvent, RecordId,
-    TrialEvent,
+    ClientEvent, Delivery, Event, EventId, EventKind, GroupChange, RecordId, TrialEvent,
 };
 use retrial_types::{Offset, TopicPartition};
 
@@ -63,7 +62,7 @@ impl<'a> Model<'a> {
 
     /// Returns the group, or reader, whose member runs on the machine.
     pub fn group_of(&self, node: &str) -> Option<&'a str> {
-        self.group_of.get(node).copied()
+        self.group_of.get(node).map(|group| &***group)
     }
 
     /// True if the client shares its process with a member of the group, or is one.
@@ -130,10 +129,7 @@ impl<'a> Model<'a> {
     pub fn joined_or_started(&self, group: &str, member: &str, before: EventId) -> EventId {
         let mut joins = self.group(group).joins.iter().map(|join| join.event);
         let joined = joins.rfind(|it| it.id < before && *it.node == *member).map(|it| it.id);
-        let changes = self.machines.get(member).map_or(&[][..], |it| it.until(before));
-        let started = changes.iter().map(|(event, _)| *event).rfind(|event| {
-            matches!(self.history.event(*event).kind.machine(), Some(MachineEvent::Started { .. }))
-        });
+        let started = self.starts(member).rfind(|start| *start <= before);
         joined.max(started).unwrap_or_default()
     }
 

@@ -1,6 +1,10 @@
 //! A value that changes with the events of a history.
 
+use std::ops::RangeBounds;
+
 use retrial_history::EventId;
+
+use crate::index::within;
 
 /// An id after that of every event. `timeline.at(END)` is the latest value.
 pub const END: EventId = EventId(u32::MAX);
@@ -34,6 +38,11 @@ impl<T> Timeline<T> {
     /// Returns all changes, in order.
     pub fn changes(&self) -> &[(EventId, T)] {
         &self.0
+    }
+
+    /// Returns the changes in the range, in order.
+    pub fn during(&self, range: impl RangeBounds<EventId>) -> &[(EventId, T)] {
+        within(&self.0, range, |(event, _)| *event)
     }
 
     /// Returns the changes up to and including the event, in order.
