@@ -313,6 +313,19 @@ impl<'a> Transactions<'a> {
         Some(appended.rfind(|it| (it.batch.base.0..=it.batch.last.0).contains(&offset))?.event)
     }
 
+    /// Returns the leader's append of a batch that a replica stored at the event, even if it was replaced later.
+    pub fn origin_of(
+        &self,
+        partition: &TopicPartition,
+        batch: BatchAt,
+        stored: EventId,
+    ) -> Option<Append> {
+        let all = &self.appended.get(partition)?.all;
+        let mut earlier = all[..all.partition_point(|it| it.event <= stored)].iter();
+        // Compaction changes the checksum.
+        earlier.rfind(|it| (it.batch.base, it.batch.epoch) == (batch.base, batch.epoch)).copied()
+    }
+
     /// Returns the batches of the partition, without those that later leaders have replaced. Unlike the final log, it
     /// includes those that compaction has removed.
     pub fn uncompacted(&self, partition: &TopicPartition) -> &[Append] {

@@ -197,6 +197,24 @@ fn a_new_coordinator_loads_what_was_stored() {
         * b2 takes O => b2 takes O 7@0..1; b1 takes O
         * loads 1 => loads 1 7
         = holds cluster protocol-conformance
+
+        # a coordinator loads the start of the next transaction, which a later leader replaces
+        shop initialises till
+        shop acks 0
+        b1 takes O 7@0 7@1:commit 7@2
+        b2 copies O 0..2 0
+        b2 leads O 1@3
+        b2 loads 1 7
+        b3 writes O 2 2
+        = holds cluster protocol-conformance
+        Its own log decides, whatever its predecessor had.
+        * copies O 0..2 0; b2 leads O 1@3 => copies O 0..1 0; b2 leads O 1@2
+        * b3 writes O 2 2 =>
+        = transaction-not-ended cluster protocol-conformance
+        * b2 leads O 1@3 => b2 cuts O 3..2; b2 leads O 1@2
+        = transaction-not-ended cluster protocol-conformance
+        * b2 leads O 1@3 => b3 writes O 2 1; b2 cuts O 3..2; b2 copies O 2 1; b2 leads O 2@3
+        = transaction-not-ended cluster protocol-conformance
         ",
     );
 }

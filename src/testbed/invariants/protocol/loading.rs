@@ -6,8 +6,9 @@
 use std::sync::Arc;
 
 use retrial_history::{Event, GroupChange, LoadedOffsets, ReplicaChange};
-use retrial_model::{Append, Model, OFFSETS_TOPIC};
+use retrial_model::{Append, Model};
 use retrial_plan::Cause;
+use retrial_types::Offset;
 
 use super::violation::ProtocolViolations;
 use crate::violation::Violation;
@@ -88,7 +89,7 @@ fn reopened(
     offsets: &LoadedOffsets,
 ) -> Option<Violation> {
     let marker = offsets.open.iter().find_map(|producer| {
-        last_batch(model, load, *producer).filter(|batch| batch.marker().is_some())
+        last_batch(model, group, load, *producer).filter(|batch| batch.marker().is_some())
     })?;
     let what = format!(
         "{} loaded a transaction with offsets of {group} as open, although it has ended",
@@ -99,23 +100,27 @@ fn reopened(
     Some(violation.because(load.id, what))
 }
 
-/// Returns the producer's last batch in `__consumer_offsets`, if the coordinator had it when it began to lead.
-fn last_batch(model: &Model<'_>, load: &Event, producer: i64) -> Option<Append> {
+/// Returns the producer's last batch in the coordinator's own log, if it was there when the coordinator began to lead.
+/// Other replicas may have had more, and a later leader may replace it.
+fn last_batch(model: &Model<'_>, group: &str, load: &Event, producer: i64) -> Option<Append> {
+    let partition = model.offsets_partition(group);
     let before = model.history.events[..load.id.0 as usize].iter().rev();
-    let (partition, append) = before.clone().find_map(|event| {
-        let (partition, _) =
-            event.kind.log().filter(|(it, _)| it.topic.as_str() == OFFSETS_TOPIC)?;
-        let kept = model.transactions.uncompacted(partition);
-        let append = kept[kept.binary_search_by_key(&event.id, |it| it.event).ok()?];
-        (append.producer == producer).then_some((partition, append))
-    })?;
-    let own = before.filter(|event| event.node == load.node);
-    let start = own.clone().find_map(|event| match event.kind.replica()? {
-        (of, ReplicaChange::Leads { start, .. }) if of == partition => Some(*start),
-        _ => None,
-    })?;
-    let mut batches =
-        own.filter_map(|event| event.kind.log().filter(|(of, _)| *of == partition)?.1.batch());
-    let has_it = batches.find(|batch| batch.base <= append.batch.base)? == append.batch;
-    (has_it && append.batch.base < start).then_some(append)
+    let own = before.filter(|it| it.node == load.node && it.kind.partition() == Some(&partition));
+    // Going back in time, the batches from `end` on have been truncated since.
+    let mut end = Offset(i64::MAX);
+    let mut is_before_term = false;
+    for event in own {
+        if let Some((_, ReplicaChange::Leads { start, .. })) = event.kind.replica() {
+            end = end.min(*start);
+            is_before_term = true;
+        }
+        let batch = event.kind.log().and_then(|(_, change)| change.batch());
+        let Some(batch) = batch.filter(|batch| batch.base < end) else { continue };
+        end = batch.base;
+        let append = model.transactions.origin_of(&partition, batch, event.id)?;
+        if append.producer == producer {
+            return is_before_term.then_some(append);
+        }
+    }
+    None
 }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use retrial_history::{
     Event, EventId, EventKind, GroupChange, NodeName, PartitionChange, ReplicaChange,
 };
-use retrial_types::{SortedMap, partition_of_key};
+use retrial_types::{SortedMap, TopicPartition, partition_of_key};
 
 /// The topic in which coordinators keep groups and their offsets.
 pub const OFFSETS_TOPIC: &str = "__consumer_offsets";
@@ -55,6 +55,10 @@ impl Coordinators {
             }
             _ => {}
         }
+    }
+
+    pub(super) fn partition_of(&self, group: &str) -> TopicPartition {
+        TopicPartition::new(OFFSETS_TOPIC, partition_of_key(group, self.partitions))
     }
 
     /// True if another coordinator has a newer load of the group than this one.

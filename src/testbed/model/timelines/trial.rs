@@ -5,7 +5,7 @@ use std::sync::Arc;
 use retrial_history::{
     ClusterEvent, Event, EventId, EventKind, History, Loss, MachineEvent, NodeName, ReplicaChange,
 };
-use retrial_types::SortedMap;
+use retrial_types::{SortedMap, TopicPartition};
 
 use super::groups::{ConsumerTimeline, GroupTimeline};
 use super::{coordinators::Coordinators, partitions::PartitionTimelines, timeline::Timeline};
@@ -72,6 +72,11 @@ impl Timelines {
         assert_eq!(seen.last().map(|event| event.id), self.folded.1, "each event is folded once");
         rest.iter().for_each(|event| self.apply(event));
         self
+    }
+
+    /// Returns the partition of `__consumer_offsets` that stores the group.
+    pub fn offsets_partition(&self, group: &str) -> TopicPartition {
+        self.coordinators.partition_of(group)
     }
 
     /// Folds the next event of the history.
