@@ -364,12 +364,34 @@ impl<'a> Model<'a> {
         let timeline = self.partitions.at(partition, event.id);
         let created = timeline.created();
         let is_late = self.partitions.is_recreated(partition, timeline)
-            && self.sent.get(record).is_some_and(|sent| *sent < created)
-            && timeline.appended.until(event.id).iter().all(|(_, end)| offset >= *end);
+            && self.sent.get(record).is_some_and(|&sent| {
+                let mut appended = timeline.appended.until(event.id).iter();
+                sent < created && appended.all(|(_, end)| offset >= *end)
+                    || self.is_appended_by_stale_leader(partition, offset, sent, event.id)
+            });
         if is_late {
             self.late.insert(record, EventId(created.0 - 1));
         }
         is_late
+    }
+
+    /// True if only a leader of the deleted topic has appended at this offset between a send and its acknowledgement.
+    fn is_appended_by_stale_leader(
+        &self,
+        partition: &TopicPartition,
+        offset: Offset,
+        sent: EventId,
+        acked: EventId,
+    ) -> bool {
+        let appends_there = |event: &Event| {
+            matches!(event.kind.log(), Some((of, change @ LogChange::Appended { .. }))
+                if of == partition
+                    && change.batch().is_some_and(|it| (it.base..=it.last).contains(&offset)))
+        };
+        let stale = self.partitions.stale_between(sent, acked);
+        let meanwhile = self.history.events[sent.0 as usize..acked.0 as usize].iter();
+        stale.iter().any(|event| appends_there(self.history.event(*event)))
+            && meanwhile.filter(|it| appends_there(it)).all(|it| stale.contains(&it.id))
     }
 
     fn track_acked_key(&mut self, acked: &Acked<'a>) {

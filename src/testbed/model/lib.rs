@@ -48,6 +48,6 @@ pub use records::{Acked, FinalLog, Likeness};
 pub use shares::{RecordLock, ShareGroup};
 pub use timelines::{
     Assignment, BrokerState, END, MachineState, OFFSETS_TOPIC, PartitionTimeline, ReplicaLog,
-    TRANSACTIONS_TOPIC, Timeline, Timelines,
+    StaleReplicas, TRANSACTIONS_TOPIC, Timeline, Timelines,
 };
 pub use transactions::{Append, ReportedOutcome, Transaction, Transactions};

@@ -8,7 +8,7 @@
 //! c deletes orders            the topic
 //! c registers b1              `unfences` likewise
 //! c assigns b4,b2             other replicas, by a reassignment
-//! b1 leads 0@0                epoch 0 begins at 0 in its log
+//! b1 leads 0@0                epoch 0 begins at 0 in its log; with a trailing `deleted`, in the topic that was deleted
 //! b2 follows b1 0
 //! b1 writes 0..4 0            one batch per offset, in epoch 0; a trailing `=7` sets their checksum
 //! b2 copies 0..4 0
@@ -28,6 +28,8 @@
 //! trial checks                the end, after everything has healed
 //! trial finds-no-leader orders-0
 //! ```
+
+use std::sync::Arc;
 
 use retrial_history::{
     BatchAt, BrokerEvent, ClusterEvent, ElectionKind, FinalEvent, LogChange, MachineEvent,
@@ -78,7 +80,7 @@ impl Script {
                 self.isr = names(words[0]);
                 self.leader = self.isr.first().cloned();
                 let created = PartitionChange::Created {
-                    topic_id: "id".into(),
+                    topic_id: self.topic_id(&of, words),
                     replicas: names(words[0]),
                     leader: self.leader.clone(),
                     isr: names(words[0]),
@@ -128,7 +130,10 @@ impl Script {
             "unfences" => {
                 self.event(node, ClusterEvent::BrokerUnfenced { broker: words[0].into() })
             }
-            "deletes" => self.event(node, ClusterEvent::TopicDeleted { topic: words[0].into() }),
+            "deletes" => {
+                self.deleted.push(words[0].into());
+                self.event(node, ClusterEvent::TopicDeleted { topic: words[0].into() })
+            }
             "assigns" => self
                 .event(node, PartitionChange::ReplicasChanged { replicas: names(words[0]) }.of(of)),
             "heals" => self.event(node, TrialEvent::Phase { phase: Phase::Heal }),
@@ -154,8 +159,14 @@ impl Script {
         true
     }
 
+    /// Returns the id of the partition's topic, which changes with each deletion.
+    fn topic_id(&self, of: &TopicPartition, words: &[&str]) -> Arc<str> {
+        let deletions = self.deleted.iter().filter(|topic| *topic == of.topic.as_str()).count();
+        format!("id-{}", deletions - usize::from(words.last() == Some(&"deleted"))).into()
+    }
+
     fn broker(&mut self, node: &str, verb: &str, of: TopicPartition, words: &[&str]) -> bool {
-        if let Some(change) = change_of_replica(verb, words) {
+        if let Some(change) = change_of_replica(verb, words, self.topic_id(&of, words)) {
             self.event(node, change.of(of));
         } else if let Some(change) = change_of_log(verb, words) {
             self.event(node, change.of(of));
@@ -171,8 +182,7 @@ impl Script {
     }
 }
 
-fn change_of_replica(verb: &str, words: &[&str]) -> Option<ReplicaChange> {
-    let topic_id = "id".into();
+fn change_of_replica(verb: &str, words: &[&str], topic_id: Arc<str>) -> Option<ReplicaChange> {
     Some(match verb {
         "leads" => {
             let (epoch, start) = words[0].split_once('@').unwrap();

@@ -53,6 +53,7 @@ pub fn history_of(text: &str) -> History {
         epochs: (0, 0),
         leader: None,
         isr: Vec::new(),
+        deleted: Vec::new(),
         keys: [("compacts-orders", u64::MAX), ("has-keys", 2)]
             .into_iter()
             .find(|it| has_flag(text, it.0))
@@ -162,6 +163,8 @@ pub(crate) struct Script {
     /// The controller's latest leader and ISR.
     pub(crate) leader: Option<NodeName>,
     pub(crate) isr: Vec<NodeName>,
+    /// The topic of each deletion so far.
+    pub(crate) deleted: Vec<String>,
     /// The step that causes the events.
     cause: Option<EventId>,
     /// The number of different keys, if records have one.

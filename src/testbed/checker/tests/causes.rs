@@ -469,6 +469,23 @@ const LOST: &str = "
     log 0=till#0
     = holds orders acked-records-survive offsets-agree
 
+    # a leader that is cut off acknowledges a record of a topic that has been recreated
+    c makes b1,b2
+    b1 leads 0@0
+    c deletes orders
+    c makes b3
+    shop sends shop#0
+    b1 writes 0 0
+    shop is-acked 0=shop#0
+    billing/1 polls 0
+    till acks 0=till#0
+    log 0=till#0
+    = holds orders acked-records-survive offsets-agree
+    * b1 writes 0 0 => b1 writes 0 0; b3 writes 0 0
+    = violated orders acked-records-survive offsets-agree
+    * b1 writes 0 0 => b1 leads 1@0; b1 writes 0 1
+    = violated orders acked-records-survive offsets-agree
+
     # a client held a record back that was gone from the log when its program got it
     shop acks 0
     b1 loses-power

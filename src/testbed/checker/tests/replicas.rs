@@ -95,6 +95,19 @@ const REPLICAS: &str = "
     b2 syncs 2; c assigns b1,b3; c assigns b1,b2,b3; b2 crashes; b2 boots; b2 recovers 0 =>
     b2 lies; b2 syncs 2; b2 loses-power; b2 boots; b2 recovers 1 =>
 
+    # Until a broker learns that a topic was recreated, its log is that of the deleted one.
+    c deletes orders; c makes b2,b1; b1 writes 2 0; b1 syncs 3; b1 follows b2 0; b1 crashes; b1 recovers 0 =>
+    c deletes orders; c makes b2,b1; b1 follows b2 0; b1 copies 0 0; b1 syncs 1; b1 recovers 0 => !synced-stays Unexplained
+    # Nor does its old role erase what is known of the new topic.
+    c deletes orders; c makes b2,b1; b2 leads 0@0; b2 writes 0 0; b2 syncs 1; b1 leads 0@2 deleted
+    b2 recovers 0 => !synced-stays Unexplained
+    # A broker that starts after the recreation must not take its old log for the new one.
+    b3 crashes; c deletes orders; c makes b2,b3; b2 leads 0@0; b2 writes 0 0 =7; b3 boots; b3 finds 0..1 0; b3 follows b2 0
+    c shrinks b2; b2 confirms b2 1; b2 shows 1; b3 shows 1 => !replicas-agree NotTruncated
+    # A single replica reports no role. Its new log begins at offset 0.
+    c deletes orders; c makes b1; b1 writes 2 0; b1 syncs 3; b1 crashes; b1 recovers 0 =>
+    c deletes orders; c makes b1; b1 writes 0 0; b1 syncs 1; b1 crashes; b1 recovers 0 => !synced-stays Unexplained
+
     # Only compaction leaves a gap.
     b2 finds 0 0 + 2 0 => !no-gap Unexplained
     b1 compacts 2; b2 finds 0 0 + 2 0 =>

@@ -4,6 +4,7 @@ use retrial_history::{
     BatchAt, BrokerEvent, ClusterEvent, Event, EventId, EventKind, FaultKind, History, LogChange,
     MachineEvent, NodeName, PartitionChange, Phase, ReplicaChange, Setup, TrialEvent,
 };
+use retrial_model::StaleReplicas;
 use retrial_plan::{Cause, Exemption};
 use retrial_types::{Offset, SortedMap, SortedSet, TopicPartition};
 
@@ -47,7 +48,8 @@ impl<'a> Replicas<'a> {
             has_lost_metadata: false,
             checking: None,
         };
-        history.events.iter().for_each(|event| model.apply(event));
+        let mut stale = StaleReplicas::default();
+        history.events.iter().filter(|it| !stale.apply(it)).for_each(|event| model.apply(event));
         if let Some(event) = model.checking {
             model.check_end(event);
         }

@@ -6,6 +6,7 @@
 mod coordinators;
 mod groups;
 mod partitions;
+mod stale_replicas;
 mod timeline;
 mod trial;
 
@@ -13,5 +14,6 @@ pub use coordinators::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 pub(crate) use groups::AcceptedCommit;
 pub use groups::Assignment;
 pub use partitions::{PartitionTimeline, ReplicaLog};
+pub use stale_replicas::StaleReplicas;
 pub use timeline::{END, Timeline};
 pub use trial::{BrokerState, MachineState, Timelines};

@@ -7,7 +7,7 @@ use retrial_history::{
 use retrial_types::{Offset, SortedMap, SortedSet, TopicName, TopicPartition};
 use rustc_hash::FxHashMap as HashMap;
 
-use super::{END, Timeline};
+use super::{END, StaleReplicas, Timeline};
 
 /// The leader that the controller elected.
 #[derive(Clone, PartialEq, Debug)]
@@ -182,10 +182,16 @@ pub struct PartitionTimelines {
     topics: SortedMap<TopicName, SortedSet<TopicPartition>>,
     /// Returned for partitions that the history does not mention.
     fallback: PartitionTimeline,
+    stale_replicas: StaleReplicas,
+    /// The events of replicas whose topic had already been recreated, ascending. They belong to no timeline.
+    stale: Vec<EventId>,
 }
 
 impl PartitionTimelines {
     pub(super) fn apply(&mut self, event: &Event) {
+        if self.stale_replicas.apply(event) {
+            return self.stale.push(event.id);
+        }
         match &event.kind {
             EventKind::Partition { partition, change } => {
                 if let PartitionChange::Created { .. } = change {
@@ -244,6 +250,12 @@ impl PartitionTimelines {
         let all = self.of.get(partition).map_or(&[][..], |all| all);
         let later = all.partition_point(|timeline| timeline.created <= event);
         all.get(later.saturating_sub(1)).unwrap_or(&self.fallback)
+    }
+
+    /// Returns the events between these two of replicas whose topic had already been recreated, ascending.
+    pub(crate) fn stale_between(&self, from: EventId, to: EventId) -> &[EventId] {
+        let earlier = &self.stale[..self.stale.partition_point(|event| *event < to)];
+        &earlier[earlier.partition_point(|event| *event < from)..]
     }
 
     /// Returns the latest lifetime, whose log is read back at the end.
