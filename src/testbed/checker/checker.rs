@@ -3,8 +3,8 @@
 use retrial_diagnosis::{explain, with_root_cause};
 use retrial_guarantees::{Status, Unknown};
 use retrial_history::{EventId, EventKind, FaultKind, History, ProgramEvent};
-use retrial_invariants::{Invariant, Invariants, METADATA, Violation, above_high_watermark};
-use retrial_model::Model;
+use retrial_invariants::{Invariant, Invariants, Violation, above_high_watermark};
+use retrial_model::{METADATA_TOPIC, Model};
 use retrial_plan::{Exemption, Guarantee};
 use retrial_types::SortedMap;
 
@@ -35,7 +35,7 @@ impl<'a> Checker<'a> {
     }
 
     pub(crate) fn with(model: Model<'a>) -> Self {
-        Checker { invariants: Invariants::of(model.history), model }
+        Checker { invariants: Invariants::of(&model), model }
     }
 
     /// Checks one guarantee for one group, reader, topic, partition or producer.
@@ -128,7 +128,7 @@ impl<'a> Checker<'a> {
                     HighWatermarkWithinIsr,
                     HighWatermarkRises,
                 ],
-                METADATA,
+                METADATA_TOPIC,
             ),
             _ => {
                 open = open.or(model.missing_final_state().map(Unknown::NoEnd));

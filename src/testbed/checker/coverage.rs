@@ -10,7 +10,7 @@ use retrial_history::{
     GroupChange, LeaveReason, LogChange, Loss, MachineEvent, Outcome, PartitionChange,
     ProgramEvent, RemovalReason, ReplicaChange, Settlement, TransactionChange, TransactionResult,
 };
-use retrial_invariants::METADATA;
+use retrial_model::METADATA_TOPIC;
 use retrial_model::{END, MachineState, Model, SeenRecord, Transaction, withdrawal};
 use retrial_plan::named;
 use retrial_types::{SortedMap, SortedSet, TopicPartition, node_id};
@@ -139,9 +139,9 @@ pub(crate) fn reached(model: &Model<'_>) -> SortedSet<CoverageGoal> {
         shown_by(model, event).iter().for_each(|goal| _ = reached.insert(*goal));
         let (subject, goal) = match &event.kind {
             EventKind::Replica { partition, change: ReplicaChange::Leads { .. } }
-                if partition.topic.as_str() == METADATA =>
+                if partition.topic.as_str() == METADATA_TOPIC =>
             {
-                (METADATA, ControllerMoved)
+                (METADATA_TOPIC, ControllerMoved)
             }
             EventKind::Transaction {
                 transactional_id,

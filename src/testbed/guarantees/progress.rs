@@ -152,8 +152,8 @@ fn reads_alone(model: &Model<'_>, group: &str) -> bool {
 }
 
 fn reached(model: &Model<'_>, group: &str, partition: &TopicPartition) -> Option<Offset> {
-    if let Some(share) = model.shares.get(group) {
-        return share.starts.get(partition).copied();
+    if model.shares.contains_key(group) {
+        return model.share_start(group, partition);
     }
     model.last_commit(group, partition).or_else(|| {
         let start =

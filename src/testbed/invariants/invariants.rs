@@ -2,7 +2,7 @@
 
 use std::{cell::OnceCell, sync::Arc};
 
-use retrial_history::{History, TrialEvent};
+use retrial_history::TrialEvent;
 use retrial_model::Model;
 use retrial_plan::Exemption;
 use retrial_types::SortedMap;
@@ -44,8 +44,8 @@ pub struct ProtocolReport {
 
 impl<'a> Invariants<'a> {
     /// Checks the replicas.
-    pub fn of(history: &'a History) -> Self {
-        Invariants { replicas: Replicas::of(history), protocol: OnceCell::new() }
+    pub fn of(model: &Model<'a>) -> Self {
+        Invariants { replicas: Replicas::of(model), protocol: OnceCell::new() }
     }
 
     fn checked(&self, model: &Model<'_>) -> &Protocol {
@@ -125,8 +125,7 @@ impl<'a> Invariants<'a> {
                 waived.clone().any(|it| it.violation.records.contains(record))
                     || exemptions::of_late_batch(model, record) == Some(exemption)
                     || group.is_some_and(|group| {
-                        exemptions::of_lag(model, &self.replicas, group, record)
-                            .contains(&exemption)
+                        exemptions::of_lag(model, group, record).contains(&exemption)
                     })
             })
     }

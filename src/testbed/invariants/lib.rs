@@ -28,7 +28,5 @@ mod violation;
 pub use exemptions::{may_forget_producer, stale_commit, unassigned};
 pub use invariants::{BrokenInvariant, Invariants};
 pub use protocol::{above_high_watermark, deleted_too_early, rejected_marker};
-pub use replicas::{
-    Invariant, InvariantViolation, LostByElection, METADATA, Replicas, lost_by_election,
-};
+pub use replicas::{Invariant, InvariantViolation, LostByElection, Replicas};
 pub use violation::{Evidence, GroupedViolations, Reason, Violation, at, ranges};

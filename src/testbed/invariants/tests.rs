@@ -119,7 +119,7 @@ fn lines(history: &str) -> String {
 fn check(history: &str) -> (Option<String>, Vec<String>) {
     let history = history_of(&lines(history));
     let model = Model::of(&history);
-    let invariants = Invariants::of(&history);
+    let invariants = Invariants::of(&model);
     let report = invariants.protocol(&model);
     let violation =
         invariants.first_broken().map(|it| it.what).or(report.violation.map(|it| it.what));
@@ -179,7 +179,8 @@ fn an_upgrade_is_covered_only_if_the_group_was_rebalancing() {
         let last = history.events.last().unwrap().id;
         let violation = Violation::new("two-owners", "", Cause::NotRevoked).because(last, "");
         let exemption = Exemption::UpgradeDuringRebalance;
-        Invariants::of(&history).covers(&Model::of(&history), exemption, "billing", &violation)
+        let model = Model::of(&history);
+        Invariants::of(&model).covers(&model, exemption, "billing", &violation)
     };
     let upgrade = "b1 reconciles 2 billing/2=orders-0 mixed; b1 generation 2 billing/2=orders-0";
     assert!(covers(&format!("b1 rebalances; {upgrade}; billing/2 joins 2 orders-0")));
@@ -192,7 +193,8 @@ fn assert_covers_only(exemption: Exemption, record: &str, history: &str, twins: 
     let covers = |history: &str| {
         let history = history_of(&lines(history));
         let violation = Violation::new("", "", Cause::Unexplained).of([record.parse().unwrap()]);
-        Invariants::of(&history).covers(&Model::of(&history), exemption, "orders", &violation)
+        let model = Model::of(&history);
+        Invariants::of(&model).covers(&model, exemption, "orders", &violation)
     };
     assert!(covers(history));
     for (old, new) in twins {

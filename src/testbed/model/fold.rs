@@ -10,9 +10,10 @@ use retrial_types::{Offset, SortedMap, TopicPartition, node_id};
 use rustc_hash::FxHashMap as HashMap;
 
 use crate::records::{Acked, FinalLog};
+use crate::shares::ShareGroup;
 use crate::timelines::{END, Timelines};
+use crate::transactions::{Append, Transactions};
 use crate::{consumption::Output, groups::Commit, model::Model};
-use crate::{shares::ShareGroup, transactions::Transactions};
 
 impl<'a> Model<'a> {
     /// Builds the model of a history.
@@ -58,6 +59,7 @@ impl<'a> Model<'a> {
             group_of: members.collect(),
             group_logs: SortedMap::new(),
             no_group: Default::default(),
+            undeclared: Default::default(),
             effective_ownerships: Default::default(),
             positions: SortedMap::new(),
             commits: SortedMap::new(),
@@ -100,6 +102,8 @@ impl<'a> Model<'a> {
                 if let Some(group) = self.group_of(&event.node) {
                     self.apply_to_member(event, group);
                     outputs.extend(self.output_of(event, group));
+                } else {
+                    self.undeclared.apply(event);
                 }
             }
             _ => {}
@@ -383,15 +387,11 @@ impl<'a> Model<'a> {
         sent: EventId,
         acked: EventId,
     ) -> bool {
-        let appends_there = |event: &Event| {
-            matches!(event.kind.log(), Some((of, change @ LogChange::Appended { .. }))
-                if of == partition
-                    && change.batch().is_some_and(|it| (it.base..=it.last).contains(&offset)))
-        };
-        let stale = self.partitions.stale_between(sent, acked);
-        let meanwhile = self.history.events[sent.0 as usize..acked.0 as usize].iter();
-        stale.iter().any(|event| appends_there(self.history.event(*event)))
-            && meanwhile.filter(|it| appends_there(it)).all(|it| stale.contains(&it.id))
+        let mut appends = self
+            .events_of_partition(partition, sent..acked)
+            .filter(|event| Append::of(event).is_some_and(|it| it.has(offset)))
+            .peekable();
+        appends.peek().is_some() && appends.all(|event| self.partitions.is_stale(event.id))
     }
 
     fn track_acked_key(&mut self, acked: &Acked<'a>) {

@@ -7,10 +7,10 @@ use std::ops::{Bound, RangeBounds};
 use std::{borrow::Borrow, cell::OnceCell, hash::Hash, slice, sync::Arc};
 
 use retrial_history::{Event, EventId, GroupChange, History};
-use retrial_types::TopicPartition;
+use retrial_types::{Offset, TopicPartition};
 use rustc_hash::FxHashMap as HashMap;
 
-use crate::model::Model;
+use crate::{model::Model, transactions::Append};
 
 /// The ascending events of each key.
 type Index<K> = OnceCell<HashMap<K, Vec<EventId>>>;
@@ -126,6 +126,22 @@ impl<'a> Model<'a> {
     {
         let events = within(&self.group(group).coordinator_events, range, |event| event.id);
         events.iter().filter_map(|&event| Some((event, event.kind.group()?.1)))
+    }
+
+    /// Returns the batches that leaders appended to the partition, including those that were truncated later.
+    /// Leaders of a topic that had already been recreated do not count.
+    pub fn appends(
+        &self,
+        partition: &TopicPartition,
+        range: impl RangeBounds<EventId>,
+    ) -> impl DoubleEndedIterator<Item = Append> {
+        let events = self.events_of_partition(partition, range);
+        events.filter_map(Append::of).filter(|append| !self.partitions.is_stale(append.event))
+    }
+
+    /// Returns the last event at which a leader appended the record at this offset.
+    pub fn append_of(&self, partition: &TopicPartition, offset: Offset) -> Option<EventId> {
+        Some(self.appends(partition, ..).rfind(|append| append.has(offset))?.event)
     }
 
     /// Returns the last event of the history.

@@ -5,7 +5,7 @@
 //!
 //! | module | contents |
 //! |---|---|
-//! | `timelines` | machines, leaders, ISRs, logs, assignments, commits and positions at any event, also while a trial runs |
+//! | `timelines` | machines, leaders, ISRs, roles, logs, assignments, commits and positions at any event, also while a trial runs |
 //! | `model`, `fold` | all tables of a finished history, and the pass that fills them |
 //! | `records` | acknowledged records, and the final logs |
 //! | `consumption` | each group's deliveries, processing and effects, by record and by piece of work |
@@ -42,12 +42,12 @@ pub use effective_ownership::{EffectiveOwnership, withdrawal};
 pub use groups::{Commit, CommitCall, Join, OffsetWrite, first_after};
 pub use index::Events;
 pub use model::{A_MINUTE, Model};
-pub use ownership::{Ownership, changes_ownerships, ends_ownership};
+pub use ownership::Ownership;
 pub use queries::{HiddenWork, MissingFinalState};
 pub use records::{Acked, FinalLog, Likeness};
 pub use shares::{RecordLock, ShareGroup};
 pub use timelines::{
-    Assignment, BrokerState, END, MachineState, OFFSETS_TOPIC, PartitionTimeline, ReplicaLog,
-    StaleReplicas, TRANSACTIONS_TOPIC, Timeline, Timelines,
+    Assignment, BrokerState, END, Leadership, METADATA_TOPIC, MachineState, OFFSETS_TOPIC,
+    PartitionTimeline, ReplicaLog, Role, TRANSACTIONS_TOPIC, Timeline, Timelines,
 };
 pub use transactions::{Append, ReportedOutcome, Transaction, Transactions};

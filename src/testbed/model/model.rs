@@ -56,6 +56,8 @@ pub struct Model<'a> {
     pub(crate) group_of: SortedMap<&'a str, &'a Arc<str>>,
     pub(crate) group_logs: SortedMap<&'a str, GroupLog<'a>>,
     pub(crate) no_group: GroupLog<'a>,
+    /// The consumers of real programs whose group the scenario does not declare.
+    pub(crate) undeclared: GroupLog<'a>,
     /// The intervals in which each member effectively owned a partition.
     pub effective_ownerships: EffectiveOwnerships<'a>,
     /// Positions set by the members of a group.

@@ -25,7 +25,7 @@ impl Ownership<'_> {
 }
 
 /// True if the member no longer owns the partition after this event of its own.
-pub fn ends_ownership(event: &Event, partition: &TopicPartition) -> bool {
+fn ends_ownership(event: &Event, partition: &TopicPartition) -> bool {
     match &event.kind {
         EventKind::Client(
             ClientEvent::Revoked { partitions } | ClientEvent::Lost { partitions },
@@ -38,7 +38,7 @@ pub fn ends_ownership(event: &Event, partition: &TopicPartition) -> bool {
 }
 
 /// True if the event may start or end an ownership.
-pub fn changes_ownerships(event: &Event) -> bool {
+fn changes_ownerships(event: &Event) -> bool {
     use ClientEvent::{Joined, Lost, Revoked};
     event.kind.is_stop()
         || matches!(event.kind.client(), Some(Joined { .. } | Revoked { .. } | Lost { .. }))

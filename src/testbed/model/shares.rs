@@ -30,8 +30,6 @@ pub struct ShareGroup<'a> {
     pub locks: HashMap<(&'a TopicPartition, Offset), Vec<RecordLock<'a>>>,
     /// For each record, the members' acknowledgements that accept or reject it and did not fail.
     pub finals: HashMap<(&'a TopicPartition, Offset), Vec<ShareAcknowledgement<'a>>>,
-    /// The highest start offset of each share partition.
-    pub starts: SortedMap<&'a TopicPartition, Offset>,
     /// The last time that each leader loaded the share partition's state.
     loads: SortedMap<(&'a TopicPartition, &'a NodeName), &'a Event>,
 }
@@ -56,14 +54,9 @@ impl<'a> ShareGroup<'a> {
 
     /// Applies an event of a partition's leader.
     pub(crate) fn apply_decision(&mut self, event: &'a Event, change: &'a GroupChange) {
-        if let GroupChange::ShareLoaded { partition, .. } = change {
-            self.loads.insert((partition, &event.node), event);
-        }
         match change {
-            GroupChange::ShareLoaded { partition, start, .. }
-            | GroupChange::ShareAdvanced { partition, start } => {
-                let furthest = self.starts.entry(partition).or_default();
-                *furthest = (*furthest).max(*start);
+            GroupChange::ShareLoaded { partition, .. } => {
+                self.loads.insert((partition, &event.node), event);
             }
             GroupChange::Acquired { client, records } => {
                 let load = self.loads.get(&(&records.partition, &event.node)).copied();

@@ -84,29 +84,8 @@ pub struct Transactions<'a> {
     /// The events at which offsets were added to a transaction, by client: at the coordinator, and when the client's
     /// call returned.
     pending: HashMap<&'a str, Vec<EventId>>,
-    /// Appends to each partition, in order.
-    appended: HashMap<&'a TopicPartition, Appends>,
-}
-
-/// The batches that the leaders of a partition have appended.
-#[derive(Debug, Default)]
-struct Appends {
-    all: Vec<Append>,
-    /// Those that no later leader has replaced.
-    kept: Vec<Append>,
-}
-
-impl Extend<Append> for Appends {
-    fn extend<I: IntoIterator<Item = Append>>(&mut self, appends: I) {
-        for append in appends {
-            self.all.push(append);
-            let kept = &mut self.kept;
-            if kept.last().is_none_or(|last| last.batch.epoch <= append.batch.epoch) {
-                kept.truncate(kept.partition_point(|it| it.batch.base < append.batch.base));
-                kept.push(append);
-            }
-        }
-    }
+    /// The appends to each partition that no later leader has replaced, in order.
+    appended: HashMap<&'a TopicPartition, Vec<Append>>,
 }
 
 /// A batch as a leader appended it.
@@ -116,6 +95,7 @@ pub struct Append {
     pub event: EventId,
     pub batch: BatchAt,
     pub producer: i64,
+    pub base_sequence: i32,
     pub part: Option<TransactionPart>,
 }
 
@@ -132,7 +112,7 @@ impl<'a> Transactions<'a> {
     pub fn are_offsets_aborted(&self, producer: i64, pending: EventId) -> bool {
         let logs = self.appended.iter().filter(|(it, _)| it.topic.as_str() == OFFSETS_TOPIC);
         let markers = logs.filter_map(|(_, log)| {
-            let later = &log.kept[log.kept.partition_point(|it| it.event < pending)..];
+            let later = &log[log.partition_point(|it| it.event < pending)..];
             later.iter().find(|it| it.producer == producer && it.marker().is_some())
         });
         markers.min_by_key(|marker| marker.event).and_then(Append::marker)
@@ -155,12 +135,13 @@ impl<'a> Transactions<'a> {
                 EventKind::Group { change: GroupChange::OffsetsPending { client, .. }, .. } => {
                     transactions.pending.entry(client).or_default().push(event.id);
                 }
-                EventKind::Log { partition, change } => {
-                    transactions
-                        .appended
-                        .entry(partition)
-                        .or_default()
-                        .extend(Append::of(event.id, change));
+                EventKind::Log { partition, .. } => {
+                    let Some(append) = Append::of(event) else { continue };
+                    let kept = transactions.appended.entry(partition).or_default();
+                    if kept.last().is_none_or(|last| last.batch.epoch <= append.batch.epoch) {
+                        kept.truncate(kept.partition_point(|it| it.batch.base < append.batch.base));
+                        kept.push(append);
+                    }
                 }
                 EventKind::Final(FinalEvent::Log { partition, records, .. }) => {
                     for record in records {
@@ -307,29 +288,10 @@ impl<'a> Transactions<'a> {
         last.confirmed_end.is_none_or(|(end, _)| event <= end).then_some(last)
     }
 
-    /// Returns the last event at which a leader appended the record at this offset.
-    pub fn append_of(&self, partition: &TopicPartition, offset: i64) -> Option<EventId> {
-        let mut appended = self.appended.get(partition)?.all.iter();
-        Some(appended.rfind(|it| (it.batch.base.0..=it.batch.last.0).contains(&offset))?.event)
-    }
-
-    /// Returns the leader's append of a batch that a replica stored at the event, even if it was replaced later.
-    pub fn origin_of(
-        &self,
-        partition: &TopicPartition,
-        batch: BatchAt,
-        stored: EventId,
-    ) -> Option<Append> {
-        let all = &self.appended.get(partition)?.all;
-        let mut earlier = all[..all.partition_point(|it| it.event <= stored)].iter();
-        // Compaction changes the checksum.
-        earlier.rfind(|it| (it.batch.base, it.batch.epoch) == (batch.base, batch.epoch)).copied()
-    }
-
     /// Returns the batches of the partition, without those that later leaders have replaced. Unlike the final log, it
     /// includes those that compaction has removed.
     pub fn uncompacted(&self, partition: &TopicPartition) -> &[Append] {
-        self.appended.get(partition).map_or(&[], |appended| &appended.kept)
+        self.appended.get(partition).map_or(&[], Vec::as_slice)
     }
 
     /// Returns the marker that aborted the record in the log, regardless of the outcome reported to its program.
@@ -358,9 +320,19 @@ impl<'a> Transactions<'a> {
 }
 
 impl Append {
-    fn of(event: EventId, change: &LogChange) -> Option<Append> {
-        let LogChange::Appended { producer_id, transaction, .. } = change else { return None };
-        Some(Append { event, batch: change.batch()?, producer: *producer_id, part: *transaction })
+    pub(crate) fn of(event: &Event) -> Option<Append> {
+        let (_, change) = event.kind.log()?;
+        let LogChange::Appended { producer_id: producer, base_sequence, transaction: part, .. } =
+            *change
+        else {
+            return None;
+        };
+        Some(Append { event: event.id, batch: change.batch()?, producer, base_sequence, part })
+    }
+
+    /// True if the batch includes the offset.
+    pub fn has(&self, offset: Offset) -> bool {
+        (self.batch.base..=self.batch.last).contains(&offset)
     }
 
     /// Returns how it ends its transaction, if it is a marker.

@@ -78,7 +78,7 @@ const CASES: &str = "
     - orders-0 was created
     - ...
     * matches-once =>
-    = unexplained billing lag-drains 0@0
+    = no-owner billing lag-drains 0@0
 
     # a static leader returns after its topic has grown
     is-static

@@ -7,10 +7,9 @@ use retrial_history::{
     Event, EventId, FaultKind, GroupChange, LogChange, Loss as Stop, MachineEvent, NodeName,
 };
 use retrial_invariants::{
-    Evidence, Invariant, InvariantViolation, LostByElection, METADATA, Reason, Violation, at,
-    lost_by_election,
+    Evidence, Invariant, InvariantViolation, LostByElection, Reason, Violation, at,
 };
-use retrial_model::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC, damage_before};
+use retrial_model::{METADATA_TOPIC, OFFSETS_TOPIC, TRANSACTIONS_TOPIC, damage_before};
 use retrial_plan::Cause;
 use retrial_types::{Offset, TopicPartition};
 
@@ -31,8 +30,7 @@ pub(crate) fn why_lost(
     offset: Offset,
     since: EventId,
 ) -> Loss {
-    let replicas = case.invariants.replicas.partition(partition);
-    let election = replicas.and_then(|replicas| lost_by_election(replicas, offset, since));
+    let election = case.invariants.replicas.lost_by_election(case, partition, offset, since);
     if let Some(LostByElection { cause, election, why }) = election {
         // The new leader may have had the record, and lost it to corruption.
         let leader = &case.history.event(election).node;
@@ -214,7 +212,7 @@ pub(crate) fn or_earlier_loss(case: &Case<'_>, violation: Violation) -> Violatio
         let first = loss.violation.records.first()?.offset;
         let mut own = violation.records.iter().filter(|it| it.partition == loss.partition);
         let is_related = match loss.partition.topic.as_str() {
-            METADATA => return is_earlier.then(|| (Cause::MetadataLost, evidence.clone())),
+            METADATA_TOPIC => return is_earlier.then(|| (Cause::MetadataLost, evidence.clone())),
             internal if internal.starts_with("__") => is_earlier,
             _ => own.any(|record| record.offset >= first),
         };

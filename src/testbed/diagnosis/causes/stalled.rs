@@ -103,14 +103,9 @@ pub(crate) fn why_unsettled(case: &Case<'_>, group: &str) -> Reason {
 
 /// Checks whether the partition, or a partition of `__consumer_offsets`, has no leader.
 fn without_leader(case: &Case<'_>, partition: &TopicPartition) -> Option<Reason> {
-    let mut all = case.invariants.replicas.partitions();
-    all.find_map(|it| {
-        let since = it
-            .leaderless()
-            .filter(|_| it.id == partition || it.id.topic.as_str() == OFFSETS_TOPIC)?;
-        let leaderless = Evidence::new(since, format!("{} had no leader", it.id));
-        Some(Reason::new(Cause::NoLeader, [leaderless]))
-    })
+    let mut all = case.partitions.leaderless();
+    let (id, since) = all.find(|(it, _)| *it == partition || it.topic.as_str() == OFFSETS_TOPIC)?;
+    Some(Reason::new(Cause::NoLeader, [Evidence::new(since, format!("{id} had no leader"))]))
 }
 
 /// Checks whether the group had committed the record, and its coordinator has lost the commit.

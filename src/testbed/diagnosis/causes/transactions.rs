@@ -18,7 +18,7 @@ pub(crate) fn why_visible(
     transaction: &Transaction<'_>,
     (partition, offset): (&TopicPartition, Offset),
 ) -> Reason {
-    let appended = case.transactions.append_of(partition, offset.0);
+    let appended = case.append_of(partition, offset);
     let place = at(partition, offset);
     let replaced = replacement(case, transaction);
     if let Some(late) = appended {

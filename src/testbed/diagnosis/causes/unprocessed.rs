@@ -7,7 +7,7 @@ use retrial_guarantees::{Required, Survival};
 use retrial_history::{
     ClientEvent, Event, EventId, EventKind, PROGRAM_FAILED, PositionReason, ProgramEvent,
 };
-use retrial_invariants::{Evidence, LostByElection, Reason, lost_by_election};
+use retrial_invariants::{Evidence, LostByElection, Reason};
 use retrial_model::{Acked, Commit, Entry, PartitionTimeline, first_after};
 use retrial_plan::Cause;
 use retrial_types::{Offset, TopicPartition};
@@ -139,7 +139,7 @@ pub(crate) fn lost_before(
     commit: EventId,
 ) -> Option<LostByElection> {
     case.sent(acked.record).filter(|sent| *sent > commit)?;
-    lost_by_election(case.invariants.replicas.partition(acked.partition)?, acked.offset, commit)
+    case.invariants.replicas.lost_by_election(case, acked.partition, acked.offset, commit)
 }
 
 /// Returns how the log lost a different record that the group had received at this offset before `passed`.
@@ -157,7 +157,7 @@ fn lost_in_place(
     let entries = case.consumption.group(group)?.get(partition)?.get(&offset)?;
     let polls = entries.iter().flat_map(|entry| &entry.delivered);
     let poll = polls.filter(|poll| (created..passed).contains(*poll)).max()?;
-    lost_by_election(case.invariants.replicas.partition(partition)?, offset, *poll)
+    case.invariants.replicas.lost_by_election(case, partition, offset, *poll)
 }
 
 /// Returns why a commit passed a record that was not yet completed. `delivered` is the last poll before it that

@@ -4,9 +4,7 @@ use retrial_guarantees::{CommitAhead, CopyRepeated, Measure, Repeated, Unprocess
 use retrial_history::MachineEvent;
 use retrial_history::TransactionChange::Decided;
 use retrial_history::{ClientEvent, EventId, EventKind, GroupChange, LogChange, ProgramEvent};
-use retrial_invariants::{
-    Evidence, GroupedViolations, Reason, Violation, at, lost_by_election, ranges,
-};
+use retrial_invariants::{Evidence, GroupedViolations, Reason, Violation, at, ranges};
 use retrial_model::{Acked, Commit};
 use retrial_plan::Cause;
 use retrial_types::{Offset, SortedMap, TopicPartition};
@@ -212,8 +210,8 @@ impl<'i, 'a> Describer<'i, 'a> {
             why.extend(self.replacement(partition, last, missed));
         }
         if let Some(passed) = passed.filter(|_| replaced) {
-            let replicas = self.case.invariants.replicas.partition(partition);
-            let loss = replicas.and_then(|it| lost_by_election(it, offsets[0], passed));
+            let replicas = &self.case.invariants.replicas;
+            let loss = replicas.lost_by_election(self.case, partition, offsets[0], passed);
             why.extend(loss.into_iter().flat_map(|loss| loss.why));
             why.sort_by_key(|evidence| evidence.event);
         }

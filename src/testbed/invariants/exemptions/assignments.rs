@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use retrial_history::{ClientEvent, Event, EventId, FaultKind, GroupChange, MachineEvent};
+use retrial_history::{Event, EventId, FaultKind, GroupChange, MachineEvent};
 use retrial_model::{END, Model};
 use retrial_plan::Exemption;
 use retrial_types::TopicPartition;
@@ -48,14 +48,11 @@ fn added_unnoticed(
     let statics = &model.history.setup.groups.get(group)?.instance_ids;
     let created = model.history.event(model.partitions.last(partition).created());
     created.kind.partition_change()?;
-    let later = model.history.events[created.id.0 as usize..].iter();
     let mut returned = None;
-    for event in later {
-        match event.kind.group().filter(|(of, _)| ***of == *group) {
-            Some((_, GroupChange::RebalanceStarted { .. } | GroupChange::Generation { .. })) => {
-                return None;
-            }
-            Some((_, GroupChange::MemberJoined { client, .. })) if statics.contains_key(client) => {
+    for (event, change) in model.group_changes(group, created.id..) {
+        match change {
+            GroupChange::RebalanceStarted { .. } | GroupChange::Generation { .. } => return None,
+            GroupChange::MemberJoined { client, .. } if statics.contains_key(client) => {
                 let says = format!("{client} came back as a static member, without a rebalance");
                 returned.get_or_insert(Evidence::new(event.id, says));
             }
@@ -70,8 +67,7 @@ fn last_changes<'a>(
     model: &Model<'a>,
     group: &str,
 ) -> impl Iterator<Item = (&'a Event, &'a GroupChange)> {
-    let events = model.group(group).coordinator_events.iter().rev();
-    events.filter_map(move |event| Some((*event, model.decided(event, group)?)))
+    model.group_changes(group, ..).rev().filter(|(event, _)| !model.is_stale(event.id))
 }
 
 /// Returns the partition's owner in each assignment that the group's coordinators have reported, newest first.
@@ -185,15 +181,10 @@ fn withheld<'a>(
 fn never_matched(model: &Model<'_>, group: &str, partition: &TopicPartition) -> ExemptionEvidence {
     model.history.setup.groups.get(group).filter(|it| it.matches_once)?;
     let created = model.history.event(model.partitions.last(partition).created());
-    let mut first = None;
-    for event in model.history.events.iter().filter(|it| model.group_of(&it.node) == Some(group)) {
-        let Some(ClientEvent::Joined { partitions, .. }) = event.kind.client() else { continue };
-        if partitions.iter().any(|it| it.topic == partition.topic) {
-            return None;
-        }
-        first.get_or_insert(event);
-    }
-    let first = first.filter(|joined| joined.id < created.id)?;
+    let joins = &model.group(group).joins;
+    let is_matched =
+        joins.iter().flat_map(|it| it.partitions).any(|it| it.topic == partition.topic);
+    let first = joins.first().map(|it| it.event).filter(|it| !is_matched && it.id < created.id)?;
     let says = format!("{} joined with the topics that its pattern had matched", first.node);
     Some([Evidence::new(first.id, says), creation(created, partition)])
 }
@@ -209,14 +200,12 @@ fn sent_to_late_heartbeat(
     let mut owners = last_owners(model, group, partition).peekable();
     let member = owners.peek()?.1?;
     let (given, _) = owners.take_while(|(_, owner)| *owner == Some(member)).last()?;
-    let (before, after) = model.history.events.split_at(given.id.0 as usize);
-    let has_learnt = after.iter().any(|event| {
-        matches!(event.kind.client(), Some(ClientEvent::Joined { partitions, .. }) if event.node == *member && partitions.contains(partition))
-    });
-    let mut lately =
-        before.iter().rev().take_while(|event| given.at - event.at < MAX_REQUEST_DELAY);
+    let mut later = model.group(group).joins.iter().filter(|it| it.event.id > given.id);
+    let has_learnt = later.any(|it| it.event.node == *member && it.partitions.contains(partition));
+    let before = model.events_on(member, ..given.id).rev();
+    let mut lately = before.take_while(|event| given.at - event.at < MAX_REQUEST_DELAY);
     let slowed = lately.find_map(|event| match event.kind.machine()? {
-        MachineEvent::Fault { fault: FaultKind::Delay, what } if event.node == *member => {
+        MachineEvent::Fault { fault: FaultKind::Delay, what } => {
             Some(Evidence::new(event.id, &**what))
         }
         _ => None,
@@ -235,8 +224,7 @@ pub(crate) fn is_in_upgrade(model: &Model<'_>, group: &str, violation: &Violatio
     let (Some(first), Some(last)) = (violation.why.first(), violation.why.last()) else {
         return false;
     };
-    let decisions = model.group(group).coordinator_events.iter();
-    let changes = decisions.filter_map(|event| Some((*event, model.decided(event, group)?)));
+    let changes = model.group_changes(group, ..).filter(|(event, _)| !model.is_stale(event.id));
     // The start of the rebalance in progress, and whether the group has reconciled since it was stable.
     let mut rebalance: Option<&Event> = None;
     let mut is_reconciling = false;

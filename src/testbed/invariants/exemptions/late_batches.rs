@@ -1,7 +1,7 @@
 //! Recognises the records of a transactional batch that reached its leader after its request had timed out.
 
-use retrial_history::{EventId, LogChange, Outcome, ProgramEvent, RecordId};
-use retrial_model::{Append, Model, ReportedOutcome, Transaction};
+use retrial_history::{EventId, Outcome, ProgramEvent, RecordId};
+use retrial_model::{Model, ReportedOutcome, Transaction};
 use retrial_plan::{Exemption, RecordAt};
 use retrial_types::{Offset, TopicPartition};
 
@@ -61,7 +61,7 @@ fn renumbering(
     let is_renumbered = its == partition
         && !model.transaction_outcomes.is_visible(partition, first)
         && renumbered.part?.producer_epoch == late.part?.producer_epoch
-        && base_sequence(model, renumbered)? < base_sequence(model, late)?;
+        && renumbered.base_sequence < late.base_sequence;
     let sent = model.sent(record).filter(|_| is_renumbered)?;
     let mut ends = model.send_ends.iter().filter(|it| (sent..renumbered.event).contains(&it.id));
     let failure = ends.find(|event| match event.kind.program() {
@@ -78,11 +78,4 @@ fn renumbering(
         _ => false,
     });
     failure.map(|event| event.id)
-}
-
-fn base_sequence(model: &Model<'_>, append: Append) -> Option<i32> {
-    match model.history.event(append.event).kind.log()? {
-        (_, LogChange::Appended { base_sequence, .. }) => Some(*base_sequence),
-        _ => None,
-    }
 }

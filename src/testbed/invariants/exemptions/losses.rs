@@ -1,15 +1,14 @@
 //! Lists the losses of committed records that Kafka permits. Whatever was read from these records, or stored in them,
 //! may differ from the final logs.
 
-use retrial_history::{
-    ClusterEvent, ElectionKind, Event, EventId, EventKind, FaultKind, Loss, MachineEvent,
-    PartitionChange,
-};
-use retrial_model::{Model, OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
-use retrial_plan::Exemption;
-use retrial_types::{Offset, SortedSet, TopicPartition};
+use std::ops::Range;
 
-use crate::replicas::{Invariant, METADATA, Replicas};
+use retrial_history::{ClusterEvent, ElectionKind, EventId, FaultKind, Loss, PartitionChange};
+use retrial_model::{METADATA_TOPIC, Model, OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
+use retrial_plan::Exemption;
+use retrial_types::{Offset, TopicPartition};
+
+use crate::replicas::{Invariant, Replicas};
 use crate::violation::Violation;
 
 const SHARE_TOPIC: &str = "__share_group_state";
@@ -56,7 +55,10 @@ impl<'a> Losses<'a> {
             all.push(PermittedLoss { partition, from: Offset(0), since: damage.id, exemption });
         }
         // A single replica reports no high watermark, so `replicas` does not see its losses.
-        for fault in model.history.events.iter().filter(|event| loses_data(event)) {
+        let faults = model.injected.iter().filter(|(_, fault)| {
+            matches!(fault, FaultKind::BrokerPowerLoss | FaultKind::WipedDisk)
+        });
+        for fault in faults.map(|(event, _)| model.history.event(*event)) {
             for partition in replicas.partitions() {
                 let timeline = model.partitions.at(partition.id, fault.id);
                 let is_there =
@@ -88,7 +90,7 @@ impl<'a> Losses<'a> {
                 _ => Exemption::CoordinatorStateLost,
             };
             match loss.partition.topic.as_str() {
-                METADATA => is_later.then_some(Exemption::MetadataLost),
+                METADATA_TOPIC => is_later.then_some(Exemption::MetadataLost),
                 OFFSETS_TOPIC | SHARE_TOPIC => (is_later && is_of_group).then_some(of_coordinator),
                 TRANSACTIONS_TOPIC => is_later.then_some(of_coordinator),
                 _ => {
@@ -111,47 +113,34 @@ fn election_after_interrupted_registration(
     model: &Model<'_>,
     partition: &TopicPartition,
 ) -> Option<EventId> {
-    let mut registering = SortedSet::new();
-    let mut is_interrupted = false;
-    for event in &model.history.events {
-        match &event.kind {
-            EventKind::Cluster(ClusterEvent::BrokerRegistered { broker, .. }) => {
-                registering.insert(broker);
+    let mut since = EventId::default();
+    model.events_of_partition(partition, ..).find_map(|event| {
+        match event.kind.partition_change()?.1 {
+            PartitionChange::Elected { how: ElectionKind::Unclean, .. } => {
+                return is_interrupted(model, partition, since..event.id).then_some(event.id);
             }
-            EventKind::Cluster(ClusterEvent::BrokerUnfenced { broker }) => {
-                registering.remove(&broker);
-            }
-            EventKind::Machine(MachineEvent::Stopped { loss }) => {
-                is_interrupted |= registering.remove(&&event.node)
-                    && *loss == Loss::Nothing
-                    && model.partitions.at(partition, event.id).replicas().contains(&event.node);
-            }
-            kind => match kind.partition_change().filter(|(of, _)| *of == partition) {
-                Some((_, PartitionChange::Elected { how: ElectionKind::Unclean, .. }))
-                    if is_interrupted =>
-                {
-                    return Some(event.id);
-                }
-                Some((_, PartitionChange::Elected { how: ElectionKind::Clean, .. })) => {
-                    is_interrupted = false
-                }
-                // An unclean election itself fills the empty ISR first.
-                Some((_, PartitionChange::IsrExpanded { was, .. })) => {
-                    is_interrupted &= was.is_empty()
-                }
-                _ => {}
-            },
+            PartitionChange::Elected { how: ElectionKind::Clean, .. } => since = event.id,
+            // An unclean election itself fills the empty ISR first.
+            PartitionChange::IsrExpanded { was, .. } if !was.is_empty() => since = event.id,
+            _ => {}
         }
-    }
-    None
+        None
+    })
 }
 
-fn loses_data(event: &Event) -> bool {
-    matches!(
-        event.kind.machine(),
-        Some(
-            MachineEvent::Stopped { loss: Loss::Power }
-                | MachineEvent::Fault { fault: FaultKind::WipedDisk, .. }
-        )
-    )
+/// True if a replica was shut down during these events, after it had registered and before it was unfenced.
+fn is_interrupted(model: &Model<'_>, partition: &TopicPartition, during: Range<EventId>) -> bool {
+    model.brokers.iter().any(|(broker, states)| {
+        let mut stops = model.stops(broker).filter(|(stop, _)| during.contains(stop));
+        stops.any(|(stop, loss)| {
+            let earlier =
+                states.during(..stop).iter().map(|(it, _)| &model.history.event(*it).kind);
+            let mut own = earlier.rev().take_while(|it| {
+                !it.is_stop() && !matches!(it.cluster(), Some(ClusterEvent::BrokerUnfenced { .. }))
+            });
+            loss == Loss::Nothing
+                && own.any(|it| matches!(it.cluster(), Some(ClusterEvent::BrokerRegistered { .. })))
+                && model.partitions.at(partition, stop).replicas().contains(broker)
+        })
+    })
 }

@@ -5,33 +5,27 @@
 
 use retrial_history::{
     ClientEvent, DecisionReason, Event, EventId, EventKind, GroupChange, LeaveReason, MachineEvent,
-    NO_RESPONSE, NodeName, Outcome, PROGRAM_FAILED, PositionReason, ProgramEvent,
-    TransactionChange, TransactionOutcome,
+    NO_RESPONSE, Outcome, PROGRAM_FAILED, PositionReason, ProgramEvent, TransactionChange,
+    TransactionOutcome,
 };
 use retrial_model::{A_MINUTE, Model, OFFSETS_TOPIC, TRANSACTIONS_TOPIC, withdrawal};
 use retrial_plan::{Cause, Exemption, RecordAt};
 use retrial_types::{Offset, TopicPartition};
 
 use super::assignments::unassigned;
-use crate::replicas::Replicas;
 use crate::violation::{Evidence, Reason};
 
 /// More joins than a group needs at startup, when its members and topics appear one at a time.
 const JOINS_OF_A_LOOP: usize = 10;
 
 /// Returns the exemptions for a group that has not committed this record.
-pub(crate) fn of_lag(
-    model: &Model<'_>,
-    replicas: &Replicas<'_>,
-    group: &str,
-    record: &RecordAt,
-) -> Vec<Exemption> {
+pub(crate) fn of_lag(model: &Model<'_>, group: &str, record: &RecordAt) -> Vec<Exemption> {
     let RecordAt { partition, offset } = record;
     let reads_committed = model.history.setup.groups.get(group).is_some_and(|it| it.read_committed);
     let mut batches = model.transaction_outcomes.batches(partition).iter();
     let is_blocked = batches
         .any(|(batch, outcome)| *outcome == TransactionOutcome::Open && batch.base <= *offset);
-    let mut all = of_ownership(model, replicas, group, partition);
+    let mut all = of_ownership(model, group, partition);
     all.extend(applying([
         (reads_committed && is_blocked, Exemption::OpenTransaction),
         (stale_commit(model, group, partition).is_some(), Exemption::StaleCommit),
@@ -50,9 +44,8 @@ pub(crate) fn of_lag(
 fn may_have_lost_share_state(model: &Model<'_>, group: &str, partition: &TopicPartition) -> bool {
     model.shares.contains_key(group)
         && model.offset_deletions(group).any(|deletion| {
-            let after = model.group(group).coordinator_events.iter().filter(|it| it.id > deletion.id);
-            let mut changes =
-                after.filter_map(|it| Some((it.at - deletion.at < A_MINUTE, it.kind.group()?.1)));
+            let after = model.group_changes(group, deletion.id..);
+            let mut changes = after.map(|(it, change)| (it.at - deletion.at < A_MINUTE, change));
             changes.clone().any(|it| matches!(it, (true, GroupChange::MemberJoined { .. })))
                 && !changes.any(|it| {
                     matches!(it, (false, GroupChange::ShareAdvanced { partition: own, .. }) if own == partition)
@@ -63,17 +56,16 @@ fn may_have_lost_share_state(model: &Model<'_>, group: &str, partition: &TopicPa
 /// Returns the exemptions for a partition that no member of the group owns at the end.
 pub(crate) fn of_ownership(
     model: &Model<'_>,
-    replicas: &Replicas<'_>,
     group: &str,
     partition: &TopicPartition,
 ) -> Vec<Exemption> {
     let is_needed = |it: &TopicPartition| it == partition || it.topic.as_str() == OFFSETS_TOPIC;
-    let later = &model.history.events[last_progress(model, group, partition).0 as usize..];
+    let since = last_progress(model, group, partition);
     let mut all = Vec::from_iter(unassigned(model, group, partition).map(|(it, _)| it));
     all.extend(applying([
-        (lacks_leader(replicas, is_needed), Exemption::NoLeader),
+        (lacks_leader(model, is_needed), Exemption::NoLeader),
         (
-            later.iter().any(|event| keeps_out(model, group, later, event)),
+            model.events_of_members(group, since..).any(|it| keeps_out(model, since, it)),
             Exemption::ApplicationFailed,
         ),
         (joins_in_a_loop(model, group), Exemption::RebalanceLoop),
@@ -83,15 +75,11 @@ pub(crate) fn of_ownership(
 }
 
 /// Returns the exemption for a group that is still rebalancing at the end.
-pub(crate) fn of_settling(
-    model: &Model<'_>,
-    replicas: &Replicas<'_>,
-    group: &str,
-) -> Option<Exemption> {
+pub(crate) fn of_settling(model: &Model<'_>, group: &str) -> Option<Exemption> {
     let of_group = model.commits.iter().filter(|((name, _), _)| *name == group);
     let last = of_group.filter_map(|(_, commits)| commits.last()).map(|commit| commit.event).max();
     applying([
-        (lacks_leader(replicas, |it| it.topic.as_str() == OFFSETS_TOPIC), Exemption::NoLeader),
+        (lacks_leader(model, |it| it.topic.as_str() == OFFSETS_TOPIC), Exemption::NoLeader),
         (has_failed(model, group, last.unwrap_or_default()), Exemption::ApplicationFailed),
         (joins_in_a_loop(model, group), Exemption::RebalanceLoop),
         (may_keep_member(model, group), Exemption::SessionNotExpired),
@@ -100,16 +88,11 @@ pub(crate) fn of_settling(
 }
 
 /// Returns the exemption for a producer that has not finished.
-pub(crate) fn of_producer(
-    model: &Model<'_>,
-    replicas: &Replicas<'_>,
-    producer: &str,
-) -> Option<Exemption> {
+pub(crate) fn of_producer(model: &Model<'_>, producer: &str) -> Option<Exemption> {
     let topic = &model.history.setup.producers.get(producer)?.topic;
     let is_needed =
         |it: &TopicPartition| [&**topic, TRANSACTIONS_TOPIC].contains(&it.topic.as_str());
-    let mut own = model.history.events.iter().filter(|event| *event.node == *producer);
-    let has_error = own.any(|event| match event.kind.program() {
+    let has_error = model.events_on(producer, ..).any(|event| match event.kind.program() {
         Some(
             ProgramEvent::SendEnded { outcome, .. }
             | ProgramEvent::TransactionsInitialised { outcome, .. }
@@ -123,7 +106,7 @@ pub(crate) fn of_producer(
         _ => false,
     });
     applying([
-        (lacks_leader(replicas, is_needed), Exemption::NoLeader),
+        (lacks_leader(model, is_needed), Exemption::NoLeader),
         (has_error, Exemption::ApplicationFailed),
     ])
     .next()
@@ -133,8 +116,8 @@ fn applying<const N: usize>(all: [(bool, Exemption); N]) -> impl Iterator<Item =
     all.into_iter().filter_map(|(applies, exemption)| applies.then_some(exemption))
 }
 
-fn lacks_leader(replicas: &Replicas<'_>, is_needed: impl Fn(&TopicPartition) -> bool) -> bool {
-    replicas.partitions().any(|it| it.leaderless().is_some() && is_needed(it.id))
+fn lacks_leader(model: &Model<'_>, is_needed: impl Fn(&TopicPartition) -> bool) -> bool {
+    model.partitions.leaderless().any(|(partition, _)| is_needed(partition))
 }
 
 /// Returns the last commit that changed the group's offset. Auto-commit keeps committing the same offset.
@@ -151,41 +134,43 @@ fn last_progress(model: &Model<'_>, group: &str, partition: &TopicPartition) -> 
 
 /// True if the group's application failed after `since`, and that still blocks a member.
 fn has_failed(model: &Model<'_>, group: &str, since: EventId) -> bool {
-    let later = &model.history.events[since.0 as usize..];
-    later.iter().any(|it| keeps_out(model, group, later, it) || blocks(model, group, later, it))
+    let mut later = model.events_of_members(group, since..);
+    let mut decisions = model.transactions.coordinated.iter().filter(|it| it.id >= since);
+    later.any(|it| keeps_out(model, since, it) || blocks(model, group, since, it))
+        || decisions.any(|it| is_transaction_timeout(model, group, it))
 }
 
-/// True if the event is a failure that keeps a member out of its group.
-fn keeps_out(model: &Model<'_>, group: &str, later: &[Event], event: &Event) -> bool {
-    model.group_of(&event.node) == Some(group)
-        && (is_poll_timeout(event) && still_times_out(later, event)
-            || event.kind.is_error(PROGRAM_FAILED) && still_fails(later, &event.node))
+/// True if a member's event is a failure that keeps it out of its group.
+fn keeps_out(model: &Model<'_>, since: EventId, event: &Event) -> bool {
+    is_poll_timeout(event) && still_times_out(model, since, event)
+        // Its program has received no record since.
+        || event.kind.is_error(PROGRAM_FAILED) && !model.events_on(&event.node, event.id..).any(has_received)
 }
 
-/// True if the event is a failure that keeps a member from making progress in its partitions.
-fn blocks(model: &Model<'_>, group: &str, later: &[Event], event: &Event) -> bool {
-    if let Some((id, TransactionChange::Decided { reason, .. })) = event.kind.transaction() {
-        return *reason == DecisionReason::Timeout
-            && model.transactions.initialised.iter().any(|(_, node, initialised)| {
-                **initialised == **id && model.group_of(node) == Some(group)
-            });
-    }
-    if model.group_of(&event.node) != Some(group) {
+/// True if a coordinator aborted the transaction of a member because it took too long.
+fn is_transaction_timeout(model: &Model<'_>, group: &str, event: &Event) -> bool {
+    let Some((id, TransactionChange::Decided { reason: DecisionReason::Timeout, .. })) =
+        event.kind.transaction()
+    else {
         return false;
-    }
+    };
+    let mut processes = model.transactions.initialised.iter();
+    processes.any(|(_, node, own)| **own == **id && model.group_of(node) == Some(group))
+}
+
+/// True if a member's event is a failure that keeps it from making progress in its partitions.
+fn blocks(model: &Model<'_>, group: &str, since: EventId, event: &Event) -> bool {
     match &event.kind {
         EventKind::Client(ClientEvent::Error { name, .. }) => match &**name {
             // The program may restart, or continue without the response.
             PROGRAM_FAILED | NO_RESPONSE => false,
             // The member's transactions fail from then on, although it keeps reading.
             "InvalidProducerEpochException" | "ProducerFencedException" => true,
-            _ => !later.iter().any(|it| it.node == event.node && has_received(it)),
+            _ => !model.events_on(&event.node, since..).any(has_received),
         },
         EventKind::Program(ProgramEvent::ProcessingFailed { partition, offset, .. }) => {
-            let mut since = model.history.events[event.id.0 as usize..].iter();
-            !is_redelivery_overdue(model, group, event) && !since.any(|it| {
-                matches!(it.kind.program(), Some(ProgramEvent::Processed { partition: at, offset: done, .. })
-                    if at == partition && done == offset)
+            !is_redelivery_overdue(model, group, event) && !model.events_of_partition(partition, event.id..).any(|it| {
+                matches!(it.kind.program(), Some(ProgramEvent::Processed { offset: done, .. }) if done == offset)
             })
         }
         EventKind::Machine(MachineEvent::Stopped { .. }) => model.has_no_member(group),
@@ -205,9 +190,10 @@ fn is_poll_timeout(event: &Event) -> bool {
 }
 
 /// False if `max.poll.interval.ms` expired only this once, and the member has rejoined.
-fn still_times_out(later: &[Event], timeout: &Event) -> bool {
-    let mut own = later.iter().filter(|event| event.node == timeout.node && event.id > timeout.id);
-    !own.any(is_join) || later.iter().filter(|event| is_poll_timeout(event)).count() > 1
+fn still_times_out(model: &Model<'_>, since: EventId, timeout: &Event) -> bool {
+    let all = model.history.setup.groups.keys().flat_map(|group| &model.group(group).withdrawals);
+    !model.events_on(&timeout.node, timeout.id..).any(is_join)
+        || all.filter(|event| event.id >= since && is_poll_timeout(event)).count() > 1
 }
 
 fn is_join(event: &Event) -> bool {
@@ -218,17 +204,10 @@ fn has_received(event: &Event) -> bool {
     matches!(event.kind.program(), Some(ProgramEvent::Polled { records }) if !records.is_empty())
 }
 
-/// True if the member's program has received no record since it last failed.
-fn still_fails(events: &[Event], member: &NodeName) -> bool {
-    let mut own = events.iter().rev().filter(|event| event.node == *member);
-    let last = own.find(|event| event.kind.is_error(PROGRAM_FAILED) || has_received(event));
-    last.is_some_and(|event| !has_received(event))
-}
-
 /// True if one process has only kept rejoining since the group's last record. The rebalances of a share group do not
 /// stop consumption.
 fn joins_in_a_loop(model: &Model<'_>, group: &str) -> bool {
-    let of_group = model.history.events.iter().filter(|it| model.group_of(&it.node) == Some(group));
+    let of_group = model.events_of_members(group, ..);
     let idle = of_group.rev().take_while(|it| !has_received(it) && it.kind.machine().is_none());
     let mut joins: Vec<&Event> = idle.filter(|event| is_join(event)).collect();
     // A client that only repeats its assignment has not joined again.
@@ -244,10 +223,8 @@ fn may_keep_member(model: &Model<'_>, group: &str) -> bool {
     let history = model.history;
     let end = model.stalled.or_else(|| model.logs.values().map(|log| log.event).min());
     let Some(end) = end.map(|end| history.event(end)) else { return false };
-    let mut earlier = history.events[..end.id.0 as usize].iter().rev();
-    let last = earlier.find(|event| match event.kind.group() {
-        Some((of, GroupChange::Loaded { .. })) => **of == *group,
-        _ => event.kind.is_stop() && model.group_of(&event.node) == Some(group),
+    let last = model.events_of_group(group, ..end.id).rfind(|event| {
+        event.kind.is_stop() || matches!(event.kind.group(), Some((_, GroupChange::Loaded { .. })))
     });
     last.is_some_and(|last| u128::from(end.at - last.at) < history.setup.longest_session.as_nanos())
 }
@@ -271,8 +248,6 @@ pub fn stale_commit(model: &Model<'_>, group: &str, partition: &TopicPartition) 
         model.commits_in(group, partition, model.partitions.last(partition)).collect();
     let last = commits.last()?;
     let undone = commits.iter().rfind(|commit| commit.upto > last.upto)?;
-    let mut between =
-        model.history.events.get(undone.event.0 as usize..last.event.0 as usize)?.iter();
     let has_read = |event: &Event| match (event.kind.program(), event.kind.client()) {
         (Some(ProgramEvent::Polled { records }), _) => {
             records.iter().any(|it| it.partition == *partition)
@@ -287,7 +262,7 @@ pub fn stale_commit(model: &Model<'_>, group: &str, partition: &TopicPartition) 
         _ => false,
     };
     let is_stale = model.group_of(last.member) == Some(group)
-        && !between.any(|event| *event.node == *last.member && has_read(event));
+        && !model.events_on(last.member, undone.event..last.event).any(has_read);
     let why = [
         Evidence::new(undone.event, format!("{} committed offset {}", undone.member, undone.upto)),
         Evidence::new(

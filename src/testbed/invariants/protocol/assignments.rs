@@ -14,32 +14,23 @@ use crate::violation::{Violation, at};
 type Accepted<'a> = HashMap<(&'a str, &'a TopicPartition, i64), EventId>;
 
 pub(super) fn check(model: &Model<'_>, violations: &mut ProtocolViolations) {
-    let mut accepted = Accepted::default();
-    for event in &model.history.events {
-        if let Some(violation) = wrong_outcome(&mut accepted, event) {
-            violations.add(model.group_of(&event.node), violation);
-        }
-        let Some((group, change)) = event.kind.group() else { continue };
-        match change {
-            GroupChange::Settled { client, records, how: Settlement::Accepted, .. } => {
-                let offsets = records.offsets();
-                accepted.extend(offsets.map(|it| ((&**client, &records.partition, it), event.id)));
+    for (group, setup) in &model.history.setup.groups {
+        for (event, change) in model.group_changes(group, ..) {
+            // The group's leader computes the assignment.
+            if let Some(violation) = missing_partition(model, setup, event, change) {
+                violations.add(Some(group), violation).exempt_if_real(model, group);
             }
-            // The member's next acknowledgement is about this delivery.
-            GroupChange::Acquired { client, records } => {
-                for offset in records.offsets() {
-                    accepted.remove(&(&**client, &records.partition, offset));
-                }
+            if let Some(violation) = archived_early(setup, event, change) {
+                violations.add(Some(group), violation);
             }
-            _ => {}
         }
-        let Some(setup) = model.history.setup.groups.get(group) else { continue };
-        // The group's leader computes the assignment.
-        if let Some(violation) = missing_partition(model, setup, event, change) {
-            violations.add(Some(group), violation).exempt_if_real(model, group);
-        }
-        if let Some(violation) = archived_early(setup, event, change) {
-            violations.add(Some(group), violation);
+    }
+    for group in model.shares.keys() {
+        let mut accepted = Accepted::default();
+        for event in model.events_of_group(group, ..) {
+            if let Some(violation) = wrong_outcome(&mut accepted, event) {
+                violations.add(Some(group), violation);
+            }
         }
     }
 }
@@ -84,6 +75,19 @@ fn archived_early(group: &GroupSetup, event: &Event, change: &GroupChange) -> Op
 /// Checks that no leader marked a record as accepted that its member only released. A leader also confirms
 /// acknowledgements that it ignores, so a missing release proves nothing.
 fn wrong_outcome<'a>(accepted: &mut Accepted<'a>, event: &'a Event) -> Option<Violation> {
+    match event.kind.group() {
+        Some((_, GroupChange::Settled { client, records, how: Settlement::Accepted, .. })) => {
+            let offsets = records.offsets();
+            accepted.extend(offsets.map(|it| ((&**client, &records.partition, it), event.id)));
+        }
+        // The member's next acknowledgement is about this delivery.
+        Some((_, GroupChange::Acquired { client, records })) => {
+            for offset in records.offsets() {
+                accepted.remove(&(&**client, &records.partition, offset));
+            }
+        }
+        _ => {}
+    }
     let ClientEvent::Acknowledged { partition, offsets, how, .. } = event.kind.client()? else {
         return None;
     };

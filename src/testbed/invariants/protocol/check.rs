@@ -45,11 +45,11 @@ pub(crate) struct Protocol {
 }
 
 impl Protocol {
-    pub(crate) fn of(model: &Model<'_>, replicas: &Replicas<'_>) -> Self {
+    pub(crate) fn of<'a>(model: &Model<'a>, replicas: &Replicas<'a>) -> Self {
         let [mut moments, mut events, mut end, mut stalls] = <[ProtocolViolations; 4]>::default();
         let mut skipped = Vec::new();
         OF_LOGS.iter().for_each(|check| check(model, &mut events));
-        hangs::check(model, replicas, &mut stalls);
+        hangs::check(model, &mut stalls);
         writes::at_end(model, replicas, &mut end);
         if model.history.setup.apache_kafka {
             skipped =
@@ -59,8 +59,8 @@ impl Protocol {
             OF_BROKER_STATE.iter().for_each(|check| check(model, &mut events));
             commits::at_end(model, &mut end);
             outcomes::check(model, &mut end);
-            shares::at_end(model, replicas, &mut end);
-            stuck::of_groups(model, replicas, &mut end);
+            shares::at_end(model, &mut end);
+            stuck::of_groups(model, &mut end);
             hangs::of_markers(model, &stalls, &mut end);
             hangs::of_decisions(model, replicas, &mut end);
         }

@@ -3,9 +3,7 @@
 //! The offset is checked whenever it is observable: when a coordinator loads it, when a member starts from it, and at
 //! the end.
 
-use retrial_history::{
-    ClientEvent, Event, EventId, EventKind, GroupChange, MachineEvent, OUT_OF_RANGE, PositionReason,
-};
+use retrial_history::{ClientEvent, Event, EventId, GroupChange, OUT_OF_RANGE, PositionReason};
 use retrial_model::{Model, OffsetWrite};
 use retrial_plan::{Cause, Exemption};
 use retrial_types::{Offset, TopicPartition};
@@ -22,12 +20,10 @@ pub(super) fn of_loads(model: &Model<'_>, violations: &mut ProtocolViolations) {
         if model.partitions.was_recreated(partition) {
             continue;
         }
-        for load in model.group(group).coordinator_events.iter().filter(|it| !model.is_stale(it.id))
+        for (load, change) in
+            model.group_changes(group, ..).filter(|(it, _)| !model.is_stale(it.id))
         {
-            let Some((_, GroupChange::Loaded { offsets: Some(loaded), .. })) = load.kind.group()
-            else {
-                continue;
-            };
+            let GroupChange::Loaded { offsets: Some(loaded), .. } = change else { continue };
             let Some(last) = model.accepted_commits(group, partition, load.id).next_back() else {
                 continue;
             };
@@ -94,9 +90,8 @@ fn of_committer(
     }
     // Committing these offsets in a transaction also publishes everything that the zombie wrote after its removal.
     let is_pending = matches!(event.kind.group(), Some((_, GroupChange::OffsetsPending { .. })));
-    let removal = model.group(group).coordinator_events.iter().rfind(|it| {
-        matches!(it.kind.group(), Some((_, GroupChange::MemberLeft { client: left, .. }))
-            if is_pending && it.id < event.id && **left == *client)
+    let removal = model.group_changes(group, ..event.id).rfind(|(_, change)| {
+        matches!(change, GroupChange::MemberLeft { client: left, .. } if is_pending && **left == *client)
     });
     let what = format!("{group} accepted a commit of {client}, which is not a member");
     let violation = Violation::new("foreign-commit", what, Cause::UnfencedCommit)
@@ -104,7 +99,7 @@ fn of_committer(
     // A real client may send the offsets of a transaction without its generation, as before KIP-447.
     violations
         .add(Some(group), violation)
-        .since(removal.unwrap_or(&event).id)
+        .since(removal.map_or(event.id, |(it, _)| it.id))
         .exempt_if_real(model, group);
 }
 
@@ -119,21 +114,12 @@ fn of_position(
         return;
     }
     // The consumer fetched the committed offset after it got its partitions.
-    let mut requested = EventId::default();
-    for earlier in
-        model.history.events[..event.id.0 as usize].iter().rev().filter(|it| it.node == event.node)
-    {
-        match &earlier.kind {
-            kind if why.is_reset() && kind.is_error(OUT_OF_RANGE) => return,
-            EventKind::Client(ClientEvent::Joined { .. })
-            | EventKind::Machine(MachineEvent::Started { .. }) => {
-                requested = earlier.id;
-                break;
-            }
-            _ => {}
-        }
-    }
     let (group, partition) = key;
+    let requested = model.joined_or_started(group, &event.node, event.id);
+    let mut since = model.events_on(&event.node, requested..event.id);
+    if why.is_reset() && since.any(|it| it.kind.is_error(OUT_OF_RANGE)) {
+        return;
+    }
     let accepted: Vec<_> = model.accepted_commits(group, partition, event.id).collect();
     let before = accepted.partition_point(|(commit, _)| *commit <= requested);
     let current = &accepted[before.saturating_sub(1)..];
@@ -163,10 +149,7 @@ fn lost<'f>(
     (then, says): (EventId, String),
     violations: &'f mut ProtocolViolations,
 ) -> &'f mut ProtocolViolation {
-    let is_removed = model.group(group).coordinator_events.iter().any(|event| {
-        matches!(event.kind.group(), Some((_, GroupChange::OffsetsRemoved { partitions }))
-            if (since..then).contains(&event.id) && partitions.contains(partition))
-    });
+    let is_removed = model.offset_removal(group, partition, since..then).is_some();
     // A coordinator may execute an operator's request and die before reporting it.
     let is_requested = model.offset_deletions(group).any(|step| step.id < then);
     let what = format!("{group} committed offset {last} of {partition}, but {says}");

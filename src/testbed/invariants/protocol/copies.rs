@@ -19,7 +19,8 @@ pub(super) fn check(model: &Model<'_>, violations: &mut ProtocolViolations) {
         return;
     }
     let needed = needed_until(model);
-    for event in &model.history.events {
+    let partitions = model.partitions.names().into_iter();
+    for event in partitions.flat_map(|it| model.events_of_partition(it, ..)) {
         let Some((partition, LogChange::Found { batches })) = event.kind.log() else { continue };
         let start = model.partitions.last(partition).start_at(event.id);
         for (acked, until) in needed.iter().filter(|(acked, _)| acked.partition == partition) {
@@ -43,11 +44,14 @@ pub(super) fn check(model: &Model<'_>, violations: &mut ProtocolViolations) {
 /// Returns the records of compacted topics, each with the event after which compaction may remove it.
 fn needed_until<'i, 'a>(model: &'i Model<'a>) -> Vec<(&'i Acked<'a>, EventId)> {
     let mut sends: HashMap<(&str, &str), Vec<(EventId, &RecordId)>> = HashMap::default();
-    for event in &model.history.events {
-        if let Some(ProgramEvent::Sent { record, topic, key: Some(key) }) = event.kind.program() {
-            sends.entry((topic, key)).or_default().push((event.id, record));
+    for (record, sent) in &model.sent {
+        if let Some(ProgramEvent::Sent { topic, key: Some(key), .. }) =
+            model.history.event(*sent).kind.program()
+        {
+            sends.entry((topic, key)).or_default().push((*sent, record));
         }
     }
+    sends.values_mut().for_each(|of_key| of_key.sort_unstable_by_key(|(sent, _)| *sent));
     let mut needed = Vec::new();
     for acked in model.acked.iter().filter(|acked| is_checked(model, acked)) {
         let Some(key) = model.key_of(acked.record) else { continue };
@@ -86,9 +90,8 @@ pub(super) fn is_missing_on_some_replica(
         matches!(event.kind.log(), Some((of, LogChange::Cleaned { upto })) if event.id < poll && of == partition && *upto > offset)
     });
     cleanings.any(|cleaning| {
-        let mut own = model.history.events.iter().filter(|event| event.node == cleaning.node);
-        own.any(|event| {
-            matches!(event.kind.log(), Some((of, LogChange::Found { batches })) if of == partition && is_in_gap(batches, offset))
+        model.events_of_partition(partition, ..).any(|event| {
+            matches!(event.kind.log(), Some((_, LogChange::Found { batches })) if event.node == cleaning.node && is_in_gap(batches, offset))
         })
     })
 }

@@ -3,9 +3,7 @@
 
 use std::ops::Range;
 
-use retrial_history::{
-    DecisionReason, Event, EventId, MachineEvent, TransactionChange, TransactionResult,
-};
+use retrial_history::{DecisionReason, Event, EventId, TransactionChange, TransactionResult};
 use retrial_model::{Append, Model, Transaction};
 use retrial_plan::{Cause, Exemption};
 use retrial_types::{SortedMap, TopicPartition};
@@ -97,11 +95,7 @@ fn successor(model: &Model<'_>, transaction: &Transaction<'_>) -> Option<EventId
         if !is_other || *node == transaction.node || *event > transaction.last_event {
             return None;
         }
-        let mut between = model.history.events[own.0 as usize..event.0 as usize].iter();
-        let has_started = between.any(|it| {
-            it.node == **node && matches!(it.kind.machine(), Some(MachineEvent::Started { .. }))
-        });
-        has_started.then_some(*event)
+        model.starts(node).any(|start| (own..*event).contains(&start)).then_some(*event)
     })
 }
 

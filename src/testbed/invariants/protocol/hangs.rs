@@ -11,11 +11,7 @@ use crate::exemptions::{of_lag, of_producer, of_settling};
 use crate::replicas::Replicas;
 use crate::violation::Violation;
 
-pub(super) fn check(
-    model: &Model<'_>,
-    replicas: &Replicas<'_>,
-    violations: &mut ProtocolViolations,
-) {
+pub(super) fn check(model: &Model<'_>, violations: &mut ProtocolViolations) {
     let Some(end) = model.stalled else { return };
     for (group, _) in model.history.setup.groups.iter().filter(|(_, it)| !it.reader) {
         for partition in model.logs.keys().filter(|it| model.topics_of(group).contains(&it.topic.0))
@@ -25,7 +21,7 @@ pub(super) fn check(
                 false => stuck::unprocessed(model, group, partition),
             };
             let Some(next) = next else { continue };
-            let exemptions = of_lag(model, replicas, group, &next);
+            let exemptions = of_lag(model, group, &next);
             let violation =
                 hang(end, format!("{group} never gets past {next}"), Cause::NoOwner).of([next]);
             violations
@@ -35,7 +31,7 @@ pub(super) fn check(
         }
         if is_rebalancing(model, group) {
             let violation = hang(end, format!("{group} never ends its rebalance"), Cause::NoOwner);
-            let exemption = of_settling(model, replicas, group);
+            let exemption = of_settling(model, group);
             violations
                 .add(Some(group), violation)
                 .exempt_if_real(model, group)
@@ -44,7 +40,7 @@ pub(super) fn check(
     }
     for producer in unfinished_producers(model).filter(|it| model.group_of(it).is_none()) {
         let violation = hang(end, format!("{producer} never finishes"), Cause::SendStuck);
-        let exemption = of_producer(model, replicas, producer);
+        let exemption = of_producer(model, producer);
         violations.add(None, violation).exempt_if_real(model, producer).exempt_by(exemption);
     }
 }
@@ -85,16 +81,15 @@ pub(super) fn of_markers(
 ///
 /// A coordinator that stops may leave a completion unreported. So the evidence is a call of the transaction's producer
 /// that still times out a minute later.
-pub(super) fn of_decisions(
-    model: &Model<'_>,
-    replicas: &Replicas<'_>,
+pub(super) fn of_decisions<'a>(
+    model: &Model<'a>,
+    replicas: &Replicas<'a>,
     violations: &mut ProtocolViolations,
 ) {
     use TransactionChange::{Decided, Fenced, MarkerRejected, MarkerWritten};
-    if model.stalled.is_none() || !replicas.partitions().all(|it| it.accepts_writes()) {
+    if model.stalled.is_none() || !replicas.partitions().all(|it| it.accepts_writes(model)) {
         return;
     }
-    let events = &model.history.events;
     let Some(healed) = stuck::healed(model) else { return };
     let mut undone = SortedMap::new();
     for &event in &model.transactions.coordinated {
@@ -106,8 +101,11 @@ pub(super) fn of_decisions(
     }
     for (id, decision) in undone {
         let due = decision.at.max(healed.at) + A_MINUTE;
-        let mut later = events[events.partition_point(|it| it.at < due)..].iter();
-        let Some(timeout) = later.find(|it| timed_out_id(model, it) == Some(id)) else { continue };
+        let timeouts = model.producer_events.keys().filter_map(|producer| {
+            let mut later = model.events_on(producer, decision.id..);
+            later.find(|it| it.at >= due && timed_out_id(model, it) == Some(id))
+        });
+        let Some(timeout) = timeouts.min_by_key(|it| it.id) else { continue };
         let what = format!("the last transaction of {id} was decided, and never completed");
         let violation = Violation::new("hanging-transaction", what, Cause::TransactionNotEnded)
             .because(decision.id, format!("{} decided it", decision.node))

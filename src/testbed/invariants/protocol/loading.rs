@@ -104,8 +104,8 @@ fn reopened(
 /// Other replicas may have had more, and a later leader may replace it.
 fn last_batch(model: &Model<'_>, group: &str, load: &Event, producer: i64) -> Option<Append> {
     let partition = model.offsets_partition(group);
-    let before = model.history.events[..load.id.0 as usize].iter().rev();
-    let own = before.filter(|it| it.node == load.node && it.kind.partition() == Some(&partition));
+    let own =
+        model.events_of_partition(&partition, ..load.id).rev().filter(|it| it.node == load.node);
     // Going back in time, the batches from `end` on have been truncated since.
     let mut end = Offset(i64::MAX);
     let mut is_before_term = false;
@@ -117,7 +117,10 @@ fn last_batch(model: &Model<'_>, group: &str, load: &Event, producer: i64) -> Op
         let batch = event.kind.log().and_then(|(_, change)| change.batch());
         let Some(batch) = batch.filter(|batch| batch.base < end) else { continue };
         end = batch.base;
-        let append = model.transactions.origin_of(&partition, batch, event.id)?;
+        // Compaction changes the checksum.
+        let append = model
+            .appends(&partition, ..=event.id)
+            .rfind(|it| (it.batch.base, it.batch.epoch) == (batch.base, batch.epoch))?;
         if append.producer == producer {
             return is_before_term.then_some(append);
         }

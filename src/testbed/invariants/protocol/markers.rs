@@ -6,18 +6,13 @@
 
 use std::time::Duration;
 
-use retrial_history::{BatchAt, Event, NodeName};
+use retrial_history::NodeName;
 use retrial_model::{Append, Model};
 use retrial_plan::Cause;
-use retrial_types::{Offset, SortedMap, TopicPartition};
-use rustc_hash::FxHashMap as HashMap;
+use retrial_types::{SortedMap, TopicPartition};
 
 use super::violation::ProtocolViolations;
 use crate::violation::{Violation, at};
-
-/// For each offset, the events at which replicas appended a batch there, each with that batch. Compaction changes a
-/// batch's checksum.
-type Copies<'a> = HashMap<Offset, Vec<(&'a Event, BatchAt)>>;
 
 pub(super) fn check(model: &Model<'_>, violations: &mut ProtocolViolations) {
     for (partition, log) in &model.logs {
@@ -26,7 +21,6 @@ pub(super) fn check(model: &Model<'_>, violations: &mut ProtocolViolations) {
         if !is_compacted || is_recreated || model.transactions.all.is_empty() {
             continue;
         }
-        let copies = copies(model, partition);
         // The first batch of each producer since its last marker.
         let mut open = SortedMap::new();
         for &append in model.transactions.uncompacted(partition) {
@@ -39,7 +33,7 @@ pub(super) fn check(model: &Model<'_>, violations: &mut ProtocolViolations) {
             }
             let Some(first) = open.remove(&append.producer) else { continue };
             violations.examined += 1;
-            let Some((cause, what)) = why_gone(model, partition, &copies, [first, append]) else {
+            let Some((cause, what)) = why_gone(model, partition, [first, append]) else {
                 continue;
             };
             let place = at(partition, first.batch.base);
@@ -53,31 +47,18 @@ pub(super) fn check(model: &Model<'_>, violations: &mut ProtocolViolations) {
     }
 }
 
-fn copies<'a>(model: &Model<'a>, partition: &TopicPartition) -> Copies<'a> {
-    let mut copies = Copies::default();
-    for event in &model.history.events {
-        let Some((_, change)) = event.kind.log().filter(|(of, _)| *of == partition) else {
-            continue;
-        };
-        if let Some(batch) = change.batch() {
-            copies.entry(batch.base).or_default().push((event, batch));
-        }
-    }
-    copies
-}
-
 /// Returns why a replica has records of the transaction that begins with `first`, and lacks its marker.
 fn why_gone(
     model: &Model<'_>,
     partition: &TopicPartition,
-    copies: &Copies<'_>,
     [first, marker]: [Append; 2],
 ) -> Option<(Cause, String)> {
     let place = at(partition, first.batch.base);
-    let has = |replica: &NodeName, wanted: BatchAt| {
-        copies[&wanted.base]
-            .iter()
-            .find(|(copy, it)| copy.node == *replica && it.epoch == wanted.epoch)
+    // Compaction changes a batch's checksum.
+    let has = |replica: &NodeName, Append { event, batch, .. }| {
+        let own = model.events_of_partition(partition, event..).filter(|it| it.node == *replica);
+        let mut copies = own.filter_map(|copy| Some((copy, copy.kind.log()?.1.batch()?)));
+        copies.find(|(_, it)| it.base == batch.base && it.epoch == batch.epoch)
     };
     let is_left = !model.transaction_outcomes.is_marker(partition, marker.batch.base)
         && model.transaction_outcomes.batches(partition).iter().any(|(batch, _)| {
@@ -87,11 +68,11 @@ fn why_gone(
     let stays =
         model.history.setup.topics.get(&partition.topic.0).and_then(|it| it.tombstone_retention);
     let replicas = model.partitions.last(partition).replicas().iter();
-    let away = replicas.filter(|replica| has(replica, first.batch).is_some()).find(|replica| {
+    let away = replicas.filter(|replica| has(replica, first).is_some()).find(|replica| {
         // A marker that compaction has rewritten may be an empty batch, once `delete.retention.ms` has elapsed.
-        has(replica, marker.batch).is_none_or(|(copy, got)| {
+        has(replica, marker).is_none_or(|(copy, got)| {
             let age = Duration::from_nanos(copy.at - model.history.event(marker.event).at);
-            *got != marker.batch && stays.is_some_and(|stays| age >= stays)
+            got != marker.batch && stays.is_some_and(|stays| age >= stays)
         })
     });
     match away {

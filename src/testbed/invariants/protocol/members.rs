@@ -4,13 +4,12 @@
 //! These bugs usually only delay or repeat records, which most groups tolerate.
 
 use retrial_history::{
-    BrokerEvent, ClientEvent, ClusterEvent, CommitKind, Event, EventId, EventKind, GroupChange,
-    Outcome, PartitionOffset, ReplicaChange,
+    BrokerEvent, ClientEvent, CommitKind, Event, EventId, EventKind, GroupChange, Outcome,
+    ReplicaChange,
 };
-use retrial_model::{Model, OFFSETS_TOPIC, changes_ownerships, ends_ownership};
+use retrial_model::{END, Model, OFFSETS_TOPIC, Ownership};
 use retrial_plan::Cause;
 use retrial_types::{Offset, SortedMap, SortedSet, TopicPartition};
-use rustc_hash::FxHashMap as HashMap;
 
 use super::violation::ProtocolViolations;
 use crate::violation::{Violation, at};
@@ -39,101 +38,91 @@ pub(super) fn check(model: &Model<'_>, violations: &mut ProtocolViolations) {
 
 /// Checks that a member that knows of its removal revokes its partitions before it rejoins.
 fn kept_partition(model: &Model<'_>, group: &str) -> Option<Violation> {
-    let events = &model.history.events;
-    for (partition, ownerships) in model.group(group).ownerships.iter() {
-        for ownership in ownerships {
-            let member = &ownership.began.node;
-            let end = ownership.ended.map_or(events.len(), |ended| ended.id.0 as usize + 1);
-            let mut during = events[ownership.began.id.0 as usize..end].iter();
-            let Some(left) = during.find(|event| {
-                matches!(event.kind.client(), Some(ClientEvent::LeftGroup { .. }))
-                    && event.node == *member
-            }) else {
-                continue;
-            };
-            // A response to an earlier request may still make it a member of its old generation.
-            during.find(|event| {
-                matches!(event.kind.group(), Some((_, GroupChange::MemberJoined { client, .. })) if client == member)
-            });
-            let joined = during.find(|event| {
-                matches!(event.kind.client(), Some(ClientEvent::Joined { .. }))
-                    && event.node == *member
-            });
-            if let Some(joined) = joined {
-                let what =
-                    format!("{member} kept {partition} while it was not a member of {group}");
-                let violation = Violation::new("two-owners", what, Cause::NotRevoked)
-                    .because(left.id, format!("{member} learnt that it is not a member"))
-                    .because(joined.id, format!("{member} rejoined without having revoked it"));
-                return Some(violation.of([at(partition, Offset(0))]));
-            }
-        }
-    }
-    None
+    ownerships(model, group).find_map(|(partition, ownership)| {
+        let member = &ownership.began.node;
+        let end = ownership.ended.map_or(END, |ended| ended.id);
+        let left = model.group(group).withdrawals.iter().find(|it| {
+            matches!(it.kind.client(), Some(ClientEvent::LeftGroup { .. }))
+                && it.node == *member
+                && ownership.includes(it.id)
+        })?;
+        // A response to an earlier request may still make it a member of its old generation.
+        let (admitted, _) =
+            model.group_changes(group, left.id..end).find(|(_, it)| admits(it, member))?;
+        let mut later = model.events_on(member, admitted.id..=end);
+        let joined =
+            later.find(|it| matches!(it.kind.client(), Some(ClientEvent::Joined { .. })))?;
+        let what = format!("{member} kept {partition} while it was not a member of {group}");
+        let violation = Violation::new("two-owners", what, Cause::NotRevoked)
+            .because(left.id, format!("{member} learnt that it is not a member"))
+            .because(joined.id, format!("{member} rejoined without having revoked it"));
+        Some(violation.of([at(partition, Offset(0))]))
+    })
+}
+
+fn ownerships<'a>(
+    model: &Model<'a>,
+    group: &str,
+) -> impl Iterator<Item = (&'a TopicPartition, Ownership<'a>)> {
+    let partitions = model.group(group).ownerships.iter();
+    partitions.flat_map(|(partition, all)| all.iter().map(|ownership| (*partition, *ownership)))
+}
+
+fn admits(change: &GroupChange, member: &str) -> bool {
+    matches!(change, GroupChange::MemberJoined { client, .. } if **client == *member)
 }
 
 /// Checks that a KIP-848 group assigns a partition to a member only when no other member still reads it.
 fn taken_from_its_owner(model: &Model<'_>, group: &str) -> Option<Violation> {
     // Two machines may take turns as one static member.
     model.history.setup.groups.get(group).filter(|it| it.instance_ids.is_empty())?;
-    // The event at which each member got each partition, since the coordinator last admitted it.
-    let mut reading: SortedMap<(&str, &TopicPartition), EventId> = SortedMap::new();
-    for event in &model.history.events {
-        let node = &*event.node;
-        if changes_ownerships(event) && model.group_of(node) == Some(group) {
-            reading.retain(|(member, partition), _| {
-                *member != node || !ends_ownership(event, partition)
-            });
-            if let Some(ClientEvent::Joined { partitions, .. }) = event.kind.client() {
-                reading.extend(partitions.iter().map(|partition| ((node, partition), event.id)));
-            }
-        }
-        match model.decided(event, group) {
-            Some(GroupChange::MemberJoined { client, .. }) => {
-                reading.retain(|(member, _), _| **member != **client)
-            }
-            Some(GroupChange::Reconciling { epoch, members, owners, is_mixed: false, .. }) => {
-                for ((member, partition), since) in reading.iter() {
-                    let other =
-                        owners.iter().find(|(it, owner)| it == *partition && **owner != **member);
-                    if let Some((_, other)) =
-                        other.filter(|_| members.iter().any(|it| **it == **member))
-                    {
-                        let what = format!("{other} was given {partition} while {member} had it");
-                        let violation = Violation::new("two-owners", what, Cause::NotRevoked)
-                            .because(*since, format!("{member} has {partition}"))
-                            .because(event.id, format!("epoch {epoch} gave it to {other}"));
-                        return Some(violation.of([at(partition, Offset(0))]));
-                    }
-                }
-            }
-            _ => {}
-        }
-    }
-    None
+    let decisions =
+        |range| model.group_changes(group, range).filter(|(it, _)| !model.is_stale(it.id));
+    let taken = ownerships(model, group).filter_map(|(partition, Ownership { began, ended })| {
+        let member = &began.node;
+        decisions(began.id..ended.map_or(END, |ended| ended.id)).find_map(|(event, change)| {
+            let GroupChange::Reconciling { epoch, members, owners, is_mixed: false, .. } = change
+            else {
+                return None;
+            };
+            let (_, other) =
+                owners.iter().find(|(it, owner)| it == partition && owner != member)?;
+            let since = model.joined_or_started(group, member, event.id);
+            // A member that the coordinator admits again has no partitions.
+            let is_reading = members.contains(member)
+                && !decisions(since..event.id).any(|(_, it)| admits(it, member));
+            is_reading.then_some((event.id, member, partition, since, epoch, other))
+        })
+    });
+    let (event, member, partition, since, epoch, other) = taken.min()?;
+    let what = format!("{other} was given {partition} while {member} had it");
+    let violation = Violation::new("two-owners", what, Cause::NotRevoked)
+        .because(since, format!("{member} has {partition}"))
+        .because(event, format!("epoch {epoch} gave it to {other}"));
+    Some(violation.of([at(partition, Offset(0))]))
 }
 
 /// Checks that a stable classic group rebalances at once when it loses a member. The member's return would hide that later.
 fn removal_without_rebalance(model: &Model<'_>, group: &str) -> Option<Violation> {
-    // The coordinators at which the group is stable, each with the removal that has had no effect yet.
-    let mut stable: SortedMap<&str, Option<&Event>> = SortedMap::new();
-    for event in &model.history.events {
+    // The coordinators at which the group is stable, each with its generation or a removal that has had no effect yet.
+    let mut stable: SortedMap<&str, (&Event, &GroupChange)> = SortedMap::new();
+    for (event, change) in model.group_changes(group, ..) {
         let node = &*event.node;
-        if event.kind.is_stop() {
-            stable.remove(node);
-        }
-        let Some((_, change)) = event.kind.group().filter(|(of, _)| ***of == *group) else {
-            continue;
-        };
-        if let Some(removal) = stable.get(node).copied().flatten().filter(|it| it.at < event.at) {
+        let last = stable
+            .get(node)
+            .copied()
+            .filter(|(last, _)| model.stop_after(node, last.id).is_none_or(|stop| stop > event.id));
+        if let Some((removal, GroupChange::MemberLeft { .. })) =
+            last.filter(|(it, _)| it.at < event.at)
+        {
             let what = format!("{group} lost a member, and did not rebalance");
             let violation = Violation::new("no-owner", what, Cause::NoOwner);
             return Some(violation.because(removal.id, format!("{node} removed a member")));
         }
         match change {
-            GroupChange::Generation { .. } => _ = stable.insert(node, None),
-            GroupChange::MemberLeft { .. } if stable.contains_key(node) => {
-                stable.insert(node, Some(event));
+            GroupChange::Generation { .. } => _ = stable.insert(node, (event, change)),
+            GroupChange::MemberLeft { .. } if last.is_some() => {
+                _ = stable.insert(node, (event, change))
             }
             GroupChange::RebalanceStarted { .. } | GroupChange::Loaded { .. } => {
                 stable.remove(node);
@@ -153,46 +142,34 @@ fn commit_of_earlier_generation(model: &Model<'_>, group: &str) -> Option<Violat
     if SortedSet::from_iter(ids.values()).len() < ids.len() {
         return None;
     }
-    // The number of open calls of each member with these offsets, and the end of the last one.
-    let mut calls: HashMap<(&str, &[PartitionOffset]), (u32, EventId)> = HashMap::default();
     // For each coordinator: the start of the rebalance in progress, and of the one that led to its current generation.
     let mut rebalancing: SortedMap<&str, EventId> = SortedMap::new();
     let mut rebalanced: SortedMap<&str, EventId> = SortedMap::new();
-    for event in &model.history.events {
+    for (event, change) in model.group_changes(group, ..) {
         let node = &*event.node;
-        match event.kind.client() {
-            Some(ClientEvent::CommitInvoked { offsets, .. }) => {
-                calls.entry((node, offsets)).or_default().0 += 1;
-            }
-            Some(ClientEvent::CommitEnded { offsets, .. }) => {
-                let (open, ended) = calls.entry((node, offsets)).or_default();
-                *open = open.saturating_sub(1);
-                *ended = event.id;
-            }
-            _ => {}
-        }
-        match event.kind.group().filter(|(of, _)| ***of == *group).map(|(_, change)| change) {
-            Some(GroupChange::RebalanceStarted { .. }) => {
-                rebalancing.entry(node).or_insert(event.id);
-            }
+        match change {
+            GroupChange::RebalanceStarted { .. } => _ = rebalancing.entry(node).or_insert(event.id),
             // A generation without members takes effect immediately, so earlier writes may complete after it.
-            Some(GroupChange::Generation { members, .. }) if !members.is_empty() => {
+            GroupChange::Generation { members, .. } if !members.is_empty() => {
                 rebalanced.extend(rebalancing.remove(node).map(|started| (node, started)));
             }
             // With KIP-848 a member keeps its epoch until it has changed its partitions.
-            Some(GroupChange::Reconciling { .. }) => return None,
-            Some(GroupChange::Loaded { .. }) => {
+            GroupChange::Reconciling { .. } => return None,
+            GroupChange::Loaded { .. } => {
                 rebalancing.remove(node);
                 rebalanced.remove(node);
             }
-            Some(GroupChange::OffsetsCommitted { client, offsets }) => {
-                if let Some((0, ended)) = calls.get(&(&**client, &offsets[..]))
-                    && let Some(started) = rebalanced.get(node).filter(|it| *it > ended)
-                {
+            GroupChange::OffsetsCommitted { client, offsets } => {
+                let Some(&started) = rebalanced.get(node) else { continue };
+                let calls = &model.group(model.group_of(client).unwrap_or(group)).commit_calls;
+                let earlier = calls[..calls.partition_point(|it| it.invoked < event.id)].iter();
+                let same = earlier.rev().filter(|it| it.member == client && it.offsets == offsets);
+                let ends = same.map(|call| call.ended.map(|it| it.0).filter(|end| *end < started));
+                if let Some(ended) = ends.collect::<Option<Vec<_>>>().into_iter().flatten().max() {
                     let what = format!("{group} accepted a commit of an earlier generation");
                     let violation = Violation::new("foreign-commit", what, Cause::UnfencedCommit)
-                        .because(*ended, format!("the last such call of {client} ended"))
-                        .because(*started, format!("{group} began another generation"));
+                        .because(ended, format!("the last such call of {client} ended"))
+                        .because(started, format!("{group} began another generation"));
                     return Some(violation.because(event.id, format!("{node} accepted it")));
                 }
             }
@@ -204,62 +181,46 @@ fn commit_of_earlier_generation(model: &Model<'_>, group: &str) -> Option<Violat
 
 /// Checks that a coordinator keeps the offsets of the partitions that it has assigned, unless their topic is deleted.
 fn removal_of_offset_in_use(model: &Model<'_>, group: &str) -> Option<Violation> {
-    let mut assignments: SortedMap<&str, &Event> = SortedMap::new();
-    for event in &model.history.events {
-        let Some((_, change)) = event.kind.group().filter(|(of, _)| ***of == *group) else {
-            continue;
-        };
-        match change {
-            GroupChange::Generation { .. } | GroupChange::Reconciling { .. } => {
-                assignments.insert(&event.node, event);
-            }
-            GroupChange::MemberLeft { .. } | GroupChange::Loaded { .. } => {
-                assignments.remove(&*event.node);
-            }
-            GroupChange::OffsetsRemoved { partitions } => {
-                let Some(assigned) = assignments.get(&*event.node) else { continue };
-                let in_use = assigned.kind.group()?.1.owners()?.iter().find(|(it, _)| {
-                    partitions.contains(it)
-                        && !model.partitions.last(it).is_deleted()
-                        && !model.partitions.was_recreated(it)
-                });
-                let Some((partition, owner)) = in_use else { continue };
-                let what = format!("{group} lost its offset of {partition}, which {owner} reads");
-                let violation = Violation::new("lost-commit", &*what, Cause::WrongCommittedOffset)
-                    .because(assigned.id, format!("{owner} got {partition}"));
-                return Some(violation.because(event.id, what).of([at(partition, Offset(0))]));
-            }
-            _ => {}
-        }
-    }
-    None
+    model.group_changes(group, ..).find_map(|(event, change)| {
+        let GroupChange::OffsetsRemoved { partitions } = change else { return None };
+        let mut own =
+            model.group_changes(group, ..event.id).filter(|(it, _)| it.node == event.node);
+        let (assigned, last) = own.rfind(|(_, it)| {
+            it.owners().is_some()
+                || matches!(it, GroupChange::MemberLeft { .. } | GroupChange::Loaded { .. })
+        })?;
+        let (partition, owner) = last.owners()?.iter().find(|(it, _)| {
+            partitions.contains(it)
+                && !model.partitions.last(it).is_deleted()
+                && !model.partitions.was_recreated(it)
+        })?;
+        let what = format!("{group} lost its offset of {partition}, which {owner} reads");
+        let violation = Violation::new("lost-commit", &*what, Cause::WrongCommittedOffset)
+            .because(assigned.id, format!("{owner} got {partition}"));
+        Some(violation.because(event.id, what).of([at(partition, Offset(0))]))
+    })
 }
 
 /// Checks that a coordinator removes the offsets of a topic when it learns of its deletion.
 fn offset_of_deleted_topic(model: &Model<'_>, group: &str) -> Option<Violation> {
-    let mut accepted: SortedMap<&TopicPartition, (&Event, Offset)> = SortedMap::new();
-    for event in &model.history.events {
-        if let Some((of, GroupChange::OffsetsCommitted { offsets, .. })) = event.kind.group()
-            && **of == *group
-        {
-            accepted.extend(offsets.iter().map(|it| (&it.partition, (event, it.offset))));
-        }
-        let Some(ClusterEvent::TopicDeleted { topic }) = event.kind.cluster() else { continue };
-        for (partition, (commit, offset)) in accepted.iter() {
-            if partition.topic.0 == *topic
-                && let Some(later) = commit_without_removal(model, group, commit, event)
-            {
-                let what = format!("{group} still has an offset of {partition}, which was deleted");
-                let violation = Violation::new("stale-offset", what, Cause::WrongCommittedOffset)
-                    .because(commit.id, format!("{} accepted offset {offset}", commit.node))
-                    .because(event.id, format!("{topic} was deleted"))
-                    .because(later, "a later commit is stored, and no offset was removed");
-                return Some(violation.of([at(partition, *offset)]));
-            }
-        }
-        accepted.retain(|partition, _| partition.topic.0 != *topic);
-    }
-    None
+    let deletions = &model.partitions.deletions;
+    deletions.changes().iter().find_map(|(deletion, topic)| {
+        let previous = deletions.during(..*deletion).iter().rfind(|(_, it)| it == topic);
+        let since = previous.map_or(EventId::default(), |(event, _)| *event);
+        let mut of_topic =
+            model.groups.get(group)?.commits.iter().filter(|(it, _)| it.topic == *topic);
+        of_topic.find_map(|(partition, commits)| {
+            let (event, accepted) = commits.during(since..*deletion).last()?;
+            let [commit, deletion] = [event, deletion].map(|it| model.history.event(*it));
+            let later = commit_without_removal(model, group, commit, deletion)?;
+            let what = format!("{group} still has an offset of {partition}, which was deleted");
+            let violation = Violation::new("stale-offset", what, Cause::WrongCommittedOffset)
+                .because(commit.id, format!("{} accepted offset {}", commit.node, accepted.offset))
+                .because(deletion.id, format!("{topic} was deleted"))
+                .because(later, "a later commit is stored, and no offset was removed");
+            Some(violation.of([at(partition, accepted.offset)]))
+        })
+    })
 }
 
 /// Returns the end of a commit that started after the coordinator of `commit` had learnt of the deletion. The
@@ -274,22 +235,24 @@ fn commit_without_removal(
     let coordinator = &commit.node;
     let known = applied(model, &deletion.node, deletion.id, Offset(0))?.1;
     let (knows, _) = applied(model, coordinator, deletion.id, known)?;
+    let change = model.events_of_topic(OFFSETS_TOPIC, commit.id..).find(|it| {
+        it.kind.partition_change().is_some()
+            || matches!(
+                it.kind.replica(),
+                Some((_, ReplicaChange::Leads { .. } | ReplicaChange::Follows { .. }))
+            )
+    });
+    let stop = model.stop_after(coordinator, commit.id).unwrap_or(END);
     let mut caller = None;
-    for event in &model.history.events[commit.id.0 as usize..] {
+    for event in model.events_of_group(group, commit.id..change.map_or(stop, |it| it.id.min(stop)))
+    {
         match &event.kind {
-            EventKind::Partition { partition, .. }
-            | EventKind::Replica {
-                partition,
-                change: ReplicaChange::Leads { .. } | ReplicaChange::Follows { .. },
-            } if partition.topic.as_str() == OFFSETS_TOPIC => return None,
             EventKind::Group {
                 change: GroupChange::OffsetsRemoved { .. } | GroupChange::CommitRejected { .. },
-                group: of,
-            } if **of == *group => return None,
+                ..
+            } => return None,
             EventKind::Client(ClientEvent::CommitInvoked { kind: CommitKind::Sync, offsets })
-                if event.id > knows
-                    && !offsets.is_empty()
-                    && model.group_of(&event.node) == Some(group) =>
+                if event.id > knows && !offsets.is_empty() =>
             {
                 caller = Some(&event.node);
             }
@@ -298,7 +261,6 @@ fn commit_without_removal(
                 outcome: Outcome::Ok,
                 offsets,
             }) if caller == Some(&event.node) && !offsets.is_empty() => return Some(event.id),
-            kind if kind.is_stop() && event.node == *coordinator => return None,
             _ => {}
         }
     }
@@ -312,10 +274,8 @@ fn applied(
     since: EventId,
     least: Offset,
 ) -> Option<(EventId, Offset)> {
-    model.history.events[since.0 as usize..].iter().find_map(|event| match event.kind {
-        EventKind::Broker(BrokerEvent::MetadataApplied { upto })
-            if *event.node == *node && upto >= least =>
-        {
+    model.events_on(node, since..).find_map(|event| match event.kind {
+        EventKind::Broker(BrokerEvent::MetadataApplied { upto }) if upto >= least => {
             Some((event.id, upto))
         }
         _ => None,

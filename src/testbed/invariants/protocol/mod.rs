@@ -17,7 +17,7 @@
 //! | `stuck` | partitions without an owner, owners that never get the next record, and producers that never send again |
 //! | `writes` | acknowledged records that are gone, although no replica has lost them |
 //!
-//! `check` runs them all, `violation` defines their result, and `watermarks` tracks high watermarks for them.
+//! `check` runs them all, and `violation` defines their result.
 
 mod assignments;
 mod check;
@@ -34,7 +34,6 @@ mod responses;
 mod shares;
 mod stuck;
 mod violation;
-mod watermarks;
 mod writes;
 
 pub(crate) use check::Protocol;

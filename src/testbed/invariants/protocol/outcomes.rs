@@ -88,7 +88,7 @@ fn late_append(
     transaction: &Transaction<'_>,
     (partition, offset): Place<'_>,
 ) -> Option<Evidence> {
-    let append = model.transactions.append_of(partition, offset.0)?;
+    let append = model.append_of(partition, offset)?;
     let leader = &model.history.event(append).node;
     (append > last_moment(model, transaction)).then(|| {
         Evidence::new(append, format!("{leader} appended {} only then", at(partition, offset)))

@@ -1,46 +1,40 @@
 //! Checks that each poll returns the records at the consumer's position, and only those that the consumer may see.
 
 use retrial_history::{
-    ClientEvent, Delivery, Event, EventId, LoggedRecord, NodeName, OUT_OF_RANGE, PositionReason,
-    ReplicaChange, TransactionOutcome,
+    ClientEvent, Delivery, Event, EventId, LoggedRecord, OUT_OF_RANGE, PositionReason,
+    TransactionOutcome,
 };
-use retrial_model::{Model, may_remove};
+use retrial_model::{Model, Role, may_remove};
 use retrial_plan::{Cause, Exemption};
-use retrial_types::{Offset, SortedMap, SortedSet, TopicPartition};
+use retrial_types::{Offset, SortedMap, TopicPartition};
 
 use super::copies::is_missing_on_some_replica;
 use super::violation::{ProtocolViolations, is_real};
-use super::watermarks::Watermarks;
-use crate::violation::{Violation, at};
+use crate::violation::{Evidence, Violation, at};
 
 struct Reads<'i, 'a> {
     model: &'i Model<'a>,
-    marks: Watermarks<'a>,
-    /// The last offset-out-of-range error of each consumer.
-    out_of_range: SortedMap<&'a NodeName, EventId>,
-    /// The events at which a consumer set a position above the high watermark.
-    too_far: SortedSet<EventId>,
-    /// The brokers that believe they are leaders.
-    leaders: SortedSet<(&'a TopicPartition, &'a NodeName)>,
     /// The first offset of each transaction in the final logs, and that of its marker. Ascending.
     transactions: SortedMap<&'a TopicPartition, Vec<(Offset, Offset)>>,
 }
 
 pub(super) fn check(model: &Model<'_>, violations: &mut ProtocolViolations) {
-    let mut reads = Reads {
-        model,
-        marks: Watermarks::default(),
-        out_of_range: SortedMap::new(),
-        too_far: SortedSet::new(),
-        leaders: SortedSet::new(),
-        transactions: model.logs.keys().map(|it| (*it, transactions(model, it))).collect(),
-    };
-    for event in &model.history.events {
-        reads.marks.apply(event);
-        reads.follow_leaders(event);
-        // The wire does not show a real consumer's position, nor which records it drops.
-        if let Some(group) = model.group_of(&event.node).filter(|it| !is_real(model, it)) {
-            reads.apply(event, group, violations);
+    let transactions = model.logs.keys().map(|it| (*it, transactions(model, it))).collect();
+    let reads = Reads { model, transactions };
+    // The wire does not show a real consumer's position, nor which records it drops.
+    for group in model.history.setup.groups.keys().filter(|it| !is_real(model, it)) {
+        model.group(group).polls.iter().for_each(|poll| reads.of_poll(poll, group, violations));
+    }
+    for ((group, partition), positions) in
+        model.positions.iter().filter(|it| !is_real(model, it.0.0))
+    {
+        for event in positions {
+            let Some(violation) = reads.false_reset(event) else { continue };
+            // A deposed leader lacks the latest records, and a position from `seek()` has no leader epoch that would
+            // reveal this.
+            let roles = model.roles.all(partition).filter_map(|it| it.at(event.id));
+            let leaders = roles.filter(|it| matches!(it, Role::Leader { .. })).count();
+            violations.add(Some(group), violation).exempt_if(leaders > 1, Exemption::DeposedLeader);
         }
     }
 }
@@ -76,66 +70,39 @@ pub fn above_high_watermark(model: &Model<'_>, group: &str) -> Option<Violation>
     if model.history.setup.apache_kafka {
         return None;
     }
-    let mut marks = Watermarks::default();
-    model.history.events.iter().find_map(|event| {
-        marks.apply(event);
-        let records = event.kind.polled();
-        records.first().filter(|_| model.group_of(&event.node) == Some(group))?;
-        records.iter().find_map(|record| uncommitted(&marks, event, group, record))
+    let mut received = model
+        .group(group)
+        .polls
+        .iter()
+        .flat_map(|poll| poll.kind.polled().iter().map(move |it| (poll, it)));
+    received.find_map(|(poll, record)| {
+        let watermark = uncommitted(model, &record.partition, record.offset, poll.id)?;
+        let place = at(&record.partition, record.offset);
+        let what = format!("{group} got {place}, which is above the high watermark");
+        let violation = Violation::new("uncommitted-read", what, Cause::ReadAboveHighWatermark);
+        Some(
+            violation
+                .with([watermark])
+                .because(poll.id, format!("{} got {place}", poll.node))
+                .of([place]),
+        )
     })
 }
 
-fn uncommitted(
-    marks: &Watermarks<'_>,
-    poll: &Event,
-    group: &str,
-    record: &Delivery,
-) -> Option<Violation> {
-    let watermark = marks.uncommitted_at(&record.partition, record.offset)?;
-    let place = at(&record.partition, record.offset);
-    let what = format!("{group} got {place}, which is above the high watermark");
-    let violation = Violation::new("uncommitted-read", what, Cause::ReadAboveHighWatermark);
-    Some(
-        violation
-            .with([watermark])
-            .because(poll.id, format!("{} got {place}", poll.node))
-            .of([place]),
-    )
+/// Returns the high watermark as evidence, if the record at this offset is not committed at the event.
+pub(super) fn uncommitted(
+    model: &Model<'_>,
+    partition: &TopicPartition,
+    offset: Offset,
+    event: EventId,
+) -> Option<Evidence> {
+    let (shown, since) = model.partitions.high_watermark(partition, event)?;
+    (shown <= offset)
+        .then(|| Evidence::new(since, format!("the high watermark of {partition} is {shown}")))
 }
 
 impl<'a> Reads<'_, 'a> {
-    fn follow_leaders(&mut self, event: &'a Event) {
-        match event.kind.replica() {
-            Some((partition, ReplicaChange::Leads { .. })) => {
-                _ = self.leaders.insert((partition, &event.node))
-            }
-            Some((partition, ReplicaChange::Follows { .. })) => {
-                _ = self.leaders.remove(&(partition, &event.node))
-            }
-            None if event.kind.is_stop() => self.leaders.retain(|(_, node)| **node != event.node),
-            _ => {}
-        }
-    }
-
-    fn apply(&mut self, event: &'a Event, group: &str, violations: &mut ProtocolViolations) {
-        if event.kind.is_error(OUT_OF_RANGE) {
-            self.out_of_range.insert(&event.node, event.id);
-        }
-        if let Some(violation) = self.false_reset(event) {
-            // A deposed leader lacks the latest records, and a position from `seek()` has no leader epoch that would
-            // reveal this.
-            let leaders = self
-                .leaders
-                .iter()
-                .filter(|(led, _)| **led == violation.records[0].partition)
-                .count();
-            violations.add(Some(group), violation).exempt_if(leaders > 1, Exemption::DeposedLeader);
-        }
-        if let Some(ClientEvent::PositionSet { partition, offset, .. }) = event.kind.client()
-            && self.marks.of(partition).is_none_or(|(shown, _)| shown < *offset)
-        {
-            self.too_far.insert(event.id);
-        }
+    fn of_poll(&self, event: &'a Event, group: &str, violations: &mut ProtocolViolations) {
         let setup = &self.model.history.setup.groups[group];
         let mut cursors = SortedMap::new();
         for record in event.kind.polled() {
@@ -144,7 +111,7 @@ impl<'a> Reads<'_, 'a> {
             let position =
                 position.or_else(|| self.model.position(&event.node, partition, event.id));
             // `committed_only` reports a record above the high watermark.
-            if self.marks.uncommitted_at(partition, *offset).is_some()
+            if uncommitted(self.model, partition, *offset, event.id).is_some()
                 || !self.matches_final_log(partition, event.id)
             {
                 continue;
@@ -173,7 +140,7 @@ impl<'a> Reads<'_, 'a> {
     /// Checks that each transaction that began before the record has a committed marker.
     fn not_stable(&self, poll: &Event, record: &Delivery) -> Option<Violation> {
         let Delivery { partition, offset, .. } = record;
-        let (shown, _) = self.marks.of(partition)?;
+        let (shown, _) = self.model.partitions.high_watermark(partition, poll.id)?;
         let all = self.transactions.get(partition)?;
         let before = &all[..all.partition_point(|(first, _)| first <= offset)];
         let (first, marker) = before.iter().find(|(_, marker)| *marker >= shown)?;
@@ -183,7 +150,7 @@ impl<'a> Reads<'_, 'a> {
         let violation = Violation::new("uncommitted-read", &*what, Cause::ReadPastOpenTransaction);
         Some(
             violation
-                .with(self.marks.uncommitted_at(partition, *marker))
+                .with(uncommitted(self.model, partition, *marker, poll.id))
                 .because(poll.id, what)
                 .of([place]),
         )
@@ -241,15 +208,19 @@ impl<'a> Reads<'_, 'a> {
         };
         let node = &event.node;
         let (cursor, since) = self.model.position(node, partition, event.id)?;
-        let is_out_of_range = why.is_reset() && self.out_of_range.get(node) > Some(&since);
-        let start = self.model.partitions.at(partition, event.id).start_at(event.id);
-        let (shown, _) = self.marks.of(partition)?;
+        let partitions = &self.model.partitions;
+        let is_out_of_range = why.is_reset()
+            && self.model.events_on(node, since..event.id).any(|it| it.kind.is_error(OUT_OF_RANGE));
+        let start = partitions.at(partition, event.id).start_at(event.id);
+        let (shown, _) = partitions.high_watermark(partition, event.id)?;
+        let was_set_too_far = self.model.history.event(since).kind.client().is_some()
+            && partitions.high_watermark(partition, since).is_none_or(|(then, _)| then < cursor);
         // A consumer fetches the committed offset only if it has no position.
         let is_requested = matches!(why, PositionReason::LogTruncated | PositionReason::Committed);
         let is_false = (is_out_of_range || is_requested)
             && (start..=shown).contains(&cursor)
             && *offset != cursor
-            && !self.too_far.contains(&since)
+            && !was_set_too_far
             && self.matches_final_log(partition, event.id);
         is_false.then(|| {
             let place = at(partition, cursor);

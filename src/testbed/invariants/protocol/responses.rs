@@ -1,311 +1,223 @@
 //! Checks that a write is acknowledged only when the followers have it, and that a failed one is in no log.
 
-use std::collections::VecDeque;
+use std::ops::Range;
 
 use retrial_history::{
-    ClientEvent, Event, EventId, EventKind, LogChange, NodeName, Outcome, PartitionOffset,
-    ProgramEvent, RecordId, ReplicaChange, TransactionResult,
+    Event, EventId, LogChange, Outcome, ProgramEvent, RecordId, ReplicaChange, TransactionResult,
 };
-use retrial_model::{Model, OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
+use retrial_model::{END, METADATA_TOPIC, Model, OFFSETS_TOPIC, TRANSACTIONS_TOPIC, Transaction};
 use retrial_plan::{Cause, Exemption};
 use retrial_types::{Offset, SortedMap, TopicPartition};
 use rustc_hash::FxHashMap as HashMap;
 
-use super::violation::ProtocolViolations;
-use super::watermarks::Watermarks;
-use crate::replicas::METADATA;
+use super::{reads::uncommitted, violation::ProtocolViolations};
 use crate::violation::{Violation, at};
 
-/// The appends to a coordinator's internal topic.
-#[derive(Default)]
-struct Appends<'a> {
-    /// Those that no high watermark has passed yet, by partition.
-    waiting: SortedMap<&'a TopicPartition, VecDeque<(Offset, EventId)>>,
-    /// The last one that is committed.
-    committed: Option<EventId>,
-    /// The last one that a new leader had in its log, and so loaded, before it was committed.
-    loaded: Option<EventId>,
-    /// The last one of all.
-    last: Option<EventId>,
-}
-
-impl<'a> Appends<'a> {
-    fn apply(&mut self, event: &'a Event, partition: &'a TopicPartition, marks: &Watermarks<'_>) {
-        match &event.kind {
-            EventKind::Log { change: LogChange::Appended { base_offset, .. }, .. } => {
-                self.last = Some(event.id);
-                match marks.of(partition) {
-                    Some(_) => {
-                        let waiting = self.waiting.entry(partition).or_default();
-                        // An earlier leader's appends from here on are truncated.
-                        waiting.retain(|(offset, _)| offset < base_offset);
-                        waiting.push_back((*base_offset, event.id));
-                    }
-                    None => self.committed = Some(event.id),
-                }
-            }
-            EventKind::Replica { change: ReplicaChange::HighWatermark { offset }, .. } => {
-                let Some(waiting) = self.waiting.get_mut(partition) else { return };
-                while let Some((_, append)) = waiting.front().filter(|(base, _)| base < offset) {
-                    self.committed = self.committed.max(Some(*append));
-                    waiting.pop_front();
-                }
-            }
-            EventKind::Replica { change: ReplicaChange::Leads { start, .. }, .. } => {
-                let mut waiting = self.waiting.get(partition).into_iter().flatten();
-                let kept = waiting.rfind(|(base, _)| base < start);
-                self.loaded = self.loaded.max(kept.map(|(_, append)| *append));
-            }
-            _ => {}
-        }
-    }
-
-    /// True if nothing that was appended after this event is committed.
-    fn has_none_since(&self, event: EventId) -> bool {
-        self.last.is_some() && self.committed.is_none_or(|committed| committed < event)
-    }
-}
-
-#[derive(Default)]
-struct Responses<'a> {
-    marks: Watermarks<'a>,
-    offsets: Appends<'a>,
-    transactions: Appends<'a>,
-    /// The commits of each consumer that have no response yet.
-    committing: HashMap<&'a NodeName, Vec<(&'a [PartitionOffset], EventId)>>,
-    /// The last acknowledgement in the open transaction of each program.
-    acked: HashMap<&'a NodeName, EventId>,
-    /// The sends that failed for certain.
-    failed: HashMap<&'a RecordId, EventId>,
-    /// Each leader's first AlterPartition request that has no response yet.
-    pending_isr_requests: HashMap<(&'a NodeName, &'a TopicPartition), EventId>,
-    /// The last request of each leader, with the partition epoch that it names.
-    last_isr_request: HashMap<(&'a NodeName, &'a TopicPartition), (EventId, i32)>,
-    /// The last partition epoch that the committed metadata has shown.
-    partition_epochs: HashMap<&'a TopicPartition, i32>,
-    /// The last time that a high watermark of the metadata log rose.
-    metadata_committed: Option<EventId>,
-}
-
 pub(super) fn check(model: &Model<'_>, violations: &mut ProtocolViolations) {
-    let mut responses = Responses::default();
-    for event in &model.history.events {
-        responses.marks.apply(event);
-        if let Some((partition, change)) = event.kind.replica() {
-            responses.of_controller(event, partition, change, violations);
-        }
-        match &event.kind {
-            EventKind::Log { partition, .. } | EventKind::Replica { partition, .. } => {
-                match partition.topic.as_str() {
-                    OFFSETS_TOPIC => responses.offsets.apply(event, partition, &responses.marks),
-                    TRANSACTIONS_TOPIC => {
-                        responses.transactions.apply(event, partition, &responses.marks)
-                    }
-                    _ => {}
-                }
+    let mut failed = HashMap::default();
+    for event in &model.send_ends {
+        let Some(ProgramEvent::SendEnded { record, outcome, .. }) = event.kind.program() else {
+            continue;
+        };
+        if *outcome == Outcome::Ok {
+            violations.examined += 1;
+            if let Some(violation) = acked_early(model, event) {
+                violations.add(None, violation);
             }
-            EventKind::Partition { partition, change } => {
-                responses
-                    .partition_epochs
-                    .extend(change.partition_epoch().map(|it| (partition, it)));
-            }
-            EventKind::Program(of_program) => {
-                responses.of_producer(model, event, of_program, violations)
-            }
-            EventKind::Client(of_client) => {
-                responses.of_consumer(model, event, of_client, violations)
-            }
-            _ => {}
+        } else if let Outcome::Failed { .. } = outcome {
+            failed.insert(record, event.id);
         }
     }
-    if !responses.failed.is_empty() {
-        responses.failed_and_written(model, violations);
+    if !failed.is_empty() {
+        failed_and_written(model, &failed, violations);
+    }
+    model.transactions.all.iter().for_each(|it| of_transaction(model, it, violations));
+    of_commits(model, violations);
+    for partition in model.partitions.names() {
+        of_controller(model, partition, violations);
     }
 }
 
-impl<'a> Responses<'a> {
-    fn of_producer(
-        &mut self,
-        model: &Model<'_>,
-        event: &'a Event,
-        of_program: &'a ProgramEvent,
-        violations: &mut ProtocolViolations,
-    ) {
-        let node = &event.node;
-        match of_program {
-            ProgramEvent::SendEnded { record, outcome: Outcome::Ok, partition, offset } => {
-                self.acked.insert(node, event.id);
-                violations.examined += 1;
-                let setup = model.history.setup.producers.get(&record.producer);
-                let Some(partition) = partition else { return };
-                if setup.is_none_or(|producer| &*producer.acks != "all") || *offset < Offset(0) {
-                    return;
-                }
-                if let Some(watermark) = self.marks.uncommitted_at(partition, *offset) {
-                    let place = at(partition, *offset);
-                    let mut logged =
-                        model.logs.get(partition).into_iter().flat_map(|log| log.records);
-                    // If the record was committed at another offset, the response was wrong rather than early.
-                    let other = logged.find(|it| it.id.as_ref() == Some(record));
-                    let other = other
-                        .filter(|it| self.marks.uncommitted_at(partition, it.offset).is_none());
-                    let (cause, but) = match other {
-                        Some(other) => {
-                            (Cause::WrongSendResult, format!("and is at offset {}", other.offset))
-                        }
-                        None => (Cause::AcknowledgedEarly, "above the high watermark".to_owned()),
-                    };
-                    let what = format!("{record} was acked at {place}, {but}");
-                    let violation = Violation::new("early-response", &*what, cause);
-                    violations
-                        .add(None, violation.with([watermark]).because(event.id, what).of([place]));
-                }
-            }
-            ProgramEvent::SendEnded { record, outcome: Outcome::Failed { .. }, .. } => {
-                self.failed.insert(record, event.id);
-            }
-            ProgramEvent::OffsetsSent { outcome: Outcome::Ok, .. } => {
-                self.acked.insert(node, event.id);
-            }
-            ProgramEvent::TransactionBegun => {
-                self.acked.remove(node);
-            }
-            ProgramEvent::TransactionEnded {
-                result: TransactionResult::Commit,
-                outcome: Outcome::Ok,
-            } => {
-                self.committed(model, event, violations);
-            }
-            _ => {}
-        }
-    }
+/// Checks that a record that was acknowledged with `acks=all` is below the high watermark.
+fn acked_early(model: &Model<'_>, event: &Event) -> Option<Violation> {
+    let ProgramEvent::SendEnded { record, partition, offset, .. } = event.kind.program()? else {
+        return None;
+    };
+    model.history.setup.producers.get(&record.producer).filter(|it| &*it.acks == "all")?;
+    let partition = partition.as_ref().filter(|_| *offset >= Offset(0))?;
+    let watermark = uncommitted(model, partition, *offset, event.id)?;
+    let place = at(partition, *offset);
+    let mut logged = model.logs.get(partition).into_iter().flat_map(|log| log.records);
+    // If the record was committed at another offset, the response was wrong rather than early.
+    let other = logged.find(|it| it.id.as_ref() == Some(record));
+    let other = other.filter(|it| uncommitted(model, partition, it.offset, event.id).is_none());
+    let (cause, but) = match other {
+        Some(other) => (Cause::WrongSendResult, format!("and is at offset {}", other.offset)),
+        None => (Cause::AcknowledgedEarly, "above the high watermark".to_owned()),
+    };
+    let what = format!("{record} was acked at {place}, {but}");
+    let violation = Violation::new("early-response", &*what, cause);
+    Some(violation.with([watermark]).because(event.id, what).of([place]))
+}
 
-    /// Checks that the outcome of a confirmed transaction is replicated.
-    fn committed(
-        &mut self,
-        model: &Model<'_>,
-        event: &'a Event,
-        violations: &mut ProtocolViolations,
-    ) {
-        let node = &event.node;
-        let Some(acked) = self.acked.remove(node) else { return };
+/// Returns the appends to any partition of the topic during these events, each with its first offset.
+fn appends<'a>(
+    model: &Model<'a>,
+    topic: &str,
+    during: Range<EventId>,
+) -> impl Iterator<Item = (EventId, &'a TopicPartition, Offset)> {
+    model.events_of_topic(topic, during).filter_map(|event| match event.kind.log()? {
+        (partition, LogChange::Appended { base_offset, .. }) => {
+            Some((event.id, partition, *base_offset))
+        }
+        _ => None,
+    })
+}
+
+/// Returns what the partition's replicas reported during these events.
+fn reports<'a>(
+    model: &Model<'a>,
+    partition: &TopicPartition,
+    during: Range<EventId>,
+) -> impl Iterator<Item = (&'a Event, &'a ReplicaChange)> {
+    let events = model.events_of_partition(partition, during);
+    events.filter_map(|event| Some((event, event.kind.replica()?.1)))
+}
+
+/// True if a coordinator's topic is in use, and nothing was both appended to it and committed during these events.
+fn commits_nothing(model: &Model<'_>, topic: &str, during: Range<EventId>) -> bool {
+    let has_committed = appends(model, topic, during.clone()).any(|(append, partition, base)| {
+        model.partitions.high_watermark(partition, append).is_none()
+            || reports(model, partition, append..during.end).any(
+                |(_, it)| matches!(it, ReplicaChange::HighWatermark { offset } if *offset > base),
+            )
+    });
+    !has_committed && appends(model, topic, EventId::default()..during.end).next().is_some()
+}
+
+/// Checks that the outcome of a confirmed transaction is replicated.
+fn of_transaction(
+    model: &Model<'_>,
+    transaction: &Transaction<'_>,
+    violations: &mut ProtocolViolations,
+) {
+    use ProgramEvent::{OffsetsSent, SendEnded};
+    let Some((confirmed, TransactionResult::Commit)) = transaction.confirmed_end else { return };
+    let node = transaction.node;
+    let acked = model.events_on(node, transaction.begun..confirmed).rfind(|it| {
+        matches!(
+            it.kind.program(),
+            Some(SendEnded { outcome: Outcome::Ok, .. } | OffsetsSent { outcome: Outcome::Ok, .. })
+        )
+    });
+    let Some(acked) = acked.map(|it| it.id) else { return };
+    violations.examined += 1;
+    if !commits_nothing(model, TRANSACTIONS_TOPIC, acked..confirmed) {
+        return;
+    }
+    let written = || appends(model, TRANSACTIONS_TOPIC, acked..confirmed);
+    let (cause, lacks) = match written().next() {
+        Some(_) => (Cause::AcknowledgedEarly, "replicated"),
+        None => (Cause::WrongOutcome, "written"),
+    };
+    // A new leader loads all that its log has, committed or not.
+    let is_loaded = written().any(|(append, partition, base)| {
+        reports(model, partition, append..confirmed)
+            .any(|(_, it)| matches!(it, ReplicaChange::Leads { start, .. } if *start > base))
+    });
+    let what = format!("a transaction of {node} was confirmed, and no outcome is {lacks}");
+    let violation = Violation::new("early-response", &*what, cause)
+        .because(acked, "its last write was acked")
+        .because(confirmed, what);
+    // The wire does not show to which transaction a repeated EndTxn belongs.
+    violations
+        .add(model.group_of(node), violation)
+        .exempt_if_real(model, node)
+        .exempt_if(is_loaded, Exemption::OutcomeLoaded);
+}
+
+/// Checks that a confirmed offset commit is replicated.
+fn of_commits(model: &Model<'_>, violations: &mut ProtocolViolations) {
+    // The responses to identical calls that overlap cannot be told apart, so each is checked against the earliest call.
+    let mut overlapping = HashMap::default();
+    for call in model.commit_calls().filter(|it| !it.offsets.is_empty()) {
+        let node = call.member;
+        let end = call.ended.map_or(END, |(end, _)| end);
+        let calls = overlapping.entry((node, call.offsets)).or_insert(call.invoked..end);
+        let requested = if calls.contains(&call.invoked) { calls.start } else { call.invoked };
+        *calls = requested..calls.end.max(end);
+        let Some((_, outcome)) = call.ended else { continue };
         violations.examined += 1;
-        if !self.transactions.has_none_since(acked) {
-            return;
-        }
-        let (cause, lacks) = match self.transactions.last > Some(acked) {
-            true => (Cause::AcknowledgedEarly, "replicated"),
-            false => (Cause::WrongOutcome, "written"),
-        };
-        let what = format!("a transaction of {node} was confirmed, and no outcome is {lacks}");
-        let violation = Violation::new("early-response", &*what, cause)
-            .because(acked, "its last write was acked")
-            .because(event.id, what);
-        // The wire does not show to which transaction a repeated EndTxn belongs.
-        violations
-            .add(model.group_of(node), violation)
-            .exempt_if_real(model, node)
-            .exempt_if(self.transactions.loaded > Some(acked), Exemption::OutcomeLoaded);
-    }
-
-    /// Checks that the controller confirms a new ISR only when it has committed something since the request.
-    fn of_controller(
-        &mut self,
-        event: &'a Event,
-        partition: &'a TopicPartition,
-        change: &ReplicaChange,
-        violations: &mut ProtocolViolations,
-    ) {
-        let replica = (&event.node, partition);
-        match change {
-            ReplicaChange::HighWatermark { .. } if partition.topic.as_str() == METADATA => {
-                self.metadata_committed = Some(event.id);
-            }
-            ReplicaChange::IsrChangeRequested { partition_epoch, .. } => {
-                self.pending_isr_requests.entry(replica).or_insert(event.id);
-                self.last_isr_request.insert(replica, (event.id, *partition_epoch));
-            }
-            ReplicaChange::IsrConfirmed { partition_epoch, .. } => {
-                if let Some((requested, known)) = self.last_isr_request.remove(&replica)
-                    && *partition_epoch > known + 1
-                {
-                    violations.add(None, outdated_isr(event, partition, requested, known));
-                }
-                let Some(requested) = self.pending_isr_requests.remove(&replica) else { return };
-                let is_new =
-                    self.partition_epochs.get(partition).is_some_and(|it| it < partition_epoch);
-                violations.examined += 1;
-                if is_new && self.metadata_committed.is_some_and(|committed| committed < requested)
-                {
-                    let node = &event.node;
-                    let what = format!(
-                        "the controller confirmed an ISR of {partition}, and has not committed it"
-                    );
-                    let violation =
-                        Violation::new("early-response", &*what, Cause::AcknowledgedEarly)
-                            .because(requested, format!("{node} requested an ISR change"))
-                            .because(event.id, what);
-                    violations.add(None, violation.of([at(partition, Offset(0))]));
-                }
-            }
-            _ => {}
+        if *outcome == Outcome::Ok && commits_nothing(model, OFFSETS_TOPIC, requested..end) {
+            let what = format!("a commit of {node} was confirmed, and is not replicated");
+            let violation = Violation::new("early-response", &*what, Cause::AcknowledgedEarly)
+                .because(requested, format!("{node} sent a commit"))
+                .because(end, what);
+            violations.add(model.group_of(node), violation);
         }
     }
+}
 
-    fn of_consumer(
-        &mut self,
-        model: &Model<'_>,
-        event: &'a Event,
-        of_client: &'a ClientEvent,
-        violations: &mut ProtocolViolations,
-    ) {
+/// Checks that the controller confirms a new ISR only when it has committed something since the request.
+fn of_controller(
+    model: &Model<'_>,
+    partition: &TopicPartition,
+    violations: &mut ProtocolViolations,
+) {
+    // Each leader's first request without a response, and its last one with the partition epoch that it names.
+    let mut pending: SortedMap<_, (EventId, EventId, i32)> = SortedMap::new();
+    for (event, change) in reports(model, partition, EventId::default()..END) {
         let node = &event.node;
-        match of_client {
-            ClientEvent::CommitInvoked { offsets, .. } if !offsets.is_empty() => {
-                self.committing.entry(node).or_default().push((offsets, event.id));
-            }
-            ClientEvent::CommitEnded { offsets, outcome, .. } => {
-                let Some(open) = self.committing.get_mut(node) else { return };
-                // Among identical commits the last one counts as ended, so that each is checked against the earliest
-                // call.
-                let Some(first) = open.iter().position(|(its, _)| its == offsets) else { return };
-                let requested = open[first].1;
-                let last = open.iter().rposition(|(its, _)| its == offsets).unwrap_or(first);
-                open.remove(last);
-                violations.examined += 1;
-                if *outcome == Outcome::Ok && self.offsets.has_none_since(requested) {
-                    let what = format!("a commit of {node} was confirmed, and is not replicated");
-                    let violation =
-                        Violation::new("early-response", &*what, Cause::AcknowledgedEarly)
-                            .because(requested, format!("{node} sent a commit"))
-                            .because(event.id, what);
-                    violations.add(model.group_of(node), violation);
-                }
-            }
-            _ => {}
+        if let ReplicaChange::IsrChangeRequested { partition_epoch, .. } = change {
+            let first = pending.get(node).map_or(event.id, |(first, ..)| *first);
+            pending.insert(node, (first, event.id, *partition_epoch));
+        }
+        let ReplicaChange::IsrConfirmed { partition_epoch, .. } = change else { continue };
+        let Some((requested, last, known)) = pending.remove(node) else { continue };
+        if *partition_epoch > known + 1 {
+            violations.add(None, outdated_isr(event, partition, last, known));
+        }
+        violations.examined += 1;
+        let shown = model.partitions.at(partition, event.id).partition_epochs.at(event.id);
+        let committed = model.events_of_topic(METADATA_TOPIC, ..event.id).rfind(|it| {
+            matches!(it.kind.replica(), Some((_, ReplicaChange::HighWatermark { .. })))
+        });
+        if shown.is_some_and(|it| it < partition_epoch)
+            && committed.is_some_and(|it| it.id < requested)
+        {
+            let what =
+                format!("the controller confirmed an ISR of {partition}, and has not committed it");
+            let violation = Violation::new("early-response", &*what, Cause::AcknowledgedEarly)
+                .because(requested, format!("{node} requested an ISR change"))
+                .because(event.id, what);
+            violations.add(None, violation.of([at(partition, Offset(0))]));
         }
     }
+}
 
-    fn failed_and_written(&self, model: &Model<'_>, violations: &mut ProtocolViolations) {
-        for (partition, log) in &model.logs {
-            for record in log.records {
-                let Some((id, failed)) =
-                    record.id.as_ref().and_then(|id| self.failed.get_key_value(id))
-                else {
-                    continue;
-                };
-                // The sends of an aborted transaction fail even if their records are in the log.
-                if model.transaction_outcomes.is_visible(partition, record.offset) {
-                    let place = at(partition, record.offset);
-                    let what = format!("{id} definitely failed, but is at {place}");
-                    let violation = Violation::new("failed-write", what, Cause::WrongSendResult)
-                        .because(*failed, format!("the client reported that {id} is not written"))
-                        .because(log.event, format!("the log holds it at {place}"));
-                    violations
-                        .add(None, violation.of([place]))
-                        .since(*failed)
-                        .exempt_if_real(model, &id.producer);
-                }
+/// Checks that no record is visible whose send failed for certain.
+fn failed_and_written(
+    model: &Model<'_>,
+    failed: &HashMap<&RecordId, EventId>,
+    violations: &mut ProtocolViolations,
+) {
+    for (partition, log) in &model.logs {
+        for record in log.records {
+            let Some((id, failed)) = record.id.as_ref().and_then(|id| failed.get_key_value(id))
+            else {
+                continue;
+            };
+            // The sends of an aborted transaction fail even if their records are in the log.
+            if model.transaction_outcomes.is_visible(partition, record.offset) {
+                let place = at(partition, record.offset);
+                let what = format!("{id} definitely failed, but is at {place}");
+                let violation = Violation::new("failed-write", what, Cause::WrongSendResult)
+                    .because(*failed, format!("the client reported that {id} is not written"))
+                    .because(log.event, format!("the log holds it at {place}"));
+                violations
+                    .add(None, violation.of([place]))
+                    .since(*failed)
+                    .exempt_if_real(model, &id.producer);
             }
         }
     }

@@ -12,7 +12,6 @@ use retrial_types::TopicPartition;
 
 use super::violation::ProtocolViolations;
 use crate::exemptions::of_lag;
-use crate::replicas::Replicas;
 use crate::violation::{Evidence, Violation, at};
 
 pub(super) fn of_locks(model: &Model<'_>, violations: &mut ProtocolViolations) {
@@ -109,11 +108,8 @@ fn may_be_initialised_again(
             if *why != PositionReason::Committed)
     });
     let is_coordinator = |fault: &Event| {
-        let mut before =
-            model.group(group).coordinator_events.iter().take_while(|it| it.id < first.id);
-        before.any(|it| {
-            it.node == fault.node
-                && matches!(it.kind.group(), Some((_, GroupChange::MemberJoined { .. })))
+        model.group_changes(group, ..first.id).any(|(it, change)| {
+            it.node == fault.node && matches!(change, GroupChange::MemberJoined { .. })
         })
     };
     is_cleared
@@ -124,11 +120,7 @@ fn may_be_initialised_again(
 }
 
 /// Checks that each committed record was processed, acknowledged or archived, and that a group that stalled has finished all.
-pub(super) fn at_end(
-    model: &Model<'_>,
-    replicas: &Replicas<'_>,
-    violations: &mut ProtocolViolations,
-) {
+pub(super) fn at_end(model: &Model<'_>, violations: &mut ProtocolViolations) {
     for (group, share) in model.shares.iter().filter(|_| model.missing_final_state().is_none()) {
         let topics = model.topics_of(group);
         for (partition, log) in model.logs.iter().filter(|(it, _)| topics.contains(&it.topic.0)) {
@@ -146,7 +138,7 @@ pub(super) fn at_end(
             let open = unfinished(model, group, partition).filter(|_| model.stalled.is_some());
             for (place, since) in [(skipped, EventId::default()), (open, log.event)] {
                 let Some(place) = place else { continue };
-                let exemptions = of_lag(model, replicas, group, &place);
+                let exemptions = of_lag(model, group, &place);
                 let what = format!("{group} has not finished {place}");
                 let violation = Violation::new("lag", what, Cause::WrongShareState)
                     .because(log.event, format!("{partition} ends at {}", log.end))
@@ -168,7 +160,7 @@ pub(super) fn unfinished(
     partition: &TopicPartition,
 ) -> Option<RecordAt> {
     let log = model.logs.get(partition)?;
-    let start = model.shares.get(group)?.starts.get(partition).copied().unwrap_or_default();
+    let start = model.share_start(group, partition).unwrap_or_default();
     let mut open = log.between(start, log.end).iter().map(|record| record.offset);
     open.find(|offset| model.may_read(group, partition, *offset)).map(|it| at(partition, it))
 }

@@ -4,16 +4,14 @@
 //! The last two checks do not need the final logs, because the client that reads them back may hang in the same way.
 
 use retrial_history::{
-    ClientEvent, Event, EventId, EventKind, GroupChange, MachineEvent, NodeName, Outcome, Phase,
-    ProgramEvent, TrialEvent,
+    ClientEvent, Event, EventId, EventKind, GroupChange, Outcome, Phase, ProgramEvent,
 };
 use retrial_model::{A_MINUTE, Model};
 use retrial_plan::{Cause, RecordAt};
-use retrial_types::{Offset, SortedMap, TopicPartition};
+use retrial_types::{Offset, TopicPartition};
 
 use super::violation::ProtocolViolations;
 use crate::exemptions::{of_lag, of_ownership};
-use crate::replicas::Replicas;
 use crate::violation::{Violation, at};
 
 /// How long after the last change in the cluster a producer has reconnected and knows its leaders, in nanoseconds.
@@ -29,15 +27,11 @@ pub(super) fn of_producers(model: &Model<'_>, violations: &mut ProtocolViolation
     }
 }
 
-pub(super) fn of_groups(
-    model: &Model<'_>,
-    replicas: &Replicas<'_>,
-    violations: &mut ProtocolViolations,
-) {
+pub(super) fn of_groups(model: &Model<'_>, violations: &mut ProtocolViolations) {
     let groups = model.history.setup.groups.iter();
     for (group, _) in groups.filter(|(_, it)| !it.reader && it.delivery_limit.is_none()) {
         for violation in stuck_owners(model, group) {
-            let exemptions = of_lag(model, replicas, group, &violation.records[0]);
+            let exemptions = of_lag(model, group, &violation.records[0]);
             violations
                 .add(Some(group), violation)
                 .exempt_if_real(model, group)
@@ -49,7 +43,7 @@ pub(super) fn of_groups(
             let unowned =
                 lag(model, group, partition).and_then(|it| without_owner(model, group, &it));
             let Some((since, violation)) = unowned else { continue };
-            let exemptions = of_ownership(model, replicas, group, partition);
+            let exemptions = of_ownership(model, group, partition);
             violations
                 .add(Some(group), violation)
                 .since(since)
@@ -99,21 +93,17 @@ pub(super) fn unprocessed(
 
 /// Returns the start of the heal phase, or the last change of a partition if that is later.
 pub(super) fn healed<'a>(model: &Model<'a>) -> Option<&'a Event> {
-    let events = &model.history.events;
-    let heal = events.iter().position(|event| {
-        matches!(event.kind.trial(), Some(TrialEvent::Phase { phase: Phase::Heal }))
-    })?;
-    let changed = events[heal..].iter().rfind(|it| it.kind.partition_change().is_some());
-    Some(changed.unwrap_or(&events[heal]))
+    let heal = model.phase(Phase::Heal)?.id;
+    let decisions = model.partitions.all().filter_map(|(_, timeline)| timeline.last_decision());
+    Some(model.history.event(decisions.fold(heal, EventId::max)))
 }
 
 /// Checks whether all of a producer's records since the heal phase have expired unsent, although earlier ones were
 /// acknowledged.
 fn stuck_producer(model: &Model<'_>, producer: &str) -> Option<Violation> {
-    let events = &model.history.events;
     let calm = healed(model)?;
     let mut failures = Vec::new();
-    for event in events[calm.id.0 as usize..].iter().filter(|event| *event.node == *producer) {
+    for event in model.events_on(producer, calm.id..) {
         match &event.kind {
             EventKind::Program(ProgramEvent::SendEnded { record, outcome, partition, .. }) => {
                 let sent = model.history.event(model.sent(record)?);
@@ -193,8 +183,7 @@ fn stuck_owners(model: &Model<'_>, group: &str) -> Vec<Violation> {
 
 /// A consumer waits for its committed offset as long as an open transaction may replace it.
 fn why_no_position(model: &Model<'_>, group: &str) -> Cause {
-    let mut changes =
-        model.group(group).coordinator_events.iter().filter_map(|event| event.kind.group());
+    let mut changes = model.group_changes(group, ..);
     match changes.any(|(_, change)| matches!(change, GroupChange::OffsetsPending { .. })) {
         true => Cause::TransactionNotEnded,
         false => Cause::NoOwner,
@@ -209,53 +198,36 @@ fn without_owner(
 ) -> Option<(EventId, Violation)> {
     let partition: &TopicPartition = &unread.partition;
     let end = model.stalled.unwrap_or(model.logs.get(partition)?.event);
-    // The running members, and whether each consumes the partition.
-    let mut members: SortedMap<&NodeName, bool> = SortedMap::new();
-    let mut since = model.partitions.last(partition).created();
-    let mut says = format!("{partition} was created");
-    for event in model.history.events.iter().take_while(|event| event.id < end) {
-        if model.group_of(&event.node) != Some(group) {
-            continue;
-        }
-        let node = &event.node;
-        let had_it = match &event.kind {
-            EventKind::Machine(MachineEvent::Started { .. })
-            | EventKind::Client(ClientEvent::LeftGroup { .. }) => members.insert(node, false),
-            EventKind::Machine(MachineEvent::Stopped { .. })
-            | EventKind::Program(ProgramEvent::ConsumerClosed) => members.remove(node),
-            EventKind::Client(
-                ClientEvent::Revoked { partitions } | ClientEvent::Lost { partitions },
-            ) if partitions.contains(partition) => members.insert(node, false),
-            EventKind::Client(ClientEvent::Joined { partitions, .. })
-                if partitions.contains(partition) =>
-            {
-                members.insert(node, true);
-                None
-            }
-            _ => None,
-        };
-        if had_it == Some(true) {
-            since = event.id;
-            says = format!("{node} stopped reading {partition}");
-        }
-    }
-    if model.partitions.last(partition).is_deleted()
-        || !members.keys().any(|member| has_joined(model, member, end))
-        || members.values().any(|reads| *reads)
-    {
+    let timeline = model.partitions.last(partition);
+    let members = &model.history.setup.groups.get(group)?.members;
+    if timeline.is_deleted() || !members.iter().any(|member| has_joined(model, member, end)) {
         return None;
     }
+    let ownerships = model.group(group).ownerships.until(end);
+    // A member that leaves its group stops reading, even if it revokes nothing.
+    let ends = ownerships.get(partition).into_iter().flatten().map(|ownership| {
+        let member = &ownership.began.node;
+        let until = ownership.ended.map_or(end, |ended| ended.id);
+        let joined = model.joined_or_started(group, member, until);
+        model.events_on(member, joined..until).find(|it| is_departure(it)).or(ownership.ended)
+    });
+    let (since, says) = match ends.collect::<Option<Vec<_>>>()?.into_iter().max_by_key(|it| it.id) {
+        Some(last) => (last.id, format!("{} stopped reading {partition}", last.node)),
+        None => (timeline.created(), format!("{partition} was created")),
+    };
     let what = format!("{group} has members, and none of them got {partition}");
     let violation = Violation::new("no-owner", &*what, Cause::NoOwner).because(since, says);
     Some((since, violation.because(end, what).of([unread.clone()])))
 }
 
 /// True if the member's last process has joined its group before this event, and has not left it since.
-fn has_joined(model: &Model<'_>, member: &NodeName, before: EventId) -> bool {
-    let own =
-        model.history.events[..before.0 as usize].iter().rev().filter(|it| it.node == *member);
-    let mut of_process = own.take_while(|event| {
-        !event.kind.is_stop() && !matches!(event.kind.client(), Some(ClientEvent::LeftGroup { .. }))
-    });
-    of_process.any(|event| matches!(event.kind.client(), Some(ClientEvent::Joined { .. })))
+fn has_joined(model: &Model<'_>, member: &str, before: EventId) -> bool {
+    let mut since = model.events_on(member, ..before).rev().take_while(|it| !is_departure(it));
+    since.any(|event| matches!(event.kind.client(), Some(ClientEvent::Joined { .. })))
+}
+
+fn is_departure(event: &Event) -> bool {
+    event.kind.is_stop()
+        || matches!(event.kind.client(), Some(ClientEvent::LeftGroup { .. }))
+        || matches!(event.kind.program(), Some(ProgramEvent::ConsumerClosed))
 }

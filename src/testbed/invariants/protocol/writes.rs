@@ -7,7 +7,7 @@ use retrial_types::Offset;
 
 use super::violation::{ProtocolViolations, is_real};
 use crate::exemptions::is_clock_skewed;
-use crate::replicas::{Replicas, lost_by_election};
+use crate::replicas::Replicas;
 use crate::violation::{Evidence, GroupedViolations, Violation, at};
 
 pub(super) fn check(model: &Model<'_>, violations: &mut ProtocolViolations) {
@@ -75,9 +75,9 @@ pub fn deleted_too_early(model: &Model<'_>, of: impl Fn(&Acked<'_>) -> bool) -> 
 
 /// Checks the acknowledged records that are not at their offsets in the final log, although no leader was elected
 /// without them.
-pub(super) fn at_end(
-    model: &Model<'_>,
-    replicas: &Replicas<'_>,
+pub(super) fn at_end<'a>(
+    model: &Model<'a>,
+    replicas: &Replicas<'a>,
     violations: &mut ProtocolViolations,
 ) {
     if model.missing_final_state().is_some() {
@@ -121,9 +121,9 @@ pub(super) fn at_end(
 }
 
 /// True if an election or a recovery removed the record. `replicas` checks whether they were allowed to.
-fn was_truncated(model: &Model<'_>, replicas: &Replicas<'_>, acked: &Acked<'_>) -> bool {
+fn was_truncated<'a>(model: &Model<'a>, replicas: &Replicas<'a>, acked: &Acked<'_>) -> bool {
     let Acked { partition, offset, event, .. } = *acked;
-    let election = replicas.partition(partition).and_then(|it| lost_by_election(it, offset, event));
+    let election = replicas.lost_by_election(model, partition, offset, event);
     if awaits_replicas(model, acked) {
         // The power loss of one replica must not lose a replicated record.
         return election.is_some_and(|it| it.cause != Cause::UnflushedPowerLoss);
@@ -139,10 +139,8 @@ fn repeats_a_sequence(model: &Model<'_>, duplicate: &Event) -> bool {
     else {
         return false;
     };
-    model.history.events[..duplicate.id.0 as usize].iter().any(|event| {
-        matches!(event.kind.log(), Some((of, LogChange::Appended { base_offset: offset, base_sequence: sequence, .. }))
-            if of == partition && offset == base_offset && sequence == base_sequence)
-    })
+    let mut earlier = model.appends(partition, ..duplicate.id);
+    earlier.any(|it| it.batch.base == *base_offset && it.base_sequence == *base_sequence)
 }
 
 /// Returns why an acknowledged record is not at its offset, although no replica has lost it.
@@ -159,12 +157,8 @@ fn why_gone(model: &Model<'_>, log: &FinalLog<'_>, acked: &Acked<'_>) -> Option<
         let says = format!("the marker at offset {} aborts it", marker.batch.base);
         return Some((Cause::WrongOutcome, Evidence::new(marker.event, says)));
     }
-    let mut meanwhile = model.history.events.get(sent.0 as usize..event.0 as usize)?.iter();
-    let duplicate = meanwhile.rfind(|it| match it.kind.log() {
-        Some((of, LogChange::Deduplicated { base_offset, .. })) => {
-            of == partition && *base_offset <= offset
-        }
-        _ => false,
+    let duplicate = model.events_of_partition(partition, sent..event).rfind(|it| {
+        matches!(it.kind.log(), Some((_, LogChange::Deduplicated { base_offset, .. })) if *base_offset <= offset)
     });
     let cleaning = model.cleanings.iter().find(|it| covers(it, acked));
     match (cleaning.filter(|_| log.at(offset).is_none()), duplicate) {

@@ -1,14 +1,15 @@
 //! Checks the invariants when a replica's role, log or high watermark changes, or a partition's ISR.
 
-use retrial_history::{BatchAt, ElectionKind, Event, EventId, Setup};
+use retrial_history::{BatchAt, Event, EventId, NodeName, PartitionChange, Setup};
 use retrial_model::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use retrial_plan::Exemption;
 use retrial_types::{Offset, SortedSet};
 
+use super::divergence::Divergence;
 use super::invariant::{Detected, Invariant};
 use super::log::{CommittedBatch, StoredBatch};
-use super::partition::{Partition, Reported, Truncation};
-use super::{divergence::Divergence, losses::Machines};
+use super::partition::{Partition, Truncation};
+use super::view::{View, names};
 use crate::violation::Evidence;
 
 impl<'a> Partition<'a> {
@@ -17,11 +18,11 @@ impl<'a> Partition<'a> {
         event: &'a Event,
         epoch: i32,
         start: Offset,
-        machines: &Machines<'a>,
+        view: &View<'_, 'a>,
     ) -> Vec<Detected> {
         let mut detected = Vec::new();
         let node = &event.node;
-        self.record_takeover(event, epoch, start, machines);
+        self.record_takeover(event, epoch, start, view);
         self.examine(Invariant::OneLeaderPerEpoch);
         let (other, since) = *self.leaders.entry(epoch).or_insert((node, event.id));
         if other != node {
@@ -32,34 +33,35 @@ impl<'a> Partition<'a> {
             ];
             detected.push(Detected::new(Invariant::OneLeaderPerEpoch, what, why));
         }
-        detected.extend(self.leads_as_reported(event, epoch));
+        detected.extend(self.leads_as_reported(view, event, epoch));
         let lacks = self.lacks(event, epoch);
         let same_upto =
             lacks.as_ref().and_then(|detected| detected.offsets).map_or(start, |(first, _)| first);
         detected.extend(lacks);
         let replica = self.replica(node);
-        replica.leads = Some((epoch, event.id));
         replica.compared = replica.compared.min(same_upto);
         replica.inherits_high_watermark = true;
         detected
     }
 
     /// Checks that the controller gave the epoch to this broker; the history has its election by then.
-    fn leads_as_reported(&mut self, event: &Event, epoch: i32) -> Option<Detected> {
-        let reported = self.reported.as_ref()?;
-        let reported_event = reported.event;
-        let reported_epoch = reported.epoch;
-        let granted = self.granted.get(&epoch).copied();
+    fn leads_as_reported(
+        &mut self,
+        view: &View<'_, 'a>,
+        event: &Event,
+        epoch: i32,
+    ) -> Option<Detected> {
+        let reported = view.reported()?;
         self.examine(Invariant::ServesInEpoch);
-        let named = match granted {
+        let named = match view.election(epoch).map(|it| &it.leader) {
             Some(Some(leader)) if *leader == event.node => return None,
             Some(Some(leader)) => format!("epoch {epoch} is {leader}'s"),
             Some(None) => format!("epoch {epoch} has no leader"),
-            None => format!("the controller's last epoch is {reported_epoch}"),
+            None => format!("the controller's last epoch is {}", reported.epoch),
         };
         let what = format!("{} leads {} in epoch {epoch}, and {named}", event.node, self.id);
         let why = vec![
-            Evidence::new(reported_event, named),
+            Evidence::new(reported.event, named),
             Evidence::new(event.id, format!("{} leads in epoch {epoch}", event.node)),
         ];
         Some(Detected::new(Invariant::ServesInEpoch, what, why))
@@ -112,19 +114,24 @@ impl<'a> Partition<'a> {
     }
 
     /// Checks that the first record that a replica is about to truncate is not the committed one.
-    pub(super) fn keeps_committed(&mut self, truncation: &Truncation<'_>) -> Option<Detected> {
+    pub(super) fn keeps_committed(
+        &mut self,
+        view: &View<'_, 'a>,
+        truncation: &Truncation<'_>,
+    ) -> Option<Detected> {
         self.examine(Invariant::FollowersKeepCommitted);
         let replica = self.replicas.get(&**truncation.node)?;
         let own = replica.log.at(truncation.to)?;
         let shown = self.committed.at(truncation.to).filter(|shown| shown.batch == own.batch)?;
         // A leader of an earlier epoch may lack records that were committed in a later one.
-        if replica.followed.last().is_some_and(|followed| followed.epoch < shown.epoch) {
+        if view
+            .followed(truncation.node, truncation.event)
+            .is_some_and(|(.., epoch)| epoch < shown.epoch)
+        {
             return self.exempt(Exemption::StaleLeader);
         }
         // After an unclean election a deposed leader may continue with its followers, and what it commits then is lost.
-        let mut later = self.elections.iter().filter(|(epoch, _)| **epoch > shown.epoch);
-        if later.any(|(_, (how, elected))| *how == ElectionKind::Unclean && *elected < shown.event)
-        {
+        if view.unclean_elections(shown.epoch).any(|elected| elected < shown.event) {
             return self.exempt(Exemption::UncleanElection);
         }
         let Truncation { node, from, to, event } = truncation;
@@ -159,12 +166,11 @@ impl<'a> Partition<'a> {
         &mut self,
         event: &Event,
         batches: &[BatchAt],
-        setup: &Setup,
-        has_lost_power: bool,
+        view: &View<'_, 'a>,
     ) -> Option<Detected> {
         let is_compacted = match self.id.topic.as_str() {
             OFFSETS_TOPIC | TRANSACTIONS_TOPIC => true,
-            name => setup.topics.get(name)?.compacted,
+            name => view.setup().topics.get(name)?.compacted,
         };
         self.examine(Invariant::NoGap);
         // An empty segment may follow the gap.
@@ -172,6 +178,7 @@ impl<'a> Partition<'a> {
         let nexts = batches.iter().skip(1).map(|next| next.base).chain(end);
         let ends = batches.iter().map(|batch| batch.last + 1);
         let gaps = ends.zip(nexts).filter(|(from, to)| from < to && *to > self.compared_from);
+        let has_lost_power = view.loss(&event.node).is_some();
         let own = self
             .truncations
             .iter()
@@ -202,17 +209,17 @@ impl<'a> Partition<'a> {
     }
 
     /// Applies a new replica set, and checks that no in-sync replica is removed while an added one is still catching
-    /// up. `isr` is the ISR from the same controller decision, if it expanded.
+    /// up.
     pub(super) fn reassigned(
         &mut self,
         event: &Event,
+        view: &View<'_, 'a>,
         replicas: SortedSet<&'a str>,
-        isr: Option<SortedSet<&'a str>>,
     ) -> Option<Detected> {
         self.examine(Invariant::ReassignmentWaits);
-        let reported = self.reported.as_mut()?;
-        let before = std::mem::replace(&mut reported.replicas, replicas.clone());
-        for added in replicas.difference(&before) {
+        let reported = view.reported()?;
+        let before = names(reported.replicas);
+        for added in replicas.iter().filter(|it| !before.contains(*it)) {
             self.catching_up.insert(added, event.id);
         }
         // A broker deletes the log of a partition that leaves it, and begins a new one if the partition returns.
@@ -224,13 +231,22 @@ impl<'a> Partition<'a> {
             moved.synced = Offset(0);
             moved.may_be_new = true;
         }
-        self.had_single_replica |= before.len() == 1 || replicas.len() == 1;
+        // The decision that ends a reassignment may also add the last new replica to the ISR.
+        let later = view.model.events_of_partition(self.id, event.id..);
+        let isr = later.take_while(|next| next.at == event.at).find_map(|next| {
+            match next.kind.partition_change()? {
+                (_, PartitionChange::IsrExpanded { isr, .. }) => Some(names(isr)),
+                _ => None,
+            }
+        });
         self.catching_up.retain(|node, _| {
             replicas.contains(node) && isr.as_ref().is_none_or(|isr| !isr.contains(node))
         });
-        let is_cancelled = self.earlier_replicas.contains(&replicas);
-        self.earlier_replicas.push(before);
-        let removed = reported.isr.difference(&replicas).next().filter(|_| !is_cancelled)?;
+        // A cancellation returns to the replicas from before some reassignment.
+        let is_cancelled =
+            view.assignments().iter().rev().skip(1).any(|(_, it)| names(it) == replicas);
+        let removed =
+            reported.isr.iter().filter(|it| !is_cancelled && !replicas.contains(&***it)).min()?;
         let (lagging, added) = self.catching_up.iter().next()?;
         let what = format!("{} loses {removed}, and {lagging} has not caught up", self.id);
         let why = vec![
@@ -244,14 +260,15 @@ impl<'a> Partition<'a> {
         &mut self,
         event: &'a Event,
         offset: Offset,
-        setup: &Setup,
+        view: &View<'_, 'a>,
     ) -> Vec<Detected> {
+        let setup = view.setup();
         let replica = self.replica(&event.node);
         let before = std::mem::replace(&mut replica.high_watermark, offset);
         let is_first_of_term = std::mem::take(&mut replica.inherits_high_watermark);
         let from = replica.compared;
         replica.compared = from.max(offset);
-        let Some((epoch, since)) = replica.leads else {
+        let Some((epoch, since)) = view.leads(&event.node) else {
             return self.compare(event, from, offset).into_iter().collect();
         };
         let mut detected = Vec::new();
@@ -272,7 +289,7 @@ impl<'a> Partition<'a> {
                 let counts = is_new && syncs_its_log(setup);
                 counts.then(|| self.synced_by_majority(event, offset, setup))?
             }),
-            false => self.within_isr(event, epoch, offset),
+            false => self.within_isr(view, event, epoch, offset),
         });
         detected
     }
@@ -344,22 +361,24 @@ impl<'a> Partition<'a> {
 
     /// Checks that every member of the ISR has what its leader counts as committed. The ISR is the one that the leader
     /// knows, or the controller's if that is newer. A leader of an earlier epoch is not checked.
-    fn within_isr(&mut self, event: &Event, epoch: i32, offset: Offset) -> Option<Detected> {
-        let reported = self.reported.as_ref().filter(|reported| reported.epoch == epoch)?;
+    fn within_isr(
+        &mut self,
+        view: &View<'_, 'a>,
+        event: &Event,
+        epoch: i32,
+        offset: Offset,
+    ) -> Option<Detected> {
+        let reported = view.reported().filter(|reported| reported.epoch == epoch)?;
         let own = self.replicas.get(&*event.node)?;
-        let isr = match &own.confirmed {
-            Some((partition_epoch, isr)) if *partition_epoch > reported.partition_epoch => isr,
-            _ => &reported.isr,
+        let isr = match own.confirmed {
+            Some((partition_epoch, isr)) if partition_epoch > reported.partition_epoch => isr,
+            _ => reported.isr,
         };
         let last = own.log.at(offset + -1).map(|placed| placed.batch);
-        let lagging =
-            isr.iter().find(|member| self.lacks_at(member, offset, last)).map(|lagging| {
-                let says = format!("the ISR is {{{}}}", joined(isr));
-                (*lagging, Evidence::new(reported.event, says))
-            });
         self.examine(Invariant::HighWatermarkWithinIsr);
-        let (lagging, isr) = lagging?;
-        Some(self.too_high(event, offset, lagging, isr))
+        let lagging = isr.iter().filter(|member| self.lacks_at(member, offset, last)).min()?;
+        let says = format!("the ISR is {{{}}}", joined(isr));
+        Some(self.too_high(event, offset, lagging, Evidence::new(reported.event, says)))
     }
 
     /// True if a replica lacks the record before `offset`. A replica that lost records by a fault does not count: it
@@ -436,45 +455,47 @@ impl<'a> Partition<'a> {
 
     pub(super) fn confirmed(
         &mut self,
+        view: &View<'_, 'a>,
         event: &'a Event,
-        isr: SortedSet<&'a str>,
+        isr: &'a [NodeName],
         partition_epoch: i32,
-    ) -> Vec<Detected> {
-        let detected = self.same_isr(&event.node, event.id, &isr, partition_epoch);
+    ) -> Option<Detected> {
         self.replica(&event.node).confirmed = Some((partition_epoch, isr));
-        detected.into_iter().collect()
+        let (_, reported) = view.isrs().find(|(epoch, _)| *epoch == partition_epoch)?;
+        self.same_isr(&event.node, event.id, [isr, reported], partition_epoch)
     }
 
     pub(super) fn isr_changed(
         &mut self,
+        view: &View<'_, 'a>,
         event: &'a Event,
-        isr: SortedSet<&'a str>,
+        isr: &[NodeName],
         partition_epoch: i32,
     ) -> Vec<Detected> {
-        self.isrs.insert(partition_epoch, isr.clone());
-        self.catching_up.retain(|node, _| !isr.contains(node));
-        let unrequested = self.joined_unrequested(event, &isr);
-        let reported = self.reported.get_or_insert_with(|| Reported::unknown(event.id));
-        reported.event = event.id;
-        reported.partition_epoch = partition_epoch;
-        reported.isr = isr;
+        self.catching_up.retain(|node, _| isr.iter().all(|member| **member != **node));
+        let unrequested = self.joined_unrequested(view, event, &names(isr));
         // A leader may know the ISR before any broker reads it in the metadata.
         let mut early = Vec::new();
         for (node, replica) in &self.replicas {
-            let known = replica.confirmed.clone().filter(|(known, _)| *known == partition_epoch);
-            early.extend(known.map(|(_, isr)| (*node, isr)));
+            let known = replica.confirmed.filter(|(known, _)| *known == partition_epoch);
+            early.extend(known.map(|(_, own)| (*node, own)));
         }
         let early = early.into_iter();
-        let others =
-            early.filter_map(|(node, isr)| self.same_isr(node, event.id, &isr, partition_epoch));
+        let others = early
+            .filter_map(|(node, own)| self.same_isr(node, event.id, [own, isr], partition_epoch));
         others.chain(unrequested).collect()
     }
 
     /// Checks that a leader requested each addition to the ISR. If no previous member remains, the controller elected
     /// the new one instead.
-    fn joined_unrequested(&mut self, event: &Event, isr: &SortedSet<&'a str>) -> Option<Detected> {
-        let before = &self.reported.as_ref()?.isr;
-        let joined: Vec<&str> = isr.difference(before).copied().collect();
+    fn joined_unrequested(
+        &mut self,
+        view: &View<'_, 'a>,
+        event: &Event,
+        isr: &SortedSet<&str>,
+    ) -> Option<Detected> {
+        let before = names(view.reported()?.isr);
+        let joined: Vec<&str> = isr.difference(&before).copied().collect();
         let is_elected = joined.len() == isr.len();
         let mut unrequested = None;
         for member in joined {
@@ -496,19 +517,18 @@ impl<'a> Partition<'a> {
         &mut self,
         node: &str,
         event: EventId,
-        isr: &SortedSet<&str>,
+        [isr, reported]: [&[NodeName]; 2],
         partition_epoch: i32,
     ) -> Option<Detected> {
-        let reported = self.isrs.get(&partition_epoch)?.clone();
         self.examine(Invariant::IsrByController);
-        if reported == *isr {
+        if names(reported) == names(isr) {
             return None;
         }
         let what = format!(
             "{node} uses the ISR {{{}}} of {}, and the controller's is {{{}}} (epoch {partition_epoch})",
             joined(isr),
             self.id,
-            joined(&reported)
+            joined(reported)
         );
         let why = vec![Evidence::new(event, what.clone())];
         Some(Detected::new(Invariant::IsrByController, what, why))
@@ -516,8 +536,8 @@ impl<'a> Partition<'a> {
 }
 
 /// Returns the members of an ISR as text: `b1,b2`.
-fn joined(isr: &SortedSet<&str>) -> String {
-    isr.iter().copied().collect::<Vec<_>>().join(",")
+fn joined(isr: &[NodeName]) -> String {
+    names(isr).iter().copied().collect::<Vec<_>>().join(",")
 }
 
 /// Returns the voters for which `counts` is false, if the others are not a majority.

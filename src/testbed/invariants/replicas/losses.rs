@@ -7,12 +7,12 @@
 //!
 //! Neither exempts the records of later leader epochs.
 
-use retrial_history::{ElectionKind, EventId, Loss as Stop};
+use retrial_history::EventId;
 use retrial_plan::{Cause, Exemption};
-use retrial_types::{Offset, SortedMap};
+use retrial_types::Offset;
 
 use super::invariant::{Detected, Invariant, InvariantViolation};
-use super::partition::Partition;
+use super::{partition::Partition, view::View};
 use crate::violation::{Evidence, Violation, at};
 
 /// The loss of records by a replica: its cause and event.
@@ -23,62 +23,38 @@ pub struct Loss {
     pub event: EventId,
 }
 
-/// The state of a machine, as far as it matters to its disk.
-#[derive(Clone, Copy, Debug, Default)]
-pub(super) struct MachineState {
-    pub lies: Option<EventId>,
-    pub stop: Option<(EventId, Stop)>,
-    /// True if it was started again after the stop.
-    pub is_up: bool,
-}
-
-impl MachineState {
-    /// Returns the loss that explains why a recovery found fewer records than before.
-    pub(crate) fn loss(&self) -> Option<Loss> {
-        let (event, stop) = self.stop?;
-        match (self.lies, stop) {
-            (Some(event), Stop::Power) => Some(Loss { cause: Cause::LyingDisk, event }),
-            (None, Stop::Power) => Some(Loss { cause: Cause::UnflushedPowerLoss, event }),
-            (_, Stop::Process | Stop::Nothing) => None,
-        }
-    }
-}
-
-pub(super) type Machines<'a> = SortedMap<&'a str, MachineState>;
-
 impl Partition<'_> {
     /// Returns the losses of impaired replicas: those that came back without records, and those that are down after a
     /// power loss.
-    fn impaired(&self, machines: &Machines<'_>) -> Vec<Loss> {
+    fn impaired(&self, view: &View<'_, '_>) -> Vec<Loss> {
         let losses = self.replicas.iter().filter_map(|(node, replica)| {
-            replica.loss.or_else(|| machines.get(*node).filter(|machine| !machine.is_up)?.loss())
+            replica.loss.or_else(|| view.loss(node).filter(|_| view.is_down(node)))
         });
         losses.collect()
     }
 
     /// Returns the loss that explains missing or different records of this epoch, and whether Kafka permits it.
-    fn loss(&self, epoch: i32, machines: &Machines<'_>) -> Option<(Loss, bool)> {
+    fn loss(&self, epoch: i32, view: &View<'_, '_>) -> Option<(Loss, bool)> {
         if let Some((_, loss)) = self.permitted_loss.filter(|(upto, _)| epoch <= *upto) {
             return Some((loss, true));
         }
-        let mut later = self.elections.iter().rev().take_while(|(elected, _)| **elected > epoch);
-        if let Some((_, (_, event))) = later.find(|(_, (how, _))| *how == ElectionKind::Unclean)
-            && !self.is_metadata()
+        if let Some(event) =
+            view.unclean_elections(epoch).next_back().filter(|_| !self.is_metadata())
         {
-            return Some((Loss { cause: Cause::UncleanElection, event: *event }, true));
+            return Some((Loss { cause: Cause::UncleanElection, event }, true));
         }
-        self.loss_of_disks(machines)
+        self.loss_of_disks(view)
     }
 
     /// Returns why a replica does not catch up. An unclean election makes logs differ, but keeps no follower from fetching.
-    fn why_lagging(&self, machines: &Machines<'_>) -> Option<(Loss, bool)> {
-        let damage = self.damaged.map(|event| Loss { cause: Cause::DamagedLog, event });
+    fn why_lagging(&self, view: &View<'_, '_>) -> Option<(Loss, bool)> {
+        let damage = view.damage().map(|event| Loss { cause: Cause::DamagedLog, event });
         let earlier = self.permitted_loss.map(|(_, loss)| loss);
-        earlier.or(damage).map(|loss| (loss, true)).or_else(|| self.loss_of_disks(machines))
+        earlier.or(damage).map(|loss| (loss, true)).or_else(|| self.loss_of_disks(view))
     }
 
-    fn loss_of_disks(&self, machines: &Machines<'_>) -> Option<(Loss, bool)> {
-        let impaired = self.impaired(machines);
+    fn loss_of_disks(&self, view: &View<'_, '_>) -> Option<(Loss, bool)> {
+        let impaired = self.impaired(view);
         let own = self.takeovers.last().and_then(|takeover| takeover.loss);
         let loss = own.or_else(|| impaired.first().copied())?;
         Some((loss, self.is_beyond_tolerance(&impaired)))
@@ -95,7 +71,7 @@ impl Partition<'_> {
     pub(super) fn classify(
         &mut self,
         detected: Detected,
-        machines: &Machines<'_>,
+        view: &View<'_, '_>,
     ) -> InvariantViolation {
         let Detected { invariant, what, offsets, mut why, divergence, epoch } = detected;
         let loss = match invariant {
@@ -112,11 +88,11 @@ impl Partition<'_> {
             | Invariant::ReassignmentWaits
             | Invariant::NoGap
             | Invariant::HighWatermarkRises => None,
-            Invariant::Heals if divergence.is_none() => self.why_lagging(machines),
+            Invariant::Heals if divergence.is_none() => self.why_lagging(view),
             Invariant::CommittedStays
             | Invariant::ReplicasAgree
             | Invariant::HighWatermarkWithinIsr
-            | Invariant::Heals => self.loss(epoch, machines),
+            | Invariant::Heals => self.loss(epoch, view),
         };
         let (cause, exemption) = match loss {
             Some((loss, is_permitted)) => {

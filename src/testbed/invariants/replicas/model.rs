@@ -1,29 +1,26 @@
-//! Follows all partitions event by event.
+//! Replays the logs of all partitions event by event, and runs the checks.
 
 use retrial_history::{
-    BatchAt, BrokerEvent, ClusterEvent, Event, EventId, EventKind, FaultKind, History, LogChange,
-    MachineEvent, NodeName, PartitionChange, Phase, ReplicaChange, Setup, TrialEvent,
+    BatchAt, BrokerEvent, Event, EventId, EventKind, FaultKind, LogChange, MachineEvent, NodeName,
+    PartitionChange, Phase, ReplicaChange, Setup,
 };
-use retrial_model::StaleReplicas;
+use retrial_model::{END, METADATA_TOPIC, Model};
 use retrial_plan::{Cause, Exemption};
-use retrial_types::{Offset, SortedMap, SortedSet, TopicPartition};
+use retrial_types::{Offset, SortedMap, TopicPartition};
 
-use super::divergence::{DivergedFrom, Divergence, Followed};
 use super::invariant::{Detected, Invariant, InvariantViolation};
-use super::losses::{Loss, MachineState, Machines};
-use super::partition::{Partition, Reported, Takeover, Truncation};
+use super::partition::{Partition, Takeover, Truncation};
 use super::producers::{Author, Rebuilt};
-use super::{METADATA, heal, historical_bugs, log::StoredBatch};
+use super::view::{View, names};
+use super::{divergence::Divergence, heal, historical_bugs, log::StoredBatch, losses::Loss};
 use crate::violation::{Evidence, Violation};
 
 /// The state of all replicas, and the violations so far.
 #[derive(Debug)]
 pub struct Replicas<'a> {
     setup: &'a Setup,
-    events: &'a [Event],
     /// By topic and number.
     partitions: SortedMap<&'a str, SortedMap<i32, Partition<'a>>>,
-    machines: Machines<'a>,
     /// The last vote of each voter: its epoch, its candidate and its event.
     votes: SortedMap<&'a str, (i32, &'a NodeName, EventId)>,
     violations: Vec<InvariantViolation>,
@@ -31,30 +28,23 @@ pub struct Replicas<'a> {
     divergences: Vec<(usize, &'a TopicPartition, Divergence)>,
     /// True once the quorum has lost committed records with an exemption. Epochs and ISRs may then repeat.
     has_lost_metadata: bool,
-    /// The event at which the final check began. Partitions must be healed then.
-    checking: Option<EventId>,
 }
 
 impl<'a> Replicas<'a> {
-    pub(crate) fn of(history: &'a History) -> Self {
-        let mut model = Replicas {
-            setup: &history.setup,
-            events: &history.events,
+    pub(crate) fn of(model: &Model<'a>) -> Self {
+        let mut replicas = Replicas {
+            setup: &model.history.setup,
             partitions: SortedMap::new(),
-            machines: SortedMap::new(),
             votes: SortedMap::new(),
             violations: Vec::new(),
             divergences: Vec::new(),
             has_lost_metadata: false,
-            checking: None,
         };
-        let mut stale = StaleReplicas::default();
-        history.events.iter().filter(|it| !stale.apply(it)).for_each(|event| model.apply(event));
-        if let Some(event) = model.checking {
-            model.check_end(event);
-        }
-        model.explain_divergences();
-        model
+        let events = model.history.events.iter().filter(|it| !model.partitions.is_stale(it.id));
+        events.for_each(|event| replicas.apply(model, event));
+        replicas.check_end(model);
+        replicas.explain_divergences(model);
+        replicas
     }
 
     /// Returns the violations in order, also the exempted ones.
@@ -82,7 +72,7 @@ impl<'a> Replicas<'a> {
     }
 
     /// Returns all partitions, sorted by name.
-    pub fn partitions(&self) -> impl Iterator<Item = &Partition<'a>> {
+    pub(crate) fn partitions(&self) -> impl Iterator<Item = &Partition<'a>> {
         self.partitions.values().flat_map(SortedMap::values)
     }
 
@@ -91,7 +81,7 @@ impl<'a> Replicas<'a> {
     }
 
     /// Returns `None` for a partition of which the history has nothing.
-    pub fn partition(&self, id: &TopicPartition) -> Option<&Partition<'a>> {
+    pub(super) fn partition(&self, id: &TopicPartition) -> Option<&Partition<'a>> {
         self.partitions.get(id.topic.as_str())?.get(&id.partition)
     }
 
@@ -104,90 +94,71 @@ impl<'a> Replicas<'a> {
         })
     }
 
-    /// Runs a check on the partition, and records each violation with its cause.
-    fn run_check(
+    /// Runs a check on the partition as it is before the event, and records each violation with its cause.
+    fn run_check<D: IntoIterator<Item = Detected>>(
         &mut self,
+        model: &Model<'a>,
+        event: EventId,
         id: &'a TopicPartition,
-        check: impl FnOnce(&mut Partition<'a>, &Setup) -> Vec<Detected>,
+        check: impl FnOnce(&mut Partition<'a>, &View<'_, 'a>) -> D,
     ) {
-        let setup = self.setup;
         let partition = self.entry(id);
-        let detected = check(partition, setup);
-        if !detected.is_empty() {
-            let of_topic = self.partitions.get_mut(id.topic.as_str());
-            let partition = of_topic.and_then(|topic| topic.get_mut(&id.partition));
-            let partition = partition.expect("made above");
-            for mut detected in detected {
-                let divergence = detected.divergence.take();
-                let mut violation = partition.classify(detected, &self.machines);
-                let is_metadata = partition.is_metadata();
-                violation.exemption = (violation.exemption)
-                    .or(self.has_lost_metadata.then_some(Exemption::MetadataLost))
-                    .or_else(|| {
-                        historical_bugs::exemption(setup, violation.invariant, is_metadata)
-                    });
-                self.has_lost_metadata |= is_metadata
-                    && violation.invariant == Invariant::CommittedStays
-                    && violation.exemption.is_some();
-                if violation.violation.cause == Cause::Unexplained {
-                    self.divergences.extend(
-                        divergence.map(|divergence| (self.violations.len(), id, divergence)),
-                    );
-                }
-                self.violations.push(violation);
-            }
+        let view = partition.view(model, event);
+        for detected in check(partition, &view) {
+            self.report(&view, detected);
         }
     }
 
-    fn apply(&mut self, event: &'a Event) {
+    fn report(&mut self, view: &View<'_, 'a>, mut detected: Detected) {
+        let divergence = detected.divergence.take();
+        let partition = self.entry(view.id);
+        let mut violation = partition.classify(detected, view);
+        let is_metadata = partition.is_metadata();
+        violation.exemption = (violation.exemption)
+            .or(self.has_lost_metadata.then_some(Exemption::MetadataLost))
+            .or_else(|| historical_bugs::exemption(self.setup, violation.invariant, is_metadata));
+        self.has_lost_metadata |= is_metadata
+            && violation.invariant == Invariant::CommittedStays
+            && violation.exemption.is_some();
+        if violation.violation.cause == Cause::Unexplained {
+            self.divergences.extend(divergence.map(|it| (self.violations.len(), view.id, it)));
+        }
+        self.violations.push(violation);
+    }
+
+    fn apply(&mut self, model: &Model<'a>, event: &'a Event) {
         match &event.kind {
-            EventKind::Replica { partition, change } => self.apply_role(event, partition, change),
-            EventKind::Log { partition, change } => self.apply_log(event, partition, change),
+            EventKind::Replica { partition, change } => {
+                self.apply_role(model, event, partition, change)
+            }
+            EventKind::Log { partition, change } => self.apply_log(model, event, partition, change),
             EventKind::Partition { partition, change } => {
-                self.apply_decision(event, partition, change)
+                self.apply_decision(model, event, partition, change)
             }
-            EventKind::Cluster(ClusterEvent::TopicDeleted { topic }) => {
-                let gone = self.partitions.get_mut(&**topic).into_iter();
-                gone.flat_map(SortedMap::values_mut).for_each(|it| it.reported = None);
+            EventKind::Machine(MachineEvent::Stopped { .. }) => {
+                let own = self.partitions_mut().filter_map(|it| it.replicas.get_mut(&*event.node));
+                own.for_each(|replica| replica.confirmed = None);
             }
-            EventKind::Machine(MachineEvent::Started { .. } | MachineEvent::Stopped { .. }) => {
-                self.apply_machine(event)
-            }
-            EventKind::Machine(MachineEvent::Fault { fault, .. }) => {
-                self.apply_fault(event, *fault)
+            EventKind::Machine(MachineEvent::Fault { fault: FaultKind::WipedDisk, .. }) => {
+                self.wipe(event)
             }
             EventKind::Broker(BrokerEvent::Voted { epoch, candidate }) => {
-                self.apply_vote(event, *epoch, candidate)
+                self.apply_vote(model, event, *epoch, candidate)
             }
             EventKind::Broker(BrokerEvent::ElectionRead { epoch, chosen }) => {
-                self.apply_election_state(event, *epoch, chosen.is_some())
+                self.apply_election_state(model, event, *epoch, chosen.is_some())
             }
-            EventKind::Trial(TrialEvent::Phase { phase: Phase::Check }) => {
-                self.checking = Some(event.id)
-            }
-            EventKind::Trial(TrialEvent::Phase { .. })
-            | EventKind::Machine(MachineEvent::Crashed { .. }) => self.checking = None,
             _ => {}
         }
     }
 
-    fn apply_machine(&mut self, event: &'a Event) {
-        let machine = self.machines.entry(&event.node).or_default();
-        if let Some(MachineEvent::Stopped { loss }) = event.kind.machine() {
-            machine.stop = Some((event.id, *loss));
-            machine.is_up = false;
-            for partition in self.partitions_mut() {
-                if let Some(replica) = partition.replicas.get_mut(&*event.node) {
-                    replica.leads = None;
-                    replica.confirmed = None;
-                }
-            }
-        } else {
-            machine.is_up = true;
-        }
-    }
-
-    fn apply_vote(&mut self, event: &'a Event, epoch: i32, candidate: &'a NodeName) {
+    fn apply_vote(
+        &mut self,
+        model: &Model<'a>,
+        event: &'a Event,
+        epoch: i32,
+        candidate: &'a NodeName,
+    ) {
         let node = &event.node;
         let before = self.votes.insert(node, (epoch, candidate, event.id));
         let Some((_, other, first)) =
@@ -200,12 +171,18 @@ impl<'a> Replicas<'a> {
             Evidence::new(first, format!("{node} votes for {other}")),
             Evidence::new(event.id, format!("{node} votes for {candidate}")),
         ];
-        self.report_double_vote(node, what, why);
+        self.report_double_vote(model, event, what, why);
     }
 
     /// Checks that a restarted voter still has its last vote. A second candidate rarely appears in time to reveal a
     /// lost one.
-    fn apply_election_state(&mut self, event: &'a Event, epoch: i32, has_chosen: bool) {
+    fn apply_election_state(
+        &mut self,
+        model: &Model<'a>,
+        event: &'a Event,
+        epoch: i32,
+        has_chosen: bool,
+    ) {
         let node = &event.node;
         let Some(&(then, candidate, vote)) = self.votes.get(&**node) else { return };
         let has_forgotten = epoch < then || epoch == then && !has_chosen;
@@ -215,87 +192,88 @@ impl<'a> Replicas<'a> {
                 Evidence::new(vote, format!("{node} votes for {candidate}")),
                 Evidence::new(event.id, format!("{node} starts without that vote")),
             ];
-            self.report_double_vote(node, what, why);
+            self.report_double_vote(model, event, what, why);
         }
     }
 
-    fn report_double_vote(&mut self, voter: &str, what: String, why: Vec<Evidence>) {
-        let quorum = self.partitions.get(METADATA).and_then(|topic| topic.get(&0));
-        if let Some(id) = quorum.map(|quorum| quorum.id) {
-            match self.is_honest(voter) {
-                true => self.run_check(id, |_, _| {
-                    vec![Detected::new(Invariant::OneVotePerEpoch, what, why)]
-                }),
-                false => self.entry(id).exempted.push(Exemption::LyingDisk),
-            }
+    fn report_double_vote(
+        &mut self,
+        model: &Model<'a>,
+        event: &Event,
+        what: String,
+        why: Vec<Evidence>,
+    ) {
+        let Some(quorum) = self.partitions.get(METADATA_TOPIC).and_then(|topic| topic.get(&0))
+        else {
+            return;
+        };
+        self.run_check(model, event.id, quorum.id, |quorum, view| match view.lie(&event.node) {
+            Some(_) => quorum.exempt(Exemption::LyingDisk),
+            None => Some(Detected::new(Invariant::OneVotePerEpoch, what, why)),
+        });
+    }
+
+    fn wipe(&mut self, event: &'a Event) {
+        self.votes.remove(&*event.node);
+        for partition in self.partitions_mut() {
+            let Some(replica) = partition.replicas.get_mut(&*event.node) else { continue };
+            partition.wiped.insert(&event.node);
+            replica.log.restart(Offset(0));
+            replica.compared = Offset(0);
+            replica.high_watermark = Offset(0);
+            replica.synced = Offset(0);
+            replica.loss = Some(Loss { cause: Cause::WipedDisk, event: event.id });
         }
     }
 
-    fn apply_fault(&mut self, event: &'a Event, fault: FaultKind) {
-        match fault {
-            FaultKind::LyingDisk => {
-                self.machines.entry(&event.node).or_default().lies.get_or_insert(event.id);
-            }
-            FaultKind::WipedDisk => {
-                self.votes.remove(&*event.node);
-                for partition in self.partitions_mut() {
-                    let Some(replica) = partition.replicas.get_mut(&*event.node) else { continue };
-                    partition.wiped.insert(&event.node);
-                    replica.log.restart(Offset(0));
-                    replica.compared = Offset(0);
-                    replica.high_watermark = Offset(0);
-                    replica.synced = Offset(0);
-                    replica.loss = Some(Loss { cause: Cause::WipedDisk, event: event.id });
-                }
-            }
-            _ => {}
-        }
-    }
-
-    fn apply_role(&mut self, event: &'a Event, id: &'a TopicPartition, change: &'a ReplicaChange) {
+    fn apply_role(
+        &mut self,
+        model: &Model<'a>,
+        event: &'a Event,
+        id: &'a TopicPartition,
+        change: &'a ReplicaChange,
+    ) {
         match change {
             ReplicaChange::Leads { topic_id, epoch, start } => {
-                let stops = self.machines.clone();
-                self.entry(id).of_topic(topic_id);
-                self.run_check(id, |partition, _| partition.leads(event, *epoch, *start, &stops));
-            }
-            ReplicaChange::Follows { topic_id, leader, epoch } => {
-                let partition = self.entry(id);
-                partition.of_topic(topic_id);
-                let replica = partition.replica(&event.node);
-                let leader = leader.as_ref();
-                replica.followed.push(Followed { event: event.id, leader, epoch: *epoch });
-                replica.pending_sync = None;
-                replica.leads = None;
-                replica.confirmed = None;
-            }
-            ReplicaChange::Diverged { leader, end, .. } => {
-                let replica = self.entry(id).replica(&event.node);
-                replica.divergence_reports.push(DivergedFrom {
-                    event: event.id,
-                    leader,
-                    end: *end,
+                self.entry(id).of_topic(topic_id, event.id);
+                self.run_check(model, event.id, id, |it, view| {
+                    it.leads(event, *epoch, *start, view)
                 });
             }
+            ReplicaChange::Follows { topic_id, .. } => {
+                let partition = self.entry(id);
+                partition.of_topic(topic_id, event.id);
+                let replica = partition.replica(&event.node);
+                replica.pending_sync = None;
+                replica.confirmed = None;
+            }
             ReplicaChange::HighWatermark { offset } => {
-                self.run_check(id, |partition, setup| {
-                    partition.high_watermark(event, *offset, setup)
+                self.run_check(model, event.id, id, |it, view| {
+                    it.high_watermark(event, *offset, view)
                 });
             }
             ReplicaChange::IsrChangeRequested { joining, .. } => {
                 self.entry(id).proposed.extend(joining.iter().map(|member| &**member));
             }
             ReplicaChange::IsrConfirmed { isr, partition_epoch } => {
-                self.run_check(id, |it, _| it.confirmed(event, names(isr), *partition_epoch));
+                self.run_check(model, event.id, id, |it, view| {
+                    it.confirmed(view, event, isr, *partition_epoch)
+                });
             }
             _ => {}
         }
     }
 
-    fn apply_log(&mut self, event: &'a Event, id: &'a TopicPartition, change: &'a LogChange) {
+    fn apply_log(
+        &mut self,
+        model: &Model<'a>,
+        event: &'a Event,
+        id: &'a TopicPartition,
+        change: &'a LogChange,
+    ) {
         if let Some(batch) = change.batch() {
             let LogChange::Appended { producer_id, transaction, .. } = change else {
-                self.run_check(id, |it, _| it.has_synced(event).into_iter().collect());
+                self.run_check(model, event.id, id, |it, _| it.has_synced(event));
                 if self.setup.topics.get(id.topic.as_str()).is_some_and(|it| it.syncs_each_append) {
                     self.expect_sync(event, id);
                 }
@@ -304,17 +282,17 @@ impl<'a> Replicas<'a> {
             self.entry(id)
                 .authors
                 .insert(batch, Author { producer: *producer_id, part: *transaction });
-            return self.run_check(id, |partition, _| partition.appended_by_leader(event, batch));
+            return self.run_check(model, event.id, id, |it, view| it.appended(view, event, batch));
         }
         match change {
             LogChange::Truncated { from, to } => {
                 let truncation =
                     Truncation { event: event.id, node: &event.node, from: *from, to: *to };
-                self.run_check(id, |partition, _| {
-                    partition.keeps_committed(&truncation).into_iter().collect()
+                self.run_check(model, event.id, id, |it, view| {
+                    it.keeps_committed(view, &truncation)
                 });
                 // A voter syncs it with the next records.
-                if to < from && id.topic.as_str() != METADATA {
+                if to < from && id.topic.as_str() != METADATA_TOPIC {
                     self.expect_sync(event, id);
                 }
                 self.entry(id).truncate(truncation);
@@ -325,33 +303,30 @@ impl<'a> Replicas<'a> {
                 replica.may_be_new = false;
                 replica.compared = *at;
                 // The snapshot that replaces the metadata log was synced before.
-                replica.synced = if id.topic.as_str() == METADATA { *at } else { Offset(0) };
+                replica.synced = if id.topic.as_str() == METADATA_TOPIC { *at } else { Offset(0) };
             }
-            LogChange::Damaged { .. } => self.entry(id).damaged = Some(event.id),
             LogChange::Cleaned { upto } => {
                 let partition = self.entry(id);
                 partition.compared_from = partition.compared_from.max(*upto);
             }
             LogChange::StartMoved { offset } => {
                 let partition = self.entry(id);
-                if partition.replica(&event.node).leads.is_some() {
+                if partition.view(model, event.id).leads(&event.node).is_some() {
                     partition.compared_from = partition.compared_from.max(*offset);
                 }
             }
             LogChange::Recovered { end, .. } => {
-                let loss = self.machines.get(&*event.node).and_then(MachineState::loss);
-                self.check_disk(event, id, |it, _| it.keeps_synced(event, *end));
+                let loss = self.entry(id).view(model, event.id).loss(&event.node);
+                self.check_disk(model, event, id, |it, _| it.keeps_synced(event, *end));
                 self.entry(id).recovered(&event.node, *end, loss);
             }
             LogChange::ProducersRebuilt { start, producers, aborted } => {
                 let state = Rebuilt { start: *start, producers, aborted };
-                self.check_disk(event, id, |it, _| it.producers_rebuilt(event, &state));
+                self.check_disk(model, event, id, |it, _| it.producers_rebuilt(event, &state));
             }
             LogChange::Found { batches } => {
-                let loss = self.machines.get(&*event.node).and_then(MachineState::loss);
-                self.check_disk(event, id, |it, setup| {
-                    it.has_no_gap(event, batches, setup, loss.is_some())
-                });
+                let loss = self.entry(id).view(model, event.id).loss(&event.node);
+                self.check_disk(model, event, id, |it, view| it.has_no_gap(event, batches, view));
                 self.entry(id).found(event, batches, loss);
             }
             LogChange::Flushed { upto } => {
@@ -370,94 +345,54 @@ impl<'a> Replicas<'a> {
         }
     }
 
-    /// False if the machine's disk has lied.
-    fn is_honest(&self, node: &str) -> bool {
-        self.machines.get(node).is_none_or(|machine| machine.lies.is_none())
-    }
-
     /// Checks what a replica has read from its disk. A disk that has lied, or a corrupted log, may contain anything.
     fn check_disk(
         &mut self,
+        model: &Model<'a>,
         event: &Event,
         id: &'a TopicPartition,
-        check: impl FnOnce(&mut Partition<'a>, &Setup) -> Option<Detected>,
+        check: impl FnOnce(&mut Partition<'a>, &View<'_, 'a>) -> Option<Detected>,
     ) {
-        let lie = (!self.is_honest(&event.node)).then_some(Exemption::LyingDisk);
-        self.run_check(id, |partition, setup| {
-            let exemption = lie.or(partition.damaged.map(|_| Exemption::DamagedLog));
-            let detected = check(partition, setup);
-            Vec::from_iter(
-                detected.and_then(|detected| {
-                    exemption.map_or(Some(detected), |it| partition.exempt(it))
-                }),
-            )
+        self.run_check(model, event.id, id, |partition, view| {
+            let detected = check(partition, view)?;
+            let lie = view.lie(&event.node).map(|_| Exemption::LyingDisk);
+            let exemption = lie.or(view.damage().map(|_| Exemption::DamagedLog));
+            exemption.map_or(Some(detected), |it| partition.exempt(it))
         });
     }
 
     fn apply_decision(
         &mut self,
+        model: &Model<'a>,
         event: &'a Event,
         id: &'a TopicPartition,
-        of: &'a PartitionChange,
+        change: &'a PartitionChange,
     ) {
-        match of {
-            PartitionChange::Created {
-                topic_id,
-                replicas,
-                leader,
-                isr,
-                epoch,
-                partition_epoch,
-            } => {
-                let partition = self.entry(id);
-                partition.of_topic(topic_id);
-                partition.reported = Some(Reported {
-                    leader: leader.as_ref(),
-                    epoch: *epoch,
-                    partition_epoch: *partition_epoch,
-                    isr: names(isr),
-                    replicas: names(replicas),
-                    event: event.id,
-                });
-                partition.granted.insert(*epoch, leader.as_ref());
-                partition.isrs.insert(*partition_epoch, names(isr));
+        match change {
+            PartitionChange::Created { topic_id, .. } => {
+                self.entry(id).of_topic(topic_id, event.id)
             }
-            PartitionChange::Elected { leader, epoch, partition_epoch, how, .. } => {
-                let partition = self.entry(id);
-                partition.granted.insert(*epoch, leader.as_ref());
-                partition.elections.insert(*epoch, (*how, event.id));
-                let reported =
-                    partition.reported.get_or_insert_with(|| Reported::unknown(event.id));
-                reported.event = event.id;
-                reported.leader = leader.as_ref();
-                reported.epoch = *epoch;
-                reported.partition_epoch = *partition_epoch;
-            }
+            PartitionChange::Elected { .. } => _ = self.entry(id),
             PartitionChange::IsrShrunk { isr, partition_epoch, .. }
             | PartitionChange::IsrExpanded { isr, partition_epoch, .. } => {
-                self.run_check(id, |it, _| it.isr_changed(event, names(isr), *partition_epoch));
+                self.run_check(model, event.id, id, |it, view| {
+                    it.isr_changed(view, event, isr, *partition_epoch)
+                });
             }
             PartitionChange::ReplicasChanged { replicas } => {
-                // The decision that ends a reassignment may also add the last new replica to the ISR.
-                let later = self.events[event.id.0 as usize + 1..].iter();
-                let mut at_once = later.take_while(|next| next.at == event.at);
-                let isr = at_once.find_map(|next| match next.kind.partition_change()? {
-                    (of, PartitionChange::IsrExpanded { isr, .. }) if of == id => Some(names(isr)),
-                    _ => None,
-                });
-                self.run_check(id, |it, _| {
-                    it.reassigned(event, names(replicas), isr).into_iter().collect()
+                self.run_check(model, event.id, id, |it, view| {
+                    it.reassigned(event, view, names(replicas))
                 });
             }
         }
     }
 
     /// Explains divergences, once the whole history is known.
-    fn explain_divergences(&mut self) {
+    fn explain_divergences(&mut self, model: &Model<'a>) {
         for (violation, id, divergence) in std::mem::take(&mut self.divergences) {
-            let partition = self.partition(id);
-            let Some((cause, why)) = partition.and_then(|partition| partition.why(&divergence))
-            else {
+            let reason =
+                self.partition(id).and_then(|it| it.why(&it.view(model, END), &divergence));
+            let Some((cause, why)) = reason else {
                 continue;
             };
             let violation = &mut self.violations[violation].violation;
@@ -468,17 +403,17 @@ impl<'a> Replicas<'a> {
     }
 
     /// Checks that all partitions are healed, once everything has settled.
-    fn check_end(&mut self, event: EventId) {
+    fn check_end(&mut self, model: &Model<'a>) {
+        let Some(check) = model.phase(Phase::Check) else { return };
+        // A panic during the check leaves the cluster in any state.
+        if model.aborted_by.is_some_and(|it| it.id > check.id && it.kind.machine().is_some()) {
+            return;
+        }
         let ids: Vec<_> = self.partitions().map(|partition| partition.id).collect();
-        let recent = heal::first_recent(self.events);
-        for id in ids.into_iter().filter(|id| id.topic.as_str() != METADATA) {
-            self.run_check(id, |partition, _| heal::check(partition, event, recent));
+        for id in ids.into_iter().filter(|id| id.topic.as_str() != METADATA_TOPIC) {
+            self.run_check(model, END, id, |it, view| heal::check(it, view, check.id));
         }
     }
-}
-
-fn names(names: &[NodeName]) -> SortedSet<&str> {
-    names.iter().map(|name| &**name).collect()
 }
 
 impl<'a> Partition<'a> {
@@ -499,32 +434,30 @@ impl<'a> Partition<'a> {
         }
     }
 
-    fn appended_by_leader(&mut self, event: &'a Event, batch: BatchAt) -> Vec<Detected> {
-        self.appends.push(StoredBatch { batch, event: event.id });
-        let led = self.leaders.values().any(|(node, _)| **node == event.node);
-        let leads = self.replicas.get(&*event.node).and_then(|replica| replica.leads);
+    /// Applies a leader's append, and checks that it leads in the batch's epoch.
+    fn appended(
+        &mut self,
+        view: &View<'_, 'a>,
+        event: &'a Event,
+        batch: BatchAt,
+    ) -> Option<Detected> {
         self.append(&event.node, batch, event.id);
-        // A single replica does not report its epochs.
-        if !led
-            || self.had_single_replica
-            || self.reported.as_ref().is_some_and(|it| it.replicas.len() == 1)
-        {
-            return Vec::new();
+        let led = self.leaders.values().any(|(node, _)| **node == event.node);
+        if !led || view.had_single_replica() {
+            return None;
         }
+        let leads = view.leads(&event.node);
         self.examine(Invariant::ServesInEpoch);
         if leads.is_some_and(|(epoch, _)| epoch == batch.epoch) {
-            return Vec::new();
+            return None;
         }
         let what = format!("{} took records of epoch {} for {}", event.node, batch.epoch, self.id);
         let says = match leads {
             Some((epoch, _)) => format!("{what}, which it leads in epoch {epoch}"),
             None => format!("{what}, which it does not lead"),
         };
-        vec![Detected::new(
-            Invariant::ServesInEpoch,
-            says.clone(),
-            vec![Evidence::new(event.id, says)],
-        )]
+        let why = vec![Evidence::new(event.id, says.clone())];
+        Some(Detected::new(Invariant::ServesInEpoch, says, why))
     }
 
     fn truncate(&mut self, truncation: Truncation<'a>) {
@@ -567,11 +500,10 @@ impl<'a> Partition<'a> {
         event: &'a Event,
         epoch: i32,
         start: Offset,
-        machines: &Machines<'a>,
+        view: &View<'_, 'a>,
     ) {
         let before = self.leaders.range(..epoch).next_back().map(|(_, (node, _))| *node);
-        let stop = before.and_then(|node| machines.get(&**node));
-        let stop = stop.filter(|machine| !machine.is_up || before == Some(&event.node));
+        let stopped = before.filter(|node| view.is_down(node) || **node == event.node);
         let excluded = [&*event.node, before.map_or("", |node| &**node)];
         let loss = self.replicas.get(&*event.node).and_then(|replica| replica.loss);
         self.takeovers.push(Takeover {
@@ -580,8 +512,8 @@ impl<'a> Partition<'a> {
             epoch,
             start,
             previous: before,
-            stop: stop.and_then(|machine| machine.stop).map(|(stop, _)| stop),
-            how: self.elections.get(&epoch).map(|(how, _)| *how),
+            stop: stopped.and_then(|node| view.last_stop(node)).map(|(stop, _)| stop),
+            how: view.election(epoch).and_then(|it| it.how),
             loss,
             fetched: self.ends_without(&excluded),
         });

@@ -1,13 +1,13 @@
-//! Keeps the state of one partition: its replicas, its leaders, and what the controller last reported.
+//! Keeps the state of one partition: the logs of its replicas, and what the checks have seen.
 
 use retrial_history::{BatchAt, ElectionKind, Event, EventId, NodeName};
+use retrial_model::{END, METADATA_TOPIC, Model};
 use retrial_plan::Exemption;
 use retrial_types::{Offset, SortedMap, SortedSet, TopicPartition};
 use rustc_hash::FxHashMap as HashMap;
 
-use super::divergence::{DivergedFrom, Followed};
 use super::log::{Committed, ReplicaLog, StoredBatch};
-use super::{invariant::Invariant, losses::Loss, producers::Author};
+use super::{invariant::Invariant, losses::Loss, producers::Author, view::View};
 
 /// One broker's replica.
 #[derive(Debug, Default)]
@@ -25,42 +25,12 @@ pub(crate) struct Replica<'a> {
     pub(super) inherits_high_watermark: bool,
     /// The log has been compared with the committed batches up to here.
     pub(super) compared: Offset,
-    /// The epoch in which it leads, and since when.
-    pub(super) leads: Option<(i32, EventId)>,
     /// The fault in which it lost records, until it has them again.
     pub(super) loss: Option<Loss>,
-    /// The leaders that it followed, and (`divergence_reports`) where they reported that logs diverge, in order.
-    pub(super) followed: Vec<Followed<'a>>,
-    pub(super) divergence_reports: Vec<DivergedFrom<'a>>,
     /// The last marker of each producer that it has appended. Those at or past the log end have been truncated.
     pub(super) markers: SortedMap<i64, StoredBatch>,
     /// The ISR that it knows, with its partition epoch.
-    pub(super) confirmed: Option<(i32, SortedSet<&'a str>)>,
-}
-
-/// The state of the partition that the controller reported last.
-#[derive(Debug)]
-pub(crate) struct Reported<'a> {
-    pub leader: Option<&'a NodeName>,
-    pub epoch: i32,
-    pub partition_epoch: i32,
-    pub isr: SortedSet<&'a str>,
-    pub replicas: SortedSet<&'a str>,
-    pub event: EventId,
-}
-
-impl Reported<'_> {
-    /// Returns the state of a partition whose creation the history does not show.
-    pub(super) fn unknown(event: EventId) -> Self {
-        Reported {
-            leader: None,
-            epoch: -1,
-            partition_epoch: -1,
-            isr: SortedSet::new(),
-            replicas: SortedSet::new(),
-            event,
-        }
-    }
+    pub(super) confirmed: Option<(i32, &'a [NodeName])>,
 }
 
 /// A broker began to lead.
@@ -99,37 +69,24 @@ pub struct Partition<'a> {
     pub id: &'a TopicPartition,
     /// The topic id. A recreated topic starts with empty state.
     pub(super) topic_id: &'a str,
+    /// The event at which the state was last reset for that reason.
+    since: EventId,
     pub(super) replicas: SortedMap<&'a str, Replica<'a>>,
-    /// The leader of each epoch, and since when.
+    /// The first broker that led in each epoch, and since when.
     pub(super) leaders: SortedMap<i32, (&'a NodeName, EventId)>,
     pub(super) committed: Committed<'a>,
     /// Batches before this offset are no longer compared: compaction has rewritten them on some replica, or a leader
     /// has deleted them. A follower may briefly keep different records there, but never serves them.
     pub(super) compared_from: Offset,
-    pub(super) reported: Option<Reported<'a>>,
-    /// The ISR of each partition epoch.
-    pub(super) isrs: SortedMap<i32, SortedSet<&'a str>>,
-    /// Leaders that the controller named, by epoch.
-    pub(super) granted: SortedMap<i32, Option<&'a NodeName>>,
-    /// How each epoch's leader was elected.
-    pub(super) elections: SortedMap<i32, (ElectionKind, EventId)>,
     pub takeovers: Vec<Takeover<'a>>,
     pub truncations: Vec<Truncation<'a>>,
     /// Brokers whose disk was wiped.
     pub(super) wiped: SortedSet<&'a str>,
-    /// The last corruption of one of its logs.
-    pub(super) damaged: Option<EventId>,
-    /// Batches from producers.
-    pub(super) appends: Vec<StoredBatch>,
     pub(super) authors: HashMap<BatchAt, Author>,
     /// The replicas that a leader has proposed for the ISR, once for each request that has not taken effect.
     pub(super) proposed: Vec<&'a str>,
-    /// True if a reassignment began or ended with a single replica, which reports neither epochs nor high watermarks.
-    pub(super) had_single_replica: bool,
     /// The replicas that a reassignment has added, and that were not in the ISR since.
     pub(super) catching_up: SortedMap<&'a str, EventId>,
-    /// The replicas from before each reassignment, to which a cancellation may return.
-    pub(super) earlier_replicas: Vec<SortedSet<&'a str>>,
     /// Number of checks of each invariant, in the order of `Invariant::ALL`.
     examined: [u64; Invariant::ALL.len()],
     /// The last loss that exceeded what Kafka tolerates, with the last leader epoch whose records it affects.
@@ -145,24 +102,17 @@ impl<'a> Partition<'a> {
         Partition {
             id,
             topic_id: "",
+            since: EventId::default(),
             replicas: SortedMap::new(),
             leaders: SortedMap::new(),
             committed: Committed::default(),
             compared_from: Offset(0),
-            reported: None,
-            isrs: SortedMap::new(),
-            granted: SortedMap::new(),
-            elections: SortedMap::new(),
             takeovers: Vec::new(),
             truncations: Vec::new(),
             wiped: SortedSet::new(),
-            damaged: None,
-            appends: Vec::new(),
             authors: HashMap::default(),
             proposed: Vec::new(),
-            had_single_replica: false,
             catching_up: SortedMap::new(),
-            earlier_replicas: Vec::new(),
             examined: [0; Invariant::ALL.len()],
             permitted_loss: None,
             exempted: Vec::new(),
@@ -171,18 +121,20 @@ impl<'a> Partition<'a> {
     }
 
     pub(crate) fn is_metadata(&self) -> bool {
-        self.id.topic.as_str() == super::METADATA
+        self.id.topic.as_str() == METADATA_TOPIC
     }
 
-    /// Returns since when the partition has no leader.
-    pub fn leaderless(&self) -> Option<EventId> {
-        self.reported.as_ref().filter(|it| it.leader.is_none()).map(|it| it.event)
+    /// Returns what the model knows of the partition just before the event.
+    pub(super) fn view<'m>(&self, model: &'m Model<'a>, event: EventId) -> View<'m, 'a> {
+        View { model, id: self.id, during: self.since..event }
     }
 
     /// False if it was last reported without a leader, or with fewer in-sync replicas than `min.insync.replicas`.
-    pub(crate) fn accepts_writes(&self) -> bool {
+    pub(crate) fn accepts_writes(&self, model: &Model<'a>) -> bool {
         let minimum = self.min_insync_replicas as usize;
-        self.reported.as_ref().is_none_or(|it| it.leader.is_some() && it.isr.len() >= minimum)
+        self.view(model, END)
+            .reported()
+            .is_none_or(|it| it.leader.is_some() && it.isr.len() >= minimum)
     }
 
     pub(crate) fn examined(&self, invariant: Invariant) -> u64 {
@@ -205,11 +157,12 @@ impl<'a> Partition<'a> {
     }
 
     /// Resets the state if the topic id has changed, which means that the topic was recreated.
-    pub(super) fn of_topic(&mut self, topic_id: &'a str) {
+    pub(super) fn of_topic(&mut self, topic_id: &'a str, event: EventId) {
         if self.topic_id != topic_id && !topic_id.is_empty() {
             let examined = self.examined;
             if !self.topic_id.is_empty() {
-                *self = Partition::new(self.id, self.min_insync_replicas);
+                *self =
+                    Partition { since: event, ..Partition::new(self.id, self.min_insync_replicas) };
             }
             self.topic_id = topic_id;
             self.examined = examined;
@@ -236,25 +189,5 @@ impl<'a> Partition<'a> {
         for replica in self.replicas.values_mut() {
             replica.compared = replica.compared.min(from);
         }
-    }
-
-    /// Returns the last append at `offset` before `before` whose batch is not in the leader's final log. The surviving
-    /// batch is skipped, because a response may arrive after other records have taken the offset.
-    pub(super) fn lost_append(&self, offset: Offset, before: EventId) -> Option<&StoredBatch> {
-        let leader = self.reported.as_ref().and_then(|reported| reported.leader);
-        let stays = leader.and_then(|leader| self.replicas.get(&**leader)?.log.at(offset));
-        self.appends_at(offset).rfind(|placed| {
-            placed.event < before && stays.is_none_or(|stays| stays.batch != placed.batch)
-        })
-    }
-
-    /// Returns the first append at the offset after `after`.
-    pub fn appended_after(&self, offset: Offset, after: EventId) -> Option<EventId> {
-        let later = self.appends_at(offset).find(|placed| placed.event > after);
-        later.map(|placed| placed.event)
-    }
-
-    fn appends_at(&self, offset: Offset) -> impl DoubleEndedIterator<Item = &StoredBatch> {
-        self.appends.iter().filter(move |it| (it.batch.base..=it.batch.last).contains(&offset))
     }
 }

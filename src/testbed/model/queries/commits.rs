@@ -1,17 +1,25 @@
 //! Queries about committed offsets: which one is in effect, and which others may be.
 
+use std::ops::Range;
+
 use retrial_history::{EventId, GroupChange, Outcome, PartitionOffset};
 use retrial_types::{Offset, TopicPartition};
 
 use crate::clients::machine_of;
+use crate::groups::{Commit, CommitCall};
 use crate::timelines::{AcceptedCommit, PartitionTimeline};
-use crate::{groups::Commit, model::Model, transactions::Transaction};
+use crate::{model::Model, transactions::Transaction};
 
 fn has(offsets: &[PartitionOffset], partition: &TopicPartition, offset: Offset) -> bool {
     offsets.iter().any(|it| it.partition == *partition && it.offset == offset)
 }
 
 impl<'a> Model<'a> {
+    /// Returns the commits of all consumers. Those of each consumer are in order.
+    pub fn commit_calls(&self) -> impl Iterator<Item = &CommitCall<'a>> {
+        self.group_logs.values().chain([&self.undeclared]).flat_map(|log| &log.commit_calls)
+    }
+
     /// Returns the commits that took effect during this lifetime of the partition, in order.
     pub fn commits_in<'i>(
         &'i self,
@@ -44,15 +52,24 @@ impl<'a> Model<'a> {
         let mut since = timeline.deleted_before(until);
         if self.partitions.is_recreated(partition, timeline) {
             // A coordinator may learn of the deletion when the topic is already recreated.
-            let removal = self.group(group).coordinator_events.iter().rfind(|event| {
-                matches!(event.kind.group(), Some((_, GroupChange::OffsetsRemoved { partitions }))
-                    if event.id < until && partitions.contains(partition))
-            });
+            let removal = self.offset_removal(group, partition, timeline.created()..until);
             let before = self.partitions.at(partition, EventId(timeline.created().0 - 1));
-            let removal = removal.map(|it| it.id).filter(|it| *it > timeline.created());
             since = since.max(before.deleted_before(until)).max(removal);
         }
         &commits[commits.partition_point(|(event, _)| Some(*event) <= since)..]
+    }
+
+    /// Returns the last event in the range at which a coordinator removed the group's offset of the partition.
+    pub fn offset_removal(
+        &self,
+        group: &str,
+        partition: &TopicPartition,
+        range: Range<EventId>,
+    ) -> Option<EventId> {
+        let removal = self.group_changes(group, range).rfind(|(_, change)| {
+            matches!(change, GroupChange::OffsetsRemoved { partitions } if partitions.contains(partition))
+        });
+        removal.map(|(event, _)| event.id)
     }
 
     /// True if a reported commit may never have taken effect: its coordinator was replaced, or its topic deleted.
@@ -147,10 +164,8 @@ impl<'a> Model<'a> {
     fn are_offsets_aborted(&self, group: &str, transaction: &Transaction<'_>) -> bool {
         let during =
             transaction.begun..transaction.commit_requested.unwrap_or(transaction.last_event);
-        let mut decisions =
-            self.group(group).coordinator_events.iter().filter(|it| during.contains(&it.id));
-        decisions.any(|event| {
-            matches!(event.kind.group(), Some((_, GroupChange::OffsetsPending { client, producer_id, .. }))
+        self.group_changes(group, during).any(|(event, change)| {
+            matches!(change, GroupChange::OffsetsPending { client, producer_id, .. }
                 if **client == *machine_of(transaction.node) && self.transactions.are_offsets_aborted(*producer_id, event.id))
         })
     }

@@ -88,13 +88,6 @@ impl<'a> Model<'a> {
         }
     }
 
-    /// True if such a fault was injected.
-    pub fn has_fault(&self, wanted: FaultKind) -> bool {
-        self.faults.iter().any(|event| {
-            matches!(event.kind.machine(), Some(MachineEvent::Fault { fault, .. }) if *fault == wanted)
-        })
-    }
-
     /// True if no member of the group is running at the end.
     pub fn has_no_member(&self, group: &str) -> bool {
         let group = self.history.setup.groups.get(group);

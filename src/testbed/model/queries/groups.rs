@@ -7,7 +7,7 @@ use retrial_history::{
 };
 use retrial_types::{Offset, TopicPartition};
 
-use crate::clients::machine_of;
+use crate::{clients::machine_of, index::within};
 use crate::{groups::GroupLog, model::Model, timelines::PartitionTimeline};
 
 impl<'a> Model<'a> {
@@ -125,10 +125,16 @@ impl<'a> Model<'a> {
         Some(timeline.start_at(first.id))
     }
 
+    /// Returns the highest start offset that a leader has reported for a share partition.
+    pub fn share_start(&self, group: &str, partition: &TopicPartition) -> Option<Offset> {
+        let starts = self.groups.get(group)?.share_starts.get(partition)?.changes();
+        starts.iter().map(|(_, start)| *start).max()
+    }
+
     /// Returns the member's last join or start before the event. It fetches the committed offsets then or later.
     pub fn joined_or_started(&self, group: &str, member: &str, before: EventId) -> EventId {
-        let mut joins = self.group(group).joins.iter().map(|join| join.event);
-        let joined = joins.rfind(|it| it.id < before && *it.node == *member).map(|it| it.id);
+        let joins = within(&self.group(group).joins, ..before, |join| join.event.id);
+        let joined = joins.iter().rfind(|it| *it.event.node == *member).map(|it| it.event.id);
         let started = self.starts(member).rfind(|start| *start <= before);
         joined.max(started).unwrap_or_default()
     }

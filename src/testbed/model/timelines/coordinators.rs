@@ -10,6 +10,8 @@ use retrial_history::{
 };
 use retrial_types::{SortedMap, TopicPartition, partition_of_key};
 
+use super::roles::Roles;
+
 /// The topic in which coordinators keep groups and their offsets.
 pub const OFFSETS_TOPIC: &str = "__consumer_offsets";
 
@@ -23,14 +25,12 @@ type Load = (Option<i32>, EventId);
 pub(super) struct Coordinators {
     /// The number of partitions of `__consumer_offsets`.
     partitions: i32,
-    /// The epoch in which a broker last led one of them.
-    epochs: SortedMap<(NodeName, i32), i32>,
     /// The last load of each group by each broker.
     loads: SortedMap<Arc<str>, SortedMap<NodeName, Load>>,
 }
 
 impl Coordinators {
-    pub(super) fn apply(&mut self, event: &Event) {
+    pub(super) fn apply(&mut self, event: &Event, roles: &Roles) {
         match &event.kind {
             EventKind::Partition { partition, change: PartitionChange::Created { .. } }
                 if partition.topic.as_str() == OFFSETS_TOPIC =>
@@ -40,7 +40,6 @@ impl Coordinators {
             EventKind::Replica { partition, change: ReplicaChange::Leads { epoch, .. } }
                 if partition.topic.as_str() == OFFSETS_TOPIC =>
             {
-                self.epochs.insert((event.node.clone(), partition.partition), *epoch);
                 // A leader that missed the intervening epochs keeps its groups without reloading them.
                 for (group, loads) in &mut self.loads {
                     if partition_of_key(group, self.partitions) == partition.partition {
@@ -49,8 +48,8 @@ impl Coordinators {
                 }
             }
             EventKind::Group { group, change: GroupChange::Loaded { .. } } => {
-                let partition = partition_of_key(group, self.partitions);
-                let load = (self.epochs.get(&(event.node.clone(), partition)).copied(), event.id);
+                let epoch = roles.last_epoch(&self.partition_of(group), &event.node);
+                let load = (epoch, event.id);
                 self.loads.entry(Arc::clone(group)).or_default().insert(event.node.clone(), load);
             }
             _ => {}

@@ -6,6 +6,7 @@
 mod coordinators;
 mod groups;
 mod partitions;
+mod roles;
 mod stale_replicas;
 mod timeline;
 mod trial;
@@ -13,7 +14,7 @@ mod trial;
 pub use coordinators::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 pub(crate) use groups::AcceptedCommit;
 pub use groups::Assignment;
-pub use partitions::{PartitionTimeline, ReplicaLog};
-pub use stale_replicas::StaleReplicas;
+pub use partitions::{Leadership, PartitionTimeline, ReplicaLog};
+pub use roles::Role;
 pub use timeline::{END, Timeline};
-pub use trial::{BrokerState, MachineState, Timelines};
+pub use trial::{BrokerState, METADATA_TOPIC, MachineState, Timelines};

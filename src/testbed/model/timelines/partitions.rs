@@ -1,13 +1,13 @@
 //! Partitions over time: leaders, ISRs and logs. Recreating a topic creates new partitions with the old names.
 
 use retrial_history::{
-    ClusterEvent, Event, EventId, EventKind, FaultKind, LogChange, MachineEvent, NodeName,
-    PartitionChange, ReplicaChange,
+    ClusterEvent, ElectionKind, Event, EventId, EventKind, FaultKind, LogChange, MachineEvent,
+    NodeName, PartitionChange, ReplicaChange,
 };
 use retrial_types::{Offset, SortedMap, SortedSet, TopicName, TopicPartition};
 use rustc_hash::FxHashMap as HashMap;
 
-use super::{END, StaleReplicas, Timeline};
+use super::{END, Timeline, stale_replicas::StaleReplicas};
 
 /// The leader that the controller elected.
 #[derive(Clone, PartialEq, Debug)]
@@ -16,6 +16,8 @@ pub struct Leadership {
     pub leader: Option<NodeName>,
     /// The leader epoch.
     pub epoch: i32,
+    /// `None` for the first leader.
+    pub how: Option<ElectionKind>,
 }
 
 /// The log of one replica. A wiped disk sets all offsets to 0.
@@ -40,13 +42,15 @@ pub struct PartitionTimeline {
     pub leaders: Timeline<Leadership>,
     /// The in-sync replicas, as the controller decided them.
     pub isr: Timeline<Vec<NodeName>>,
+    /// The partition epoch, which each election and each change of the ISR raises.
+    pub partition_epochs: Timeline<i32>,
     /// The replica assignment.
     pub assigned: Timeline<Vec<NodeName>>,
     /// The log of each broker that has had one.
     pub logs: SortedMap<NodeName, ReplicaLog>,
     /// The offset after each batch that a leader appended.
     pub appended: Timeline<Offset>,
-    /// The highest high watermark that any replica has reported.
+    /// The highest high watermark that any replica has reported, each time that one reports it.
     pub committed: Timeline<Offset>,
     /// The highest leader epoch in which a broker has begun to lead. A single replica does not report it.
     pub led_epoch: Timeline<i32>,
@@ -58,15 +62,20 @@ pub struct PartitionTimeline {
 
 impl PartitionTimeline {
     fn apply_decision(&mut self, event: EventId, change: &PartitionChange) {
+        if let Some(epoch) = change.partition_epoch() {
+            self.partition_epochs.set(event, epoch);
+        }
         match change {
             PartitionChange::Created { replicas, leader, isr, epoch, .. } => {
-                self.leaders.set(event, Leadership { leader: leader.clone(), epoch: *epoch });
+                self.leaders
+                    .set(event, Leadership { leader: leader.clone(), epoch: *epoch, how: None });
                 self.isr.set(event, isr.clone());
                 self.assigned.set(event, replicas.clone());
             }
-            PartitionChange::Elected { leader, epoch, .. } => {
+            PartitionChange::Elected { leader, epoch, how, .. } => {
                 self.awaits_isr_change.set(event, false);
-                self.leaders.set(event, Leadership { leader: leader.clone(), epoch: *epoch });
+                let how = Some(*how);
+                self.leaders.set(event, Leadership { leader: leader.clone(), epoch: *epoch, how });
             }
             PartitionChange::IsrShrunk { isr, .. } | PartitionChange::IsrExpanded { isr, .. } => {
                 // The leader's request has succeeded, or is now stale because it has an older partition epoch.
@@ -83,9 +92,7 @@ impl PartitionTimeline {
         match change {
             ReplicaChange::HighWatermark { offset } => {
                 self.log(&event.node).high_watermark.set(event.id, *offset);
-                if self.committed.now() < Some(offset) {
-                    self.committed.set(event.id, *offset);
-                }
+                self.commit(event.id, *offset);
             }
             ReplicaChange::Leads { epoch, .. } if self.led_epoch.now() < Some(epoch) => {
                 self.led_epoch.set(event.id, *epoch);
@@ -95,6 +102,12 @@ impl PartitionTimeline {
                 self.awaits_isr_change.set(event.id, false);
             }
             _ => {}
+        }
+    }
+
+    fn commit(&mut self, event: EventId, offset: Offset) {
+        if self.committed.now() <= Some(&offset) {
+            self.committed.set(event, offset);
         }
     }
 
@@ -126,6 +139,11 @@ impl PartitionTimeline {
     /// Returns the leader just after the event.
     pub fn leader_at(&self, event: EventId) -> Option<&NodeName> {
         self.leaders.at(event)?.leader.as_ref()
+    }
+
+    /// Returns the controller's last decision about it.
+    pub fn last_decision(&self) -> Option<EventId> {
+        self.partition_epochs.last_change().max(self.assigned.last_change())
     }
 
     /// Returns the start of the log when the event happened.
@@ -180,16 +198,23 @@ impl PartitionTimeline {
 pub struct PartitionTimelines {
     of: HashMap<TopicPartition, Vec<PartitionTimeline>>,
     topics: SortedMap<TopicName, SortedSet<TopicPartition>>,
+    /// The deletions of topics.
+    pub deletions: Timeline<TopicName>,
     /// Returned for partitions that the history does not mention.
     fallback: PartitionTimeline,
     stale_replicas: StaleReplicas,
-    /// The events of replicas whose topic had already been recreated, ascending. They belong to no timeline.
+    /// The events of replicas whose topic had already been recreated, ascending. Only their high watermarks are kept.
     stale: Vec<EventId>,
 }
 
 impl PartitionTimelines {
     pub(super) fn apply(&mut self, event: &Event) {
         if self.stale_replicas.apply(event) {
+            if let Some((partition, ReplicaChange::HighWatermark { offset })) = event.kind.replica()
+                && let Some([.., deleted, _]) = self.of.get_mut(partition).map(Vec::as_mut_slice)
+            {
+                deleted.commit(event.id, *offset);
+            }
             return self.stale.push(event.id);
         }
         match &event.kind {
@@ -206,6 +231,7 @@ impl PartitionTimelines {
                 self.current(partition).apply_to_replica(event, change);
             }
             EventKind::Cluster(ClusterEvent::TopicDeleted { topic }) => {
+                self.deletions.set(event.id, TopicName::from(&**topic));
                 self.topics.insert(TopicName::from(&**topic), SortedSet::new());
                 let of_topic = self.of.iter_mut().filter(|(it, _)| it.topic.as_str() == &**topic);
                 for last in of_topic.filter_map(|(_, all)| all.last_mut()) {
@@ -245,22 +271,55 @@ impl PartitionTimelines {
         all.last_mut().expect("pushed above")
     }
 
+    fn lifetimes(&self, partition: &TopicPartition) -> &[PartitionTimeline] {
+        self.of.get(partition).map_or(&[], |all| all)
+    }
+
     /// Returns the lifetime of the partition that was current at the event.
     pub fn at(&self, partition: &TopicPartition, event: EventId) -> &PartitionTimeline {
-        let all = self.of.get(partition).map_or(&[][..], |all| all);
+        let all = self.lifetimes(partition);
         let later = all.partition_point(|timeline| timeline.created <= event);
         all.get(later.saturating_sub(1)).unwrap_or(&self.fallback)
     }
 
-    /// Returns the events between these two of replicas whose topic had already been recreated, ascending.
-    pub(crate) fn stale_between(&self, from: EventId, to: EventId) -> &[EventId] {
-        let earlier = &self.stale[..self.stale.partition_point(|event| *event < to)];
-        &earlier[earlier.partition_point(|event| *event < from)..]
+    /// True if the event is of a replica whose topic had already been recreated.
+    pub fn is_stale(&self, event: EventId) -> bool {
+        self.stale.binary_search(&event).is_ok()
     }
 
     /// Returns the latest lifetime, whose log is read back at the end.
     pub fn last(&self, partition: &TopicPartition) -> &PartitionTimeline {
         self.at(partition, END)
+    }
+
+    /// Returns the name of each partition that the history mentions, sorted.
+    pub fn names(&self) -> SortedSet<&TopicPartition> {
+        self.of.keys().collect()
+    }
+
+    /// Returns the partitions that have no leader at the end, sorted by name, each with its last election or ISR change.
+    pub fn leaderless(&self) -> impl Iterator<Item = (&TopicPartition, EventId)> {
+        self.names().into_iter().filter_map(|partition| {
+            let timeline = self.last(partition);
+            timeline.leaders.now().filter(|it| it.leader.is_none() && !timeline.is_deleted())?;
+            Some((partition, timeline.partition_epochs.last_change()?))
+        })
+    }
+
+    /// Returns the highest high watermark of a partition of this name until the event, and its last report. Earlier
+    /// lifetimes count, because their responses may still arrive. Returns `None` once the partition has had a single
+    /// replica, which reports none.
+    pub fn high_watermark(
+        &self,
+        partition: &TopicPartition,
+        event: EventId,
+    ) -> Option<(Offset, EventId)> {
+        let lifetimes = self.lifetimes(partition).iter();
+        let mut assigned = lifetimes.clone().flat_map(|it| it.assigned.until(event));
+        let initial = assigned.clone().next().map(|(created, _)| (Offset(0), *created));
+        let reports = lifetimes.filter_map(|it| it.committed.until(event).last());
+        let highest = reports.map(|(event, offset)| (*offset, *event)).max().or(initial);
+        highest.filter(|_| assigned.all(|(_, replicas)| replicas.len() > 1))
     }
 
     /// Returns the partitions that the controller had created and not deleted just after the event, sorted by name.
@@ -281,7 +340,7 @@ impl PartitionTimelines {
 
     /// Returns the latest deletion of a partition of this name.
     pub fn last_deletion(&self, partition: &TopicPartition) -> Option<EventId> {
-        self.of.get(partition)?.iter().rev().find_map(|timeline| timeline.deleted)
+        self.lifetimes(partition).iter().rev().find_map(|timeline| timeline.deleted)
     }
 
     /// Returns all lifetimes of all partitions, in arbitrary order.
@@ -291,8 +350,7 @@ impl PartitionTimelines {
 
     /// True if this is a recreation: a partition of the same name existed before.
     pub fn is_recreated(&self, partition: &TopicPartition, timeline: &PartitionTimeline) -> bool {
-        let all = self.of.get(partition).map_or(&[][..], |all| all);
-        all.first().is_some_and(|first| first.created < timeline.created)
+        self.lifetimes(partition).first().is_some_and(|first| first.created < timeline.created)
     }
 
     /// True if the partition was recreated at any time.

@@ -46,11 +46,11 @@ impl Topics {
 /// A broker has learnt it once it leads or follows with the new topic id, or has restarted: it reads the metadata up to
 /// its own registration before it opens a log. A single replica reports no role, so its append at offset 0 counts too.
 #[derive(Clone, PartialEq, Debug, Default)]
-pub struct StaleReplicas(HashMap<TopicPartition, Topics>);
+pub(super) struct StaleReplicas(HashMap<TopicPartition, Topics>);
 
 impl StaleReplicas {
     /// Folds the next event of the history. True if it is about a replica of a topic that has since been recreated.
-    pub fn apply(&mut self, event: &Event) -> bool {
+    pub(super) fn apply(&mut self, event: &Event) -> bool {
         let broker = &event.node;
         match &event.kind {
             EventKind::Partition { partition, change } => {

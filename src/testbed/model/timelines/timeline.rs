@@ -35,6 +35,11 @@ impl<T> Timeline<T> {
         self.0.last().map(|(_, value)| value)
     }
 
+    /// Returns the event that set the latest value.
+    pub fn last_change(&self) -> Option<EventId> {
+        self.0.last().map(|(event, _)| *event)
+    }
+
     /// Returns all changes, in order.
     pub fn changes(&self) -> &[(EventId, T)] {
         &self.0

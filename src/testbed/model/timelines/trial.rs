@@ -8,10 +8,11 @@ use retrial_history::{
 use retrial_types::{SortedMap, TopicPartition};
 
 use super::groups::{ConsumerTimeline, GroupTimeline};
-use super::{coordinators::Coordinators, partitions::PartitionTimelines, timeline::Timeline};
+use super::{coordinators::Coordinators, partitions::PartitionTimelines};
+use super::{roles::Roles, timeline::Timeline};
 
-/// The log of the metadata quorum.
-const METADATA_TOPIC: &str = "__cluster_metadata";
+/// The topic whose one partition is the log of the metadata quorum.
+pub const METADATA_TOPIC: &str = "__cluster_metadata";
 
 /// The state of a machine's process.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -46,6 +47,8 @@ pub struct Timelines {
     pub controller: Timeline<NodeName>,
     /// Leaders, ISRs and logs of all partitions.
     pub partitions: PartitionTimelines,
+    /// The roles that brokers believe they have in them.
+    pub roles: Roles,
     /// Each group, as its coordinators see it.
     pub groups: SortedMap<Arc<str>, GroupTimeline>,
     /// Each consumer, as it sees itself.
@@ -83,7 +86,10 @@ impl Timelines {
     pub fn apply(&mut self, event: &Event) {
         self.folded = (self.folded.0 + 1, Some(event.id));
         self.partitions.apply(event);
-        self.coordinators.apply(event);
+        if !self.partitions.is_stale(event.id) {
+            self.roles.apply(event);
+        }
+        self.coordinators.apply(event, &self.roles);
         match &event.kind {
             EventKind::Machine(change) => self.apply_to_machine(event, change),
             EventKind::Cluster(decision) => self.apply_to_broker(event, decision),
