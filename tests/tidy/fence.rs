@@ -13,7 +13,11 @@ const FENCED: &[(&str, &[&str], &str)] = &[
         &["src/env/real", "src/cli", "src/sim/harness", "src/testbed/trial/runner"],
         "env.tasks",
     ),
-    ("std::fs", &["src/env/real", "src/cli", "src/process"], "env.disk"),
+    (
+        "std::fs",
+        &["src/env/real", "src/cli", "src/process", "src/testbed/scenario/files"],
+        "env.disk",
+    ),
     (
         "std::env::",
         &[

@@ -36,7 +36,7 @@ pub use event::{Event, EventId, EventKind};
 pub use fault::FaultKind;
 pub use message::Message;
 pub use program::{Delivery, NO_RESPONSE, PROGRAM_FAILED, ProgramEvent, Uncertainty};
-pub use record::{LoggedRecord, RecordId};
+pub use record::{LoggedRecord, RecordId, key_text};
 pub use recorder::{History, Recorder, Watcher};
 pub use retrial_events::{
     BatchAt, BrokerEvent, ClientEvent, ClusterEvent, CommitKind, DecisionReason, ElectionKind,

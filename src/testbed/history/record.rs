@@ -19,7 +19,7 @@ pub struct RecordId {
 
 impl RecordId {
     /// Name of the record header that carries the identity.
-    pub const HEADER: &'static str = "retrial";
+    pub const HEADER: &'static str = retrial_plan::ProducerPlan::ID_HEADER;
 }
 
 impl fmt::Display for RecordId {
@@ -51,6 +51,12 @@ fn parse(text: &str) -> Option<RecordId> {
         number: number.parse().ok()?,
         attempt: attempt.parse().ok()?,
     })
+}
+
+/// Returns the text by which events name a record's key. The bytes of a key that is not UTF-8 are escaped, so that
+/// compaction and the order within a key are checked for binary keys too.
+pub fn key_text(key: &[u8]) -> Arc<str> {
+    str::from_utf8(key).map_or_else(|_| key.escape_ascii().to_string().into(), Into::into)
 }
 
 /// A record of a partition's log, read back by a client after the drain.

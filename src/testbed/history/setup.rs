@@ -50,6 +50,8 @@ pub struct TopicSetup {
     pub retention: Option<Duration>,
     /// The highest offset up to which an operator deletes records; `None` if records may also be deleted in other ways.
     pub deleted_before: Option<Offset>,
+    /// True if a producer chooses the timestamps of its records, so that they may be old when they are appended.
+    pub has_chosen_timestamps: bool,
 }
 
 /// A producer, with the settings that determine its guarantees.

@@ -122,7 +122,10 @@ fn fewer_records(trial: &Trial) -> Vec<Plan> {
     for (name, producer) in trial.plan.producers.iter().filter(|(_, it)| !it.is_program()) {
         let all = producer.records;
         for records in [all / 8, all / 2, all * 3 / 4].into_iter().filter(|fewer| *fewer > 0) {
-            plans.push(changed(&trial.plan, |plan| plan.producers[name].records = records));
+            plans.push(changed(&trial.plan, |plan| {
+                plan.producers[name].records = records;
+                plan.producers[name].samples.truncate(records as usize);
+            }));
         }
     }
     plans

@@ -1,94 +1,22 @@
 //! The applications that use the cluster: producers, consumer groups and readers.
 
-use std::{borrow::Cow, fmt};
+use std::fmt;
 
 use indexmap::IndexMap;
 use retrial_types::TopicPartition;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::de::{MapAccess, value::MapAccessDeserializer};
 use serde::{Deserialize, Serialize};
-use xxhash_rust::xxh3::xxh3_128_with_seed;
 
 use super::file_format::{FileValue, file_value};
 use super::settings::{
     consumer_settings, group_settings, member_settings, producer_settings, settings, some_settings,
 };
+use super::top_level::is_default;
 use super::{
-    ClientLibrary, Command, ConfigMap, Effects, Environment, EventName, RecordAt, Span, SpanRange,
-    expect::records, trigger::one,
+    ClientLibrary, Command, ConfigMap, Effects, Environment, EventName, Format, RecordAt, Span,
+    SpanRange, TextTemplate, expect::records, trigger::one,
 };
-
-/// A template that is rendered per record or member: `{i}` is its number, and `{i%4}` that number modulo 4.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
-#[serde(transparent)]
-#[schemars(inline)]
-pub struct TextTemplate(pub String);
-
-/// The default renders the record's number.
-impl Default for TextTemplate {
-    fn default() -> Self {
-        TextTemplate("{i}".to_owned())
-    }
-}
-
-impl TextTemplate {
-    /// Returns the first unknown placeholder, such as `{key}`. Braces around anything but a single word, as in JSON,
-    /// are literal text.
-    pub fn unknown_placeholder(&self) -> Option<&str> {
-        self.0.split('{').skip(1).find_map(|after| {
-            let (inside, _) = after.split_once('}')?;
-            let is_word = inside
-                .chars()
-                .all(|character| character.is_ascii_alphanumeric() || "_%.-".contains(character));
-            let is_placeholder = is_word && !inside.is_empty();
-            (is_placeholder && number(inside, 0).is_none()).then_some(inside)
-        })
-    }
-
-    /// Replaces `{uuid}` with a UUID derived from the producer's name and the record number `i`.
-    pub fn with_uuid(&self, producer: &str, i: u64) -> Cow<'_, Self> {
-        if !self.0.contains("{uuid}") {
-            return Cow::Borrowed(self);
-        }
-        let hash = xxh3_128_with_seed(producer.as_bytes(), i);
-        let uuid = uuid::Builder::from_random_bytes(hash.to_be_bytes()).into_uuid();
-        Cow::Owned(TextTemplate(self.0.replace("{uuid}", &uuid.to_string())))
-    }
-
-    /// Renders the template for record `i`.
-    pub fn render(&self, i: u64) -> String {
-        let mut text = String::with_capacity(self.0.len() + 8);
-        let mut rest = self.0.as_str();
-        while let Some((before, after)) = split(rest, b'{') {
-            text.push_str(before);
-            match split(after, b'}').and_then(|(inside, tail)| Some((number(inside, i)?, tail))) {
-                Some((number, tail)) => {
-                    text.push_str(&number.to_string());
-                    rest = tail;
-                }
-                None => {
-                    text.push('{');
-                    rest = after;
-                }
-            }
-        }
-        text + rest
-    }
-}
-
-/// Splits at the first occurrence of an ASCII character. On short strings this takes half the time of `split_once`.
-fn split(text: &str, character: u8) -> Option<(&str, &str)> {
-    let at = text.as_bytes().iter().position(|byte| *byte == character)?;
-    Some((&text[..at], &text[at + 1..]))
-}
-
-/// Evaluates `i` or `i%N`. Returns `None` for anything else.
-fn number(inside: &str, i: u64) -> Option<u64> {
-    match inside.strip_prefix('i')? {
-        "" => Some(i),
-        remainder => i.checked_rem(remainder.strip_prefix('%')?.parse().ok()?),
-    }
-}
 
 /// When a client starts: `"500ms"`, `{ when = "done", of = "shop" }`, or `"by-step"`.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -167,17 +95,42 @@ pub struct ProducerPlan {
     pub unique: bool,
     /// The topic to produce to.
     pub topic: String,
-    /// The number of records to send.
+    /// The number of records to send. With `samples` it may be omitted, to send each of them once.
     pub records: u64,
     /// The interval between sends.
     #[serde(default)]
     pub every: SpanRange,
-    /// The key of each record. {i} expands to the record's number, {i%4} to that number modulo 4, and {uuid} to a
-    /// unique id.
+    /// The key of each record. {i} expands to the record's number, {i%4} to that number modulo 4, and {uuid} to an id that
+    /// is unique to the record. {now} is the time on the producer's clock, as 2026-01-01T00:00:01.500Z, and {millis} that
+    /// time in milliseconds since 1970; both take a distance, as in {now-5m}. {sample} is the record's line of `samples`,
+    /// and {sample.customer.id} a field of that line, if it is JSON.
     pub key: Option<TextTemplate>,
-    /// The value of each record, with the same placeholders as `key`.
+    /// The value of each record, with the same placeholders as `key`. With `samples`, the default is "{sample}".
     #[serde(default)]
     pub value: TextTemplate,
+    /// A file in or below the scenario's directory that has one line for each record, or a list of such lines. Blank
+    /// lines are skipped. If there are more records than lines, the lines repeat; placeholders in them, such as {uuid},
+    /// keep the records distinct.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(schema_with = "samples")]
+    pub samples: Vec<TextTemplate>,
+    /// How the text of `key` becomes bytes, with the same choices as `value-format`.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub key_format: Format,
+    /// How the text of `value` becomes bytes. "text", the default, sends it as UTF-8. With "hex" and "base64" it spells
+    /// out the bytes. With "int" and "long" it is a number, which is sent as by Kafka's IntegerSerializer and
+    /// LongSerializer.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub value_format: Format,
+    /// The headers of each record. Their values have the same placeholders as `key`. A last header, `retrial`, is always
+    /// added: it identifies the record.
+    #[serde(default, skip_serializing_if = "IndexMap::is_empty")]
+    pub headers: IndexMap<String, TextTemplate>,
+    /// The timestamp of each record, with the same placeholders as `key`: milliseconds since 1970, or a time like
+    /// 2026-01-01T09:30:00Z. If omitted, it is the time of the send. A trial begins at midnight on 1 January 2026, UTC. As
+    /// in Kafka, retention and the expiry of producer ids go by these timestamps.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub timestamp: Option<TextTemplate>,
     /// If true, the records are tombstones: their value is null, which deletes their key from a compacted topic.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub tombstones: bool,
@@ -197,6 +150,15 @@ pub struct ProducerPlan {
     #[serde(default, deserialize_with = "settings")]
     #[schemars(schema_with = "producer_settings")]
     pub config: ConfigMap,
+}
+
+impl ProducerPlan {
+    /// The name of the header in which a simulated producer sends a record's id.
+    pub const ID_HEADER: &'static str = "retrial";
+}
+
+fn samples(_: &mut SchemaGenerator) -> Schema {
+    json_schema!({ "type": ["string", "array"], "title": "a file name, or a list of strings" })
 }
 
 /// The behaviour of a simulated application that uses a producer.
@@ -667,35 +629,4 @@ fn members(_: &mut SchemaGenerator) -> Schema {
 /// Refers to a hand-written definition, because [`ClientLibrary`] lives in a crate that does not derive schemas.
 fn client_library(_: &mut SchemaGenerator) -> Schema {
     json_schema!({ "$ref": "#/$defs/ClientLibrary" })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::TextTemplate;
-
-    #[test]
-    fn a_template_renders_the_record_number_and_its_remainder() {
-        let text = |template: &str| TextTemplate(template.into()).render(9);
-        assert_eq!(text("user-{i%4}-{i}"), "user-1-9");
-        assert_eq!(text("{\"id\": {i}}"), "{\"id\": 9}");
-    }
-
-    #[test]
-    fn a_uuid_depends_on_the_producer_and_the_number_only() {
-        let template = TextTemplate("{uuid}".into());
-        let text = |producer, i| template.with_uuid(producer, i).render(i);
-        assert_eq!(text("shop", 1), text("shop", 1));
-        assert_ne!(text("shop", 1), text("shop", 2));
-        assert_ne!(text("shop", 1), text("web", 1));
-        assert_eq!(uuid::Uuid::parse_str(&text("shop", 1)).unwrap().get_version_num(), 4);
-    }
-
-    #[test]
-    fn an_unknown_placeholder_is_found() {
-        let unknown =
-            |template: &str| TextTemplate(template.into()).unknown_placeholder().map(str::to_owned);
-        assert_eq!(unknown("{i} {key}"), Some("key".to_owned()));
-        assert_eq!(unknown("{i%0}"), Some("i%0".to_owned()));
-        assert_eq!(unknown("{\"id\": {i%3}, \"tags\": {}}"), None);
-    }
 }

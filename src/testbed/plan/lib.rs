@@ -12,6 +12,7 @@
 //! | `top_level` | [`Plan`], its run and network options, and [`Step`] |
 //! | `cluster`, `placement` | brokers, controllers and topics; the default replica assignment |
 //! | `actor`, `clients` | producers, groups and readers; their typed client configurations |
+//! | `payload` | the templates and formats of keys and values |
 //! | `program`, `effect`, `service` | real programs, their observable effects, and the HTTP services they call |
 //! | `trigger`, `action`, `chaos` | when a step fires, what it does, and random faults |
 //! | `expect`, `guarantee`, `cause`, `exemption` | expectations, and the vocabulary of verdicts |
@@ -32,6 +33,7 @@ mod exemption;
 mod expect;
 mod file_format;
 mod guarantee;
+mod payload;
 mod placement;
 mod program;
 mod seed;
@@ -47,7 +49,6 @@ pub use action::{Action, Damage, ElectionType, Link, Links, NodeRef, Target};
 pub use actor::{
     App, AwaitSend, CommitEvery, EffectKind, GroupPlan, LoopStep, MemberPlan, MemberProducer,
     OnError, OnSendError, ProducerApp, ProducerExit, ProducerPlan, ReaderPlan, SeekTo, Start,
-    TextTemplate,
 };
 pub use apache::{Obstacle, Part};
 pub use cause::{BugIn, Cause};
@@ -58,6 +59,7 @@ pub use effect::{EffectPlan, Effects, Observable, ServiceCall};
 pub use exemption::Exemption;
 pub use expect::{Comparison, Expectation, ExpectedVerdict, FactKind, RecordAt, Tolerance};
 pub use guarantee::{Guarantee, Subject};
+pub use payload::{Format, TextTemplate};
 pub use placement::replicas_of_topics;
 pub use program::{Command, Environment};
 pub use retrial_config::ClientLibrary;

@@ -138,7 +138,7 @@ sentences! {
         ReadsFrom { partition, broker } "reads {partition} from {broker}";
     }
     EventKind::Program(event), event: ProgramEvent {
-        Sent { record, topic, key: Some(key) } "sends {record} to {topic}, key {key}";
+        Sent { record, topic, key: Some(key) } "sends {record} to {topic}, key {}", key.replace(char::is_control, ".");
         Sent { record, topic } "sends {record} to {topic}";
         SendEnded { record, outcome: Outcome::Ok, partition: Some(partition), offset } "{record} acked at {partition}@{offset}";
         SendEnded { record, outcome: Outcome::Ok } "{record} acked";

@@ -386,7 +386,8 @@ mod tests {
     /// Loading the file ensures that every example is valid.
     #[test]
     fn every_key_has_a_valid_example() {
-        let loaded = Scenario::load("examples", "examples.scenario.toml", EXAMPLES, &[]);
+        let file = concat!(env!("CARGO_MANIFEST_DIR"), "/glossary/examples.scenario.toml");
+        let loaded = Scenario::load("examples", file, EXAMPLES, &[]);
         loaded.unwrap_or_else(|problems| panic!("{problems}"));
         let is_key = |one: &Explanation| {
             one.kind.starts_with("a key of") && !one.kind.contains("historical-bugs")

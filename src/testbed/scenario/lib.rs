@@ -7,6 +7,7 @@
 //! | `tree` | parses the TOML, keeping the span of every key and value |
 //! | `renamed` | replaces deprecated spellings and collects a [`Warning`] for each |
 //! | `variants` | merges `[variant.set]` and `--set` into the tree |
+//! | `files` | replaces the names of sample files and schemas with their contents |
 //! | `shorthand` | expands shorthand and fills in defaults |
 //! | `read` | deserialises the tree into a [`Plan`](retrial_plan::Plan) |
 //! | `check` | validates ranges, references and Kafka configurations |
@@ -26,6 +27,7 @@
 mod changes;
 mod check;
 mod explain;
+mod files;
 mod glossary;
 mod load;
 mod metadata;

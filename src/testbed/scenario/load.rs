@@ -7,7 +7,7 @@ use retrial_plan::Plan;
 use super::metadata::{Game, Prediction, VERSION};
 use super::problem::{Findings, Place, Problems, Source};
 use super::renamed::{Uses, Warning};
-use super::stages::plan;
+use super::stages::{Origin, plan};
 use super::tree::{self, Entry, Table, Value};
 use super::variants::{self, Variant};
 
@@ -109,12 +109,13 @@ fn load(name: &str, sources: &mut [Source]) -> Result<Scenario, Findings> {
         deprecated.respell(tree, &mut found);
     }
     variants::merge_checked(&mut root, &sets, &mut found);
-    let base = plan(root.clone(), name, &mut found);
-    let mut variants = variants::all(&root, &sets, name, &mut found);
+    let directory = directory(&sources[0].shown);
+    let origin = Origin { name, directory: Path::new(&directory) };
+    let base = plan(root.clone(), origin, &mut found);
+    let mut variants = variants::all(&root, &sets, origin, &mut found);
     let Some((mut plan, about)) = base.filter(|_| found.problems.is_empty()) else {
         return Err(found);
     };
-    let directory = directory(&sources[0].shown);
     let plans = variants.iter_mut().map(|variant| Arc::make_mut(&mut variant.plan));
     for plan in plans.chain([&mut plan]).filter(|plan| plan.has_programs()) {
         plan.folder.clone_from(&directory);
@@ -136,7 +137,7 @@ fn load(name: &str, sources: &mut [Source]) -> Result<Scenario, Findings> {
     })
 }
 
-/// Returns the directory of a scenario file, which contains its programs.
+/// Returns the directory of a scenario file, which contains its programs, samples and schemas.
 fn directory(file: &str) -> String {
     let directory = Path::new(file).parent().filter(|directory| !directory.as_os_str().is_empty());
     directory.unwrap_or(Path::new(".")).to_string_lossy().into_owned()

@@ -117,6 +117,11 @@ fn lines(table: Table, text: &mut String) {
                     text.push_str(&format!("config.{}\n", setting(name, &config)));
                 });
             }
+            Value::Array(samples) if key == "samples" => {
+                text.push_str("samples = [\n");
+                samples.iter().for_each(|sample| text.push_str(&format!("  {sample},\n")));
+                text.push_str("]\n");
+            }
             value => line(&key, &value, text),
         }
     }

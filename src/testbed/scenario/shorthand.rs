@@ -30,17 +30,25 @@ pub(crate) fn expand(
             .add(name.place(), "a scenario takes its name from its file name")
             .help("use `title` instead");
     }
-    for (_, header, topic) in named(root, "topics") {
+    for (_, header, topic) in root.named_mut("topics") {
         self::topic(topic, header, broker);
     }
     let topics = root.table_mut("topics").map(|topics| topics.entries.as_slice());
     let first_topic = topics.and_then(<[Entry]>::first).map(|entry| entry.key.clone());
-    for (_, header, producer) in named(root, "producers") {
+    for (_, header, producer) in root.named_mut("producers") {
         if producer.get("program").is_some() {
             // A real program decides what it sends. The topic is needed only to select its guarantees.
             producer.fill("records", header, Value::Integer(0));
             if let Some(topic) = &first_topic {
                 producer.fill("topic", header, Value::Text(topic.clone()));
+            }
+        }
+        if producer.get("samples").is_some() {
+            let samples = producer.list("samples").len() as i64;
+            producer.fill("records", header, Value::Integer(samples));
+            let tombstones = producer.get("tombstones").map(|entry| &entry.node.value);
+            if samples > 0 && !matches!(tombstones, Some(Value::Boolean(true))) {
+                producer.fill("value", header, Value::Text("{sample}".to_owned()));
             }
         }
         let app = producer.table_mut("app");
@@ -51,11 +59,11 @@ pub(crate) fn expand(
         let library = library(producer);
         name_as_kafka(producer.table_mut("config"), library, Side::Producer);
     }
-    for (name, header, group) in named(root, "groups") {
+    for (name, header, group) in root.named_mut("groups") {
         members(name, header, group, found);
         client(group, header);
     }
-    for (_, header, reader) in named(root, "readers") {
+    for (_, header, reader) in root.named_mut("readers") {
         seek(reader, header);
         let library = library(reader);
         name_as_kafka(reader.table_mut("config"), library, Side::Consumer);
@@ -63,18 +71,6 @@ pub(crate) fn expand(
     each(root, "step", |step, header| self::step(step, header, found));
     each(root, "expect", |expectation, header| self::expectation(expectation, header, found));
     about
-}
-
-/// Returns the tables under a key, with their names and header spans.
-fn named<'t>(
-    root: &'t mut Table,
-    key: &str,
-) -> impl Iterator<Item = (&'t str, Place, &'t mut Table)> + use<'t> {
-    let tables = root.table_mut(key).into_iter().flat_map(|table| &mut table.entries);
-    tables.filter_map(|entry| match &mut entry.node.value {
-        Value::Table(table) => Some((entry.key.as_str(), entry.key_place, table)),
-        _ => None,
-    })
 }
 
 /// Applies `change` to each table in a list, and removes those for which it returns `None`.
@@ -91,7 +87,7 @@ fn each(root: &mut Table, key: &str, mut change: impl FnMut(&mut Table, Place) -
 /// Fills in the default numbers of brokers and controllers. With fewer than three brokers, the internal topics default
 /// to one replica, as in Kafka's `server.properties` and in `retrial serve`.
 pub(crate) fn cluster(root: &mut Table) {
-    let has_shares = named(root, "groups").any(|(.., group)| group.get("share").is_some());
+    let has_shares = root.named_mut("groups").any(|(.., group)| group.get("share").is_some());
     root.fill("cluster", Place::default(), Value::Table(Table::default()));
     let Some(Entry { key_place: header, node, .. }) = root.entry_mut("cluster") else { return };
     let Value::Table(cluster) = &mut node.value else { return };

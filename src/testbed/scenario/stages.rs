@@ -1,15 +1,29 @@
-//! Runs the last three stages of loading on a merged tree: `shorthand`, `read` and `check`.
+//! Runs the last four stages of loading on a merged tree: `files`, `shorthand`, `read` and `check`.
+
+use std::path::Path;
 
 use retrial_plan::Plan;
 
 use super::check::{self, Names};
 use super::metadata::{About, Prediction};
 use super::problem::{Findings, Place};
-use super::{read::read, shorthand, tree::Table};
+use super::{files, read::read, shorthand, tree::Table};
+
+/// The name of a scenario, and the directory of its file.
+#[derive(Clone, Copy)]
+pub(super) struct Origin<'o> {
+    pub name: &'o str,
+    pub directory: &'o Path,
+}
 
 /// Builds a plan from a tree and reports its errors. The result is meaningful only if there were none.
-pub(super) fn plan(mut root: Table, name: &str, found: &mut Findings) -> Option<(Plan, About)> {
+pub(super) fn plan(
+    mut root: Table,
+    origin: Origin<'_>,
+    found: &mut Findings,
+) -> Option<(Plan, About)> {
     let names = Names::of(&root);
+    let sample_lines = files::embed(&mut root, origin.directory, found);
     check::historical_bugs(&mut root, found);
     shorthand::cluster(&mut root);
     let cluster = check::cluster_settings(&root, found);
@@ -17,11 +31,12 @@ pub(super) fn plan(mut root: Table, name: &str, found: &mut Findings) -> Option<
     let about: Option<About> = read(&mut about, Place::default(), found);
     let plan: Plan = read(&mut root, Place::default(), found)?;
     check::plan(&plan, &root, &names, &cluster, found);
+    check::payloads(&plan, &root, &sample_lines, found);
     if let Some(Prediction { options, answer, .. }) = about.as_ref()?.predict.as_ref()
         && !(1..=options.len()).contains(answer)
     {
         let message = format!("`answer` is {answer}, but there are {} options", options.len());
         found.add(Place::default(), message);
     }
-    Some((Plan { name: name.to_owned(), ..plan }, about?))
+    Some((Plan { name: origin.name.to_owned(), ..plan }, about?))
 }

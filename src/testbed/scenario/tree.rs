@@ -111,6 +111,18 @@ impl Table {
         })
     }
 
+    /// Returns the tables under a key, with their names and header spans.
+    pub(super) fn named_mut<'t>(
+        &'t mut self,
+        key: &str,
+    ) -> impl Iterator<Item = (&'t str, Place, &'t mut Table)> + use<'t> {
+        let tables = self.table_mut(key).into_iter().flat_map(|table| &mut table.entries);
+        tables.filter_map(|entry| match &mut entry.node.value {
+            Value::Table(table) => Some((entry.key.as_str(), entry.key_place, table)),
+            _ => None,
+        })
+    }
+
     pub(super) fn entry_mut(&mut self, key: &str) -> Option<&mut Entry> {
         self.entries.iter_mut().find(|entry| entry.key == key)
     }

@@ -6,8 +6,9 @@ use retrial_plan::Plan;
 use retrial_types::SortedMap;
 
 use super::problem::{Findings, Place};
+use super::stages::{self, Origin};
 use super::tree::{Entry, NAMED, Node, Table, Value};
-use super::{glossary::did_you_mean, metadata::VariantForm, read::read, stages};
+use super::{glossary::did_you_mean, metadata::VariantForm, read::read};
 
 /// The top-level keys that variants and `--set` can change. The others apply to the scenario as a whole.
 const SECTIONS: [&str; 10] = [
@@ -113,7 +114,12 @@ fn unknown_names(root: &Table, new: &Table, found: &mut Findings) -> Table {
 }
 
 /// Loads every variant. Problems already reported for the base are not repeated.
-pub(super) fn all(root: &Table, sets: &[Table], name: &str, found: &mut Findings) -> Vec<Variant> {
+pub(super) fn all(
+    root: &Table,
+    sets: &[Table],
+    origin: Origin<'_>,
+    found: &mut Findings,
+) -> Vec<Variant> {
     let mut ids: SortedMap<String, Place> = SortedMap::new();
     let mut variants = Vec::new();
     if let Some(entry) = root.get("variant").filter(|_| root.list("variant").is_empty()) {
@@ -123,7 +129,7 @@ pub(super) fn all(root: &Table, sets: &[Table], name: &str, found: &mut Findings
     for node in root.list("variant") {
         match &node.value {
             Value::Table(table) => {
-                variants.extend(one(root, sets, name, table, node.place, &mut ids, found));
+                variants.extend(one(root, sets, origin, table, node.place, &mut ids, found));
             }
             other => found.wrong_type(node.place, "a table", other),
         }
@@ -134,7 +140,7 @@ pub(super) fn all(root: &Table, sets: &[Table], name: &str, found: &mut Findings
 fn one(
     root: &Table,
     sets: &[Table],
-    name: &str,
+    origin: Origin<'_>,
     table: &Table,
     header: Place,
     ids: &mut SortedMap<String, Place>,
@@ -176,7 +182,7 @@ fn one(
     append(&mut tree, "step", table.get("step"));
     replace(&mut tree, "expect", table.get("expect"));
     let mut its_own = Findings::default();
-    let plan = stages::plan(tree, name, &mut its_own);
+    let plan = stages::plan(tree, origin, &mut its_own);
     its_own.problems.retain(|problem| {
         let mut known = found.problems.iter();
         !known.any(|other| other.place == problem.place && other.message == problem.message)

@@ -111,6 +111,7 @@ fn setup(text: &str) -> Setup {
         tombstone_retention: Some(Duration::from_secs(60)),
         retention: has_flag(text, "keeps-a-minute").then_some(Duration::from_secs(60)),
         deleted_before: has_flag(text, "deletes-before-1").then_some(Offset(1)),
+        has_chosen_timestamps: false,
     };
     let refunds = TopicSetup { partitions: 1, ..orders.clone() };
     let members: Vec<Arc<str>> = vec!["billing/1".into(), "billing/2".into()];

@@ -6,6 +6,7 @@ use kafka_protocol::messages::produce_response::PartitionProduceResponse;
 use kafka_protocol::messages::{ProduceRequest, ProduceResponse};
 use retrial_history::{
     ClientEvent, EventKind, Failure, Outcome, ProducerSetup, ProgramEvent, RecordId, Uncertainty,
+    key_text,
 };
 use retrial_protocol::ResponseError;
 use retrial_protocol::batch::{Batch, Batches, Record};
@@ -178,7 +179,7 @@ impl Wire {
             Relation::New => None,
         };
         let (id, equal) = self.identify_send(&scope, outgoing, resent);
-        let key = record.key.as_deref().and_then(|key| str::from_utf8(key).ok()).map(Into::into);
+        let key = record.key.as_deref().map(key_text);
         self.emit(&node, ProgramEvent::Sent { record: id.clone(), topic: Arc::clone(topic), key });
         self.events.extend(equal.map(|equal| (Arc::clone(&node), equal.into())));
         self.seen.sent.insert(id.clone(), record.into());

@@ -231,6 +231,7 @@ impl Written {
                 tombstone_retention: None,
                 retention: None,
                 deleted_before: None,
+                has_chosen_timestamps: false,
             });
         }
         for (name, further) in &known.extra_groups {

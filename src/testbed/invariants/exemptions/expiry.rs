@@ -13,7 +13,9 @@ pub(crate) fn is_clock_skewed(model: &Model<'_>, event: EventId) -> bool {
 /// nanoseconds.
 pub fn may_forget_producer(model: &Model<'_>, partition: &TopicPartition, idle: u64) -> bool {
     // Half of the expiration time is enough, because expiry is based on record timestamps.
+    let topic = model.history.setup.topics.get(&partition.topic.0);
     model.is_compacted(partition)
+        || topic.is_some_and(|it| it.has_chosen_timestamps)
         || model.partitions.was_recreated(partition)
         || u128::from(idle) >= model.history.setup.producer_id_expiration.as_nanos() / 2
         || is_clock_skewed(model, END)

@@ -16,7 +16,7 @@ use crate::problem::{Findings, Place};
 use crate::shorthand::short_name;
 
 /// Upper limits. Reports of larger trials are hard to read.
-const MAX_RECORDS: i64 = 1_000_000;
+pub(super) const MAX_RECORDS: i64 = 1_000_000;
 const MAX_WORKERS: i64 = 64;
 const MAX_ATTEMPTS: i64 = 1_000;
 
@@ -84,15 +84,7 @@ impl Clients<'_> {
             let partition = TopicPartition::new(plan.topic.as_str(), index);
             self.references.partition(&partition, at.value("partition"), found);
         }
-        for (key, template) in [("key", plan.key.as_ref()), ("value", Some(&plan.value))] {
-            if let Some(template) = template {
-                check_template(&template.with_uuid(name, 0), at.value(key), found);
-            }
-        }
         self.start(name, &plan.start, at, found);
-        if plan.tombstones {
-            tombstones(plan, at, found);
-        }
         if plan.app.flush_timeout.is_some() && !plan.app.flush {
             let message = "`flush-timeout` has no effect: the program does not call flush()";
             found.add(at.inner("app").entry("flush-timeout"), message).help("remove one of them");
@@ -341,24 +333,13 @@ fn stores(app: &App, given: &CheckedSettings, place: Place, found: &mut Findings
     }
 }
 
-/// Checks a producer of tombstones.
-fn tombstones(plan: &ProducerPlan, at: Cursor<'_>, found: &mut Findings) {
-    if plan.key.is_none() {
-        let message = "a tombstone needs a key";
-        found.add(at.entry("tombstones"), message).help("add `key`, for example \"user-{i}\"");
-    }
-    if plan.value != TextTemplate::default() {
-        found.add(at.entry("value"), "a tombstone has no value").help("remove `value`");
-    }
-}
-
 fn legal(name: &str) -> bool {
     !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || "._-".contains(c))
 }
 
 pub(super) fn check_template(template: &TextTemplate, place: Place, found: &mut Findings) {
-    if let Some(unknown) = template.unknown_placeholder() {
-        let help = "{i} is the number of the record or member, and {i%4} that number modulo 4; `key` and `value` also accept {uuid}";
+    if let Some(unknown) = template.other_placeholders().next() {
+        let help = "{i} is the number of the member, and {i%4} that number modulo 4";
         found.add(place, format!("unknown placeholder `{{{unknown}}}`")).help(help);
     }
 }

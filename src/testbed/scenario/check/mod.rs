@@ -7,6 +7,7 @@ mod cursor;
 mod expectations;
 mod historical_bugs;
 mod names;
+mod payloads;
 pub(crate) mod programs;
 mod references;
 mod settings;
@@ -17,4 +18,5 @@ mod validate;
 
 pub(super) use historical_bugs::historical_bugs;
 pub(super) use names::Names;
+pub(super) use payloads::payloads;
 pub(super) use validate::{cluster_settings, plan};

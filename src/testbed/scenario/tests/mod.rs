@@ -5,6 +5,7 @@ mod glossary;
 mod good;
 mod keys;
 mod mutated;
+mod payloads;
 mod programs;
 mod renamed;
 mod roundtrip;

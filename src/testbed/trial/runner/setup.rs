@@ -95,8 +95,13 @@ fn of_topic(plan: &Plan, name: &str, defaults: &TopicConfig) -> TopicSetup {
         _ => false,
     });
     let is_fixed = config.retention_bytes.is_none() && !changes;
+    let has_chosen_timestamps =
+        plan.producers.values().any(|it| it.topic == name && it.timestamp.is_some());
+    // Retention goes by the timestamps of records, which then say nothing about when they were sent.
+    let retention_is_known = !has_chosen_timestamps || config.retention.is_none();
     let limit = plan.run.limit.map(|limit| limit.0);
     let outlasts_trial = config.retention_bytes.is_none()
+        && retention_is_known
         && config.retention.is_none_or(|kept| limit.is_some_and(|limit| kept > limit));
     TopicSetup {
         partitions: topic.partitions,
@@ -105,8 +110,9 @@ fn of_topic(plan: &Plan, name: &str, defaults: &TopicConfig) -> TopicSetup {
         syncs_each_append: config.flush_messages == Some(1) && !changes,
         tombstone_retention: is_fixed
             .then(|| Duration::from_millis(config.delete_retention_ms.unsigned_abs())),
-        retention: config.retention.filter(|_| is_fixed),
+        retention: config.retention.filter(|_| is_fixed && retention_is_known),
         deleted_before: deleted_before(plan, name).filter(|_| outlasts_trial),
+        has_chosen_timestamps,
     }
 }
 

@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use retrial_checker::TrialEnd;
 use retrial_history::{
-    EventKind, FinalEvent, GroupChange, MachineEvent, Outcome, ProgramEvent, TrialEvent,
+    EventKind, FinalEvent, GroupChange, LoggedRecord, MachineEvent, Outcome, ProgramEvent,
+    TrialEvent,
 };
 use retrial_plan::Plan;
 use retrial_scenario::Scenario;
@@ -132,4 +133,46 @@ fn a_trial_leaves_nothing_in_memory() {
         drop(run_trial(&plan, None, 1));
         assert_eq!(Arc::strong_count(&plan), 1, "{steps}");
     }
+}
+
+/// Runs 40 records through a topic with one segment per batch, and waits for the broker to clean it.
+fn cleaned(policy: &str, producer: &str) -> Vec<LoggedRecord> {
+    let plan = plan_of(&format!(
+        r#"
+scenario = 1
+title = "a trial"
+run.end = "40s"
+expect = [{{ guarantee = "acked-records-survive", of = "shop", verdict = "holds" }}]
+cluster.config = {{ log.retention.check.interval.ms = 1000, log.cleaner.backoff.ms = 1000 }}
+topics.orders.config = {{ cleanup.policy = "{policy}", segment.ms = 1, min.cleanable.dirty.ratio = 0.01 }}
+[producers.shop]
+topic = "orders"
+records = 40
+every = "20ms"
+{producer}
+"#
+    ));
+    let trial = run_trial(&plan, None, 1);
+    assert!(trial.passed(), "{:?}", trial.expectation_results);
+    let log = trial.history.events.iter().find_map(|event| match event.kind.final_event()? {
+        FinalEvent::Log { records, .. } => Some(records.to_vec()),
+        _ => None,
+    });
+    log.unwrap()
+}
+
+#[test]
+fn compaction_of_binary_keys_is_no_loss() {
+    let log = cleaned("compact", "key = 'f{i%2}'\nkey-format = 'hex'");
+    assert!(log.len() < 40);
+    assert_eq!(log.last().unwrap().key.as_deref(), Some("\\xf1"));
+}
+
+#[test]
+fn retention_of_old_timestamps_is_no_loss() {
+    let old = ["'2020-01-01T00:00:00Z'"; 20].join(", ");
+    let new = ["'1767225600{i%10}00'"; 20].join(", ");
+    let log = cleaned("delete", &format!("timestamp = '{{sample}}'\nsamples = [{old}, {new}]"));
+    assert!(log.len() < 40);
+    assert_eq!(log.last().unwrap().timestamp.0, 1_767_225_600_900);
 }

@@ -7,7 +7,7 @@ use std::{sync::Arc, time::Duration};
 use retrial_client::{Admin, AdminConfig, ClientError, Consumer};
 use retrial_config::{ConsumerConfig, IsolationLevel};
 use retrial_env::{Address, Env, Lock};
-use retrial_history::{LoggedRecord, NodeName};
+use retrial_history::{LoggedRecord, NodeName, key_text};
 use retrial_plan::{Action, Plan};
 use retrial_types::{Offset, SortedMap, SortedSet, TopicPartition};
 use retrial_wire::Written;
@@ -127,14 +127,13 @@ impl Auditor {
                 polled => polled?,
             };
             for (partition, record) in polled.iter() {
-                let key = record.key.as_deref().and_then(|key| str::from_utf8(key).ok());
                 let (_, end, records) = findings.logs.get_mut(partition).expect("assigned");
                 if record.offset < *end {
                     records.push(LoggedRecord {
                         partition: partition.clone(),
                         offset: record.offset,
                         id: self.written.identify(partition, stored(record)),
-                        key: key.map(Into::into),
+                        key: record.key.as_deref().map(key_text),
                         timestamp: record.timestamp,
                     });
                 }

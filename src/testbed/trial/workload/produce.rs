@@ -1,16 +1,20 @@
 //! Runs a simulated producer application, which sends records at the planned rate and records every outcome.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
+use kafka_protocol::protocol::StrBytes;
 use rand_chacha::ChaCha8Rng;
 use retrial_client::{ClientError, ProducerRecord};
 use retrial_config::ProducerConfig;
-use retrial_env::{Address, Env, Instant};
+use retrial_env::{Address, Env, Instant, WallTime};
 use retrial_history::{ProgramEvent, RecordId, TransactionResult};
-use retrial_plan::{AwaitSend, OnSendError, ProducerExit, ProducerPlan, TextTemplate};
-use retrial_types::TopicName;
+use retrial_payloads::{Generated, Generator};
+use retrial_plan::{AwaitSend, OnSendError, ProducerExit, ProducerPlan};
+use retrial_protocol::batch::RecordHeader;
+use retrial_types::{Timestamp, TopicName};
 
 use super::pace::{Backoff, sample};
 use super::{Control, observe::ClientRecorder, sending::RecordedProducer};
@@ -21,6 +25,7 @@ pub(super) struct ProducerApp {
     pub name: Arc<str>,
     pub plan: ProducerPlan,
     pub topic: TopicName,
+    pub generator: Generator,
     pub config: ProducerConfig,
     pub bootstrap: Vec<Address>,
     pub recorder: ClientRecorder,
@@ -43,6 +48,8 @@ struct Run {
     /// Number of transactions that the program has ended.
     ended: u64,
     backoff: Backoff,
+    /// When each record was first made, if the program resends records.
+    made_at: BTreeMap<u64, WallTime>,
 }
 
 pub(super) fn program(app: Arc<ProducerApp>) -> Program {
@@ -67,6 +74,7 @@ pub(super) fn program(app: Arc<ProducerApp>) -> Program {
                 uncommitted: Vec::new(),
                 ended: 0,
                 backoff: Backoff::default(),
+                made_at: BTreeMap::new(),
             };
             run.run().await.unwrap_or_else(|error| {
                 app.recorder.error(&error);
@@ -209,7 +217,7 @@ impl Run {
     }
 
     async fn send(&mut self, number: u64, attempt: u32) -> Result<(), ClientError> {
-        let plan = &self.app.plan;
+        let record = self.record(number)?;
         let id = RecordId { producer: Arc::clone(&self.app.name), number, attempt };
         if self.sending.is_transactional() {
             if !self.sending.in_transaction() {
@@ -217,14 +225,32 @@ impl Run {
             }
             self.uncommitted.push(id.clone());
         }
-        let render = |text: &TextTemplate| {
-            Bytes::from(text.with_uuid(&self.app.name, number).render(number))
-        };
-        let key = plan.key.as_ref().map(render);
-        let value = (!plan.tombstones).then(|| render(&plan.value));
-        let mut record = ProducerRecord::new(self.app.topic.clone(), key, value);
-        record.partition = plan.partition;
         self.sending.send(id, None, record).await;
         Ok(())
+    }
+
+    /// Makes a record. A resent one is the same as before, although the time has changed.
+    fn record(&mut self, number: u64) -> Result<ProducerRecord, ClientError> {
+        let ProducerApp { plan, topic, generator, .. } = &*self.app;
+        let mut now = self.env.clock.wall_time();
+        if plan.app.on_error == OnSendError::Resend {
+            now = *self.made_at.entry(number).or_insert(now);
+        }
+        // Loading has made every record once, so this fails only if a record depends on the time in order to be valid.
+        let Generated { key, value, headers, timestamp } = generator
+            .generate(number, now.0)
+            .map_err(|invalid| ClientError::IllegalArgument(invalid.to_string()))?;
+        let headers = headers.into_iter().map(|(name, value)| RecordHeader {
+            key: StrBytes::from_string(name),
+            value: Some(value.into()),
+        });
+        Ok(ProducerRecord {
+            topic: topic.clone(),
+            partition: plan.partition,
+            key: key.map(Bytes::from),
+            value: value.map(Bytes::from),
+            headers: headers.collect(),
+            timestamp: timestamp.map(Timestamp),
+        })
     }
 }

@@ -4,6 +4,7 @@ use std::sync::{Arc, atomic::AtomicU64};
 
 use retrial_config::{ConfigError, ConsumerConfig, ProducerConfig, ProducerPolicy};
 use retrial_env::Address;
+use retrial_payloads::Generator;
 use retrial_plan::{GroupPlan, Plan, Span};
 use retrial_wire::Written;
 
@@ -29,6 +30,7 @@ pub(crate) fn add_clients(
             name: name.as_str().into(),
             plan: producer.clone(),
             topic: producer.topic.as_str().into(),
+            generator: Generator::new(name, producer).expect("the plan's templates are checked"),
             config: ProducerConfig { policy, ..producer.client_config(name)? },
             bootstrap: bootstrap.to_vec(),
             recorder: ClientRecorder::new(machines.clone(), name.as_str().into()),

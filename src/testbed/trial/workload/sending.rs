@@ -12,7 +12,7 @@ use retrial_client::{
 use retrial_config::ProducerConfig;
 use retrial_env::{Address, BoxFuture, Env};
 use retrial_history::{
-    EventId, Outcome, PartitionOffset, ProgramEvent, RecordId, TransactionResult,
+    EventId, Outcome, PartitionOffset, ProgramEvent, RecordId, TransactionResult, key_text,
 };
 use retrial_protocol::batch::RecordHeader;
 use retrial_types::{Offset, TopicPartition};
@@ -94,15 +94,14 @@ impl RecordedProducer {
         cause: Option<EventId>,
         mut record: ProducerRecord,
     ) {
-        let key = record.key.as_deref().and_then(|key| str::from_utf8(key).ok());
-        let key = key.map(Into::into);
+        let key = record.key.as_deref().map(key_text);
         let sent =
             ProgramEvent::Sent { record: id.clone(), topic: Arc::clone(&record.topic.0), key };
         let invoked = self.recorder.record(cause, sent);
-        record.headers = vec![RecordHeader {
+        record.headers.push(RecordHeader {
             key: StrBytes::from_static_str(RecordId::HEADER),
             value: Some(Bytes::from(id.to_string())),
-        }];
+        });
         let producer = Arc::clone(&self.producer);
         let result = self.during(async move { producer.send(record).await }).await;
         match result {

@@ -1,0 +1,95 @@
+//! Checks the contents of simulated producers' records, by making all of them.
+
+use retrial_payloads::{Generator, Invalid};
+use retrial_plan::{Format, Plan, ProducerPlan, TextTemplate};
+
+use super::{clients::MAX_RECORDS, cursor::Cursor};
+use crate::files::{MAX_EMBEDDED_BYTES, SampleLines};
+use crate::problem::{Findings, Place};
+use crate::tree::Table;
+
+pub(crate) fn payloads(plan: &Plan, root: &Table, lines: &SampleLines, found: &mut Findings) {
+    let top = Cursor { table: root, header: Place::default() };
+    let mut room = Room(Some(MAX_EMBEDDED_BYTES));
+    for (name, producer) in plan.producers.iter().filter(|(_, it)| !it.is_program()) {
+        let at = top.inner("producers").inner(name);
+        keys(producer, at, found);
+        room.take(producer.samples.iter().map(|it| &it.0), at.value("samples"), found);
+        // Too many records are reported elsewhere.
+        let is_sane = producer.records <= MAX_RECORDS.unsigned_abs();
+        let made = Generator::new(name, producer)
+            .and_then(|generator| if is_sane { generator.validate() } else { Ok(()) });
+        if let Err(invalid) = made {
+            report(&invalid, lines.get(name), at, found);
+        }
+    }
+}
+
+/// The bytes that are left for the contents of files; `None` once they have run out.
+struct Room(Option<usize>);
+
+impl Room {
+    fn take<'t>(
+        &mut self,
+        texts: impl Iterator<Item = &'t String>,
+        at: Place,
+        found: &mut Findings,
+    ) {
+        let Some(left) = self.0 else { return };
+        // A file has them as quoted strings, each on an indented line.
+        let quoted = texts.map(|text| serde_json::Value::from(&**text).to_string().len() + 4);
+        self.0 = left.checked_sub(quoted.sum());
+        if self.0.is_none() {
+            let message = format!(
+                "the samples and schemas are too large: together they may have {MAX_EMBEDDED_BYTES} bytes as quoted strings"
+            );
+            found.add(at, message).help("use fewer samples; they repeat if `records` is higher");
+        }
+    }
+}
+
+/// Reports the keys that contradict each other.
+fn keys(plan: &ProducerPlan, at: Cursor<'_>, found: &mut Findings) {
+    if plan.key.is_none() && plan.key_format != Format::Text {
+        let message = "`key-format` has no effect: the records have no key";
+        found.add(at.entry("key-format"), message).help("add `key`, or remove it");
+    }
+    if at.is_explicit("samples") && plan.samples.is_empty() {
+        found.add(at.value("samples"), "`samples` is empty");
+    }
+    if plan.headers.contains_key(ProducerPlan::ID_HEADER) {
+        let name = ProducerPlan::ID_HEADER;
+        let message = format!("the header `{name}` is reserved: it has the record's id");
+        found.add(at.inner("headers").entry(name), message);
+    }
+    if !plan.tombstones {
+        return;
+    }
+    if plan.key.is_none() {
+        let message = "a tombstone needs a key";
+        found.add(at.entry("tombstones"), message).help("add `key`, for example \"user-{i}\"");
+    }
+    let has_format = plan.value_format != Format::Text;
+    for (key, is_set) in
+        [("value", plan.value != TextTemplate::default()), ("value-format", has_format)]
+    {
+        if is_set {
+            found.add(at.entry(key), "a tombstone has no value").help(format!("remove `{key}`"));
+        }
+    }
+}
+
+fn report(
+    invalid: &Invalid,
+    origin: Option<&(String, Vec<usize>)>,
+    at: Cursor<'_>,
+    found: &mut Findings,
+) {
+    let place = invalid.sample.map_or(at.value(invalid.key), |index| at.item("samples", index));
+    let line = invalid
+        .sample
+        .zip(origin)
+        .and_then(|(index, (file, lines))| Some(format!("{file}:{}: ", lines.get(index)?)));
+    let problem = found.add(place, format!("{}{invalid}", line.unwrap_or_default()));
+    problem.help = invalid.help.map(str::to_owned);
+}

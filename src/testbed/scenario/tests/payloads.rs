@@ -1,0 +1,110 @@
+//! Tests the loading of samples and formats, and their errors.
+
+#![allow(clippy::disallowed_methods, reason = "the files are the test's own")]
+
+use std::fs;
+
+use retrial_plan::Plan;
+
+use crate::{Scenario, to_toml};
+
+/// Loads a scenario beside these files. The keys of its producer begin in line 6. Errors are `LINE: MESSAGE`.
+fn load(keys: &str, files: &[(&str, &[u8])]) -> Result<Plan, Vec<String>> {
+    let outer = tempfile::tempdir().unwrap();
+    let directory = outer.path().join("project");
+    for (name, content) in files {
+        let path = directory.join(name);
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        fs::write(path, content).unwrap();
+    }
+    let text = format!(
+        "scenario = 1\ntitle = \"t\"\n[topics.orders]\n[producers.shop]\ntopic = \"orders\"\n{keys}"
+    );
+    match Scenario::load("test", &directory.join("test.toml").to_string_lossy(), &text, &[]) {
+        Ok(scenario) => Ok(Plan::clone(&scenario.plan)),
+        Err(all) => Err(all.findings().map(|it| format!("{}: {}", it.line, it.message)).collect()),
+    }
+}
+
+#[track_caller]
+fn assert_error(keys: &str, files: &[(&str, &[u8])], expected: &str) {
+    let errors = load(keys, files).unwrap_err();
+    assert!(matches!(&errors[..], [only] if only.starts_with(expected)), "{errors:#?}");
+}
+
+/// Checks that the plan can be written and loaded again without any other file.
+fn assert_self_contained(plan: &Plan) {
+    let again = super::load(&to_toml(plan)).unwrap_or_else(|problems| panic!("{problems}"));
+    assert_eq!(*again.plan, *plan);
+}
+
+#[test]
+fn the_lines_of_a_sample_file_become_part_of_the_plan() {
+    let keys = "samples = 'a.txt'\nheaders = { 'trace.id' = '{uuid}' }\ntimestamp = '{now}'";
+    let plan = load(keys, &[("a.txt", "\u{feff}one \r\n\n\"two\"".as_bytes())]).unwrap();
+    let shop = &plan.producers["shop"];
+    assert_eq!(shop.samples.iter().map(|it| &*it.0).collect::<Vec<_>>(), ["one ", "\"two\""]);
+    assert_eq!((shop.records, &*shop.value.0), (2, "{sample}"));
+    assert_self_contained(&plan);
+}
+
+#[test]
+fn only_the_lines_that_are_sent_are_read() {
+    let large = "0123456789\n".repeat(100_000);
+    let files = [("a.txt", large.as_bytes())];
+    assert_eq!(
+        load("samples = 'a.txt'\nrecords = 3", &files).unwrap().producers[0].samples.len(),
+        3
+    );
+    assert_error("samples = 'a.txt'", &files, "6: a.txt is too large");
+    assert_error(
+        "samples = 'a.txt'\nrecords = 60000",
+        &files,
+        "6: the samples and schemas are too large",
+    );
+}
+
+#[test]
+fn a_bad_sample_file_is_reported_with_its_line() {
+    let files: [(&str, &[u8]); 4] = [
+        ("a.jsonl", b"{\"id\": 1}\n\n{\"key\": 2}\n"),
+        ("binary", b"a\n\xff\n"),
+        ("blank", b"\n"),
+        ("../secret", b"a"),
+    ];
+    for (keys, expected) in [
+        (
+            "samples = 'a.jsonl'\nkey = '{sample.id}'",
+            "6: a.jsonl:3: `key` of record 1: the sample has no field `id`",
+        ),
+        (
+            "samples = 'a.jsonl'\nvalue-format = 'long'",
+            "6: a.jsonl:1: `value` of record 0: expected an integer",
+        ),
+        ("samples = 'b.jsonl'\nkey = '{sample.id}'", "6: cannot read b.jsonl: No such file"),
+        ("samples = '../secret'", "6: cannot read ../secret: it is outside"),
+        ("samples = '.'", "6: cannot read .: it is not a regular file"),
+        ("samples = 'binary'", "6: binary:2: the line is not UTF-8"),
+        ("samples = 'blank'", "6: blank is empty"),
+    ] {
+        assert_error(keys, &files, expected);
+    }
+}
+
+#[test]
+fn bad_templates_and_formats_are_reported_at_their_key() {
+    for (keys, expected) in [
+        ("value = '{sample}'", "7: `value` of record 0: the producer has no `samples`"),
+        ("headers.at = '{now-soon}'", "7: unknown placeholder `{now-soon}`"),
+        ("headers.retrial = 'a'", "7: the header `retrial` is reserved"),
+        ("timestamp = 'today'", "7: `timestamp` of record 0: expected milliseconds"),
+        ("value-format = 'utf8'", "7: unknown format `utf8`"),
+        ("key-format = 'int'", "7: `key-format` has no effect"),
+        (
+            "value-format = 'hex'\nsamples = [\n'00',\n'0g']",
+            "10: `value` of record 1: expected pairs",
+        ),
+    ] {
+        assert_error(&format!("records = 2\n{keys}"), &[], expected);
+    }
+}
