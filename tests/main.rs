@@ -24,6 +24,7 @@ mod outside;
 mod programs;
 mod scenarios;
 mod serve;
+mod servers;
 mod tidy;
 mod truth;
 mod worlds;

@@ -8,7 +8,7 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use retrial::testbed::history::{Event, Loss, MachineEvent};
-use retrial::testbed::plan::{Expectation, Plan, Tolerance};
+use retrial::testbed::plan::{Plan, Tolerance};
 use retrial::testbed::trial::{Job, sweep};
 use retrial::testbed::{report::Tally, scenario::Scenario};
 
@@ -64,7 +64,7 @@ fn split_seeds(path: &Path, scenario: &Scenario) -> (Vec<u64>, Vec<u64>) {
 /// True if an expectation is about a share of the seeds, so that they can only be judged together.
 fn has_rate(plan: &Plan) -> bool {
     plan.expectations.iter().any(|expectation| {
-        let (Expectation::Guarantee { over, .. } | Expectation::Fact { over, .. }) = expectation;
+        let over = &expectation.tolerance();
         *over != Tolerance::EverySeed
     })
 }

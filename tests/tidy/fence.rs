@@ -7,7 +7,11 @@ use super::{Source, Violation, assert_none, check_all_files};
 /// A banned name, the paths where it is allowed, and what to use instead.
 const FENCED: &[(&str, &[&str], &str)] = &[
     ("std::time::Instant", &["src/env/real", "src/cli"], "env::Instant"),
-    ("SystemTime", &["src/env/real", "src/cli"], "env.clock.wall_time()"),
+    (
+        "SystemTime",
+        &["src/env/real", "src/cli", "src/testbed/trial/servers/template"],
+        "env.clock.wall_time()",
+    ),
     (
         "std::thread",
         &["src/env/real", "src/cli", "src/sim/harness", "src/testbed/trial/runner"],
@@ -26,6 +30,7 @@ const FENCED: &[(&str, &[&str], &str)] = &[
             "src/main",
             "src/process",
             "src/testbed/trial/programs",
+            "src/testbed/trial/servers/template",
             "src/testbed/trial/apache",
         ],
         "the plan or the command line",

@@ -96,6 +96,7 @@ cfg_if::cfg_if! {
 }
 
 pub use dns::Hosts;
+pub use machine_files::copy_tree;
 pub use program::{
     MachineFiles, Observer, Output, OutputLimit, Program, Termination, Timer, Writer,
 };

@@ -150,6 +150,14 @@ impl Size {
     }
 }
 
+/// Copies a tree into a machine's directory, as files that the machine had when it booted.
+///
+/// # Errors
+/// Fails if the tree cannot be read, or the copy cannot be written.
+pub fn copy_tree(from: &Path, to: &Path) -> io::Result<()> {
+    copy(from, to, Checkout::default())
+}
+
 /// Copies a tree. What cannot be copied, such as an unreadable file or a link that leads upwards, is linked.
 fn copy(from: &Path, to: &Path, checkout: Checkout) -> io::Result<()> {
     let found = from.symlink_metadata()?;

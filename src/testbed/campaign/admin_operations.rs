@@ -119,7 +119,7 @@ fn rewind(plan: &mut Plan, group: String, millis: u64, action: Action) {
         }
         // This guarantee also covers the commits of groups.
         Expectation::Guarantee { guarantee, .. } => *guarantee != Guarantee::OffsetsAgree,
-        Expectation::Fact { .. } => true,
+        Expectation::Fact { .. } | Expectation::State(_) => true,
     });
     plan.steps.push(at(millis, Action::Stop { node: NodeRef::Name(group.clone()) }));
     plan.steps.push(at(millis + 1_500, action));

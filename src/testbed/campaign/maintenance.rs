@@ -207,7 +207,7 @@ fn guarantees_of(plan: &Plan) -> Vec<Expectation> {
         Expectation::Guarantee { guarantee, of, .. } => {
             still_applies(plan, *guarantee, of, &recreated)
         }
-        Expectation::Fact { .. } => true,
+        Expectation::Fact { .. } | Expectation::State(_) => true,
     });
     for expectation in &mut expected {
         // Another producer may supersede every record of this one, so the claim is made of the whole topic.

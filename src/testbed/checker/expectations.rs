@@ -10,8 +10,8 @@ use retrial_types::SortedSet;
 
 use crate::checker::{CLUSTER, Checker};
 use crate::coverage::{CoverageGoal, reached};
-use crate::facts;
 use crate::verdict::{Verdict, records_of};
+use crate::{facts, states};
 
 /// The result of one expectation.
 #[derive(Clone, PartialEq, Debug)]
@@ -147,6 +147,13 @@ fn expectations(plan: &Plan, checker: &Checker<'_>) -> Vec<ExpectationResult> {
             };
             let met = seen.as_ref().is_ok_and(|seen| compare(is, *seen));
             let actual = seen.map_or_else(|unknown| unknown, |seen| seen.to_string());
+            ExpectationResult { expectation: number, met, verdict: None, actual }
+        }
+        Expectation::State(state) => {
+            let (met, actual) = match states::compare(&checker.model, number, state) {
+                Ok((is_same, actual)) => (is_same != state.differs, actual),
+                Err(why) => (false, format!("unknown: {why}")),
+            };
             ExpectationResult { expectation: number, met, verdict: None, actual }
         }
     });

@@ -15,6 +15,7 @@ mod coverage;
 mod expectations;
 mod facts;
 mod faults;
+mod states;
 #[cfg(test)]
 mod tests;
 mod trial;

@@ -1,4 +1,5 @@
-//! Infers which records a real program has processed from its effects: printed lines, produced records and HTTP calls.
+//! Infers which records a real program has processed from its effects: printed lines, produced records, HTTP calls and
+//! rows.
 //!
 //! The rules are documented for users at [`GroupPlan::effect`](retrial_plan::GroupPlan::effect). [`Tracker`] is the
 //! entry point. The text of an effect is split into *words*. A word that mixes letters and digits, such as `order-3`,
@@ -13,6 +14,7 @@
 //! | `rivals` | detects a second field that could also be the id |
 //! | `wildcards` | compares the text that `{*}` matches in different lines |
 //! | `receipts` | tracks which machine has received which record, and at which offset |
+//! | `rows` | compares successive results of a query |
 //! | `advice` | explains why an effect cannot be attributed |
 //! | `tracker` | follows records through members and retry topics, and returns history events |
 //!
@@ -24,6 +26,7 @@ mod catalog;
 mod pattern;
 mod receipts;
 mod rivals;
+mod rows;
 mod rule;
 #[cfg(test)]
 mod tests;
@@ -32,4 +35,5 @@ mod wildcards;
 mod words;
 
 pub use receipts::Process;
+pub use rows::RowChange;
 pub use tracker::{Call, Tracker};

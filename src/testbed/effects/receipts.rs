@@ -31,10 +31,21 @@ struct Receipt {
     is_forwarded: bool,
 }
 
+impl Receipt {
+    /// True if the process itself got this delivery, and still owes the effect for it.
+    fn is_open(&self, by: &Process, effect: Option<usize>) -> bool {
+        self.start == by.start
+            && !self.is_forwarded
+            && effect.is_none_or(|effect| !self.observed.contains(&effect))
+    }
+}
+
 /// The receipts of one record on one machine.
 struct Held {
     /// The logical time of the first receipt.
     since: usize,
+    /// That of the last.
+    latest: usize,
     times: usize,
     receipts: Vec<Receipt>,
 }
@@ -62,9 +73,11 @@ impl Receipts {
         let machine = self.machines.entry(by.machine.clone()).or_default();
         let held = machine.by_work.entry(work).or_insert(Held {
             since: self.time,
+            latest: 0,
             times: 0,
             receipts: Vec::new(),
         });
+        held.latest = self.time;
         held.times += 1;
         held.receipts.retain(|earlier| earlier.delivery != *delivery);
         held.receipts.push(Receipt {
@@ -90,14 +103,22 @@ impl Receipts {
         self.held(&by.machine, work).map_or(0, |held| held.times)
     }
 
+    /// Returns the time at which the machine last received the record.
+    pub fn latest(&self, by: &Process, work: WorkId) -> usize {
+        self.held(&by.machine, work).map_or(0, |held| held.latest)
+    }
+
+    /// True if the process has a delivery of the record for which the effect has not been observed.
+    pub fn is_open(&self, by: &Process, work: WorkId, effect: usize) -> bool {
+        let mut receipts = self.held(&by.machine, work).into_iter().flat_map(|held| &held.receipts);
+        receipts.any(|it| it.is_open(by, Some(effect)))
+    }
+
     /// Returns the deliveries of a record, in the order in which further effects are attributed to them.
     pub fn next_of(&self, by: &Process, work: WorkId, effect: Option<usize>) -> Vec<Delivery> {
         let receipts = self.held(&by.machine, work).into_iter().flat_map(|held| &held.receipts);
-        let (open, done): (Vec<&Receipt>, Vec<&Receipt>) = receipts.partition(|it| {
-            it.start == by.start
-                && !it.is_forwarded
-                && effect.is_none_or(|effect| !it.observed.contains(&effect))
-        });
+        let (open, done): (Vec<&Receipt>, Vec<&Receipt>) =
+            receipts.partition(|it| it.is_open(by, effect));
         open.into_iter().chain(done.into_iter().rev()).map(|it| it.delivery.clone()).collect()
     }
 

@@ -592,3 +592,55 @@ fn different_effects_of_one_delivery_may_be_parts_of_the_work() {
         assert_eq!(group.send(1, 1, "out", "", second), named, "{second}");
     }
 }
+
+/// Passes results of a query, and abbreviates each change: `+3 by 1` is an effect of offset 3 by the first member.
+fn rows(group: &mut Group, caller: u32, result: &[&str]) -> String {
+    let result = result.iter().map(|row| format!("{{\"order_id\": {row}}}")).collect();
+    let changes = group.0.on_rows(0, result, &[member(1), member(2)], &member(caller).machine);
+    let shown = changes.into_iter().map(|change| {
+        let events = match &change.events[..] {
+            [ProgramEvent::Retracted { of, .. }] => format!("-{}", of.offset),
+            _ => format!("+{}", short(change.events)),
+        };
+        format!("{events} by {}", &change.by.machine["billing/".len()..])
+    });
+    shown.collect::<Vec<_>>().join(", ")
+}
+
+fn group_with_rows() -> Group {
+    let query = Observable::Rows { query: String::new(), server: "db".into() };
+    let mut group = Group::with(&[effect(query)], "", ORDER);
+    assert_eq!(rows(&mut group, 1, &["99"]), "", "the first result has no effects");
+    group
+}
+
+#[test]
+fn each_copy_of_a_row_is_an_effect_until_it_disappears() {
+    let group = &mut group_with_rows();
+    assert_eq!(rows(group, 1, &["99", "10", "9"]), "+9 by 1, +10 by 1");
+    assert_eq!(rows(group, 1, &["9", "10", "9"]), "+9 by 1");
+    assert_eq!(rows(group, 1, &["9", "9", "10, \"state\": \"paid\""]), "", "an update");
+    assert_eq!(rows(group, 1, &["9"]), "-10 by 1, -9 by 1");
+    assert_eq!(rows(group, 1, &["9", "77"]), "+unknown by 1");
+}
+
+#[test]
+fn a_row_belongs_to_the_member_that_owes_it() {
+    let group = &mut group_with_rows();
+    assert_eq!(rows(group, 2, &["3"]), "+3 by 1", "only the first has received it");
+    for number in [3, 4] {
+        let value = TextTemplate(ORDER.to_owned()).render(number);
+        group.0.on_receive(
+            &member(2),
+            &at("orders", number, id("shop", number)),
+            b"",
+            value.as_bytes(),
+        );
+    }
+    assert_eq!(rows(group, 1, &["3", "3"]), "+3 by 2", "the first has written its row");
+    assert_eq!(
+        rows(group, 1, &["3", "3", "4"]),
+        "+4 by 1",
+        "both owe it, and the first has called"
+    );
+}

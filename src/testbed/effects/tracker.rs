@@ -1,5 +1,7 @@
 //! Follows the records of one group through its members, and turns their effects into events.
 
+mod rows;
+
 use std::{collections::BTreeSet, sync::Arc};
 
 use bytes::Bytes;
@@ -13,6 +15,7 @@ use crate::catalog::{Catalog, WorkId};
 use crate::pattern::{Mention, Pattern, url_decoded};
 use crate::receipts::{Process, Receipts};
 use crate::rivals::{Instance, rival};
+use crate::rows::Rows;
 use crate::rule::{Lookup, Named, Naming, Unattributable};
 use crate::wildcards::{Skipped, Wording};
 use crate::words::name;
@@ -37,6 +40,8 @@ enum Source {
     Line(Pattern),
     Topic(String),
     Call(ServiceCall, Pattern),
+    /// The latest result of the query; `None` before the first.
+    Rows(Option<Rows>),
 }
 
 struct Effect {
@@ -179,14 +184,8 @@ impl Tracker {
             |effect: &Effect| matches!(&effect.source, Source::Topic(of) if of == topic);
         if let Some(effect) = self.effects.iter().position(is_its_topic) {
             let events = self.observe(by, effect, mention, Some(record));
-            let of = events.iter().filter_map(|event| match event {
-                ProgramEvent::Observed { of, .. } => {
-                    Some((self.receipts.work_of(by, of)?, of.clone()))
-                }
-                _ => None,
-            });
-            let output =
-                Output { of: of.collect(), is_effect: true, is_pending: false, attribution: None };
+            let of = self.observed(by, &events);
+            let output = Output { of, is_effect: true, is_pending: false, attribution: None };
             self.outputs.insert(record.clone(), output);
             return events;
         }
@@ -479,6 +478,15 @@ impl Tracker {
         events
     }
 
+    /// Returns the records of the `Observed` events among these.
+    fn observed(&self, by: &Process, events: &[ProgramEvent]) -> Vec<(WorkId, Delivery)> {
+        let records = events.iter().filter_map(|event| match event {
+            ProgramEvent::Observed { of, .. } => Some((self.receipts.work_of(by, of)?, of.clone())),
+            _ => None,
+        });
+        records.collect()
+    }
+
     /// Reports a line as uncertain if its wording differs from the first line's: `charged order-3 failed` after
     /// `charged order-2`.
     fn compare_prose(
@@ -515,15 +523,15 @@ impl Tracker {
         skipped: &[Skipped],
         events: &[ProgramEvent],
     ) -> Vec<ProgramEvent> {
-        let works = events.iter().filter_map(|event| match event {
-            ProgramEvent::Observed { of, .. } => self.receipts.work_of(by, of),
-            _ => None,
-        });
-        if skipped.is_empty() || works.clone().next().is_none() {
+        let observed = self.observed(by, events);
+        if skipped.is_empty() || observed.is_empty() {
             return Vec::new();
         }
-        let data: BTreeSet<String> =
-            works.flat_map(|work| self.catalog.words_of(work)).map(|word| word.text).collect();
+        let data: BTreeSet<String> = observed
+            .iter()
+            .flat_map(|(work, _)| self.catalog.words_of(*work))
+            .map(|word| word.text)
+            .collect();
         let wording: Vec<_> =
             skipped.iter().map(|it| Wording::new(it, |word| data.contains(word))).collect();
         let line: String = line.chars().take(MAX_QUOTED_CHARS).collect();
@@ -622,6 +630,7 @@ impl Effect {
                 Source::Line(Pattern::of_line(line).map_err(|error| error.to_string())?)
             }
             Observable::Topic(topic) => Source::Topic(topic.clone()),
+            Observable::Rows { .. } => Source::Rows(None),
             Observable::Call(call) => {
                 let call: ServiceCall = call.parse()?;
                 let path = Pattern::of_path(&call.path).map_err(|error| error.to_string())?;

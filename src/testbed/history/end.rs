@@ -38,6 +38,9 @@ pub enum FinalEvent {
     Committed { group: Arc<str>, partition: TopicPartition, offset: Option<Offset> },
     /// The group's state as Kafka names it: `Stable`, `Empty`, `PreparingRebalance`, ...
     Group { group: Arc<str>, state: Arc<str> },
+    /// The state that the plan's expectation with this index is about, or why it could not be read. If `is_reference`,
+    /// it is that of the same trial without faults.
+    State { expectation: usize, is_reference: bool, result: Result<Arc<str>, Arc<str>> },
 }
 
 impl FinalEvent {
@@ -48,7 +51,7 @@ impl FinalEvent {
             | FinalEvent::Transactions { partition, .. }
             | FinalEvent::Leaderless { partition }
             | FinalEvent::Committed { partition, .. } => Some(partition),
-            FinalEvent::Group { .. } => None,
+            FinalEvent::Group { .. } | FinalEvent::State { .. } => None,
         }
     }
 }

@@ -36,7 +36,7 @@ macro_rules! kinds {
     };
 }
 
-// `DamagedLog`, `ServiceCrash` and those from `BrokerCrash` to `FailingHandler` have events of their own, and no `MachineEvent::Fault`.
+// `DamagedLog`, those of services and servers, and those from `BrokerCrash` to `FailingHandler` have events of their own, and no `MachineEvent::Fault`.
 kinds! {
     NetworkPartition "network partition" "network partitions"
     Hold "held link" "held links"
@@ -60,6 +60,8 @@ kinds! {
     ForgottenConnections "forgotten connection" "forgotten connections"
     DamagedLog "damaged log" "damaged logs"
     ServiceCrash "service crash" "service crashes"
+    ServerCrash "server crash" "server crashes"
+    ServerPowerLoss "server power loss" "server power losses"
 }
 
 /// The start of the text of a network partition: as reports show it, and as the history records it. Digests hash the

@@ -110,6 +110,14 @@ pub enum ProgramEvent {
     /// No thread of a real program can run again: it is deadlocked or stopped. `how` completes a sentence whose subject is
     /// the program.
     Stuck { how: Arc<str> },
+    /// A server accepts connections on its port.
+    Listening { port: u16 },
+    /// A row, written as a JSON object, has appeared in the result of an effect's query. The event is the server's.
+    RowAdded { row: Arc<str> },
+    /// Such a row has disappeared. `is_lost` is true if it did so while the server was down or recovering.
+    RowRemoved { row: Arc<str>, is_lost: bool },
+    /// The latest such effect that was observed for the record no longer exists. Its cause is a `RowRemoved`.
+    Retracted { effect: usize, of: Delivery },
 }
 
 impl ProgramEvent {
@@ -122,9 +130,9 @@ impl ProgramEvent {
             | ProgramEvent::ProcessingFailed { partition, .. }
             | ProgramEvent::Effect { partition, .. }
             | ProgramEvent::HandedOff { partition, .. } => Some(partition),
-            ProgramEvent::Observed { of, .. } | ProgramEvent::Forwarded { of, .. } => {
-                Some(&of.partition)
-            }
+            ProgramEvent::Observed { of, .. }
+            | ProgramEvent::Forwarded { of, .. }
+            | ProgramEvent::Retracted { of, .. } => Some(&of.partition),
             _ => None,
         }
     }

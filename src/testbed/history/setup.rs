@@ -26,6 +26,8 @@ pub struct Setup {
     pub producer_id_expiration: Duration,
     /// The producers that are real programs.
     pub programs: Vec<Arc<str>>,
+    /// The machines that run real servers.
+    pub servers: Vec<Arc<str>>,
     /// The names of the historical bugs that are enabled.
     pub historical_bugs: Vec<Arc<str>>,
     /// Machines that vote in the metadata quorum.

@@ -1,6 +1,6 @@
 //! What each group did with each record: its deliveries, its processing and its effects.
 
-use retrial_history::{Delivery, Event, EventId, ProgramEvent, RecordId};
+use retrial_history::{Delivery, Event, EventId, History, ProgramEvent, RecordId};
 use retrial_types::{Offset, SortedMap, TopicPartition};
 use rustc_hash::FxHashMap as HashMap;
 
@@ -15,6 +15,8 @@ pub struct Entry {
     pub processed: Vec<EventId>,
     /// Its effects of all kinds. An output record appears once for each committed copy in its log.
     pub effects: Vec<EventId>,
+    /// The `Retracted` events of effects that no longer exist, each after the event of that effect.
+    pub retracted: Vec<[EventId; 2]>,
     /// The records that the group sent for it, as an effect or to a retry topic, whether they are in a log or not.
     pub outputs: Vec<RecordId>,
 }
@@ -53,7 +55,7 @@ pub struct Consumption<'a> {
 
 impl<'a> Consumption<'a> {
     /// Applies an event of a member of the group.
-    pub(crate) fn apply(&mut self, group: &'a str, event: &'a Event) {
+    pub(crate) fn apply(&mut self, group: &'a str, event: &'a Event, history: &History) {
         match event.kind.program() {
             Some(ProgramEvent::Polled { records }) => {
                 self.groups.entry(group).or_default();
@@ -69,6 +71,14 @@ impl<'a> Consumption<'a> {
             }
             Some(ProgramEvent::Observed { of, output: None, .. }) => {
                 self.of(group, of).effects.push(event.id);
+            }
+            Some(ProgramEvent::Retracted { effect, of }) => {
+                let entry = self.of(group, of);
+                let last = entry.effects.iter().rposition(|it| {
+                    matches!(history.event(*it).kind.program(),
+                        Some(ProgramEvent::Observed { effect: other, .. }) if other == effect)
+                });
+                entry.retracted.extend(last.map(|last| [entry.effects.remove(last), event.id]));
             }
             Some(ProgramEvent::Forwarded { of, copy }) => {
                 self.of(group, of).outputs.push(copy.clone());

@@ -81,6 +81,7 @@ impl<'a> Model<'a> {
             last_stable: SortedMap::new(),
             final_commits: SortedMap::new(),
             final_states: SortedMap::new(),
+            inspected: SortedMap::new(),
             leaderless: Vec::new(),
             read_back: END,
             aborted_by: None,
@@ -117,8 +118,11 @@ impl<'a> Model<'a> {
             EventKind::Machine(MachineEvent::Stopped { loss }) => {
                 let is_client = self.history.setup.producers.contains_key(&event.node)
                     || self.group_of(&event.node).is_some();
+                let is_server = self.history.setup.servers.contains(&event.node);
                 match (loss, is_client) {
                     (Loss::Nothing, _) => return None,
+                    (Loss::Power, _) if is_server => FaultKind::ServerPowerLoss,
+                    (Loss::Process, _) if is_server => FaultKind::ServerCrash,
                     (_, false) if node_id(&event.node).is_none() => FaultKind::ServiceCrash,
                     (Loss::Power, true) => FaultKind::ClientPowerLoss,
                     (Loss::Power, false) => FaultKind::BrokerPowerLoss,
@@ -197,6 +201,9 @@ impl<'a> Model<'a> {
             FinalEvent::Transactions { partition, last_stable, .. } => {
                 self.last_stable.insert(partition, (event.id, *last_stable));
             }
+            FinalEvent::State { expectation, is_reference, result } => {
+                self.inspected.insert((*expectation, *is_reference), result);
+            }
             FinalEvent::Leaderless { partition } => self.leaderless.push(partition),
             FinalEvent::Committed { group, partition, offset } => {
                 self.final_commits.insert((group, partition), (event.id, *offset));
@@ -249,7 +256,7 @@ impl<'a> Model<'a> {
 
     fn apply_to_member(&mut self, event: &'a Event, group: &'a str) {
         self.group_logs.entry(group).or_default().apply(event);
-        self.consumption.apply(group, event);
+        self.consumption.apply(group, event, self.history);
         self.effective_ownerships.apply(event, group);
         if let Some(share) = self.shares.get_mut(group) {
             share.apply(event);

@@ -262,8 +262,9 @@ pub struct GroupPlan {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unique: bool,
     /// The observable effect which shows that the program has processed a record: a printed line, { line = "charged
-    /// {record}" }; an output record, { topic = "invoices" }; or an HTTP call, { call = "POST http://payments/charges"
-    /// }. If several effects are listed, a record needs all of them, or any one that has alternative = true. A record
+    /// {record}" }; an output record, { topic = "invoices" }; an HTTP call, { call = "POST http://payments/charges" };
+    /// or a row in a database, { rows = "select order_id from invoices", in = "db" }.
+    /// If several effects are listed, a record needs all of them, or any one that has alternative = true. A record
     /// that the program forwards to a topic it also consumes, such as a retry topic, still counts as the same unit of
     /// work.
     ///

@@ -79,6 +79,10 @@ causes! {
     /// The program made its call, but the service discarded it because an earlier call had used the same idempotency
     /// key.
     CallDeduplicated => "Derive the idempotency key from the record's own id, so that different records never share one.";
+    /// The program's row was committed, and was gone after the database had restarted.
+    LostByDatabase => "Keep synchronous_commit and fsync on for work whose offset is committed afterwards.";
+    /// The program's row was committed, and a later transaction deleted it or changed it so that the query omits it.
+    RowDeleted => "Find the statement that deletes or overwrites the row, or query rows that are meant to stay.";
     /// A consumer re-read records that it had finished, without a rebalance or an offset reset. Either the program
     /// called seek(), or its client library has a bug.
     Rewound => "Seek only to unfinished records; if the program never seeks, upgrade its client library.";

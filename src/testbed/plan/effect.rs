@@ -76,6 +76,9 @@ pub enum Observable {
     Topic(String),
     /// An HTTP call to a service: `POST http://payments/charges`.
     Call(String),
+    /// A committed row in the result of a query.
+    #[allow(missing_docs)]
+    Rows { query: String, server: String },
 }
 
 /// The representation of an effect in a file.
@@ -89,6 +92,10 @@ struct Keys {
     #[serde(skip_serializing_if = "Option::is_none")]
     call: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
+    rows: Option<String>,
+    #[serde(rename = "in", skip_serializing_if = "Option::is_none")]
+    server: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
     id: Option<String>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     alternative: bool,
@@ -98,13 +105,19 @@ impl TryFrom<Keys> for EffectPlan {
     type Error = &'static str;
 
     fn try_from(keys: Keys) -> Result<Self, Self::Error> {
-        let observable = match (keys.line, keys.topic, keys.call) {
-            (Some(line), None, None) => Observable::Line(line),
-            (None, Some(topic), None) => Observable::Topic(topic),
-            (None, None, Some(call)) => Observable::Call(call),
+        if keys.rows.is_some() != keys.server.is_some() {
+            return Err(
+                "`rows` and `in` belong together: { rows = \"select order_id from invoices\", in = \"db\" }",
+            );
+        }
+        let observable = match (keys.line, keys.topic, keys.call, keys.rows.zip(keys.server)) {
+            (Some(line), None, None, None) => Observable::Line(line),
+            (None, Some(topic), None, None) => Observable::Topic(topic),
+            (None, None, Some(call), None) => Observable::Call(call),
+            (None, None, None, Some((query, server))) => Observable::Rows { query, server },
             _ => {
                 return Err(
-                    "an effect needs exactly one of `line`, `topic` and `call`; write several effects as a list of tables",
+                    "an effect needs exactly one of `line`, `topic`, `call` and `rows`; write several effects as a list of tables",
                 );
             }
         };
@@ -119,6 +132,9 @@ impl From<EffectPlan> for Keys {
             Observable::Line(line) => Keys { line: Some(line), ..keys },
             Observable::Topic(topic) => Keys { topic: Some(topic), ..keys },
             Observable::Call(call) => Keys { call: Some(call), ..keys },
+            Observable::Rows { query, server } => {
+                Keys { rows: Some(query), server: Some(server), ..keys }
+            }
         }
     }
 }
@@ -129,6 +145,7 @@ impl fmt::Display for Observable {
             Observable::Line(line) => write!(f, "line \"{line}\""),
             Observable::Topic(topic) => write!(f, "topic \"{topic}\""),
             Observable::Call(call) => write!(f, "call \"{call}\""),
+            Observable::Rows { query, server } => write!(f, "row of \"{query}\" in {server}"),
         }
     }
 }
@@ -143,7 +160,10 @@ impl Observable {
                     format!("`{line}` does not identify a record: add {{record}} or {{key}} to it")
                 })
             }
-            Observable::Topic(_) => None,
+            Observable::Rows { query, .. } if query.trim().is_empty() => {
+                Some("`rows` is empty: write a query like \"select order_id from invoices\"".into())
+            }
+            Observable::Topic(_) | Observable::Rows { .. } => None,
             Observable::Call(call) => ServiceCall::from_str(call).err(),
         }
     }

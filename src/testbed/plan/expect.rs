@@ -1,4 +1,4 @@
-//! Expectations: the verdict and cause expected of a guarantee, or the expected value of a fact.
+//! Expectations: the verdict and cause expected of a guarantee, the value of a fact, or a final state.
 
 use std::{fmt, str::FromStr};
 
@@ -9,7 +9,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 use crate::named;
 
 use super::file_format::{FileValue, file_value, read};
-use super::{Cause, Exemption, Guarantee, Span, top_level::is_default};
+use super::{Cause, Command, Exemption, Guarantee, Plan, Span, top_level::is_default};
 
 /// The coordinates of a record: `orders-0@2`.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
@@ -292,7 +292,8 @@ fn one_or_several(generator: &mut SchemaGenerator) -> Schema {
     json_schema!({ "anyOf": [cause, { "type": "array", "items": cause }] })
 }
 
-/// An expected result of the trial: the verdict of a guarantee, or the value of a fact.
+/// An expected result of the trial: the verdict of a guarantee, the value of a fact, or the final state of a server or
+/// topic.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 #[allow(missing_docs)]
@@ -346,6 +347,69 @@ pub enum Expectation {
         /// Text that the report prints if the expectation is met.
         say: Option<String>,
     },
+    State(StateExpectation),
+}
+
+/// The expected state of a server or topic after the trial has healed and drained.
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
+#[schemars(inline)]
+pub struct StateExpectation {
+    /// What it applies to, such as a topic, partition, producer or group: orders, orders-0, shop, billing.
+    pub of: String,
+    /// A query to the PostgreSQL server that `of` names. Its result has a line for each row, with | between the columns.
+    /// Add `order by` if there are several rows.
+    pub query: Option<String>,
+    /// A command that inspects the server or topic from a machine of its own: ["redis-cli", "-h", "cache", "get",
+    /// "total"]. Its result is its standard output.
+    pub command: Option<Command>,
+    /// The expected final state: the result of `query` or `command`. Without those, `of` names a topic, and its state
+    /// has a line key|value with the last committed value of each key, sorted by key. White space at the ends of lines is
+    /// ignored.
+    pub result: Option<String>,
+    /// If true, the final state must be that of the same trial without its faults, which is run as well. This
+    /// replaces `result`.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub same_as_without_faults: bool,
+    /// If true, the final state is expected to differ from `result`, or from that without faults. This demonstrates a
+    /// bug.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub differs: bool,
+    /// The seeds on which the expectation must be met: "every-seed", "some-seed", or "rate >= 0.2".
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub over: Tolerance,
+    /// Text that the report prints if the expectation is met.
+    pub say: Option<String>,
+}
+
+impl Expectation {
+    /// Returns the seeds on which it must be met.
+    pub fn tolerance(&self) -> Tolerance {
+        match self {
+            Expectation::Guarantee { over, .. }
+            | Expectation::Fact { over, .. }
+            | Expectation::State(StateExpectation { over, .. }) => *over,
+        }
+    }
+
+    /// Returns the text to print if it is met.
+    pub fn say(&self) -> Option<&str> {
+        match self {
+            Expectation::Guarantee { say, .. }
+            | Expectation::Fact { say, .. }
+            | Expectation::State(StateExpectation { say, .. }) => say.as_deref(),
+        }
+    }
+}
+
+impl Plan {
+    /// Returns the expectations about final states, each with its index among all expectations.
+    pub fn final_states(&self) -> impl Iterator<Item = (usize, &StateExpectation)> {
+        self.expectations.iter().enumerate().filter_map(|(index, expectation)| match expectation {
+            Expectation::State(state) => Some((index, state)),
+            _ => None,
+        })
+    }
 }
 
 named!(ExpectedVerdict, FactKind);

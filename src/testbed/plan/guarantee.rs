@@ -18,6 +18,8 @@ pub enum Subject {
     Reader,
     /// An HTTP service outside the cluster.
     Service,
+    /// A real server outside the cluster, such as a database.
+    Server,
     Topic,
     Partition,
     /// All brokers and controllers together.
@@ -35,6 +37,7 @@ impl Subject {
             Subject::Member => "a member of a group",
             Subject::Reader => "a reader",
             Subject::Service => "a service",
+            Subject::Server => "a server",
             Subject::Topic => "a topic",
             Subject::Partition => "a partition",
             Subject::Cluster => "the cluster",

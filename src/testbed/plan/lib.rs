@@ -13,7 +13,7 @@
 //! | `cluster`, `placement` | brokers, controllers and topics; the default replica assignment |
 //! | `actor`, `clients` | producers, groups and readers; their typed client configurations |
 //! | `payload` | the templates and formats of keys and values |
-//! | `program`, `effect`, `service` | real programs, their observable effects, and the HTTP services they call |
+//! | `program`, `effect`, `service`, `server` | real programs, their observable effects, and the services and servers they use |
 //! | `trigger`, `action`, `chaos` | when a step fires, what it does, and random faults |
 //! | `expect`, `guarantee`, `cause`, `exemption` | expectations, and the vocabulary of verdicts |
 //! | `time_limits` | time limits derived from a plan |
@@ -37,6 +37,7 @@ mod payload;
 mod placement;
 mod program;
 mod seed;
+mod server;
 mod service;
 mod settings;
 mod time_limits;
@@ -57,12 +58,15 @@ pub use cluster::{ClusterPlan, Controllers, TopicPlan};
 pub use duration::{Span, SpanRange, SpanShape};
 pub use effect::{EffectPlan, Effects, Observable, ServiceCall};
 pub use exemption::Exemption;
-pub use expect::{Comparison, Expectation, ExpectedVerdict, FactKind, RecordAt, Tolerance};
+pub use expect::{
+    Comparison, Expectation, ExpectedVerdict, FactKind, RecordAt, StateExpectation, Tolerance,
+};
 pub use guarantee::{Guarantee, Subject};
 pub use payload::{Format, TextTemplate};
 pub use placement::replicas_of_topics;
 pub use program::{Command, Environment};
 pub use retrial_config::ClientLibrary;
+pub use server::{ServerKind, ServerPlan};
 pub use service::{RealServer, ServicePlan};
 pub use top_level::{End, NetworkPlan, Plan, RunPlan, Step};
 pub use trigger::{EventName, Trigger};

@@ -24,9 +24,10 @@ impl Plan {
 
     /// Returns the time between SIGTERM and SIGKILL for the real program of a machine; `None` if it has none.
     pub fn grace_period(&self, machine: &str) -> Option<Duration> {
-        let given = match self.producers.get(machine) {
-            Some(producer) => producer.is_program().then_some(producer.grace_period),
-            None => self
+        let given = match (self.producers.get(machine), self.servers.get(machine)) {
+            (Some(producer), _) => producer.is_program().then_some(producer.grace_period),
+            (_, Some(server)) => Some(server.grace_period),
+            _ => self
                 .group_of(machine)
                 .and_then(|(_, it)| it.is_program().then_some(it.grace_period)),
         };
@@ -38,9 +39,11 @@ impl Plan {
         !self.run.real_time && self.services.values().all(|service| service.real.is_none())
     }
 
-    /// True if any client is a real program.
+    /// True if the trial runs a real program: a client, a server, or the command of an expectation.
     pub fn has_programs(&self) -> bool {
-        self.producers.values().any(ProducerPlan::is_program)
+        !self.servers.is_empty()
+            || self.final_states().any(|(_, state)| state.command.is_some())
+            || self.producers.values().any(ProducerPlan::is_program)
             || self.groups.values().any(GroupPlan::is_program)
     }
 }

@@ -73,6 +73,11 @@ fn of_side(side: &str) -> Schema {
     json_schema!({ "$ref": format!("#/$defs/{side} settings") })
 }
 
+/// Returns the schema of the settings of a server, whose names only the server knows.
+pub(crate) fn any_settings(_: &mut SchemaGenerator) -> Schema {
+    json_schema!({ "type": "object" })
+}
+
 pub(crate) fn broker_settings(_: &mut SchemaGenerator) -> Schema {
     of_side("broker")
 }

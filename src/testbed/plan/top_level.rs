@@ -9,8 +9,8 @@ use serde::{Deserialize, Serialize};
 
 use super::file_format::{FileValue, file_value};
 use super::{
-    Action, ChaosPlan, ClusterPlan, Expectation, GroupPlan, ProducerPlan, ReaderPlan, ServicePlan,
-    Span, SpanRange, SpanShape, TopicPlan, Trigger,
+    Action, ChaosPlan, ClusterPlan, Expectation, GroupPlan, ProducerPlan, ReaderPlan, ServerPlan,
+    ServicePlan, Span, SpanRange, SpanShape, TopicPlan, Trigger,
 };
 
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize, JsonSchema)]
@@ -61,6 +61,9 @@ pub struct Plan {
     /// HTTP services that real programs call.
     #[serde(default, skip_serializing_if = "IndexMap::is_empty")]
     pub services: IndexMap<String, ServicePlan>,
+    /// Real servers that programs use, such as databases.
+    #[serde(default, skip_serializing_if = "IndexMap::is_empty")]
+    pub servers: IndexMap<String, ServerPlan>,
     /// The faults and other actions, each with its trigger.
     #[serde(default, rename = "step")]
     pub steps: Vec<Step>,

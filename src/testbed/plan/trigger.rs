@@ -133,7 +133,7 @@ pub enum EventName {
     TransactionDecided,
     /// A call to a service took effect, and the service has not responded yet.
     Called,
-    /// A broker finished log recovery and is accepting connections.
+    /// A broker finished log recovery and is accepting connections, or a server is accepting them.
     Ready,
     /// A log was loaded at startup and contained no partially written batch.
     Recovered,

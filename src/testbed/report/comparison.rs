@@ -107,11 +107,13 @@ fn everything(trial: &Trial) -> SortedMap<String, Compared> {
     }
     for judgement in &trial.expectation_results {
         let number = judgement.expectation;
-        if let Expectation::Fact { fact, of, is, .. } = &trial.plan.expectations[number] {
-            let shown =
-                Compared { kind: judgement.met.to_string(), text: judgement.actual.clone() };
-            results.insert(format!("expectation {}: {fact} of {of} {is}", number + 1), shown);
-        }
+        let what = match &trial.plan.expectations[number] {
+            Expectation::Fact { fact, of, is, .. } => format!("{fact} of {of} {is}"),
+            Expectation::State(state) => format!("final state of {}", state.of),
+            Expectation::Guarantee { .. } => continue,
+        };
+        let shown = Compared { kind: judgement.met.to_string(), text: judgement.actual.clone() };
+        results.insert(format!("expectation {}: {what}", number + 1), shown);
     }
     results
 }

@@ -5,9 +5,9 @@ use std::time::Duration;
 use retrial_checker::Trial;
 use retrial_plan::Tolerance;
 
+use super::Notices;
 use super::layout::{Tone, wrap};
 use super::{Layout, Origin, Report, as_expected, engine, log_tables, text, timeline, verdicts};
-use super::{Notices, selection::tolerance};
 
 /// Renders the report of one trial, without the closing lines. `variants` is the number of other variants; `about` is
 /// the description of the scenario or of the variant.
@@ -86,7 +86,7 @@ pub fn closing(trials: &[&Trial], origin: &Origin, wall: Duration, layout: &Layo
             let expectation = &trial.plan.expectations[judgement.expectation];
             all += 1;
             met += usize::from(judgement.met);
-            let every = tolerance(expectation) == Tolerance::EverySeed;
+            let every = expectation.tolerance() == Tolerance::EverySeed;
             optional += usize::from(!judgement.met && !every);
         }
     }

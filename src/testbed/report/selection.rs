@@ -163,12 +163,7 @@ fn records(verdict: &Verdict) -> SortedSet<&RecordAt> {
 /// Returns the unmet expectations, among those that every seed must meet.
 pub(super) fn unmet(trial: &Trial) -> impl Iterator<Item = &ExpectationResult> {
     let unmet = trial.expectation_results.iter().filter(|judgement| !judgement.met);
-    unmet.filter(|it| tolerance(&trial.plan.expectations[it.expectation]) == Tolerance::EverySeed)
-}
-
-pub(super) fn tolerance(expectation: &Expectation) -> Tolerance {
-    let (Expectation::Guarantee { over, .. } | Expectation::Fact { over, .. }) = expectation;
-    *over
+    unmet.filter(|it| trial.plan.expectations[it.expectation].tolerance() == Tolerance::EverySeed)
 }
 
 /// Returns `no-skip, lag-drains (billing); key-order (orders)`.

@@ -164,6 +164,11 @@ sentences! {
         TransactionEnded { result, outcome } "transaction {result}: {}", ended(outcome);
         Observed { effect, of } "effect {} of {}@{}", effect + 1, of.partition, of.offset;
         Forwarded { of, copy } "forwards {}@{} as {copy}", of.partition, of.offset;
+        Listening { port } "accepts connections on port {port}";
+        RowAdded { row } "commits the row {row}";
+        RowRemoved { row, is_lost: true } "has lost the row {row}";
+        RowRemoved { row } "no longer has the row {row}";
+        Retracted { effect, of } "effect {} of {}@{} is gone", effect + 1, of.partition, of.offset;
         Uncertain { reason } "uncertain: {reason}";
         SentEqual { record, previous } "{record} has the content of {previous}";
         Terminating { grace_period_ms } "gets SIGTERM, and has {} to exit", retrial_plan::Span::from_millis(*grace_period_ms);
@@ -176,6 +181,9 @@ sentences! {
         Committed { group, partition } "{group} committed nothing of {partition}";
         Group { group, state } "{group} is {state} at the end";
         Leaderless { partition } "{partition} has no leader at the end";
+        State { expectation, result: Err(why) } "the state for expectation {} is unknown: {why}", expectation + 1;
+        State { expectation, is_reference: true } "reads the state for expectation {} without faults", expectation + 1;
+        State { expectation } "reads the state for expectation {}", expectation + 1;
     }
 }
 

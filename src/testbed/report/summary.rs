@@ -39,6 +39,9 @@ pub fn summarise(report: &Report) -> Vec<String> {
     sentences.extend(unknown(entries));
     if sentences.is_empty() {
         sentences.push(match entries.len() {
+            0 if trial.plan.final_states().next().is_some() => {
+                "No guarantee had anything to check.".to_owned()
+            }
             0 => "There was nothing to check.".to_owned(),
             1 => "The only checked guarantee held.".to_owned(),
             count => format!("All {count} checked guarantees held."),

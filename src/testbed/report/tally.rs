@@ -9,7 +9,7 @@ use retrial_plan::{Plan, Tolerance};
 use retrial_types::SortedMap;
 
 use super::reasons::{Reasons, SeedGroup, Severity};
-use super::selection::{Report, tolerance, unmet};
+use super::selection::{Report, unmet};
 use super::{Notices, as_expected, text, verdicts};
 
 /// A trial that failed, and the reasons.
@@ -162,7 +162,7 @@ impl Tally {
         let mut rates = Vec::new();
         for (index, count) in &self.counts {
             let expectation = &self.plan.expectations[*index];
-            let (needed, enough) = match tolerance(expectation) {
+            let (needed, enough) = match expectation.tolerance() {
                 Tolerance::EverySeed => continue,
                 Tolerance::SomeSeed => ("some seed".to_owned(), count.met > 0),
                 Tolerance::Rate(rate) => {

@@ -182,6 +182,7 @@ pub(super) fn subject(expectation: &Expectation) -> (String, String) {
             };
             (fact.to_string(), of)
         }
+        Expectation::State(state) => ("final state".to_owned(), state.of.clone()),
     }
 }
 
@@ -204,6 +205,10 @@ pub(super) fn expected(expectation: &Expectation) -> String {
             text
         }
         Expectation::Fact { is, .. } => is.to_string(),
+        Expectation::State(state) => {
+            let other = if state.result.is_some() { "`result`" } else { "that without faults" };
+            format!("{} {other}", if state.differs { "another than" } else { "the same as" })
+        }
     }
 }
 

@@ -8,7 +8,7 @@ use retrial_history::History;
 use retrial_plan::{Cause, Expectation, ExpectedVerdict, Tolerance};
 
 use super::layout::{Tone, pad, width_of, wrap};
-use super::selection::{Report, ReportedVerdict, entries, names, tolerance, unmet};
+use super::selection::{Report, ReportedVerdict, entries, names, unmet};
 use super::{Layout, advice::advice, summarise, text};
 
 /// The maximum number of events shown from one chain of evidence.
@@ -116,7 +116,7 @@ impl<'a> List<'a> {
                 }
             }
         }
-        if let Some(say) = say(expectation).filter(|_| judgement.met) {
+        if let Some(say) = expectation.say().filter(|_| judgement.met) {
             self.out.push_str(&format!("        {}\n", hanging(say, 8, self.layout)));
         }
     }
@@ -245,19 +245,13 @@ fn not_holding(report: &Report) -> Vec<String> {
     notes
 }
 
-fn say(expectation: &Expectation) -> Option<&str> {
-    match expectation {
-        Expectation::Guarantee { say, .. } | Expectation::Fact { say, .. } => say.as_deref(),
-    }
-}
-
 fn symbol(judgement: &ExpectationResult, expectation: &Expectation) -> String {
     match (&judgement.verdict, judgement.met) {
         // A violation is never shown in green, even if the scenario expects it.
         (Some(Verdict::Violated { .. }), true) => Tone::Warning.paint("✓"),
         (_, true) => Tone::Good.paint("✓"),
         (Some(Verdict::Unknown { .. }), false) => Tone::Warning.paint("?"),
-        (_, false) if tolerance(expectation) != Tolerance::EverySeed => Tone::Dim.paint("·"),
+        (_, false) if expectation.tolerance() != Tolerance::EverySeed => Tone::Dim.paint("·"),
         (_, false) => Tone::Bad.paint("✗"),
     }
 }
@@ -279,6 +273,11 @@ pub(super) fn outcome(trial: &Trial, judgement: &ExpectationResult) -> String {
             }
         }
         (Expectation::Guarantee { .. }, true) => actual.to_owned(),
+        (Expectation::State(state), true) => match (state.differs, &state.result) {
+            (true, _) => format!("differs, as expected: {actual}"),
+            (false, Some(_)) => format!("is {actual}"),
+            (false, None) => format!("is {actual}, as without faults"),
+        },
         (Expectation::Fact { is, .. }, true) => match is.to_string() {
             equal if equal == format!("= {actual}") => equal,
             bound => format!("{bound} ({actual})"),
@@ -286,7 +285,7 @@ pub(super) fn outcome(trial: &Trial, judgement: &ExpectationResult) -> String {
         (_, false) => {
             let mut text =
                 format!("expected {}, {}", text::expected(expectation), but(expectation, actual));
-            if tolerance(expectation) != Tolerance::EverySeed {
+            if expectation.tolerance() != Tolerance::EverySeed {
                 text.push_str(" (not required on every seed)");
             }
             text
@@ -306,6 +305,7 @@ fn but(expectation: &Expectation, actual: &str) -> String {
     let number = actual.parse::<i64>().is_ok();
     match expectation {
         Expectation::Fact { .. } if number => format!("but it was {actual}"),
+        Expectation::State(_) => format!("but it is {actual}"),
         _ => format!("but {actual}"),
     }
 }

@@ -117,7 +117,7 @@ fn flatten_steps(definitions: &mut Value) {
     }
 }
 
-/// Merges guarantees and facts into one table, because a file distinguishes them only by their keys.
+/// Merges the kinds of expectation into one table, because a file distinguishes them only by their keys.
 fn flatten_expectations(definitions: &mut Value) {
     let mut fields = Map::new();
     for kind in variants(&definitions["Expectation"]) {

@@ -279,6 +279,9 @@ fn step(step: &mut Table, header: Place, found: &mut Findings) -> Option<()> {
     is_valid.then_some(())
 }
 
+/// The keys that only an expectation about a final state has.
+const OF_STATES: [&str; 4] = ["query", "command", "result", "same-as-without-faults"];
+
 fn expectation(table: &mut Table, header: Place, found: &mut Findings) -> Option<()> {
     let kind = match (table.get("guarantee"), table.get("fact")) {
         (Some(guarantee), None) => {
@@ -297,9 +300,12 @@ fn expectation(table: &mut Table, header: Place, found: &mut Findings) -> Option
             found.add(fact.place(), message).help("write two [[expect]] tables");
             return None;
         }
+        (None, None) if OF_STATES.iter().any(|key| table.get(key).is_some()) => "state",
         (None, None) => {
-            let help = "write guarantee = \"...\" with a verdict, or fact = \"...\" with `is`";
-            found.add(header, "an expectation needs a `guarantee` or a `fact`").help(help);
+            let help = "write guarantee = \"...\" with a verdict, fact = \"...\" with `is`, or the `result` of a `query`";
+            found
+                .add(header, "an expectation needs a `guarantee`, a `fact` or a `result`")
+                .help(help);
             return None;
         }
     };

@@ -10,6 +10,7 @@
 //! | `workload` | simulated producers, consumers and admin operations; detects when a trial is quiescent |
 //! | `programs` | real client programs on the simulated kernel |
 //! | `real_time` | real programs as ordinary processes or containers, in real time |
+//! | `servers` | real servers, such as databases, and their rows |
 //! | `services` | simulated HTTP services that real programs call |
 //! | `nemesis` | executes the plan's steps: injects and heals faults |
 //! | `watch` | matches events against the triggers of steps |
@@ -20,6 +21,7 @@ mod nemesis;
 mod programs;
 mod real_time;
 mod runner;
+mod servers;
 mod services;
 mod watch;
 mod workload;

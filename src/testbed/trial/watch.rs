@@ -256,6 +256,7 @@ fn name_of_program(event: &ProgramEvent) -> Option<EventName> {
         ProgramEvent::Processed { .. } => EventName::Processed,
         ProgramEvent::ProcessingFailed { .. } => EventName::Error,
         ProgramEvent::Called { has_worked: true, .. } => EventName::Called,
+        ProgramEvent::Listening { .. } => EventName::Ready,
         ProgramEvent::TransactionBegun => EventName::TransactionBegun,
         ProgramEvent::OffsetsSent { outcome: Outcome::Ok, .. } => EventName::OffsetsSent,
         ProgramEvent::TransactionEnding { .. } => EventName::TransactionEnding,

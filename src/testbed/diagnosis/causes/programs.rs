@@ -49,6 +49,35 @@ pub(crate) fn why_output_missing(
     Some(Reason::new(reason.cause, reason.why))
 }
 
+/// Returns why a record is not completed although the group committed a row for it: the row is gone.
+pub(crate) fn why_row_missing(
+    case: &Case<'_>,
+    entry: &Entry,
+    commit: Option<EventId>,
+) -> Option<Reason> {
+    let [added, removed] = entry.retracted.last()?.map(|it| case.history.event(it));
+    let removed = case.history.event(removed.cause?);
+    let Some(ProgramEvent::RowRemoved { row, is_lost }) = removed.kind.program() else {
+        return None;
+    };
+    let server = &removed.node;
+    let mut why = vec![Evidence::new(
+        added.id,
+        format!("{} committed the row {row} in {server}", added.node),
+    )];
+    why.extend(commit.map(|it| Evidence::new(it, "its group committed past the record")));
+    if *is_lost {
+        let stop = case.stop_after(server, added.id).filter(|stop| *stop < removed.id);
+        why.extend(stop.map(|stop| evidence_of(case, case.history.event(stop))));
+    }
+    let (cause, how) = match is_lost {
+        true => (Cause::LostByDatabase, "recovered without the row"),
+        false => (Cause::RowDeleted, "committed a transaction that removed the row"),
+    };
+    why.push(Evidence::new(removed.id, format!("{server} {how}")));
+    Some(Reason::new(cause, why))
+}
+
 /// True if the output is in a log and visible to `read_committed` consumers.
 fn is_visible(case: &Case<'_>, output: &RecordId) -> bool {
     let mut places = case.transactions.places(output).iter();

@@ -73,6 +73,24 @@ impl<'a> Model<'a> {
         writers.find_map(|(producer, _)| self.cut_off_program(producer))
     }
 
+    /// Returns the state that the plan's expectation with this index is about: that of this trial, or with
+    /// `is_reference` that of the trial without faults.
+    ///
+    /// # Errors
+    /// Says why it is unknown: it could not be read, or the trial stopped waiting for a client that could have changed it.
+    pub fn inspected(&self, expectation: usize, is_reference: bool) -> Result<&'a str, String> {
+        if let Some(TrialEvent::CutOff { client, what, key }) =
+            self.cut_offs.last().and_then(|event| event.kind.trial())
+        {
+            return Err(format!("the trial stopped waiting for {client}: {what}. Raise `{key}`"));
+        }
+        let result = *self
+            .inspected
+            .get(&(expectation, is_reference))
+            .ok_or("the trial did not reach its end")?;
+        result.as_deref().map_err(ToString::to_string)
+    }
+
     /// Returns why the history lacks the final logs and offsets; `None` if it has them.
     pub fn missing_final_state(&self) -> Option<MissingFinalState<'a>> {
         match self.aborted_by {

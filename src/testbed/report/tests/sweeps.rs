@@ -35,6 +35,7 @@ fn tolerant(over: Tolerance) -> Plan {
     let mut plan = sample::plan();
     for expectation in &mut plan.expectations {
         match expectation {
+            Expectation::State(_) => {}
             Expectation::Guarantee { over: it, .. } | Expectation::Fact { over: it, .. } => {
                 *it = over;
             }

@@ -465,6 +465,13 @@ impl<'a> TimelineWriter<'a> {
                 let text = format!("still runs {period} after SIGTERM");
                 Some(line(event, "✗ SIGKILL", text).tone(Tone::Bad))
             }
+            EventKind::Program(ProgramEvent::Listening { port }) => {
+                Some(line(event, "ready", format!("on port {port}")))
+            }
+            EventKind::Program(ProgramEvent::RowRemoved { row, is_lost }) => {
+                let verb = if *is_lost { "✗ row lost" } else { "row gone" };
+                Some(line(event, verb, row).tone(Tone::Warning))
+            }
             EventKind::Program(ProgramEvent::ConsumerClosed) => {
                 self.left.insert(event.node.clone(), event.id);
                 Some(line(event, "ends", "").becomes(Status::Idle))

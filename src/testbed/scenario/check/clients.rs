@@ -2,8 +2,8 @@
 
 use retrial_config::{BrokerConfig, ConsumerConfig, GroupProtocol, ProducerConfig, Side};
 use retrial_plan::{
-    App, ClientLibrary, GroupPlan, LoopStep, OnError, Plan, ProducerPlan, ReaderPlan, Start,
-    Subject, TextTemplate,
+    App, ClientLibrary, GroupPlan, LoopStep, Observable, OnError, Plan, ProducerPlan, ReaderPlan,
+    Start, Subject, TextTemplate,
 };
 use retrial_types::{Pattern, TopicPartition};
 
@@ -52,13 +52,27 @@ impl Clients<'_> {
             self.name(name, Subject::Reader, at.header, found);
             self.reader(name, reader, at, found);
         }
+        for name in plan.servers.keys() {
+            let at = top.inner("servers").inner(name);
+            self.name(name, Subject::Server, at.header, found);
+            super::servers::server(name, plan, at, found);
+        }
+        for (name, group) in &plan.groups {
+            for (index, effect) in group.effect.iter().enumerate() {
+                if let Observable::Rows { server, .. } = &effect.observable {
+                    let place = top.inner("groups").inner(name).item("effect", index);
+                    super::servers::database(server, plan, self.references, place, found);
+                }
+            }
+        }
     }
 
     /// Checks that a client's name is legal and unique, because references depend on it. A clash is reported at the
-    /// later kind, in the order producers, groups, readers.
+    /// later kind, in the order producers, groups, readers, servers.
     fn name(&self, name: &str, kind: Subject, place: Place, found: &mut Findings) {
         if !legal(name) {
-            let message = format!("`{name}` is not a valid client name");
+            let what = if kind == Subject::Server { "server" } else { "client" };
+            let message = format!("`{name}` is not a valid {what} name");
             found.add(place, message).help("use letters, digits, `.`, `_` and `-`");
         }
         let names = self.references.names;
@@ -66,7 +80,8 @@ impl Clients<'_> {
             || names.topics.contains_key(name)
             || matches!(name, "controller" | "trial" | "operator")
             || (kind != Subject::Producer && names.producers.contains_key(name))
-            || (kind == Subject::Reader && names.groups.contains_key(name));
+            || (kind == Subject::Reader && names.groups.contains_key(name))
+            || (kind == Subject::Server && names.subject(name) != Some(kind));
         if taken {
             let message = format!("the name `{name}` is already in use");
             found.add(place, message).help("machines, clients and topics need distinct names");

@@ -1,8 +1,8 @@
 //! Checks the expectations of a plan.
 
-use retrial_plan::{Expectation, ExpectedVerdict, FactKind, Subject};
+use retrial_plan::{Expectation, ExpectedVerdict, FactKind, Plan, StateExpectation, Subject};
 
-use super::{cursor::Cursor, references::References};
+use super::{cursor::Cursor, programs, references::References, servers};
 use crate::glossary::{ERRORS, PROGRAM_ERRORS, did_you_mean};
 use crate::problem::{Findings, Place};
 
@@ -39,6 +39,7 @@ fn known(fact: FactKind) -> Known {
 
 pub(super) struct Expectations<'n> {
     pub references: References<'n>,
+    pub plan: &'n Plan,
 }
 
 impl Expectations<'_> {
@@ -91,6 +92,38 @@ impl Expectations<'_> {
                     None => {}
                 }
             }
+            Expectation::State(state) => self.state(state, at, found),
+        }
+    }
+
+    fn state(&self, state: &StateExpectation, at: Cursor<'_>, found: &mut Findings) {
+        let StateExpectation { of, query, command, result, same_as_without_faults, .. } = state;
+        let place = at.value("of");
+        match (query, command) {
+            (Some(_), Some(_)) => {
+                found.add(at.entry("command"), "write a `query` or a `command`, not both");
+            }
+            (Some(_), None) => servers::database(of, self.plan, self.references, place, found),
+            (None, Some(command)) => {
+                programs::command_at("command", command, at, found);
+                self.references.check(of, place, &[Subject::Server, Subject::Topic], found);
+                if self.plan.run.real_time {
+                    found.add(at.entry("command"), "a `command` runs only in virtual time");
+                }
+            }
+            (None, None) if self.plan.servers.contains_key(of) => {
+                found.add(at.header, "the state of a server needs a `query` or a `command`");
+            }
+            (None, None) => _ = self.references.check(of, place, &[Subject::Topic], found),
+        }
+        if result.is_some() == *same_as_without_faults {
+            let message = "a final state needs either `result` or `same-as-without-faults = true`";
+            found.add(at.header, message);
+        }
+        if !self.plan.run.heal {
+            found
+                .add(at.header, "a final state is read only after the trial has healed")
+                .help("remove `heal = false` from [run]");
         }
     }
 

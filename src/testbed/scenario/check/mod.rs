@@ -10,6 +10,7 @@ mod names;
 mod payloads;
 pub(crate) mod programs;
 mod references;
+mod servers;
 mod settings;
 mod shares;
 mod steps;

@@ -28,6 +28,7 @@ pub(crate) struct Names {
     with_producer: SortedSet<String>,
     pub readers: SortedSet<String>,
     pub services: SortedSet<String>,
+    pub servers: SortedSet<String>,
     pub steps: SortedSet<String>,
     /// The clients and machines that a step starts.
     pub started: SortedSet<String>,
@@ -56,6 +57,7 @@ impl Names {
         }
         names.readers.extend(root.tables("readers").map(|(entry, _)| entry.key.clone()));
         names.services.extend(root.tables("services").map(|(entry, _)| entry.key.clone()));
+        names.servers.extend(root.tables("servers").map(|(entry, _)| entry.key.clone()));
         let controllers = cluster.and_then(|cluster| cluster.table("controllers"));
         names.controllers = controllers.and_then(|table| table.integer("dedicated")).unwrap_or(0);
         let given =
@@ -109,6 +111,8 @@ impl Names {
             Some(Subject::Reader)
         } else if self.services.contains(name) {
             Some(Subject::Service)
+        } else if self.servers.contains(name) {
+            Some(Subject::Server)
         } else if self.topics.contains_key(name) {
             Some(Subject::Topic)
         } else if name == CLUSTER {
@@ -157,6 +161,7 @@ impl Names {
                 Subject::Member => self.members().cloned().collect(),
                 Subject::Reader => self.readers.iter().cloned().collect(),
                 Subject::Service => self.services.iter().cloned().collect(),
+                Subject::Server => self.servers.iter().cloned().collect(),
                 Subject::Topic => self.topics.keys().cloned().collect(),
                 Subject::Partition => self.partitions(),
                 Subject::Cluster => vec![CLUSTER.to_owned()],

@@ -69,7 +69,7 @@ fn effect(plan: &EffectPlan, place: Place, references: References<'_>, found: &m
         return;
     }
     match &plan.observable {
-        Observable::Line(_) => {}
+        Observable::Line(_) | Observable::Rows { .. } => {}
         Observable::Topic(topic) => {
             references.check(topic, place, &[Subject::Topic], found);
         }
@@ -82,9 +82,13 @@ fn effect(plan: &EffectPlan, place: Place, references: References<'_>, found: &m
 }
 
 pub(super) fn command(program: &Command, at: Cursor<'_>, found: &mut Findings) {
-    if program.is_empty() {
+    command_at("program", program, at, found);
+}
+
+pub(super) fn command_at(key: &str, command: &Command, at: Cursor<'_>, found: &mut Findings) {
+    if command.is_empty() {
         found
-            .add(at.value("program"), "`program` is empty")
+            .add(at.value(key), format!("`{key}` is empty"))
             .help("write a command and its arguments: [\"python3\", \"billing.py\"]");
     }
 }

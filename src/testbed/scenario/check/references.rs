@@ -15,6 +15,7 @@ const MACHINES: &[Subject] = &[
     Subject::Member,
     Subject::Reader,
     Subject::Service,
+    Subject::Server,
 ];
 
 /// Resolves references against the names that the file defines.

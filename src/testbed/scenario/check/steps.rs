@@ -441,4 +441,5 @@ const ALL_SUBJECTS: &[Subject] = &[
     Subject::Topic,
     Subject::Partition,
     Subject::Service,
+    Subject::Server,
 ];

@@ -61,7 +61,7 @@ pub(crate) fn plan(
             super::steps::power_loss(plan, node, top.inner("chaos").value("nodes"), found);
         }
     }
-    Expectations { references }.all(&plan.expectations, top.list("expect").collect(), found);
+    Expectations { references, plan }.all(&plan.expectations, top.list("expect").collect(), found);
     if plan.run.apache_kafka.is_some() {
         super::apache::obstacles(plan, given, top, found);
     }

@@ -9,7 +9,7 @@ use super::{Examples, Explanation, NAME, Path};
 const ORDER: [&str; 7] = ["cluster", "topics", "producers", "groups", "readers", "step", "expect"];
 
 /// The keys of inline tables, which the schema does not describe: name, parent key, example and description.
-const INLINE: [(&str, &str, &str, &str); 12] = [
+const INLINE: [(&str, &str, &str, &str); 14] = [
     (
         "dedicated",
         "controllers",
@@ -43,6 +43,15 @@ const INLINE: [(&str, &str, &str, &str); 12] = [
          {record} and {*}. Without {record}, the record is identified from the query and the body.",
     ),
     (
+        "rows",
+        "effect",
+        ROWS,
+        "A query whose result has one row for each time that a record was processed. Its columns must identify the \
+         record. A row counts from its commit, and only if it still exists at the end. Rows from before the programs \
+         started are ignored. The rows of one transaction have no order.",
+    ),
+    ("in", "effect", ROWS, "The PostgreSQL server that has the rows."),
+    (
         "id",
         "effect",
         "effect = { topic = \"invoices\", id = \"source\" }",
@@ -60,6 +69,7 @@ const INLINE: [(&str, &str, &str, &str); 12] = [
     ("shape", "latency", LATENCY, "The distribution between min and max: uniform or exp."),
 ];
 const CALL: &str = "effect = { call = \"POST http://payments/charges\" }";
+const ROWS: &str = "effect = { rows = \"select order_id from invoices\", in = \"db\" }";
 const START: &str = "start = { when = \"done\", of = \"shop\", count = 1 }";
 const LATENCY: &str = "latency = { min = \"1ms\", max = \"9ms\", shape = \"exp\" }";
 

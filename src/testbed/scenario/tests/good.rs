@@ -142,6 +142,7 @@ fn a_variant_drops_the_narration_of_the_base() {
         let plan = load(text).unwrap().variants.remove(0).plan;
         let expected = plan.expectations.iter().filter_map(|expectation| match expectation {
             Expectation::Guarantee { say, .. } | Expectation::Fact { say, .. } => say.clone(),
+            Expectation::State(state) => state.say.clone(),
         });
         plan.steps.iter().filter_map(|step| step.say.clone()).chain(expected).collect()
     };

@@ -90,3 +90,34 @@ fn steps_and_facts_know_the_sends_and_errors_of_a_real_member() {
         with_program(&format!("[[expect]]\nof = \"billing\"\nis = \"0\"\nfact = {fact}")).unwrap();
     }
 }
+
+#[test]
+fn mistakes_in_servers_and_final_states_are_reported() {
+    let found = load(
+        r#"
+scenario = 1
+title = "what a file cannot say of a server"
+[topics.orders]
+[servers.orders]
+program = ["ledger"]
+config.verbose = true
+[servers.cache]
+kind = "redis"
+init = "schema.sql"
+names = ["localhost"]
+config.port = 1
+[servers.db]
+[groups.billing]
+topics = ["orders"]
+program = ["python3", "billing.py"]
+effect = { rows = "select id from invoices", in = "cache" }
+[[expect]]
+of = "cache"
+result = "1"
+[[expect]]
+of = "billing"
+query = "select 1"
+"#,
+    );
+    insta::assert_snapshot!(found.expect_err("nothing of this is possible").to_string());
+}

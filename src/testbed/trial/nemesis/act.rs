@@ -193,16 +193,18 @@ impl Nemesis {
     /// Shuts a client down, and restarts it with the changes of a `deploy` step.
     fn deploy(&self, member: &NodeName, action: &Action, cause: Option<EventId>) {
         let Action::Deploy { config, program, env, .. } = action else { return };
-        let control = self.actors.control(member);
         if self.plan.runs_program(member) {
             self.machines.deploy(member, Deployment { program: program.clone(), env: env.clone() });
         } else {
             let (name, group) = self.plan.group_of(member).expect("the plan was checked");
-            control
+            self.actors
+                .control(member)
                 .deploy(group.deployed_config(name, member, config).expect("the plan was checked"));
         }
         self.machines.shut_down(member, cause);
-        control.stop();
+        if self.actors.has(member) {
+            self.actors.control(member).stop();
+        }
         self.machines.start(member, cause);
     }
 

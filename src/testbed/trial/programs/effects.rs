@@ -30,8 +30,8 @@ impl Effects {
         Ok(Some(Effects { tracker: Lock::new(tracker), machines: machines.clone() }))
     }
 
-    /// Runs `act` on the tracker and returns its events.
-    pub fn track(&self, act: impl FnOnce(&mut Tracker) -> Vec<ProgramEvent>) -> Vec<ProgramEvent> {
+    /// Runs `act` on the tracker and returns its result.
+    pub fn track<T>(&self, act: impl FnOnce(&mut Tracker) -> T) -> T {
         act(&mut self.tracker.lock())
     }
 

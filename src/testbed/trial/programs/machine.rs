@@ -3,13 +3,13 @@
 use std::{
     ffi::OsString,
     io,
-    path::PathBuf,
+    path::{Path, PathBuf},
     sync::{Arc, MutexGuard},
     time::Duration,
 };
 
 use retrial_effects::{Call as Request, Process, Tracker};
-use retrial_env::{Address, Env, Lock};
+use retrial_env::{Address, Env, Instant, Lock};
 use retrial_history::{
     ClientEvent, Delivery, EventId, EventKind, NO_RESPONSE, NodeName, PROGRAM_FAILED, ProgramEvent,
 };
@@ -20,15 +20,14 @@ use retrial_wire::{Content, Seen, Wire, Written};
 
 use super::{
     directories::TrialDirectories,
-    disk::is_disk_at_risk,
     effects::Effects,
     java::{add_jvm_option, switch_threads},
     own_files::own_files,
-    printed::{StderrTail, Writers, shortened},
+    printed::{StderrTail, Writers, failure, shortened},
     probe::Probes,
 };
 use crate::{
-    cluster::{Deployment, Exit, Machines, Program},
+    cluster::{Deployment, Exit, Machines},
     real_time,
 };
 
@@ -37,109 +36,66 @@ use crate::{
 const CRASH_LOOP_FAILURES: u32 = 3;
 const MAX_RESTART_DELAY: Duration = Duration::from_secs(30);
 
+/// A client that closes its connection to a server this soon after a message expects no response to it, as with
+/// PostgreSQL's `Terminate`.
+const FAREWELL: Duration = Duration::from_millis(1);
+
+/// What all real programs of a trial share.
+pub(super) struct Context {
+    pub plan: Arc<Plan>,
+    pub brokers: Vec<Address>,
+    /// `None` if the plan has no programs.
+    pub directories: Option<Arc<TrialDirectories>>,
+    pub written: Arc<Written>,
+    pub watches: ProgramObservers,
+    pub probes: Probes,
+    pub machines: Machines,
+}
+
 /// The real program of one machine, as the plan specifies it.
-struct RealProgram {
-    node: NodeName,
-    command: Command,
+pub struct RealProgram {
+    pub(super) context: Arc<Context>,
+    pub(super) node: NodeName,
+    pub(super) command: Command,
     /// Its number among the members of its group, from 1.
-    index: usize,
-    environment: Environment,
-    /// `run.thread-switches`; 0 in real time.
-    thread_switches: f64,
-    /// The group whose records it processes; `None` for a producer.
-    group: Option<Arc<str>>,
-    effects: Option<Arc<Effects>>,
-    has_unique_records: bool,
-    restart_after: Option<Span>,
+    pub(super) index: usize,
+    pub(super) environment: Environment,
+    pub(super) role: Role,
+    pub(super) effects: Option<Arc<Effects>>,
+    pub(super) has_unique_records: bool,
+    pub(super) restart_after: Option<Span>,
     /// How often it has failed since its last connection.
-    failures: Lock<u32>,
-    brokers: Vec<Address>,
-    services: Vec<NodeName>,
-    in_real_time: bool,
-    /// Address aliases of brokers and services.
-    aliases: Vec<(Address, Address)>,
-    scenario_directory: PathBuf,
-    directories: Arc<TrialDirectories>,
-    written: Arc<Written>,
-    watches: ProgramObservers,
-    probes: Probes,
-    machines: Machines,
+    pub(super) failures: Lock<u32>,
 }
 
-/// Installs every real program of the plan on its machine, without starting it. Returns their shared registry of
-/// records.
-///
-/// # Errors
-/// Fails if an effect pattern is invalid, or if the thread-switching agent cannot be built.
-pub fn add_programs(
-    plan: &Plan,
-    directories: Option<&Arc<TrialDirectories>>,
-    machines: &Machines,
-    watches: &ProgramObservers,
-    probes: &Probes,
-    bootstrap: &[Address],
-) -> Result<Arc<Written>, String> {
-    let written = Arc::new(Written::default());
-    let Some(directories) = directories.filter(|_| plan.has_programs()) else { return Ok(written) };
-    let real =
-        |node: &str, index: usize, command: &Command, environment: &Environment| RealProgram {
-            node: node.into(),
-            command: command.clone(),
-            index,
-            environment: environment.clone(),
-            thread_switches: if plan.run.real_time { 0.0 } else { plan.run.thread_switches },
-            group: None,
-            effects: None,
-            has_unique_records: false,
-            restart_after: None,
-            failures: Lock::new(0),
-            watches: watches.clone(),
-            probes: probes.clone(),
-            brokers: bootstrap.to_vec(),
-            services: plan.services.keys().map(|name| name.as_str().into()).collect(),
-            in_real_time: plan.run.real_time,
-            aliases: aliases(plan, bootstrap),
-            scenario_directory: PathBuf::from(&plan.folder),
-            directories: Arc::clone(directories),
-            written: Arc::clone(&written),
-            machines: machines.clone(),
-        };
-    for (name, producer) in &plan.producers {
-        let Some(command) = &producer.program else { continue };
-        let restart_after = producer.app.restart_after;
-        let real = real(name, 1, command, &producer.env);
-        add(plan, RealProgram { restart_after, has_unique_records: producer.unique, ..real })?;
-    }
-    for (name, group) in &plan.groups {
-        let Some(command) = &group.program else { continue };
-        let effects = Effects::new(plan, group, machines)?.map(Arc::new);
-        for (index, member) in group.members.iter().enumerate() {
-            add(
-                plan,
-                RealProgram {
-                    group: Some(name.as_str().into()),
-                    effects: effects.clone(),
-                    has_unique_records: group.unique,
-                    restart_after: group.app.restart_after,
-                    ..real(member, index + 1, command, &group.env)
-                },
-            )?;
-        }
-    }
-    Ok(written)
+/// What a real program is in the plan.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Role {
+    Producer,
+    /// A member of this group.
+    Member(Arc<str>),
+    /// A server. One with a kind does not see the scenario's files.
+    Server {
+        has_kind: bool,
+    },
 }
 
-/// Returns the aliases of brokers and the addresses of real servers, each with the simulated address that it maps to.
+/// Returns the further addresses of brokers, services and servers, each with the simulated address that it maps to.
 fn aliases(plan: &Plan, brokers: &[Address]) -> Vec<(Address, Address)> {
     let names = plan.cluster.names.iter().filter_map(|name| {
         let (host, port) = name.rsplit_once(':').unwrap_or((name, "9092"));
         Some(Address::new(host, port.parse().ok()?))
     });
-    let servers = plan.services.iter().filter_map(|(name, service)| {
+    let services = plan.services.iter().filter_map(|(name, service)| {
         let RealServer { host, port } = service.real.as_ref()?;
         Some((Address::new(host, *port), Address::new(name, *port)))
     });
-    names.zip(brokers.iter().cycle().cloned()).chain(servers).collect()
+    let servers = plan.servers.iter().flat_map(|(name, server)| {
+        let aliases = server.names.iter().filter_map(|it| RealServer::try_from(it.clone()).ok());
+        aliases
+            .map(|it| (Address::new(it.host, it.port), Address::new(name.clone(), server.port())))
+    });
+    names.zip(brokers.iter().cycle().cloned()).chain(services).chain(servers).collect()
 }
 
 /// Returns a program's environment. It is built from scratch so that it is the same on every host.
@@ -181,80 +137,92 @@ fn use_host_paths(program: &mut retrial_kernel::Program) -> io::Result<()> {
     Ok(())
 }
 
-fn add(plan: &Plan, real: RealProgram) -> Result<(), String> {
-    // Builds the thread-switching agent, so that a failure is reported before the trial starts.
-    real.current_version()?;
-    let machines = real.machines.clone();
-    let node = real.node.clone();
-    let real = Arc::new(real);
-    let program: Program = Arc::new(move |env, start| {
-        let real = Arc::clone(&real);
-        Box::pin(async move { real.run(env, start).await })
-    });
-    machines.add(node.clone(), program);
-    if !plan.run.real_time && is_disk_at_risk(plan, &node) {
-        machines.mount_disk(&node, None);
-    }
-    machines.set_grace_period(&node, plan.grace_period(&node));
-    Ok(())
-}
-
 impl RealProgram {
     /// Returns the command and the environment of the plan, with the changes of the latest `deploy`.
-    fn current_version(&self) -> Result<(Command, Vec<(OsString, OsString)>), String> {
-        let Deployment { program, env } = self.machines.deployment(&self.node);
+    pub(super) fn current_version(&self) -> Result<(Command, Vec<(OsString, OsString)>), String> {
+        let Deployment { program, env } = self.context.machines.deployment(&self.node);
         let mut given = self.environment.clone();
         given.extend(env);
-        let mut environment = variables(&self.node, self.index, &given, &self.brokers);
-        if self.thread_switches > 0.0 {
-            switch_threads(self.thread_switches, &mut environment)?;
+        let mut environment = variables(&self.node, self.index, &given, &self.context.brokers);
+        let run = &self.context.plan.run;
+        if run.thread_switches > 0.0 && !run.real_time {
+            switch_threads(run.thread_switches, &mut environment)?;
         }
         Ok((program.unwrap_or_else(|| self.command.clone()), environment))
     }
 
+    fn directories(&self) -> &TrialDirectories {
+        self.context.directories.as_ref().expect("a plan with programs has directories")
+    }
+
+    /// Returns the host's directory that stores the machine's working directory.
+    ///
+    /// # Errors
+    /// Fails if it cannot be created.
+    pub fn directory(&self) -> io::Result<PathBuf> {
+        Ok(self.directories().of_machine(&self.node)?.0)
+    }
+
+    /// Returns the hosts that the program can reach.
+    pub(super) fn hosts(&self) -> Hosts {
+        let Context { plan, brokers, machines, .. } = &*self.context;
+        let mut names = machines.names();
+        // A command's machine is not one of the plan's.
+        names.extend(machines.status(&self.node).is_none().then(|| self.node.clone()));
+        let mut hosts = Hosts::new(names.iter().map(ToString::to_string));
+        for (alias, of) in aliases(plan, brokers) {
+            hosts.add_alias(alias, of);
+        }
+        hosts
+    }
+
     /// Creates the machine's directories, and says what to run there.
-    fn prepare(&self) -> Result<retrial_kernel::Program, String> {
+    pub(super) fn prepare(&self) -> Result<retrial_kernel::Program, String> {
         let no_folder = |error: io::Error| format!("it has no folder: {error}");
-        let (directory, files) = self.directories.of_machine(&self.node).map_err(no_folder)?;
-        let source = self.scenario_directory.canonicalize().map_err(no_folder)?;
+        let (directory, files) = self.directories().of_machine(&self.node).map_err(no_folder)?;
+        let source = Path::new(&self.context.plan.folder).canonicalize().map_err(no_folder)?;
+        let files = match self.role {
+            Role::Server { has_kind: true } => files,
+            _ => MachineFiles { unlisted: own_files(&source), source: Some(source), ..files },
+        };
         let (command, environment) = self.current_version()?;
         let mut program = retrial_kernel::Program {
             file: command.first().map(PathBuf::from).unwrap_or_default(),
             arguments: command.iter().skip(1).cloned().collect(),
             environment,
             directory,
-            files: MachineFiles { unlisted: own_files(&source), source: Some(source), ..files },
+            files,
             host: self.node.to_string(),
-            disk: self.machines.mounted_disk(&self.node),
+            disk: self.context.machines.mounted_disk(&self.node),
         };
         if real_time::starts_container(&program.file, &program.arguments) {
-            if !self.in_real_time {
+            if !self.context.plan.run.real_time {
                 return Err("a container runs only in real time: add --real-time".into());
             }
             program.copy_source().map_err(no_folder)?;
-        } else if self.in_real_time || retrial_kernel::missing_namespaces().is_some() {
+        } else if self.context.plan.run.real_time || retrial_kernel::missing_namespaces().is_some()
+        {
             use_host_paths(&mut program).map_err(no_folder)?;
         }
         Ok(program)
     }
 
-    async fn run(self: Arc<Self>, env: Env, start: u32) -> Exit {
+    /// Runs the program once. `start` is the start count of its machine.
+    pub(crate) async fn run(self: Arc<Self>, env: Env, start: u32) -> Exit {
         let program = match self.prepare() {
             Ok(program) => program,
             Err(why) => return self.on_exit(&Termination::Failed(why), ""),
         };
-        let names = self.machines.names().into_iter().map(|name| name.to_string());
-        let mut names = Hosts::new(names);
-        for (alias, broker) in &self.aliases {
-            names.add_alias(alias.clone(), broker.clone());
-        }
-        let names = Arc::new(names);
-        let shutdown_signal = Box::pin(self.machines.shutdown_signal(&self.node));
-        let world = self.machines.world.clone();
-        let mut wire = Wire::new(Arc::clone(&self.node), Arc::clone(&self.written), move || {
-            Duration::from_nanos(world.now().as_nanos())
-        });
-        wire.expect_group(self.group.clone(), self.effects.is_some());
+        let names = Arc::new(self.hosts());
+        let shutdown_signal = Box::pin(self.context.machines.shutdown_signal(&self.node));
+        let world = self.context.machines.world.clone();
+        let mut wire =
+            Wire::new(Arc::clone(&self.node), Arc::clone(&self.context.written), move || {
+                Duration::from_nanos(world.now().as_nanos())
+            });
+        let group =
+            if let Role::Member(group) = &self.role { Some(Arc::clone(group)) } else { None };
+        wire.expect_group(group, self.effects.is_some());
         wire.expect_unique_records(self.has_unique_records);
         let streams = Streams {
             wire,
@@ -267,14 +235,23 @@ impl RealProgram {
             start,
             streams: Lock::new(streams),
         });
-        self.watches.add(&self.node, Arc::clone(&watch));
+        self.context.watches.add(&self.node, Arc::clone(&watch));
         let observer = Arc::clone(&watch) as Arc<dyn Observer>;
-        let observer =
-            self.probes.attach(&self.node, &self.brokers, &self.machines.world, observer);
-        let ending = if self.in_real_time {
-            real_time::run(&env, &program, &self.brokers, observer, shutdown_signal, |handle| {
-                self.machines.set_process(&self.node, handle)
-            })
+        let observer = self.context.probes.attach(
+            &self.node,
+            &self.context.brokers,
+            &self.context.machines.world,
+            observer,
+        );
+        let ending = if self.context.plan.run.real_time {
+            real_time::run(
+                &env,
+                &program,
+                &self.context.brokers,
+                observer,
+                shutdown_signal,
+                |handle| self.context.machines.set_process(&self.node, handle),
+            )
             .await
         } else {
             retrial_kernel::run(&env, &program, names, observer, shutdown_signal).await
@@ -285,7 +262,7 @@ impl RealProgram {
     }
 
     fn record(&self, cause: Option<EventId>, kind: impl Into<EventKind>) -> EventId {
-        self.machines.record_of_program(&self.node, cause, kind)
+        self.context.machines.record_of_program(&self.node, cause, kind)
     }
 
     /// Sets the delay before the program restarts after a failure, if the plan enables restarts.
@@ -295,23 +272,12 @@ impl RealProgram {
         *failures += 1;
         let factor = 2_u32.saturating_pow(failures.saturating_sub(CRASH_LOOP_FAILURES));
         let slower = time.saturating_mul(factor).min(MAX_RESTART_DELAY);
-        self.machines.set_restart_delay(&self.node, time.max(slower));
+        self.context.machines.set_restart_delay(&self.node, time.max(slower));
     }
 
     /// Records how the program ended, with the tail of its stderr.
     fn on_exit(&self, ending: &Termination, stderr: &str) -> Exit {
-        let failed = match ending {
-            Termination::ShutDown | Termination::Exited(0) => None,
-            Termination::Exited(code) => Some(format!("the program ended with exit code {code}")),
-            Termination::Killed(signal) => {
-                Some(format!("the program was ended by signal {signal}"))
-            }
-            Termination::Failed(why) => Some(why.clone()),
-        };
-        if let Some(mut message) = failed {
-            if !stderr.is_empty() {
-                message = format!("{message}: {stderr}");
-            }
+        if let Some(message) = failure(ending, stderr) {
             self.record(
                 None,
                 ClientEvent::Error { name: PROGRAM_FAILED.into(), message: message.into() },
@@ -319,13 +285,11 @@ impl RealProgram {
             self.plan_restart();
             return Exit::Died;
         }
-        self.record(
-            None,
-            match self.group {
-                Some(_) => EventKind::Program(ProgramEvent::ConsumerClosed),
-                None => EventKind::Program(ProgramEvent::ProducerDone { abandoned: 0 }),
-            },
-        );
+        match self.role {
+            Role::Member(_) => _ = self.record(None, ProgramEvent::ConsumerClosed),
+            Role::Producer => _ = self.record(None, ProgramEvent::ProducerDone { abandoned: 0 }),
+            Role::Server { .. } => {}
+        }
         Exit::Graceful
     }
 }
@@ -354,7 +318,7 @@ impl ProgramObservers {
             for (_, rest) in rests {
                 watch.track(None, |tracker, _| tracker.on_unterminated_line(&rest));
             }
-            groups.extend(watch.real.effects.as_ref().map(|effects| (&watch.real.group, effects)));
+            groups.extend(watch.real.effects.as_ref().map(|effects| (&watch.real.role, effects)));
         }
         groups.values().for_each(|effects| effects.finish());
     }
@@ -381,11 +345,11 @@ struct Streams {
     calls: SortedMap<u64, Call>,
 }
 
-/// A connection to a service.
+/// A connection to a service or server.
 struct Call {
     service: NodeName,
-    /// True from the first byte of a request until the first byte of its response.
-    waits: bool,
+    /// The time of the last byte of a request, until the first byte of its response.
+    waits_since: Option<Instant>,
 }
 
 impl ProgramObserver {
@@ -414,7 +378,7 @@ impl ProgramObserver {
                 }
                 _ => None,
             };
-            self.real.machines.record_of_client(&self.real.node, &client, kind);
+            self.real.context.machines.record_of_client(&self.real.node, &client, kind);
             if let Some(((record, it), topic)) = sent {
                 self.track(None, |tracker, by| {
                     tracker.on_send(by, record, &topic, &it.key, &it.value)
@@ -433,8 +397,21 @@ impl ProgramObserver {
         act: impl FnOnce(&mut Tracker, &Process) -> Vec<ProgramEvent>,
     ) -> Option<EventId> {
         let effects = self.real.effects.as_ref()?;
-        let by = Process { machine: self.real.node.clone(), start: self.start };
-        let events = effects.track(|tracker| act(tracker, &by));
+        let events = effects.track(|tracker| act(tracker, &self.process()));
+        self.record_effects(cause, events)
+    }
+
+    /// Returns the run that it observes.
+    pub(super) fn process(&self) -> Process {
+        Process { machine: self.real.node.clone(), start: self.start }
+    }
+
+    /// Records events of the group's effect tracker, and returns the last.
+    pub(super) fn record_effects(
+        &self,
+        cause: Option<EventId>,
+        events: Vec<ProgramEvent>,
+    ) -> Option<EventId> {
         for event in &events {
             if let ProgramEvent::Processed { partition, offset, .. }
             | ProgramEvent::Forwarded { of: Delivery { partition, offset, .. }, .. } = event
@@ -442,7 +419,7 @@ impl ProgramObserver {
                 self.streams().wire.on_processed(partition, *offset);
             }
         }
-        effects.record(&by, cause, events)
+        self.real.effects.as_ref()?.record(&self.process(), cause, events)
     }
 
     fn record_no_response(&self, service: &NodeName) {
@@ -473,7 +450,7 @@ impl ProgramObserver {
 
 impl Observer for ProgramObserver {
     fn is_alive(&self) -> bool {
-        self.real.machines.runs(&self.real.node, self.start)
+        self.real.context.machines.runs(&self.real.node, self.start)
     }
 
     fn on_output(&self, by: Writer, output: Output, bytes: &[u8]) {
@@ -487,9 +464,10 @@ impl Observer for ProgramObserver {
 
     fn on_connect(&self, connection: u64, to: &Address) {
         *self.real.failures.lock() = 0;
-        let service = self.real.services.iter().find(|service| ***service == *to.host);
-        if let Some(service) = service.cloned() {
-            self.streams().calls.insert(connection, Call { service, waits: false });
+        let Plan { services, servers, .. } = &*self.real.context.plan;
+        if services.contains_key(&to.host) || servers.contains_key(&to.host) {
+            let call = Call { service: to.host.as_str().into(), waits_since: None };
+            self.streams().calls.insert(connection, call);
         } else {
             self.streams().wire.on_connect(connection, to);
         }
@@ -498,7 +476,7 @@ impl Observer for ProgramObserver {
     fn on_send(&self, connection: u64, bytes: &[u8]) {
         let mut streams = self.streams();
         if let Some(call) = streams.calls.get_mut(&connection) {
-            call.waits = true;
+            call.waits_since = Some(self.real.context.machines.world.now());
             return;
         }
         let kinds = streams.wire.on_send(connection, bytes);
@@ -510,8 +488,8 @@ impl Observer for ProgramObserver {
         let mut streams = self.streams();
         if let Some(call) = streams.calls.get_mut(&connection) {
             // An empty read means that the peer closed the connection.
-            let awaited_service = (call.waits && bytes.is_empty()).then(|| call.service.clone());
-            call.waits = false;
+            let is_awaited = call.waits_since.take().is_some() && bytes.is_empty();
+            let awaited_service = is_awaited.then(|| call.service.clone());
             drop(streams);
             if let Some(service) = awaited_service {
                 self.record_no_response(&service);
@@ -531,7 +509,11 @@ impl Observer for ProgramObserver {
             return self.record_all(kinds);
         };
         drop(streams);
-        if call.waits {
+        let Context { plan, machines, .. } = &*self.real.context;
+        let is_farewell = |sent| {
+            plan.servers.contains_key(&*call.service) && machines.world.now() < sent + FAREWELL
+        };
+        if call.waits_since.is_some_and(|sent| !is_farewell(sent)) {
             self.record_no_response(&call.service);
         }
     }
@@ -545,15 +527,19 @@ impl Observer for ProgramObserver {
     }
 
     fn traces(&self) -> bool {
-        self.real.machines.recorder.with_system_log(|_| ()).is_some()
+        self.real.context.machines.recorder.with_system_log(|_| ()).is_some()
     }
 
     fn on_system_call(&self, line: &str) {
-        self.real.machines.recorder.with_system_log(|log| log.add_call(&self.real.node, line));
+        self.real
+            .context
+            .machines
+            .recorder
+            .with_system_log(|log| log.add_call(&self.real.node, line));
     }
 
     fn on_load(&self, path: &str, hash: u64) {
-        self.real.machines.recorder.with_system_log(|log| log.add_file(path, hash));
+        self.real.context.machines.recorder.with_system_log(|log| log.add_file(path, hash));
     }
 
     fn on_escape(&self, how: &str) {

@@ -3,6 +3,7 @@
 //! `retrial_kernel` runs a program in virtual time. `retrial_wire` turns its Kafka traffic into client events, and
 //! `retrial_effects` infers from its output which records it has processed.
 
+mod command;
 mod directories;
 mod disk;
 mod effects;
@@ -11,8 +12,11 @@ mod machine;
 mod own_files;
 mod printed;
 mod probe;
+mod set;
 
+pub use command::run_command;
 pub use directories::TrialDirectories;
-pub use machine::{ProgramObservers, add_programs};
+pub use machine::{ProgramObservers, RealProgram};
 pub use printed::{Lines, StderrTail};
 pub use probe::{Probe, Probes, Target, TimedWait};
+pub use set::{Programs, RowsEffect};

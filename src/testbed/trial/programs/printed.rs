@@ -5,7 +5,7 @@ use std::{
     fmt,
 };
 
-use retrial_kernel::{Output, Writer};
+use retrial_kernel::{Output, Termination, Writer};
 
 use super::java::is_echo_of_options;
 
@@ -15,6 +15,17 @@ const MAX_LINE_CHARS: usize = 2_000;
 /// Truncates a line to [`MAX_LINE_CHARS`] characters.
 pub fn shortened(line: &str) -> &str {
     line.char_indices().nth(MAX_LINE_CHARS).map_or(line, |(end, _)| &line[..end])
+}
+
+/// Describes how a program failed, with the tail of its stderr; `None` if it did not.
+pub fn failure(ending: &Termination, stderr: &str) -> Option<String> {
+    let how = match ending {
+        Termination::ShutDown | Termination::Exited(0) => return None,
+        Termination::Exited(code) => format!("the program ended with exit code {code}"),
+        Termination::Killed(signal) => format!("the program was ended by signal {signal}"),
+        Termination::Failed(why) => why.clone(),
+    };
+    Some(if stderr.is_empty() { how } else { format!("{how}: {stderr}") })
 }
 
 /// The unterminated lines of a program's threads.

@@ -20,7 +20,8 @@ use super::{
 };
 use crate::apache::{Apache, add_apache_kafka};
 use crate::cluster::{Machines, Placement, Status, add_brokers, bootstrap, contents, transactions};
-use crate::programs::{Probes, ProgramObservers, TrialDirectories, add_programs};
+use crate::programs::{Probes, ProgramObservers, Programs, TrialDirectories};
+use crate::servers::{Inspector, Launch, Servers, SetupError};
 use crate::workload::{
     Actors, Auditor, FinalState, Progress, add_clients, audit_program, is_harmless,
 };
@@ -36,6 +37,9 @@ const CLUSTER_HEALS_WITHIN: Duration = Duration::from_secs(120);
 
 /// How long a real program waits for a new cluster before its first start. A step may keep a broker away for longer.
 const CLUSTER_STARTS_WITHIN: Duration = Duration::from_secs(10);
+
+/// How long clients wait for a server at its first start.
+const SERVER_STARTS_WITHIN: Duration = Duration::from_secs(120);
 
 /// The timeout for reading everything back from the healed, quiescent cluster.
 const READ_BACK_LIMIT: Duration = Duration::from_secs(120);
@@ -85,19 +89,27 @@ struct Driver {
     auditor: Arc<Auditor>,
     placement: Placement,
     watches: ProgramObservers,
+    servers: Servers,
+    inspector: Inspector,
     trial: NodeName,
     /// Present if the nodes are those of Apache Kafka.
     apache: Option<Arc<Apache>>,
 }
 
-pub(super) async fn drive(world: World, plan: Arc<Plan>, seed: u64, recorder: Recorder) -> Driven {
-    let drive = match Driver::set_up(world, plan, seed, recorder.clone()) {
+pub(super) async fn drive(
+    world: World,
+    plan: Arc<Plan>,
+    seed: u64,
+    servers: Result<Vec<Launch>, SetupError>,
+    recorder: Recorder,
+) -> Driven {
+    let drive = servers.and_then(|it| Driver::set_up(world, plan, seed, it, recorder.clone()));
+    let drive = match drive {
         Ok(drive) => drive,
-        Err(what) => {
-            let client: NodeName = "trial".into();
+        Err((client, what)) => {
             let event =
                 TrialEvent::SetupFailed { client: client.clone(), what: what.as_str().into() };
-            recorder.record(0, &client, None, event);
+            recorder.record(0, &"trial".into(), None, event);
             let end =
                 TrialEnd::SetupFailed { client: client.to_string(), what, output: Vec::new() };
             return Driven { aborted: Some(end), ..Driven::default() };
@@ -132,8 +144,11 @@ impl Driver {
         world: World,
         plan: Arc<Plan>,
         seed: u64,
+        servers: Vec<Launch>,
         recorder: Recorder,
-    ) -> Result<Driver, String> {
+    ) -> Result<Driver, SetupError> {
+        let trial: NodeName = "trial".into();
+        let of_trial = |what| (trial.clone(), what);
         let machines = Machines::new(world.clone(), recorder.clone());
         let (actors, operations) = Actors::new(&plan);
         let actors = Arc::new(actors);
@@ -143,10 +158,15 @@ impl Driver {
         add_services(&plan, &machines, &watches);
         let needs_directories = plan.has_programs() || plan.run.apache_kafka.is_some();
         let directories = needs_directories.then(|| TrialDirectories::new(&plan, seed)).transpose();
-        let directories = directories?.map(Arc::new);
+        let directories = directories.map_err(of_trial)?.map(Arc::new);
         let probes = Probes::default();
-        let written =
-            add_programs(&plan, directories.as_ref(), &machines, &watches, &probes, &addresses)?;
+        let programs =
+            Programs::add(&plan, directories.as_ref(), &machines, &watches, &probes, &addresses);
+        let programs = programs.map_err(of_trial)?;
+        let servers = Servers::add(servers, &plan, &programs, &machines).map_err(of_trial)?;
+        let written = programs.written();
+        let inspector =
+            Inspector { servers: servers.clone(), programs, machines: machines.clone() };
         let progress = Arc::new(recorder.with(|history| {
             Progress::new(Arc::clone(&plan), &history.setup, probes, Arc::clone(&written))
         }));
@@ -160,12 +180,12 @@ impl Driver {
         ));
         recorder.watch(Arc::clone(&progress) as _);
         recorder.watch(Arc::clone(&nemesis) as _);
-        let trial: NodeName = "trial".into();
         let apache = match plan.run.apache_kafka.as_deref().zip(directories.as_ref()) {
             Some((release, directories)) => {
                 let config = broker_config(&plan);
                 let apache =
-                    add_apache_kafka(&plan, release, config, &machines, &placement, directories)?;
+                    add_apache_kafka(&plan, release, config, &machines, &placement, directories)
+                        .map_err(of_trial)?;
                 Some(Arc::new(apache))
             }
             None => {
@@ -190,6 +210,8 @@ impl Driver {
             auditor,
             placement,
             watches,
+            servers,
+            inspector,
             trial,
             apache,
         })
@@ -207,10 +229,11 @@ impl Driver {
             self.machines.start(&node, None);
         }
         self.machines.start(&self.trial, None);
-        for service in self.plan.services.keys() {
-            self.machines.start(&service.as_str().into(), None);
+        for name in self.plan.services.keys().chain(self.plan.servers.keys()) {
+            self.machines.start(&name.as_str().into(), None);
         }
         self.await_topics().await.map_err(|what| TrialEnd::NoProgress { what })?;
+        self.await_servers().await?;
         self.start_actors();
         let loaded = self.load(self.world.now() + limit).await?;
         self.record_stall(&loaded);
@@ -231,7 +254,9 @@ impl Driver {
             })?;
             // A fault may have delayed effects that appear only now: a session expires, or a follower leaves the ISR.
             if self.unhealed(heals_by).is_none() {
+                let states = self.inspect(&findings).await?;
                 self.record_findings(findings);
+                states.into_iter().for_each(|state| self.record(state));
                 return Ok(());
             }
         }
@@ -256,6 +281,41 @@ impl Driver {
             })
         });
         Err(format!("Apache Kafka does not have the plan's topics{}", ended.unwrap_or_default()))
+    }
+
+    /// Waits until all servers accept connections, unless a fault keeps one from it.
+    async fn await_servers(&self) -> Ended<()> {
+        let deadline = self.world.now() + SERVER_STARTS_WITHIN;
+        while self.servers.unready().is_some() && self.world.now() < deadline {
+            self.check_servers(false)?;
+            if self.progress.has_faults()
+                && self.world.now() >= Instant::default() + CLUSTER_STARTS_WITHIN
+            {
+                break;
+            }
+            self.world.sleep(POLL_INTERVAL).await;
+        }
+        self.check_servers(!self.progress.has_faults())
+    }
+
+    /// Ends the trial if a server is misconfigured. `is_final` is true once all should have been ready.
+    fn check_servers(&self, is_final: bool) -> Ended<()> {
+        self.servers.setup_error(is_final).map_or(Ok(()), |error| Err(self.fail_setup(error)))
+    }
+
+    /// Observes the rows of servers for the last time, and returns the states that expectations are about.
+    async fn inspect(&self, findings: &FinalState) -> Ended<Vec<FinalEvent>> {
+        if let Some(error) = self.servers.finish().await {
+            return Err(self.fail_setup(error));
+        }
+        let mut states = Vec::new();
+        for (expectation, state) in self.plan.final_states() {
+            let result = self.inspector.read(expectation, state).await;
+            let result = result.unwrap_or_else(|| findings.state_of(&state.of));
+            let result = result.map(Into::into).map_err(Into::into);
+            states.push(FinalEvent::State { expectation, is_reference: false, result });
+        }
+        Ok(states)
     }
 
     fn record(&self, event: impl Into<EventKind>) {
@@ -320,12 +380,15 @@ impl Driver {
 
     /// Ends the trial if a real program is misconfigured. `is_final` is true once the trial has stopped waiting for it.
     fn check_setup(&self, is_final: bool) -> Ended<()> {
-        let Some((client, what)) = self.progress.setup_error(&self.machines, is_final) else {
-            return Ok(());
-        };
+        self.check_servers(false)?;
+        let error = self.progress.setup_error(&self.machines, is_final);
+        error.map_or(Ok(()), |error| Err(self.fail_setup(error)))
+    }
+
+    fn fail_setup(&self, (client, what): SetupError) -> TrialEnd {
         self.record(TrialEvent::SetupFailed { client: client.clone(), what: what.as_str().into() });
         let output = self.progress.last_output(&client);
-        Err(TrialEnd::SetupFailed { client: client.to_string(), what, output })
+        TrialEnd::SetupFailed { client: client.to_string(), what, output }
     }
 
     /// Decides whether the phase ends although `open` is still pending; `None` if it continues.
@@ -439,7 +502,8 @@ impl Driver {
 
     /// Describes what in the cluster has not healed yet; `None` after the deadline.
     fn unhealed(&self, heals_by: Instant) -> Option<String> {
-        self.progress.unhealed().filter(|_| self.world.now() < heals_by)
+        let server = || self.servers.unready().map(|name| format!("{name} accepts no connections"));
+        self.progress.unhealed().or_else(server).filter(|_| self.world.now() < heals_by)
     }
 
     async fn read_back(&self) -> Result<FinalState, String> {

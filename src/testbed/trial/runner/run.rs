@@ -3,15 +3,15 @@
 use std::{sync::Arc, thread, time::Duration};
 
 use retrial_checker::{BrokenInvariant, CheckResults, Trial, TrialEnd, check_trial};
-use retrial_history::{MachineEvent, Message, NodeName, Recorder};
+use retrial_history::{FinalEvent, MachineEvent, Message, NodeName, Recorder};
 use retrial_model::Model;
-use retrial_plan::Plan;
+use retrial_plan::{Action, Expectation, Plan};
 use retrial_sim::{Crash, Fork, World, WorldOptions};
 use retrial_types::CoveragePoints;
 
 use super::drive::{Driven, drive};
 use super::{chaos::expand, links::link_options, messages::named, setup::setup};
-use crate::real_time;
+use crate::{real_time, servers::Servers, workload::is_harmless};
 
 /// Enough stack for deeply nested futures, and for histories in a debug build.
 const STACK_BYTES: usize = 16 << 20;
@@ -88,8 +88,11 @@ fn run_here(
     // A broker rejects timestamps in the future, so its clock must agree with that of real processes.
     let began = plan.run.real_time.then(real_time::wall_time);
     let options = WorldOptions { link: link_options(plan), start_time: began, ..options };
+    let servers = Servers::prepare(plan);
     let (result, coverage) = CoveragePoints::during(|| {
-        World::run(seed, options, |world| drive(world, Arc::clone(plan), seed, recorder.clone()))
+        World::run(seed, options, |world| {
+            drive(world, Arc::clone(plan), seed, servers, recorder.clone())
+        })
     });
     let (driven, crash) = match result {
         Ok(driven) => (driven, None),
@@ -100,6 +103,9 @@ fn run_here(
         let at = recorder.with(|history| history.events.last().map_or(0, |event| event.at));
         let message = crash.to_string().into();
         recorder.record(at, &node, None, MachineEvent::Crashed { message });
+    }
+    if crash.is_none() && driven.aborted.is_none() {
+        record_references(plan, seed, &recorder);
     }
     let mut history = recorder.finish();
     driven.written.describe(&mut history.setup);
@@ -121,6 +127,41 @@ fn run_here(
         reached,
     };
     (trial, named(&driven.kept))
+}
+
+/// Runs the trial without its faults if an expectation refers to that, and records its final states.
+fn record_references(plan: &Plan, seed: u64, recorder: &Recorder) {
+    let states = || plan.final_states().filter(|(_, state)| state.same_as_without_faults);
+    if states().next().is_none() {
+        return;
+    }
+    let reference = run_trial(&Arc::new(without_faults(plan)), None, seed);
+    let model = Model::of(&reference.history);
+    let at = recorder.with(|history| history.events.last().map_or(0, |event| event.at));
+    for (expectation, _) in states() {
+        let result = model.inspected(expectation, false).map(Into::into).map_err(Into::into);
+        let state = FinalEvent::State { expectation, is_reference: true, result };
+        recorder.record(at, &"trial".into(), None, state);
+    }
+}
+
+/// Returns the plan with a perfect network and perfect services. Steps that disturb something still fire, since others
+/// may wait for them, but do nothing.
+fn without_faults(plan: &Plan) -> Plan {
+    let mut calm = plan.clone();
+    calm.network.loss = 0.0;
+    for service in calm.services.values_mut() {
+        (service.fails, service.loses_responses) = (0.0, 0.0);
+    }
+    for step in calm.steps.iter_mut().filter(|step| !is_harmless(&step.action)) {
+        step.action = Action::Note;
+    }
+    for expectation in &mut calm.expectations {
+        if let Expectation::State(state) = expectation {
+            state.same_as_without_faults = false;
+        }
+    }
+    calm
 }
 
 fn end(

@@ -39,6 +39,7 @@ pub(super) fn setup(plan: &Plan) -> Setup {
         skips_verification: !broker.transactions.partition_verification,
         producer_id_expiration: broker.producer_id_expiration,
         programs: programs.map(|(name, _)| name.as_str().into()).collect(),
+        servers: plan.servers.keys().map(|name| name.as_str().into()).collect(),
         historical_bugs: plan
             .historical_bugs
             .changed()
@@ -203,7 +204,9 @@ fn reconfigures(step: &Step, group: &GroupPlan) -> bool {
 fn effect(plan: &GroupPlan) -> EffectKind {
     match plan.effect.iter().find(|effect| !effect.is_alternative).map(|effect| &effect.observable)
     {
-        Some(Observable::Line(_) | Observable::Call(_)) => EffectKind::Append,
+        Some(Observable::Line(_) | Observable::Call(_) | Observable::Rows { .. }) => {
+            EffectKind::Append
+        }
         Some(Observable::Topic(_)) => EffectKind::Produce,
         None if plan.is_program() => EffectKind::None,
         None => plan.app.effect,

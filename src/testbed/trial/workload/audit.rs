@@ -2,8 +2,9 @@
 //!
 //! It uses the same client library and network as the applications, on a machine of its own.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
+use bytes::Bytes;
 use retrial_client::{Admin, AdminConfig, ClientError, Consumer};
 use retrial_config::{ConsumerConfig, IsolationLevel};
 use retrial_env::{Address, Env, Lock};
@@ -30,6 +31,29 @@ pub(crate) struct FinalState {
     pub leaderless: Vec<TopicPartition>,
     /// Committed offsets by group.
     pub committed: SortedMap<String, SortedMap<TopicPartition, Option<Offset>>>,
+    /// The last committed value of each key, in the topics whose state an expectation is about.
+    values: SortedMap<String, BTreeMap<Bytes, Bytes>>,
+}
+
+impl FinalState {
+    /// Returns a line `key|value` for each key of the topic.
+    ///
+    /// # Errors
+    /// Fails if not all of its partitions could be read.
+    pub(crate) fn state_of(&self, topic: &str) -> Result<String, String> {
+        if let Some(partition) = self.leaderless.iter().find(|it| it.topic.as_str() == topic) {
+            return Err(format!("{partition} has no leader"));
+        }
+        let text = |bytes: &Bytes| match str::from_utf8(bytes) {
+            Ok(text) if !text.contains(char::is_control) => text.to_owned(),
+            _ => bytes.escape_ascii().to_string(),
+        };
+        let values = self.values.get(topic).ok_or_else(|| format!("{topic} does not exist"))?;
+        if values.contains_key(&[][..]) {
+            return Err(format!("{topic} has records without a key. Inspect it with a `command`"));
+        }
+        Ok(values.iter().map(|(key, value)| format!("{}|{}\n", text(key), text(value))).collect())
+    }
 }
 
 /// A handle through which the driver requests the final read-back and awaits its result.
@@ -102,6 +126,48 @@ impl Auditor {
         Ok(partitions)
     }
 
+    /// Reads the committed records of the topics whose state an expectation is about.
+    async fn latest_values(
+        &self,
+        env: &Env,
+        all: &[TopicPartition],
+    ) -> Result<SortedMap<String, BTreeMap<Bytes, Bytes>>, ClientError> {
+        let mut partitions = all.to_vec();
+        partitions.retain(|partition| {
+            let mut states = self.plan.final_states();
+            states.any(|(_, it)| it.command.is_none() && it.of == partition.topic.as_str())
+        });
+        let mut values: SortedMap<_, _> =
+            partitions.iter().map(|it| (it.topic.to_string(), BTreeMap::new())).collect();
+        if partitions.is_empty() {
+            return Ok(values);
+        }
+        let mut consumer = self.committed_reader(env, "audit-values")?;
+        let ends = consumer.end_offsets(&partitions).await?;
+        consumer.assign(partitions.iter().cloned()).await?;
+        consumer.seek_to_beginning(&partitions)?;
+        while !reached(&mut consumer, &ends).await? {
+            for (partition, record) in consumer.poll(POLL_TIMEOUT).await?.iter() {
+                let values = values.get_mut(partition.topic.as_str()).expect("assigned");
+                let key = record.key.clone().unwrap_or_default();
+                match record.value.clone() {
+                    Some(value) => values.insert(key, value),
+                    None => values.remove(&key),
+                };
+            }
+        }
+        consumer.close(Duration::ZERO).await;
+        Ok(values)
+    }
+
+    fn committed_reader(&self, env: &Env, name: &str) -> Result<Consumer, ClientError> {
+        let config = ConsumerConfig {
+            isolation_level: IsolationLevel::ReadCommitted,
+            ..operator::config(name, None)
+        };
+        Consumer::new(env, &self.bootstrap, config, None)
+    }
+
     async fn audit(&self, env: &Env) -> Result<FinalState, ClientError> {
         let mut findings = FinalState::default();
         let leaderless = self.leaderless.lock().clone();
@@ -141,13 +207,10 @@ impl Auditor {
         }
         consumer.close(Duration::ZERO).await;
         if self.plan.has_transactions() || self.written.has_transactions() {
-            let config = ConsumerConfig {
-                isolation_level: IsolationLevel::ReadCommitted,
-                ..operator::config("audit-stable", None)
-            };
-            let mut consumer = Consumer::new(env, &self.bootstrap, config, None)?;
+            let mut consumer = self.committed_reader(env, "audit-stable")?;
             findings.last_stable = consumer.end_offsets(&partitions).await?;
         }
+        findings.values = self.latest_values(env, &partitions).await?;
         let planned = self.plan.groups.iter();
         let mut groups: Vec<_> =
             planned.map(|(name, group)| (name.clone(), self.plan.topics_of(group))).collect();

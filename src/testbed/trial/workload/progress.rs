@@ -245,6 +245,11 @@ impl Progress {
         members.find(|member| joins && machines.is_up(member) && account.is_outside(name, member))
     }
 
+    /// True if a step has injected a fault.
+    pub(crate) fn has_faults(&self) -> bool {
+        self.account.lock().first_fault.is_some()
+    }
+
     /// True if the plan's brokers are serving and its topics exist.
     pub(crate) fn has_cluster(&self) -> bool {
         self.with_timelines(|Timelines { brokers, partitions, .. }| {

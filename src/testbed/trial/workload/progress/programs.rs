@@ -80,12 +80,16 @@ impl Progress {
         Some(format!("{client} has not committed all of {partition}"))
     }
 
-    /// Returns a simulated service that has not responded to a call of the program.
+    /// Returns a simulated service or a known kind of server that has not responded to a request of the program. Other
+    /// servers may have requests without a response.
     fn called_service(&self, node: &NodeName) -> Option<String> {
         self.probes.with(node, |probe| {
             let mut hosts = probe.open_requests().map(|(to, _)| &to.host);
-            let services = &self.plan.services;
-            hosts.find(|host| services.get(*host).is_some_and(|it| it.real.is_none())).cloned()
+            let responds = |host: &&String| {
+                self.plan.services.get(*host).is_some_and(|it| it.real.is_none())
+                    || self.plan.servers.get(*host).is_some_and(|it| it.kind.is_some())
+            };
+            hosts.find(responds).cloned()
         })
     }
 
@@ -238,9 +242,11 @@ impl Progress {
             // Brokers do not respond to a producer with acks=0.
             let has_sent_all =
                 program.group.is_none() && program.has_sent && process.sends.is_empty();
-            let mut requests = probe
-                .open_requests()
-                .filter(|(to, _)| !has_sent_all || self.plan.services.contains_key(&to.host));
+            let mut requests = probe.open_requests().filter(|(to, _)| {
+                !has_sent_all
+                    || self.plan.services.contains_key(&to.host)
+                    || self.plan.servers.contains_key(&to.host)
+            });
             if let Some((to, since)) = requests.find(|(_, since)| now >= *since + timeout / 2) {
                 return Some(format!(
                     "it has waited for a response from {} since {since}",

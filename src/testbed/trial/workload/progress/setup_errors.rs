@@ -71,7 +71,8 @@ impl Progress {
     /// Returns the last lines that a real program printed.
     pub(crate) fn last_output(&self, node: &str) -> Vec<String> {
         let account = self.account.lock();
-        let lines = account.work.programs.get(node).into_iter().flat_map(|it| &it.output);
+        let of_client = account.work.programs.get(node).map(|it| &it.output);
+        let lines = of_client.or(account.work.servers.get(node)).into_iter().flatten();
         lines.map(ToString::to_string).collect()
     }
 }
@@ -268,8 +269,8 @@ impl Suspect<'_> {
         let host = &suspects.max_by_key(|it| (message.contains(&it.host), it.since))?.host;
         Some(format!(
             "it failed after it looked up the host `{host}`, which does not exist in the trial: {message}. Add \
-             `[services.{}]` to the scenario, or give the program another address through `env`",
-            toml_key(host)
+             `[services.{key}]` or `[servers.{key}]` to the scenario, or give the program another address through `env`",
+            key = toml_key(host)
         ))
     }
 
@@ -336,6 +337,7 @@ fn expects_failure(plan: &Plan) -> bool {
     let is_expected = plan.expectations.iter().any(|expectation| match expectation {
         Expectation::Guarantee { causes, .. } => causes.contains(&Cause::ProgramFailed),
         Expectation::Fact { name, .. } => name.as_deref() == Some(PROGRAM_FAILED),
+        Expectation::State(_) => false,
     });
     let mut triggers = plan.steps.iter().map(|step| &step.trigger);
     let producers = plan.producers.values().map(|producer| &producer.start);

@@ -29,6 +29,8 @@ pub(super) type Place = (TopicPartition, Offset, Option<RecordId>);
 pub(super) struct Work {
     pub programs: BTreeMap<NodeName, Program>,
     pub groups: BTreeMap<Arc<str>, GroupWork>,
+    /// The last lines of each server.
+    pub servers: BTreeMap<NodeName, VecDeque<Arc<str>>>,
     /// When a program last made progress.
     pub last_progress: Instant,
 }
@@ -91,13 +93,21 @@ pub(super) struct Process {
     has_progressed: bool,
 }
 
+fn keep_line(output: &mut VecDeque<Arc<str>>, line: &Arc<str>) {
+    if output.len() == LAST_LINES {
+        output.pop_front();
+    }
+    output.push_back(line.clone());
+}
+
 fn place(of: &Delivery) -> Place {
     (of.partition.clone(), of.offset, of.record.clone())
 }
 
 impl Work {
     pub(super) fn new(plan: &Plan, setup: &Setup) -> Self {
-        let mut work = Work::default();
+        let servers = setup.servers.iter().map(|name| (name.clone(), VecDeque::new()));
+        let mut work = Work { servers: servers.collect(), ..Work::default() };
         for (name, _) in plan.producers.iter().filter(|(_, plan)| plan.is_program()) {
             work.programs.insert(name.as_str().into(), Program::default());
         }
@@ -113,6 +123,11 @@ impl Work {
     }
 
     pub(super) fn apply(&mut self, event: &Event) {
+        if let Some(ProgramEvent::Printed { line }) = event.kind.program()
+            && let Some(output) = self.servers.get_mut(&event.node)
+        {
+            keep_line(output, line);
+        }
         if self.programs.is_empty() {
             return;
         }
@@ -230,12 +245,7 @@ impl Program {
             (ProgramEvent::ConsumerClosed | ProgramEvent::ProducerDone { .. }, _) => {
                 process.has_exited = true;
             }
-            (ProgramEvent::Printed { line }, _) => {
-                if self.output.len() == LAST_LINES {
-                    self.output.pop_front();
-                }
-                self.output.push_back(line.clone());
-            }
+            (ProgramEvent::Printed { line }, _) => keep_line(&mut self.output, line),
             _ => {}
         }
         false

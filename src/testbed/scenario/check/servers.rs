@@ -1,0 +1,87 @@
+//! Checks servers, and the queries that are sent to them.
+
+use retrial_plan::{Plan, RealServer, ServerKind, ServerPlan, Subject};
+
+use super::{cursor::Cursor, programs, references::References};
+use crate::problem::{Findings, Place};
+
+/// The settings that Retrial chooses itself, because it connects to the server.
+const RESERVED: [&str; 4] = ["port", "listen_addresses", "data_directory", "bind"];
+
+pub(super) fn server(name: &str, plan: &Plan, at: Cursor<'_>, found: &mut Findings) {
+    let server = &plan.servers[name];
+    if plan.run.real_time {
+        let help = format!("start it yourself, and write [services.{name}] with `real`");
+        found.add(at.header, "a server runs only in virtual time").help(help);
+    }
+    match (server.kind, &server.program) {
+        (None, None) => {
+            found
+                .add(at.header, "a server needs a `kind` or a `program`")
+                .help("write kind = \"postgres\" or kind = \"redis\", or `program` and `port`");
+        }
+        (Some(_), Some(_)) => {
+            found.add(at.entry("program"), "a server has a `kind` or a `program`, not both");
+        }
+        (None, Some(program)) => {
+            programs::command(program, at, found);
+            if server.port.is_none() {
+                found
+                    .add(at.header, "a server with a `program` needs a `port`")
+                    .help("its clients start once that port accepts connections");
+            }
+        }
+        (Some(_), None) => {}
+    }
+    if server.port == Some(0) {
+        found.add(at.value("port"), "`port` cannot be 0: expected a number from 1 to 65535");
+    }
+    for (index, alias) in server.names.iter().enumerate() {
+        if let Err(problem) = RealServer::try_from(alias.clone()) {
+            found.add(at.item("names", index), problem);
+        }
+    }
+    keys_of_kind(server, at, found);
+}
+
+/// Reports the keys that do not apply to this kind of server.
+fn keys_of_kind(server: &ServerPlan, at: Cursor<'_>, found: &mut Findings) {
+    for key in ["init", "user", "database"] {
+        if server.kind != Some(ServerKind::Postgres) && at.table.get(key).is_some() {
+            found.add(at.entry(key), format!("`{key}` applies only to kind = \"postgres\""));
+        }
+    }
+    for (key, name) in [("user", server.user()), ("database", server.database())] {
+        let is_plain = |it: char| it.is_ascii_alphanumeric() || "_-".contains(it);
+        if name.is_empty() || name.len() > 63 || !name.chars().all(is_plain) {
+            found
+                .add(at.value(key), format!("`{name}` is not a valid name"))
+                .help("use 1 to 63 letters, digits, `_` and `-`");
+        }
+    }
+    if server.kind.is_none() && !server.config.is_empty() {
+        found
+            .add(at.entry("config"), "`config` applies only to a server with a `kind`")
+            .help("pass settings in `program` or `env`");
+    }
+    for name in server.config.keys().filter(|name| RESERVED.contains(&name.as_str())) {
+        found
+            .add(at.inner("config").entry(name), format!("Retrial sets `{name}` itself"))
+            .help("the server's own `port` and `names` change its address");
+    }
+}
+
+/// Checks that the name is that of a server which understands SQL.
+pub(super) fn database(
+    name: &str,
+    plan: &Plan,
+    references: References<'_>,
+    place: Place,
+    found: &mut Findings,
+) {
+    references.check(name, place, &[Subject::Server], found);
+    if plan.servers.get(name).is_some_and(|it| it.kind != Some(ServerKind::Postgres)) {
+        let message = format!("a query needs a server of kind \"postgres\", and `{name}` is none");
+        found.add(place, message).help("`command` in an [[expect]] can inspect any server");
+    }
+}

@@ -1,0 +1,196 @@
+//! Installs the real programs of a plan on their machines.
+
+use std::sync::Arc;
+
+use retrial_effects::{Process, RowChange};
+use retrial_env::{Address, Lock};
+use retrial_history::{NodeName, ProgramEvent};
+use retrial_kernel::Hosts;
+use retrial_plan::{Command, Environment, Plan, ServerPlan, Span};
+use retrial_types::SortedMap;
+use retrial_wire::Written;
+
+use super::machine::{Context, ProgramObservers, RealProgram, Role};
+use super::printed::shortened;
+use super::{
+    directories::TrialDirectories, disk::is_disk_at_risk, effects::Effects, probe::Probes,
+};
+use crate::cluster::{Machines, Program};
+
+/// The delay before a server that has failed is restarted.
+const SERVER_RESTART: Span = Span::from_millis(1_000);
+
+/// The real programs of a trial; cheap to clone.
+#[derive(Clone)]
+pub struct Programs {
+    context: Arc<Context>,
+    /// The effects of each group that declares any.
+    effects: SortedMap<String, Arc<Effects>>,
+}
+
+impl Programs {
+    /// Installs every real producer and group member of the plan on its machine, without starting it.
+    ///
+    /// # Errors
+    /// Fails if an effect pattern is invalid, or if the thread-switching agent cannot be built.
+    pub(crate) fn add(
+        plan: &Arc<Plan>,
+        directories: Option<&Arc<TrialDirectories>>,
+        machines: &Machines,
+        watches: &ProgramObservers,
+        probes: &Probes,
+        bootstrap: &[Address],
+    ) -> Result<Self, String> {
+        let context = Arc::new(Context {
+            plan: Arc::clone(plan),
+            brokers: bootstrap.to_vec(),
+            directories: directories.cloned(),
+            written: Arc::default(),
+            watches: watches.clone(),
+            probes: probes.clone(),
+            machines: machines.clone(),
+        });
+        let mut programs = Programs { context, effects: SortedMap::new() };
+        for (name, producer) in &plan.producers {
+            let Some(command) = &producer.program else { continue };
+            programs.install_client(RealProgram {
+                restart_after: producer.app.restart_after,
+                has_unique_records: producer.unique,
+                ..programs.program(name, command, &producer.env)
+            })?;
+        }
+        for (name, group) in &plan.groups {
+            let Some(command) = &group.program else { continue };
+            let effects = Effects::new(plan, group, machines)?.map(Arc::new);
+            for (index, member) in group.members.iter().enumerate() {
+                programs.install_client(RealProgram {
+                    index: index + 1,
+                    role: Role::Member(name.as_str().into()),
+                    effects: effects.clone(),
+                    has_unique_records: group.unique,
+                    restart_after: group.app.restart_after,
+                    ..programs.program(member, command, &group.env)
+                })?;
+            }
+            programs.effects.extend(effects.map(|effects| (name.clone(), effects)));
+        }
+        Ok(programs)
+    }
+
+    /// Returns the registry of the records of all real programs.
+    pub fn written(&self) -> Arc<Written> {
+        Arc::clone(&self.context.written)
+    }
+
+    /// Returns the program of a server, which still has to be installed.
+    pub fn server(&self, name: &str, command: &Command, plan: &ServerPlan) -> Arc<RealProgram> {
+        Arc::new(RealProgram {
+            role: Role::Server { has_kind: plan.kind.is_some() },
+            restart_after: Some(SERVER_RESTART),
+            ..self.program(name, command, &plan.env)
+        })
+    }
+
+    /// Prepares a command to run on this machine as a client would. Also returns the hosts that it can reach.
+    ///
+    /// # Errors
+    /// Fails if the machine's directories cannot be created.
+    pub fn command(
+        &self,
+        node: &str,
+        command: &Command,
+    ) -> Result<(retrial_kernel::Program, Hosts), String> {
+        let real = self.program(node, command, &Environment::new());
+        Ok((real.prepare()?, real.hosts()))
+    }
+
+    /// Returns the effect of a group with this index, which must be a query.
+    pub fn rows_effect(&self, group: &str, index: usize) -> RowsEffect {
+        let members = &self.context.plan.groups[group].members;
+        RowsEffect {
+            context: Arc::clone(&self.context),
+            effects: Arc::clone(&self.effects[group]),
+            members: members.iter().map(|member| member.as_str().into()).collect(),
+            index,
+        }
+    }
+
+    /// Adds the machine of a real program, which runs `program` at each start.
+    ///
+    /// # Errors
+    /// Fails if the thread-switching agent cannot be built.
+    pub(crate) fn install(&self, real: &RealProgram, program: Program) -> Result<(), String> {
+        real.current_version()?;
+        let Context { plan, machines, .. } = &*self.context;
+        machines.add(real.node.clone(), program);
+        if !plan.run.real_time && is_disk_at_risk(plan, &real.node) {
+            machines.mount_disk(&real.node, None);
+        }
+        machines.set_grace_period(&real.node, plan.grace_period(&real.node));
+        Ok(())
+    }
+
+    fn install_client(&self, real: RealProgram) -> Result<(), String> {
+        let real = Arc::new(real);
+        let shared = Arc::clone(&real);
+        self.install(
+            &real,
+            Arc::new(move |env, start| Box::pin(Arc::clone(&shared).run(env, start))),
+        )
+    }
+
+    fn program(&self, node: &str, command: &Command, environment: &Environment) -> RealProgram {
+        RealProgram {
+            context: Arc::clone(&self.context),
+            node: node.into(),
+            command: command.clone(),
+            index: 1,
+            environment: environment.clone(),
+            role: Role::Producer,
+            effects: None,
+            has_unique_records: false,
+            restart_after: None,
+            failures: Lock::new(0),
+        }
+    }
+}
+
+/// An effect of a group that consists of the rows of a query.
+pub struct RowsEffect {
+    context: Arc<Context>,
+    effects: Arc<Effects>,
+    members: Vec<NodeName>,
+    index: usize,
+}
+
+impl RowsEffect {
+    /// Records how the query's result differs from the last. `caller` is about to get a response from `server`, and
+    /// `has_restarted` is true if that has recovered since the last result.
+    pub fn on_rows(&self, rows: Vec<String>, server: &NodeName, caller: &str, has_restarted: bool) {
+        let Context { watches, machines, .. } = &*self.context;
+        let processes = self.members.iter().map(|member| {
+            watches
+                .of(member)
+                .map_or(Process { machine: member.clone(), start: 0 }, |it| it.process())
+        });
+        let members: Vec<_> = processes.collect();
+        let changes = self.effects.track(|it| it.on_rows(self.index, rows, &members, caller));
+        for RowChange { row, is_added, by, events } in changes {
+            let row = shortened(&row).into();
+            let change = match is_added {
+                true => ProgramEvent::RowAdded { row },
+                false => ProgramEvent::RowRemoved { row, is_lost: has_restarted },
+            };
+            let cause = Some(machines.record(server, None, change));
+            match watches.of(&by.machine) {
+                Some(watch) => watch.record_effects(cause, events),
+                None => self.effects.record(&by, cause, events),
+            };
+        }
+    }
+
+    /// Records an event that concerns the whole group, such as an uncertainty.
+    pub fn report(&self, event: ProgramEvent) {
+        self.context.machines.record(&self.members[0], None, event);
+    }
+}

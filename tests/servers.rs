@@ -1,0 +1,91 @@
+//! Real servers on simulated machines: their life cycle, rows as effects, and final states.
+
+use std::{env, fs, path::Path, process::Command};
+
+use crate::clients::environment::python;
+
+/// Runs a scenario of `fixtures/servers` with more arguments, and returns the exit code and the output on one line.
+fn run(scenario: &str, arguments: &[&str], path: &str) -> (i32, String) {
+    let output = Command::new(env!("CARGO_BIN_EXE_retrial"))
+        .args(["run", &format!("{scenario}.scenario.toml")])
+        .args(arguments)
+        .current_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/servers"))
+        .env("PATH", path)
+        .output()
+        .unwrap();
+    let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    (output.status.code().unwrap(), text.split_whitespace().collect::<Vec<_>>().join(" "))
+}
+
+/// Returns the search path with the Python that has the client libraries first.
+fn with_python() -> String {
+    format!("{}:{}", python().parent().unwrap().display(), env::var("PATH").unwrap())
+}
+
+#[track_caller]
+fn assert_ends(code: i32, message: &str, (actual, output): (i32, String)) {
+    assert!(actual == code && output.contains(message), "exit code {actual}: {output}");
+}
+
+#[test]
+fn the_state_of_a_topic_is_the_last_value_of_each_key() {
+    assert_ends(0, "4 of 4 expectations met", run("topic", &[], ""));
+}
+
+#[test]
+fn a_server_that_is_not_installed_is_a_set_up_error() {
+    assert_ends(2, "`apt install redis-server`", run("any", &[], ""));
+}
+
+#[test]
+#[ignore = "needs Python and Redis"]
+fn any_program_can_be_a_server() {
+    let path = with_python();
+    assert_ends(0, "3 of 3 expectations met", run("any", &["--twice"], &path));
+    let with = |change| run("any", &["--variant", "base", "--set", change], &path);
+    assert_ends(2, "does not accept connections on port 81", with("servers.web.port=81"));
+    assert_ends(2, "Bad directive", with("servers.cache.config.colour='red'"));
+}
+
+/// Each variant also counts the rows with a query of its own, or expects exactly the records that are affected.
+#[test]
+#[ignore = "needs Python and PostgreSQL"]
+fn committed_rows_that_still_exist_are_effects() {
+    assert_ends(0, "expectations met", run("rows", &[], &with_python()));
+}
+
+#[test]
+#[ignore = "needs Python and PostgreSQL"]
+fn a_run_with_a_database_does_not_depend_on_the_cache() {
+    let digest = |cache: Option<&Path>| {
+        let output = Command::new(env!("CARGO_BIN_EXE_retrial"))
+            .args(["run", "tests/fixtures/servers/rows.scenario.toml", "--json", "--logs"])
+            .args(["--variant", "a-power-loss-keeps-committed-rows"])
+            .current_dir(env!("CARGO_MANIFEST_DIR"))
+            .env("PATH", with_python())
+            .envs(cache.map(|cache| ("XDG_CACHE_HOME", cache)))
+            .output()
+            .unwrap();
+        let lines = serde_json::Deserializer::from_slice(&output.stdout).into_iter();
+        let mut lines = lines.map(Result::<serde_json::Value, _>::unwrap);
+        lines.find_map(|line| Some(line["digest"].as_str()?.to_owned())).unwrap()
+    };
+    let empty = tempfile::tempdir().unwrap();
+    assert_eq!(digest(None), digest(Some(empty.path())));
+}
+
+#[test]
+#[ignore = "needs Python and PostgreSQL"]
+fn a_wrong_schema_or_query_is_a_set_up_error() {
+    let path = with_python();
+    let with = |change: &str| run("rows", &["--variant", "base", "--set", change], &path);
+    let rows = |query| with(&format!("groups.billing.effect={{ rows = '{query}', in = 'db' }}"));
+    assert_ends(2, "column \"order\" does not exist", rows("select \"order\" from invoices"));
+    assert_ends(2, "relation \"bills\" does not exist", rows("select order_id from bills"));
+    assert_ends(2, "read-only transaction", rows("delete from invoices returning order_id"));
+    assert_ends(2, "missing.sql, cannot be read", with("servers.db.init='missing.sql'"));
+    let directory = tempfile::tempdir().unwrap();
+    fs::write(directory.path().join("1.sql"), "create table a ();\ncreate tabel b ();\n").unwrap();
+    let init = format!("servers.db.init='{}'", directory.path().display());
+    assert_ends(2, "1.sql:2: ERROR: syntax error", with(&init));
+}
