@@ -156,7 +156,7 @@ fn violated(trial: &Trial) -> impl Iterator<Item = (Guarantee, &Violation)> + '_
         let Some(Verdict::Violated { violations }) = &judgement.verdict else { return None };
         match &trial.plan.expectations[judgement.expectation] {
             Expectation::Guarantee { guarantee, .. } => Some((*guarantee, violations)),
-            Expectation::Fact { .. } => None,
+            Expectation::Fact { .. } | Expectation::State(_) => None,
         }
     });
     all.flat_map(|(guarantee, violations)| violations.iter().map(move |one| (guarantee, one)))

@@ -1,0 +1,27 @@
+"""Writes an invoice for each order that it has not handled before, and then commits the order's offset."""
+import json
+import os
+
+import psycopg
+from confluent_kafka import Consumer
+
+database = psycopg.connect(os.environ["DATABASE_URL"], autocommit=True)
+consumer = Consumer({
+    "bootstrap.servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"],
+    "group.id": "billing",
+    "auto.offset.reset": "earliest",
+    "enable.auto.commit": False,
+    "session.timeout.ms": 10000,
+})
+consumer.subscribe(["orders"])
+while True:
+    record = consumer.poll(1.0)
+    if record is None or record.error():
+        continue
+    order = json.loads(record.value())
+    # One transaction: either the order is marked and has its invoice, or neither.
+    with database.transaction():
+        marked = database.execute("insert into processed_orders values (%(id)s) on conflict do nothing", order)
+        if marked.rowcount == 1:
+            database.execute("insert into invoices (order_id, amount) values (%(id)s, %(amount)s)", order)
+    consumer.commit(record, asynchronous=False)
