@@ -60,16 +60,26 @@ def flatten(suite):
         yield from flatten(test) if isinstance(test, unittest.TestSuite) else [test]
 
 
-def main(module, selection=None):
+def load(module):
     suite = unittest.defaultTestLoader.loadTestsFromModule(importlib.import_module(f"test.{module}"))
-    tests = {test.id(): test for test in flatten(suite)}
-    if not selection:
-        print("\n".join(tests))
-        return
+    return {test.id(): test for test in flatten(suite)}
+
+
+def select(tests, selection):
+    """Returns a suite that holds the only reference to each test, and drops it once the test has run.
+
+    Finished tests would otherwise keep their mocks alive, and each garbage collection would take longer than the last.
+    """
     with open(selection) as file:
-        chosen = [tests[name] for name in file.read().splitlines() if name in tests]
+        return unittest.TestSuite(tests[name] for name in file.read().splitlines() if name in tests)
+
+
+def main(module, selection=None):
+    if not selection:
+        print("\n".join(load(module)))
+        return
     report = Report()
-    unittest.TestSuite(chosen).run(report)
+    select(load(module), selection).run(report)
     report.say("PASS")
 
 
