@@ -6,7 +6,8 @@ use crate::{
     errno::Errno,
     files,
     kernel::{Kernel, On, Outcome, Thread, ThreadState, Wait},
-    time::ClockId,
+    memory::Iovec,
+    time::{ClockId, nanoseconds},
 };
 
 /// The smallest page size, in bytes.
@@ -116,14 +117,8 @@ impl Kernel {
             libc::FUTEX_WAIT_BITSET | libc::FUTEX_WAKE_BITSET if third as u32 == 0 => {
                 return Err(Errno(libc::EINVAL));
             }
-            libc::FUTEX_WAIT => {
-                let deadline = self.deadline(timeout)?;
-                return self.futex_wait(address, key, value as i32, BITSET_MATCH_ANY, deadline);
-            }
-            libc::FUTEX_WAIT_BITSET => {
-                let deadline = self.absolute_deadline(timeout, operation)?;
-                return self.futex_wait(address, key, value as i32, third as u32, deadline);
-            }
+            libc::FUTEX_WAIT => return self.futex_wait(call, key, BITSET_MATCH_ANY),
+            libc::FUTEX_WAIT_BITSET => return self.futex_wait(call, key, third as u32),
             libc::FUTEX_WAKE => self.futex_wake(key, BITSET_MATCH_ANY, count),
             libc::FUTEX_WAKE_BITSET => self.futex_wake(key, third as u32, count),
             libc::FUTEX_REQUEUE => {
@@ -157,27 +152,34 @@ impl Kernel {
         FutexKey { process: self.thread().process, address, may_be_shared }
     }
 
-    /// Reads the absolute timeout of `FUTEX_WAIT_BITSET`; `None` for a null pointer.
-    fn absolute_deadline(&self, address: u64, operation: i32) -> Result<Option<u64>, Errno> {
-        if address == 0 {
-            return Ok(None);
+    /// Reads a futex word and the timeout of a wait on it, in nanoseconds; `None` for a null pointer.
+    fn read_wait(&self, address: u64, timeout: u64) -> Result<(i32, Option<u64>), Errno> {
+        if timeout == 0 {
+            return Ok((self.read_int(address)?, None));
+        }
+        let parts = [Iovec { address: timeout, length: 16 }, Iovec { address, length: 4 }];
+        let bytes = self.gather(&parts, usize::MAX)?;
+        let (&[seconds, fraction], &[a, b, c, d]) = bytes.as_chunks::<8>() else {
+            return Err(Errno(libc::EFAULT));
+        };
+        let time = nanoseconds([seconds, fraction].map(u64::from_ne_bytes), 1)?;
+        Ok((i32::from_ne_bytes([a, b, c, d]), Some(time)))
+    }
+
+    /// `FUTEX_WAIT`, whose timeout is relative, and `FUTEX_WAIT_BITSET`, whose timeout is absolute.
+    fn futex_wait(&mut self, call: &Syscall, key: FutexKey, bits: u32) -> Result<Outcome, Errno> {
+        let [address, operation, expected, timeout, ..] = call.arguments;
+        let operation = operation as i32;
+        let (word, time) = self.read_wait(address, timeout)?;
+        if word != expected as i32 {
+            return Err(Errno(libc::EAGAIN));
         }
         let is_wall = operation & libc::FUTEX_CLOCK_REALTIME != 0;
         let clock = if is_wall { ClockId::Wall } else { ClockId::Monotonic };
-        Ok(Some(self.to_env_time(clock, self.read_time(address)?)))
-    }
-
-    fn futex_wait(
-        &mut self,
-        address: u64,
-        key: FutexKey,
-        expected: i32,
-        bits: u32,
-        deadline: Option<u64>,
-    ) -> Result<Outcome, Errno> {
-        if self.read_int(address)? != expected {
-            return Err(Errno(libc::EAGAIN));
-        }
+        let deadline = time.map(|time| match operation & libc::FUTEX_CMD_MASK {
+            libc::FUTEX_WAIT => self.clock.now.saturating_add(time),
+            _ => self.to_env_time(clock, time),
+        });
         self.waits += 1;
         let futex = Futex { key, bitset: bits, sequence: self.waits };
         let timeout_result = -i64::from(libc::ETIMEDOUT);

@@ -1,5 +1,8 @@
 //! Reads and writes the memory of the calling process. A bad address gives `EFAULT`.
+//!
+//! Each access is a system call that costs a third of an interception, so frequent calls combine theirs.
 
+pub(crate) use retrial_trap::Iovec;
 use retrial_trap::Pid;
 
 use crate::{errno::Errno, kernel::Kernel};
@@ -9,13 +12,6 @@ const PATH_MAX: usize = 4096;
 
 /// Tried first: most paths are shorter, and reading another process's memory costs time per page.
 const SHORT_PATH: usize = 256;
-
-/// A buffer in the program's memory (`struct iovec`).
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Iovec {
-    pub address: u64,
-    pub length: usize,
-}
 
 /// `IOV_MAX`.
 const IOV_MAX: u64 = 1024;
@@ -42,6 +38,17 @@ pub(crate) fn without_first(iovecs: &[Iovec], mut bytes: usize) -> Vec<Iovec> {
         }
     });
     rest.collect()
+}
+
+/// Returns up to the first `limit` bytes of these buffers, and how many that is.
+fn first(iovecs: &[Iovec], limit: usize) -> (Vec<Iovec>, usize) {
+    let mut total = 0;
+    let cut = iovecs.iter().map(|iovec| {
+        let length = iovec.length.min(limit - total);
+        total += length;
+        Iovec { address: iovec.address, length }
+    });
+    (cut.filter(|iovec| iovec.length > 0).collect(), total)
 }
 
 impl Kernel {
@@ -128,21 +135,31 @@ impl Kernel {
 
     /// Concatenates the contents of the buffers, up to `limit` bytes.
     pub fn gather(&self, iovecs: &[Iovec], limit: usize) -> Result<Vec<u8>, Errno> {
-        let mut bytes = Vec::new();
-        for iovec in iovecs {
-            let length = iovec.length.min(limit - bytes.len());
-            bytes.extend(self.read_bytes(iovec.address, length)?);
+        let (iovecs, length) = first(iovecs, limit);
+        let mut bytes = vec![0; length];
+        match self.supervisor.gather(self.thread().process, &iovecs, &mut bytes) {
+            Ok(read) if read == length => Ok(bytes),
+            _ => Err(Errno(libc::EFAULT)),
         }
-        Ok(bytes)
     }
 
     /// Fills the buffers in order.
-    pub fn scatter(&self, iovecs: &[Iovec], mut bytes: &[u8]) -> Result<(), Errno> {
-        for iovec in iovecs {
-            let (now, later) = bytes.split_at(iovec.length.min(bytes.len()));
-            self.write_bytes(iovec.address, now)?;
-            bytes = later;
-        }
-        Ok(())
+    pub fn scatter(&self, iovecs: &[Iovec], bytes: &[u8]) -> Result<(), Errno> {
+        let (iovecs, length) = first(iovecs, bytes.len());
+        let written = self.supervisor.scatter(self.thread().process, &iovecs, &bytes[..length]);
+        written.map_err(|_| Errno(libc::EFAULT))
+    }
+
+    /// Writes a value, and at `length_at` a `socklen_t` for it, as getsockname(2) and getsockopt(2) do.
+    pub fn write_with_length(
+        &self,
+        address: u64,
+        value: &[u8],
+        length_at: u64,
+        length: usize,
+    ) -> Result<(), Errno> {
+        let iovecs =
+            [Iovec { address, length: value.len() }, Iovec { address: length_at, length: 4 }];
+        self.scatter(&iovecs, &[value, &(length as u32).to_ne_bytes()].concat())
     }
 }

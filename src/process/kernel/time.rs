@@ -62,6 +62,14 @@ impl ClockId {
     }
 }
 
+/// Converts seconds and a fraction in this unit to nanoseconds; `EINVAL` if either is out of range.
+pub(crate) fn nanoseconds([seconds, fraction]: [u64; 2], unit: u64) -> Result<u64, Errno> {
+    if fraction >= SECOND / unit || seconds as i64 <= -1 {
+        return Err(Errno(libc::EINVAL));
+    }
+    Ok(seconds.saturating_mul(SECOND).saturating_add(fraction * unit))
+}
+
 /// The time that a program has reached, which may be slightly ahead of the simulation.
 pub(crate) struct LocalClock {
     /// Nanoseconds on the clock of `env`.
@@ -363,11 +371,7 @@ impl Kernel {
 
     /// Reads seconds and a fraction in this unit, as nanoseconds. With [`MICROSECOND`] that is a `struct timeval`.
     pub fn read_time_in(&self, address: u64, unit: u64) -> Result<u64, Errno> {
-        let [seconds, fraction] = self.read_words(address)?;
-        if fraction >= SECOND / unit || seconds as i64 <= -1 {
-            return Err(Errno(libc::EINVAL));
-        }
-        Ok(seconds.saturating_mul(SECOND).saturating_add(fraction * unit))
+        nanoseconds(self.read_words(address)?, unit)
     }
 
     pub fn write_time(&self, address: u64, time: u64) -> Result<(), Errno> {

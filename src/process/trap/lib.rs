@@ -61,6 +61,7 @@ pub use descriptors::FileLock;
 pub use fast_path::ExternalFiles;
 pub use filter::{Filter, Rule};
 pub use launch::Launch;
+pub use memory::Iovec;
 pub use namespaces::{Root, Step};
 pub use noop::{NoopCalls, NoopConditions};
 pub use placeholder::OPEN_FILES;

@@ -14,7 +14,7 @@ use crate::{
     filter::DIVERTED,
     image,
     launch::{Launched, kill, open_pidfd, wait_for_exit},
-    memory,
+    memory::{self, Iovec},
     pages::{PAGE, Pages, Slot},
     placeholder::{Placeholder, link},
     registers::ptrace,
@@ -317,6 +317,16 @@ impl Supervisor {
     /// Writes to a process's memory. A partial write fails with `EFAULT`.
     pub fn write(&self, process: Pid, address: u64, bytes: &[u8]) -> io::Result<()> {
         memory::write(process, address, bytes)
+    }
+
+    /// Like [`Self::read`], from up to 1,024 buffers in order. That is cheaper than a call for each.
+    pub fn gather(&self, process: Pid, from: &[Iovec], into: &mut [u8]) -> io::Result<usize> {
+        memory::gather(process, from, into)
+    }
+
+    /// Like [`Self::write`], to up to 1,024 buffers in order.
+    pub fn scatter(&self, process: Pid, to: &[Iovec], bytes: &[u8]) -> io::Result<()> {
+        memory::scatter(process, to, bytes)
     }
 
     /// Returns the program's monotonic time in nanoseconds, including the cost of its clock reads.

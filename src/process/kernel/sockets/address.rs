@@ -144,7 +144,6 @@ impl Kernel {
         length: u64,
     ) -> Result<(), Errno> {
         let capacity = usize::try_from(self.read_int(length)?).map_err(|_| Errno(libc::EINVAL))?;
-        self.write_bytes(address, &bytes[..capacity.min(bytes.len())])?;
-        self.write_int(length, bytes.len() as i32)
+        self.write_with_length(address, &bytes[..capacity.min(bytes.len())], length, bytes.len())
     }
 }

@@ -19,7 +19,6 @@ use crate::{
 /// The layout of `struct msghdr`, in bytes. In `struct mmsghdr`, the message's length follows it.
 const NAME_LENGTH_OFFSET: u64 = 8;
 const CONTROL_LENGTH_OFFSET: u64 = 40;
-const FLAGS_OFFSET: u64 = 48;
 const MSGHDR_BYTES: u64 = 56;
 const MMSGHDR_BYTES: u64 = 64;
 
@@ -33,6 +32,7 @@ struct Header {
     iovecs: Vec<Iovec>,
     control: u64,
     control_length: u64,
+    flags: i32,
 }
 
 /// A call on a socket that may transfer its data in several steps.
@@ -72,13 +72,13 @@ impl Kernel {
     }
 
     fn read_header(&self, address: u64) -> Result<Header, Errno> {
-        let [name, name_length, iovecs, count, control, control_length] =
+        let [name, name_length, iovecs, count, control, control_length, flags] =
             self.read_words(address)?;
         if count > MAX_PARTS {
             return Err(Errno(libc::EMSGSIZE));
         }
         let iovecs = self.read_iovecs(iovecs, count)?;
-        Ok(Header { name, name_length, iovecs, control, control_length })
+        Ok(Header { name, name_length, iovecs, control, control_length, flags: flags as i32 })
     }
 
     /// write(2) and writev(2) on a socket.
@@ -242,11 +242,14 @@ impl Kernel {
             | transfer.flags & libc::MSG_CMSG_CLOEXEC
             | if control.is_truncated { libc::MSG_CTRUNC } else { 0 };
         let length = control.bytes.len() as u64;
-        let written = self
+        let mut written = self
             .write_sender(transfer.id, &delivered, header.name, address + NAME_LENGTH_OFFSET)
-            .and_then(|()| self.write_bytes(header.control, &control.bytes))
-            .and_then(|()| self.write_words(address + CONTROL_LENGTH_OFFSET, &[length]))
-            .and_then(|()| self.write_int(address + FLAGS_OFFSET, flags));
+            .and_then(|()| self.write_bytes(header.control, &control.bytes));
+        // On a TCP socket, both fields are usually zero before and after.
+        if written.is_ok() && (length, flags) != (header.control_length, header.flags) {
+            let fields = [&length.to_ne_bytes()[..], &flags.to_ne_bytes()].concat();
+            written = self.write_bytes(address + CONTROL_LENGTH_OFFSET, &fields);
+        }
         self.finish(transfer, delivered, written)
     }
 

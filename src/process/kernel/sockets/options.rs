@@ -216,8 +216,7 @@ impl Kernel {
         self.make_progress(id);
         let mut value = self.sockets[id].option(level as i32, name as i32)?;
         value.truncate(capacity);
-        self.write_bytes(address, &value)?;
-        self.write_int(length, value.len() as i32)?;
+        self.write_with_length(address, &value, length, value.len())?;
         Ok(Outcome::Return(0))
     }
 
