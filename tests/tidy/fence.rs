@@ -47,6 +47,11 @@ const FENCED: &[(&str, &[&str], &str)] = &[
         ],
         "env.network",
     ),
+    (
+        "Command::new",
+        &["src/cli", "src/check", "src/process/kernel/reaper"],
+        "retrial_kernel::host_command",
+    ),
     ("tokio::net", &["src/env/real"], "env.network"),
     ("tokio::fs", &["src/env/real"], "env.disk"),
     ("tokio::time", &["src/env/real"], "env.clock"),

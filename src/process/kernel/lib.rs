@@ -37,7 +37,7 @@
 //! | `strace` | describes calls and loaded files, for traces |
 //! | `watchdog` | detects a program that spins or blocks outside the simulation |
 //! | `deadlock` | detects a program whose threads all wait for each other |
-//! | `reaper` | kills the program if this process dies |
+//! | `reaper` | starts ordinary processes; kills the program if this process dies |
 //! | `meter` | measures the overhead of supervision |
 
 #[cfg_attr(not(target_os = "linux"), allow(dead_code, reason = "only Linux resolves names"))]
@@ -100,4 +100,4 @@ pub use machine_files::copy_tree;
 pub use program::{
     MachineFiles, Observer, Output, OutputLimit, Program, Termination, Timer, Writer,
 };
-pub use reaper::Reaper;
+pub use reaper::{Reaper, host_command};

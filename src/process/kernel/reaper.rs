@@ -1,10 +1,19 @@
-//! Kills a program's process group even if this process is killed and cannot clean up.
+//! Ordinary processes of the host, and the one that kills a program's process group even if this process is killed.
 
 use std::{
+    ffi::OsStr,
     io::{self, Write as _},
     os::unix::process::CommandExt as _,
     process::{Child, Command, Stdio},
 };
+
+/// Replaces [`Command::new`] on a trial's thread, which traps `rdtsc` while it supervises a program. A process must not
+/// inherit that, so the command has to be started before the simulation continues.
+pub fn host_command(program: impl AsRef<OsStr>) -> Command {
+    #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+    retrial_trap::release_tsc();
+    Command::new(program)
+}
 
 /// Waits for a line or end of file on stdin, kills a process group, then runs the remaining arguments as a command.
 const SCRIPT: &str = r#"read -r line; kill -KILL "-$1"; shift; "$@""#;
@@ -18,7 +27,7 @@ impl Reaper {
     /// # Errors
     /// Fails if the shell cannot be started.
     pub fn spawn(group: u32, then: &[String]) -> io::Result<Self> {
-        let shell = Command::new("/bin/sh")
+        let shell = host_command("/bin/sh")
             .args(["-c", SCRIPT, "retrial-reaper", &group.to_string()])
             .args(then)
             .stdin(Stdio::piped())

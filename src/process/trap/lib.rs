@@ -23,7 +23,7 @@
 //! | `placeholder`, `descriptors` | placeholders for emulated descriptors; file locks |
 //! | `image` | patches a process after `execve` |
 //! | `clock` | the replacements for the vDSO's functions |
-//! | `tsc` | the handler that emulates `rdtsc` |
+//! | `tsc`, `own_tsc` | the handler that emulates `rdtsc`; the same trap for the supervisor, which is faster |
 //! | `fast_path`, `noop` | the fast path, and its conditions for calls without side effects |
 //! | `pages` | the memory shared with the program |
 //! | `memory`, `registers` | access to a program's memory and registers |
@@ -43,6 +43,7 @@ mod launch;
 mod memory;
 mod namespaces;
 mod noop;
+mod own_tsc;
 mod pages;
 mod placeholder;
 mod registers;
@@ -64,6 +65,7 @@ pub use launch::Launch;
 pub use memory::Iovec;
 pub use namespaces::{Root, Step};
 pub use noop::{NoopCalls, NoopConditions};
+pub use own_tsc::release_tsc;
 pub use placeholder::OPEN_FILES;
 pub use spawn::Spawned;
 pub use supervisor::{ExitStatus, Notification, Supervisor};

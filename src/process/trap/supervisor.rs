@@ -15,6 +15,7 @@ use crate::{
     image,
     launch::{Launched, kill, open_pidfd, wait_for_exit},
     memory::{self, Iovec},
+    own_tsc::{release_tsc, trap_own_tsc},
     pages::{PAGE, Pages, Slot},
     placeholder::{Placeholder, link},
     registers::ptrace,
@@ -102,10 +103,13 @@ impl Supervisor {
     }
 
     /// Waits for the next intercepted call or process exit. Returns `None` after `max_wait` of real time.
+    ///
+    /// From then on the calling thread traps `rdtsc`; see [`release_tsc`].
     pub fn next(&mut self, max_wait: Duration) -> io::Result<Option<Notification>> {
         if let Some(call) = self.queued.pop_front() {
             return Ok(Some(Notification::Syscall(call)));
         }
+        trap_own_tsc();
         let mut watched = vec![pollfd(&self.listener)];
         watched.extend(self.processes.values().map(pollfd));
         loop {
@@ -409,5 +413,6 @@ impl Drop for Supervisor {
     fn drop(&mut self) {
         self.processes.values().for_each(kill);
         self.processes.keys().chain(&self.zombies).copied().for_each(wait_for_exit);
+        release_tsc();
     }
 }

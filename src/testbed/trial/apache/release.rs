@@ -9,8 +9,9 @@ use std::{
     fs, io,
     net::TcpListener,
     path::{Path, PathBuf},
-    process::Command,
 };
+
+use retrial_kernel::host_command;
 
 use super::settings::{CLUSTER_ID, LOG_DIRECTORY, META_PROPERTIES, of_warm_up, to_text};
 use crate::programs::java::{JARS, cached_directory, compile, download, run};
@@ -144,7 +145,7 @@ impl Release {
             // New clusters of these releases enable it by default.
             main.extend(["--feature", "eligible.leader.replicas.version=1"]);
         }
-        run(Command::new("java").args(self.java(&[], &main)).current_dir(&self.directory))
+        run(host_command("java").args(self.java(&[], &main)).current_dir(&self.directory))
     }
 
     /// Runs two nodes under client load in one JVM, and builds a CDS archive of the classes that they loaded.
@@ -166,10 +167,10 @@ impl Release {
         ];
         let broker = format!("127.0.0.1:{}", ports[0]);
         let main = ["Rehearsal", &broker, "1.properties", "2.properties"];
-        run(Command::new("java").args(self.java(&options, &main)).current_dir(&stage))?;
+        run(host_command("java").args(self.java(&options, &main)).current_dir(&stage))?;
         let archive = format!("-XX:SharedArchiveFile={CLASSES}");
         let dump = ["-Xshare:dump", "-XX:SharedClassListFile=classes", &archive];
-        run(Command::new("java").args(self.java(&dump, &[])).current_dir(&stage))?;
+        run(host_command("java").args(self.java(&dump, &[])).current_dir(&stage))?;
         fs::rename(stage.join(CLASSES), self.directory.join(CLASSES))?;
         fs::remove_dir_all(stage)
     }

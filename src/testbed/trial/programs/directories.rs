@@ -10,11 +10,11 @@ use std::{
         process::CommandExt as _,
     },
     path::{Path, PathBuf},
-    process::{Child, Command, Stdio},
+    process::{Child, Stdio},
     sync::Once,
 };
 
-use retrial_kernel::{MachineFiles, check_confinement, missing_namespaces};
+use retrial_kernel::{MachineFiles, check_confinement, host_command, missing_namespaces};
 use retrial_plan::Plan;
 
 /// Removes a directory if standard input ends without a line, that is, if this process dies. Programs may still be
@@ -85,7 +85,7 @@ impl TrialDirectories {
 }
 
 fn spawn_janitor(directory: &Path) -> io::Result<Child> {
-    Command::new("/bin/sh")
+    host_command("/bin/sh")
         .args(["-c", JANITOR, "retrial-janitor"])
         .arg(directory)
         .stdin(Stdio::piped())

@@ -10,6 +10,8 @@ use std::{
     sync::atomic::{AtomicU64, Ordering},
 };
 
+use retrial_kernel::host_command;
+
 /// These tools share one command-line interface.
 const TOOLS: [&str; 3] = ["docker", "podman", "nerdctl"];
 
@@ -36,7 +38,7 @@ impl Container {
 
     /// Returns the command that runs it with this environment. It uses the host network, where the brokers' ports are.
     pub fn run(&self, arguments: &[String], environment: &[(OsString, OsString)]) -> Command {
-        let mut command = Command::new(&self.tool);
+        let mut command = host_command(&self.tool);
         command.args(["run", "--rm", "--network", "host", "--name", &self.name]);
         for (name, value) in environment {
             command.arg("--env").arg(format!("{}={}", name.display(), value.display()));
@@ -52,7 +54,7 @@ impl Container {
 
     /// Runs a subcommand such as `pause` on it. False if that fails, for example because it is not running yet.
     pub fn command(&self, arguments: &[&str]) -> bool {
-        let mut command = Command::new(&self.tool);
+        let mut command = host_command(&self.tool);
         command.args(arguments).arg(&self.name).stdout(Stdio::null()).stderr(Stdio::null());
         command.status().is_ok_and(|status| status.success())
     }

@@ -13,7 +13,9 @@ use std::{
 };
 
 use retrial_env::{Address, BoxFuture, Env, Stream};
-use retrial_kernel::{Observer, Output, OutputLimit, Program, Reaper, Termination, Writer};
+use retrial_kernel::{
+    Observer, Output, OutputLimit, Program, Reaper, Termination, Writer, host_command,
+};
 use rustix::fs::{OFlags, fcntl_getfl, fcntl_setfl};
 
 use super::{
@@ -116,7 +118,7 @@ fn command(
     if let Some(container) = container {
         return container.run(&program.arguments, &environment);
     }
-    let mut command = Command::new(&program.file);
+    let mut command = host_command(&program.file);
     command.args(&program.arguments).env_clear().envs(environment);
     command
 }

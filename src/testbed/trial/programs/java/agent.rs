@@ -9,8 +9,9 @@ use std::{
     hash::{DefaultHasher, Hash as _, Hasher as _},
     io,
     path::PathBuf,
-    process::Command,
 };
+
+use retrial_kernel::host_command;
 
 use super::options::add_jvm_option;
 use super::tools::{JARS, cached_directory, compile, download, run};
@@ -53,7 +54,7 @@ fn prepare() -> io::Result<PathBuf> {
     fs::copy(directory.join(JARS).join(format!("asm-{}.jar", ASM[2])), directory.join("asm.jar"))?;
     compile(&SOURCES, "asm.jar", &directory)?;
     fs::write(directory.join("manifest"), "Premain-Class: retrial.Switches\n")?;
-    run(Command::new("jar")
+    run(host_command("jar")
         .args(["cfm", "coming.jar", "manifest", "retrial"])
         .current_dir(&directory))?;
     fs::rename(directory.join("coming.jar"), &agent)?;

@@ -6,6 +6,8 @@ use std::{
     process::{Command, Stdio},
 };
 
+use retrial_kernel::host_command;
+
 /// The subdirectory for downloaded jars.
 pub const JARS: &str = "libs";
 
@@ -38,7 +40,7 @@ pub fn download(artifacts: &[[&str; 3]], directory: &Path) -> io::Result<()> {
     fs::write(directory.join("pom.xml"), project)?;
     let staging = directory.join("coming");
     let into = format!("-DoutputDirectory={}", staging.display());
-    run(Command::new("mvn")
+    run(host_command("mvn")
         .args(["-q", "-B", "dependency:copy-dependencies", &into])
         .current_dir(directory))?;
     fs::rename(staging, directory.join(JARS))
@@ -46,7 +48,7 @@ pub fn download(artifacts: &[[&str; 3]], directory: &Path) -> io::Result<()> {
 
 /// Writes source files (name and content) to a directory and compiles them there.
 pub fn compile(sources: &[(&str, &str)], class_path: &str, directory: &Path) -> io::Result<()> {
-    let mut javac = Command::new("javac");
+    let mut javac = host_command("javac");
     javac
         .args(["--release", "17", "-proc:none", "-cp", class_path, "-d", "."])
         .current_dir(directory);
