@@ -14,7 +14,7 @@ pub(crate) const WATCHDOG_INTERVAL: Duration = Duration::from_secs(1);
 const MAX_BLOCKED_CHECKS: u32 = 3;
 
 /// The limit on CPU time between two intercepted calls. The whole simulation waits meanwhile. Ordinary work can take
-/// more than 10 s, such as the garbage collections in CPython's `test_asyncio`.
+/// more than 10 s, such as repeated garbage collections of a large heap.
 const MAX_TURN_CPU_TIME: Duration = Duration::from_secs(30);
 
 /// The limit on the real time of a passed-through call, such as a read from a slow disk.
