@@ -1,14 +1,14 @@
 //! One file: its contents in the page cache, and the on-disk contents of its dirty pages.
 //!
-//! The cache is one contiguous buffer, so reads and appends are plain copies. Before a page is dirtied, its
-//! before-image is saved. That image holds the durable contents or, during a sync, the contents that the sync will make
-//! durable. Images therefore form layers, oldest first: `unsyncable`, one per sync in progress, and `dirty`. A page's
-//! oldest image is what is on disk; a page without an image is durable as it is.
+//! Before a page is dirtied, its before-image is saved. That image holds the durable contents or, during a sync, the
+//! contents that the sync will make durable. Images therefore form layers, oldest first: `unsyncable`, one per sync in
+//! progress, and `dirty`. A page's oldest image is what is on disk; a page without an image is durable as it is.
 
 use std::collections::{BTreeMap, VecDeque};
 
 use rand::{Rng, RngExt as _};
 
+use super::content::Content;
 use crate::probability::Probability;
 
 pub(super) const PAGE: u64 = 4096;
@@ -33,7 +33,7 @@ struct SyncLayer {
 #[derive(Default)]
 pub(super) struct FileState {
     /// The allocated prefix of the file. The rest, up to `len`, is a hole.
-    data: Vec<u8>,
+    data: Content,
     len: u64,
     durable_len: u64,
     dirty: Layer,
@@ -58,7 +58,7 @@ impl FileState {
     /// Returns an unlinked file whose contents are durable.
     pub(crate) fn durable(data: Vec<u8>) -> Self {
         let len = data.len() as u64;
-        FileState { data, len, durable_len: len, ..FileState::default() }
+        FileState { data: data.into(), len, durable_len: len, ..FileState::default() }
     }
 
     pub(crate) fn len(&self) -> u64 {
@@ -72,13 +72,7 @@ impl FileState {
 
     pub(crate) fn read_at(&self, position: u64, buf: &mut [u8]) -> usize {
         let wanted = self.len.saturating_sub(position).min(buf.len() as u64) as usize;
-        let buf = &mut buf[..wanted];
-        let start = position as usize;
-        let stored = self.data.len().saturating_sub(start).min(wanted);
-        if stored > 0 {
-            buf[..stored].copy_from_slice(&self.data[start..start + stored]);
-        }
-        buf[stored..].fill(0);
+        self.data.read(position as usize, &mut buf[..wanted]);
         wanted
     }
 
@@ -90,17 +84,8 @@ impl FileState {
         for page in position / PAGE..=(end - 1) / PAGE {
             self.make_dirty(page);
         }
-        let start = position as usize;
-        let end = end as usize;
-        if start == self.data.len() {
-            self.data.extend_from_slice(bytes);
-        } else {
-            if self.data.len() < end {
-                self.data.resize(end, 0);
-            }
-            self.data[start..end].copy_from_slice(bytes);
-        }
-        self.len = self.len.max(end as u64);
+        self.data.write(position as usize, bytes);
+        self.len = self.len.max(end);
     }
 
     pub(crate) fn set_len(&mut self, len: u64) {
@@ -109,7 +94,7 @@ impl FileState {
             for page in len / PAGE..self.allocated_bytes().div_ceil(PAGE) {
                 self.make_dirty(page);
             }
-            self.data.truncate(len as usize);
+            self.data.resize(self.data.len().min(len as usize));
         }
         self.len = len;
     }
@@ -133,11 +118,9 @@ impl FileState {
         let start = page * PAGE;
         let valid = self.len.saturating_sub(start).min(PAGE) as usize;
         let stored = (self.data.len() as u64).saturating_sub(start).min(valid as u64) as usize;
-        let bytes = match stored {
-            0 => Box::default(),
-            _ => Box::from(&self.data[start as usize..start as usize + stored]),
-        };
-        Image { bytes, valid }
+        let mut bytes = vec![0; if self.data.is_hole(page as usize) { 0 } else { stored }];
+        self.data.read(start as usize, &mut bytes);
+        Image { bytes: bytes.into(), valid }
     }
 
     /// True if a sync has nothing to do.
@@ -218,9 +201,9 @@ impl FileState {
 
     /// Returns the contents that are guaranteed to be on disk.
     pub(crate) fn durable_content(&self) -> Vec<u8> {
-        let mut content = self.content(self.durable_len, |images, _newest| images[0].clone());
-        content.resize(self.durable_len as usize, 0);
-        content
+        let mut bytes = vec![0; self.durable_len as usize];
+        self.content(self.durable_len, |images, _newest| images[0].clone()).read(0, &mut bytes);
+        bytes
     }
 
     pub(crate) fn cached_content(&self) -> Vec<u8> {
@@ -231,18 +214,17 @@ impl FileState {
 
     /// Returns the file truncated to `len`, up to its last stored byte. `choose` returns the content of each unsynced
     /// page, given its images (oldest first) and its newest state.
-    fn content(&self, len: u64, mut choose: impl FnMut(&[Image], &Image) -> Image) -> Vec<u8> {
+    fn content(&self, len: u64, mut choose: impl FnMut(&[Image], &Image) -> Image) -> Content {
         let unsynced = self.unsynced_pages();
         let end = unsynced.last().map_or(0, |page| (page + 1) * PAGE).max(self.allocated_bytes());
         let mut content = self.data.clone();
-        content.resize(end.min(len) as usize, 0);
+        content.resize(end.min(len) as usize);
         for page in unsynced {
             let start = page * PAGE;
             let available = len.saturating_sub(start).min(PAGE) as usize;
             if available > 0 {
                 let chosen = choose(&self.images(page), &self.image(page)).padded();
-                let start = start as usize;
-                content[start..start + available].copy_from_slice(&chosen[..available]);
+                content.write(start as usize, &chosen[..available]);
             }
         }
         content
@@ -326,7 +308,9 @@ impl FileState {
 
     /// Changes a byte in the cache and in every image of its page.
     fn corrupt_byte(&mut self, at: usize, change: impl Fn(u8) -> u8) {
-        self.data[at] = change(self.data[at]);
+        let mut byte = [0];
+        self.data.read(at, &mut byte);
+        self.data.write(at, &byte.map(&change));
         let page = at as u64 / PAGE;
         let within = at % PAGE as usize;
         let syncing = self.syncing.iter_mut().map(|layer| &mut layer.pages);

@@ -1,5 +1,6 @@
 //! The simulated disk: a page cache on top of durable storage, with fault injection.
 //!
+//! - `content`: the bytes of a file, which may be sparse.
 //! - `file`: one file's contents, its dirty pages, and their on-disk versions.
 //! - `directory`: the directory tree and its unsynced changes.
 //! - `storage`: a whole disk, with capacity, syncs in progress and power loss. Implements `env::Disk`.
@@ -13,6 +14,7 @@
 //! - an unsynced file length takes one of the values that it has had;
 //! - a subset of the unsynced directory changes survives, which a journaling file system could also have kept.
 
+mod content;
 mod directory;
 pub(crate) mod faults;
 mod file;
