@@ -49,6 +49,12 @@ pub(crate) struct Futex {
 /// `FUTEX_BITSET_MATCH_ANY`.
 const BITSET_MATCH_ANY: u32 = u32::MAX;
 
+/// The mask of a wait for a priority-inheritance futex, which no ordinary wake matches.
+const AWAITS_OWNERSHIP: u32 = 0;
+
+/// `FUTEX_LOCK_PI2`.
+const LOCK_PI2: i32 = 13;
+
 /// The size of `struct robust_list_head`, and the most entries that Linux follows (`ROBUST_LIST_LIMIT`).
 const ROBUST_HEAD_BYTES: u64 = 24;
 const MAX_ROBUST_FUTEXES: usize = 2048;
@@ -57,6 +63,13 @@ const MAX_ROBUST_FUTEXES: usize = 2048;
 const WAITERS: u32 = 1 << 31;
 const OWNER_DIED: u32 = 1 << 30;
 const OWNER: u32 = OWNER_DIED - 1;
+
+impl Futex {
+    /// True if the thread is to become the owner of a priority-inheritance futex.
+    pub fn awaits_ownership(&self) -> bool {
+        self.bitset == AWAITS_OWNERSHIP
+    }
+}
 
 impl Kernel {
     /// set_robust_list(2). The host must not have the list: its words hold virtual thread ids.
@@ -92,17 +105,14 @@ impl Kernel {
             let mut word = [0; 4];
             self.supervisor.read(process, address, &mut word).ok()?;
             let word = u32::from_ne_bytes(word);
+            let key = FutexKey { process, address, may_be_shared: true };
             if word & OWNER == virtual_tid as u32 {
-                let released = word & WAITERS | OWNER_DIED;
+                let released = word & WAITERS | OWNER_DIED | self.hand_over(key);
                 self.supervisor.write(process, address, &released.to_ne_bytes()).ok()?;
             } else if word != 0 {
                 continue;
             }
-            self.futex_wake(
-                FutexKey { process, address, may_be_shared: true },
-                BITSET_MATCH_ANY,
-                1,
-            );
+            self.futex_wake(key, BITSET_MATCH_ANY, 1);
         }
         Some(())
     }
@@ -140,10 +150,60 @@ impl Kernel {
                 let others = if also { timeout as i32 as usize } else { 0 };
                 woken + self.futex_wake(self.key(second, operation), BITSET_MATCH_ANY, others)
             }
-            // Priority-inheritance futexes. On `ENOSYS`, glibc reports them as unsupported.
-            _ => return Err(Errno(libc::ENOSYS)),
+            libc::FUTEX_LOCK_PI | LOCK_PI2 | libc::FUTEX_TRYLOCK_PI => {
+                return self.lock_pi(call, key);
+            }
+            libc::FUTEX_UNLOCK_PI => {
+                if self.read_int(address)? as u32 & OWNER != self.thread().virtual_tid as u32 {
+                    return Err(Errno(libc::EPERM));
+                }
+                let next = self.hand_over(key);
+                self.write_int(address, next as i32)?;
+                0
+            }
+            // Such as requeueing to a priority-inheritance futex, which neither glibc nor musl uses.
+            other => {
+                return Err(self.unsupported(format!("futex with operation {other}"), libc::ENOSYS));
+            }
         };
         Ok(Outcome::Return(number as i64))
+    }
+
+    /// Takes a priority-inheritance futex. Priorities have no effect, so there is nothing to inherit.
+    fn lock_pi(&mut self, call: &Syscall, key: FutexKey) -> Result<Outcome, Errno> {
+        let word = self.read_int(key.address)? as u32;
+        let (caller, owner) = (self.thread().virtual_tid, (word & OWNER) as i32);
+        if owner == 0 {
+            self.write_int(key.address, word as i32 | caller)?;
+            return Ok(Outcome::Return(0));
+        }
+        if self.thread_by_tid(owner)?.virtual_tid == caller {
+            return Err(Errno(libc::EDEADLK));
+        }
+        if call.arguments[1] as i32 & libc::FUTEX_CMD_MASK == libc::FUTEX_TRYLOCK_PI {
+            return Err(Errno(libc::EAGAIN));
+        }
+        let contended = (word | WAITERS) as i32;
+        self.write_int(key.address, contended)?;
+        let mut wait = *call;
+        wait.arguments[2] = contended as u64;
+        self.futex_wait(&wait, key, AWAITS_OWNERSHIP)
+    }
+
+    /// Wakes the first thread that waits for a priority-inheritance futex. Returns the word that makes it the owner, or 0.
+    fn hand_over(&mut self, key: FutexKey) -> u32 {
+        let waiting = self.threads.iter_mut().filter_map(|thread| match thread.state {
+            ThreadState::Blocked(_, Wait { on: On::Futex(futex), .. })
+                if futex.awaits_ownership() && futex.key.matches(key) =>
+            {
+                Some((futex.sequence, thread))
+            }
+            _ => None,
+        });
+        waiting.min_by_key(|(turn, _)| *turn).map_or(0, |(_, thread)| {
+            thread.unblock(0);
+            thread.virtual_tid as u32 | WAITERS
+        })
     }
 
     /// Identifies the futex word at an address of the current thread.
@@ -166,7 +226,7 @@ impl Kernel {
         Ok((i32::from_ne_bytes([a, b, c, d]), Some(time)))
     }
 
-    /// `FUTEX_WAIT`, whose timeout is relative, and `FUTEX_WAIT_BITSET`, whose timeout is absolute.
+    /// `FUTEX_WAIT`, whose timeout is relative, and the other waits, whose timeouts are absolute.
     fn futex_wait(&mut self, call: &Syscall, key: FutexKey, bits: u32) -> Result<Outcome, Errno> {
         let [address, operation, expected, timeout, ..] = call.arguments;
         let operation = operation as i32;
@@ -174,7 +234,8 @@ impl Kernel {
         if word != expected as i32 {
             return Err(Errno(libc::EAGAIN));
         }
-        let is_wall = operation & libc::FUTEX_CLOCK_REALTIME != 0;
+        let is_wall = operation & libc::FUTEX_CLOCK_REALTIME != 0
+            || operation & libc::FUTEX_CMD_MASK == libc::FUTEX_LOCK_PI;
         let clock = if is_wall { ClockId::Wall } else { ClockId::Monotonic };
         let deadline = time.map(|time| match operation & libc::FUTEX_CMD_MASK {
             libc::FUTEX_WAIT => self.clock.now.saturating_add(time),

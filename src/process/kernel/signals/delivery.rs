@@ -16,6 +16,9 @@ use crate::{
 const ERESTARTSYS: i64 = -512;
 const ERESTARTNOHAND: i64 = -514;
 
+/// Restarts the call in any case.
+const ERESTARTNOINTR: i64 = -513;
+
 /// What is known of a thread's signal mask without asking the host.
 #[derive(Clone, Copy, Default, Debug)]
 pub(crate) struct Mask {
@@ -40,6 +43,7 @@ fn interrupted_result(call: &Syscall, wait: &Wait) -> Option<i64> {
     Some(match name(call)? {
         // A transfer that has begun returns its length so far.
         _ if matches!(wait.on, On::Io) && wait.timeout_result > 0 => wait.timeout_result,
+        _ if matches!(wait.on, On::Futex(futex) if futex.awaits_ownership()) => ERESTARTNOINTR,
         // Sleeps, and waits on a futex or socket with a timeout.
         _ if wait.deadline.is_some() || matches!(wait.on, On::Signal) => ERESTARTNOHAND,
         Sysno::ppoll | Sysno::pselect6 | Sysno::epoll_pwait | Sysno::epoll_pwait2 => ERESTARTNOHAND,
@@ -131,7 +135,7 @@ impl Kernel {
         if changes_mask {
             self.thread_mut().mask = Mask::default();
         }
-        let is_interrupted = matches!(result, Some(ERESTARTSYS | ERESTARTNOHAND));
+        let is_interrupted = matches!(result, Some(ERESTARTSYS | ERESTARTNOHAND | ERESTARTNOINTR));
         let has_pending = self.process().signals.pending_for(self.thread().id) != 0;
         if is_interrupted || has_pending && (changes_mask || self.deliverable() != 0) {
             return self.deliver(call, result);
