@@ -19,10 +19,10 @@ pub(crate) const FIRST_VIRTUAL_FD: i32 = 600;
 pub(crate) fn filter(has_disk: bool) -> Filter {
     let mut rules: Vec<_> =
         policy::GUARDS.iter().map(|(call, rule)| (call.id() as u32, *rule)).collect();
-    rules.extend(ON_LOCKS.iter().map(|(call, rule)| (call.id() as u32, *rule)));
+    // The other commands concern locks, or need the state of a virtual descriptor.
+    rules.push((Sysno::fcntl.id() as u32, Rule::InterceptUnless(1, &[libc::F_GETFD as u32])));
     if has_disk {
         rules.extend(ON_THE_DISK.iter().map(|(call, rule)| (call.id() as u32, *rule)));
-        rules.extend(ON_NAMES.iter().map(|call| (call.id() as u32, Rule::Intercept)));
     } else {
         rules
             .extend(WRITES.iter().map(|call| (call.id() as u32, Rule::InterceptVirtualOrStdio(0))));
@@ -30,7 +30,6 @@ pub(crate) fn filter(has_disk: bool) -> Filter {
     }
     for (calls, rule) in [
         (PASS_THROUGH, Rule::Allow),
-        (ON_NAMES, Rule::Allow),
         (ON_A_DESCRIPTOR, Rule::InterceptVirtualOrStdio(0)),
         (ON_A_FILE, Rule::InterceptVirtual(0)),
         (UNSUPPORTED, Rule::Errno(libc::ENOSYS as u16)),
@@ -68,14 +67,10 @@ const PASS_THROUGH: &[Sysno] = &[
     Sysno::sigaltstack,
     Sysno::prctl,
     Sysno::personality,
-    Sysno::getcwd,
-    Sysno::chdir,
     Sysno::fchdir,
     Sysno::umask,
     Sysno::copy_file_range,
     // Attributes of files, which are only read.
-    Sysno::faccessat,
-    Sysno::faccessat2,
     Sysno::getxattr,
     Sysno::lgetxattr,
     Sysno::fgetxattr,
@@ -103,10 +98,10 @@ const PASS_THROUGH: &[Sysno] = &[
 ];
 
 #[cfg(target_arch = "x86_64")]
-const PASS_THROUGH_ON_X86: &[Sysno] = &[Sysno::arch_prctl, Sysno::access];
+const PASS_THROUGH_ON_X86: &[Sysno] = &[Sysno::arch_prctl];
 
 /// Changes of files by their names. They never block, and Landlock and the read-only mounts confine them, so they are
-/// passed through. A simulated disk takes note of them on the way.
+/// passed through. Modification times and a simulated disk take note of them on the way.
 const ON_NAMES: &[Sysno] = &[
     Sysno::truncate,
     Sysno::mkdirat,
@@ -142,28 +137,6 @@ const ON_THE_DISK: &[(Sysno, Rule)] = &[
 /// Intercepted if the first argument is a virtual descriptor or a standard stream.
 const ON_A_DESCRIPTOR: &[Sysno] = &[Sysno::read, Sysno::readv, Sysno::close, Sysno::fcntl];
 
-/// The commands that neither wait for a lock nor need a virtual descriptor's state. All others are intercepted.
-const ON_LOCKS: &[(Sysno, Rule)] = &[
-    (
-        Sysno::fcntl,
-        Rule::InterceptUnless(
-            1,
-            &[libc::F_GETFD as u32, libc::F_SETLK as u32, libc::F_OFD_SETLK as u32],
-        ),
-    ),
-    (
-        Sysno::flock,
-        Rule::InterceptUnless(
-            1,
-            &[
-                libc::LOCK_UN as u32,
-                (libc::LOCK_SH | libc::LOCK_NB) as u32,
-                (libc::LOCK_EX | libc::LOCK_NB) as u32,
-            ],
-        ),
-    ),
-];
-
 /// fstatat(2), whose name depends on the architecture.
 #[cfg(target_arch = "x86_64")]
 const FSTATAT: Sysno = Sysno::newfstatat;
@@ -177,7 +150,6 @@ const ON_A_FILE: &[Sysno] = &[
     Sysno::preadv,
     Sysno::ftruncate,
     Sysno::fallocate,
-    Sysno::flock,
     Sysno::readahead,
     Sysno::sync_file_range,
 ];
@@ -194,6 +166,12 @@ const FREE: &[Sysno] = &[
     Sysno::statx,
     Sysno::getdents64,
     Sysno::readlinkat,
+    Sysno::faccessat,
+    Sysno::faccessat2,
+    Sysno::chdir,
+    Sysno::getcwd,
+    #[cfg(target_arch = "x86_64")]
+    Sysno::access,
     #[cfg(target_arch = "x86_64")]
     Sysno::readlink,
     #[cfg(target_arch = "x86_64")]
@@ -250,7 +228,7 @@ impl Kernel {
             Sysno::clock_nanosleep => self.clock_nanosleep(call),
             Sysno::times => self.times(call),
             Sysno::getrusage => self.getrusage(call),
-            Sysno::sched_yield => Ok(Outcome::Return(0)),
+            Sysno::sched_yield => Ok(self.sched_yield()),
             Sysno::sched_getaffinity => self.sched_getaffinity(call),
             Sysno::sched_setaffinity => self.sched_setaffinity(call),
             Sysno::getcpu => self.getcpu(call),
@@ -322,6 +300,11 @@ impl Kernel {
             Sysno::prlimit64 if call.arguments[1] as u32 == libc::RLIMIT_NOFILE => {
                 self.prlimit_open_files(call)
             }
+            Sysno::prlimit64 if call.arguments[1] as u32 == libc::RLIMIT_CPU => {
+                self.cpu_limit(call.arguments[0], call.arguments[2], call.arguments[3])
+            }
+            Sysno::getrlimit => self.cpu_limit(0, 0, call.arguments[1]),
+            Sysno::setrlimit => self.cpu_limit(0, call.arguments[1], 0),
             Sysno::read | Sysno::readv => self.read(call),
             Sysno::pread64 | Sysno::preadv => self.pread(call),
             Sysno::write | Sysno::writev | Sysno::pwrite64 | Sysno::pwritev => self.write(call),
@@ -334,13 +317,19 @@ impl Kernel {
             Sysno::fstat => self.stat(FileRef::descriptor(call.arguments[0]), call.arguments[1]),
             FSTATAT => self.stat(FileRef::at(call, call.arguments[3]), call.arguments[2]),
             Sysno::readlinkat => self.readlink(FileRef::at(call, 0), &call.arguments[2..]),
+            Sysno::faccessat => self.access(FileRef::at(call, 0), call.arguments[2]),
+            Sysno::faccessat2 => {
+                self.access(FileRef::at(call, call.arguments[3]), call.arguments[2])
+            }
+            Sysno::chdir => self.chdir(call),
+            Sysno::getcwd => self.getcwd(call),
             Sysno::statx => self.statx(call),
             Sysno::statfs => self.statfs(FileRef::path(call.arguments[0], 0), call.arguments[1]),
             Sysno::fstatfs => {
                 self.statfs(FileRef::descriptor(call.arguments[0]), call.arguments[1])
             }
-            Sysno::fchmod => self.chmod(FileRef::descriptor(call.arguments[0])),
-            Sysno::fchmodat => self.chmod(FileRef::at(call, 0)),
+            Sysno::fchmod => self.chmod(FileRef::descriptor(call.arguments[0]), call.arguments[1]),
+            Sysno::fchmodat => self.chmod(FileRef::at(call, 0), call.arguments[2]),
             Sysno::fchown => {
                 self.chown(FileRef::descriptor(call.arguments[0]), &call.arguments[1..])
             }
@@ -355,9 +344,9 @@ impl Kernel {
             Sysno::timerfd_create => self.timerfd_create(call),
             Sysno::timerfd_settime => self.timerfd_settime(call),
             Sysno::timerfd_gettime => self.timerfd_gettime(call),
-            Sysno::inotify_init1 => self.inotify_init(call),
-            Sysno::inotify_add_watch => Ok(Outcome::Return(1)),
-            Sysno::inotify_rm_watch => Ok(Outcome::Return(0)),
+            Sysno::inotify_init1 => self.inotify_init(call.arguments[0]),
+            Sysno::inotify_add_watch => self.inotify_add_watch(call),
+            Sysno::inotify_rm_watch => self.inotify_rm_watch(call),
             Sysno::sendfile => self.sendfile(call),
             Sysno::fsync | Sysno::fdatasync => self.fsync(call),
             Sysno::sync | Sysno::syncfs => self.sync_all(name == Sysno::syncfs),
@@ -391,7 +380,7 @@ impl Kernel {
             Sysno::sendmmsg => self.sendmmsg(call),
             Sysno::recvmmsg => self.recvmmsg(call),
             Sysno::splice => self.splice(call),
-            _ if ON_NAMES.contains(&name) => Ok(Outcome::PassThrough),
+            _ if ON_NAMES.contains(&name) => self.change_names(name, call),
             _ => self.dispatch_ipc(name, call).unwrap_or_else(|| self.dispatch_rare(name, call)),
         }
     }
@@ -415,17 +404,20 @@ impl Kernel {
                 let link = FileRef::path(call.arguments[0], libc::AT_SYMLINK_NOFOLLOW);
                 self.stat(link, call.arguments[1])
             }
-            Sysno::chmod => self.chmod(FileRef::path(call.arguments[0], 0)),
+            Sysno::access => self.access(FileRef::path(call.arguments[0], 0), call.arguments[1]),
+            Sysno::chmod => self.chmod(FileRef::path(call.arguments[0], 0), call.arguments[1]),
             Sysno::chown => self.chown(FileRef::path(call.arguments[0], 0), &call.arguments[1..]),
             Sysno::lchown => {
                 let link = FileRef::path(call.arguments[0], libc::AT_SYMLINK_NOFOLLOW);
                 self.chown(link, &call.arguments[1..])
             }
-            Sysno::creat => self.open(FileRef::path(call.arguments[0], libc::O_WRONLY)),
+            Sysno::creat => {
+                self.open(FileRef::path(call.arguments[0], libc::O_WRONLY | libc::O_CREAT))
+            }
             Sysno::dup2 => self.dup2(call, 0),
             Sysno::pipe => self.pipe(call, 0),
             Sysno::eventfd => self.eventfd(call, 0),
-            Sysno::inotify_init => self.inotify_init(call),
+            Sysno::inotify_init => self.inotify_init(0),
             Sysno::epoll_create if call.arguments[0] as i32 <= 0 => Err(Errno(libc::EINVAL)),
             Sysno::epoll_create => self.epoll_create(0),
             Sysno::epoll_wait => self.epoll_wait(call),

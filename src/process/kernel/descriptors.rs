@@ -12,6 +12,7 @@ use crate::{
     Output,
     errno::Errno,
     files,
+    inotify::Inotify,
     kernel::{Kernel, Outcome},
     locks::LOCK_COMMANDS,
     numbers::UNWATCHED,
@@ -55,7 +56,8 @@ pub(crate) enum Object {
     Pidfd(i32),
     Epoll(Epoll),
     Socket(SocketId),
-    /// A stub that never becomes readable: an inotify(7) instance.
+    Inotify(Arc<Lock<Inotify>>),
+    /// Holds a descriptor's number until its object exists.
     Stub,
 }
 
@@ -154,11 +156,22 @@ pub(crate) struct OpenFile {
     pub object: Object,
     pub is_nonblocking: bool,
     pub references: usize,
+    /// Its inode number, by which programs such as diff(1) tell two pipes apart.
+    pub inode: u64,
+    /// What fchmod(2) has set.
+    pub permissions: Option<u32>,
+}
+
+impl OpenFile {
+    fn new(object: Object, inode: u64) -> Self {
+        OpenFile { object, is_nonblocking: false, references: 0, inode, permissions: None }
+    }
 }
 
 /// All open objects of a program.
 pub(crate) struct Objects {
     list: Vec<Option<OpenFile>>,
+    last_inode: u64,
 }
 
 /// An entry in a process's descriptor table.
@@ -175,11 +188,10 @@ pub(crate) struct Descriptors(BTreeMap<i32, Descriptor>);
 impl Objects {
     /// Creates the table with stdout and stderr as its first two objects.
     pub fn new() -> Self {
-        let streams = [Output::Stdout, Output::Stderr].map(|stream| {
-            let object = Object::Output(stream);
-            Some(OpenFile { object, is_nonblocking: false, references: 1 })
+        let streams = [(Output::Stdout, 1), (Output::Stderr, 2)].map(|(stream, inode)| {
+            Some(OpenFile { references: 1, ..OpenFile::new(Object::Output(stream), inode) })
         });
-        Objects { list: streams.into() }
+        Objects { list: streams.into(), last_inode: 2 }
     }
 
     pub fn get(&mut self, id: ObjectId) -> Option<&mut OpenFile> {
@@ -188,7 +200,8 @@ impl Objects {
 
     /// Adds an object that no descriptor refers to yet.
     pub fn add(&mut self, object: Object, is_nonblocking: bool) -> Result<ObjectId, Errno> {
-        let opened = Some(OpenFile { object, is_nonblocking, references: 0 });
+        self.last_inode += 1;
+        let opened = Some(OpenFile { is_nonblocking, ..OpenFile::new(object, self.last_inode) });
         if let Some(free) = self.list.iter().position(Option::is_none) {
             self.list[free] = opened;
             return Ok(ObjectId(free));

@@ -4,7 +4,6 @@ use std::{
     collections::BTreeMap,
     fs,
     os::unix::fs::{FileTypeExt as _, MetadataExt as _},
-    path::Path,
     sync::{Arc, Weak},
 };
 
@@ -73,23 +72,13 @@ impl Fifos {
     }
 }
 
-impl Kernel {
-    /// Returns the metadata of the FIFO that an open(2) of this canonical path would open, if any. `file` is
-    /// what the lookup has found, if it has tried.
-    pub fn fifo_at(
-        &self,
-        path: &Path,
-        file: Option<Result<fs::File, Errno>>,
-        flags: u64,
-    ) -> Option<fs::Metadata> {
-        let opens_none = flags as i32 & (libc::O_PATH | libc::O_DIRECTORY | libc::O_EXCL) != 0;
-        if opens_none || path.starts_with("/proc") {
-            return None;
-        }
-        let found = file.unwrap_or_else(|| self.sandbox.open(path)).ok()?.metadata().ok()?;
-        found.file_type().is_fifo().then_some(found)
-    }
+/// True if an open(2) of the file with this metadata opens a FIFO.
+pub(crate) fn opens_fifo(found: &fs::Metadata, flags: u64) -> bool {
+    flags as i32 & (libc::O_PATH | libc::O_DIRECTORY | libc::O_EXCL) == 0
+        && found.file_type().is_fifo()
+}
 
+impl Kernel {
     /// Opens the FIFO with this metadata. Unless `flags` have `O_NONBLOCK`, waits until its other end is open too.
     pub fn open_fifo(&mut self, found: &fs::Metadata, flags: u64) -> Result<Outcome, Errno> {
         let thread = self.thread().id;

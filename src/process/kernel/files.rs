@@ -1,9 +1,16 @@
 //! Reads the state of real processes from the host's `/proc` (proc(5)).
 #![allow(clippy::disallowed_methods, reason = "these are the host's files")]
 
-use std::{fs, ops::Range, path::Path, time::Duration};
+use std::{
+    fs,
+    ops::Range,
+    os::fd::OwnedFd,
+    path::{Path, PathBuf},
+    time::Duration,
+};
 
 use retrial_trap::Pid;
+use rustix::process::{PidfdFlags, PidfdGetfdFlags, pidfd_getfd, pidfd_open};
 
 /// True if the descriptor is open in the host kernel.
 pub(crate) fn is_open(process: Pid, descriptor: u64) -> bool {
@@ -113,4 +120,16 @@ pub(crate) fn signal_mask(process: Pid, thread: Pid) -> u64 {
 pub(crate) fn threads_of(process: Pid) -> impl Iterator<Item = Pid> {
     let entries = fs::read_dir(format!("/proc/{process}/task")).into_iter().flatten().flatten();
     entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok())
+}
+
+/// Returns the host's `/proc` links for the descriptors of a process, with their numbers.
+pub(crate) fn descriptors_of(process: Pid) -> impl Iterator<Item = (u64, PathBuf)> {
+    let entries = fs::read_dir(format!("/proc/{process}/fd")).into_iter().flatten().flatten();
+    entries.filter_map(|entry| Some((entry.file_name().to_str()?.parse().ok()?, entry.path())))
+}
+
+/// Duplicates a descriptor of a process into this one (pidfd_getfd(2)). Both share the open file description.
+pub(crate) fn duplicate(process: Pid, descriptor: u64) -> Option<OwnedFd> {
+    let process = pidfd_open(rustix::process::Pid::from_raw(process)?, PidfdFlags::empty()).ok()?;
+    pidfd_getfd(process, descriptor as i32, PidfdGetfdFlags::empty()).ok()
 }

@@ -3,12 +3,13 @@
 
 use std::{fs, os::fd::AsFd as _, path::Path, sync::LazyLock};
 
-use retrial_trap::Syscall;
+use retrial_trap::{Pid, Syscall};
 use rustix::fs::OFlags;
 
 use crate::{
     descriptors::{MAX_PIPE_BYTES, Object, Text},
     errno::Errno,
+    fifos::opens_fifo,
     kernel::{Kernel, Outcome},
     machine_files::BOOT_TIME,
     metadata::{FileRef, link_to},
@@ -97,23 +98,31 @@ impl Kernel {
             Place::Descriptor(number) => return self.reopen(number, flags),
         };
         let writes = flags as i32 & (libc::O_WRONLY | libc::O_RDWR) != 0;
+        if let Some(thread) = self.thread_named_by(&path) {
+            let name = format!("/proc/{}/task/{thread}/comm", self.process().id);
+            return self.install(&fs::File::options().read(true).write(writes).open(name)?, flags);
+        }
         match self.content(&path) {
             Content::Real
                 if !writes && path.starts_with(PROC_SELF) && !named.starts_with(PROC_SELF) =>
             {
                 self.open_proc_directory(&path, flags)
             }
+            Content::Real if path.starts_with("/proc") => Ok(Outcome::PassThrough),
+            Content::Real if !writes && self.is_executable_by_pid(&named) => {
+                self.install(&fs::File::open(format!("/proc/{}/exe", self.process().id))?, flags)
+            }
             Content::Real => {
-                if let Some(fifo) = self.fifo_at(&path, file, flags) {
+                let file = file.unwrap_or_else(|| self.sandbox.open(&path));
+                let found = file.ok().and_then(|file| file.metadata().ok());
+                if let Some(fifo) = found.as_ref().filter(|found| opens_fifo(found, flags)) {
                     // A read-only mount does not protect a FIFO of the host.
                     if !self.sandbox.is_writable(&path) {
                         return Err(Errno(libc::EACCES));
                     }
-                    return self.open_fifo(&fifo, flags);
+                    return self.open_fifo(fifo, flags);
                 }
-                if writes {
-                    self.track_written_file(path);
-                }
+                self.before_open(path, found.as_ref(), flags as i32);
                 Ok(Outcome::PassThrough)
             }
             Content::Missing => Err(Errno(libc::ENOENT)),
@@ -132,10 +141,22 @@ impl Kernel {
         let Ok(handle) = self.sandbox.open_with(&own.join(rest), OFlags::DIRECTORY) else {
             return Ok(Outcome::PassThrough);
         };
-        let directory = fs::File::open(link_to(&handle))?;
+        self.install(&fs::File::open(link_to(&handle))?, flags)
+    }
+
+    /// Returns the host's id of the caller's thread whose name is at this canonical machine path, which
+    /// pthread_setname_np(3) writes to.
+    fn thread_named_by(&self, path: &Path) -> Option<Pid> {
+        let id = path.to_str()?.strip_prefix("/proc/self/task/")?.strip_suffix("/comm")?;
+        let thread = self.thread_by_tid(id.parse().ok()?).ok()?;
+        (thread.process == self.thread().process).then_some(thread.id)
+    }
+
+    /// Completes an open(2) with a file that this process has opened.
+    fn install(&self, file: &fs::File, flags: u64) -> Result<Outcome, Errno> {
         let call = self.files.call.as_ref().ok_or(Errno(libc::ESRCH))?;
         let closes_on_exec = flags as i32 & libc::O_CLOEXEC != 0;
-        let number = self.supervisor.install_fd(call, directory.as_fd(), closes_on_exec)?;
+        let number = self.supervisor.install_fd(call, file.as_fd(), closes_on_exec)?;
         Ok(Outcome::Return(number.into()))
     }
 

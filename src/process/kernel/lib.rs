@@ -25,7 +25,7 @@
 //! | `noop` | calls without side effects, which a process handles on its fast path |
 //! | `descriptors` | the descriptor table: dup(2), close(2), fcntl(2) |
 //! | `numbers` | the numbers of virtual descriptors, and `RLIMIT_NOFILE` |
-//! | `fifos`, `locks` | named pipes; waits for file locks |
+//! | `fifos`, `locks`, `inotify` | named pipes; file locks; inotify(7) |
 //! | `streams`, `polling` | read(2) and write(2) on pipes, eventfds and timerfds; poll(2), select(2), epoll(7) |
 //! | `sockets`, `dns`, `splice` | TCP, UDP, Unix and netlink sockets; DNS; sendfile(2) and splice(2) |
 //! | `disk` | keeps files in step with the simulated disk: writes, syncs, faults and power losses |
@@ -61,6 +61,7 @@ cfg_if::cfg_if! {
         mod locks;
         mod numbers;
         mod futex;
+        mod inotify;
         mod ipc;
         mod kernel;
         mod memory;
@@ -96,7 +97,7 @@ cfg_if::cfg_if! {
 }
 
 pub use dns::Hosts;
-pub use machine_files::copy_tree;
+pub use machine_files::{copy_tree, remove_tree};
 pub use program::{
     MachineFiles, Observer, Output, OutputLimit, Program, Termination, Timer, Writer,
 };

@@ -1,9 +1,13 @@
-//! Waits for file locks: flock(2), and the record locks of fcntl(2).
+//! File locks: flock(2), and the record locks of fcntl(2).
 //!
 //! The host kernel holds the locks, so they are inherited and released exactly as on Linux. But no thread may wait for
 //! one there. A lock of an open file description is taken without waiting, through a duplicate in this process. A lock of
 //! a process can be taken only by that process, so its call is passed through once nothing conflicts with it.
+//!
+//! A file that the machine shares with the host is never locked; see [`stand_ins`].
 #![allow(clippy::disallowed_methods, reason = "these are the host's files")]
+
+mod stand_ins;
 
 use std::{
     fs, io,
@@ -14,14 +18,22 @@ use std::{
 use retrial_trap::{FileLock, Pid, Syscall};
 use rustix::fs::FlockOperation;
 
+pub(crate) use self::stand_ins::StandIns;
 use crate::{
     errno::Errno,
+    files,
     kernel::{Kernel, On, Outcome, ThreadState, Wait},
 };
 
 /// The commands of fcntl(2) that this module handles.
-pub(crate) const LOCK_COMMANDS: [i32; 4] =
-    [libc::F_GETLK, libc::F_SETLKW, libc::F_OFD_GETLK, libc::F_OFD_SETLKW];
+pub(crate) const LOCK_COMMANDS: [i32; 6] = [
+    libc::F_GETLK,
+    libc::F_SETLK,
+    libc::F_SETLKW,
+    libc::F_OFD_GETLK,
+    libc::F_OFD_SETLK,
+    libc::F_OFD_SETLKW,
+];
 
 /// The `l_pid` of a lock that an open file description holds.
 const NO_PROCESS: Pid = -1;
@@ -73,6 +85,9 @@ impl Kernel {
     /// flock(2) on a host file.
     pub fn flock(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         self.stop_waiting_for_lock();
+        if let Some(file) = self.shared_file(call.arguments[0]) {
+            return self.flock_stand_in(file, call.arguments[1] as i32);
+        }
         let operation = match call.arguments[1] as i32 {
             libc::LOCK_SH => FlockOperation::NonBlockingLockShared,
             libc::LOCK_EX => FlockOperation::NonBlockingLockExclusive,
@@ -88,17 +103,16 @@ impl Kernel {
     pub fn lock_record(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         self.stop_waiting_for_lock();
         let [number, command, address, ..] = call.arguments;
+        if let Some(file) = self.shared_file(number) {
+            return self.lock_stand_in(file, command as i32, address);
+        }
+        if matches!(command as i32, libc::F_SETLK | libc::F_OFD_SETLK) {
+            return Ok(Outcome::PassThrough);
+        }
         let Some(file) = self.duplicate_from_program(number).map(fs::File::from) else {
             return Ok(Outcome::PassThrough);
         };
-        let [kind_and_whence, start, length, process] = self.read_words(address)?;
-        let wanted = FileLock {
-            kind: kind_and_whence as i16,
-            whence: (kind_and_whence >> 16) as i16,
-            start: start as i64,
-            length: length as i64,
-            process: process as Pid,
-        };
+        let wanted = self.read_lock(address)?;
         let conflict = match command as i32 {
             libc::F_OFD_SETLKW => {
                 return self.return_or_wait(wanted.set_on_description(file.as_fd()));
@@ -113,14 +127,10 @@ impl Kernel {
 
     /// `F_SETLKW`.
     fn wait_for_record(&mut self, file: &fs::File, wanted: FileLock) -> Result<Outcome, Errno> {
-        let unfit = match i32::from(wanted.kind) {
-            libc::F_RDLCK => libc::O_WRONLY,
-            libc::F_WRLCK => libc::O_RDONLY,
-            _ => return Ok(Outcome::PassThrough),
-        };
-        if rustix::fs::fcntl_getfl(file)?.bits() as i32 & libc::O_ACCMODE == unfit {
-            return Err(Errno(libc::EBADF));
+        if !matches!(i32::from(wanted.kind), libc::F_RDLCK | libc::F_WRLCK) {
+            return Ok(Outcome::PassThrough);
         }
+        check_access(file, wanted)?;
         let Some(held) = self.conflict(file, wanted)? else { return Ok(Outcome::PassThrough) };
         if self.files.lock_waits.would_deadlock(self.thread().process, held.process) {
             return Err(Errno(libc::EDEADLK));
@@ -154,20 +164,29 @@ impl Kernel {
             return Ok(first);
         }
         // The host names only one lock, and the caller's own may hide others.
-        let found = file.metadata()?;
-        let base = match i32::from(wanted.whence) {
-            libc::SEEK_CUR => rustix::fs::tell(file)?,
-            libc::SEEK_END => found.len(),
-            _ => 0,
-        };
-        let (start, end) =
-            bounds(FileLock { start: wanted.start.saturating_add_unsigned(base), ..wanted });
-        let mut all = self.processes.iter().flat_map(|process| record_locks(process.id, &found));
+        let file_id = identity(&file.metadata()?);
+        let (start, end) = bounds(absolute(file, wanted)?);
+        let mut all = self.processes.iter().flat_map(|process| {
+            let numbers = descriptors_for(process.id, file_id);
+            numbers.flat_map(|number| record_locks(process.id, number))
+        });
         Ok(all.find(|held| {
             let (held_start, held_end) = bounds(*held);
             let is_exclusive = [held.kind, wanted.kind].contains(&(libc::F_WRLCK as i16));
             held.process != caller && is_exclusive && held_start < end && start < held_end
         }))
+    }
+
+    /// Reads a `struct flock`.
+    fn read_lock(&self, address: u64) -> Result<FileLock, Errno> {
+        let [kind_and_whence, start, length, process] = self.read_words(address)?;
+        Ok(FileLock {
+            kind: kind_and_whence as i16,
+            whence: (kind_and_whence >> 16) as i16,
+            start: start as i64,
+            length: length as i64,
+            process: process as Pid,
+        })
     }
 
     /// Stores the result of `F_GETLK`, with the virtual pid of the holder.
@@ -184,6 +203,27 @@ impl Kernel {
     }
 }
 
+/// Fails with `EBADF` unless the file is open in the mode that this lock needs.
+fn check_access(file: &fs::File, wanted: FileLock) -> Result<(), Errno> {
+    match (i32::from(wanted.kind), rustix::fs::fcntl_getfl(file)?.bits() as i32 & libc::O_ACCMODE) {
+        (libc::F_RDLCK, libc::O_WRONLY) | (libc::F_WRLCK, libc::O_RDONLY) => {
+            Err(Errno(libc::EBADF))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Returns the same lock with a start that is relative to the beginning of the file.
+fn absolute(file: &fs::File, lock: FileLock) -> Result<FileLock, Errno> {
+    let base = match i32::from(lock.whence) {
+        libc::SEEK_CUR => rustix::fs::tell(file)?,
+        libc::SEEK_END => file.metadata()?.len(),
+        _ => return Ok(lock),
+    };
+    let start = lock.start.saturating_add_unsigned(base);
+    Ok(FileLock { start, whence: libc::SEEK_SET as i16, ..lock })
+}
+
 /// Returns the first byte of a lock with an absolute start, and the byte after its last.
 fn bounds(lock: FileLock) -> (i64, i64) {
     let other = lock.start.saturating_add(lock.length);
@@ -194,21 +234,24 @@ fn bounds(lock: FileLock) -> (i64, i64) {
     }
 }
 
-/// Returns the record locks on a file that a process holds through any of its descriptors (proc_pid_fdinfo(5)).
-fn record_locks(process: Pid, file: &fs::Metadata) -> Vec<FileLock> {
-    let entries = fs::read_dir(format!("/proc/{process}/fd")).into_iter().flatten().flatten();
-    let same = entries.filter(|entry| {
-        fs::metadata(entry.path()).is_ok_and(|it| (it.dev(), it.ino()) == (file.dev(), file.ino()))
-    });
-    let texts = same.filter_map(|entry| {
-        fs::read_to_string(format!("/proc/{process}/fdinfo/{}", entry.file_name().display())).ok()
-    });
-    let texts: Vec<String> = texts.collect();
-    texts
-        .iter()
-        .flat_map(|text| text.lines())
-        .filter_map(|line| parse_lock(line, process))
-        .collect()
+/// The host's device and inode number of a file.
+type Identity = (u64, u64);
+
+fn identity(found: &fs::Metadata) -> Identity {
+    (found.dev(), found.ino())
+}
+
+/// Returns the descriptors that a process has for a file.
+fn descriptors_for(process: Pid, file: Identity) -> impl Iterator<Item = u64> {
+    files::descriptors_of(process).filter_map(move |(number, link)| {
+        fs::metadata(link).is_ok_and(|found| identity(&found) == file).then_some(number)
+    })
+}
+
+/// Returns the record locks that a process holds through a descriptor (proc_pid_fdinfo(5)).
+fn record_locks(process: Pid, descriptor: u64) -> Vec<FileLock> {
+    let text = fs::read_to_string(format!("/proc/{process}/fdinfo/{descriptor}"));
+    text.unwrap_or_default().lines().filter_map(|line| parse_lock(line, process)).collect()
 }
 
 /// Parses `lock: 1: POSIX ADVISORY WRITE 359 00:13:11691 0 EOF`.

@@ -188,14 +188,33 @@ pub(crate) fn create_directory(path: &Path, mode: u32) -> io::Result<()> {
     fs::set_permissions(path, Permissions::from_mode(mode))
 }
 
+/// The depth up to which a tree is removed by recursion. That of `fs::remove_dir_all` has no limit but the stack.
+const MAX_RECURSION: u32 = 32;
+
+fn remove_shallow(directory: &Path, depth: u32) -> io::Result<()> {
+    let depth = depth.checked_sub(1).ok_or(io::ErrorKind::DirectoryNotEmpty)?;
+    for entry in fs::read_dir(directory)? {
+        let entry = entry?;
+        if entry.file_type()?.is_dir() {
+            remove_shallow(&entry.path(), depth)?;
+        } else {
+            fs::remove_file(entry.path())?;
+        }
+    }
+    fs::remove_dir(directory)
+}
+
 /// Removes a file or a tree if it exists, even if a program has made parts of it read-only. Follows no link.
-pub(crate) fn remove_tree(path: &Path) -> io::Result<()> {
+///
+/// # Errors
+/// Fails if the host refuses a removal.
+pub fn remove_tree(path: &Path) -> io::Result<()> {
     match path.symlink_metadata() {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
         Ok(found) if found.is_dir() => {}
         _ => return fs::remove_file(path),
     }
-    if fs::remove_dir_all(path).is_ok() {
+    if remove_shallow(path, MAX_RECURSION).is_ok() {
         return Ok(());
     }
     // The tree may be deeper than `PATH_MAX`, so each directory moves to the top before it is emptied.

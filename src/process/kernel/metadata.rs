@@ -5,6 +5,9 @@
 //! and their access and change times.
 
 mod changes;
+mod names;
+mod ownership;
+mod times;
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -23,37 +26,25 @@ use std::{
 };
 
 use retrial_trap::Syscall;
-use rustix::{
-    fs::{
-        AtFlags, CWD, Dir, FileType, Mode, OFlags, SeekFrom, Timespec, Timestamps, major, makedev,
-        minor,
-    },
-    process::{Pid, PidfdFlags, PidfdGetfdFlags, pidfd_getfd, pidfd_open},
-};
+use rustix::fs::{Dir, FileType, Mode, OFlags, SeekFrom, Timespec, major, makedev, minor};
 use xxhash_rust::xxh3::xxh3_64;
 
+use self::times::Writes;
 use crate::{
-    descriptors::Object,
+    descriptors::{Object, OpenFile},
     errno::Errno,
+    files,
     hardware::Content,
     kernel::{Kernel, MAX_DIRECTORY_BYTES, Outcome},
     machine_files::BOOT_TIME,
     paths::{PROC_SELF, Place, names_directory},
-    sandbox::Area,
-    time::SECOND,
+    sandbox::{Area, Sandbox},
 };
 
 const BLOCK: u64 = 4096;
 
-/// A write sets both mtime and ctime to real time. If they are at least this many seconds apart, mtime is already
-/// virtual.
-const VIRTUAL_MTIME_GAP: u64 = 24 * 60 * 60;
-
-/// How many recent files are kept open, and how many are checked for writes when time advances.
+/// How many of the most recently numbered files are kept open.
 const RECENT_FILES: usize = 16;
-
-/// The granularity of modification times, in nanoseconds.
-const MTIME_GRANULARITY: u64 = SECOND / 10;
 
 /// The directory offset after the last entry. Every file system but procfs accepts offsets up to this.
 const END_OF_DIRECTORY: u64 = 1 << 40;
@@ -107,6 +98,8 @@ struct Status {
     mtime: Timespec,
     /// The access time, if the program has set it. Reading does not change it, as with `noatime`.
     atime: Option<Timespec>,
+    /// When the program has last set the times. The change time is the later of this and the modification time.
+    ctime: Option<Timespec>,
     /// The user id and the group id.
     owner: (u32, u32),
     /// The device that a special file represents.
@@ -139,10 +132,15 @@ impl Status {
             links: real.nlink() as u32,
             mtime: real_mtime(real),
             atime: None,
+            ctime: None,
             owner: (0, 0),
             represents: real.rdev(),
             blocks: Some((real.blksize() as u32, real.blocks())),
         }
+    }
+
+    fn ctime(&self) -> Timespec {
+        self.ctime.map_or(self.mtime, |ctime| ctime.max(self.mtime))
     }
 
     fn blocks(&self) -> (u32, u64) {
@@ -165,7 +163,7 @@ impl Status {
         for (offset, time) in [
             (offset_of!(stat, st_atime), self.atime.unwrap_or(self.mtime)),
             (offset_of!(stat, st_mtime), self.mtime),
-            (offset_of!(stat, st_ctime), self.mtime),
+            (offset_of!(stat, st_ctime), self.ctime()),
         ] {
             all.set(offset, time.tv_sec.to_ne_bytes());
             all.set(offset + 8, time.tv_nsec.to_ne_bytes());
@@ -192,7 +190,7 @@ impl Status {
         for (offset, time) in [
             (offset_of!(statx, stx_atime), self.atime.unwrap_or(self.mtime)),
             (offset_of!(statx, stx_mtime), self.mtime),
-            (offset_of!(statx, stx_ctime), self.mtime),
+            (offset_of!(statx, stx_ctime), self.ctime()),
         ] {
             all.set(offset, time.tv_sec.to_ne_bytes());
             all.set(offset + 8, (time.tv_nsec as u32).to_ne_bytes());
@@ -210,7 +208,7 @@ pub(crate) struct OwnFile {
 }
 
 /// What a [`FileRef`] refers to.
-enum Found {
+pub(crate) enum Found {
     File(OwnFile),
     /// A virtual descriptor.
     Object(u64),
@@ -226,12 +224,9 @@ pub(crate) struct OwnFiles {
     /// The most recently numbered files. Keeping them open stops the host from reusing an inode with the same birth
     /// time.
     newest: VecDeque<fs::File>,
-    /// The files most recently opened for writing.
-    written: VecDeque<PathBuf>,
-    /// When those were last timestamped, on the machine's clock.
-    stamped_at: u64,
-    /// The access times that the program has set, by virtual inode number.
-    atimes: BTreeMap<u64, Timespec>,
+    writes: Writes,
+    /// The access times that the program has set, and when it did, by virtual inode number.
+    set_times: BTreeMap<u64, (Timespec, Timespec)>,
     /// The user's files whose mode the program has set.
     chosen_modes: BTreeSet<PathBuf>,
     /// True if the program may have closed a directory to itself, but this process, being root, can still search it.
@@ -241,15 +236,36 @@ pub(crate) struct OwnFiles {
 impl OwnFiles {
     /// Returns a file's virtual inode number, derived from the first path at which it was seen. The host's number
     /// depends on unrelated activity.
-    fn assign_inode(&mut self, file: OwnFile, real: &fs::Metadata) -> u64 {
-        *self.inodes.entry((real.ino(), birth_time(real))).or_insert_with(|| {
+    fn assign_inode(&mut self, file: OwnFile, real: &fs::Metadata, sandbox: &Sandbox) -> u64 {
+        let shown = (real.ino(), birth_time(real));
+        if let Some(known) = self.inodes.get(&shown) {
+            return *known;
+        }
+        // For a file that it has copied up, an overlay shows now the number of the original and now that of the copy.
+        let stored =
+            sandbox.is_in_overlay(&file.path).then(|| sandbox.host_path(&file.path)).flatten();
+        let stored =
+            stored.and_then(|it| it.symlink_metadata().ok()).map_or(shown.0, |it| it.ino());
+        let number = *self.inodes.entry((stored, shown.1)).or_insert_with(|| {
             let first = first_inode(&file.path);
             let uses = self.uses.entry(file.path).or_default();
             *uses += 1;
             self.newest.truncate(RECENT_FILES - 1);
             self.newest.push_front(file.handle);
             first + *uses - 1
-        })
+        });
+        *self.inodes.entry(shown).or_insert(number)
+    }
+
+    /// Closes and forgets the recent files that have been removed. Linux tells inotify of that only at the last close.
+    pub fn release_removed(&mut self) {
+        self.newest.retain(|handle| match handle.metadata() {
+            Ok(real) if real.nlink() == 0 => {
+                self.inodes.remove(&(real.ino(), birth_time(&real)));
+                false
+            }
+            _ => true,
+        });
     }
 }
 
@@ -259,17 +275,6 @@ fn first_inode(path: &Path) -> u64 {
 
 fn real_mtime(real: &fs::Metadata) -> Timespec {
     Timespec { tv_sec: real.mtime(), tv_nsec: real.mtime_nsec() }
-}
-
-/// Returns a file's virtual mtime. A file written since the last check is first stamped with `now`.
-fn stamp_mtime(path: &Path, real: &fs::Metadata, now: u64) -> Result<Timespec, Errno> {
-    if real.ctime().abs_diff(real.mtime()) >= VIRTUAL_MTIME_GAP {
-        return Ok(real_mtime(real));
-    }
-    let now = Timespec { tv_sec: (now / SECOND) as i64, tv_nsec: (now % SECOND) as i64 };
-    let times = Timestamps { last_access: now, last_modification: now };
-    rustix::fs::utimensat(CWD, path, &times, AtFlags::empty())?;
-    Ok(now)
 }
 
 /// Returns the directory offset of a name: a hash, so that it is stable while other entries come and go.
@@ -332,35 +337,6 @@ impl Kernel {
         Ok(Outcome::Return(0))
     }
 
-    /// Records that the program is opening the file at this canonical machine path for writing.
-    pub fn track_written_file(&mut self, path: PathBuf) {
-        if self.sandbox.is_writable(&path) {
-            let written = &mut self.own_files.written;
-            written.retain(|known| *known != path);
-            written.truncate(RECENT_FILES - 1);
-            written.push_front(path);
-        }
-    }
-
-    /// Stamps recently written files with the time at which the program last ran. Call it before the clock advances.
-    pub fn stamp_written_files(&mut self) {
-        let world = self.env.clock.now().as_nanos();
-        if world < self.own_files.stamped_at + MTIME_GRANULARITY {
-            return;
-        }
-        self.own_files.stamped_at = world;
-        let now = self.wall_time();
-        for path in &self.own_files.written {
-            // Deleted files are skipped.
-            let Ok(handle) = self.sandbox.open(path) else { continue };
-            let Ok(real) = handle.metadata() else { continue };
-            let is_stamped = real.ctime().abs_diff(real.mtime()) >= VIRTUAL_MTIME_GAP;
-            if real.is_file() && !is_stamped && !self.is_original(path, &real) {
-                let _ = stamp_mtime(&link_to(&handle), &real, now);
-            }
-        }
-    }
-
     /// Returns the metadata of the user's file that an overlay had at this path at first.
     fn source_file(&self, path: &Path) -> Option<fs::Metadata> {
         let source = self.sandbox.source_path(path).filter(|_| self.sandbox.is_in_overlay(path))?;
@@ -418,6 +394,7 @@ impl Kernel {
             inode: first_inode(&file.path),
             mtime: AT_BOOT,
             atime: None,
+            ctime: None,
             owner: self.sandbox.user(),
             represents: real.rdev(),
             blocks: None,
@@ -430,23 +407,25 @@ impl Kernel {
                 status.mtime = real_mtime(&real);
             }
         } else {
-            status.mtime = stamp_mtime(&link_to(&file.handle), &real, self.wall_time())?;
-            status.inode = self.own_files.assign_inode(file, &real);
+            status.mtime = self.virtual_mtime(&file.handle, &real, self.wall_time())?;
+            status.inode = self.own_files.assign_inode(file, &real, &self.sandbox);
         }
-        status.atime = self.own_files.atimes.get(&status.inode).copied();
+        (status.atime, status.ctime) = self.own_files.set_times.get(&status.inode).copied().unzip();
         Ok(status)
     }
 
     fn status_of_object(&mut self, descriptor: u64) -> Result<Status, Errno> {
         let object = self.object(descriptor)?;
-        let (mode, size) = match &self.opened(object).object {
+        let OpenFile { object, inode, permissions, .. } = self.opened(object);
+        let (mode, size) = match object {
             Object::Text(text) => (libc::S_IFREG | 0o444, text.content.len()),
             Object::Random => (libc::S_IFCHR | 0o666, 0),
             Object::Socket(_) => (libc::S_IFSOCK | 0o777, 0),
             _ => (libc::S_IFIFO | 0o600, 0),
         };
         Ok(Status {
-            mode,
+            mode: permissions.map_or(mode, |it| mode & libc::S_IFMT | it),
+            inode: *inode,
             size: size as u64,
             links: 1,
             owner: self.sandbox.user(),
@@ -461,7 +440,7 @@ impl Kernel {
     }
 
     /// Looks up the file that a call names. `path` is its path argument.
-    fn find(&self, target: FileRef, path: &Path) -> Result<Found, Errno> {
+    pub fn find(&self, target: FileRef, path: &Path) -> Result<Found, Errno> {
         let flags = target.flags as i32;
         let is_meant = target.path == 0 || flags & libc::AT_EMPTY_PATH != 0;
         let (place, opened) = if is_meant && path.as_os_str().is_empty() {
@@ -507,7 +486,7 @@ impl Kernel {
 
     /// Returns the canonical machine path of a file that this process has taken from the program.
     fn path_behind(&self, handle: &impl AsRawFd) -> Result<PathBuf, Errno> {
-        let path = fs::read_link(link_to(handle))?;
+        let path = self.with_virtual_ids(fs::read_link(link_to(handle))?);
         match path.starts_with("/proc").then(|| self.walk(&path, false)) {
             Some(Ok(Place::Path(canonical))) => Ok(canonical),
             _ => Ok(path),
@@ -522,8 +501,7 @@ impl Kernel {
     /// Opens a file with `O_PATH`; `None` if it is outside the directories that the program may write to.
     pub fn own_file(&self, target: FileRef, path: &Path) -> Result<Option<OwnFile>, Errno> {
         let Found::File(file) = self.find(target, path)? else { return Ok(None) };
-        let is_memfd = file.path.as_os_str().as_bytes().starts_with(b"/memfd:");
-        Ok((is_memfd || self.sandbox.is_writable(&file.path)).then_some(file))
+        Ok(self.sandbox.is_own(&file.path).then_some(file))
     }
 
     /// getdents64(2): lists a directory in an order that depends only on the names.
@@ -587,8 +565,7 @@ impl Kernel {
 
     /// Duplicates one of the program's descriptors into this process (pidfd_getfd(2)). Both share the file offset.
     pub fn duplicate_from_program(&self, descriptor: u64) -> Option<OwnedFd> {
-        let process = pidfd_open(Pid::from_raw(self.process().id)?, PidfdFlags::empty()).ok()?;
-        pidfd_getfd(process, descriptor as i32, PidfdGetfdFlags::empty()).ok()
+        files::duplicate(self.process().id, descriptor)
     }
 }
 

@@ -23,6 +23,8 @@ impl Kernel {
     /// Sets the time up to which the fast path may handle no-op calls: while no other thread can become runnable.
     pub fn allow_noop_calls(&self) {
         let awaited = self.awaited().filter(|_| !self.needs_retry && self.observer.is_alive());
+        // Events of inotify are collected only in intercepted calls.
+        let awaited = awaited.filter(|_| self.files.inotify.is_empty());
         let is_quiet =
             |process: &Process| process.signals.is_empty() && !process.timers.has_other_deadlines();
         let awaited = awaited.filter(|_| self.processes.iter().all(is_quiet));

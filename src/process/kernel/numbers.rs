@@ -20,8 +20,9 @@ use crate::{
     errno::Errno,
     fifos::Fifos,
     files,
+    inotify::Instances,
     kernel::{Kernel, Outcome, ThreadState},
-    locks::LockWaits,
+    locks::{LockWaits, StandIns},
     watchdog::WATCHDOG_INTERVAL,
 };
 
@@ -42,12 +43,15 @@ pub(crate) struct FileState {
     pub call: Option<Syscall>,
     pub fifos: Fifos,
     pub lock_waits: LockWaits,
+    pub stand_ins: StandIns,
+    pub inotify: Instances,
 }
 
 impl Kernel {
     /// Accounts for what the caller has done to its files without being intercepted. Precedes every handler.
     pub fn begin_call(&mut self, call: &Syscall) {
         self.files.call = Some(*call);
+        self.collect_file_events();
         if self.thread().previous_wait.is_some() {
             return;
         }

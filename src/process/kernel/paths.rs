@@ -4,10 +4,14 @@
 use std::{
     ffi::OsString,
     fs,
-    os::unix::ffi::{OsStrExt as _, OsStringExt as _},
+    os::unix::{
+        ffi::{OsStrExt as _, OsStringExt as _},
+        fs::MetadataExt as _,
+    },
     path::{Component, Path, PathBuf},
 };
 
+use retrial_trap::{Pid, Syscall};
 use rustix::fs::OFlags;
 
 use crate::{
@@ -16,6 +20,7 @@ use crate::{
     hardware::Content,
     kernel::{Kernel, Outcome, Process},
     metadata::FileRef,
+    sandbox::is_foreign,
 };
 
 /// The limit on the symbolic links in one lookup (`MAXSYMLINKS`).
@@ -126,6 +131,7 @@ impl Kernel {
         let mut left: Vec<OsString> = path.iter().rev().map(Into::into).collect();
         let mut done = PathBuf::new();
         let mut links = 0;
+        let mut has_left_self = false;
         while let Some(name) = left.pop() {
             if name == "." {
                 let found = self.sandbox.open_with(&done, OFlags::DIRECTORY);
@@ -136,7 +142,11 @@ impl Kernel {
             } else if name == ".." {
                 if !done.starts_with("/proc") {
                     self.sandbox.open_with(&done, OFlags::DIRECTORY)?;
+                } else if has_left_self && done == Path::new("/proc") {
+                    // `/proc/self` is deeper than it looks, so the host would find another file than this lookup.
+                    return Err(Errno(libc::ENOENT));
                 }
+                has_left_self |= done == Path::new(PROC_SELF);
                 done.pop();
                 continue;
             }
@@ -144,6 +154,8 @@ impl Kernel {
             done.push(name);
             if aliases.contains(&done) {
                 done = PROC_SELF.into();
+            } else if self.sandbox.has_namespaces() && done.parent() == Some(host_proc) {
+                return Err(Errno(libc::ENOENT));
             }
             if left.is_empty() && !follows {
                 break;
@@ -172,6 +184,9 @@ impl Kernel {
         let named = self.path(link)?;
         let path = match self.locate(link.descriptor, &named, false) {
             Ok(Place::Path(path)) if path.starts_with("/proc") => path,
+            Err(missing @ Errno(libc::ENOENT)) if !named.as_os_str().is_empty() => {
+                return Err(missing);
+            }
             _ => return Ok(Outcome::PassThrough),
         };
         let (pid, tid) = (self.process().virtual_pid, self.thread().virtual_tid);
@@ -196,15 +211,97 @@ impl Kernel {
         Ok(Outcome::Return(bytes.len() as i64))
     }
 
-    /// Replaces the host's pid in the path of an open file, or the inode number that names an `O_TMPFILE`.
-    fn without_host_numbers(&self, path: PathBuf) -> PathBuf {
-        let own = Path::new(self.sandbox.host_proc()).join(self.process().id.to_string());
-        if let Ok(rest) = path.strip_prefix(own) {
-            return Path::new(&format!("/proc/{}", self.process().virtual_pid))
-                .iter()
-                .chain(rest)
-                .collect();
+    /// access(2) and its kin. The host answers, unless it has another view of the file than the program.
+    pub fn access(&mut self, target: FileRef, mode: u64) -> Result<Outcome, Errno> {
+        let (named, mode) = (self.path(target)?, mode as u32);
+        let follows = target.flags as i32 & libc::AT_SYMLINK_NOFOLLOW == 0;
+        let (path, file) = match self.look_up(target.descriptor, &named, follows) {
+            _ if mode > 0o7 || named.as_os_str().is_empty() => return Ok(Outcome::PassThrough),
+            Ok((Place::Path(path), file)) => (path, file),
+            Err(missing @ Errno(libc::ENOENT)) => return Err(missing),
+            _ => return Ok(Outcome::PassThrough),
+        };
+        let permitted = match self.content(&path) {
+            Content::Missing => return Err(Errno(libc::ENOENT)),
+            Content::Text(_) => 0o4,
+            Content::Real if follows && self.is_executable_by_pid(&named) => 0o5,
+            Content::Real if path.starts_with(PROC_SELF) => {
+                self.open_place(&path)?.metadata()?.mode() >> 6
+            }
+            Content::Real if self.sandbox.is_in_overlay(&path) => {
+                let found = file.unwrap_or_else(|| self.sandbox.open(&path)).ok();
+                match found.and_then(|it| it.metadata().ok()).filter(is_foreign) {
+                    Some(found) => found.mode() >> 6,
+                    None => return Ok(Outcome::PassThrough),
+                }
+            }
+            _ => return Ok(Outcome::PassThrough),
+        };
+        if mode & !permitted == 0 { Ok(Outcome::Return(0)) } else { Err(Errno(libc::EACCES)) }
+    }
+
+    /// True for `/proc/PID/exe` with the caller's virtual pid, a link that the host cannot follow.
+    pub fn is_executable_by_pid(&self, named: &Path) -> bool {
+        named.ends_with("exe")
+            && named == Path::new(&format!("/proc/{}/exe", self.process().virtual_pid))
+    }
+
+    /// chdir(2), which must not enter what the machine lacks.
+    pub fn chdir(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+        let target = FileRef::path(call.arguments[0], 0);
+        match self.locate(target.descriptor, &self.path(target)?, true) {
+            Ok(Place::Path(path)) if matches!(self.content(&path), Content::Missing) => {
+                Err(Errno(libc::ENOENT))
+            }
+            Err(missing @ Errno(libc::ENOENT)) => Err(missing),
+            _ => Ok(Outcome::PassThrough),
         }
+    }
+
+    /// getcwd(2). Only a directory in `/proc` has another path than the host gives.
+    pub fn getcwd(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+        let [address, capacity, ..] = call.arguments;
+        let path = fs::read_link(self.proc_link(libc::AT_FDCWD as u64)).ok();
+        let Some(path) = path.filter(|path| path.starts_with("/proc")) else {
+            return Ok(Outcome::PassThrough);
+        };
+        let mut bytes = self.with_virtual_ids(path).into_os_string().into_vec();
+        bytes.push(0);
+        if bytes.len() as u64 > capacity {
+            return Err(Errno(libc::ERANGE));
+        }
+        self.write_bytes(address, &bytes)?;
+        Ok(Outcome::Return(bytes.len() as i64))
+    }
+
+    /// Converts a path in the host's procfs to the one that the program knows. A process that is gone gets the id 0.
+    pub fn with_virtual_ids(&self, path: PathBuf) -> PathBuf {
+        let rest =
+            path.strip_prefix(self.sandbox.host_proc()).or_else(|_| path.strip_prefix("/proc"));
+        let Ok(rest) = rest else { return path };
+        let mut converted = PathBuf::from("/proc");
+        for name in rest {
+            let is_id = converted == Path::new("/proc") || converted.ends_with("task");
+            match name
+                .to_str()
+                .and_then(|it| it.split(' ').next()?.parse::<Pid>().ok())
+                .filter(|_| is_id)
+            {
+                Some(id) => {
+                    let threads = self.threads.iter().map(|it| (it.id, it.virtual_tid));
+                    let mut all =
+                        threads.chain(self.processes.iter().map(|it| (it.id, it.virtual_pid)));
+                    converted.push(all.find(|it| it.0 == id).map_or(0, |it| it.1).to_string());
+                }
+                None => converted.push(name),
+            }
+        }
+        converted
+    }
+
+    /// Replaces the host's ids in the path of an open file, or the inode number that names an `O_TMPFILE`.
+    fn without_host_numbers(&self, path: PathBuf) -> PathBuf {
+        let path = self.with_virtual_ids(path);
         let name = path.file_name().unwrap_or_default().as_bytes();
         if name.starts_with(b"#") && name.ends_with(b" (deleted)") {
             return path.with_file_name("#0 (deleted)");
@@ -212,18 +309,21 @@ impl Kernel {
         path
     }
 
-    /// Returns what `/proc/self/fd` shows for a virtual descriptor. Its inode number is 0.
-    fn object_name(&mut self, descriptor: u64) -> Result<&'static str, Errno> {
+    /// Returns what `/proc/self/fd` shows for a virtual descriptor.
+    fn object_name(&mut self, descriptor: u64) -> Result<String, Errno> {
         let object = self.object(descriptor).map_err(|_| Errno(libc::ENOENT))?;
-        Ok(match self.opened(object).object {
-            Object::Output(_) | Object::Pipe(_) => "pipe:[0]",
-            Object::Socket(_) => "socket:[0]",
+        let inode = self.opened(object).inode;
+        let name = match self.opened(object).object {
+            Object::Output(_) | Object::Pipe(_) => return Ok(format!("pipe:[{inode}]")),
+            Object::Socket(_) => return Ok(format!("socket:[{inode}]")),
             Object::Random => "/dev/urandom",
             Object::Eventfd(_) => "anon_inode:[eventfd]",
             Object::Timerfd(_) => "anon_inode:[timerfd]",
             Object::Epoll(_) => "anon_inode:[eventpoll]",
+            Object::Inotify(_) => "anon_inode:inotify",
             _ => "anon_inode:[file]",
-        })
+        };
+        Ok(name.into())
     }
 
     fn link_target(&self, path: &Path) -> Option<PathBuf> {

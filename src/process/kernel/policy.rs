@@ -100,6 +100,10 @@ pub(crate) const GUARDS: &[(Sysno, Rule)] = &[
     (Sysno::personality, Rule::InterceptUnless(0, PERSONALITIES)),
     // The host would take a virtual pid for one of its own processes.
     (Sysno::prlimit64, Rule::InterceptUnless(0, &[0])),
+    // The host would count its own CPU time.
+    (Sysno::prlimit64, Rule::InterceptIf(1, &[libc::RLIMIT_CPU])),
+    (Sysno::getrlimit, Rule::InterceptIf(0, &[libc::RLIMIT_CPU])),
+    (Sysno::setrlimit, Rule::InterceptIf(0, &[libc::RLIMIT_CPU])),
     #[cfg(target_arch = "x86_64")]
     (Sysno::arch_prctl, Rule::InterceptUnless(0, SEGMENT_BASES)),
 ];
@@ -294,8 +298,8 @@ impl Kernel {
             Sysno::fsetxattr | Sysno::fremovexattr => {
                 self.change_metadata(FileRef::descriptor(first))
             }
-            Sysno::fchmodat2 => self.chmod(FileRef::at(call, fourth)),
-            Sysno::mknodat => mknod(third),
+            Sysno::fchmodat2 => self.chmod(FileRef::at(call, fourth), third),
+            Sysno::mknodat => self.mknod(name, call, third),
             Sysno::preadv2 => self.vectored(call, Sysno::readv, Sysno::preadv),
             Sysno::pwritev2 => self.vectored(call, Sysno::writev, Sysno::pwritev),
             // As for a file that cannot be spliced. Callers then read and write.
@@ -308,11 +312,13 @@ impl Kernel {
             Sysno::flock => self.object(first).map(|_| Outcome::Return(0)),
 
             #[cfg(target_arch = "x86_64")]
-            Sysno::utime | Sysno::utimes => self.change_metadata(FileRef::path(first, 0)),
+            Sysno::utime | Sysno::utimes => {
+                self.utimes(FileRef::path(first, 0), second, name == Sysno::utimes)
+            }
             #[cfg(target_arch = "x86_64")]
-            Sysno::futimesat => self.change_metadata(FileRef::at(call, 0)),
+            Sysno::futimesat => self.utimes(FileRef::at(call, 0), third, true),
             #[cfg(target_arch = "x86_64")]
-            Sysno::mknod => mknod(second),
+            Sysno::mknod => self.mknod(name, call, second),
             // As on a processor without shadow stacks, AMX and CPUID faulting.
             #[cfg(target_arch = "x86_64")]
             Sysno::arch_prctl => Err(Errno(libc::EINVAL)),
@@ -400,12 +406,12 @@ impl Kernel {
         older.number = if offset as i64 == -1 { plain } else { at }.id() as u32;
         self.dispatch(&older)
     }
-}
 
-/// mknod(2). Landlock confines where the file is created, but a device file would open a device of the host.
-fn mknod(mode: u64) -> Result<Outcome, Errno> {
-    match mode as u32 & libc::S_IFMT {
-        libc::S_IFCHR | libc::S_IFBLK => Err(Errno(libc::EPERM)),
-        _ => Ok(Outcome::PassThrough),
+    /// mknod(2). Landlock confines where the file is created, but a device file would open a device of the host.
+    fn mknod(&mut self, name: Sysno, call: &Syscall, mode: u64) -> Result<Outcome, Errno> {
+        match mode as u32 & libc::S_IFMT {
+            libc::S_IFCHR | libc::S_IFBLK => Err(Errno(libc::EPERM)),
+            _ => self.change_names(name, call),
+        }
     }
 }

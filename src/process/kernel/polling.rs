@@ -89,6 +89,7 @@ impl Kernel {
             Object::Output(_) => Readiness { events: OUT, edge: 0 },
             Object::Random | Object::Text(_) => Readiness { events: IN | OUT, edge: 0 },
             Object::Epoll(_) => self.epoll_readiness(id),
+            Object::Inotify(inotify) => inotify.lock().readiness(),
             Object::Stub => Readiness::default(),
         }
     }

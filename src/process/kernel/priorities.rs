@@ -5,8 +5,9 @@ use retrial_trap::Syscall;
 
 use crate::{
     errno::Errno,
-    kernel::{Kernel, Outcome},
+    kernel::{Kernel, Outcome, ThreadState},
     processes::INIT_PID,
+    time::MICROSECOND,
 };
 
 /// getpriority(2) returns this minus the nice value, so that its result is never negative.
@@ -18,6 +19,12 @@ const ATTRIBUTES_BYTES: u64 = 48;
 /// The time slice that sched_rr_get_interval(2) reports, in nanoseconds.
 const TIME_SLICE: u64 = 4_000_000;
 
+/// A thread that has yielded this often without another call is busy-waiting.
+const BUSY_YIELDS: u64 = 1_000;
+
+/// The most that a yield of such a thread takes, in nanoseconds.
+const MAX_YIELD_TIME: u64 = 10_000_000;
+
 /// The scheduling attributes of a thread. The default is `SCHED_OTHER` with a nice value of 0.
 #[derive(Clone, Copy, Default, Debug)]
 pub(crate) struct Priority {
@@ -25,12 +32,14 @@ pub(crate) struct Priority {
     policy: i32,
     /// `SCHED_RESET_ON_FORK`. It has nothing to reset, because an ordinary user can raise no priority.
     resets_on_fork: bool,
+    /// How often it has yielded without another call, and its CPU time when it last did.
+    yields: (u64, u64),
 }
 
 impl Priority {
     /// Returns the attributes of a new thread or process.
     pub fn inherited(self) -> Self {
-        Priority { resets_on_fork: false, ..self }
+        Priority { resets_on_fork: false, yields: (0, 0), ..self }
     }
 
     /// Changes the policy. `level` is the static priority, which only the real-time policies have.
@@ -90,6 +99,32 @@ impl Kernel {
         });
         let selected: Vec<_> = selected.map(|thread| &mut thread.priority).collect();
         if selected.is_empty() { Err(Errno(libc::ESRCH)) } else { Ok(selected) }
+    }
+
+    /// sched_yield(2). While all threads that can run only yield, each yield takes a microsecond longer than the last.
+    /// A minute of that would otherwise take minutes of real time.
+    pub fn sched_yield(&mut self) -> Outcome {
+        let (two_calls, thread) = (2 * self.clock.call_time(), self.thread_mut());
+        let (count, before) = thread.priority.yields;
+        let count = if thread.cpu_time - before < two_calls { count + 1 } else { 0 };
+        let is_waiting = |index: usize| match &self.threads[index].state {
+            _ if index == self.current || self.threads[index].is_stopped => true,
+            ThreadState::Blocked(..) | ThreadState::Vforked(..) => true,
+            ThreadState::Runnable(call, _) if i64::from(call.number) == libc::SYS_sched_yield => {
+                self.threads[index].priority.yields.0 > BUSY_YIELDS
+            }
+            _ => false,
+        };
+        let mut spent = 0;
+        if count > BUSY_YIELDS && !self.needs_retry && (0..self.threads.len()).all(is_waiting) {
+            let quiet = self.next_deadline().unwrap_or(u64::MAX).saturating_sub(self.clock.now);
+            spent = ((count - BUSY_YIELDS) * MICROSECOND).min(MAX_YIELD_TIME).min(quiet);
+        }
+        self.clock.now += spent;
+        let thread = self.thread_mut();
+        thread.cpu_time += spent;
+        thread.priority.yields = (count, thread.cpu_time);
+        Outcome::Return(0)
     }
 
     pub fn getpriority(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
@@ -168,7 +203,7 @@ impl Kernel {
         if u64::from(size as u32) < ATTRIBUTES_BYTES {
             return Err(Errno(libc::EINVAL));
         }
-        let Priority { nice, policy, resets_on_fork } = self.priority_of(thread)?;
+        let Priority { nice, policy, resets_on_fork, .. } = self.priority_of(thread)?;
         let head = ATTRIBUTES_BYTES | (policy as u64) << 32;
         self.write_words(not_null(address)?, &[head, resets_on_fork.into(), nice as u64, 0, 0, 0])?;
         Ok(Outcome::Return(0))

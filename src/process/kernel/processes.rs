@@ -206,6 +206,7 @@ impl Kernel {
             descriptors: parent.descriptors.clone(),
             family: parent.family.of_child(exit_signal),
             signals: parent.signals.inherited(),
+            timers: parent.timers.inherited(id),
             ..Process::first(id)
         };
         self.objects.inherit(&child.descriptors);
@@ -255,8 +256,15 @@ impl Kernel {
         let id = self.thread().process;
         let seeds = self.random_bytes(16).try_into().expect("16 bytes were requested");
         self.thread_mut().mask = Mask::default();
-        if !self.supervisor.execve(call, id, seeds)? {
-            return Ok(());
+        match self.supervisor.execve(call, id, seeds).map_err(Errno::from) {
+            Ok(true) => {}
+            Ok(false) => return Ok(()),
+            // The old image is gone, and the new one cannot run: its file is truncated, or it has no room.
+            Err(Errno(libc::EFAULT | libc::ENOMEM | libc::ESRCH)) => {
+                self.kill_process(id, ExitStatus::Signal(libc::SIGSEGV));
+                return Ok(());
+            }
+            Err(error) => return Err(error),
         }
         let closed = self.process_mut().descriptors.close_on_exec();
         self.release_all(closed);

@@ -27,3 +27,10 @@ pub async fn run(
     })
     .await
 }
+
+impl Drop for Kernel {
+    fn drop(&mut self) {
+        self.trace_last_mappings();
+        self.stamp_last_writes();
+    }
+}

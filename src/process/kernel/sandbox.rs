@@ -8,6 +8,7 @@
 #![allow(clippy::disallowed_methods, reason = "these are the host's files")]
 
 mod environment;
+mod foreign;
 mod layout;
 
 use std::{
@@ -21,10 +22,10 @@ use std::{
 };
 
 use retrial_trap::{ExternalFiles, Root, Step, Supervisor, has_landlock};
-use rustix::fs::{Mode, OFlags, ResolveFlags};
+use rustix::fs::{AtFlags, Mode, OFlags, ResolveFlags};
 
-pub(crate) use self::layout::clear_memory_file_systems;
 use self::layout::{ANCESTORS, HOST_PROC, IN_MEMORY, Layout, WORKDIR};
+pub(crate) use self::{foreign::is_foreign, layout::clear_memory_file_systems};
 use crate::{
     Program,
     errno::Errno,
@@ -121,10 +122,14 @@ impl Mount {
 /// The file system of a running program.
 pub(crate) struct Sandbox {
     root: fs::File,
+    /// Keeps the mounts below the root after the program has exited.
+    _mounts: Option<fs::File>,
     /// The device of the root; `None` if it is the host's.
     root_device: Option<u64>,
     layout: Layout,
     pub checkout: Checkout,
+    /// The host's directory for what the machine keeps across restarts.
+    pub private: PathBuf,
 }
 
 impl Sandbox {
@@ -172,9 +177,17 @@ impl Sandbox {
             fs::Permissions::from_mode(0o700),
         );
         let root = fs::File::open(format!("/proc/{}/root", supervisor.first()))?;
+        let _mounts = fs::File::open(format!("/proc/{}/ns/mnt", supervisor.first())).ok();
         let root_device = NO_NAMESPACES.is_none().then_some(root.metadata()?.dev());
         let checkout = program.files.source.as_deref().map(Checkout::of).unwrap_or_default();
-        let sandbox = Sandbox { root, root_device, layout, checkout };
+        let sandbox = Sandbox {
+            root,
+            _mounts,
+            root_device,
+            layout,
+            checkout,
+            private: program.files.private.clone(),
+        };
         sandbox.configure_fast_path(&supervisor, &program)?;
         Ok((supervisor, sandbox))
     }
@@ -236,6 +249,19 @@ impl Sandbox {
         }
     }
 
+    /// Returns the seconds between the mtime and the ctime of the file at a machine path. It takes only one call, but may
+    /// follow a link to the wrong file.
+    pub fn age_at_last_change(&self, path: &Path) -> Option<u64> {
+        let path = path.strip_prefix("/").ok()?;
+        let found = rustix::fs::statat(&self.root, path, AtFlags::SYMLINK_NOFOLLOW).ok()?;
+        Some(found.st_ctime.abs_diff(found.st_mtime))
+    }
+
+    /// True if directories of the source are known to belong to another user or group.
+    pub fn has_foreign_directories(&self) -> bool {
+        self.layout.has_cover
+    }
+
     /// Returns the area of a file, given its canonical machine path and its device.
     pub fn area(&self, path: &Path, device: u64) -> Area {
         if let Some(index) = self.writable_index(path) {
@@ -261,6 +287,11 @@ impl Sandbox {
     /// True if the program may write to this canonical machine path.
     pub fn is_writable(&self, path: &Path) -> bool {
         self.writable_index(path).is_some()
+    }
+
+    /// True if only this machine has the file with this canonical machine path: it is writable, or a memfd.
+    pub fn is_own(&self, path: &Path) -> bool {
+        path.as_os_str().as_encoded_bytes().starts_with(b"/memfd:") || self.is_writable(path)
     }
 
     fn is_borrowed(&self, path: &Path) -> bool {

@@ -152,11 +152,9 @@ impl Kernel {
             self.observer.on_load(path, hash);
         }
     }
-}
 
-impl Drop for Kernel {
     /// Reports the libraries of the processes that are about to be killed with their machine.
-    fn drop(&mut self) {
+    pub fn trace_last_mappings(&mut self) {
         let processes = self.strace.as_mut().map(|strace| std::mem::take(&mut strace.calls));
         for process in processes.unwrap_or_default().into_keys() {
             if self.threads.iter().any(|thread| thread.process == process) {

@@ -126,6 +126,7 @@ impl Kernel {
             &mut Object::Socket(socket) => return self.read_socket(socket, limit, peeks),
             &mut Object::Signalfd(set) => self.read_signalfd(set, limit)?,
             Object::Pidfd(_) => return Err(Errno(libc::EINVAL)),
+            Object::Inotify(inotify) => inotify.lock().read(limit)?,
             Object::Stub => None,
             Object::Output(_) | Object::Epoll(_) => return Err(Errno(libc::EINVAL)),
         };
@@ -238,7 +239,9 @@ impl Kernel {
             }
             &mut Object::Socket(socket) => return self.write_socket(socket, bytes),
             Object::Random => Some(bytes.len()),
-            Object::Signalfd(_) | Object::Pidfd(_) => return Err(Errno(libc::EINVAL)),
+            Object::Signalfd(_) | Object::Pidfd(_) | Object::Inotify(_) => {
+                return Err(Errno(libc::EINVAL));
+            }
             Object::Text(_) | Object::Timerfd(_) | Object::Epoll(_) | Object::Stub => {
                 return Err(Errno(libc::EINVAL));
             }
@@ -264,8 +267,10 @@ impl Kernel {
     pub fn lseek(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         let [number, offset, whence, ..] = call.arguments;
         let object = self.object(number)?;
-        let Object::Text(Text { content, position }) = &mut self.opened(object).object else {
-            return Err(Errno(libc::ESPIPE));
+        let (content, position) = match &mut self.opened(object).object {
+            Object::Text(Text { content, position }) => (content, position),
+            Object::Random => return Ok(Outcome::Return(0)),
+            _ => return Err(Errno(libc::ESPIPE)),
         };
         let from = match whence as i32 {
             libc::SEEK_SET => 0,
@@ -316,6 +321,7 @@ impl Kernel {
                 let buffer = end.incoming.as_ref().or(end.outgoing.as_ref());
                 Ok(buffer.map_or(0, |buffer| buffer.lock().bytes.len()))
             }
+            Object::Inotify(inotify) => Ok(inotify.lock().readable()),
             &Object::Socket(socket) => self.socket_readable(socket),
             _ => Ok(0),
         }
@@ -333,11 +339,6 @@ impl Kernel {
         let is_semaphore = flags as i32 & libc::EFD_SEMAPHORE != 0;
         let value = u64::from(call.arguments[0] as u32);
         self.open_object(Object::Eventfd(Eventfd { value, is_semaphore, writes: 0 }), flags)
-    }
-
-    /// inotify_init(2). The instance never reports an event.
-    pub fn inotify_init(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
-        self.open_object(Object::Stub, call.arguments[0])
     }
 }
 

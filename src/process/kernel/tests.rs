@@ -14,6 +14,7 @@ use crate::{Hosts, MachineDisk, Observer, Output, Program, Termination, Writer, 
 
 mod descriptors;
 mod disk;
+mod files;
 mod fuzz;
 mod policy;
 mod sandbox;

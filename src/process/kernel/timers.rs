@@ -1,4 +1,4 @@
-//! Timers: alarm(2), setitimer(2), timer_create(2) and timerfd_create(2). All times are in nanoseconds.
+//! Timers: alarm(2), setitimer(2), timer_create(2), timerfd_create(2) and `RLIMIT_CPU`. All times are in nanoseconds.
 
 use retrial_trap::{Pid, Syscall};
 
@@ -43,6 +43,8 @@ enum TimerId {
     /// `ITIMER_REAL`, `ITIMER_VIRTUAL` or `ITIMER_PROF`.
     Interval(i32),
     Posix(i32),
+    /// The soft or the hard `RLIMIT_CPU`.
+    CpuLimit,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -62,14 +64,39 @@ struct SignalTimer {
     overrun: i32,
 }
 
-/// The timers of a process. A child inherits none.
+/// The timers of a process. A child inherits only its limit.
 #[derive(Default, Debug)]
 pub(crate) struct Timers {
     list: Vec<SignalTimer>,
     next_id: i32,
+    /// The soft and the hard `RLIMIT_CPU`, in seconds; `None` until they are set.
+    cpu_limit: Option<[u64; 2]>,
 }
 
 impl Timers {
+    /// Returns the timers of a new child.
+    pub fn inherited(&self, child: Pid) -> Timers {
+        let mut timers = Timers::default();
+        if let Some(limit) = self.cpu_limit {
+            timers.limit_cpu_time(child, limit);
+        }
+        timers
+    }
+
+    /// From the soft limit on, the process gets `SIGXCPU` once a second, and at the hard one `SIGKILL` (getrlimit(2)).
+    fn limit_cpu_time(&mut self, process: Pid, [soft, hard]: [u64; 2]) {
+        self.cpu_limit = Some([soft, hard]);
+        self.list.retain(|timer| timer.id != TimerId::CpuLimit);
+        let soft = Some(soft).filter(|soft| *soft < hard);
+        for (signal, seconds) in [(libc::SIGXCPU, soft), (libc::SIGKILL, Some(hard))] {
+            let deadline = seconds.and_then(|seconds| seconds.checked_mul(SECOND));
+            let info = Some(Siginfo::of_kernel(signal));
+            let timer = SignalTimer::new(TimerId::CpuLimit, ClockId::Process(process), info);
+            self.list
+                .push(SignalTimer { countdown: Countdown { deadline, interval: SECOND }, ..timer });
+        }
+    }
+
     fn get(&mut self, id: TimerId) -> Option<&mut SignalTimer> {
         self.list.iter_mut().find(|timer| timer.id == id)
     }
@@ -155,6 +182,26 @@ impl Kernel {
                 let _ = self.send_signal(id, thread, info);
             }
         }
+    }
+
+    /// prlimit(2) for the `RLIMIT_CPU` of the process with this virtual pid, or with 0, of the caller.
+    pub fn cpu_limit(&mut self, target: u64, new: u64, old: u64) -> Result<Outcome, Errno> {
+        let thread =
+            if target as i32 == 0 { self.thread() } else { self.thread_by_tid(target as i32)? };
+        let id = thread.process;
+        let new = (new != 0).then(|| self.read_words(new)).transpose()?;
+        let timers = &mut self.find_process(id).ok_or(Errno(libc::ESRCH))?.timers;
+        let before = timers.cpu_limit.unwrap_or([libc::RLIM_INFINITY; 2]);
+        match new {
+            Some([soft, hard]) if soft > hard => return Err(Errno(libc::EINVAL)),
+            Some([_, hard]) if hard > before[1] => return Err(Errno(libc::EPERM)),
+            Some(limit) => timers.limit_cpu_time(id, limit),
+            None => {}
+        }
+        if old != 0 {
+            self.write_words(old, &before)?;
+        }
+        Ok(Outcome::Return(0))
     }
 
     /// Returns a timer's interval and remaining time.

@@ -25,9 +25,9 @@ pub enum Step {
     Symlink { path: PathBuf, target: PathBuf },
     /// Mounts a file or directory of the host, with all mounts below it, on an existing one.
     Bind { host: PathBuf, path: PathBuf },
-    /// Mounts a writable overlay of the host's directory `lower`. Changes go to the host's directory `upper`; `work` is
-    /// an empty directory beside it.
-    Overlay { lower: PathBuf, upper: PathBuf, work: PathBuf, path: PathBuf },
+    /// Mounts a writable overlay of the host's directories `lower`, the topmost first. Changes go to the host's directory
+    /// `upper`; `work` is an empty directory beside it.
+    Overlay { lower: Vec<PathBuf>, upper: PathBuf, work: PathBuf, path: PathBuf },
     /// Mounts the read-only union of the directory `own` and the host's directory `host`.
     Union { own: PathBuf, host: PathBuf, path: PathBuf },
     /// Makes a mount read-only, with all mounts that are below it so far.
@@ -100,7 +100,9 @@ impl Step {
                 Action::Bind { host: c_string(host.as_os_str())?, path: own(path)? }
             }
             Step::Overlay { lower, upper, work, path } => {
-                let parts = [("lowerdir=", &**lower), (",upperdir=", upper), (",workdir=", work)];
+                let prefixes = std::iter::once("lowerdir=").chain(std::iter::repeat(":"));
+                let mut parts: Vec<_> = prefixes.zip(lower.iter().map(PathBuf::as_path)).collect();
+                parts.extend([(",upperdir=", &**upper), (",workdir=", work)]);
                 // Without `volatile`, unmounting syncs the whole file system of the host.
                 Action::Overlay { options: overlay_options(&parts, ",volatile")?, path: own(path)? }
             }

@@ -108,18 +108,19 @@ impl Files {
     }
 }
 
-/// Writes only what differs, so that a file that has lost nothing keeps its modification time.
+/// Writes what differs. The file keeps its modification time.
 fn restore_content(real: &File, inode: &Inode) -> io::Result<()> {
     let found = real.metadata()?;
     if !found.is_file() {
         return Ok(());
     }
-    if found.len() != inode.size() {
-        reopen(real, true)?.set_len(inode.size())?;
-    }
     let mut writer = None;
+    if found.len() != inode.size() {
+        writer.insert(reopen(real, true)?).set_len(inode.size())?;
+    }
     compare(&reopen(real, false)?, inode, 0..inode.size(), |position, _, page| {
         let file = writer.take().map_or_else(|| reopen(real, true), Ok)?;
         writer.insert(file).write_all_at(page, position)
-    })
+    })?;
+    writer.map_or(Ok(()), |file| file.set_modified(found.modified()?))
 }

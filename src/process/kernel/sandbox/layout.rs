@@ -21,7 +21,7 @@ use std::{
 
 use retrial_trap::{Root, Step};
 
-use super::{Mount, USER, environment::Tools, is_executable};
+use super::{Mount, USER, environment::Tools, foreign, is_executable};
 use crate::{
     Program,
     hardware::fixed_files,
@@ -94,6 +94,8 @@ pub(super) struct Layout {
     pub hidden: Vec<PathBuf>,
     /// The paths at which overlays are mounted.
     pub overlays: Vec<&'static str>,
+    /// True if the overlay has a layer that covers directories of another user.
+    pub has_cover: bool,
     tools: Tools,
 }
 
@@ -150,7 +152,7 @@ impl Layout {
         let mut hidden: Vec<PathBuf> = originals.chain(borrowed.iter().cloned()).collect();
         hidden.extend([HOST_PROC, LAYERS].map(PathBuf::from));
         let moved = moved.collect();
-        Ok(Layout { writable, moved, borrowed, hidden, overlays: Vec::new(), tools })
+        Ok(Layout { writable, moved, borrowed, hidden, tools, ..Layout::default() })
     }
 
     pub fn source_path(&self, path: &Path) -> Option<PathBuf> {
@@ -189,8 +191,11 @@ impl Layout {
         }
         self.add_ancestors(&mut steps, may_overlay);
         steps.list.push(Step::ReadOnly("/".into()));
-        match program.files.source.clone().filter(|it| may_overlay && can_overlay(it, program)) {
-            Some(lower) => {
+        let cover = program.files.private.join("cover");
+        match program.files.source.clone().filter(|_| may_overlay && can_overlay(program)) {
+            Some(source) if foreign::cover(&source, &cover)? => {
+                self.has_cover = cover.exists();
+                let lower = self.has_cover.then_some(cover).into_iter().chain([source]).collect();
                 // A volatile overlay refuses a scratch directory that has been used before.
                 let work = work(program);
                 remove_tree(&work)?;
@@ -199,7 +204,7 @@ impl Layout {
                 steps.list.push(Step::Overlay { lower, upper, work, path: WORKDIR.into() });
                 self.overlays.push(WORKDIR);
             }
-            None => {
+            _ => {
                 program.copy_source()?;
                 steps.bind(&program.directory, WORKDIR);
             }
@@ -253,13 +258,11 @@ impl Layout {
     }
 }
 
-/// True unless an overlay would mount but then fail to write: it copies only files of the one user that the namespace
-/// knows, and needs extended attributes.
-fn can_overlay(source: &Path, program: &Program) -> bool {
-    let owner = |path: &Path| fs::metadata(path).ok().map(|found| (found.uid(), found.gid()));
+/// True unless the source has been copied, or an overlay would mount but then fail to write, for lack of extended
+/// attributes.
+fn can_overlay(program: &Program) -> bool {
     let private = &program.files.private;
     !program.files.copy_marker().exists()
-        && owner(source) == owner(private)
         && rustix::fs::setxattr(private, "user.probe", b"", rustix::fs::XattrFlags::empty()).is_ok()
 }
 

@@ -104,14 +104,15 @@ impl Kernel {
 
     pub fn bind(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         let [number, address, length, ..] = call.arguments;
-        let (_, id) = self.socket_at(number)?;
+        let (object, id) = self.socket_at(number)?;
+        let permissions = self.opened(object).permissions.unwrap_or(0o777);
         let name = Name::decode(self.sockets[id].family, &self.read_address(address, length)?)?;
         if self.sockets[id].local.is_some() {
             return Err(Errno(libc::EINVAL));
         }
         match name {
             Name::Inet(address) => self.bind_inet(id, address)?,
-            Name::Unix(name) => self.bind_unix(id, name)?,
+            Name::Unix(name) => self.bind_unix(id, name, permissions)?,
             Name::Netlink(port) => drop(self.bind_netlink(id, port)),
         }
         Ok(Outcome::Return(0))

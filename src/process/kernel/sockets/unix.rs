@@ -34,8 +34,13 @@ fn is_abstract(name: &[u8]) -> bool {
 }
 
 impl Kernel {
-    /// Binds a socket to a path or an abstract name. An empty name asks for autobind.
-    pub(super) fn bind_unix(&mut self, id: SocketId, mut name: Vec<u8>) -> Result<(), Errno> {
+    /// Binds a socket to a path or an abstract name. An empty name asks for autobind. `permissions` are the socket's.
+    pub(super) fn bind_unix(
+        &mut self,
+        id: SocketId,
+        mut name: Vec<u8>,
+        permissions: u32,
+    ) -> Result<(), Errno> {
         if name.is_empty() {
             // There are fewer sockets than names, so this ends.
             while name.is_empty() || self.with_abstract_name(id, &name).is_some() {
@@ -43,7 +48,7 @@ impl Kernel {
                 name = format!("\0{:05x}", self.sockets.last_name).into_bytes();
             }
         } else if !is_abstract(&name) {
-            self.sockets[id].file = Some(self.create_socket_file(&name)?);
+            self.sockets[id].file = Some(self.create_socket_file(&name, permissions)?);
         } else if self.with_abstract_name(id, &name).is_some() {
             return Err(Errno(libc::EADDRINUSE));
         }
@@ -51,13 +56,13 @@ impl Kernel {
         Ok(())
     }
 
-    fn create_socket_file(&self, path: &[u8]) -> Result<SocketFile, Errno> {
+    fn create_socket_file(&self, path: &[u8], permissions: u32) -> Result<SocketFile, Errno> {
         let start = path.iter().rposition(|byte| *byte == b'/').map_or(0, |slash| slash + 1);
         let (directory, name) = path.split_at(start);
         let directory = Path::new(OsStr::from_bytes(directory)).join(".");
         let directory = self.open_own_file(&directory)?.ok_or(Errno(libc::EACCES))?;
         let name = OsStr::from_bytes(name);
-        let mode = Mode::from_raw_mode(0o777 & !files::umask_of(self.process().id));
+        let mode = Mode::from_raw_mode(permissions & !files::umask_of(self.process().id));
         match rustix::fs::mknodat(&directory, name, FileType::Socket, mode, 0) {
             Err(rustix::io::Errno::EXIST) => return Err(Errno(libc::EADDRINUSE)),
             result => result?,
@@ -120,7 +125,7 @@ impl Kernel {
     pub(super) fn autobind_for_credentials(&mut self, id: SocketId) -> Result<(), Errno> {
         let socket = &self.sockets[id];
         if socket.local.is_none() && socket.options.is_set(libc::SOL_SOCKET, libc::SO_PASSCRED) {
-            self.bind_unix(id, Vec::new())?;
+            self.bind_unix(id, Vec::new(), 0)?;
         }
         Ok(())
     }

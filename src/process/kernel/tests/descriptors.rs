@@ -1,6 +1,9 @@
 //! Descriptor numbers and their limit, FIFOs and file locks.
+#![allow(clippy::disallowed_methods, reason = "the tests run real programs")]
 
-use super::{policy::run_c, run_program};
+use std::{fs::File, process::Command};
+
+use super::{policy::build_c, run_program};
 use crate::Termination;
 
 const HELPERS: &str = r#"
@@ -15,11 +18,27 @@ void on_signal(int signal) {}
 "#;
 
 /// Runs a C program that prints nothing unless one of its checks fails.
-fn check(source: &str) {
+pub(super) fn check(source: &str) {
+    check_binary(&build_c(&format!("{HELPERS}{source}")).1);
+}
+
+fn check_binary(binary: &str) {
     for seed in 1..=3 {
-        let ran = run_c(seed, &format!("{HELPERS}{source}"), &[]);
+        let ran = run_program(seed, binary, &[]);
         assert_eq!((&*ran.printed, ran.termination), ("", Termination::Exited(0)), "seed {seed}");
     }
+}
+
+/// Like [`check`], and on the host first.
+pub(super) fn check_as_on_linux(source: &str) {
+    let (directory, binary) = build_c(&format!("{HELPERS}{source}"));
+    let native = Command::new(&binary).current_dir(&directory).output().unwrap();
+    assert_eq!(
+        (&*String::from_utf8_lossy(&native.stdout), native.status.code()),
+        ("", Some(0)),
+        "on the host"
+    );
+    check_binary(&binary);
 }
 
 #[test]
@@ -178,6 +197,67 @@ fn a_lock_names_its_holder_and_a_deadlock_is_refused() {
         EXPECT(EDEADLK, fcntl(file, F_SETLKW, &second));
         close(file);
         wait(0);
+    }"#,
+    );
+}
+
+#[test]
+fn locks_on_a_file_of_the_host_work_within_the_machine() {
+    check_as_on_linux(
+        r#"int main(int count, char **words) {
+        int one = open(words[0], O_RDONLY), two = open(words[0], O_RDONLY), copy = dup(one), p[2];
+        CHILD(CHECK(!flock(one, LOCK_EX)));
+        wait(0);
+        EXPECT(EWOULDBLOCK, flock(two, LOCK_SH | LOCK_NB));
+        close(one);
+        EXPECT(EWOULDBLOCK, flock(two, LOCK_SH | LOCK_NB));
+        CHECK(!flock(copy, LOCK_SH) && !flock(two, LOCK_SH | LOCK_NB) && !flock(two, LOCK_UN));
+        CHILD(usleep(20000));
+        close(copy);
+        CHECK(!flock(two, LOCK_EX) && fcntl(two, F_GETFL) & O_NONBLOCK ^ O_NONBLOCK);
+        wait(0);
+
+        struct flock shared = { F_RDLCK, SEEK_CUR, 1, 2 }, all = { F_WRLCK };
+        lseek(two, 4, SEEK_SET);
+        EXPECT(EBADF, fcntl(two, F_SETLK, &all));
+        CHECK(!fcntl(two, F_SETLK, &shared));
+        CHILD(CHECK(!fcntl(two, F_GETLK, &all) && all.l_start == 5 && all.l_len == 2 && all.l_pid == getppid()));
+        wait(0);
+        CHECK(!fcntl(two, F_GETLK, &all) && all.l_type == F_UNLCK);
+        for (int i = 0; i < 200; i++) CHECK(!flock(one = open("/", O_RDONLY), LOCK_SH) && !close(one));
+    }"#,
+    );
+}
+
+#[test]
+fn locks_on_a_file_of_the_host_do_not_meet_those_of_the_host() {
+    let (_directory, binary) = build_c(&format!(
+        r#"{HELPERS} int main(int count, char **words) {{
+        int file = open(words[1], O_RDONLY);
+        CHECK(!flock(file, LOCK_EX | LOCK_NB) && !flock(file, LOCK_SH));
+        CHECK(!fcntl(file, F_SETLK, &(struct flock) {{ F_RDLCK }}) && !fcntl(file, F_OFD_SETLKW, &(struct flock) {{ F_RDLCK }}));
+    }}"#
+    ));
+    let path = format!("{binary}.c");
+    let file = File::options().write(true).open(&path).unwrap();
+    rustix::fs::flock(&file, rustix::fs::FlockOperation::LockExclusive).unwrap();
+    rustix::fs::fcntl_lock(&file, rustix::fs::FlockOperation::LockExclusive).unwrap();
+    let ran = run_program(1, &binary, &[&path]);
+    assert_eq!((&*ran.printed, ran.termination), ("", Termination::Exited(0)));
+}
+
+#[test]
+fn pipes_and_sockets_have_inodes_and_modes() {
+    check_as_on_linux(
+        r#"#include <sys/un.h>
+        int main() {
+        int one[2], two[2], own = socket(AF_UNIX, SOCK_STREAM, 0); struct stat a, b;
+        pipe(one); pipe(two); umask(022);
+        CHECK(!fstat(one[0], &a) && !fstat(two[0], &b) && a.st_ino != b.st_ino);
+        CHECK(!fchmod(one[0], 0400) && !fchown(one[0], getuid(), -1) && !fstat(one[0], &a) && a.st_mode == (S_IFIFO | 0400));
+        CHECK(!fchmod(own, 0660) && !bind(own, &(struct sockaddr_un) { AF_UNIX, "socket" }, sizeof(struct sockaddr_un)));
+        CHECK(!stat("socket", &a) && a.st_mode == (S_IFSOCK | 0640));
+        CHECK(lseek(open("/dev/urandom", O_RDONLY), 0, SEEK_SET) == 0);
     }"#,
     );
 }

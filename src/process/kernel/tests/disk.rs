@@ -249,3 +249,17 @@ fn sqlite_loses_commits_only_without_syncs_and_only_in_a_power_loss() {
         assert!(sqlite_survives(0, journal, "off", false), "{journal}");
     }
 }
+
+#[test]
+fn a_sparse_file_survives_a_power_loss_with_its_time() {
+    on_machine(1, async |machine| {
+        machine.control().set_survival(Probability::NEVER, Probability::NEVER);
+        let script = "put() { printf $1 | dd of=sparse bs=1 seek=$2 conv=notrunc status=none; }
+            put kept 5M; sync; put lost 3M; put lost 9M; date +%s; sleep 1000";
+        let written =
+            machine.interrupt(&["sh", "-c", script], Duration::from_secs(100), true).await;
+        let left =
+            machine.run(&["sh", "-c", "tr -d '\\0' < sparse; stat -c ' %s %Y' sparse"]).await;
+        assert_eq!(left, format!("kept {} {written}", (5 << 20) + 4));
+    });
+}

@@ -14,7 +14,7 @@ use super::{run_on_machine, run_program};
 use crate::{MachineFiles, Program, Termination};
 
 /// A machine whose source is `scenario` in a project, in the host's temporary directory.
-struct Machine {
+pub(super) struct Machine {
     host: TempDir,
     source: PathBuf,
     inherited: Vec<(&'static str, String)>,
@@ -27,7 +27,7 @@ fn write(path: &Path, content: &str, mode: u32) {
 }
 
 impl Machine {
-    fn new(scenario: &str, mode: u32) -> Machine {
+    pub fn new(scenario: &str, mode: u32) -> Machine {
         let host = tempfile::tempdir().unwrap();
         let source = host.path().join("project").join(scenario);
         write(&source.join("logs/old"), "old\n", mode);
@@ -57,7 +57,7 @@ impl Machine {
         }
     }
 
-    fn run(&self, script: &str) -> String {
+    pub fn run(&self, script: &str) -> String {
         let ran = run_on_machine(1, self.program(script), false);
         assert_eq!(ran.termination, Termination::Exited(0), "{}", ran.printed);
         ran.printed
@@ -145,6 +145,49 @@ fn modes_depend_on_the_program_but_not_on_the_umask_of_the_checkout() {
     let machine = Machine::new("a", 0o644);
     write(&machine.source.join("key"), "", 0o600);
     assert_eq!(machine.run("stat -c %a key"), "600\n");
+}
+
+#[test]
+fn a_machine_looks_the_same_whoever_owns_its_source() {
+    // Root owns it, and root itself gives a copy away.
+    let installed = Path::new("/usr/include/linux/netfilter");
+    let succeeds = |command: &mut Command| assert!(command.status().unwrap().success());
+    let script = "show() { ls -lRi --full-time .; }; show
+        cd ipset; test -w . -a -w ip_set.h; echo more >> ip_set.h; tail -n 2 ip_set.h; cd ..; show
+        cd ipset; mv ip_set_hash.h moved; chmod 600 ip_set_list.h; mkdir new; echo > new/file; cd ..; show
+        ln x_tables.h link; ln ipset/ip_set.h other; test link -ef x_tables.h -a other -ef ipset/ip_set.h
+        truncate -s 1 xt_mark.h; touch xt_time.h; rm -r ipset/ip_set_bitmap.h xt_[a-l]*; show";
+    let runs = [false, true].map(|is_foreign| {
+        let mut machine = Machine::new("a", 0o644);
+        machine.source.set_file_name("copy");
+        succeeds(Command::new("cp").arg("-r").args([installed, &machine.source]));
+        match (is_foreign, rustix::process::geteuid().is_root()) {
+            (true, true) => {
+                succeeds(Command::new("chown").args(["-R", "12345:12345"]).arg(&machine.source))
+            }
+            (true, false) => machine.source = installed.into(),
+            (false, _) => {}
+        }
+        [script, "cat ipset/ip_set.h | cksum; ls ipset"]
+            .map(|it| run_on_machine(1, machine.program(it), false))
+    });
+    assert_eq!(runs[0][0].termination, Termination::Exited(0), "{}", runs[0][0].printed);
+    let [own, foreign] = runs.each_ref().map(|runs| runs.iter().flat_map(|it| it.printed.lines()));
+    assert_eq!(own.zip(foreign).find(|(own, foreign)| own != foreign), None);
+    assert_eq!(runs[0], runs[1]);
+}
+
+#[test]
+fn no_path_leads_to_the_processes_of_the_host() {
+    let script = "for path in .host/1 self/../1 thread-self/../../1 .host/net/../../1; do
+            if [ -r /proc/$path ] || cd -P /proc/$path; then echo $path; fi
+        done 2> /dev/null
+        for path in thread-self/../../../uptime self/../../.host/uptime .host/net/../../../.host/uptime; do
+            cat /proc/$path 2> /dev/null || :
+        done
+        test -r /proc/$$/stat -a -x /proc/$$/exe -a ! -w /proc/uptime -a ! -r /proc/self/mountinfo
+        : < /proc/$$/exe; cd -P /proc/self; pwd -P; readlink /proc/self/cwd; cd -P ..; pwd -P";
+    assert_eq!(Machine::new("a", 0o644).run(script), "/proc/100\n/proc/100\n/proc\n");
 }
 
 #[test]

@@ -3,7 +3,11 @@
 
 use std::{fs, process::Command, sync::LazyLock};
 
-use super::{Ran, run_program};
+use super::{
+    Ran,
+    descriptors::{check, check_as_on_linux},
+    run_program,
+};
 use crate::Termination;
 
 static CHECKS: LazyLock<String> = LazyLock::new(|| {
@@ -114,5 +118,95 @@ fn a_deadlock_and_a_stop_are_named() {
     assert_eq!(
         run_check(1, "stop_self").printed,
         "[is stopped by a signal, and nothing can continue it (thread 100 is stopped)]"
+    );
+}
+
+#[test]
+fn the_limit_on_cpu_time_counts_virtual_time() {
+    check(
+        r#"int warnings;
+        void warn(int signal) { CHECK(clock() / CLOCKS_PER_SEC == 2 + warnings++); }
+        int main() {
+        struct rlimit limit; struct rusage used; int status;
+        CHECK(!getrlimit(RLIMIT_CPU, &limit) && limit.rlim_max == RLIM_INFINITY);
+        CHECK(!setrlimit(RLIMIT_CPU, &(struct rlimit) {2, 4}));
+        EXPECT(EPERM, setrlimit(RLIMIT_CPU, &(struct rlimit) {2, 5}));
+        CHECK(!prlimit(getpid(), RLIMIT_CPU, 0, &limit) && limit.rlim_cur == 2 && limit.rlim_max == 4);
+        CHILD(for (;;) sched_yield());
+        CHECK(wait(&status) > 0 && WTERMSIG(status) == SIGXCPU);
+        CHILD(signal(SIGXCPU, warn); sleep(10); for (;;) sched_yield());
+        CHECK(wait4(-1, &status, 0, &used) > 0 && WTERMSIG(status) == SIGKILL && used.ru_utime.tv_sec == 4);
+    }"#,
+    );
+}
+
+#[test]
+fn a_loop_that_only_yields_takes_few_calls_and_delays_no_timer() {
+    check(
+        r#"#include <pthread.h>
+        volatile long done, calls;
+        void *spin(void *unused) { while (!done && ++calls < 30000) sched_yield(); }
+        int main() {
+        pthread_t thread; struct timespec start, end;
+        for (int i = 0; i < 2; i++) pthread_create(&thread, 0, spin, 0);
+        clock_gettime(CLOCK_MONOTONIC, &start);
+        sleep(20);
+        clock_gettime(CLOCK_MONOTONIC, &end);
+        done = 1;
+        CHECK(calls < 30000 && (end.tv_sec - start.tv_sec - 20) * 1000000000 + end.tv_nsec - start.tv_nsec < 3000000);
+    }"#,
+    );
+}
+
+#[test]
+fn threads_have_names_and_mutexes_with_priority_inheritance() {
+    check_as_on_linux(
+        r#"#include <pthread.h>
+        pthread_mutex_t mutex; volatile int owners, is_held;
+        void *wait_for_it(void *unused) {
+            char name[16];
+            CHECK(pthread_mutex_trylock(&mutex) == EBUSY && pthread_mutex_timedlock(&mutex, &(struct timespec) {1}) == ETIMEDOUT);
+            owners++;
+            CHECK(!pthread_mutex_lock(&mutex) && !is_held);
+            CHECK(!prctl(PR_GET_NAME, name) && !strcmp(name, "waiter"));
+            owners++;
+            usleep(20000);
+        }
+        int main() {
+        pthread_mutexattr_t kind; pthread_t thread; char name[16];
+        pthread_mutexattr_init(&kind);
+        pthread_mutexattr_setprotocol(&kind, PTHREAD_PRIO_INHERIT);
+        pthread_mutexattr_setrobust(&kind, PTHREAD_MUTEX_ROBUST);
+        CHECK(!pthread_mutex_init(&mutex, &kind) && !pthread_mutex_lock(&mutex));
+        is_held = 1;
+        pthread_create(&thread, 0, wait_for_it, 0);
+        CHECK(!pthread_setname_np(thread, "waiter") && !pthread_getname_np(thread, name, 16) && !strcmp(name, "waiter"));
+        sigaction(SIGUSR1, &(struct sigaction) { .sa_handler = on_signal }, 0);
+        do usleep(10000); while (owners < 1);
+        pthread_kill(thread, SIGUSR1);
+        usleep(10000);
+        is_held = 0;
+        CHECK(!pthread_mutex_unlock(&mutex));
+        while (owners < 2) usleep(1000);
+        CHECK(pthread_mutex_lock(&mutex) == EOWNERDEAD);
+    }"#,
+    );
+}
+
+#[test]
+fn a_truncated_executable_ends_only_its_process() {
+    check_as_on_linux(
+        r#"#include <pthread.h>
+        void *run(void *unused) { execl("./cut", "cut", NULL); exit(1); }
+        int main(int count, char **words) {
+        static char bytes[2000]; int file = creat("cut", 0755), status; pthread_t thread;
+        write(file, bytes, read(open(words[0], O_RDONLY), bytes, sizeof bytes));
+        close(file);
+        setrlimit(RLIMIT_CORE, &(struct rlimit) {0, 0});
+        CHILD(run(0));
+        CHECK(wait(&status) > 0 && WIFSIGNALED(status));
+        CHILD(pthread_create(&thread, 0, run, 0); pause());
+        CHECK(wait(&status) > 0 && WIFSIGNALED(status));
+    }"#,
     );
 }

@@ -14,7 +14,9 @@ use std::{
     sync::Once,
 };
 
-use retrial_kernel::{MachineFiles, check_confinement, host_command, missing_namespaces};
+use retrial_kernel::{
+    MachineFiles, check_confinement, host_command, missing_namespaces, remove_tree,
+};
 use retrial_plan::Plan;
 
 /// Removes a directory if standard input ends without a line, that is, if this process dies. Programs may still be
@@ -98,9 +100,9 @@ fn spawn_janitor(directory: &Path) -> io::Result<Child> {
 
 impl Drop for TrialDirectories {
     fn drop(&mut self) {
-        // Unless it is dismissed, the janitor removes what is left, such as a read-only directory.
+        // Unless it is dismissed, the janitor removes what is left.
         if let Some(mut input) = self.janitor.stdin.take()
-            && fs::remove_dir_all(&self.trial).is_ok()
+            && remove_tree(&self.trial).is_ok()
         {
             let _ = input.write_all(b"\n");
         }

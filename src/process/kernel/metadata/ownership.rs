@@ -1,0 +1,68 @@
+//! Files of the scenario that another user or group owns. They belong to the machine's user all the same.
+//!
+//! An overlay cannot copy up what its user namespace has no ids for. So such directories are covered by copies in a
+//! layer of their own (see `sandbox`), and such a file is replaced by a copy when the program is about to change it.
+
+use std::{fs, os::unix::fs::symlink, path::Path};
+
+use rustix::fs::AtFlags;
+
+use super::{link_to, real_mtime, times::set_times};
+use crate::{
+    errno::Errno,
+    kernel::{Kernel, MAX_FILE_BYTES},
+    sandbox::is_foreign,
+};
+
+/// The name of a copy until it is complete.
+const INCOMPLETE: &str = ".retrial-copy";
+
+impl Kernel {
+    /// Makes the file at this canonical machine path the machine's own, if it is another user's. Nothing that the program
+    /// can see of it changes.
+    pub(super) fn take_over(&mut self, path: &Path, real: &fs::Metadata) {
+        if !is_foreign(real) || !self.is_original(path, real) {
+            return;
+        }
+        let sandbox = std::sync::Arc::clone(&self.sandbox);
+        let copied = self.without_file_events(|| {
+            let source = sandbox.source_path(path).ok_or(Errno(libc::ENOENT))?;
+            let directory = sandbox.open(path.parent().unwrap_or(path))?;
+            let (before, link) = (real_mtime(&directory.metadata()?), link_to(&directory));
+            let copy = link.join(INCOMPLETE);
+            if real.is_symlink() {
+                symlink(fs::read_link(source)?, &copy)?;
+            } else if real.is_file() && real.len() <= MAX_FILE_BYTES {
+                fs::copy(source, &copy)?;
+            } else {
+                return Err(Errno(libc::EPERM));
+            }
+            set_times(&copy, real_mtime(real), AtFlags::SYMLINK_NOFOLLOW)?;
+            fs::rename(copy, link.join(path.file_name().unwrap_or_default()))?;
+            set_times(&link, before, AtFlags::empty())
+        });
+        if copied.is_err() {
+            self.report_foreign(path);
+        }
+    }
+
+    /// Reports it if the program is about to change a directory that no copy covers.
+    pub(super) fn check_owner_of(&mut self, directory: &Path) {
+        if self.sandbox.has_foreign_directories()
+            && self.sandbox.is_in_overlay(directory)
+            && self
+                .sandbox
+                .open(directory)
+                .is_ok_and(|it| it.metadata().is_ok_and(|it| is_foreign(&it)))
+        {
+            self.report_foreign(directory);
+        }
+    }
+
+    fn report_foreign(&mut self, path: &Path) {
+        self.unsupported(
+            format!("access to {}, which another user owns", path.display()),
+            libc::EACCES,
+        );
+    }
+}
