@@ -256,12 +256,18 @@ fn save_finding(
         Anomaly::Violated(guarantee, cause) => format!("{guarantee}-{cause}"),
         other => other.to_string().replace(' ', "-"),
     };
-    let name =
-        format!("{}-{}-{name}.scenario.toml", scenarios::name(Path::new(&found.space)), trial.seed);
+    let seed = found.seeds[0];
+    let name = format!("{}-{seed}-{name}.scenario.toml", scenarios::name(Path::new(&found.space)));
     // The paths of a real program are relative to the scenario file.
     let beside = trial.plan.has_programs().then(|| Path::new(&trial.plan.folder));
     let file = beside.or(args.out.as_deref()).unwrap_or(Path::new("")).join(name);
-    let origin = format!("Found by {}: {again}", journal.build);
+    let mut origin = format!("Found by {}: {again}", journal.build);
+    if trial.seed != seed {
+        origin += &format!(
+            "\nThat seed varies the plan of seed {}, which reached rare states.",
+            trial.seed
+        );
+    }
     let before = sizes(&trial);
     let find = found.find.clone();
     let shrunk = if args.no_shrink {
