@@ -239,9 +239,12 @@ impl Core {
             let records = self.fetcher.collect(cx)?;
             // Responses may have shown that positions are out of range.
             positions::send_resets(cx);
-            // kafkajs fetches only after all buffered records have been handled.
+            // kafkajs fetches only after all buffered records have been handled, and all offsets are resolved
+            // (`OffsetManager.resolveOffsets`).
             let is_idle = records.partitions.is_empty() && self.fetcher.is_empty();
-            if cx.config.library != ClientLibrary::Kafkajs || is_idle {
+            if cx.config.library != ClientLibrary::Kafkajs
+                || is_idle && !positions::awaits_reset(cx)
+            {
                 self.fetcher.poll(cx);
             }
             if !records.partitions.is_empty() {

@@ -263,6 +263,12 @@ pub(crate) fn read_committed_offsets(
     Ok(offsets)
 }
 
+/// True if a partition whose leader is known waits for its reset offset.
+pub(crate) fn awaits_reset(cx: &Context) -> bool {
+    let metadata = cx.cluster.metadata();
+    cx.subscription.resets().any(|(partition, ..)| metadata.leader(partition).is_some())
+}
+
 /// Requests the reset offsets from the leaders.
 pub(crate) fn send_resets(cx: &mut Context) {
     let mut by_leader: SortedMap<BrokerId, Vec<(TopicPartition, ResetStrategy)>> = SortedMap::new();

@@ -363,7 +363,7 @@ impl Subscription {
     }
 
     /// Returns the partitions to reset, each with the instant of its next request.
-    fn resets(&self) -> impl Iterator<Item = (&TopicPartition, ResetStrategy, Instant)> {
+    pub(crate) fn resets(&self) -> impl Iterator<Item = (&TopicPartition, ResetStrategy, Instant)> {
         self.assigned.iter().filter_map(|(partition, state)| match state.fetching {
             Fetching::AwaitReset { strategy, retry_at } => Some((partition, strategy, retry_at)),
             _ => None,
