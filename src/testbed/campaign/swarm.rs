@@ -4,7 +4,7 @@
 
 use proptest::{prelude::*, test_runner::TestRng};
 use retrial_config::{BrokerConfig, ConfigError, Settings, Side};
-use retrial_plan::{ConfigMap, Guarantee, Plan};
+use retrial_plan::{ClientLibrary, ConfigMap, Guarantee, Plan};
 
 use super::{
     admin_operations,
@@ -135,10 +135,20 @@ fn read(side: Side, config: &ConfigMap) -> Result<Settings, Vec<ConfigError>> {
     Settings::from_pairs(side, config.iter().map(|(name, value)| (name.as_str(), value.as_str())))
 }
 
-/// A consumer that gets one batch with each fetch may wait for each, which would take longer than a trial may.
+/// Shortens `fetch.max.wait.ms` where a consumer would otherwise not finish within a trial.
 fn shorten_waits(plan: &mut Plan) {
+    let closes_early =
+        plan.cluster.config.get("connections.max.idle.ms").is_some_and(|it| it == "3000");
     for group in plan.groups.values_mut() {
         let config = &mut group.config;
+        // kafkajs waits for 5 s by default. The broker closes the connection before it answers with too few bytes.
+        if closes_early
+            && group.client == ClientLibrary::Kafkajs
+            && config.contains_key("fetch.min.bytes")
+        {
+            config.entry("fetch.max.wait.ms".into()).or_insert("2000".into());
+        }
+        // A consumer that gets one batch with each fetch may wait for each.
         if config.get("max.partition.fetch.bytes").is_some_and(|it| it == "1")
             && config.get("fetch.max.wait.ms").is_some_and(|it| it == "2000")
         {
