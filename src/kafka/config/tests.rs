@@ -138,3 +138,13 @@ fn the_defaults_people_rely_on_are_kafkas() {
         assert_eq!(find(side, name).map(|row| row.default), Some(default), "{side} {name}");
     }
 }
+
+#[test]
+fn the_initialisation_of_share_state_is_not_retried_within_the_commit_timeout() {
+    for (interval, seconds) in [("500", 5), ("7000", 7)] {
+        let pairs = [("group.share.initialize.retry.interval.ms", interval)];
+        let settings = Settings::from_pairs(Side::Broker, pairs).unwrap();
+        let config = BrokerConfig::from_settings(&settings).unwrap();
+        assert_eq!(config.share.initialize_retry_interval.as_secs(), seconds);
+    }
+}

@@ -41,7 +41,7 @@ impl Kind for ShareKind {
     type Coordinator = ShareCoordinator;
 
     const TOPIC: &'static str = SHARE_TOPIC;
-    const ACKS: RequiredAcks = RequiredAcks::All;
+    const ACKS: RequiredAcks = RequiredAcks::Leader;
     const RELOADS_ON_NEW_EPOCH: bool = true;
 
     fn coordinator(&self) -> ShareCoordinator {

@@ -27,6 +27,7 @@ pub struct ShareConfig {
     bounds: [[i64; 2]; 6],
     pub max_size: usize,
     pub max_sessions: usize,
+    /// At least `offsets.commit.timeout.ms` (`GroupCoordinatorConfig`).
     pub initialize_retry_interval: Duration,
     pub write_timeout: Duration,
     pub updates_per_snapshot: usize,
@@ -94,7 +95,9 @@ impl ShareConfig {
             }),
             max_size: settings.usize("group.share.max.size"),
             max_sessions: settings.usize("group.share.max.share.sessions"),
-            initialize_retry_interval: settings.millis("group.share.initialize.retry.interval.ms"),
+            initialize_retry_interval: settings
+                .millis("group.share.initialize.retry.interval.ms")
+                .max(settings.millis("offsets.commit.timeout.ms")),
             write_timeout: settings.millis("share.coordinator.write.timeout.ms"),
             updates_per_snapshot: settings
                 .usize("share.coordinator.snapshot.update.records.per.snapshot"),
