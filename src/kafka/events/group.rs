@@ -85,6 +85,11 @@ pub enum GroupChange {
     Settled { client: Arc<str>, records: SharedRecords, how: Settlement, is_archived: bool },
     /// The share-partition start offset advanced: all records before `start` are acknowledged or archived.
     ShareAdvanced { partition: TopicPartition, start: Offset },
+    /// The group coordinator asked for the initialisation of a share partition's state. Retries of one request are not
+    /// reported.
+    ShareInitialising { partition: TopicPartition },
+    /// A share coordinator accepted such a request, which replaces any state that the partition had.
+    ShareInitialised { partition: TopicPartition },
 }
 
 impl GroupChange {

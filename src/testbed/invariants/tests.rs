@@ -14,9 +14,9 @@ const REPLICAS: &str =
 const MEMBER: &str = "shop acks 0; shop ends; billing/1 boots";
 /// The end of a trial that stalls before the group has read that record.
 const STALL: &str = "wait 60000; still billing is behind; log 0";
-/// A share group whose coordinator has a slow link, and whose second leader finds no state.
-const INITIALISED: &str = "is-a-share-group; b3 admits billing/1-7 billing/1; b3 suffers delay; b1 serves 0 reset-to-earliest; \
-    b1 locks 0 billing/1 1; billing/1 is-notified 0 accepted; b2 serves 0 reset-to-earliest; b2 locks 0 billing/1 1";
+/// A share partition whose state is requested twice. The second request arrives after an acknowledgement.
+const INITIALISED: &str = "is-a-share-group; b3 asks-for-state; b3 asks-for-state; b2 resets-state; b1 serves 0 committed; \
+    b1 locks 0 billing/1 1; billing/1 is-notified 0 accepted; b2 resets-state; b2 serves 0 committed; b2 locks 0 billing/1 1";
 
 /// Each case is an exemption, a history that uses it, and a replacement after which an invariant is violated.
 const CASES: &str = "
@@ -60,10 +60,13 @@ offsets-removed: b1 accepts billing/1 orders-0@1; b1 forgets orders-0; b2 loads 
     | forgets orders-0 => forgets orders-1
 late-share-state-deletion: is-a-share-group; is-deleted-by-step-0; MEMBER; step 0; b1 admits billing/1-7 billing/1; STALL
     | step 0 => step 0; wait 60000
-late-share-state-initialisation: INITIALISED | b2 serves 0 reset-to-earliest => b2 serves 0 committed
-late-share-state-initialisation: INITIALISED | b3 suffers delay => b2 suffers delay
+late-share-state-initialisation: INITIALISED | accepted; b2 resets-state => accepted; b3 suffers delay
+late-share-state-initialisation: INITIALISED | accepted; b2 resets-state => accepted; b2 resets-state orders-1@0
+late-share-state-initialisation: INITIALISED | accepted => accepted; b3 asks-for-state
+late-share-state-initialisation: INITIALISED | b2 resets-state; b2 serves 0 committed => b2 serves 0 committed; b2 resets-state
 late-share-state-initialisation: INITIALISED
-    | b3 suffers delay; b1 serves 0 reset-to-earliest => b1 serves 0 reset-to-earliest; b3 suffers delay
+    | b1 locks 0 billing/1 1; billing/1 is-notified 0 accepted; b2 resets-state => b2 resets-state; b1 locks 0 billing/1 1;
+    billing/1 is-notified 0 accepted
 stale-commit: shop acks 0..1; shop ends; billing/1 boots; billing/1 joins 1 orders-0; b1 accepts billing/1 orders-0@1;
     b1 accepts billing/1 orders-0@0; STALL 1 | b1 accepts billing/1 orders-0@0 => wait 1
 static-leader-missed-partitions: is-static; b1 generation 1 billing/1=; c makes b1; MEMBER; b1 admits m billing/1;

@@ -141,8 +141,8 @@ exemptions! {
     /// A transactional producer renumbered a batch after the one before it had failed, while its first copy was still in
     /// flight. The leader appended both copies, and neither is committed.
     BatchRenumbered { scope: "one record of an uncommitted transaction", source: "TxnPartitionEntry.adjustSequencesDueToFailedBatch" }
-    /// A new transaction coordinator loads its log up to the end, so it confirms a commit that it finds above the high
-    /// watermark.
+    /// A new transaction coordinator loads its log up to the end, so it confirms a commit whose decision and
+    /// completion it finds above the high watermark.
     OutcomeLoaded { scope: "one confirmed commit", source: "TransactionStateManager.loadTransactionMetadata" }
     /// A deposed leader that has not yet learnt of its successor still serves consumers.
     DeposedLeader { scope: "one partition, while two brokers lead it", source: "KIP-320; KIP-932" }
@@ -152,9 +152,9 @@ exemptions! {
     StaleCommit { scope: "one partition of one group", source: "OffsetMetadataManager.commitOffset" }
     /// A delayed or retried request to delete a share group's offsets arrived after a new member had initialised them again.
     LateShareStateDeletion { scope: "a partition that a share group has not advanced since a minute after the deletion, if a member joined in that minute", source: "KIP-932: DeleteShareGroupState has no state epoch" }
-    /// A delayed copy of the request that initialised a share partition arrived after acknowledgements, and cleared them.
+    /// A delayed or retried request to initialise a share partition arrived after acknowledgements, and cleared them.
     LateShareStateInitialisation {
-        scope: "the records acknowledged before a leader found no state, if the group's coordinator had a slow link before the first load",
+        scope: "one partition: the records locked before the request arrived, by a leader that loaded the state after it was made",
         source: "ShareCoordinatorShard.maybeGetInitializeStateError accepts the current state epoch"
     }
     /// Partitions were added while the group's leader, a static member, was offline, and its return does not trigger a

@@ -109,6 +109,8 @@ sentences! {
         Settled { client, records, how, is_archived: true } "archives {records} after {client}: {how}";
         Settled { client, records, how } "unlocks {records} of {client}: {how}";
         ShareAdvanced { partition, start } "{group} has finished {partition} up to {start}";
+        ShareInitialising { partition } "asks to initialise the state of {group} in {partition}";
+        ShareInitialised { partition } "initialises the state of {group} in {partition}";
         CommitRejected { client, error } "{group} commit by {client} rejected: {error}";
     }
     EventKind::Transaction { transactional_id, change }, change: TransactionChange {

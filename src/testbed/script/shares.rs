@@ -1,6 +1,7 @@
 //! The lines about `billing` as a share group.
 //!
 //! ```text
+//! b3 asks-for-state                      the group coordinator, for orders-0; a share coordinator `resets-state`
 //! b1 serves 0 committed                  reads the state of orders-0, with its start and the reason for it
 //! b1 locks 0..1 billing/1 1              the first delivery
 //! b1 unlocks 0..1 billing/1 accepted     or `archives`; a trailing number is the delivery count
@@ -24,6 +25,8 @@ impl Script {
             delivery,
         };
         let change = match verb {
+            "asks-for-state" => GroupChange::ShareInitialising { partition },
+            "resets-state" => GroupChange::ShareInitialised { partition },
             "serves" => {
                 let why = serde_json::from_value(words[1].into()).unwrap();
                 GroupChange::ShareLoaded { partition, start: offset(at), why }
@@ -55,7 +58,16 @@ impl Script {
     }
 }
 
-const VERBS: [&str; 6] = ["serves", "locks", "unlocks", "archives", "advances", "is-notified"];
+const VERBS: [&str; 8] = [
+    "asks-for-state",
+    "resets-state",
+    "serves",
+    "locks",
+    "unlocks",
+    "archives",
+    "advances",
+    "is-notified",
+];
 
 fn settlement(word: &str) -> Settlement {
     match word {

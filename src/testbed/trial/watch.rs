@@ -165,7 +165,10 @@ fn name_of_group(change: &GroupChange) -> Option<EventName> {
         OffsetsRemoved { .. } => EventName::OffsetsRemoved,
         Acquired { .. } => EventName::Acquired,
         Settled { .. } => EventName::Settled,
-        TransactionEnded { .. } | ShareAdvanced { .. } => return None,
+        TransactionEnded { .. }
+        | ShareAdvanced { .. }
+        | ShareInitialising { .. }
+        | ShareInitialised { .. } => return None,
     })
 }
 

@@ -9,6 +9,7 @@ use retrial_coordinator::{
     records::consumer::Partitions,
     share::{ShareKey, StateOperation, StateResult},
 };
+use retrial_events::GroupChange;
 use retrial_types::GroupId;
 
 use crate::prelude::*;
@@ -67,6 +68,7 @@ impl ShareGroup {
         pending: &ShareResult,
         starts: &BTreeMap<(Uuid, i32), i64>,
     ) -> Result<Results, Rejection> {
+        self.report_initialising(&pending.partitions);
         let results =
             self.perform::<InitializeShareGroupStateRequest>(&pending.partitions, |partition_id| {
                 let first = if pending.known_topics.contains(&partition_id.0) { 0 } else { -1 };
@@ -80,6 +82,19 @@ impl ShareGroup {
         }
         self.call(Caller::default(), ShareRequest::Initialized(done)).await?;
         Ok(results)
+    }
+
+    fn report_initialising(&self, partitions: &Partitions) {
+        let context = &self.persister.context;
+        let image = context.metadata.applied_image();
+        for (topic, numbers) in partitions {
+            let Some(topic) = image.topic_by_id(*topic) else { continue };
+            for number in numbers {
+                let partition = TopicPartition::new(topic.name.as_str(), *number);
+                let change = GroupChange::ShareInitialising { partition };
+                context.events.observe(change.of(self.id.0.clone()));
+            }
+        }
     }
 
     /// Deletes the share state of these topics, or of all if `None`. Returns a result for each topic that had state.

@@ -122,12 +122,18 @@ impl ShareCoordinator {
         operation: StateOperation,
         effects: &mut Effects<Self>,
     ) {
+        let initialises = matches!(operation, StateOperation::Initialize { .. });
         match self.decide(now, &key, operation) {
             Ok(Some(record)) => self.change(now, key.clone(), record, effects),
             Ok(None) => {}
             Err(rejection) => {
                 return effects.push(Effect::Reply { request, response: Err(rejection) });
             }
+        }
+        if initialises && let Some(topic) = self.image.topic_by_id(key.topic) {
+            let partition = TopicPartition::new(topic.name.as_str(), key.partition);
+            let change = GroupChange::ShareInitialised { partition };
+            effects.push(Effect::Observe(change.of(key.group.0.clone())));
         }
         let state = self.latest(&key).unwrap_or_default().snapshot.state;
         match self.pending.iter_mut().rfind(|pending| pending.key == key) {

@@ -241,6 +241,7 @@ impl Store {
                 }
                 Effect::Do(Pruning::Begin) => self.noted = self.log.len(),
                 Effect::Do(Pruning::Finish) => drop(self.log.drain(..self.noted)),
+                Effect::Observe(_) => {}
                 other => panic!("{other:?}"),
             }
         }

@@ -1,11 +1,7 @@
 //! Checks the locks of share groups: a record has one lock holder at a time, its acknowledgement is final, and it is
 //! redelivered until it is acknowledged.
 
-use std::ops::Range;
-
-use retrial_history::{
-    Event, EventId, FaultKind, GroupChange, MachineEvent, Outcome, PositionReason, Settlement,
-};
+use retrial_history::{Event, EventId, GroupChange, Outcome, PositionReason, Settlement};
 use retrial_model::{A_MINUTE, Model, RecordLock, ShareGroup};
 use retrial_plan::{Cause, Exemption, RecordAt};
 use retrial_types::TopicPartition;
@@ -72,6 +68,9 @@ fn delivered_again(
     let is_reset = model.offset_deletions(group).any(|step| {
         again.load.is_some_and(|load| step.id < load.id) && step.at + A_MINUTE > reported.at
     });
+    let acknowledged = locks.iter().rfind(|it| it.acquired.id < reported.id);
+    let is_cleared = acknowledged
+        .is_some_and(|it| is_initialised_late(model, group, &place.partition, [it, again]));
     let what = format!("{group} got {place} again after its acknowledgement");
     let violation = Violation::new("redelivery", what, Cause::WrongShareState)
         .because(reported.id, format!("{} acknowledged {place}", reported.node))
@@ -82,41 +81,30 @@ fn delivered_again(
         .since(reported.id)
         .exempt_if(is_reset, Exemption::OffsetsRemoved)
         .exempt_if(is_deposed, Exemption::DeposedLeader)
-        .exempt_if(
-            may_be_initialised_again(
-                model,
-                group,
-                &place.partition,
-                reported.id..again.acquired.id,
-            ),
-            Exemption::LateShareStateInitialisation,
-        );
+        .exempt_if(is_cleared, Exemption::LateShareStateInitialisation);
 }
 
-/// True if a leader found the partition's state as it is after initialisation during these events, and the group's
-/// coordinator had a slow link before the first leader loaded it, so that its first request may have arrived last.
-fn may_be_initialised_again(
+/// True if a share coordinator initialised the partition again between one lock and the load that led to another, for a
+/// request that the group coordinator had made before the first lock's leader loaded the state.
+fn is_initialised_late(
     model: &Model<'_>,
     group: &str,
     partition: &TopicPartition,
-    during: Range<EventId>,
+    [first, again]: [&RecordLock<'_>; 2],
 ) -> bool {
-    let loads = model.share_loads.get(&(group, partition));
-    let Some((first, later)) = loads.and_then(|it| it.split_first()) else { return false };
-    let is_cleared = later.iter().filter(|load| during.contains(&load.id)).any(|load| {
-        matches!(load.kind.group(), Some((_, GroupChange::ShareLoaded { why, .. }))
-            if *why != PositionReason::Committed)
-    });
-    let is_coordinator = |fault: &Event| {
-        model.group_changes(group, ..first.id).any(|(it, change)| {
-            it.node == fault.node && matches!(change, GroupChange::MemberJoined { .. })
-        })
-    };
-    is_cleared
-        && model.faults.iter().take_while(|fault| fault.id < first.id).any(|it| {
-            matches!(it.kind.machine(), Some(MachineEvent::Fault { fault: FaultKind::Delay, .. }))
-                && is_coordinator(it)
-        })
+    let (Some(loaded), Some(reloaded)) = (first.load, again.load) else { return false };
+    for (event, change) in model.group_changes(group, loaded.id..reloaded.id) {
+        match change {
+            GroupChange::ShareInitialising { partition: own } if own == partition => return false,
+            GroupChange::ShareInitialised { partition: own }
+                if own == partition && event.id > first.acquired.id =>
+            {
+                return true;
+            }
+            _ => {}
+        }
+    }
+    false
 }
 
 /// Checks that each committed record was processed, acknowledged or archived, and that a group that stalled has finished all.

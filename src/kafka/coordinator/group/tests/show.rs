@@ -214,7 +214,9 @@ impl Names {
             GroupChange::ShareLoaded { .. }
             | GroupChange::Acquired { .. }
             | GroupChange::Settled { .. }
-            | GroupChange::ShareAdvanced { .. } => unreachable!("leaders report them"),
+            | GroupChange::ShareAdvanced { .. }
+            | GroupChange::ShareInitialising { .. }
+            | GroupChange::ShareInitialised { .. } => unreachable!("others report them"),
             GroupChange::CommitRejected { client, error } => {
                 format!("commit by {client} rejected: {error}")
             }
