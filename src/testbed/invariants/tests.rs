@@ -18,6 +18,10 @@ const STALL: &str = "wait 60000; still billing is behind; log 0";
 const INITIALISED: &str = "is-a-share-group; b3 asks-for-state; b3 asks-for-state; b2 resets-state; b1 serves 0 committed; \
     b1 locks 0 billing/1 1; billing/1 is-notified 0 accepted; b2 resets-state; b2 serves 0 committed; b2 locks 0 billing/1 1";
 
+/// A commit that the third coordinator confirms, although neither its decision nor its completion is committed.
+const LOADED: &str = "c makes T b1,b2,b3; shop initialises till; shop opens; shop acks 0; b1 writes T 0 0; b2 copies T 0 0; \
+    c elects T b2; b2 leads T 1@1; b2 writes T 1 1; b3 copies T 0 0; b3 copies T 1 1; c elects T b3; b3 leads T 2@2; shop ends commit";
+
 /// Each case is an exemption, a history that uses it, and a replacement after which an invariant is violated.
 const CASES: &str = "
 unclean-election: REPLICAS; b2 recovers 1; c elects b2 unclean; b2 leads 1@1 | b2 unclean => b2
@@ -50,8 +54,9 @@ producer-state-expired: shop initialises till; b1 takes 7@0/1 7@1:abort/2; wait 
 late-transaction-request: shop ends; till initialises till; till opens; b1 takes 7@0/1; till acks 0;
     b1 decides till commit requested; b1 takes 7@1:commit/1; till ends abort; till ends; billing/1 ends; still nothing; log 0 end=2;
     b1 holds orders-0 2 7@0 7@1:commit | takes 7@1:commit/1 => takes 7@1:commit/2
-outcome-loaded: c makes T b1,b2,b3; shop initialises till; shop opens; shop acks 0; b1 writes T 0 0; b2 copies T 0 0;
-    c elects T b2; b2 leads T 1@1; shop ends commit | b2 copies T 0 0; c elects T b2; b2 leads T 1@1 => c elects T b2; b2 leads T 1@0
+outcome-loaded: LOADED | b3 leads T 2@2 => b3 leads T 2@1
+outcome-loaded: LOADED | b2 writes T 1 1; b3 copies T 0 0; b3 copies T 1 1; c elects T b3; b3 leads T 2@2 => wait 1
+outcome-loaded: LOADED | shop initialises => c makes U b1; shop initialises
 deposed-leader: REPLICAS; c elects b2; b2 leads 1@2; billing/1 starts 1 seek; billing/1 errs OffsetOutOfRangeException;
     billing/1 starts 0 reset-to-earliest | b2 leads 1@2 => b2 leads 1@2; b1 follows b2 1
 deposed-leader: is-a-share-group; b1 serves 0 committed; b2 serves 0 committed; b2 locks 0 billing/1 1;
@@ -101,6 +106,12 @@ session-not-expired: has-sessions; MEMBER; billing/1 joins 1; wait 60000; billin
 application-failed: MEMBER; billing/1 joins 1 orders-0; billing/1 starts 0 committed; billing/1 polls 0;
     billing/1 fails-on 0; STALL | billing/1 fails-on 0 => wait 1
 application-failed: shop sends shop#0; shop is-rejected shop#0; still shop is behind | shop is-rejected shop#0 => wait 1
+application-failed: shop acks 0; shop sends shop#1; shop is-rejected shop#1; still shop is behind
+    | still => shop sends shop#2; shop is-acked 1=shop#2; still
+application-failed: shop sends shop#0; shop is-rejected shop#0; still shop is behind
+    | shop is-rejected shop#0; still shop is behind => still shop is behind; shop is-rejected shop#0
+application-failed: shop initialises till; shop opens; shop fails-to commit; shop ends abort; shop opens; shop acks 0;
+    still shop is behind | acks 0 => acks 0; shop ends commit
 rebalance-loop: MEMBER; billing/1 joins 1; billing/1 joins 2; billing/1 joins 3; billing/1 joins 4; billing/1 joins 5;
     billing/1 joins 6; billing/1 joins 7; billing/1 joins 8; billing/1 joins 9; billing/1 joins 10; STALL | joins 10 => joins 9
 real-client: is-a-program; MEMBER; STALL | is-a-program => shop-is-a-program
@@ -133,7 +144,13 @@ fn check(history: &str) -> (Option<String>, Vec<String>) {
 #[test]
 fn an_exemption_applies_within_its_scope_and_not_outside() {
     let mut wrong = Vec::new();
-    for case in CASES.trim().replace("\n    ", " ").replace("INITIALISED", INITIALISED).lines() {
+    for case in CASES
+        .trim()
+        .replace("\n    ", " ")
+        .replace("INITIALISED", INITIALISED)
+        .replace("LOADED", LOADED)
+        .lines()
+    {
         let (name, rest) = case.split_once(": ").unwrap();
         let (history, twin) = rest.split_once(" | ").unwrap();
         let (old, new) = twin.split_once(" => ").unwrap();

@@ -143,7 +143,7 @@ exemptions! {
     BatchRenumbered { scope: "one record of an uncommitted transaction", source: "TxnPartitionEntry.adjustSequencesDueToFailedBatch" }
     /// A new transaction coordinator loads its log up to the end, so it confirms a commit whose decision and
     /// completion it finds above the high watermark.
-    OutcomeLoaded { scope: "one confirmed commit", source: "TransactionStateManager.loadTransactionMetadata" }
+    OutcomeLoaded { scope: "one confirmed commit, after a change of its own coordinator", source: "TransactionStateManager.loadTransactionMetadata" }
     /// A deposed leader that has not yet learnt of its successor still serves consumers.
     DeposedLeader { scope: "one partition, while two brokers lead it", source: "KIP-320; KIP-932" }
     /// An operator deleted or reset the group's offsets, or they expired.

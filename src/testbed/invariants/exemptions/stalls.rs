@@ -6,9 +6,9 @@
 use retrial_history::{
     ClientEvent, DecisionReason, Event, EventId, EventKind, GroupChange, LeaveReason, MachineEvent,
     NO_RESPONSE, Outcome, PROGRAM_FAILED, PositionReason, ProgramEvent, TransactionChange,
-    TransactionOutcome,
+    TransactionOutcome, TransactionResult,
 };
-use retrial_model::{A_MINUTE, Model, OFFSETS_TOPIC, TRANSACTIONS_TOPIC, withdrawal};
+use retrial_model::{A_MINUTE, END, Model, OFFSETS_TOPIC, TRANSACTIONS_TOPIC, withdrawal};
 use retrial_plan::{Cause, Exemption, RecordAt};
 use retrial_types::{Offset, TopicPartition};
 
@@ -92,24 +92,38 @@ pub(crate) fn of_producer(model: &Model<'_>, producer: &str) -> Option<Exemption
     let topic = &model.history.setup.producers.get(producer)?.topic;
     let is_needed =
         |it: &TopicPartition| [&**topic, TRANSACTIONS_TOPIC].contains(&it.topic.as_str());
-    let has_error = model.events_on(producer, ..).any(|event| match event.kind.program() {
-        Some(
-            ProgramEvent::SendEnded { outcome, .. }
-            | ProgramEvent::TransactionsInitialised { outcome, .. }
-            | ProgramEvent::TransactionEnded { outcome, .. },
-        ) => match outcome {
+    applying([
+        (lacks_leader(model, is_needed), Exemption::NoLeader),
+        (has_failed_to_send(model, producer), Exemption::ApplicationFailed),
+    ])
+    .next()
+}
+
+/// True if a call of the producer failed between its last progress and the stall. Progress is a commit or, without
+/// transactions, an acknowledgement.
+fn has_failed_to_send(model: &Model<'_>, producer: &str) -> bool {
+    use ProgramEvent::{SendEnded, TransactionEnded, TransactionsInitialised};
+    let is_transactional =
+        model.transactions.initialised.iter().any(|(_, node, _)| ***node == *producer);
+    let calls = model
+        .events_on(producer, ..model.stalled.unwrap_or(END))
+        .filter_map(|it| it.kind.program());
+    let mut idle = calls.rev().take_while(|call| match call {
+        SendEnded { outcome: Outcome::Ok, .. } => is_transactional,
+        TransactionEnded { result: TransactionResult::Commit, outcome: Outcome::Ok } => false,
+        _ => true,
+    });
+    idle.any(|call| match call {
+        SendEnded { outcome, .. }
+        | TransactionsInitialised { outcome, .. }
+        | TransactionEnded { outcome, .. } => match outcome {
             Outcome::Ok => false,
             // The application aborted the transaction itself.
             Outcome::Failed { error } => &*error.name != "TransactionAbortedException",
             Outcome::Unknown { .. } => true,
         },
         _ => false,
-    });
-    applying([
-        (lacks_leader(model, is_needed), Exemption::NoLeader),
-        (has_error, Exemption::ApplicationFailed),
-    ])
-    .next()
+    })
 }
 
 fn applying<const N: usize>(all: [(bool, Exemption); N]) -> impl Iterator<Item = Exemption> {

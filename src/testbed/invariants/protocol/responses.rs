@@ -7,7 +7,7 @@ use retrial_history::{
 };
 use retrial_model::{END, METADATA_TOPIC, Model, OFFSETS_TOPIC, TRANSACTIONS_TOPIC, Transaction};
 use retrial_plan::{Cause, Exemption};
-use retrial_types::{Offset, SortedMap, TopicPartition};
+use retrial_types::{Offset, SortedMap, TopicName, TopicPartition, partition_of_key};
 use rustc_hash::FxHashMap as HashMap;
 
 use super::{reads::uncommitted, violation::ProtocolViolations};
@@ -115,16 +115,11 @@ fn of_transaction(
     if !commits_nothing(model, TRANSACTIONS_TOPIC, acked..confirmed) {
         return;
     }
-    let written = || appends(model, TRANSACTIONS_TOPIC, acked..confirmed);
-    let (cause, lacks) = match written().next() {
+    let (cause, lacks) = match appends(model, TRANSACTIONS_TOPIC, acked..confirmed).next() {
         Some(_) => (Cause::AcknowledgedEarly, "replicated"),
         None => (Cause::WrongOutcome, "written"),
     };
-    // A new leader loads all that its log has, committed or not.
-    let is_loaded = written().any(|(append, partition, base)| {
-        reports(model, partition, append..confirmed)
-            .any(|(_, it)| matches!(it, ReplicaChange::Leads { start, .. } if *start > base))
-    });
+    let is_loaded = is_outcome_loaded(model, transaction.transactional_id, acked..confirmed);
     let what = format!("a transaction of {node} was confirmed, and no outcome is {lacks}");
     let violation = Violation::new("early-response", &*what, cause)
         .because(acked, "its last write was acked")
@@ -134,6 +129,20 @@ fn of_transaction(
         .add(model.group_of(node), violation)
         .exempt_if_real(model, node)
         .exempt_if(is_loaded, Exemption::OutcomeLoaded);
+}
+
+/// True if a new coordinator of the transactional id found two appends of these events in its log, which it loads whether
+/// or not they are committed. It confirms a commit only if it finds the completion as well as the decision.
+fn is_outcome_loaded(model: &Model<'_>, transactional_id: &str, during: Range<EventId>) -> bool {
+    let partitions = model.partitions.topics().get(&TopicName::from(TRANSACTIONS_TOPIC));
+    let own = partition_of_key(transactional_id, partitions.map_or(0, |it| it.len() as i32));
+    let written = appends(model, TRANSACTIONS_TOPIC, during.clone());
+    written.filter(|(_, partition, _)| partition.partition == own).skip(1).any(
+        |(append, partition, base)| {
+            reports(model, partition, append..during.end)
+                .any(|(_, it)| matches!(it, ReplicaChange::Leads { start, .. } if *start > base))
+        },
+    )
 }
 
 /// Checks that a confirmed offset commit is replicated.
