@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::file::PAGE;
+pub(super) const PAGE: u64 = 4096;
 
 /// A hole up to this size is filled with zeros, so that an ordinary file stays contiguous.
 const MAX_FILLED_HOLE: usize = 1 << 20;

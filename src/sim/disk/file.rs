@@ -8,10 +8,9 @@ use std::collections::{BTreeMap, VecDeque};
 
 use rand::{Rng, RngExt as _};
 
-use super::content::Content;
+use super::content::{Content, PAGE};
 use crate::probability::Probability;
 
-pub(super) const PAGE: u64 = 4096;
 pub(super) const SECTOR: usize = 512;
 
 /// An earlier version of a page. `valid` bytes of it were within the file; anything past `bytes` is zeros.
