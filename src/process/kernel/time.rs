@@ -25,7 +25,10 @@ const MAX_LEAD: u64 = 100_000;
 
 /// A program that makes this many calls without blocking is busy-waiting, and its calls become more expensive.
 /// Otherwise a loop that polls for a deadline would need a huge number of calls per virtual second.
-const BUSY_LOOP_CALLS: u64 = 4_000;
+const BUSY_LOOP_CALLS: u64 = 25 * CALLS_PER_STEP;
+
+/// From then on, the cost rises by [`SYSCALL_COST`] once in this many calls.
+const CALLS_PER_STEP: u64 = 4_000;
 
 /// The maximum cost of a call in a busy loop, as a multiple of [`SYSCALL_COST`].
 const MAX_COST_FACTOR: u64 = 20;
@@ -98,12 +101,13 @@ impl LocalClock {
 
     /// Returns the cost of the next call.
     pub fn call_time(&self) -> u64 {
-        SYSCALL_COST * ((self.calls + 1) / BUSY_LOOP_CALLS + 1).min(MAX_COST_FACTOR)
+        let steps = (self.calls + 1).saturating_sub(BUSY_LOOP_CALLS) / CALLS_PER_STEP;
+        SYSCALL_COST * (steps + 1).min(MAX_COST_FACTOR)
     }
 
     /// Returns the time up to which the cost per call is constant and the simulation need not catch up.
     pub fn steady_until(&self, clock: &dyn Clock) -> u64 {
-        let alike = BUSY_LOOP_CALLS - (self.calls + 1) % BUSY_LOOP_CALLS;
+        let alike = CALLS_PER_STEP - (self.calls + 1) % CALLS_PER_STEP;
         (self.now + alike * self.call_time()).min(clock.now().as_nanos() + MAX_LEAD)
     }
 
@@ -129,10 +133,11 @@ impl LocalClock {
     /// Advances to the simulation's time if that is later, and returns the local time.
     pub fn catch_up(&mut self, clock: &dyn Clock) -> u64 {
         let world = clock.now().as_nanos();
-        if world > self.now {
-            self.now = world;
+        // The simulation overshoots by nanoseconds even when it only catches up with a program that has not blocked.
+        if world > self.now + SYSCALL_COST {
             self.calls = 0;
         }
+        self.now = self.now.max(world);
         self.now
     }
 

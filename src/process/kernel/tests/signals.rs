@@ -159,6 +159,19 @@ fn a_loop_that_only_yields_takes_few_calls_and_delays_no_timer() {
 }
 
 #[test]
+fn calls_cost_more_in_a_loop_that_never_blocks() {
+    check(
+        r#"long cost() { long start = clock(); for (int i = 0; i < 100; i++) gettid(); return (clock() - start) / 100; }
+        int main() {
+        for (int i = 0; i < 1100; i++) if (cost() > 5 && i < 900) return 1;
+        CHECK(cost() >= 15);
+        usleep(1000);
+        CHECK(cost() == 5);
+    }"#,
+    );
+}
+
+#[test]
 fn threads_have_names_and_mutexes_with_priority_inheritance() {
     check_as_on_linux(
         r#"#include <pthread.h>
