@@ -47,6 +47,18 @@ fn any_program_can_be_a_server() {
     assert_ends(2, "Bad directive", with("servers.cache.config.colour='red'"));
 }
 
+#[test]
+#[ignore = "needs Python"]
+fn an_accepted_request_is_owed() {
+    assert_ends(0, "expectations met", run("requests", &[], &with_python()));
+    let sleeps = ["--variant", "base", "--set", "servers.shop.env.DELAY='600'"];
+    assert_ends(
+        1,
+        "unknown: the trial stopped waiting for shop",
+        run("requests", &sleeps, &with_python()),
+    );
+}
+
 /// Each variant also counts the rows with a query of its own, or expects exactly the records that are affected.
 #[test]
 #[ignore = "needs Python and PostgreSQL"]

@@ -30,6 +30,7 @@ pub(super) fn blank(title: &str, cluster: ClusterPlan, end_ms: u64, latency_ms: 
         producers: IndexMap::new(),
         groups: IndexMap::new(),
         readers: IndexMap::new(),
+        callers: IndexMap::new(),
         services: IndexMap::new(),
         servers: IndexMap::new(),
         steps: Vec::new(),

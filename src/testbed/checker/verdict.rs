@@ -132,6 +132,8 @@ pub(crate) fn subject_matter(guarantee: Guarantee) -> (&'static str, &'static st
         ReplicasAgree => ("state", "no follower exposed a record as committed"),
         QuorumAgrees => ("state", "no controller was elected"),
         ClusterHeals => ("partition", "no partition has replicas"),
+        RequestAtLeastOnce => ("request", "no request was accepted"),
+        RequestAtMostOnce => ("request", "no request had its effect"),
         ProtocolConformance => ("operation", "nothing was written or read"),
     }
 }

@@ -4,7 +4,8 @@
 
 use retrial_history::{Delivery, Event, EventId, Failure, RecordId};
 use retrial_model::{
-    Acked, Commit, Entry, Join, OffsetWrite, Ownership, RecordLock, SeenRecord, Transaction,
+    Acked, Commit, Entry, Join, OffsetWrite, Ownership, RecordLock, Request, SeenRecord,
+    Transaction,
 };
 use retrial_types::{Offset, TopicPartition};
 
@@ -87,6 +88,10 @@ anomalies! {
     Unprocessed { record: Required<'a>, measure: Measure, effect: usize }
     /// The record at one offset was completed twice, by these two events.
     Repeated { record: SeenRecord<'a>, measure: Measure, done: [EventId; 2] }
+    /// An accepted request does not have the caller's effect.
+    RequestLost { request: &'a Request<'a> }
+    /// A request has the caller's effect more than once.
+    RequestRepeated { request: &'a Request<'a> }
     /// One piece of work was completed from two copies. Each copy comes with the event that completed it.
     CopyRepeated { measure: Measure, copies: [(SeenRecord<'a>, EventId); 2] }
     /// A commit covers these offsets, whose records were not finished.

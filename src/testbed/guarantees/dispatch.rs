@@ -6,7 +6,9 @@ use retrial_plan::Guarantee;
 
 use crate::anomalies::Measure::{Effects, Processing};
 use crate::check::{Check, Unknown};
-use crate::{delivery, logs, ownership, progress, reads, shares, transactions, work_order, writes};
+use crate::{
+    delivery, logs, ownership, progress, reads, requests, shares, transactions, work_order, writes,
+};
 
 /// Checks one guarantee for a group, reader, topic, partition or producer. Returns `None` for the guarantees that are
 /// views of the invariants.
@@ -74,6 +76,8 @@ fn function_of(guarantee: Guarantee) -> Option<Function> {
         NoWriteCycle => |model, _| transactions::no_write_cycle(model),
         OneLockHolder => shares::one_lock_holder,
         AcknowledgedIsFinal => shares::acknowledged_is_final,
+        RequestAtLeastOnce => requests::at_least_once,
+        RequestAtMostOnce => requests::at_most_once,
         ReplicasAgree | QuorumAgrees | ClusterHeals | ProtocolConformance => return None,
     })
 }
@@ -116,6 +120,9 @@ pub fn last_work(model: &Model<'_>, guarantee: Guarantee, of: &str) -> Option<Ev
         WritesAccepted | NoDuplicateAppend | PartitionOrder | KeyOrder => {
             let mut ends = model.send_ends.iter();
             ends.rfind(|end| model.writes_to(&end.node, of)).map(|end| end.id)
+        }
+        RequestAtLeastOnce | RequestAtMostOnce => {
+            model.requests.of(of).flat_map(|it| it.traces.last()).map(|it| it.event).max()
         }
         _ if guarantee.depends_on_processing() => model.group(of).last_work,
         _ => None,

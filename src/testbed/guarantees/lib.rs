@@ -17,6 +17,7 @@
 //! | `logs` | `acked-records-survive`, `no-duplicate-append`, `partition-order`, `key-order` |
 //! | `writes` | `writes-accepted` |
 //! | `transactions` | `transactions-*`, `read-committed`, `no-hanging-transaction`, `last-stable-offset-advances`, cycles |
+//! | `requests` | `request-at-least-once`, `request-at-most-once` |
 //! | `shares` | `one-lock-holder`, `acknowledged-is-final` |
 //!
 //! The four guarantees about the cluster's internal state (`replicas-agree`, `quorum-agrees`, `cluster-heals`,
@@ -30,6 +31,7 @@ mod logs;
 mod ownership;
 mod progress;
 mod reads;
+mod requests;
 mod required;
 mod shares;
 mod transactions;

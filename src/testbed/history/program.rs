@@ -118,9 +118,23 @@ pub enum ProgramEvent {
     RowRemoved { row: Arc<str>, is_lost: bool },
     /// The latest such effect that was observed for the record no longer exists. Its cause is a `RowRemoved`.
     Retracted { effect: usize, of: Delivery },
+    /// A caller sent its request with this number, such as `POST /orders`. Attempts count from 1.
+    Requested { request: u64, attempt: u32, line: Arc<str> },
+    /// An attempt ended with this HTTP status, or for this reason without one.
+    Responded { request: u64, status: Result<u16, Arc<str>> },
+    /// The program of the machine `by` had an effect for a request. The event is the caller's, and `hop` indexes its
+    /// entry in [`Setup::callers`](crate::Setup::callers). `output` is as in `Observed`.
+    Reached { request: u64, hop: usize, by: NodeName, output: Option<RecordId> },
+    /// The latest such effect no longer exists. Its cause is a `RowRemoved`, with the same `is_lost`.
+    Withdrawn { request: u64, hop: usize, is_lost: bool },
 }
 
 impl ProgramEvent {
+    /// True for a response that accepts a caller's request.
+    pub fn accepts(&self) -> bool {
+        matches!(self, ProgramEvent::Responded { status: Ok(200..300), .. })
+    }
+
     /// Returns the partition that the event concerns, if any.
     pub fn partition(&self) -> Option<&TopicPartition> {
         match self {

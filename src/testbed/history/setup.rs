@@ -26,6 +26,8 @@ pub struct Setup {
     pub producer_id_expiration: Duration,
     /// The producers that are real programs.
     pub programs: Vec<Arc<str>>,
+    /// The hops of each caller's requests. The last is its effect.
+    pub callers: IndexMap<Arc<str>, Vec<EffectSetup>>,
     /// The machines that run real servers.
     pub servers: Vec<Arc<str>>,
     /// The names of the historical bugs that are enabled.

@@ -100,13 +100,16 @@ fn fewer_actors(trial: &Trial) -> Vec<Plan> {
     let plan = &*trial.plan;
     let actors = plan.groups.keys().chain(plan.readers.keys()).chain(plan.producers.keys());
     let mut plans = Vec::new();
-    for name in actors.chain(plan.services.keys()).chain(plan.servers.keys()) {
+    for name in
+        actors.chain(plan.services.keys()).chain(plan.servers.keys()).chain(plan.callers.keys())
+    {
         plans.push(changed(plan, |plan| {
             plan.groups.shift_remove(name);
             plan.readers.shift_remove(name);
             plan.producers.shift_remove(name);
             plan.services.shift_remove(name);
             plan.servers.shift_remove(name);
+            plan.callers.shift_remove(name);
         }));
     }
     for topic in plan.topics.keys() {

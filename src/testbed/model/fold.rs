@@ -82,6 +82,7 @@ impl<'a> Model<'a> {
             final_commits: SortedMap::new(),
             final_states: SortedMap::new(),
             inspected: SortedMap::new(),
+            requests: Default::default(),
             leaderless: Vec::new(),
             read_back: END,
             aborted_by: None,
@@ -105,6 +106,7 @@ impl<'a> Model<'a> {
                     outputs.extend(self.output_of(event, group));
                 } else {
                     self.undeclared.apply(event);
+                    self.requests.apply(event);
                 }
             }
             _ => {}
@@ -117,6 +119,7 @@ impl<'a> Model<'a> {
             EventKind::Machine(_) if event.node.contains('+') => return None,
             EventKind::Machine(MachineEvent::Stopped { loss }) => {
                 let is_client = self.history.setup.producers.contains_key(&event.node)
+                    || self.history.setup.callers.contains_key(&event.node)
                     || self.group_of(&event.node).is_some();
                 let is_server = self.history.setup.servers.contains(&event.node);
                 match (loss, is_client) {
@@ -337,7 +340,7 @@ impl<'a> Model<'a> {
     /// Adds each output as an effect: once per committed copy in the logs, or once if retention or compaction has
     /// removed it.
     fn count_outputs(&mut self, outputs: &[Output<'a>]) {
-        if outputs.is_empty() {
+        if outputs.is_empty() && self.requests.is_empty() {
             return;
         }
         let mut copies: HashMap<&RecordId, usize> = HashMap::default();
@@ -359,9 +362,11 @@ impl<'a> Model<'a> {
                 copies.entry(acked.record).or_insert(1);
             }
         }
+        let copies = |record: &RecordId| copies.get(record).copied().unwrap_or(0);
         for output in outputs {
-            self.consumption.add_output(output, copies.get(output.record).copied().unwrap_or(0));
+            self.consumption.add_output(output, copies(output.record));
         }
+        self.requests.count_outputs(copies);
     }
 
     /// True if the acknowledgement is for an earlier topic of the same name, which has since been recreated.

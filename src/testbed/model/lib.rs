@@ -11,6 +11,7 @@
 //! | `consumption` | each group's deliveries, processing and effects, by record and by piece of work |
 //! | `groups` | joins, commit requests and coordinator events |
 //! | `ownership`, `effective_ownership` | partition ownership: as the members see it, and as it was in effect |
+//! | `requests` | the requests of callers, with their effects at each hop |
 //! | `shares` | the locks and acknowledgements of share groups |
 //! | `transactions` | transactions as their programs ran them, and the batches that leaders appended |
 //! | `compaction`, `damage` | the records that compaction may remove, and log corruption |
@@ -30,6 +31,7 @@ mod model;
 mod ownership;
 mod queries;
 mod records;
+mod requests;
 mod shares;
 mod timelines;
 mod transactions;
@@ -45,6 +47,7 @@ pub use model::{A_MINUTE, Model};
 pub use ownership::Ownership;
 pub use queries::{HiddenWork, MissingFinalState};
 pub use records::{Acked, FinalLog, Likeness};
+pub use requests::{Request, Trace};
 pub use shares::{RecordLock, ShareGroup};
 pub use timelines::{
     Assignment, BrokerState, END, Leadership, METADATA_TOPIC, MachineState, OFFSETS_TOPIC,

@@ -10,6 +10,7 @@ use rustc_hash::{FxHashMap as HashMap, FxHashSet as HashSet};
 
 use crate::groups::{Activity, Commit, GroupLog};
 use crate::records::{Acked, FinalLog, Likeness};
+use crate::requests::Requests;
 use crate::{
     consumption::Consumption, effective_ownership::EffectiveOwnerships, shares::ShareGroup,
 };
@@ -50,6 +51,9 @@ pub struct Model<'a> {
     pub(crate) last_of_key: HashMap<(&'a TopicPartition, &'a str), (EventId, Offset)>,
     /// Transactions, as their programs ran them.
     pub transactions: Transactions<'a>,
+
+    /// The requests of callers.
+    pub requests: Requests<'a>,
 
     /// Deliveries, processing and effects of each record.
     pub consumption: Consumption<'a>,

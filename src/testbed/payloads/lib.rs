@@ -16,6 +16,7 @@ mod placeholder;
 mod tests;
 
 pub use generator::{Generated, Generator, Invalid};
+pub use placeholder::{render, unknown_placeholder};
 
 /// The most characters of a text that a message quotes.
 const MAX_QUOTED_CHARS: usize = 200;

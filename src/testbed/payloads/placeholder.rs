@@ -102,6 +102,21 @@ impl<'r> Values<'r> {
     }
 }
 
+/// Returns a placeholder of the template that does not exist, or that needs a sample.
+pub fn unknown_placeholder(template: &TextTemplate) -> Option<&str> {
+    template
+        .other_placeholders()
+        .find(|it| Placeholder::parse(it).is_none_or(Placeholder::needs_sample))
+}
+
+/// Renders a template for a sender without samples. `now` is in milliseconds since the Unix epoch. A template with a
+/// placeholder that cannot be expanded keeps all but those of the number.
+pub fn render(sender: &str, number: u64, now: i64, template: &TextTemplate) -> String {
+    Values::new(sender, number, now, None)
+        .render(template)
+        .unwrap_or_else(|_| template.render(number))
+}
+
 /// Parses the text of one record.
 pub(crate) fn parse_json(text: &str) -> Result<Value, String> {
     serde_json::from_str(text).map_err(|error| {

@@ -83,6 +83,15 @@ causes! {
     LostByDatabase => "Keep synchronous_commit and fsync on for work whose offset is committed afterwards.";
     /// The program's row was committed, and a later transaction deleted it or changed it so that the query omits it.
     RowDeleted => "Find the statement that deletes or overwrites the row, or query rows that are meant to stay.";
+    /// The program accepted a request, which then had none of its effects.
+    AcceptedTooEarly => "Respond only after the request is stored durably: in a committed row, or in an acknowledged record.";
+    /// A request had one of the effects on its way, and never the next.
+    LostBetweenHops =>
+        "Retry each hop from durable state: write an outbox row in the same transaction, or commit an offset after the work.";
+    /// The caller sent a request again, and the program treated it as a new one.
+    RequestRetried => "Store the request's id or idempotency key with its result, and respond to a repetition from there.";
+    /// A program passed a request on twice, and no later one recognised the repetition.
+    RepeatedBetweenHops => "Make the last hop idempotent, because every hop that retries can repeat a request.";
     /// A consumer re-read records that it had finished, without a rebalance or an offset reset. Either the program
     /// called seek(), or its client library has a bug.
     Rewound => "Seek only to unfinished records; if the program never seeks, upgrade its client library.";

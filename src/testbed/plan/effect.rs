@@ -176,6 +176,8 @@ pub struct ServiceCall {
     pub method: String,
     /// The name of the service.
     pub service: String,
+    /// 80, unless the address has another.
+    pub port: u16,
     /// The pattern that the path must match.
     pub path: String,
 }
@@ -187,15 +189,16 @@ impl FromStr for ServiceCall {
         let parts = text.split_once(' ').and_then(|(method, address)| {
             let rest = address.strip_prefix("http://")?;
             let (host, path) = rest.split_once('/').unwrap_or((rest, ""));
-            let service = host.split(':').next().filter(|name| !name.is_empty())?;
-            Some((method, service, path))
+            let (service, port) = host.split_once(':').unwrap_or((host, "80"));
+            (!service.is_empty()).then_some((method, service, port.parse().ok()?, path))
         });
-        let (method, service, path) = parts.ok_or_else(|| {
+        let (method, service, port, path) = parts.ok_or_else(|| {
             format!("`{text}` is not an HTTP call like POST http://payments/charges")
         })?;
         Ok(ServiceCall {
             method: method.to_owned(),
             service: service.to_owned(),
+            port,
             path: format!("/{path}"),
         })
     }

@@ -16,6 +16,8 @@ pub enum Subject {
     Group,
     Member,
     Reader,
+    /// A simulated HTTP client.
+    Caller,
     /// An HTTP service outside the cluster.
     Service,
     /// A real server outside the cluster, such as a database.
@@ -36,6 +38,7 @@ impl Subject {
             Subject::Group => "a group",
             Subject::Member => "a member of a group",
             Subject::Reader => "a reader",
+            Subject::Caller => "a caller",
             Subject::Service => "a service",
             Subject::Server => "a server",
             Subject::Topic => "a topic",
@@ -163,6 +166,10 @@ guarantees! {
     /// configuration: of = "cluster". For example, a write is acknowledged only once it is replicated as requested, and
     /// a poll returns the visible records at the consumer's position.
     ProtocolConformance: Cluster;
+    /// By the end of the trial, every request that was accepted has the caller's effect.
+    RequestAtLeastOnce: Caller;
+    /// No request has the caller's effect twice, however often it was sent.
+    RequestAtMostOnce: Caller;
 }
 
 named!(Guarantee);

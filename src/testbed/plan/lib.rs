@@ -12,6 +12,7 @@
 //! | `top_level` | [`Plan`], its run and network options, and [`Step`] |
 //! | `cluster`, `placement` | brokers, controllers and topics; the default replica assignment |
 //! | `actor`, `clients` | producers, groups and readers; their typed client configurations |
+//! | `caller` | simulated HTTP clients |
 //! | `payload` | the templates and formats of keys and values |
 //! | `program`, `effect`, `service`, `server` | real programs, their observable effects, and the services and servers they use |
 //! | `trigger`, `action`, `chaos` | when a step fires, what it does, and random faults |
@@ -23,6 +24,7 @@
 mod action;
 mod actor;
 mod apache;
+mod caller;
 mod cause;
 mod chaos;
 mod clients;
@@ -52,6 +54,7 @@ pub use actor::{
     OnError, OnSendError, ProducerApp, ProducerExit, ProducerPlan, ReaderPlan, SeekTo, Start,
 };
 pub use apache::{Obstacle, Part};
+pub use caller::CallerPlan;
 pub use cause::{BugIn, Cause};
 pub use chaos::{ChaosFault, ChaosPlan};
 pub use cluster::{ClusterPlan, Controllers, TopicPlan};

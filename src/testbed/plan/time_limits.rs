@@ -38,6 +38,10 @@ impl Plan {
         let producers = self.producers.values().map(|it| starts(&it.start) + it.longest_load());
         let groups = self.groups.values().map(|group| starts(&group.start));
         let readers = self.readers.values().map(|reader| starts(&reader.start));
+        let callers = self
+            .callers
+            .values()
+            .map(|it| starts(&it.start).saturating_add(times(it.every.max.0, it.requests)));
         let chaos = self.chaos.iter().map(|chaos| chaos.until.0 + chaos.lasts.max.0);
         let mut waits = Duration::ZERO;
         let mut steps = Duration::ZERO;
@@ -48,7 +52,7 @@ impl Plan {
                 Trigger::When { .. } => {}
             }
         }
-        let moments = producers.chain(groups).chain(readers).chain(chaos);
+        let moments = producers.chain(groups).chain(readers).chain(callers).chain(chaos);
         moments.fold(end.max(steps), Duration::max).saturating_add(waits)
     }
 

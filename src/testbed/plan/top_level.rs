@@ -9,8 +9,8 @@ use serde::{Deserialize, Serialize};
 
 use super::file_format::{FileValue, file_value};
 use super::{
-    Action, ChaosPlan, ClusterPlan, Expectation, GroupPlan, ProducerPlan, ReaderPlan, ServerPlan,
-    ServicePlan, Span, SpanRange, SpanShape, TopicPlan, Trigger,
+    Action, CallerPlan, ChaosPlan, ClusterPlan, Expectation, GroupPlan, ProducerPlan, ReaderPlan,
+    ServerPlan, ServicePlan, Span, SpanRange, SpanShape, TopicPlan, Trigger,
 };
 
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize, JsonSchema)]
@@ -58,6 +58,9 @@ pub struct Plan {
     /// Standalone consumers, which call assign() instead of joining a group.
     #[serde(default)]
     pub readers: IndexMap<String, ReaderPlan>,
+    /// Simulated HTTP clients, which send requests to real programs.
+    #[serde(default, skip_serializing_if = "IndexMap::is_empty")]
+    pub callers: IndexMap<String, CallerPlan>,
     /// HTTP services that real programs call.
     #[serde(default, skip_serializing_if = "IndexMap::is_empty")]
     pub services: IndexMap<String, ServicePlan>,

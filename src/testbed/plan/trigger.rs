@@ -133,6 +133,10 @@ pub enum EventName {
     TransactionDecided,
     /// A call to a service took effect, and the service has not responded yet.
     Called,
+    /// A caller's request was accepted.
+    Accepted,
+    /// A caller's request had its effect, or one of those in `via`.
+    Reached,
     /// A broker finished log recovery and is accepting connections, or a server is accepting them.
     Ready,
     /// A log was loaded at startup and contained no partially written batch.

@@ -166,6 +166,12 @@ sentences! {
         TransactionEnded { result, outcome } "transaction {result}: {}", ended(outcome);
         Observed { effect, of } "effect {} of {}@{}", effect + 1, of.partition, of.offset;
         Forwarded { of, copy } "forwards {}@{} as {copy}", of.partition, of.offset;
+        Requested { request, attempt: 1, line } "sends request {request}: {line}";
+        Requested { request, attempt } "sends request {request} again, attempt {attempt}";
+        Responded { request, status: Ok(status) } "request {request} gets the status {status}";
+        Responded { request, status: Err(why) } "request {request} fails: {why}";
+        Reached { request, hop, by } "request {request} reaches hop {} through {by}", hop + 1;
+        Withdrawn { request, hop } "the effect of request {request} at hop {} is gone", hop + 1;
         Listening { port } "accepts connections on port {port}";
         RowAdded { row } "commits the row {row}";
         RowRemoved { row, is_lost: true } "has lost the row {row}";

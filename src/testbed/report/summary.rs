@@ -1,7 +1,7 @@
 //! Summarises a trial in plain language: `14 orders were lost.`
 
 use retrial_checker::TrialEnd;
-use retrial_plan::{Guarantee, RecordAt};
+use retrial_plan::{Guarantee, RecordAt, Subject};
 use retrial_types::SortedSet;
 
 use super::selection::{Report, ReportedVerdict, unmet};
@@ -57,7 +57,10 @@ pub fn summarise(report: &Report) -> Vec<String> {
 
 /// Describes what happened to the affected records, or else the first violated guarantee.
 fn violated(report: &Report) -> Vec<String> {
-    let mut sentences = Vec::new();
+    let of_requests = report.entries.iter().filter(|entry| {
+        entry.guarantee.subjects() == [Subject::Caller] && !entry.violations().is_empty()
+    });
+    let mut sentences: Vec<String> = of_requests.map(in_words).collect();
     for (guarantees, harm) in HARMS {
         let harmed = report.violations().filter(|(entry, _)| guarantees.contains(&entry.guarantee));
         let records: SortedSet<&RecordAt> = harmed.flat_map(|(_, it)| &it.records).collect();
@@ -100,6 +103,8 @@ fn in_words(ReportedVerdict { guarantee, of, .. }: &ReportedVerdict) -> String {
         Guarantee::EffectsInKeyOrder => {
             format!("Records with the same key were processed out of order by {of}.")
         }
+        Guarantee::RequestAtLeastOnce => format!("A request of {of} was accepted and lost."),
+        Guarantee::RequestAtMostOnce => format!("A request of {of} took effect twice."),
         Guarantee::TopicOrder => format!("Records reached {of} out of order."),
         Guarantee::WritesAccepted => format!("Not every write of {of} succeeded."),
         Guarantee::ReadCommitted => format!("Uncommitted records reached {of}."),

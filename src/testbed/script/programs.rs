@@ -1,6 +1,6 @@
 //! Lines about real programs: their effects, their retry topics, and what could not be observed.
 
-use retrial_history::{EffectSetup, ProgramEvent, TrialEvent};
+use retrial_history::{EffectSetup, NodeName, ProgramEvent, TrialEvent};
 
 use crate::script::Script;
 
@@ -14,6 +14,17 @@ pub(crate) fn effects(has_several: bool, is_program: bool) -> Vec<EffectSetup> {
         is_printed,
     });
     all.into_iter().take(if has_several { 3 } else { is_program.into() }).collect()
+}
+
+/// Returns the caller `customer`, whose requests go through an outbox and `orders` to an invoice.
+pub(crate) fn callers<T: FromIterator<(NodeName, Vec<EffectSetup>)>>() -> T {
+    let hops = ["the outbox", "the topic", "the invoices"];
+    let hops = hops.map(|name| EffectSetup {
+        name: name.into(),
+        is_alternative: false,
+        is_printed: false,
+    });
+    [("customer".into(), hops.into())].into_iter().collect()
 }
 
 impl Script {
@@ -63,6 +74,9 @@ impl Script {
                     ProgramEvent::Called { caller: words[0].into(), request, has_worked: false },
                 );
             }
+            "requests" | "gets-status" | "reaches" | "loses-row" | "deletes-row" => {
+                self.event(node, of_request(verb, words));
+            }
             "is-cut-off" => {
                 let what = words.join(" ").into();
                 let key = "run.idle-timeout".into();
@@ -75,5 +89,21 @@ impl Script {
             _ => return false,
         }
         true
+    }
+}
+
+/// Parses `requests 0`, `gets-status 0 202`, `reaches 0 1 shop shop#0` (the hop, the machine and any record), and
+/// `loses-row 0 2`. The first number is the request's.
+fn of_request(verb: &str, words: &[&str]) -> ProgramEvent {
+    let request = words[0].parse().unwrap();
+    let hop = || words[1].parse().unwrap();
+    match verb {
+        "requests" => ProgramEvent::Requested { request, attempt: 1, line: "POST /orders".into() },
+        "gets-status" => ProgramEvent::Responded { request, status: Ok(words[1].parse().unwrap()) },
+        "reaches" => {
+            let output = words.get(3).map(|id| id.parse().unwrap());
+            ProgramEvent::Reached { request, hop: hop(), by: words[2].into(), output }
+        }
+        _ => ProgramEvent::Withdrawn { request, hop: hop(), is_lost: verb == "loses-row" },
     }
 }

@@ -143,6 +143,7 @@ fn setup(text: &str) -> Setup {
         topics: [("orders".into(), orders), ("refunds".into(), refunds)].into(),
         producers: producers.map(|(name, setup)| (name.into(), setup)).into(),
         groups: [("billing".into(), billing)].into(),
+        callers: crate::programs::callers(),
         voters: vec!["b1".into(), "b2".into(), "b3".into()],
         min_insync_replicas: 1,
         producer_id_expiration: Duration::from_secs(60),

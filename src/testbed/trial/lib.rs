@@ -11,7 +11,7 @@
 //! | `programs` | real client programs on the simulated kernel |
 //! | `real_time` | real programs as ordinary processes or containers, in real time |
 //! | `servers` | real servers, such as databases, and their rows |
-//! | `services` | simulated HTTP services that real programs call |
+//! | `services` | simulated HTTP services that real programs call, and callers that call them |
 //! | `nemesis` | executes the plan's steps: injects and heals faults |
 //! | `watch` | matches events against the triggers of steps |
 

@@ -328,6 +328,43 @@ const CASES: &str = "
     * shop retries orders-0 => shop sends shop#0.2
     = resent billing effect-at-most-once 0@1
 
+    # an accepted request takes effect once, and a violation names its hop
+    customer requests 0
+    customer reaches 0 0 shop
+    customer gets-status 0 202
+    shop acks 0
+    customer reaches 0 1 shop shop#0
+    customer deletes-row 0 0
+    customer reaches 0 2 billing/1
+    log 0
+    = holds customer request-at-least-once request-at-most-once
+    * customer reaches 0 2 billing/1 =>
+    = violated customer request-at-least-once
+    = lost-between-hops customer request-at-least-once
+    ! accepted request 0 reached the topic, but never reached the invoices
+    * customer reaches 0 2 billing/1 => billing/1 is-cut-off it sleeps
+    = unknown customer request-at-least-once
+    * customer reaches 0 2 billing/1 =>
+    * gets-status 0 202 => gets-status 0 500
+    = unknown customer request-at-least-once
+    * customer reaches 0 1 shop shop#0; customer deletes-row 0 0; customer reaches 0 2 billing/1 => customer deletes-row 0 0
+    = lost-between-hops customer request-at-least-once
+    ! accepted request 0 reached the outbox, but never reached the topic
+    * customer reaches 0 1 shop shop#0; customer deletes-row 0 0; customer reaches 0 2 billing/1 => customer loses-row 0 0
+    = lost-by-database customer request-at-least-once
+    * customer reaches 0 1 shop shop#0; customer deletes-row 0 0; customer reaches 0 2 billing/1 =>
+    * customer reaches 0 0 shop =>
+    = accepted-too-early customer request-at-least-once
+    * log 0 => customer deletes-row 0 2; log 0
+    = row-deleted customer request-at-least-once
+    * log 0 => customer reaches 0 2 billing/2; log 0
+    = violated customer request-at-most-once
+    = repeated-between-hops customer request-at-most-once
+    * log 0 => customer requests 0; customer reaches 0 0 shop; shop acks 1; customer reaches 0 1 shop shop#1; customer reaches 0 2 billing/1; log 0..1
+    = request-retried customer request-at-most-once
+    * log 0 => customer is-unsure effects; log 0
+    = unknown customer request-at-least-once request-at-most-once
+
     # the records of a key are done in order, and those that Kafka keeps are done at all
     has-keys
     shop acks 0..2

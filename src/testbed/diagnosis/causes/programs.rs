@@ -29,14 +29,8 @@ pub(crate) fn why_output_missing(
     let output = entry.outputs.iter().rfind(|output| !is_visible(case, output))?;
     let sent = case.history.event(case.sent(output)?);
     let transaction = case.transactions.of_record(output);
-    let lost = case.ack_of(output).filter(|acked| acked.offset.0 >= 0 && !case.is_in_log(acked));
-    let mut reason = match (lost, transaction) {
-        (Some(acked), _) if !case.transactions.may_be_aborted(output) => {
-            let mut reason = why_lost(case, acked.partition, acked.offset, acked.event).reason;
-            let says = format!("{output} was acked at {}", at(acked.partition, acked.offset));
-            reason.why.push(Evidence::new(acked.event, says));
-            reason
-        }
+    let mut reason = match (why_acked_in_vain(case, output), transaction) {
+        (Some(reason), _) => reason,
         // Without a commit the record would be redelivered, so the cause is that the group stalled.
         _ if !case.runs_programs(group) || commit.is_none() => return None,
         (_, Some(transaction)) => why_aborted(case, group, transaction, commit?),
@@ -47,6 +41,22 @@ pub(crate) fn why_output_missing(
         .why
         .extend(commit.map(|commit| Evidence::new(commit, format!("{group} committed past it"))));
     Some(Reason::new(reason.cause, reason.why))
+}
+
+/// Returns how Kafka lost a record that it had acknowledged, if it did.
+fn why_acked_in_vain(case: &Case<'_>, output: &RecordId) -> Option<Reason> {
+    let acked = case.ack_of(output).filter(|acked| acked.offset.0 >= 0 && !case.is_in_log(acked));
+    let acked = acked.filter(|_| !case.transactions.may_be_aborted(output))?;
+    let mut reason = why_lost(case, acked.partition, acked.offset, acked.event).reason;
+    let says = format!("{output} was acked at {}", at(acked.partition, acked.offset));
+    reason.why.push(Evidence::new(acked.event, says));
+    Some(reason)
+}
+
+/// Returns why a record that a program sent is in no log; `None` if it is in one.
+pub(crate) fn why_not_logged(case: &Case<'_>, output: &RecordId) -> Option<Reason> {
+    let sent = case.history.event(case.sent(output).filter(|_| !case.is_logged(output))?);
+    why_acked_in_vain(case, output).or_else(|| why_unaccepted(case, output, sent))
 }
 
 /// Returns why a record is not completed although the group committed a row for it: the row is gone.

@@ -3,7 +3,7 @@
 use retrial_guarantees::Anomalies;
 use retrial_invariants::{GroupedViolations, Violation};
 
-use super::{delivery, groups, logs, reads, shares, transactions, writes};
+use super::{delivery, groups, logs, reads, requests, shares, transactions, writes};
 use crate::{case::Case, causes::ShareCase};
 
 pub(crate) fn describe<'a>(
@@ -40,6 +40,8 @@ fn of_one_kind<'a>(case: &Case<'a>, of: &'a str, anomalies: &'a Anomalies<'a>) -
         CommitAhead(all) => {
             all.iter().flat_map(|it| delivery::commit_ahead(case, of, it)).collect()
         }
+        RequestLost(all) => requests::lost(case, of, all),
+        RequestRepeated(all) => requests::repeated(case, of, all),
         DoneOutOfOrder(all) => reads::done_out_of_order(case, of, all),
         DeliveredOutOfOrder(all) => reads::delivered_out_of_order(case, all),
         Rewound(all) => all.iter().map(|it| reads::rewound(case, it)).collect(),

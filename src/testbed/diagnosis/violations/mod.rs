@@ -5,6 +5,7 @@ mod dispatch;
 mod groups;
 mod logs;
 mod reads;
+mod requests;
 mod shares;
 mod transactions;
 mod writes;

@@ -46,6 +46,11 @@ impl<'a> Model<'a> {
         })
     }
 
+    /// Returns the last time that the trial stopped waiting for any client.
+    pub fn last_cut_off(&self) -> Option<&'a Event> {
+        self.cut_offs.last().copied()
+    }
+
     /// Returns the last time that the trial stopped waiting for this producer, or for a member of this group.
     pub fn cut_off(&self, of: &str) -> Option<&'a Event> {
         self.cut_offs.iter().copied().rfind(|event| {
@@ -80,7 +85,7 @@ impl<'a> Model<'a> {
     /// Says why it is unknown: it could not be read, or the trial stopped waiting for a client that could have changed it.
     pub fn inspected(&self, expectation: usize, is_reference: bool) -> Result<&'a str, String> {
         if let Some(TrialEvent::CutOff { client, what, key }) =
-            self.cut_offs.last().and_then(|event| event.kind.trial())
+            self.last_cut_off().and_then(|event| event.kind.trial())
         {
             return Err(format!("the trial stopped waiting for {client}: {what}. Raise `{key}`"));
         }

@@ -244,6 +244,8 @@ impl<'a> TimelineWriter<'a> {
             Fault { fault, what } => {
                 self.line_of_link(event, "! fault", &fault.describe(what))?.tone(Tone::Bad)
             }
+            // `[chaos]` marks the disks that it may break in this way.
+            Healed { .. } if event.at == 0 => return None,
             Healed { what } => self.line_of_link(event, "healed", what)?.tone(Tone::Good),
             Crashed { message } => {
                 line(event, "✗ PANIC", message).tone(Tone::Bad).last().becomes(Status::Down)
@@ -464,6 +466,13 @@ impl<'a> TimelineWriter<'a> {
                 let period = Span::from_millis(*grace_period_ms);
                 let text = format!("still runs {period} after SIGTERM");
                 Some(line(event, "✗ SIGKILL", text).tone(Tone::Bad))
+            }
+            EventKind::Program(response @ ProgramEvent::Responded { request, status })
+                if !response.accepts() =>
+            {
+                let how =
+                    status.as_ref().map_or_else(ToString::to_string, |it| format!("status {it}"));
+                Some(line(event, "✗ request", format!("{request}: {how}")).tone(Tone::Warning))
             }
             EventKind::Program(ProgramEvent::Listening { port }) => {
                 Some(line(event, "ready", format!("on port {port}")))

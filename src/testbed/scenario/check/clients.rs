@@ -2,8 +2,8 @@
 
 use retrial_config::{BrokerConfig, ConsumerConfig, GroupProtocol, ProducerConfig, Side};
 use retrial_plan::{
-    App, ClientLibrary, GroupPlan, LoopStep, Observable, OnError, Plan, ProducerPlan, ReaderPlan,
-    Start, Subject, TextTemplate,
+    App, ClientLibrary, GroupPlan, LoopStep, OnError, Plan, ProducerPlan, ReaderPlan, Start,
+    Subject, TextTemplate,
 };
 use retrial_types::{Pattern, TopicPartition};
 
@@ -31,12 +31,14 @@ pub(super) const CLIENT_ID: &str = "it is always the name of the client's machin
 /// The context for checking clients.
 pub(super) struct Clients<'n> {
     pub references: References<'n>,
+    pub plan: &'n Plan,
     pub ignored: &'n [String],
     pub broker: Option<&'n BrokerConfig>,
 }
 
 impl Clients<'_> {
-    pub(super) fn all(&self, plan: &Plan, top: Cursor<'_>, found: &mut Findings) {
+    pub(super) fn all(&self, top: Cursor<'_>, found: &mut Findings) {
+        let plan = self.plan;
         for (name, producer) in &plan.producers {
             let at = top.inner("producers").inner(name);
             self.name(name, Subject::Producer, at.header, found);
@@ -57,18 +59,16 @@ impl Clients<'_> {
             self.name(name, Subject::Server, at.header, found);
             super::servers::server(name, plan, at, found);
         }
-        for (name, group) in &plan.groups {
-            for (index, effect) in group.effect.iter().enumerate() {
-                if let Observable::Rows { server, .. } = &effect.observable {
-                    let place = top.inner("groups").inner(name).item("effect", index);
-                    super::servers::database(server, plan, self.references, place, found);
-                }
-            }
+        for (name, caller) in &plan.callers {
+            let at = top.inner("callers").inner(name);
+            self.name(name, Subject::Caller, at.header, found);
+            self.start(name, &caller.start, at, found);
+            super::callers::caller(caller, plan, self.references, at, found);
         }
     }
 
     /// Checks that a client's name is legal and unique, because references depend on it. A clash is reported at the
-    /// later kind, in the order producers, groups, readers, servers.
+    /// later kind, in the order producers, groups, readers, servers, callers.
     fn name(&self, name: &str, kind: Subject, place: Place, found: &mut Findings) {
         if !legal(name) {
             let what = if kind == Subject::Server { "server" } else { "client" };
@@ -81,7 +81,8 @@ impl Clients<'_> {
             || matches!(name, "controller" | "trial" | "operator")
             || (kind != Subject::Producer && names.producers.contains_key(name))
             || (kind == Subject::Reader && names.groups.contains_key(name))
-            || (kind == Subject::Server && names.subject(name) != Some(kind));
+            || (matches!(kind, Subject::Server | Subject::Caller)
+                && names.subject(name) != Some(kind));
         if taken {
             let message = format!("the name `{name}` is already in use");
             found.add(place, message).help("machines, clients and topics need distinct names");
@@ -138,7 +139,7 @@ impl Clients<'_> {
             }
         }
         self.start(name, &plan.start, at, found);
-        if programs::group(plan, self.references, at, found) {
+        if programs::group(plan, self.plan, self.references, at, found) {
             return;
         }
         self.app(&plan.app, plan.client, at.inner("app"), found);

@@ -2,7 +2,7 @@
 
 use retrial_plan::{Expectation, ExpectedVerdict, FactKind, Plan, StateExpectation, Subject};
 
-use super::{cursor::Cursor, programs, references::References, servers};
+use super::{cursor::Cursor, programs, references::References};
 use crate::glossary::{ERRORS, PROGRAM_ERRORS, did_you_mean};
 use crate::problem::{Findings, Place};
 
@@ -103,7 +103,7 @@ impl Expectations<'_> {
             (Some(_), Some(_)) => {
                 found.add(at.entry("command"), "write a `query` or a `command`, not both");
             }
-            (Some(_), None) => servers::database(of, self.plan, self.references, place, found),
+            (Some(_), None) => programs::database(of, self.plan, self.references, place, found),
             (None, Some(command)) => {
                 programs::command_at("command", command, at, found);
                 self.references.check(of, place, &[Subject::Server, Subject::Topic], found);

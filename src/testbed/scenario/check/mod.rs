@@ -1,6 +1,7 @@
 //! Validates a plan before it runs: value ranges, references, and configurations that Kafka would reject.
 
 mod apache;
+mod callers;
 mod clients;
 mod cluster;
 mod cursor;

@@ -27,6 +27,7 @@ pub(crate) struct Names {
     /// The groups that have a producer or run a real program, together with their members.
     with_producer: SortedSet<String>,
     pub readers: SortedSet<String>,
+    pub callers: SortedSet<String>,
     pub services: SortedSet<String>,
     pub servers: SortedSet<String>,
     pub steps: SortedSet<String>,
@@ -56,6 +57,7 @@ impl Names {
             names.groups.insert(entry.key.clone(), members);
         }
         names.readers.extend(root.tables("readers").map(|(entry, _)| entry.key.clone()));
+        names.callers.extend(root.tables("callers").map(|(entry, _)| entry.key.clone()));
         names.services.extend(root.tables("services").map(|(entry, _)| entry.key.clone()));
         names.servers.extend(root.tables("servers").map(|(entry, _)| entry.key.clone()));
         let controllers = cluster.and_then(|cluster| cluster.table("controllers"));
@@ -113,6 +115,8 @@ impl Names {
             Some(Subject::Service)
         } else if self.servers.contains(name) {
             Some(Subject::Server)
+        } else if self.callers.contains(name) {
+            Some(Subject::Caller)
         } else if self.topics.contains_key(name) {
             Some(Subject::Topic)
         } else if name == CLUSTER {
@@ -160,6 +164,7 @@ impl Names {
                 Subject::Group => self.groups.keys().cloned().collect(),
                 Subject::Member => self.members().cloned().collect(),
                 Subject::Reader => self.readers.iter().cloned().collect(),
+                Subject::Caller => self.callers.iter().cloned().collect(),
                 Subject::Service => self.services.iter().cloned().collect(),
                 Subject::Server => self.servers.iter().cloned().collect(),
                 Subject::Topic => self.topics.keys().cloned().collect(),

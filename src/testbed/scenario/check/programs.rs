@@ -1,7 +1,8 @@
 //! Checks clients that are real programs.
 
 use retrial_plan::{
-    Command, EffectPlan, GroupPlan, Observable, ProducerPlan, ServiceCall, Subject,
+    Command, EffectPlan, GroupPlan, Observable, Plan, ProducerPlan, ServerKind, ServiceCall,
+    Subject,
 };
 
 use super::{cursor::Cursor, references::References};
@@ -32,6 +33,7 @@ pub(super) fn producer(plan: &ProducerPlan, at: Cursor<'_>, found: &mut Findings
 /// Checks a group whose members are real programs. Returns false if they are simulated.
 pub(super) fn group(
     plan: &GroupPlan,
+    whole: &Plan,
     references: References<'_>,
     at: Cursor<'_>,
     found: &mut Findings,
@@ -47,7 +49,7 @@ pub(super) fn group(
     only(&OF_GROUPS, at, found);
     for (index, effect) in plan.effect.iter().enumerate() {
         let place = at.item("effect", index);
-        self::effect(effect, place, references, found);
+        self::effect(effect, place, whole, references, found);
         if plan.effect[..index].iter().any(|earlier| earlier.observable == effect.observable) {
             found.add(place, format!("the effect {} is listed twice", effect.observable));
         }
@@ -60,7 +62,13 @@ pub(super) fn group(
     true
 }
 
-fn effect(plan: &EffectPlan, place: Place, references: References<'_>, found: &mut Findings) {
+pub(super) fn effect(
+    plan: &EffectPlan,
+    place: Place,
+    whole: &Plan,
+    references: References<'_>,
+    found: &mut Findings,
+) {
     if plan.id.as_ref().is_some_and(|id| !id.contains(char::is_alphabetic)) {
         found.add(place, "`id` must be the name of a field, like \"order_id\"");
     }
@@ -69,7 +77,8 @@ fn effect(plan: &EffectPlan, place: Place, references: References<'_>, found: &m
         return;
     }
     match &plan.observable {
-        Observable::Line(_) | Observable::Rows { .. } => {}
+        Observable::Line(_) => {}
+        Observable::Rows { server, .. } => database(server, whole, references, place, found),
         Observable::Topic(topic) => {
             references.check(topic, place, &[Subject::Topic], found);
         }
@@ -78,6 +87,21 @@ fn effect(plan: &EffectPlan, place: Place, references: References<'_>, found: &m
                 references.check(&service, place, &[Subject::Service], found);
             }
         }
+    }
+}
+
+/// Checks that the name is that of a server which understands SQL.
+pub(super) fn database(
+    name: &str,
+    plan: &Plan,
+    references: References<'_>,
+    place: Place,
+    found: &mut Findings,
+) {
+    references.check(name, place, &[Subject::Server], found);
+    if plan.servers.get(name).is_some_and(|it| it.kind != Some(ServerKind::Postgres)) {
+        let message = format!("a query needs a server of kind \"postgres\", and `{name}` is none");
+        found.add(place, message).help("`command` in an [[expect]] can inspect any server");
     }
 }
 

@@ -14,6 +14,7 @@ const MACHINES: &[Subject] = &[
     Subject::Producer,
     Subject::Member,
     Subject::Reader,
+    Subject::Caller,
     Subject::Service,
     Subject::Server,
 ];

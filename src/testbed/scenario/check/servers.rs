@@ -1,9 +1,9 @@
-//! Checks servers, and the queries that are sent to them.
+//! Checks servers.
 
-use retrial_plan::{Plan, RealServer, ServerKind, ServerPlan, Subject};
+use retrial_plan::{Plan, RealServer, ServerKind, ServerPlan};
 
-use super::{cursor::Cursor, programs, references::References};
-use crate::problem::{Findings, Place};
+use super::{cursor::Cursor, programs};
+use crate::problem::Findings;
 
 /// The settings that Retrial chooses itself, because it connects to the server.
 const RESERVED: [&str; 4] = ["port", "listen_addresses", "data_directory", "bind"];
@@ -68,20 +68,5 @@ fn keys_of_kind(server: &ServerPlan, at: Cursor<'_>, found: &mut Findings) {
         found
             .add(at.inner("config").entry(name), format!("Retrial sets `{name}` itself"))
             .help("the server's own `port` and `names` change its address");
-    }
-}
-
-/// Checks that the name is that of a server which understands SQL.
-pub(super) fn database(
-    name: &str,
-    plan: &Plan,
-    references: References<'_>,
-    place: Place,
-    found: &mut Findings,
-) {
-    references.check(name, place, &[Subject::Server], found);
-    if plan.servers.get(name).is_some_and(|it| it.kind != Some(ServerKind::Postgres)) {
-        let message = format!("a query needs a server of kind \"postgres\", and `{name}` is none");
-        found.add(place, message).help("`command` in an [[expect]] can inspect any server");
     }
 }

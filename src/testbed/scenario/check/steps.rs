@@ -11,7 +11,8 @@ use super::cluster::{MAX_BROKERS, MAX_PARTITIONS, check_probability, placed};
 use super::{cursor::Cursor, programs, references::References, settings, validate::within};
 use crate::problem::{Findings, Place};
 
-const CLIENTS: &[Subject] = &[Subject::Producer, Subject::Group, Subject::Member, Subject::Reader];
+const CLIENTS: &[Subject] =
+    &[Subject::Producer, Subject::Group, Subject::Member, Subject::Reader, Subject::Caller];
 
 pub(super) struct Steps<'n> {
     pub references: References<'n>,
@@ -315,9 +316,14 @@ fn report_wait_cycles(steps: &[Step], ids: &SortedMap<String, Place>, found: &mu
 /// Returns the kinds of subject at which an event can occur. A step that waits for it elsewhere would never fire.
 fn reporters(event: EventName) -> &'static [Subject] {
     use EventName::*;
-    use Subject::{Broker, Controller, Group, Member, Partition, Producer, Reader, Service, Topic};
+    use Subject::{
+        Broker, Caller, Controller, Group, Member, Partition, Producer, Reader, Server, Service,
+        Topic,
+    };
     match event {
-        Sent => &[Producer, Group, Member, Topic],
+        Accepted | Reached => &[Caller],
+        Ready => &[Broker, Controller, Server],
+        Sent => &[Producer, Group, Member, Server, Topic],
         Appended | Truncated | Elected | Leads | Replicated | Diverged | IsrChangeRequested
         | IsrShrunk | IsrExpanded | Recovered | Synced | Deduplicated | AppendRejected
         | LogStartMoved | Compacted | Follows | HighWatermarkMoved | IsrChangeCompleted => {
@@ -325,12 +331,10 @@ fn reporters(event: EventName) -> &'static [Subject] {
         }
         Created | Leaderless | Reassigned => &[Partition, Topic],
         TopicDeleted => &[Topic],
-        ControllerElected | Ready | Voted | MetadataAppended | MetadataApplied => {
-            &[Broker, Controller]
-        }
+        ControllerElected | Voted | MetadataAppended | MetadataApplied => &[Broker, Controller],
         Fenced | Unfenced | Registered => &[Broker],
         Retried | EpochBumped | Failed => &[Producer, Group, Member],
-        Acked => &[Producer, Group, Member, Partition, Topic],
+        Acked => &[Producer, Group, Member, Server, Partition, Topic],
         Done => &[Producer],
         Polled | Committing | Committed | CommitFailed => &[Group, Member, Reader],
         Processing | Processed | Positioned => &[Group, Member, Reader, Partition, Topic],
@@ -339,9 +343,9 @@ fn reporters(event: EventName) -> &'static [Subject] {
         | OffsetsAccepted | OffsetsRejected | OffsetsRemoved | Acquired | Settled => {
             &[Group, Broker]
         }
-        Started => &[Broker, Controller, Producer, Group, Member, Reader, Service],
+        Started => &[Broker, Controller, Producer, Group, Member, Reader, Caller, Service, Server],
         Error | TransactionBegun | TransactionEnding | TransactionCommitted
-        | TransactionAborted => &[Group, Member, Reader, Producer],
+        | TransactionAborted => &[Group, Member, Reader, Producer, Server],
         OffsetsSent => &[Group, Member],
         TransactionDecided | MarkerRejected => &[Broker],
         Called => &[Service],
@@ -440,6 +444,7 @@ const ALL_SUBJECTS: &[Subject] = &[
     Subject::Reader,
     Subject::Topic,
     Subject::Partition,
+    Subject::Caller,
     Subject::Service,
     Subject::Server,
 ];

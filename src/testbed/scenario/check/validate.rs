@@ -48,8 +48,8 @@ pub(crate) fn plan(
     cluster::network(plan, top.inner("network"), found);
     cluster::cluster(&plan.cluster, top.inner("cluster"), found);
     cluster::topics(plan, broker.as_ref(), names, top.inner("topics"), found);
-    let clients = Clients { references, ignored: &plan.ignored, broker: broker.as_ref() };
-    clients.all(plan, top, found);
+    let clients = Clients { references, plan, ignored: &plan.ignored, broker: broker.as_ref() };
+    clients.all(top, found);
     if let Some(broker) = broker {
         cluster::offsets_topic(given, broker, plan.cluster.brokers, found);
         super::shares::state_topic(plan, given, broker, found);

@@ -121,3 +121,25 @@ query = "select 1"
     );
     insta::assert_snapshot!(found.expect_err("nothing of this is possible").to_string());
 }
+
+#[test]
+fn mistakes_in_callers_are_reported() {
+    let found = load(
+        r#"
+scenario = 1
+title = "what a file cannot say of a caller"
+[topics.orders]
+[servers.shop]
+program = ["shop"]
+port = 8000
+[callers.customer]
+call = "POST http://shop/orders"
+requests = 2
+body = "{sample}"
+headers."a b" = "1"
+via = { line = "took {record}" }
+effect = [{ topic = "orders" }, { topic = "invoices" }]
+"#,
+    );
+    insta::assert_snapshot!(found.expect_err("nothing of this is possible").to_string());
+}

@@ -21,6 +21,7 @@ use retrial_wire::{Content, Seen, Wire, Written};
 use super::{
     directories::TrialDirectories,
     effects::Effects,
+    follower::Follower,
     java::{add_jvm_option, switch_threads},
     own_files::own_files,
     printed::{StderrTail, Writers, failure, shortened},
@@ -49,6 +50,8 @@ pub(super) struct Context {
     pub written: Arc<Written>,
     pub watches: ProgramObservers,
     pub probes: Probes,
+    /// By caller.
+    pub followers: SortedMap<String, Arc<Follower>>,
     pub machines: Machines,
 }
 
@@ -359,6 +362,7 @@ impl ProgramObserver {
 
     /// Reports that a service has executed a call. Returns the last of the resulting effect events, if any.
     pub fn on_call(&self, request: Request<'_>) -> Option<EventId> {
+        self.real.context.followers.values().for_each(|it| it.on_call(&self.real.node, request));
         self.track(None, |tracker, by| tracker.on_call(by, request))
     }
 
@@ -380,6 +384,9 @@ impl ProgramObserver {
             };
             self.real.context.machines.record_of_client(&self.real.node, &client, kind);
             if let Some(((record, it), topic)) = sent {
+                for follower in self.real.context.followers.values() {
+                    follower.on_send(&self.real.node, record, &topic, &it.key, &it.value);
+                }
                 self.track(None, |tracker, by| {
                     tracker.on_send(by, record, &topic, &it.key, &it.value)
                 });

@@ -7,6 +7,7 @@ mod command;
 mod directories;
 mod disk;
 mod effects;
+mod follower;
 pub mod java;
 mod machine;
 mod own_files;
@@ -16,6 +17,7 @@ mod set;
 
 pub use command::run_command;
 pub use directories::TrialDirectories;
+pub use follower::Follower;
 pub use machine::{ProgramObservers, RealProgram};
 pub use printed::{Lines, StderrTail};
 pub use probe::{Probe, Probes, Target, TimedWait};

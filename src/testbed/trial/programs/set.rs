@@ -4,12 +4,13 @@ use std::sync::Arc;
 
 use retrial_effects::{Process, RowChange};
 use retrial_env::{Address, Lock};
-use retrial_history::{NodeName, ProgramEvent};
+use retrial_history::{NodeName, ProgramEvent, Uncertainty};
 use retrial_kernel::Hosts;
 use retrial_plan::{Command, Environment, Plan, ServerPlan, Span};
 use retrial_types::SortedMap;
 use retrial_wire::Written;
 
+use super::follower::Follower;
 use super::machine::{Context, ProgramObservers, RealProgram, Role};
 use super::printed::shortened;
 use super::{
@@ -41,7 +42,11 @@ impl Programs {
         probes: &Probes,
         bootstrap: &[Address],
     ) -> Result<Self, String> {
+        let followers = plan.callers.iter().map(|(name, caller)| {
+            Ok((name.clone(), Arc::new(Follower::new(name, caller, machines)?)))
+        });
         let context = Arc::new(Context {
+            followers: followers.collect::<Result<_, String>>()?,
             plan: Arc::clone(plan),
             brokers: bootstrap.to_vec(),
             directories: directories.cloned(),
@@ -104,15 +109,26 @@ impl Programs {
         Ok((real.prepare()?, real.hosts()))
     }
 
-    /// Returns the effect of a group with this index, which must be a query.
-    pub fn rows_effect(&self, group: &str, index: usize) -> RowsEffect {
-        let members = &self.context.plan.groups[group].members;
-        RowsEffect {
-            context: Arc::clone(&self.context),
-            effects: Arc::clone(&self.effects[group]),
-            members: members.iter().map(|member| member.as_str().into()).collect(),
-            index,
-        }
+    /// Returns the effect of a group, or the hop of a caller, with this index. It must be a query.
+    pub fn rows_effect(&self, of: &str, index: usize) -> RowsEffect {
+        let owner = match self.context.plan.groups.get(of) {
+            Some(group) => {
+                let members = group.members.iter().map(|member| member.as_str().into());
+                Owner::Group(Arc::clone(&self.effects[of]), members.collect())
+            }
+            None => Owner::Caller(self.follower(of)),
+        };
+        RowsEffect { context: Arc::clone(&self.context), owner, index }
+    }
+
+    /// Returns the follower of a caller's requests.
+    pub fn follower(&self, caller: &str) -> Arc<Follower> {
+        Arc::clone(&self.context.followers[caller])
+    }
+
+    /// Records the remaining uncertainties about the requests of callers, at the end of the trial.
+    pub fn finish(&self) {
+        self.context.followers.values().for_each(|follower| follower.finish());
     }
 
     /// Adds the machine of a real program, which runs `program` at each start.
@@ -155,42 +171,62 @@ impl Programs {
     }
 }
 
-/// An effect of a group that consists of the rows of a query.
+/// An effect that consists of the rows of a query.
 pub struct RowsEffect {
     context: Arc<Context>,
-    effects: Arc<Effects>,
-    members: Vec<NodeName>,
+    owner: Owner,
     index: usize,
 }
 
+enum Owner {
+    /// A group, with its members.
+    Group(Arc<Effects>, Vec<NodeName>),
+    Caller(Arc<Follower>),
+}
+
 impl RowsEffect {
-    /// Records how the query's result differs from the last. `caller` is about to get a response from `server`, and
-    /// `has_restarted` is true if that has recovered since the last result.
-    pub fn on_rows(&self, rows: Vec<String>, server: &NodeName, caller: &str, has_restarted: bool) {
+    /// Records how the query's result differs from the last. The machine `client` is about to get a response from
+    /// `server`, and `is_lost` is true if that has recovered since the last result.
+    pub fn on_rows(&self, rows: Vec<String>, server: &NodeName, client: &str, is_lost: bool) {
         let Context { watches, machines, .. } = &*self.context;
-        let processes = self.members.iter().map(|member| {
-            watches
-                .of(member)
-                .map_or(Process { machine: member.clone(), start: 0 }, |it| it.process())
-        });
-        let members: Vec<_> = processes.collect();
-        let changes = self.effects.track(|it| it.on_rows(self.index, rows, &members, caller));
+        let changes = match &self.owner {
+            Owner::Group(effects, members) => {
+                let processes = members.iter().map(|member| {
+                    watches
+                        .of(member)
+                        .map_or(Process { machine: member.clone(), start: 0 }, |it| it.process())
+                });
+                let members: Vec<_> = processes.collect();
+                effects.track(|it| it.on_rows(self.index, rows, &members, client))
+            }
+            Owner::Caller(follower) => follower.on_rows(self.index, rows),
+        };
         for RowChange { row, is_added, by, events } in changes {
             let row = shortened(&row).into();
             let change = match is_added {
                 true => ProgramEvent::RowAdded { row },
-                false => ProgramEvent::RowRemoved { row, is_lost: has_restarted },
+                false => ProgramEvent::RowRemoved { row, is_lost },
             };
             let cause = Some(machines.record(server, None, change));
-            match watches.of(&by.machine) {
-                Some(watch) => watch.record_effects(cause, events),
-                None => self.effects.record(&by, cause, events),
-            };
+            match (&self.owner, watches.of(&by.machine)) {
+                (Owner::Group(..), Some(watch)) => _ = watch.record_effects(cause, events),
+                (Owner::Group(effects, _), None) => _ = effects.record(&by, cause, events),
+                (Owner::Caller(follower), _) => {
+                    let by = if client.is_empty() { server.clone() } else { client.into() };
+                    follower.record(self.index, &by, cause, events, is_lost);
+                }
+            }
         }
     }
 
-    /// Records an event that concerns the whole group, such as an uncertainty.
-    pub fn report(&self, event: ProgramEvent) {
-        self.context.machines.record(&self.members[0], None, event);
+    /// Records that the rows cannot be known.
+    pub fn report_uncertain(&self, reason: String) {
+        let event = ProgramEvent::Uncertain { about: Uncertainty::Effects, reason: reason.into() };
+        match &self.owner {
+            Owner::Group(_, members) => _ = self.context.machines.record(&members[0], None, event),
+            Owner::Caller(follower) => {
+                follower.record(self.index, &"".into(), None, vec![event], false)
+            }
+        }
     }
 }

@@ -25,7 +25,11 @@ use crate::servers::{Inspector, Launch, Servers, SetupError};
 use crate::workload::{
     Actors, Auditor, FinalState, Progress, add_clients, audit_program, is_harmless,
 };
-use crate::{nemesis::Nemesis, real_time::keep_pace, services::add_services};
+use crate::{
+    nemesis::Nemesis,
+    real_time::keep_pace,
+    services::{add_callers, add_services},
+};
 
 /// How often the driver checks whether the trial is quiescent. It affects only when the trial ends.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -117,6 +121,7 @@ pub(super) async fn drive(
     };
     let aborted = drive.phases().await.err();
     drive.watches.finish();
+    drive.inspector.programs.finish();
     if let Some(TrialEnd::NoProgress { what }) = &aborted {
         drive.record(TrialEvent::NoProgress { what: what.as_str().into() });
     }
@@ -164,6 +169,7 @@ impl Driver {
             Programs::add(&plan, directories.as_ref(), &machines, &watches, &probes, &addresses);
         let programs = programs.map_err(of_trial)?;
         let servers = Servers::add(servers, &plan, &programs, &machines).map_err(of_trial)?;
+        add_callers(&plan, &programs, &machines);
         let written = programs.written();
         let inspector =
             Inspector { servers: servers.clone(), programs, machines: machines.clone() };
@@ -325,12 +331,13 @@ impl Driver {
     /// Starts each client at its planned time. A real program also waits for the cluster to come up: it starts within a
     /// few virtual milliseconds, and many client libraries fail if no broker is listening.
     fn start_actors(&self) {
-        let Plan { producers, groups, readers, .. } = &*self.plan;
+        let Plan { producers, groups, readers, callers, .. } = &*self.plan;
         let producers = producers.iter().map(|(name, plan)| (name, &plan.start, plan.is_program()));
         let groups = groups.iter().map(|(name, plan)| (name, &plan.start, plan.is_program()));
         let readers = readers.iter().map(|(name, plan)| (name, &plan.start, false));
+        let callers = callers.iter().map(|(name, plan)| (name, &plan.start, true));
         let deadline = Instant::default() + CLUSTER_STARTS_WITHIN;
-        for (name, start, is_program) in producers.chain(groups).chain(readers) {
+        for (name, start, is_program) in producers.chain(groups).chain(readers).chain(callers) {
             let Start::At(at) = start else { continue };
             let started = self.actors.machines(name);
             let machines = self.machines.clone();

@@ -39,6 +39,11 @@ pub(super) fn setup(plan: &Plan) -> Setup {
         skips_verification: !broker.transactions.partition_verification,
         producer_id_expiration: broker.producer_id_expiration,
         programs: programs.map(|(name, _)| name.as_str().into()).collect(),
+        callers: plan
+            .callers
+            .iter()
+            .map(|(name, it)| (name.as_str().into(), it.hops().map(of_hop).collect()))
+            .collect(),
         servers: plan.servers.keys().map(|name| name.as_str().into()).collect(),
         historical_bugs: plan
             .historical_bugs
@@ -219,6 +224,15 @@ fn of_effect(plan: &EffectPlan) -> EffectSetup {
         is_alternative: plan.is_alternative,
         is_printed: matches!(plan.observable, Observable::Line(_)),
     }
+}
+
+/// Names a hop as a place that a request reaches.
+fn of_hop(plan: &EffectPlan) -> EffectSetup {
+    let name = match &plan.observable {
+        Observable::Rows { query, server } => format!("the rows of \"{query}\" in {server}"),
+        other => format!("the {other}"),
+    };
+    EffectSetup { name: name.into(), ..of_effect(plan) }
 }
 
 fn of_reader(name: &str, plan: &ReaderPlan) -> GroupSetup {

@@ -3,7 +3,6 @@
 use std::{io, sync::Arc};
 
 use retrial_env::{Address, Env, Stream};
-use retrial_history::{ProgramEvent, Uncertainty};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, split};
 
 use super::installed::internal_port;
@@ -45,10 +44,10 @@ impl Relay {
         let Ok(mut listener) = listener else { return std::future::pending().await };
         self.server.on_listening();
         loop {
-            let Ok((stream, caller)) = listener.accept().await else { continue };
+            let Ok((stream, peer)) = listener.accept().await else { continue };
             let relay = Arc::clone(&self);
             // The client sees a broken connection itself.
-            let forward = async move { drop(relay.forward(stream, &caller.host).await) };
+            let forward = async move { drop(relay.forward(stream, &peer.host).await) };
             self.env.tasks.spawn("relay", Box::pin(forward));
         }
     }
@@ -57,7 +56,7 @@ impl Relay {
         self.env.network.connect(Address::new("localhost", internal_port(&self.server.plan))).await
     }
 
-    async fn forward(&self, client: Stream, caller: &str) -> io::Result<()> {
+    async fn forward(&self, client: Stream, client_host: &str) -> io::Result<()> {
         let (mut from_client, mut to_client) = split(client);
         let (mut from_server, mut to_server) = split(self.connect().await?);
         // PostgreSQL executes the requests that it has received, even if their client is gone.
@@ -75,9 +74,9 @@ impl Relay {
                 }
                 // A server that is shutting down ends each session with an error, and accepts no new one.
                 if buffer[0] == b'E' {
-                    let _ = self.try_observe(caller).await;
+                    let _ = self.try_observe(client_host).await;
                 } else {
-                    self.observe(caller).await;
+                    self.observe(client_host).await;
                 }
                 to_client.write_all(&buffer[..read]).await?;
             }
@@ -90,14 +89,14 @@ impl Relay {
     }
 
     /// Records the changes of rows since the last observation. Waits while PostgreSQL accepts no session.
-    async fn observe(&self, caller: &str) {
-        while self.try_observe(caller).await.is_err() {
+    async fn observe(&self, client_host: &str) {
+        while self.try_observe(client_host).await.is_err() {
             self.env.clock.sleep_until(self.env.clock.now() + RETRY_INTERVAL).await;
         }
     }
 
-    /// Like [`Self::observe`], but fails instead of waiting. `caller` is the machine that is about to get a response.
-    pub async fn try_observe(&self, caller: &str) -> io::Result<()> {
+    /// Like [`Self::observe`], but fails instead of waiting. `client_host` is the machine that is about to get a response.
+    pub async fn try_observe(&self, client_host: &str) -> io::Result<()> {
         let mut slot = self.monitor.lock().await;
         if self.server.queries.is_empty() && slot.is_some() {
             return Ok(());
@@ -111,7 +110,7 @@ impl Relay {
         if snapshot.is_none() || snapshot != monitor.snapshot {
             for (index, query) in self.server.queries.iter().enumerate() {
                 let result = monitor.session.query(&query.text).await?;
-                self.on_result(index, result, caller, monitor.snapshot.is_none());
+                self.on_result(index, result, client_host, monitor.snapshot.is_none());
             }
         }
         monitor.snapshot = snapshot;
@@ -129,7 +128,7 @@ impl Relay {
         &self,
         index: usize,
         result: Result<Table, QueryError>,
-        caller: &str,
+        client_host: &str,
         has_restarted: bool,
     ) {
         let Server { name, queries, .. } = &*self.server;
@@ -144,10 +143,10 @@ impl Relay {
             Err(_) => None,
         };
         let problem = result.err().map(|error| {
-            format!("the query `{}` of {} failed: {}", query.text, query.group, error.message)
+            format!("the query `{}` of {} failed: {}", query.text, query.of, error.message)
         });
         match (rows, &problem) {
-            (Some(rows), _) => query.effect.on_rows(rows, name, caller, has_restarted),
+            (Some(rows), _) => query.effect.on_rows(rows, name, client_host, has_restarted),
             (None, Some(problem)) if is_first => {
                 self.server.fail(format!("{problem}. Correct `rows`"))
             }
@@ -155,8 +154,7 @@ impl Relay {
                 let reason = format!(
                     "{problem}, so a row may have been seen late. Query a table that no transaction locks exclusively"
                 );
-                let about = Uncertainty::Effects;
-                query.effect.report(ProgramEvent::Uncertain { about, reason: reason.into() });
+                query.effect.report_uncertain(reason);
             }
             (None, _) => {}
         }

@@ -32,7 +32,8 @@ struct State {
 /// The query of an effect.
 pub(super) struct Query {
     pub text: String,
-    pub group: String,
+    /// The group or caller whose effect it is.
+    pub of: String,
     pub effect: RowsEffect,
     pub outcome: Lock<Outcome>,
 }
@@ -88,15 +89,17 @@ impl Server {
 /// Returns the queries of the effects that are rows in this server.
 fn queries(name: &str, plan: &Plan, programs: &Programs) -> Vec<Query> {
     let mut queries = Vec::new();
-    for (group, of_group) in &plan.groups {
-        for (index, effect) in of_group.effect.iter().enumerate() {
+    let groups = plan.groups.iter().map(|(of, it)| (of, it.effect.iter().collect::<Vec<_>>()));
+    for (of, effects) in groups.chain(plan.callers.iter().map(|(of, it)| (of, it.hops().collect())))
+    {
+        for (index, effect) in effects.into_iter().enumerate() {
             if let Observable::Rows { query, server } = &effect.observable
                 && server == name
             {
                 queries.push(Query {
                     text: query.clone(),
-                    group: group.clone(),
-                    effect: programs.rows_effect(group, index),
+                    of: of.clone(),
+                    effect: programs.rows_effect(of, index),
                     outcome: Lock::default(),
                 });
             }

@@ -6,7 +6,7 @@ use std::{
 };
 
 use retrial_env::{Address, Env, Lock};
-use retrial_history::{NodeName, ProgramEvent, Uncertainty};
+use retrial_history::NodeName;
 use retrial_plan::{Command, Plan, ServerKind, ServerPlan};
 
 use super::server::{Outcome, RETRY_INTERVAL, Server};
@@ -113,8 +113,7 @@ impl Servers {
                         "{} did not recover, so its rows cannot be read. `--logs` shows why",
                         server.name
                     );
-                    let about = Uncertainty::Effects;
-                    query.effect.report(ProgramEvent::Uncertain { about, reason: reason.into() });
+                    query.effect.report_uncertain(reason);
                 } else if let Some(problem) = problem.filter(|_| !has_succeeded) {
                     let remedy = "Correct `rows`, or create the table with `init`";
                     return Some((server.name.clone(), format!("{problem}. {remedy}")));

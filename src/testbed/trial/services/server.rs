@@ -17,8 +17,8 @@ use crate::{programs::ProgramObservers, workload::sample};
 /// The largest request that a service accepts, in bytes.
 const MAX_REQUEST_BYTES: usize = 1 << 20;
 
-/// The most headers of a request.
-const MAX_HEADERS: usize = 100;
+/// The most headers of a request or a response.
+pub(super) const MAX_HEADERS: usize = 100;
 
 /// The lowest status with which a call is rejected.
 const FIRST_ERROR: u16 = 400;

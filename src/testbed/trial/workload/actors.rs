@@ -11,7 +11,7 @@ use tokio::sync::mpsc;
 use super::Control;
 use crate::watch::EventMatcher;
 
-/// All clients of the trial. An *actor* is a producer, a standalone reader or a group.
+/// All clients of the trial. An *actor* is a producer, a standalone reader, a group or a caller.
 pub(crate) struct Actors {
     /// The machines of each actor: a producer's or reader's own, or a group's members.
     machines: SortedMap<String, Vec<NodeName>>,
@@ -41,6 +41,9 @@ impl Actors {
         }
         for (name, reader) in &plan.readers {
             actors.add(name, vec![name.as_str().into()], &reader.start);
+        }
+        for (name, caller) in &plan.callers {
+            actors.add(name, vec![name.as_str().into()], &caller.start);
         }
         (actors, receiver)
     }

@@ -1,6 +1,7 @@
 //! Detects from the history's events when a trial has become quiescent.
 
 mod account;
+mod callers;
 mod programs;
 mod setup_errors;
 mod work;
@@ -192,7 +193,16 @@ impl Progress {
             };
             Some((name.as_str(), what))
         });
-        producers.chain(groups).chain(readers)
+        let callers = account.work.callers.iter().filter_map(move |(name, requests)| {
+            let what = if waits(name, &self.plan.callers[&**name].start) || machines.is_up(name) {
+                format!("{name} has not sent everything")
+            } else {
+                let owed = requests.owed().filter(|_| !self.is_idle(account, now))?;
+                format!("request {owed} of {name} has not taken effect")
+            };
+            Some((&**name, what))
+        });
+        producers.chain(groups).chain(readers).chain(callers)
     }
 
     /// Returns the work that a group has pending once it has started.

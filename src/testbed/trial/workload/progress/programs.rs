@@ -102,6 +102,8 @@ impl Progress {
         }
         let members = account.work.programs.iter().filter(|(node, _)| machines.is_up(node));
         let ends = members.filter_map(|(node, it)| self.lingers_until(&account, node, it, now));
+        let callers = account.work.callers.iter().map(|(_, it)| it.last_progress + LINGER);
+        let ends = ends.chain(callers);
         // A timer disappears when it fires, before its thread has acted.
         account.lingers_until = ends.fold(account.lingers_until, Instant::max);
         now < account.lingers_until
@@ -206,9 +208,34 @@ impl Progress {
                 events.push(TrialEvent::CutOff { client, what: what.into(), key });
             }
         }
+        if account.work.callers.iter().any(|(_, requests)| requests.owed().is_some()) {
+            events.extend(self.sleeping_server(machines));
+        }
         let timeout = Span(self.plan.idle_timeout());
         let idle = first.map(|what| format!("no progress for {timeout}: {what}").into());
         idle.map(|what| TrialEvent::IdleTimeout { what }).into_iter().chain(events).collect()
+    }
+
+    /// Cuts off a server that sleeps for longer than the idle timeout, and may pass a request on afterwards.
+    fn sleeping_server(&self, machines: &Machines) -> Option<TrialEvent> {
+        let now = machines.world.now();
+        let mut programs = self.plan.servers.iter().filter(|(_, server)| server.kind.is_none());
+        programs.find_map(|(name, _)| {
+            let client: NodeName = name.as_str().into();
+            let due = self.probes.with(&client, |probe| {
+                let sleeps = probe.timers.iter().filter(|it| it.is_sleep && it.due > now);
+                sleeps
+                    .filter(|it| it.due - it.began >= self.plan.idle_timeout())
+                    .map(|it| it.due)
+                    .min()
+            })?;
+            let what = format!("one of its threads sleeps until {due}").into();
+            machines.is_up(name).then(|| TrialEvent::CutOff {
+                client,
+                what,
+                key: IDLE_TIMEOUT_KEY.into(),
+            })
+        })
     }
 
     /// Returns the work that a program or its group has pending.

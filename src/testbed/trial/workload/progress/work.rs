@@ -18,6 +18,8 @@ use retrial_model::machine_of;
 use retrial_plan::Plan;
 use retrial_types::{Offset, TopicPartition};
 
+use super::callers::Callers;
+
 /// The number of printed lines that are kept for each machine.
 const LAST_LINES: usize = 12;
 
@@ -29,6 +31,7 @@ pub(super) type Place = (TopicPartition, Offset, Option<RecordId>);
 pub(super) struct Work {
     pub programs: BTreeMap<NodeName, Program>,
     pub groups: BTreeMap<Arc<str>, GroupWork>,
+    pub callers: Callers,
     /// The last lines of each server.
     pub servers: BTreeMap<NodeName, VecDeque<Arc<str>>>,
     /// When a program last made progress.
@@ -107,7 +110,8 @@ fn place(of: &Delivery) -> Place {
 impl Work {
     pub(super) fn new(plan: &Plan, setup: &Setup) -> Self {
         let servers = setup.servers.iter().map(|name| (name.clone(), VecDeque::new()));
-        let mut work = Work { servers: servers.collect(), ..Work::default() };
+        let mut work =
+            Work { servers: servers.collect(), callers: Callers::new(setup), ..Work::default() };
         for (name, _) in plan.producers.iter().filter(|(_, plan)| plan.is_program()) {
             work.programs.insert(name.as_str().into(), Program::default());
         }
@@ -127,6 +131,9 @@ impl Work {
             && let Some(output) = self.servers.get_mut(&event.node)
         {
             keep_line(output, line);
+        }
+        if self.callers.apply(event) {
+            self.last_progress = Instant::from_nanos(event.at);
         }
         if self.programs.is_empty() {
             return;

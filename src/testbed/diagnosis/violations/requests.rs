@@ -1,0 +1,163 @@
+//! Describes requests that were lost or repeated, and names the hop at which that happened.
+
+use retrial_guarantees::{RequestLost, RequestRepeated};
+use retrial_history::{EffectSetup, EventId, ProgramEvent};
+use retrial_invariants::{Evidence, Reason, Violation, ranges};
+use retrial_model::{Request, Trace};
+use retrial_plan::Cause;
+use retrial_types::SortedMap;
+
+use crate::case::Case;
+use crate::causes::{evidence_of, why_not_logged};
+
+/// The requests of one caller.
+struct Chain<'i, 'a> {
+    case: &'i Case<'a>,
+    caller: &'i str,
+    hops: &'a [EffectSetup],
+}
+
+pub(super) fn lost(case: &Case<'_>, caller: &str, all: &[RequestLost<'_>]) -> Vec<Violation> {
+    let chain = Chain::new(case, caller);
+    let grouped = group(all.iter().map(|it| (it.request, chain.why_lost(it.request))));
+    let violations = grouped.map(|(hop, requests, reason)| {
+        let before =
+            hop.checked_sub(1).map(|before| format!(" reached {}, but", chain.hops[before].name));
+        let what = format!(
+            "accepted {requests}{} never reached {}",
+            before.unwrap_or_default(),
+            chain.hops[hop].name
+        );
+        Violation::new("unseen", what, reason)
+    });
+    violations.collect()
+}
+
+pub(super) fn repeated(
+    case: &Case<'_>,
+    caller: &str,
+    all: &[RequestRepeated<'_>],
+) -> Vec<Violation> {
+    let chain = Chain::new(case, caller);
+    let grouped = group(all.iter().map(|it| (it.request, chain.why_repeated(it.request))));
+    let last = &chain.hops[chain.hops.len() - 1].name;
+    let violations = grouped.map(|(_, requests, reason)| {
+        Violation::new("duplicate", format!("{requests} reached {last} twice"), reason)
+    });
+    violations.collect()
+}
+
+/// Groups requests by hop and cause. Returns each hop with the words `requests 3..5`, and the first request's reason.
+fn group<'r, 'a: 'r>(
+    all: impl Iterator<Item = (&'r Request<'a>, (usize, Reason))>,
+) -> impl Iterator<Item = (usize, String, Reason)> {
+    let mut groups = SortedMap::new();
+    for (request, (hop, reason)) in all {
+        let (numbers, _) = groups.entry((hop, reason.cause)).or_insert((Vec::new(), reason));
+        numbers.push(request.number as i64);
+    }
+    groups.into_iter().map(|((hop, _), (numbers, reason))| {
+        let noun = if numbers.len() == 1 { "request" } else { "requests" };
+        (hop, format!("{noun} {}", ranges(numbers.into_iter())), reason)
+    })
+}
+
+impl<'i, 'a> Chain<'i, 'a> {
+    fn new(case: &'i Case<'a>, caller: &'i str) -> Self {
+        Chain { case, caller, hops: &case.history.setup.callers[caller] }
+    }
+
+    /// Returns the first hop that a lost request did not pass, and why.
+    fn why_lost(&self, request: &Request<'_>) -> (usize, Reason) {
+        // A row on the way may be deleted once it has been passed on.
+        let has_passed = |trace: &&Trace<'_>| {
+            trace.hop + 1 < self.hops.len()
+                && (trace.copies > 0 || self.removal(trace) == Some(Cause::RowDeleted))
+        };
+        let passed = request.traces.iter().filter(has_passed).max_by_key(|trace| trace.hop);
+        let hop = passed.map_or(0, |trace| trace.hop + 1);
+        let accepted = request.accepted.expect("only an accepted request is owed");
+        let mut why =
+            vec![Evidence::new(accepted, format!("request {} was accepted", request.number))];
+        why.extend(passed.map(|trace| self.describe(request, trace)));
+        let tried = request.traces.iter().rfind(|trace| trace.hop == hop);
+        why.extend(tried.map(|trace| self.describe(request, trace)));
+        let cause = match tried {
+            Some(trace @ Trace { withdrawn: Some(withdrawn), .. }) => {
+                let removed = withdrawn.cause.map(|event| self.case.history.event(event));
+                why.extend(removed.map(|event| {
+                    Evidence::new(event.id, format!("{} no longer had the row", event.node))
+                }));
+                self.removal(trace).unwrap_or(Cause::RowDeleted)
+            }
+            _ => match tried.and_then(|trace| why_not_logged(self.case, trace.output?)) {
+                Some(reason) => {
+                    why.extend(reason.why);
+                    reason.cause
+                }
+                None => {
+                    let since = passed.map_or(request.attempts[0], |trace| trace.event);
+                    why.extend(self.stop_at(hop, since));
+                    if hop == 0 { Cause::AcceptedTooEarly } else { Cause::LostBetweenHops }
+                }
+            },
+        };
+        (hop, Reason::new(cause, why))
+    }
+
+    /// Returns the hop from which on a repeated request exists twice, and why.
+    fn why_repeated(&self, request: &Request<'_>) -> (usize, Reason) {
+        let seen = |hop: usize| {
+            let traces = request.traces.iter().filter(move |trace| trace.hop == hop);
+            traces.map(|trace| trace.copies + usize::from(trace.withdrawn.is_some())).sum::<usize>()
+        };
+        let last = self.hops.len() - 1;
+        let hop = (0..last).rfind(|hop| seen(*hop) < 2).map_or(0, |single| single + 1);
+        let shown = [hop, last]
+            .into_iter()
+            .flat_map(|hop| request.traces.iter().filter(move |trace| trace.hop == hop).take(2));
+        let mut why: Vec<_> = shown.map(|trace| self.describe(request, trace)).collect();
+        let first = why[0].event;
+        // A retry cannot be the cause of effects that all came before it.
+        let retry = request
+            .attempts
+            .get(1)
+            .filter(|retry| hop == 0 && why.iter().any(|it| it.event > **retry));
+        let cause = match retry {
+            Some(retry) => {
+                why.push(Evidence::new(*retry, format!("{} sent it again", self.caller)));
+                Cause::RequestRetried
+            }
+            None => {
+                let second = why.get(1).map(|it| it.event);
+                why.extend(self.stop_at(hop, first).filter(|stop| Some(stop.event) < second));
+                Cause::RepeatedBetweenHops
+            }
+        };
+        (hop, Reason::new(cause, why))
+    }
+
+    /// Returns why the row of a trace is gone, if it is.
+    fn removal(&self, trace: &Trace<'_>) -> Option<Cause> {
+        match trace.withdrawn?.kind.program()? {
+            ProgramEvent::Withdrawn { is_lost: true, .. } => Some(Cause::LostByDatabase),
+            _ => Some(Cause::RowDeleted),
+        }
+    }
+
+    fn describe(&self, request: &Request<'_>, trace: &Trace<'_>) -> Evidence {
+        let Trace { by, hop, event, .. } = trace;
+        Evidence::new(
+            *event,
+            format!("{by} passed request {} on to {}", request.number, self.hops[*hop].name),
+        )
+    }
+
+    /// Returns the first stop after an event of a machine that has had this hop's effect for any request.
+    fn stop_at(&self, hop: usize, since: EventId) -> Option<Evidence> {
+        let traces = self.case.requests.of(self.caller).flat_map(|request| &request.traces);
+        let machines = traces.filter(|trace| trace.hop == hop).map(|trace| trace.by);
+        let stop = machines.filter_map(|machine| self.case.stop_after(machine, since)).min()?;
+        Some(evidence_of(self.case, self.case.history.event(stop)))
+    }
+}

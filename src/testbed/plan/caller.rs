@@ -1,0 +1,69 @@
+//! Simulated HTTP clients, whose requests are the input of real programs.
+
+use indexmap::IndexMap;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::{EffectPlan, Effects, Span, SpanRange, Start, TextTemplate};
+
+/// A simulated HTTP client that sends requests to a real program. A request is accepted if it gets a status from 200 to
+/// 299, and must then take effect.
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
+pub struct CallerPlan {
+    /// The method and the address of each request: "POST http://shop:8000/orders". The host is a server, or a producer
+    /// that is a real program. The path is a template, like the body.
+    pub call: TextTemplate,
+    /// The number of requests.
+    pub requests: u64,
+    /// The interval between two requests. A request does not wait for the response to the one before.
+    #[serde(default = "every")]
+    pub every: SpanRange,
+    /// When the caller starts.
+    #[serde(default)]
+    pub start: Start,
+    /// The body of each request. {i} expands to its number, {uuid} to a unique id, and {now} to the time. The body or
+    /// the path must identify the request, as a value identifies a record.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub body: Option<TextTemplate>,
+    /// Further headers, whose values are templates: headers.Idempotency-Key = "{uuid}". A body is sent as
+    /// application/json, unless Content-Type is among them.
+    #[serde(default, skip_serializing_if = "IndexMap::is_empty")]
+    pub headers: IndexMap<String, TextTemplate>,
+    /// How long each attempt waits for its response.
+    #[serde(default = "timeout")]
+    pub timeout: Span,
+    /// How often a request is sent again after it has got no response, or the status 408, 429 or 500 to 599.
+    #[serde(default)]
+    pub retries: u32,
+    /// The time between a failed attempt and the next.
+    #[serde(default = "backoff")]
+    pub backoff: Span,
+    /// What shows that a request has taken effect, at the end of its way: a row, a record in a topic, or a call to a
+    /// service. It is written like a group's effect, and any program may have it.
+    pub effect: Effects,
+    /// The effects that a request has on its way, in order: [{ rows = "select payload from outbox", in = "db" }, { topic
+    /// = "orders" }]. They are not required. They let a violation name the hop that lost or repeated the request.
+    #[serde(default, skip_serializing_if = "Effects::is_empty")]
+    pub via: Effects,
+}
+
+fn every() -> SpanRange {
+    let interval = Span::from_millis(100);
+    SpanRange { min: interval, max: interval, ..SpanRange::default() }
+}
+
+fn timeout() -> Span {
+    Span::from_millis(5_000)
+}
+
+fn backoff() -> Span {
+    Span::from_millis(1_000)
+}
+
+impl CallerPlan {
+    /// Returns the hops of a request: those of `via`, and last its effect.
+    pub fn hops(&self) -> impl Iterator<Item = &EffectPlan> {
+        self.via.iter().chain(self.effect.iter())
+    }
+}

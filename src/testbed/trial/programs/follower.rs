@@ -1,0 +1,146 @@
+//! Follows the requests of a caller through the effects of all programs.
+//!
+//! Each hop has a tracker of its own, to which the requests look like records that one process has received.
+
+use std::sync::Arc;
+
+use retrial_effects::{Call, Process, RowChange, Tracker};
+use retrial_env::Lock;
+use retrial_history::{Delivery, EventId, NodeName, ProgramEvent, RecordId, Uncertainty};
+use retrial_plan::{CallerPlan, Observable};
+use retrial_types::{Offset, TopicPartition};
+
+use crate::cluster::Machines;
+
+/// The trackers of one caller.
+pub struct Follower {
+    caller: Process,
+    /// The last word of the path, such as `orders`. Like the name of a topic, it suggests the name of the id.
+    collection: String,
+    /// The last is the caller's effect.
+    hops: Vec<(Observable, Lock<Tracker>)>,
+    /// True once a request has been accepted, and once one has had the effect.
+    seen: Lock<(bool, bool)>,
+    machines: Machines,
+}
+
+impl Follower {
+    /// # Errors
+    /// Returns a message if a pattern is invalid.
+    pub(super) fn new(name: &str, plan: &CallerPlan, machines: &Machines) -> Result<Self, String> {
+        let path = plan.call.0.split('?').next().unwrap_or_default();
+        let collection = path.rsplit('/').find(|it| !it.is_empty() && !it.contains('{'));
+        let collection = collection.unwrap_or(name).to_owned();
+        let hops = plan.hops().map(|hop| {
+            let tracker = Tracker::new(std::slice::from_ref(hop), vec![collection.clone()])?;
+            Ok((hop.observable.clone(), Lock::new(tracker)))
+        });
+        Ok(Follower {
+            caller: Process { machine: name.into(), start: 1 },
+            hops: hops.collect::<Result<_, String>>()?,
+            collection,
+            seen: Lock::default(),
+            machines: machines.clone(),
+        })
+    }
+
+    /// Handles an attempt, before it is sent.
+    pub fn on_request(&self, number: u64, path: &str, body: &str) {
+        let delivery = Delivery {
+            partition: TopicPartition::new(self.collection.as_str(), 0),
+            offset: Offset(number as i64),
+            record: Some(RecordId {
+                producer: Arc::clone(&self.caller.machine),
+                number,
+                attempt: 1,
+            }),
+        };
+        // An id in the path is named after the segment before it: orders/7.
+        let key = path.replace(['/', '?', '&'], " ");
+        for (_, tracker) in &self.hops {
+            tracker.lock().on_receive(&self.caller, &delivery, key.as_bytes(), body.as_bytes());
+        }
+    }
+
+    /// Notes that a request has been accepted.
+    pub fn on_accepted(&self) {
+        self.seen.lock().0 = true;
+    }
+
+    /// Handles a record that the program of a machine has sent.
+    pub(super) fn on_send(
+        &self,
+        by: &NodeName,
+        record: &RecordId,
+        topic: &str,
+        key: &[u8],
+        value: &[u8],
+    ) {
+        for (hop, (observable, tracker)) in self.hops.iter().enumerate() {
+            if matches!(observable, Observable::Topic(own) if own == topic) {
+                let events = tracker.lock().on_send(&self.caller, record, topic, key, value);
+                self.record(hop, by, None, events, false);
+            }
+        }
+    }
+
+    /// Handles a call that a service has executed for the program of a machine.
+    pub(super) fn on_call(&self, by: &NodeName, call: Call<'_>) {
+        for (hop, (_, tracker)) in self.hops.iter().enumerate() {
+            let events = tracker.lock().on_call(&self.caller, call);
+            self.record(hop, by, None, events, false);
+        }
+    }
+
+    /// Returns how the result of a hop's query differs from the last.
+    pub(super) fn on_rows(&self, hop: usize, rows: Vec<String>) -> Vec<RowChange> {
+        self.hops[hop].1.lock().on_rows(0, rows, std::slice::from_ref(&self.caller), "")
+    }
+
+    /// Records the events of a hop's tracker as those of requests. Only the effect itself can make a verdict unknown.
+    pub(super) fn record(
+        &self,
+        hop: usize,
+        by: &NodeName,
+        cause: Option<EventId>,
+        events: Vec<ProgramEvent>,
+        is_lost: bool,
+    ) {
+        let is_effect = hop + 1 == self.hops.len();
+        for event in events {
+            let event = match event {
+                ProgramEvent::Observed { of, output, .. } => {
+                    self.seen.lock().1 |= is_effect;
+                    ProgramEvent::Reached {
+                        request: of.offset.0 as u64,
+                        hop,
+                        by: by.clone(),
+                        output,
+                    }
+                }
+                ProgramEvent::Retracted { of, .. } => {
+                    ProgramEvent::Withdrawn { request: of.offset.0 as u64, hop, is_lost }
+                }
+                ProgramEvent::Uncertain { .. } if is_effect => event,
+                _ => continue,
+            };
+            self.machines.record(&self.caller.machine, cause, event);
+        }
+    }
+
+    /// Records the uncertainties that can be detected only at the end of the trial.
+    pub(super) fn finish(&self) {
+        let last = self.hops.len() - 1;
+        let (observable, tracker) = &self.hops[last];
+        let mut events: Vec<_> = tracker.lock().finish().into_iter().map(|(_, it)| it).collect();
+        if *self.seen.lock() == (true, false) {
+            let reason =
+                format!("no request has had the effect {observable}. Compare it with `--logs`");
+            events.push(ProgramEvent::Uncertain {
+                about: Uncertainty::Effects,
+                reason: reason.into(),
+            });
+        }
+        self.record(last, &self.caller.machine, None, events, false);
+    }
+}
