@@ -16,7 +16,7 @@
 //! | `transactions` | transactions as their programs ran them, and the batches that leaders appended |
 //! | `compaction`, `damage` | the records that compaction may remove, and log corruption |
 //! | `clients` | the names of clients that share a process |
-//! | `index` | the events of one machine, partition, topic or group in a range |
+//! | `index` | indexes of events by machine, partition, topic and group |
 //! | `queries` | queries that combine several tables |
 
 mod clients;

@@ -2,6 +2,7 @@
 
 mod commits;
 mod end;
+mod events;
 mod groups;
 mod records;
 mod work;
