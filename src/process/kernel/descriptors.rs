@@ -11,7 +11,6 @@ use retrial_trap::Syscall;
 use crate::{
     Output,
     errno::Errno,
-    files,
     inotify::Inotify,
     kernel::{Kernel, Outcome},
     locks::LOCK_COMMANDS,
@@ -30,7 +29,7 @@ pub(crate) const MAX_PIPE_BYTES: usize = 1 << 20;
 const MAX_OBJECTS: usize = 20_000;
 
 /// The number of standard streams.
-const STDIO_COUNT: u64 = 3;
+const STDIO_COUNT: i32 = 3;
 
 /// The index of an open object in [`Objects`].
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -313,7 +312,7 @@ impl Kernel {
 
     /// True if the descriptor belongs to the host kernel and is open there.
     pub fn is_open_on_host(&self, number: u64) -> bool {
-        self.is_host_fd(number) && files::is_open(self.process().id, u64::from(number as u32))
+        self.is_host_fd(number) && self.supervisor.is_open(self.process().id, number as i32)
     }
 
     pub fn opened(&mut self, id: ObjectId) -> &mut OpenFile {
@@ -420,8 +419,8 @@ impl Kernel {
         }
         // Older programs close a standard stream and expect dup(2) to reuse its number.
         let process = self.process().id;
-        match (0..STDIO_COUNT).find(|number| !files::is_open(process, *number)) {
-            Some(free) => self.duplicate(call.arguments[0], free as i32, 0),
+        match (0..STDIO_COUNT).find(|number| !self.supervisor.is_open(process, *number)) {
+            Some(free) => self.duplicate(call.arguments[0], free, 0),
             None => self.reopen(call.arguments[0], 0),
         }
     }

@@ -12,11 +12,6 @@ use std::{
 use retrial_trap::Pid;
 use rustix::process::{PidfdFlags, PidfdGetfdFlags, pidfd_getfd, pidfd_open};
 
-/// True if the descriptor is open in the host kernel.
-pub(crate) fn is_open(process: Pid, descriptor: u64) -> bool {
-    fs::read_link(format!("/proc/{process}/fd/{descriptor}")).is_ok()
-}
-
 /// Returns the system call in which a thread is blocked; `None` if it is running or waiting for disk I/O.
 pub(crate) fn blocked_in(process: Pid, thread: Pid) -> Option<u32> {
     status_of(process, thread).find("State:\tS")?;

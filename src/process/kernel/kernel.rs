@@ -568,15 +568,14 @@ impl Kernel {
     /// Picks a runnable thread at random.
     fn pick_runnable(&mut self) -> Option<usize> {
         let threads = self.threads.iter().enumerate();
-        let ready = threads.filter(|(_, thread)| {
+        let mut ready = threads.filter(|(_, thread)| {
             matches!(thread.state, ThreadState::Runnable(..)) && !thread.is_stopped
         });
-        let ready: Vec<usize> = ready.map(|(index, _)| index).collect();
-        match ready.len() {
-            0 => None,
-            1 => Some(ready[0]),
-            count => Some(ready[self.schedule.random_range(0..count as u32) as usize]),
-        }
+        let place = match ready.clone().count() {
+            0 | 1 => 0,
+            count => self.schedule.random_range(0..count as u32) as usize,
+        };
+        ready.nth(place).map(|(index, _)| index)
     }
 
     /// Resumes a runnable thread by completing its call.

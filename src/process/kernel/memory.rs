@@ -73,9 +73,9 @@ impl Kernel {
 
     /// Reads an array of 64-bit words.
     pub fn read_words<const N: usize>(&self, address: u64) -> Result<[u64; N], Errno> {
-        let bytes = self.read_bytes(address, 8 * N)?;
-        let (numbers, _) = bytes.as_chunks::<8>();
-        Ok(std::array::from_fn(|index| u64::from_ne_bytes(numbers[index])))
+        let mut words = [[0; 8]; N];
+        self.fill(address, words.as_flattened_mut())?;
+        Ok(words.map(u64::from_ne_bytes))
     }
 
     /// Reads a 64-bit word of any process; `None` for a null or bad address.

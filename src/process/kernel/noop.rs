@@ -22,6 +22,9 @@ pub(crate) fn may_be_noop(call: &Syscall) -> bool {
 impl Kernel {
     /// Sets the time up to which the fast path may handle no-op calls: while no other thread can become runnable.
     pub fn allow_noop_calls(&self) {
+        if !self.supervisor.has_fast_path() {
+            return;
+        }
         let awaited = self.awaited().filter(|_| !self.needs_retry && self.observer.is_alive());
         // Events of inotify are collected only in intercepted calls.
         let awaited = awaited.filter(|_| self.files.inotify.is_empty());
@@ -44,7 +47,7 @@ impl Kernel {
 
     /// Returns the futex addresses that other threads wait on; `None` if any other thread is not blocked.
     fn awaited(&self) -> Option<Vec<u64>> {
-        let mut addresses = Vec::new();
+        let mut addresses = Vec::with_capacity(self.threads.len());
         for thread in self.threads.iter().filter(|thread| thread.id != self.thread().id) {
             let ThreadState::Blocked(_, wait) = &thread.state else { return None };
             if let On::Futex(futex) = wait.on {

@@ -94,7 +94,7 @@ impl Kernel {
     }
 
     fn is_unused(&self, number: i32) -> bool {
-        self.is_host_fd(number as u64) && !files::is_open(self.process().id, number as u64)
+        self.is_host_fd(number as u64) && !self.supervisor.is_open(self.process().id, number)
     }
 
     fn reserve(&self, number: Option<i32>, closes_on_exec: bool) -> Result<i32, Errno> {

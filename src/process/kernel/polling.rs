@@ -366,10 +366,11 @@ impl Kernel {
         let id = self.epoll_at(epoll)?;
         let epoll = self.epoll(id)?;
         let start = epoll.next;
-        let mut interests = epoll.interests.clone();
-        let count = interests.len();
         let max_events = usize::try_from(max_events as i32).ok().filter(|most| *most > 0);
         let max_events = max_events.ok_or(Errno(libc::EINVAL))?;
+        // No instance contains itself, so the scan does not miss its list.
+        let mut interests = std::mem::take(&mut epoll.interests);
+        let count = interests.len();
         let (size, data) = EVENT;
         let mut events = Vec::new();
         let mut next = start;
@@ -380,7 +381,7 @@ impl Kernel {
             next = start + step + 1;
             let interest = &mut interests[(start + step) % count];
             let Some(found) = self.event_of(interest) else { continue };
-            let mut event = vec![0; size];
+            let mut event = [0; EVENT.0];
             event[..4].copy_from_slice(&found.to_ne_bytes());
             event[data..data + 8].copy_from_slice(&interest.data.to_ne_bytes());
             events.extend(event);

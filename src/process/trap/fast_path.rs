@@ -98,6 +98,10 @@ impl FastPaths {
         self.processes.remove(&process);
     }
 
+    pub fn is_used(&self) -> bool {
+        !self.trampolines.is_empty()
+    }
+
     /// Writes the fast path's code and configuration to the shared pages.
     pub fn install(pages: &Pages, external: &ExternalFiles) -> io::Result<()> {
         // NUL-terminated strings; an empty one ends the list.

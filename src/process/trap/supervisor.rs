@@ -8,6 +8,8 @@ use std::{
     time::Duration,
 };
 
+use rustix::process::{PidfdGetfdFlags, pidfd_getfd};
+
 use crate::{
     ClockPage, Launch, NoopCalls, NoopConditions, Pid, Syscall, clock,
     fast_path::{CallSite, ExternalFiles, FastPaths},
@@ -110,8 +112,8 @@ impl Supervisor {
             return Ok(Some(Notification::Syscall(call)));
         }
         trap_own_tsc();
-        let mut watched = vec![pollfd(&self.listener)];
-        watched.extend(self.processes.values().map(pollfd));
+        let watched = std::iter::once(&self.listener).chain(self.processes.values());
+        let mut watched: Vec<_> = watched.map(pollfd).collect();
         loop {
             let timeout = i32::try_from(max_wait.as_millis()).unwrap_or(i32::MAX);
             // SAFETY: the kernel changes only the elements of a live vector.
@@ -217,7 +219,7 @@ impl Supervisor {
     /// becomes its `AT_RANDOM` bytes. Returns false if the call failed, in which case the old program continues.
     pub fn execve(&mut self, call: &Syscall, process: Pid, random: [u8; 16]) -> io::Result<bool> {
         // The shared pages cross `execve` in a descriptor whose `close` the filter allows.
-        let spare = (3..self.first_virtual_fd).find(|number| link(process, *number).is_none());
+        let spare = (3..self.first_virtual_fd).find(|number| !self.is_open(process, *number));
         let Some(spare) =
             spare.filter(|it| self.add_fd(call, self.pages.memory(), Some(*it), false).is_ok())
         else {
@@ -278,6 +280,14 @@ impl Supervisor {
         // SAFETY: the pointer is to a live struct of the type that this ioctl reads.
         let number = unsafe { libc::ioctl(self.listener.as_raw_fd(), request, &raw mut given) };
         if number < 0 { Err(io::Error::last_os_error()) } else { Ok(number) }
+    }
+
+    /// True if a process has a descriptor with this number.
+    pub fn is_open(&self, process: Pid, number: i32) -> bool {
+        // A failed lookup in procfs costs more than an interception. A container may forbid pidfd_getfd(2), however.
+        let copy = |pidfd| pidfd_getfd(pidfd, number, PidfdGetfdFlags::empty());
+        !matches!(self.processes.get(&process).map(copy), Some(Err(rustix::io::Errno::BADF)))
+            && link(process, number).is_some()
     }
 
     /// Starts watching a new process, so that [`Self::next`] reports its exit.
@@ -358,6 +368,11 @@ impl Supervisor {
             process,
             CallSite { return_address: call.return_address, number: call.number },
         );
+    }
+
+    /// False as long as no call site has been patched, as in a Go program.
+    pub fn has_fast_path(&self) -> bool {
+        self.fast_paths.is_used()
     }
 
     /// Returns the remaining budget of free calls, which take no virtual time. The fast path uses one for each call
