@@ -1,4 +1,5 @@
-//! `cargo bench --bench programs [-- [--variant=ID] FILE...]`: the CPU overhead of running real programs in simulation.
+//! `cargo bench --bench programs [-- [--variant=ID] [--against=BINARY] FILE...]`: the CPU overhead of running real
+//! programs in simulation.
 //!
 //! Each scenario runs alternately in virtual time and in real time. The baseline is the CPU time of the programs alone
 //! in real time. Two figures from the virtual-time run are compared with it:
@@ -7,7 +8,9 @@
 //!   (`process/kernel/meter.rs`).
 //! - The whole trial, which adds the brokers, the simulated clients, the checkers, the report and start-up.
 //!
-//! Without arguments it runs the examples that have been built (see `examples/README.md`). The real-time runs take up
+//! With `--against`, the baseline is the whole trial in another build of `retrial`, and nothing runs in real time.
+//!
+//! Without files it runs the examples that have been built (see `examples/README.md`). The real-time runs take up
 //! to eight minutes per example.
 #![allow(clippy::disallowed_methods, reason = "starts real processes and reads /proc")]
 
@@ -21,6 +24,12 @@ use rustix::process::{Pid, WaitId, WaitIdOptions, waitid};
 
 /// Number of real-time runs of a scenario. A virtual-time run precedes and follows each.
 const ROUNDS: usize = 3;
+
+/// Number of runs of a scenario in each of two builds.
+const PAIRS: u32 = 10;
+
+/// The build under test.
+const RETRIAL: &str = env!("CARGO_BIN_EXE_retrial");
 
 /// The unit of the times in `/proc`, in seconds.
 const TICK: f64 = 0.01;
@@ -40,11 +49,17 @@ fn main() -> io::Result<()> {
     if files.is_empty() {
         files = examples()?;
     }
-    println!("| scenario | programs alone | with interception | ratio | whole trial | ratio |");
-    println!("|---|---|---|---|---|---|");
+    let other = env::args().find_map(|it| it.strip_prefix("--against=").map(str::to_owned));
+    if other.is_some() {
+        println!("| scenario | other build | this build | ratio |");
+        println!("|---|---|---|---|");
+    } else {
+        println!("| scenario | programs alone | with interception | ratio | whole trial | ratio |");
+        println!("|---|---|---|---|---|---|");
+    }
     for file in files {
         let name = file.parent().and_then(Path::file_name).unwrap_or_default().display();
-        match compare(&file) {
+        match other.as_ref().map_or_else(|| compare(&file), |it| compare_builds(it, &file)) {
             Ok(figures) => println!("| {name} | {figures} |"),
             Err(error) => eprintln!("{}: {error}", file.display()),
         }
@@ -67,9 +82,9 @@ fn compare(file: &Path) -> io::Result<String> {
     let mut simulated = Vec::new();
     let mut real = Vec::new();
     for _ in 0..ROUNDS {
-        simulated.push(run(file, &[])?);
-        real.push(run(file, &["--real-time"])?);
-        simulated.push(run(file, &[])?);
+        simulated.push(run(RETRIAL, file, &[])?);
+        real.push(run(RETRIAL, file, &["--real-time"])?);
+        simulated.push(run(RETRIAL, file, &[])?);
     }
     let alone = median(&real, |cost| cost.programs);
     let whole = median(&simulated, |cost| cost.retrial + cost.programs);
@@ -81,6 +96,19 @@ fn compare(file: &Path) -> io::Result<String> {
     Ok(format!("{alone:.2} s | {}", cells.join(" | ")))
 }
 
+/// Returns the mean costs of a whole trial in another build and in this one. A median would be a multiple of [`TICK`].
+fn compare_builds(other: &str, file: &Path) -> io::Result<String> {
+    let mut means = [0.0; 2];
+    for _ in 0..PAIRS {
+        for (mean, binary) in means.iter_mut().zip([other, RETRIAL]) {
+            let cost = run(binary, file, &[])?;
+            *mean += (cost.retrial + cost.programs) / f64::from(PAIRS);
+        }
+    }
+    let [before, after] = means;
+    Ok(format!("{before:.2} s | {after:.2} s | {:.2}", after / before))
+}
+
 fn median(costs: &[Cost], part: fn(&Cost) -> f64) -> f64 {
     let mut times: Vec<f64> = costs.iter().map(part).collect();
     times.sort_by(f64::total_cmp);
@@ -88,9 +116,9 @@ fn median(costs: &[Cost], part: fn(&Cost) -> f64) -> f64 {
 }
 
 /// Runs one trial. It must meet its expectations, since a program that fails immediately would look cheap.
-fn run(file: &Path, options: &[&str]) -> io::Result<Cost> {
+fn run(binary: &str, file: &Path, options: &[&str]) -> io::Result<Cost> {
     let variant = env::args().find(|argument| argument.starts_with("--variant="));
-    let mut retrial = Command::new(env!("CARGO_BIN_EXE_retrial"))
+    let mut retrial = Command::new(binary)
         .args(["run", variant.as_deref().unwrap_or("--variant=base"), "--seed", "1"])
         .args(options)
         .arg(file)
