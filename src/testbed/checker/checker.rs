@@ -95,7 +95,7 @@ impl<'a> Checker<'a> {
         let faults = model.injected.iter().filter(|(_, kind)| {
             matches!(kind, FaultKind::ClientCrash | FaultKind::ClientPowerLoss)
         });
-        let stops = model.history.events.iter().filter(|event| {
+        let stops = model.events_of_members(group, ..).filter(|event| {
             matches!(event.kind, EventKind::Program(ProgramEvent::Terminating { .. }))
         });
         let kills = faults.map(|(event, _)| *event).chain(stops.map(|event| event.id));

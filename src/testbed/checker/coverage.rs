@@ -10,7 +10,6 @@ use retrial_history::{
     GroupChange, LeaveReason, LogChange, Loss, MachineEvent, Outcome, PartitionChange,
     ProgramEvent, RemovalReason, ReplicaChange, Settlement, TransactionChange, TransactionResult,
 };
-use retrial_model::METADATA_TOPIC;
 use retrial_model::{END, MachineState, Model, SeenRecord, Transaction, withdrawal};
 use retrial_plan::named;
 use retrial_types::{SortedMap, SortedSet, TopicPartition, node_id};
@@ -133,26 +132,7 @@ named!(CoverageGoal);
 /// Returns the goals that the trial reached.
 pub(crate) fn reached(model: &Model<'_>) -> SortedSet<CoverageGoal> {
     let mut reached = SortedSet::new();
-    // The last broker that was the active controller, and that decided on each transactional id.
-    let mut deciders = SortedMap::new();
-    for event in &model.history.events {
-        shown_by(model, event).iter().for_each(|goal| _ = reached.insert(*goal));
-        let (subject, goal) = match &event.kind {
-            EventKind::Replica { partition, change: ReplicaChange::Leads { .. } }
-                if partition.topic.as_str() == METADATA_TOPIC =>
-            {
-                (METADATA_TOPIC, ControllerMoved)
-            }
-            EventKind::Transaction {
-                transactional_id,
-                change: TransactionChange::Decided { .. },
-            } => (&**transactional_id, TransactionCoordinatorMoved),
-            _ => continue,
-        };
-        reached.extend(
-            deciders.insert(subject, &event.node).filter(|it| **it != event.node).map(|_| goal),
-        );
-    }
+    reached.extend(model.classify(END, |event| shown_by(model, event)).flatten().copied());
     let groups = model.history.setup.groups.keys().flat_map(|group| of_group(model, group));
     let all = groups.chain(of_partitions(model)).chain(of_transactions(model));
     reached.extend(all.filter_map(|(goal, is_reached)| is_reached.then_some(goal)));
@@ -352,7 +332,7 @@ fn of_group(model: &Model<'_>, group: &str) -> [(CoverageGoal, bool); 8] {
     ]
 }
 
-fn of_partitions(model: &Model<'_>) -> [(CoverageGoal, bool); 2] {
+fn of_partitions(model: &Model<'_>) -> [(CoverageGoal, bool); 3] {
     let has_moved = model.partitions.all().any(|(_, partition)| {
         let mut leaders =
             partition.leaders.changes().iter().filter_map(|(_, it)| it.leader.as_ref());
@@ -367,10 +347,11 @@ fn of_partitions(model: &Model<'_>) -> [(CoverageGoal, bool); 2] {
             })
         })
     });
-    [(LeaderMoved, has_moved), (RecoveryLostRecords, has_lost)]
+    let controller_moved = model.controller.changes().windows(2).any(|it| it[0].1 != it[1].1);
+    [(LeaderMoved, has_moved), (ControllerMoved, controller_moved), (RecoveryLostRecords, has_lost)]
 }
 
-fn of_transactions(model: &Model<'_>) -> [(CoverageGoal, bool); 4] {
+fn of_transactions(model: &Model<'_>) -> [(CoverageGoal, bool); 5] {
     let all = &model.transactions.all;
     let is_killed = |it: &&Transaction<'_>| matches!(model.history.event(it.last_event).kind.machine(), Some(MachineEvent::Stopped { loss }) if *loss != Loss::Nothing);
     // The transaction that wrote to each partition last.
@@ -382,7 +363,14 @@ fn of_transactions(model: &Model<'_>) -> [(CoverageGoal, bool); 4] {
                 && acked.event < other.commit_requested.unwrap_or(END).min(other.last_event)
         })
     });
+    // The first broker that decided on each transactional id.
+    let mut deciders = SortedMap::new();
+    let has_moved = model.transactions.coordinated.iter().any(|event| {
+        matches!(event.kind.transaction(), Some((id, TransactionChange::Decided { .. }))
+            if **deciders.entry(id).or_insert(&event.node) != event.node)
+    });
     [
+        (TransactionCoordinatorMoved, has_moved),
         (KilledInTransaction, all.iter().filter(is_killed).any(|it| it.commit_requested.is_none())),
         (
             KilledWhileCommitting,

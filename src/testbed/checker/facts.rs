@@ -20,10 +20,7 @@ pub(super) fn moment(plan: &Plan, model: &Model<'_>, id: &str, wait: Span) -> Op
         return Some(step.id);
     }
     let until = step.at + u64::try_from(wait.0.as_nanos()).unwrap_or(u64::MAX);
-    let events = &model.history.events;
-    events
-        .get(events.partition_point(|event| event.at <= until).checked_sub(1)?)
-        .map(|event| event.id)
+    model.event_at(until).map(|event| event.id)
 }
 
 /// The model at one moment.
@@ -31,8 +28,6 @@ struct Moment<'a> {
     model: &'a Model<'a>,
     /// The last event that counts.
     at: EventId,
-    /// The events up to there.
-    events: &'a [Event],
     /// True at the end of a trial whose logs were read back.
     is_read_back: bool,
 }
@@ -46,11 +41,9 @@ pub(super) fn measure(
     upto: Option<EventId>,
 ) -> Result<i64, String> {
     use FactKind::*;
-    let all = &model.history.events;
     let moment = Moment {
         model,
         at: upto.unwrap_or(END),
-        events: upto.map_or(&all[..], |upto| &all[..=upto.0 as usize]),
         is_read_back: upto.is_none() && !model.logs.is_empty(),
     };
     let (actor, partition) = of.split_once(' ').map_or((of, None), |(actor, it)| (actor, Some(it)));
@@ -62,7 +55,7 @@ pub(super) fn measure(
         LogStart => Ok(moment.bounds(&partition_of(Some(of))?)?.0.0),
         LogEnd => Ok(moment.bounds(&partition_of(Some(of))?)?.1.0),
         Committed | Lag => moment.committed(fact, actor, &partition_of(partition)?),
-        LongestStall => longest_stall(moment.events, actor, partition),
+        LongestStall => longest_stall(&moment, actor, partition),
         Unowned | Overlap | Moves => moment.ownership_changes(fact, actor, partition),
         Generation | IdleMembers | Owner | Owned => moment.of_assignment(fact, actor, partition),
         Records if moment.is_read_back => {
@@ -72,7 +65,7 @@ pub(super) fn measure(
         }
         Records | Rebalances | Error | Acked | Delivered | Processed | Batches | Deduplicated
         | Retries | SentToFollower => {
-            let all: u64 = moment.events.iter().map(|event| counted(event, fact, of, name)).sum();
+            let all: u64 = model.classify(moment.at, |event| counted(event, fact, of, name)).sum();
             Ok(i64::try_from(all).unwrap_or(i64::MAX))
         }
         Elections => Ok(moment.elections(of)),
@@ -223,7 +216,11 @@ impl Moment<'_> {
         all.retain(|partition, _| {
             only.is_none_or(|only| Model::matches_partition(partition, only))
         });
-        let Some(last) = self.events.last().filter(|_| !all.is_empty()) else {
+        let last = match self.at {
+            END => self.model.last_event(),
+            at => Some(self.model.history.event(at)),
+        };
+        let Some(last) = last.filter(|_| !all.is_empty()) else {
             return Err(format!("no member got a partition of {group}"));
         };
         let mut moves = 0;
@@ -283,13 +280,15 @@ fn counted(event: &Event, fact: FactKind, of: &str, name: Option<&str>) -> u64 {
 }
 
 /// Returns the longest time between two records that a group or member processed, in milliseconds.
-fn longest_stall(events: &[Event], actor: &str, only: Option<&str>) -> Result<i64, String> {
-    let own = events.iter().filter(|event| is_actor(&event.node, actor));
-    let processed = own.filter(|event| {
-        matches!(event.kind.program(), Some(ProgramEvent::Processed { partition, .. })
-            if only.is_none_or(|only| Model::matches_partition(partition, only)))
-    });
-    let times: Vec<u64> = processed.map(|event| event.at).collect();
+fn longest_stall(moment: &Moment<'_>, actor: &str, only: Option<&str>) -> Result<i64, String> {
+    let Moment { model, at, .. } = *moment;
+    let seen = model.history.setup.groups.keys().flat_map(|it| model.consumption.seen_by(it));
+    let seen =
+        seen.filter(|it| only.is_none_or(|only| Model::matches_partition(it.partition, only)));
+    let done = seen.flat_map(|it| &it.entry.processed).map(|done| model.history.event(*done));
+    let own = done.filter(|event| event.id <= at && is_actor(&event.node, actor));
+    let mut times: Vec<u64> = own.map(|event| event.at).collect();
+    times.sort_unstable();
     let longest = times.windows(2).map(|pair| pair[1] - pair[0]).max();
     let longest = longest.ok_or(format!("{actor} processed fewer than two records"))?;
     Ok(i64::try_from(longest / 1_000_000).unwrap_or(i64::MAX))

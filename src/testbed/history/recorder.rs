@@ -5,7 +5,7 @@
 use retrial_env::Lock;
 use std::{collections::VecDeque, sync::Arc};
 
-use super::{Event, EventId, EventKind, GroupChange, NodeName, Setup, SystemLog};
+use super::{Event, EventId, EventKind, NodeName, Setup, SystemLog};
 
 /// The finished history of one trial.
 #[derive(Clone, PartialEq, Debug, Default)]
@@ -31,15 +31,6 @@ impl History {
             next = event.cause;
             Some(event)
         })
-    }
-
-    /// Replaces the coordinator-assigned member ids in a text with the names of the members' machines.
-    pub fn with_names(&self, text: &str) -> String {
-        let joined = self.events.iter().filter_map(|event| match event.kind.group() {
-            Some((_, GroupChange::MemberJoined { member, client })) => Some((member, client)),
-            _ => None,
-        });
-        joined.fold(text.to_owned(), |text, (member, client)| text.replace(&**member, client))
     }
 }
 

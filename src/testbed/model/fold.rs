@@ -1,9 +1,10 @@
 //! Fills the model's tables in one pass over a history.
 
 use retrial_history::{
-    ClientEvent, CommitKind, Delivery, Event, EventId, EventKind, FaultKind, FinalEvent,
-    GroupChange, History, LogChange, LoggedRecord, Loss, MachineEvent, Outcome, PartitionOffset,
-    Phase, ProgramEvent, RecordId, TransactionOutcomes, TrialEvent,
+    BrokerEvent, ClientEvent, CommitKind, Delivery, Event, EventId, EventKind, FaultKind,
+    FinalEvent, GroupChange, History, LogChange, LoggedRecord, Loss, MachineEvent, NodeName,
+    Outcome, PartitionChange, PartitionOffset, Phase, ProgramEvent, RecordId, TransactionOutcomes,
+    TrialEvent,
 };
 use retrial_plan::EffectKind;
 use retrial_types::{Offset, SortedMap, TopicPartition, node_id};
@@ -66,6 +67,7 @@ impl<'a> Model<'a> {
             activity: HashMap::default(),
             handed_off: HashMap::default(),
             failed: HashMap::default(),
+            deduplicated_calls: SortedMap::new(),
             shares: shares.collect(),
             share_loads: SortedMap::new(),
             uncertainties: Vec::new(),
@@ -73,6 +75,9 @@ impl<'a> Model<'a> {
             steps: Vec::new(),
             injected: Vec::new(),
             faults: Vec::new(),
+            heals: Vec::new(),
+            disk_failures: SortedMap::new(),
+            terms: Default::default(),
             recoveries: SortedMap::new(),
             cleanings: Vec::new(),
             damages: Vec::new(),
@@ -97,6 +102,16 @@ impl<'a> Model<'a> {
         match &event.kind {
             EventKind::Trial(change) => self.apply_to_trial(event, change),
             EventKind::Log { partition, change } => self.apply_to_log(event, partition, change),
+            EventKind::Replica { partition, .. } => self.terms.apply(event, partition),
+            EventKind::Partition {
+                change:
+                    PartitionChange::Created { leader: Some(leader), .. }
+                    | PartitionChange::Elected { leader: Some(leader), .. },
+                ..
+            } => self.end_disk_failure(event, leader),
+            EventKind::Broker(BrokerEvent::StorageFailed { .. }) => {
+                self.disk_failures.entry(&event.node).or_default().set(event.id, Some(event));
+            }
             EventKind::Group { group, change } => self.apply_to_group(event, group, change),
             EventKind::Final(state) => self.apply_final(event, state),
             EventKind::Machine(_) | EventKind::Client(_) | EventKind::Program(_) => {
@@ -164,13 +179,23 @@ impl<'a> Model<'a> {
         partition: &'a TopicPartition,
         change: &LogChange,
     ) {
+        self.terms.apply(event, partition);
         match change {
+            LogChange::Appended { .. } => self.end_disk_failure(event, &event.node),
             LogChange::Recovered { end, .. } => {
                 self.recoveries.entry(partition).or_default().push((event.id, *end));
             }
             LogChange::Cleaned { .. } => self.cleanings.push(event),
             LogChange::Damaged { .. } => self.damages.push(event),
             _ => {}
+        }
+    }
+
+    fn end_disk_failure(&mut self, event: &Event, broker: &NodeName) {
+        if let Some(failures) = self.disk_failures.get_mut(broker)
+            && matches!(failures.now(), Some(Some(_)))
+        {
+            failures.set(event.id, None);
         }
     }
 
@@ -225,7 +250,8 @@ impl<'a> Model<'a> {
                 self.ended.insert(record, event.id);
                 self.send_ends.push(event);
                 if let Some(partition) = partition {
-                    self.targets.insert((&event.node, partition));
+                    let acks = self.targets.entry((&event.node, partition)).or_default();
+                    acks.extend((*outcome == Outcome::Ok).then_some(event.id));
                 }
                 if let (Outcome::Ok, Some(partition)) = (outcome, partition)
                     && !self.is_late(event, record, partition, *offset)
@@ -243,6 +269,9 @@ impl<'a> Model<'a> {
             EventKind::Program(ProducerDone { .. } | TransactionsInitialised { .. }) => {
                 self.producer_events.entry(&event.node).or_default().push(event);
             }
+            EventKind::Program(ProgramEvent::Called { caller, has_worked: false, .. }) => {
+                self.deduplicated_calls.entry(caller).or_default().push(event);
+            }
             EventKind::Program(Uncertain { .. }) => self.uncertainties.push(event),
             EventKind::Client(ClientEvent::BatchRetried { .. }) => {
                 self.retries.entry(&event.node).or_default().push(event);
@@ -250,6 +279,7 @@ impl<'a> Model<'a> {
             EventKind::Machine(MachineEvent::Fault { .. } | MachineEvent::Paused) => {
                 self.faults.push(event);
             }
+            EventKind::Machine(MachineEvent::Healed { what }) => self.heals.push((event, what)),
             EventKind::Machine(MachineEvent::Crashed { .. }) => {
                 _ = self.aborted_by.get_or_insert(event)
             }

@@ -12,6 +12,7 @@
 //! | `groups` | joins, commit requests and coordinator events |
 //! | `ownership`, `effective_ownership` | partition ownership: as the members see it, and as it was in effect |
 //! | `requests` | the requests of callers, with their effects at each hop |
+//! | `terms` | the terms of partition leaders, and their waits for replicas |
 //! | `shares` | the locks and acknowledgements of share groups |
 //! | `transactions` | transactions as their programs ran them, and the batches that leaders appended |
 //! | `compaction`, `damage` | the records that compaction may remove, and log corruption |
@@ -33,6 +34,7 @@ mod queries;
 mod records;
 mod requests;
 mod shares;
+mod terms;
 mod timelines;
 mod transactions;
 
@@ -49,6 +51,7 @@ pub use queries::{HiddenWork, MissingFinalState};
 pub use records::{Acked, FinalLog, Likeness};
 pub use requests::{Request, Trace};
 pub use shares::{RecordLock, ShareGroup};
+pub use terms::Term;
 pub use timelines::{
     Assignment, BrokerState, END, Leadership, METADATA_TOPIC, MachineState, OFFSETS_TOPIC,
     PartitionTimeline, ReplicaLog, Role, TRANSACTIONS_TOPIC, Timeline, Timelines,

@@ -5,16 +5,17 @@ use std::{cell::OnceCell, ops::Deref, sync::Arc};
 use retrial_history::{
     Event, EventId, FaultKind, History, NodeName, Phase, RecordId, TransactionOutcomes,
 };
-use retrial_types::{Offset, SortedMap, SortedSet, TopicPartition};
+use retrial_types::{Offset, SortedMap, TopicPartition};
 use rustc_hash::{FxHashMap as HashMap, FxHashSet as HashSet};
 
 use crate::groups::{Activity, Commit, GroupLog};
 use crate::records::{Acked, FinalLog, Likeness};
 use crate::requests::Requests;
+use crate::timelines::{Timeline, Timelines};
 use crate::{
     consumption::Consumption, effective_ownership::EffectiveOwnerships, shares::ShareGroup,
 };
-use crate::{index::Indexes, timelines::Timelines, transactions::Transactions};
+use crate::{index::Indexes, terms::Terms, transactions::Transactions};
 
 /// In nanoseconds. The runner waits at least this long for a stalled trial before it moves on.
 pub const A_MINUTE: u64 = 60_000_000_000;
@@ -39,8 +40,8 @@ pub struct Model<'a> {
     pub send_ends: Vec<&'a Event>,
     /// The acknowledged sends.
     pub acked: Vec<Acked<'a>>,
-    /// Each client with the partitions to which it has sent.
-    pub(crate) targets: SortedSet<(&'a NodeName, &'a TopicPartition)>,
+    /// Each client with the partitions to which it has sent, and the acknowledgements that it received from them.
+    pub(crate) targets: SortedMap<(&'a NodeName, &'a TopicPartition), Vec<EventId>>,
     /// Batch retries, by machine.
     pub retries: SortedMap<&'a NodeName, Vec<&'a Event>>,
     /// The events at which `initTransactions()` returned or a simulated producer finished, by machine.
@@ -74,6 +75,8 @@ pub struct Model<'a> {
     pub handed_off: HashMap<(&'a str, &'a TopicPartition, Offset), EventId>,
     /// The last time that the handler failed on a record, by group.
     pub failed: HashMap<(&'a str, &'a TopicPartition, Offset), EventId>,
+    /// The calls that a service accepted without doing the work, by caller.
+    pub deduplicated_calls: SortedMap<&'a NodeName, Vec<&'a Event>>,
     /// The locks and acknowledgements of each share group.
     pub shares: SortedMap<&'a str, ShareGroup<'a>>,
     /// The events at which a leader loaded the state of a share partition.
@@ -88,6 +91,11 @@ pub struct Model<'a> {
     pub injected: Vec<(EventId, FaultKind)>,
     /// Faults on links, disks, clocks and handlers, and pauses of machines.
     pub faults: Vec<&'a Event>,
+    /// The events at which the plan ended a fault, each with the fault's description.
+    pub heals: Vec<(&'a Event, &'a str)>,
+    /// The failure of each broker's disk, until the broker appends or is elected again.
+    pub disk_failures: SortedMap<&'a NodeName, Timeline<Option<&'a Event>>>,
+    pub(crate) terms: Terms<'a>,
     /// Recoveries by partition: the event and where the log then ended.
     pub recoveries: SortedMap<&'a TopicPartition, Vec<(EventId, Offset)>>,
     /// Compactions of logs.

@@ -1,9 +1,12 @@
 //! The transactions of a history, as the programs ran them.
 
+use std::ops::RangeBounds;
+
 use retrial_history::{
-    BatchAt, ClientEvent, Delivery, Event, EventId, EventKind, FinalEvent, GroupChange, History,
-    LogChange, MachineEvent, NodeName, Outcome, PartitionOffset, ProgramEvent, RecordId,
-    TransactionOutcomes, TransactionPart, TransactionResult,
+    BatchAt, ClientEvent, DecisionReason, Delivery, Event, EventId, EventKind, Failure, FinalEvent,
+    GroupChange, History, LogChange, MachineEvent, NodeName, Outcome, PartitionOffset,
+    ProgramEvent, RecordId, TransactionChange, TransactionOutcomes, TransactionPart,
+    TransactionResult,
 };
 use retrial_types::{Offset, TopicPartition};
 use rustc_hash::FxHashMap as HashMap;
@@ -29,6 +32,8 @@ pub struct Transaction<'a> {
     pub offsets: Vec<&'a PartitionOffset>,
     /// The first call to commit it.
     pub commit_requested: Option<EventId>,
+    /// The last time that such a call returned an error.
+    pub commit_failure: Option<(EventId, &'a Failure)>,
     /// The event at which a commit or abort returned successfully.
     pub confirmed_end: Option<(EventId, TransactionResult)>,
     /// The last event of the process that belongs to it. No batch of the transaction may be appended after that.
@@ -189,6 +194,7 @@ impl<'a> Transactions<'a> {
                     sent: Vec::new(),
                     offsets: Vec::new(),
                     commit_requested: None,
+                    commit_failure: None,
                     confirmed_end: None,
                     last_event: event.id,
                 });
@@ -218,6 +224,12 @@ impl<'a> Transactions<'a> {
                 transaction.confirmed_end = Some((event.id, *result));
                 process.open = None;
             }
+            EventKind::Program(ProgramEvent::TransactionEnded {
+                result: TransactionResult::Commit,
+                outcome: Outcome::Failed { error } | Outcome::Unknown { error },
+            }) if transaction.commit_requested.is_some() => {
+                transaction.commit_failure = Some((event.id, error));
+            }
             EventKind::Program(ProgramEvent::SendEnded { .. })
             | EventKind::Client(ClientEvent::BatchRetried { .. })
             | EventKind::Program(ProgramEvent::TransactionEnded { .. })
@@ -225,6 +237,35 @@ impl<'a> Transactions<'a> {
             _ => return,
         }
         transaction.last_event = event.id;
+    }
+
+    /// Returns the machine's last successful `initTransactions()` before the event, and the transactional id.
+    pub fn identity(&self, node: &str, before: EventId) -> Option<(EventId, &'a str)> {
+        let own = self.initialised.iter().rfind(|(event, by, _)| *event < before && ***by == *node);
+        own.map(|(event, _, id)| (*event, *id))
+    }
+
+    /// Returns the event at which the next process took over the transaction's id.
+    pub fn replacement(&self, transaction: &Transaction<'_>) -> Option<EventId> {
+        let mut later = self.initialised.iter().filter(|it| it.0 > transaction.initialised);
+        later.find(|(.., id)| *id == transaction.transactional_id).map(|(event, ..)| *event)
+    }
+
+    /// Returns what coordinators decided for the transaction's id during these events.
+    pub fn decisions(
+        &self,
+        transaction: &Transaction<'_>,
+        during: impl RangeBounds<EventId>,
+    ) -> impl Iterator<Item = (&'a Event, TransactionResult, DecisionReason)> {
+        let events = self.coordinated.iter().filter(move |event| during.contains(&event.id));
+        events.filter_map(|&event| match event.kind.transaction()? {
+            (id, TransactionChange::Decided { result, reason })
+                if **id == *transaction.transactional_id =>
+            {
+                Some((event, *result, *reason))
+            }
+            _ => None,
+        })
     }
 
     /// Returns the transaction in which the record was sent.

@@ -9,7 +9,7 @@
 //! Unlike `picture`, which follows each replica over time, this shows the log as it was read back, with leader epochs
 //! and delivery counts.
 
-use retrial_history::{Event, LogChange, TransactionResult};
+use retrial_history::{LogChange, TransactionResult};
 use retrial_model::Model;
 use retrial_types::{Offset, SortedMap, SortedSet, TopicPartition};
 
@@ -89,9 +89,9 @@ struct LogTable<'a> {
 }
 
 /// Returns the leader epoch that wrote each offset, as found on a disk at the end.
-fn epochs(events: &[Event], of: &TopicPartition) -> SortedMap<Offset, i32> {
-    let found = events.iter().rev().find_map(|event| match event.kind.log() {
-        Some((partition, LogChange::Found { batches })) if partition == of => Some(batches),
+fn epochs(model: &Model<'_>, of: &TopicPartition) -> SortedMap<Offset, i32> {
+    let found = model.events_of_partition(of, ..).rev().find_map(|event| match event.kind.log() {
+        Some((_, LogChange::Found { batches })) => Some(batches),
         _ => None,
     });
     let batches = found.map_or(&[][..], |batches| batches);
@@ -140,7 +140,7 @@ impl<'a> LogTable<'a> {
             records,
             start: log.start,
             end: log.end,
-            epochs: epochs(&model.history.events, &records.partition),
+            epochs: epochs(model, &records.partition),
             rows: records.readers.iter().flat_map(|reader| rows(model, records, reader)).collect(),
             has_anomaly: false,
             changes: SortedSet::new(),

@@ -1,7 +1,8 @@
 //! Converts one trial to the data of an HTML page: the same tables and timeline as in the terminal, translated.
 
 use retrial_checker::Trial;
-use retrial_history::{Event, FaultKind, Loss, MachineEvent, Message, NodeName, Phase, TrialEvent};
+use retrial_history::{FaultKind, Loss, MachineEvent, Message, NodeName};
+use retrial_model::{END, MachineState, Model};
 use retrial_report::{
     Cell, Change, Origin, Picture, Report, picture, printed, run_lines, sentence, summarise,
     timeline_lines,
@@ -68,7 +69,7 @@ pub(super) fn data(shown: &PageRun, origin: &Origin, translate: &dyn Fn(&str) ->
         "timeline": timeline.collect::<Vec<_>>(),
         "events": events.collect::<Vec<_>>(),
         "messages": messages.collect::<Vec<_>>(),
-        "troubles": fault_spans(trial).iter().map(|it| it.data(&lanes)).collect::<Vec<_>>(),
+        "troubles": fault_spans(&Model::of(history), &lanes),
         "meanings": meanings(&picture, translate),
         "leftOut": picture.omitted,
         "tables": tables(&picture, translate),
@@ -156,84 +157,36 @@ fn change(change: &Change, translate: &dyn Fn(&str) -> String) -> Value {
     json!([event, table, row, cells, translate(&now.note), now.is_up, now.committed])
 }
 
-/// An interval in which a machine was down or paused, or another fault was active.
-struct FaultSpan {
-    /// `None` if the fault affects no single machine.
-    node: Option<NodeName>,
-    kind: &'static str,
-    /// The description of the fault, by which its healing is matched.
-    what: String,
-    from: u64,
-    until: u64,
-}
-
-impl FaultSpan {
-    /// Returns an interval that begins at the event.
-    fn new(event: &Event, kind: &'static str, what: &str) -> Self {
-        FaultSpan {
-            node: (*event.node != *TRIAL).then(|| event.node.clone()),
-            kind,
-            what: what.to_owned(),
-            from: event.at,
-            until: event.at,
+/// Returns the intervals in which a machine was down or paused, or another fault was active, ordered by their ends.
+fn fault_spans(model: &Model<'_>, lanes: &[NodeName]) -> Vec<Value> {
+    let mut spans = Vec::new();
+    for states in model.machines.values() {
+        // A graceful stop is no fault, and ends none.
+        let changes = states.changes().iter();
+        let mut changes = changes.filter(|(_, it)| *it != MachineState::Stopped(Loss::Nothing));
+        while let Some((began, state)) = changes.next() {
+            let kind = match state {
+                MachineState::Up => continue,
+                MachineState::Paused => "paused",
+                MachineState::Stopped(_) => "down",
+            };
+            let ended = changes.clone().find(|(_, it)| *it != MachineState::Paused);
+            spans.push((ended.map_or(END, |(event, _)| *event), *began, kind));
         }
     }
-
-    fn data(&self, lanes: &[NodeName]) -> Value {
-        let lane = self.node.as_ref().and_then(|node| lane(lanes, node));
-        json!([lane, self.kind, self.from, self.until])
+    for event in &model.faults {
+        let Some(MachineEvent::Fault { fault, .. }) = event.kind.machine() else { continue };
+        let ended = match fault {
+            FaultKind::Reset | FaultKind::WipedDisk | FaultKind::MovedClock => event.id,
+            _ => model.end_of_fault(event).unwrap_or(END),
+        };
+        spans.push((ended, event.id, "fault"));
     }
-
-    /// True if the machine itself was down or paused.
-    fn is_of(&self, machine: &NodeName) -> bool {
-        self.kind != "fault" && self.node.as_ref() == Some(machine)
-    }
-}
-
-/// Moves the intervals that end at `at` from `open` to `over`.
-fn end(
-    open: &mut Vec<FaultSpan>,
-    over: &mut Vec<FaultSpan>,
-    at: u64,
-    is_over: impl Fn(&FaultSpan) -> bool,
-) {
-    for mut span in open.extract_if(.., |span| is_over(span)) {
-        span.until = at;
-        over.push(span);
-    }
-}
-
-fn fault_spans(trial: &Trial) -> Vec<FaultSpan> {
-    let mut over: Vec<FaultSpan> = Vec::new();
-    let mut open: Vec<FaultSpan> = Vec::new();
-    for event in &trial.history.events {
-        match event.kind.machine() {
-            Some(MachineEvent::Started { .. } | MachineEvent::Resumed) => {
-                end(&mut open, &mut over, event.at, |span| span.is_of(&event.node));
-            }
-            Some(MachineEvent::Stopped { loss }) if *loss != Loss::Nothing => {
-                end(&mut open, &mut over, event.at, |span| span.is_of(&event.node));
-                open.push(FaultSpan::new(event, "down", ""));
-            }
-            Some(MachineEvent::Paused) => open.push(FaultSpan::new(event, "paused", "")),
-            Some(MachineEvent::Fault { fault, what }) => {
-                let is_moment = matches!(
-                    fault,
-                    FaultKind::Reset | FaultKind::WipedDisk | FaultKind::MovedClock
-                );
-                let list = if is_moment { &mut over } else { &mut open };
-                list.push(FaultSpan::new(event, "fault", what));
-            }
-            Some(MachineEvent::Healed { what }) => {
-                end(&mut open, &mut over, event.at, |span| *span.what == **what);
-            }
-            _ => {}
-        }
-        if let Some(TrialEvent::Phase { phase: Phase::Heal }) = event.kind.trial() {
-            end(&mut open, &mut over, event.at, |span| span.kind == "fault");
-        }
-    }
-    let last = trial.history.events.last().map_or(0, |event| event.at);
-    end(&mut open, &mut over, last, |_| true);
-    over
+    spans.sort_unstable();
+    let last = model.last_event().map_or(END, |event| event.id);
+    let spans = spans.into_iter().map(|(ended, began, kind)| {
+        let [began, ended] = [began, ended.min(last)].map(|it| model.history.event(it));
+        json!([lane(lanes, &began.node), kind, began.at, ended.at])
+    });
+    spans.collect()
 }

@@ -106,7 +106,7 @@ fn crashes_and_endings_reach_the_goals_of_transactions() {
     reached_by(TransactionTimedOut, "*b1 decides till-1 abort timeout");
     reached_by(TransactionTakenOver, "*b1 decides till-1 abort replaced");
     let moved = "b1 decides till-1 commit requested\n *b2 decides till-1 commit requested";
-    reached_by(TransactionCoordinatorMoved, moved);
+    reached_by(TransactionCoordinatorMoved, &format!("shop initialises till-1\n {moved}"));
 }
 
 #[test]

@@ -41,7 +41,7 @@ pub(crate) fn describe_event(case: &Case<'_>, event: &Event) -> String {
             format!("{group} got generation {generation}")
         }
         EventKind::Group { group, change: GroupChange::RebalanceStarted { reason } } => {
-            let reason = case.history.with_names(reason);
+            let reason = case.with_names(reason);
             format!("{group} began to rebalance: {reason}")
         }
         EventKind::Group { group, change: GroupChange::Reconciling { epoch, .. } } => {
@@ -134,8 +134,7 @@ pub(crate) fn describe_stopped(case: &Case<'_>, stop: &Event) -> String {
 
 /// Returns how a real program ended, if its machine stopped because of that.
 fn failure_of_program<'a>(case: &Case<'a>, stop: &Event) -> Option<&'a str> {
-    let events = case.history.events[..stop.id.0 as usize].iter().rev();
-    let last = events.take_while(|event| event.at == stop.at).find(|it| it.node == stop.node)?;
+    let last = case.events_on(&stop.node, ..stop.id).next_back().filter(|it| it.at == stop.at)?;
     match last.kind.client() {
         Some(ClientEvent::Error { name, message }) if &**name == PROGRAM_FAILED => Some(message),
         _ => None,
@@ -188,10 +187,8 @@ pub(super) fn describe_rebalance(
 ) -> Option<Evidence> {
     let ended =
         ownership.ended.filter(|event| !event.kind.is_stop() && withdrawal(event).is_none())?;
-    let events = &case.history.events[ownership.began.id.0 as usize..ended.id.0 as usize];
-    let began = events.iter().rev().find(|event| {
-        matches!(event.kind.group(), Some((named, GroupChange::RebalanceStarted { .. })) if **named == *group)
-    })?;
+    let mut changes = case.group_changes(group, ownership.began.id..ended.id);
+    let (began, _) = changes.rfind(|(_, it)| matches!(it, GroupChange::RebalanceStarted { .. }))?;
     Some(evidence_of(case, began))
 }
 

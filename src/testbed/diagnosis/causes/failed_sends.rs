@@ -4,15 +4,15 @@
 //! does not say why it was fenced, so that is inferred from the coordinator's events.
 
 use retrial_history::{
-    Event, EventId, Failure, Loss, MachineEvent, Outcome, ProgramEvent, RecordId, TransactionResult,
+    Event, EventId, Failure, Loss, MachineEvent, Outcome, ProgramEvent, RecordId,
 };
 use retrial_invariants::{Evidence, Reason, rejected_marker};
-use retrial_model::Transaction;
+use retrial_model::{MachineState, Transaction};
 use retrial_plan::Cause;
 use retrial_types::TopicPartition;
 use rustc_hash::FxHashMap as HashMap;
 
-use super::delays::{Delays, Retry};
+use super::delays::{self, FailedSend, Retry};
 use super::evidence::{describe_end, evidence_of, is_affected_by};
 use super::lost::loss_of_identity;
 use super::transactions::why_outdated;
@@ -43,39 +43,26 @@ fn cause_of(error: &Failure) -> Option<Cause> {
     })
 }
 
-/// A send that failed, or ended with an unknown outcome.
-pub(crate) struct FailedSend<'r, 'a> {
-    /// The event that reported the failure to the program.
-    pub event: &'a Event,
-    pub error: &'a Failure,
-    pub sent: EventId,
-    /// The delays of the producer until then.
-    pub delays: &'r Delays<'a>,
-}
-
-/// Calls `visit` for each failed send of the producer, in order.
-pub(crate) fn each_failed_send<'a>(
+/// Returns the failed sends of the producer, in order.
+pub(crate) fn failed_sends<'a>(
     case: &Case<'a>,
     producer: &str,
-    mut visit: impl FnMut(&'a RecordId, &FailedSend<'_, 'a>),
-) {
-    let mut delays = Delays::default();
-    for event in &case.history.events {
-        if let Some(ProgramEvent::SendEnded { record, outcome, .. }) = event.kind.program()
-            && let Outcome::Failed { error } | Outcome::Unknown { error } = outcome
-            && *record.producer == *producer
-            && &*error.name != "TransactionAbortedException"
-        {
-            let sent = case.sent(record).unwrap_or(event.id);
-            visit(record, &FailedSend { event, error, sent, delays: &delays });
+) -> impl DoubleEndedIterator<Item = FailedSend<'a>> {
+    case.send_ends.iter().filter_map(move |&event| match event.kind.program()? {
+        ProgramEvent::SendEnded {
+            record,
+            outcome: Outcome::Failed { error } | Outcome::Unknown { error },
+            ..
+        } if *record.producer == *producer && &*error.name != "TransactionAbortedException" => {
+            Some(FailedSend { record, event, error, sent: case.sent(record).unwrap_or(event.id) })
         }
-        delays.apply(event, producer);
-    }
+        _ => None,
+    })
 }
 
-pub(crate) fn why_send_failed(case: &Case<'_>, record: &FailedSend<'_, '_>) -> Reason {
+pub(crate) fn why_send_failed(case: &Case<'_>, record: &FailedSend<'_>) -> Reason {
     let node = &record.event.node;
-    let retry = record.retry();
+    let retry = delays::retry(case, record);
     let own = cause_of(record.error);
     let reported = match own {
         // The broker's last response may be more specific.
@@ -123,11 +110,7 @@ fn describe_retry(
     Some(Evidence::new(event, says))
 }
 
-impl FailedSend<'_, '_> {
-    fn partition(&self) -> Option<&TopicPartition> {
-        self.event.kind.partition()
-    }
-
+impl FailedSend<'_> {
     /// Returns a partition that the producer could not reach. A client that reaches no broker forgets the partitions of
     /// its topic, so the record has none.
     fn out_of_reach(&self, case: &Case<'_>) -> Option<TopicPartition> {
@@ -138,10 +121,6 @@ impl FailedSend<'_, '_> {
         Some(TopicPartition::new(&*producer.topic, 0))
     }
 
-    fn retry(&self) -> Option<Retry<'_>> {
-        self.delays.retry(self.partition(), self.sent)
-    }
-
     /// Returns what delayed the record: a missing marker, or a leader whose disk failed. If the leader was available,
     /// it is a replica that did not replicate, or a pause of the program itself.
     fn delay(&self, case: &Case<'_>) -> Option<(Cause, Evidence)> {
@@ -149,18 +128,17 @@ impl FailedSend<'_, '_> {
             return Some(found);
         }
         let place = self.out_of_reach(case);
-        if let Some(failed) = place.and_then(|place| self.delays.failed_disk(&place)) {
+        if let Some(failed) =
+            place.and_then(|place| delays::failed_disk(case, &place, self.event.id))
+        {
             return Some((Cause::DiskFailed, evidence_of(case, failed)));
         }
         let is_linked = link_fault(case, &self.event.node, self.sent, self.event.id).is_none();
-        let copy = self
-            .partition()
-            .and_then(|partition| self.delays.missing_copy(partition, self.sent, is_linked));
-        if let Some(copy) = copy {
+        if let Some(copy) = delays::missing_copy(case, self, is_linked) {
             return Some((Cause::NotReplicated, copy));
         }
-        let pause = self.delays.pause(case.history.event(self.sent), self.event)?;
-        let is_first = self.retry().is_none_or(|retry| retry.event > pause.event);
+        let pause = delays::pause(case, self)?;
+        let is_first = delays::retry(case, self).is_none_or(|retry| retry.event > pause.event);
         is_first.then_some((Cause::Paused, pause))
     }
 
@@ -168,7 +146,7 @@ impl FailedSend<'_, '_> {
     fn missing_marker(&self, case: &Case<'_>) -> Option<(Cause, Evidence)> {
         let (rejected, error) = rejected_marker(case, &self.event.node, self.event.id)?;
         // A new coordinator does not report a marker that it wrote on the first attempt.
-        if self.delays.acked_since(rejected.id) {
+        if case.last_ack(&self.record.producer, None, self.event.id) > Some(rejected.id) {
             return None;
         }
         let cause = cause_of(error).filter(|cause| *cause != Cause::NoLeader)?;
@@ -195,13 +173,10 @@ impl FailedSend<'_, '_> {
     fn stopped_broker<'a>(&self, case: &Case<'a>) -> Option<&'a Event> {
         let place = self.out_of_reach(case)?;
         let replicas = case.partitions.at(&place, self.event.id).replicas();
-        let before = case.history.events[..self.event.id.0 as usize].iter().rev();
-        let mut of_brokers = before.filter(|event| replicas.contains(&event.node));
-        use MachineEvent::{Paused, Resumed, Started, Stopped};
-        let last = of_brokers.find(|event| {
-            matches!(event.kind.machine(), Some(Started { .. } | Stopped { .. } | Paused | Resumed))
-        })?;
-        matches!(last.kind.machine(), Some(Stopped { .. } | Paused)).then_some(last)
+        let states = replicas.iter().filter_map(|node| case.machines.get(node));
+        let changes = states.filter_map(|states| states.until(self.event.id).last());
+        let (last, state) = changes.max_by_key(|(event, _)| *event)?;
+        (*state != MachineState::Up).then(|| case.history.event(*last))
     }
 }
 
@@ -212,18 +187,13 @@ pub(super) fn link_fault<'a>(
     sent: EventId,
     ended: EventId,
 ) -> Option<&'a Event> {
-    let before = case.history.events[..ended.0 as usize].iter().rev();
-    let mut on_links = before.filter(|event| match event.kind.machine() {
-        Some(MachineEvent::Healed { what }) => what.split(' ').any(|word| word == node),
-        Some(MachineEvent::Fault { .. }) => is_affected_by(node, event),
-        _ => false,
-    });
-    let last = on_links.find(|event| event.id < sent || is_fault(event))?;
-    is_fault(last).then_some(last)
-}
-
-fn is_fault(event: &Event) -> bool {
-    matches!(event.kind.machine(), Some(MachineEvent::Fault { .. }))
+    let fault = case.faults.iter().copied().rfind(|event| {
+        event.id < ended
+            && matches!(event.kind.machine(), Some(MachineEvent::Fault { .. }))
+            && is_affected_by(node, event)
+    })?;
+    let mut heals = case.heals.iter().filter(|(event, _)| (fault.id..sent).contains(&event.id));
+    (!heals.any(|(_, what)| what.split(' ').any(|word| word == node))).then_some(fault)
 }
 
 /// Returns why the program's records are still in its client when it ends.
@@ -260,7 +230,7 @@ pub(crate) fn why_uncommitted(
     why.extend(
         requested.map(|requested| Evidence::new(requested, "its program requested the commit")),
     );
-    let failure = failure(case, transaction);
+    let failure = transaction.commit_failure;
     let outdated =
         why_outdated(case, node, failure.map_or(transaction.last_event, |(event, _)| event));
     let cause = match failure {
@@ -288,17 +258,4 @@ pub(crate) fn why_uncommitted(
     };
     why.extend(outdated.filter(|(it, _)| *it == cause).map(|(_, evidence)| evidence));
     Reason::new(cause, why)
-}
-
-/// Returns the last failure of the call to commit the transaction.
-fn failure<'a>(case: &Case<'a>, transaction: &Transaction<'_>) -> Option<(EventId, &'a Failure)> {
-    let requested = transaction.commit_requested?;
-    let during = &case.history.events[requested.0 as usize..=transaction.last_event.0 as usize];
-    during.iter().rev().find_map(|event| match event.kind.program() {
-        Some(ProgramEvent::TransactionEnded {
-            result: TransactionResult::Commit,
-            outcome: Outcome::Failed { error } | Outcome::Unknown { error },
-        }) if event.node == *transaction.node => Some((event.id, error)),
-        _ => None,
-    })
 }

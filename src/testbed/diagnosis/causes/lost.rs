@@ -3,9 +3,7 @@
 //! The possible causes: a leader was elected without the record, every disk that had it was wiped, its bytes were
 //! corrupted, or the log was shorter after a power loss.
 
-use retrial_history::{
-    Event, EventId, FaultKind, GroupChange, LogChange, Loss as Stop, MachineEvent, NodeName,
-};
+use retrial_history::{Event, EventId, FaultKind, GroupChange, LogChange, Loss as Stop, NodeName};
 use retrial_invariants::{
     Evidence, Invariant, InvariantViolation, LostByElection, Reason, Violation, at,
 };
@@ -139,18 +137,14 @@ pub(super) fn loss_of_commit<'a>(
     then: EventId,
 ) -> Option<(Cause, &'a Event)> {
     // `accepted` may be the member's event, which comes after the coordinator's.
-    let until = &case.history.events[..=accepted.0 as usize];
-    let commit = until.iter().rev().find(
-        |event| matches!(event.kind.group(), Some((of, GroupChange::OffsetsCommitted { .. })) if **of == *group),
-    )?;
+    let mut until = case.group_changes(group, ..=accepted);
+    let (commit, _) = until.rfind(|(_, it)| matches!(it, GroupChange::OffsetsCommitted { .. }))?;
     let accepted = commit.id;
     let coordinator = &commit.node;
-    let between = &case.history.events[accepted.0 as usize..then.0 as usize];
-    let deleted = between.iter().find(|event| {
-        matches!(event.kind.group(), Some((of, GroupChange::OffsetsRemoved { partitions }))
-            if **of == *group && partitions.contains(partition))
+    let deleted = case.group_changes(group, accepted..then).find(|(_, change)| {
+        matches!(change, GroupChange::OffsetsRemoved { partitions } if partitions.contains(partition))
     });
-    if let Some(deleted) = deleted {
+    if let Some((deleted, _)) = deleted {
         let is_requested =
             case.offset_deletions(group).any(|step| (accepted..deleted.id).contains(&step.id));
         return Some((
@@ -168,11 +162,10 @@ pub(super) fn loss_of_commit<'a>(
             Some((reason.cause, case.history.event(by)))
         }
         _ => {
-            let power = between.iter().find(|event| {
-                matches!(event.kind.machine(), Some(MachineEvent::Stopped { loss: Stop::Power }))
-                    && event.node == *coordinator
-            });
-            power.map(|power| (Cause::UnflushedPowerLoss, power))
+            let (power, _) = case
+                .stops(coordinator)
+                .find(|(stop, loss)| *loss == Stop::Power && (accepted..then).contains(stop))?;
+            Some((Cause::UnflushedPowerLoss, case.history.event(power)))
         }
     }
 }
@@ -184,9 +177,7 @@ fn record_of_commit<'a>(
     coordinator: &NodeName,
     accepted: EventId,
 ) -> Option<(&'a TopicPartition, Offset)> {
-    let before = case.history.events[..accepted.0 as usize].iter().rev();
-    let mut own = before.filter(|event| event.node == *coordinator);
-    own.find_map(|event| match event.kind.log() {
+    case.events_on(coordinator, ..accepted).rev().find_map(|event| match event.kind.log() {
         Some((partition, LogChange::Appended { base_offset, .. }))
             if partition.topic.as_str() == OFFSETS_TOPIC =>
         {
@@ -231,12 +222,11 @@ pub(super) fn loss_of_identity(
     producer: &NodeName,
     then: EventId,
 ) -> Option<(Cause, Evidence)> {
-    let mut initialised = case.transactions.initialised.iter().rev();
-    let (since, ..) = initialised.find(|(event, by, _)| *event < then && *by == producer)?;
+    let (since, _) = case.transactions.identity(producer, then)?;
     let state = TopicPartition::new(TRANSACTIONS_TOPIC, 0);
     let replicas = case.partitions.at(&state, then).replicas().iter();
     let losses: Option<Vec<EventId>> =
-        replicas.map(|node| power_loss_between(case, node, *since, then)).collect();
+        replicas.map(|node| power_loss_between(case, node, since, then)).collect();
     let last = case.history.event(losses?.into_iter().max()?);
     Some((Cause::UnflushedPowerLoss, evidence_of(case, last)))
 }

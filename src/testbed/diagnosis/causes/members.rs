@@ -1,10 +1,9 @@
 //! Diagnoses dead or silent members that block their group.
 
-use retrial_history::{Event, GroupChange, MachineEvent, RemovalReason};
+use retrial_history::{GroupChange, RemovalReason};
 use retrial_invariants::{Evidence, Reason};
 use retrial_model::MachineState;
 use retrial_plan::Cause;
-use retrial_types::SortedMap;
 
 use super::evidence::evidence_of;
 use crate::case::Case;
@@ -12,34 +11,20 @@ use crate::case::Case;
 /// Checks whether a member died before its first assignment, and was never removed.
 pub(super) fn dead_member(case: &Case<'_>, group: &str) -> Option<Reason> {
     let statics = &case.history.setup.groups.get(group)?.instance_ids;
-    // By member id: the machine of each member that awaits its first assignment, and the stop event of each one that
-    // died.
-    let mut joining: SortedMap<&str, &str> = SortedMap::new();
-    let mut dead: SortedMap<&str, &Event> = SortedMap::new();
-    for event in &case.history.events {
-        match event.kind.group().filter(|(named, _)| ***named == *group).map(|(_, change)| change) {
-            // A static member that returns replaces its former member id.
-            Some(GroupChange::MemberJoined { member, client }) if !statics.contains_key(client) => {
-                joining.insert(member, client);
-            }
-            Some(GroupChange::MemberLeft { member, .. }) => {
-                joining.remove(&**member);
-                dead.remove(&**member);
-            }
-            Some(GroupChange::Generation { .. }) => joining.clear(),
-            Some(GroupChange::Loaded { .. }) => {
-                joining.clear();
-                dead.clear();
-            }
-            _ => {}
-        }
-        if let Some(MachineEvent::Stopped { .. }) = event.kind.machine() {
-            for (member, _) in joining.iter().filter(|(_, client)| ***client == *event.node) {
-                dead.entry(member).or_insert(event);
-            }
-        }
-    }
-    let died = dead.values().min_by_key(|event| event.id)?;
+    let mut changes = case.group_changes(group, ..);
+    let load = changes.rfind(|(_, it)| matches!(it, GroupChange::Loaded { .. }));
+    // A static member that returns replaces its former member id.
+    let kept = case.groups.get(group)?.memberships.iter().filter(|it| {
+        it.left.is_none()
+            && load.is_none_or(|(load, _)| load.id < it.joined)
+            && !statics.contains_key(&it.client)
+    });
+    let deaths = kept.filter_map(|member| {
+        let stop = case.stop_after(&member.client, member.joined)?;
+        let mut meanwhile = case.group_changes(group, member.joined..stop);
+        (!meanwhile.any(|(_, it)| matches!(it, GroupChange::Generation { .. }))).then_some(stop)
+    });
+    let died = case.history.event(deaths.min()?);
     let says = format!("{} stopped while joining, and was never removed from the group", died.node);
     Some(Reason::new(Cause::DeadMemberKept, [Evidence::new(died.id, says)]))
 }
@@ -53,7 +38,7 @@ pub(super) fn absent_static_member(case: &Case<'_>, group: &str) -> Option<Reaso
     let (stop, _) = absent.find_map(|member| case.stops(member).next_back())?;
     let stop = history.event(stop);
     let is_kept =
-        u128::from(history.events.last()?.at - stop.at) < history.setup.longest_session.as_nanos();
+        u128::from(case.last_event()?.at - stop.at) < history.setup.longest_session.as_nanos();
     let says = format!("{} stopped, and stays a static member until its session ends", stop.node);
     is_kept.then(|| Reason::new(Cause::DeadMemberKept, [Evidence::new(stop.id, says)]))
 }

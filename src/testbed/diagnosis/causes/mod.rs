@@ -35,7 +35,7 @@ pub(crate) use evidence::{
     describe_end, describe_event, describe_instance, describe_stopped, evidence_of,
 };
 pub(crate) use failed_sends::{
-    each_failed_send, why_never_sent, why_not_started, why_send_failed, why_uncommitted,
+    failed_sends, why_never_sent, why_not_started, why_send_failed, why_uncommitted,
 };
 pub(crate) use lost::{Loss, or_earlier_loss, why_commit_lost, why_lost, why_vanished, wiped};
 pub(crate) use order::{why_duplicated, why_out_of_order};

@@ -8,7 +8,7 @@ use retrial_model::{Commit, END, Entry, ReportedOutcome, Transaction};
 use retrial_plan::{Cause, EffectKind};
 
 use super::evidence::{describe_stopped, evidence_of};
-use super::failed_sends::{each_failed_send, link_fault, why_never_sent, why_send_failed};
+use super::failed_sends::{failed_sends, link_fault, why_never_sent, why_send_failed};
 use super::repeated::{Completion, Repetition, why_repeated_work};
 use super::{
     lost::why_lost,
@@ -120,15 +120,12 @@ fn why_aborted(
 
 /// Returns why a record that the program sent is in no log.
 fn why_unaccepted(case: &Case<'_>, output: &RecordId, sent: &Event) -> Option<Reason> {
-    let mut found = None;
-    each_failed_send(case, &output.producer, |record, failed_send| {
-        if record == output {
-            let mut reason = why_send_failed(case, failed_send);
-            let failed = format!("the send of {output} failed with {}", failed_send.error);
-            reason.why.extend(failed_send.describe_obstacle(case, reason.cause));
-            reason.why.push(Evidence::new(failed_send.event.id, failed));
-            found = Some(reason);
-        }
+    let found = failed_sends(case, &output.producer).rfind(|it| it.record == output).map(|send| {
+        let mut reason = why_send_failed(case, &send);
+        let failed = format!("the send of {output} failed with {}", send.error);
+        reason.why.extend(send.describe_obstacle(case, reason.cause));
+        reason.why.push(Evidence::new(send.event.id, failed));
+        reason
     });
     let fault = || link_fault(case, &sent.node, sent.id, sent.id).map(|it| evidence_of(case, it));
     found
@@ -220,11 +217,8 @@ fn deduplicated_call<'a>(
         }
     }
     let has_failed = case.activity.get(&*poll.node)?.failures.iter().any(|it| turn.contains(it));
-    let mut during = case.history.events.get(turn.start.0 as usize..turn.end.0 as usize)?.iter();
-    during.find(|event| {
-        matches!(event.kind.program(), Some(ProgramEvent::Called { caller, has_worked: false, .. })
-            if *caller == poll.node && !has_failed)
-    })
+    let mut calls = case.deduplicated_calls.get(&poll.node)?.iter().copied();
+    calls.find(|call| turn.contains(&call.id) && !has_failed)
 }
 
 /// Returns why a commit passed a record that was not finished yet.

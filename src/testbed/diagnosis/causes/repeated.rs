@@ -85,7 +85,7 @@ pub(crate) fn why_repeated_work<'i, 'a>(
         false => (other, one),
     };
     if earlier.ownership.began.id == later.ownership.began.id {
-        return match lost_response(case, &done) {
+        return match lost_response(case, group, &done) {
             Some(event) => RepetitionCause {
                 cause: Cause::ResponseLost,
                 events: Some((event, [earlier.ownership, later.ownership])),
@@ -114,11 +114,11 @@ pub(crate) fn why_repeated_work<'i, 'a>(
 }
 
 /// Returns the failed call that made the program retry, although the service had done the work.
-fn lost_response<'a>(case: &Case<'a>, done: &[Completion; 2]) -> Option<&'a Event> {
-    let [first, again] = done.map(|completion| completion.event.0 as usize);
+fn lost_response<'a>(case: &Case<'a>, group: &str, done: &[Completion; 2]) -> Option<&'a Event> {
     let caller = &case.history.event(done[0].event).node;
-    let between = case.history.events.get(first..again)?;
-    between.iter().find(|event| event.node == *caller && event.kind.is_error(NO_RESPONSE))
+    let errors = case.group(group).errors.iter().copied();
+    let mut between = errors.filter(|error| (done[0].event..done[1].event).contains(&error.id));
+    between.find(|error| error.node == *caller && error.kind.is_error(NO_RESPONSE))
 }
 
 impl RepetitionCause<'_, '_> {

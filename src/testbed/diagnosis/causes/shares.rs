@@ -7,7 +7,7 @@ use std::ops::Deref;
 
 use retrial_guarantees::Required;
 use retrial_history::{
-    ClientEvent, Event, EventId, EventKind, GroupChange, PositionReason, ProgramEvent, Settlement,
+    ClientEvent, Event, EventId, EventKind, FaultKind, GroupChange, PositionReason, Settlement,
 };
 use retrial_invariants::{Evidence, Reason, ranges};
 use retrial_model::{A_MINUTE, RecordLock, ShareGroup};
@@ -161,11 +161,10 @@ impl<'i, 'a> ShareCase<'i, 'a> {
     fn is_idle(&self) -> bool {
         let history = self.case.history;
         let Some(end) = self.case.stalled.map(|end| history.event(end)) else { return false };
-        let earlier = history.events[..end.id.0 as usize].iter().rev();
-        let mut last_minute = earlier.take_while(|event| end.at - event.at < A_MINUTE);
+        let mut faults = self.case.injected.iter();
+        let last = faults.rfind(|(event, it)| *event < end.id && *it == FaultKind::FailingHandler);
         !self.case.has_no_member(self.group)
-            && !last_minute
-                .any(|it| matches!(it.kind.program(), Some(ProgramEvent::ProcessingFailed { .. })))
+            && last.is_none_or(|(failure, _)| end.at - history.event(*failure).at >= A_MINUTE)
     }
 }
 

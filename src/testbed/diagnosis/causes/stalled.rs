@@ -4,11 +4,10 @@
 //! nothing.
 
 use retrial_history::{
-    ClientEvent, DecisionReason, Event, EventId, EventKind, LeaveReason, MachineEvent, NO_RESPONSE,
-    NodeName, PROGRAM_FAILED, PositionReason, ProgramEvent, TransactionChange,
+    ClientEvent, Event, EventId, EventKind, MachineEvent, NO_RESPONSE, PROGRAM_FAILED, ProgramEvent,
 };
 use retrial_invariants::{Evidence, Reason, stale_commit, unassigned};
-use retrial_model::{OFFSETS_TOPIC, is_stopped_by_damage, withdrawal};
+use retrial_model::{OFFSETS_TOPIC, is_stopped_by_damage};
 use retrial_plan::Cause;
 use retrial_types::{Offset, TopicPartition};
 
@@ -22,9 +21,6 @@ use super::{
 };
 use crate::case::Case;
 
-/// More joins than a group needs at startup, when its members and topics appear one at a time.
-const JOINS_OF_A_LOOP: usize = 10;
-
 /// Returns why the group does not get past the record at `offset`.
 pub(crate) fn why_stalled(
     case: &Case<'_>,
@@ -32,15 +28,7 @@ pub(crate) fn why_stalled(
     (partition, offset): (&TopicPartition, Offset),
 ) -> Reason {
     let timeline = case.partitions.last(partition);
-    let mut since = timeline.created();
-    let mut reached = Offset(0);
-    for commit in case.commits_in(group, partition, timeline) {
-        // Auto-commit keeps committing the same offset.
-        if commit.upto != reached {
-            since = commit.event;
-            reached = commit.upto;
-        }
-    }
+    let since = case.last_progress(group, partition);
     // A reset skips records, and there may be no new ones for the group to commit.
     let reset = reset_past(case, group, (partition, offset), timeline, since);
     let reset = reset.map(|event| reason(case, Cause::ResetToLatest, event));
@@ -62,41 +50,24 @@ pub(crate) fn why_stalled(
         .unwrap_or_else(|| Cause::Unexplained.into())
 }
 
-/// Checks whether the group started a recreated topic at an offset committed for the old one, and has received no
-/// record since. That commit has a leader epoch of the old topic, and the consumer ignores all metadata with a lower
-/// epoch.
+/// Checks whether the group is stuck at an offset that it committed before the topic was recreated.
 fn position_of_deleted_topic(
     case: &Case<'_>,
     group: &str,
     partition: &TopicPartition,
 ) -> Option<Reason> {
-    let timeline = case.partitions.last(partition);
-    let position = case.positions_in(group, partition, timeline).last()?;
-    let Some(ClientEvent::PositionSet { offset, why: PositionReason::Committed, .. }) =
-        position.kind.client()
-    else {
-        return None;
-    };
-    let mut polls =
-        case.delivered_to(group).filter(|(_, record, _)| record.partition == *partition);
-    let is_stuck = case.partitions.was_recreated(partition)
-        && *offset > Offset(0)
-        && !polls.any(|(poll, ..)| timeline.existed_at(poll.id));
-    let created = case.history.event(timeline.created());
-    is_stuck.then(|| {
-        Reason::new(Cause::TopicDeleted, [evidence_of(case, created), evidence_of(case, position)])
-    })
+    let position = case.position_of_deleted_topic(group, partition)?;
+    let created = case.history.event(case.partitions.last(partition).created());
+    Some(Reason::new(Cause::TopicDeleted, [created, position].map(|it| evidence_of(case, it))))
 }
 
 /// Returns why the group has no generation with all of its members.
 pub(crate) fn why_unsettled(case: &Case<'_>, group: &str) -> Reason {
-    let of_group = case.commits.iter().filter(|((name, _), _)| *name == group);
-    let last = of_group.filter_map(|(_, commits)| commits.last()).map(|commit| commit.event).max();
     let coordinator = TopicPartition::new(OFFSETS_TOPIC, 0);
     without_leader(case, &coordinator)
         .or_else(|| dead_member(case, group))
         .or_else(|| silent_member(case, group))
-        .or_else(|| obstacle(case, group, last.unwrap_or_default()))
+        .or_else(|| obstacle(case, group, case.last_commit_event(group)))
         .or_else(|| joins_in_a_loop(case, group))
         .unwrap_or_else(|| Cause::Unexplained.into())
 }
@@ -123,91 +94,49 @@ fn lost_commit(
 
 /// Returns the first problem after `since` that still blocks a member.
 fn obstacle(case: &Case<'_>, group: &str, since: EventId) -> Option<Reason> {
-    let later = &case.history.events[since.0 as usize..];
-    later
-        .iter()
-        .find_map(|event| Some(reason(case, blocking_cause(case, group, later, event)?, event)))
+    let of_member = case
+        .events_of_members(group, since..)
+        .find_map(|event| Some((blocking_cause(case, group, since, event)?, event)));
+    let timeout = case.transaction_timeout(group, since);
+    let problems = of_member.into_iter().chain(timeout.map(|it| (Cause::TransactionTimeout, it)));
+    problems.min_by_key(|(_, event)| event.id).map(|(cause, event)| reason(case, cause, event))
 }
 
-/// Returns the cause that the event represents, if it still blocks a member. `later` has all events since the group's
-/// last commit.
-fn blocking_cause(case: &Case<'_>, group: &str, later: &[Event], event: &Event) -> Option<Cause> {
-    if let Some((id, TransactionChange::Decided { reason, .. })) = event.kind.transaction() {
-        let is_own = case.transactions.initialised.iter().any(|(_, node, initialised)| {
-            **initialised == **id && case.group_of(node) == Some(group)
-        });
-        return (*reason == DecisionReason::Timeout && is_own).then_some(Cause::TransactionTimeout);
-    }
-    if case.group_of(&event.node) != Some(group) {
-        return None;
-    }
-    if withdrawal(event) == Some(&LeaveReason::PollTimeout) {
-        return still_times_out(later, event).then_some(Cause::PollTimeout);
+/// Returns the cause that a member's event represents, if it still blocks the member. `since` is the group's last commit.
+fn blocking_cause(case: &Case<'_>, group: &str, since: EventId, event: &Event) -> Option<Cause> {
+    if case.keeps_timing_out(group, event, since) {
+        return Some(Cause::PollTimeout);
     }
     match &event.kind {
         EventKind::Program(ProgramEvent::ProcessingFailed { partition, offset, .. }) => {
-            let done = later.iter().any(|it| is_done(it, event.id, partition, *offset));
-            (!done).then_some(Cause::HandlerFails)
+            (!case.is_processed_after(partition, *offset, event.id)).then_some(Cause::HandlerFails)
         }
         EventKind::Client(ClientEvent::Error { name, .. }) => {
-            blocking_cause_of_error(case, later, event, name)
+            let received = case.last_receipt(&event.node);
+            match &**name {
+                PROGRAM_FAILED => {
+                    let mut errors = case.group(group).errors.iter();
+                    let last =
+                        errors.rfind(|it| it.node == event.node && it.kind.is_error(name))?;
+                    (received < Some(last.id)).then_some(Cause::ProgramFailed)
+                }
+                // The program may continue without the response.
+                NO_RESPONSE => None,
+                // The member's transactions fail from then on, although it keeps reading.
+                "InvalidProducerEpochException" | "ProducerFencedException" => {
+                    why_outdated(case, &event.node, event.id).map(|(cause, _)| cause)
+                }
+                _ if received >= Some(since) => None,
+                "FencedInstanceIdException" => Some(Cause::Fenced),
+                _ if is_stopped_by_damage(event) => Some(Cause::DamagedLog),
+                _ => Some(Cause::CouldNotStart),
+            }
         }
         EventKind::Machine(MachineEvent::Stopped { .. }) => {
             case.has_no_member(group).then_some(Cause::NoMember)
         }
         _ => None,
     }
-}
-
-/// False if `max.poll.interval.ms` expired only this once, and the member has rejoined.
-fn still_times_out(later: &[Event], timeout: &Event) -> bool {
-    let mut own = later.iter().filter(|event| event.node == timeout.node && event.id > timeout.id);
-    let has_joined =
-        own.any(|event| matches!(event.kind.client(), Some(ClientEvent::Joined { .. })));
-    let timeouts =
-        later.iter().filter(|event| withdrawal(event) == Some(&LeaveReason::PollTimeout));
-    !has_joined || timeouts.count() > 1
-}
-
-/// Returns the cause that a client error represents, if it still blocks the member.
-fn blocking_cause_of_error(
-    case: &Case<'_>,
-    later: &[Event],
-    event: &Event,
-    name: &str,
-) -> Option<Cause> {
-    match name {
-        PROGRAM_FAILED => still_fails(later, &event.node).then_some(Cause::ProgramFailed),
-        // The program may continue without the response.
-        NO_RESPONSE => None,
-        // The member's transactions fail from then on, although it keeps reading.
-        "InvalidProducerEpochException" | "ProducerFencedException" => {
-            why_outdated(case, &event.node, event.id).map(|(cause, _)| cause)
-        }
-        _ if later.iter().any(|it| it.node == event.node && has_received(it)) => None,
-        "FencedInstanceIdException" => Some(Cause::Fenced),
-        _ if is_stopped_by_damage(event) => Some(Cause::DamagedLog),
-        _ => Some(Cause::CouldNotStart),
-    }
-}
-
-/// True if a poll returned records at this event.
-fn has_received(event: &Event) -> bool {
-    matches!(event.kind.program(), Some(ProgramEvent::Polled { records }) if !records.is_empty())
-}
-
-/// True if the member's program has received no record since it last failed.
-fn still_fails(events: &[Event], member: &NodeName) -> bool {
-    let mut own = events.iter().rev().filter(|event| event.node == *member);
-    let last = own.find(|event| event.kind.is_error(PROGRAM_FAILED) || has_received(event));
-    last.is_some_and(|event| !has_received(event))
-}
-
-/// True if the event shows that the record was processed after `since`.
-fn is_done(event: &Event, since: EventId, partition: &TopicPartition, offset: Offset) -> bool {
-    event.id > since
-        && matches!(event.kind.program(), Some(ProgramEvent::Processed { partition: at, offset: done, .. })
-            if at == partition && *done == offset)
 }
 
 /// Checks whether a member has processed everything and only the commit is missing. If a program's work cannot be
@@ -227,17 +156,7 @@ fn not_committed(case: &Case<'_>, group: &str, partition: &TopicPartition) -> Op
 
 /// Checks whether one process has only kept rejoining since the group's last record.
 fn joins_in_a_loop(case: &Case<'_>, group: &str) -> Option<Reason> {
-    let of_group = case.history.events.iter().filter(|it| case.group_of(&it.node) == Some(group));
-    let mut joins: Vec<&Event> = of_group
-        .rev()
-        .take_while(|event| !has_received(event) && event.kind.machine().is_none())
-        .filter(|event| matches!(event.kind.client(), Some(ClientEvent::Joined { .. })))
-        .collect();
-    // A client that only repeats its assignment has not joined again.
-    joins.dedup_by(|one, other| one.node == other.node && one.kind == other.kind);
-    let first = joins.last()?;
-    let times = joins.iter().filter(|join| join.node == first.node).count();
+    let (first, times) = case.join_loop(group)?;
     let says = format!("{} joined {times} times from here on, and got no record", first.node);
-    (times >= JOINS_OF_A_LOOP)
-        .then(|| Reason::new(Cause::RebalanceLoop, [Evidence::new(first.id, says)]))
+    Some(Reason::new(Cause::RebalanceLoop, [Evidence::new(first.id, says)]))
 }

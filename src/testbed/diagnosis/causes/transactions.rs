@@ -2,8 +2,7 @@
 //! group.
 
 use retrial_history::{
-    ClientEvent, DecisionReason, Event, EventId, NodeName, TransactionChange, TransactionOutcome,
-    TransactionResult,
+    ClientEvent, DecisionReason, Event, EventId, NodeName, TransactionOutcome, TransactionResult,
 };
 use retrial_invariants::{Evidence, Reason, at, may_forget_producer};
 use retrial_model::{ReportedOutcome, Transaction};
@@ -20,7 +19,7 @@ pub(crate) fn why_visible(
 ) -> Reason {
     let appended = case.append_of(partition, offset);
     let place = at(partition, offset);
-    let replaced = replacement(case, transaction);
+    let replaced = case.transactions.replacement(transaction);
     if let Some(late) = appended {
         let before = match replaced.filter(|event| *event < late) {
             Some(event) => {
@@ -74,14 +73,6 @@ pub(crate) fn why_aborted_despite_commit(case: &Case<'_>, transaction: &Transact
     Reason::new(cause, [Evidence::new(event, says)])
 }
 
-/// Returns the event at which the next process took over the transactional id.
-fn replacement(case: &Case<'_>, transaction: &Transaction<'_>) -> Option<EventId> {
-    let mut later = case.transactions.initialised.iter().filter(|(event, _, id)| {
-        *event > transaction.initialised && *id == transaction.transactional_id
-    });
-    later.next().map(|(event, ..)| *event)
-}
-
 /// Returns the coordinator's decision with this result during the transaction. A commit counts only if it preceded the
 /// program's request. Later decisions concern the process that took over the transactional id.
 fn decision(
@@ -96,21 +87,12 @@ fn decision(
     // The coordinator aborts the open transaction before the new process has the id.
     let until = match wanted {
         TransactionResult::Commit => {
-            replacement(case, transaction).map_or(until, |at| at.min(until))
+            case.transactions.replacement(transaction).map_or(until, |at| at.min(until))
         }
         TransactionResult::Abort => until,
     };
-    case.transactions.coordinated.iter().find_map(|event| match event.kind.transaction() {
-        Some((transactional_id, TransactionChange::Decided { result, reason }))
-            if **transactional_id == *transaction.transactional_id
-                && *result == wanted
-                && event.id > transaction.begun
-                && event.id <= until =>
-        {
-            Some((event.id, *reason))
-        }
-        _ => None,
-    })
+    let mut decisions = case.transactions.decisions(transaction, transaction.begun..=until);
+    decisions.find(|(_, result, _)| *result == wanted).map(|(event, _, reason)| (event.id, reason))
 }
 
 /// Returns the event that separated the work on a record from its offset commit: their transaction was aborted, or was
@@ -185,7 +167,7 @@ fn rewound_past(
     let last = own.next_back().filter(|it| it.id > aborted.begun)?;
     let is_past = matches!(last.kind.client(), Some(ClientEvent::PositionSet { offset: at, why, .. })
         if *at > offset && !why.is_reset());
-    let is_simulated = !case.history.setup.groups.get(group)?.program;
+    let is_simulated = !case.runs_programs(group);
     (is_past && is_simulated).then_some(last.id)
 }
 
@@ -199,10 +181,8 @@ pub(super) fn why_outdated(
     if let Some(ended) = ended_before(case, node, error) {
         return Some(ended);
     }
-    let initialised = &case.transactions.initialised;
-    let own = initialised.iter().rposition(|(event, by, _)| *event < error && *by == node)?;
-    let id = initialised[own].2;
-    let next = initialised[own + 1..].iter().find(|(.., its)| *its == id);
+    let (own, id) = case.transactions.identity(node, error)?;
+    let next = case.transactions.initialised.iter().find(|it| it.0 > own && it.2 == id);
     if let Some((next, other, _)) = next.filter(|(_, other, _)| *other != node) {
         let says = format!("{other} became the producer with transactional.id {id}");
         return Some((Cause::Fenced, Evidence::new(*next, says)));

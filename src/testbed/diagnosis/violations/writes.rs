@@ -7,7 +7,7 @@ use rustc_hash::FxHashMap as HashMap;
 
 use crate::case::Case;
 use crate::causes::{
-    each_failed_send, why_never_sent, why_not_started, why_send_failed, why_uncommitted,
+    failed_sends, why_never_sent, why_not_started, why_send_failed, why_uncommitted,
 };
 
 pub(super) fn failed(
@@ -16,13 +16,13 @@ pub(super) fn failed(
     all: &[SendFailed<'_>],
     grouped: &mut GroupedViolations<Cause>,
 ) {
-    each_failed_send(case, producer, |record, failed_send| {
+    for failed_send in failed_sends(case, producer) {
         if all.binary_search_by_key(&failed_send.event.id, |it| it.event.id).is_err() {
-            return;
+            continue;
         }
-        let reason = why_send_failed(case, failed_send);
+        let reason = why_send_failed(case, &failed_send);
         grouped.add(reason.cause, None, || {
-            let error = failed_send.error;
+            let (record, error) = (failed_send.record, failed_send.error);
             let obstacle = failed_send.describe_obstacle(case, reason.cause);
             Violation::new(
                 "rejected-write",
@@ -33,7 +33,7 @@ pub(super) fn failed(
             .with(obstacle)
             .because(failed_send.event.id, format!("{producer} abandoned the send with {error}"))
         });
-    });
+    }
 }
 
 pub(super) fn never_sent(all: &[NeverSent<'_>], grouped: &mut GroupedViolations<Cause>) {
@@ -55,10 +55,9 @@ pub(super) fn aborted(
     all: &[AbortedUnrequested<'_>],
     grouped: &mut GroupedViolations<Cause>,
 ) {
-    let mut rejected = HashMap::default();
-    each_failed_send(case, producer, |record, it| {
-        _ = rejected.insert(record, why_send_failed(case, it).cause)
-    });
+    let rejected =
+        failed_sends(case, producer).map(|it| (it.record, why_send_failed(case, &it).cause));
+    let rejected: HashMap<_, _> = rejected.collect();
     for AbortedUnrequested { transaction, records } in all {
         let reason = why_uncommitted(case, transaction, &rejected);
         for record in records {

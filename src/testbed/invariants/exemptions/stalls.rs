@@ -4,19 +4,15 @@
 //! blocks nothing.
 
 use retrial_history::{
-    ClientEvent, DecisionReason, Event, EventId, EventKind, GroupChange, LeaveReason, MachineEvent,
-    NO_RESPONSE, Outcome, PROGRAM_FAILED, PositionReason, ProgramEvent, TransactionChange,
-    TransactionOutcome, TransactionResult,
+    ClientEvent, Event, EventId, EventKind, GroupChange, MachineEvent, NO_RESPONSE, Outcome,
+    PROGRAM_FAILED, ProgramEvent, TransactionOutcome, TransactionResult,
 };
-use retrial_model::{A_MINUTE, END, Model, OFFSETS_TOPIC, TRANSACTIONS_TOPIC, withdrawal};
+use retrial_model::{A_MINUTE, END, Model, OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use retrial_plan::{Cause, Exemption, RecordAt};
-use retrial_types::{Offset, TopicPartition};
+use retrial_types::TopicPartition;
 
 use super::assignments::unassigned;
 use crate::violation::{Evidence, Reason};
-
-/// More joins than a group needs at startup, when its members and topics appear one at a time.
-const JOINS_OF_A_LOOP: usize = 10;
 
 /// Returns the exemptions for a group that has not committed this record.
 pub(crate) fn of_lag(model: &Model<'_>, group: &str, record: &RecordAt) -> Vec<Exemption> {
@@ -30,10 +26,13 @@ pub(crate) fn of_lag(model: &Model<'_>, group: &str, record: &RecordAt) -> Vec<E
         (reads_committed && is_blocked, Exemption::OpenTransaction),
         (stale_commit(model, group, partition).is_some(), Exemption::StaleCommit),
         (
-            has_failed(model, group, last_progress(model, group, partition)),
+            has_failed(model, group, model.last_progress(group, partition)),
             Exemption::ApplicationFailed,
         ),
-        (is_at_deleted_topic(model, group, partition), Exemption::CommitOfDeletedTopic),
+        (
+            model.position_of_deleted_topic(group, partition).is_some(),
+            Exemption::CommitOfDeletedTopic,
+        ),
         (may_have_lost_share_state(model, group, partition), Exemption::LateShareStateDeletion),
     ]));
     all
@@ -60,12 +59,12 @@ pub(crate) fn of_ownership(
     partition: &TopicPartition,
 ) -> Vec<Exemption> {
     let is_needed = |it: &TopicPartition| it == partition || it.topic.as_str() == OFFSETS_TOPIC;
-    let since = last_progress(model, group, partition);
+    let since = model.last_progress(group, partition);
     let mut all = Vec::from_iter(unassigned(model, group, partition).map(|(it, _)| it));
     all.extend(applying([
         (lacks_leader(model, is_needed), Exemption::NoLeader),
         (
-            model.events_of_members(group, since..).any(|it| keeps_out(model, since, it)),
+            model.events_of_members(group, since..).any(|it| keeps_out(model, group, since, it)),
             Exemption::ApplicationFailed,
         ),
         (joins_in_a_loop(model, group), Exemption::RebalanceLoop),
@@ -76,11 +75,9 @@ pub(crate) fn of_ownership(
 
 /// Returns the exemption for a group that is still rebalancing at the end.
 pub(crate) fn of_settling(model: &Model<'_>, group: &str) -> Option<Exemption> {
-    let of_group = model.commits.iter().filter(|((name, _), _)| *name == group);
-    let last = of_group.filter_map(|(_, commits)| commits.last()).map(|commit| commit.event).max();
     applying([
         (lacks_leader(model, |it| it.topic.as_str() == OFFSETS_TOPIC), Exemption::NoLeader),
-        (has_failed(model, group, last.unwrap_or_default()), Exemption::ApplicationFailed),
+        (has_failed(model, group, model.last_commit_event(group)), Exemption::ApplicationFailed),
         (joins_in_a_loop(model, group), Exemption::RebalanceLoop),
         (may_keep_member(model, group), Exemption::SessionNotExpired),
     ])
@@ -134,42 +131,18 @@ fn lacks_leader(model: &Model<'_>, is_needed: impl Fn(&TopicPartition) -> bool) 
     model.partitions.leaderless().any(|(partition, _)| is_needed(partition))
 }
 
-/// Returns the last commit that changed the group's offset. Auto-commit keeps committing the same offset.
-fn last_progress(model: &Model<'_>, group: &str, partition: &TopicPartition) -> EventId {
-    let timeline = model.partitions.last(partition);
-    let mut last = (timeline.created(), Offset(0));
-    for commit in model.commits_in(group, partition, timeline) {
-        if commit.upto != last.1 {
-            last = (commit.event, commit.upto);
-        }
-    }
-    last.0
-}
-
 /// True if the group's application failed after `since`, and that still blocks a member.
 fn has_failed(model: &Model<'_>, group: &str, since: EventId) -> bool {
     let mut later = model.events_of_members(group, since..);
-    let mut decisions = model.transactions.coordinated.iter().filter(|it| it.id >= since);
-    later.any(|it| keeps_out(model, since, it) || blocks(model, group, since, it))
-        || decisions.any(|it| is_transaction_timeout(model, group, it))
+    later.any(|it| keeps_out(model, group, since, it) || blocks(model, group, since, it))
+        || model.transaction_timeout(group, since).is_some()
 }
 
 /// True if a member's event is a failure that keeps it out of its group.
-fn keeps_out(model: &Model<'_>, since: EventId, event: &Event) -> bool {
-    is_poll_timeout(event) && still_times_out(model, since, event)
+fn keeps_out(model: &Model<'_>, group: &str, since: EventId, event: &Event) -> bool {
+    model.keeps_timing_out(group, event, since)
         // Its program has received no record since.
-        || event.kind.is_error(PROGRAM_FAILED) && !model.events_on(&event.node, event.id..).any(has_received)
-}
-
-/// True if a coordinator aborted the transaction of a member because it took too long.
-fn is_transaction_timeout(model: &Model<'_>, group: &str, event: &Event) -> bool {
-    let Some((id, TransactionChange::Decided { reason: DecisionReason::Timeout, .. })) =
-        event.kind.transaction()
-    else {
-        return false;
-    };
-    let mut processes = model.transactions.initialised.iter();
-    processes.any(|(_, node, own)| **own == **id && model.group_of(node) == Some(group))
+        || event.kind.is_error(PROGRAM_FAILED) && model.last_receipt(&event.node) < Some(event.id)
 }
 
 /// True if a member's event is a failure that keeps it from making progress in its partitions.
@@ -180,12 +153,11 @@ fn blocks(model: &Model<'_>, group: &str, since: EventId, event: &Event) -> bool
             PROGRAM_FAILED | NO_RESPONSE => false,
             // The member's transactions fail from then on, although it keeps reading.
             "InvalidProducerEpochException" | "ProducerFencedException" => true,
-            _ => !model.events_on(&event.node, since..).any(has_received),
+            _ => model.last_receipt(&event.node) < Some(since),
         },
         EventKind::Program(ProgramEvent::ProcessingFailed { partition, offset, .. }) => {
-            !is_redelivery_overdue(model, group, event) && !model.events_of_partition(partition, event.id..).any(|it| {
-                matches!(it.kind.program(), Some(ProgramEvent::Processed { offset: done, .. }) if done == offset)
-            })
+            !is_redelivery_overdue(model, group, event)
+                && !model.is_processed_after(partition, *offset, event.id)
         }
         EventKind::Machine(MachineEvent::Stopped { .. }) => model.has_no_member(group),
         _ => false,
@@ -199,35 +171,10 @@ fn is_redelivery_overdue(model: &Model<'_>, group: &str, failure: &Event) -> boo
         && model.stalled.is_some_and(|end| failure.at + A_MINUTE <= model.history.event(end).at)
 }
 
-fn is_poll_timeout(event: &Event) -> bool {
-    withdrawal(event) == Some(&LeaveReason::PollTimeout)
-}
-
-/// False if `max.poll.interval.ms` expired only this once, and the member has rejoined.
-fn still_times_out(model: &Model<'_>, since: EventId, timeout: &Event) -> bool {
-    let all = model.history.setup.groups.keys().flat_map(|group| &model.group(group).withdrawals);
-    !model.events_on(&timeout.node, timeout.id..).any(is_join)
-        || all.filter(|event| event.id >= since && is_poll_timeout(event)).count() > 1
-}
-
-fn is_join(event: &Event) -> bool {
-    matches!(event.kind.client(), Some(ClientEvent::Joined { .. }))
-}
-
-fn has_received(event: &Event) -> bool {
-    matches!(event.kind.program(), Some(ProgramEvent::Polled { records }) if !records.is_empty())
-}
-
 /// True if one process has only kept rejoining since the group's last record. The rebalances of a share group do not
 /// stop consumption.
 fn joins_in_a_loop(model: &Model<'_>, group: &str) -> bool {
-    let of_group = model.events_of_members(group, ..);
-    let idle = of_group.rev().take_while(|it| !has_received(it) && it.kind.machine().is_none());
-    let mut joins: Vec<&Event> = idle.filter(|event| is_join(event)).collect();
-    // A client that only repeats its assignment has not joined again.
-    joins.dedup_by(|one, other| one.node == other.node && one.kind == other.kind);
-    let Some(first) = joins.last() else { return false };
-    joins.iter().filter(|join| join.node == first.node).count() >= JOINS_OF_A_LOOP
+    model.join_loop(group).is_some()
         && model.history.setup.groups.get(group).is_some_and(|it| it.delivery_limit.is_none())
 }
 
@@ -241,18 +188,6 @@ fn may_keep_member(model: &Model<'_>, group: &str) -> bool {
         event.kind.is_stop() || matches!(event.kind.group(), Some((_, GroupChange::Loaded { .. })))
     });
     last.is_some_and(|last| u128::from(end.at - last.at) < history.setup.longest_session.as_nanos())
-}
-
-/// True if the group started a recreated topic at an offset committed for the old one, and has received no record
-/// since.
-fn is_at_deleted_topic(model: &Model<'_>, group: &str, partition: &TopicPartition) -> bool {
-    let timeline = model.partitions.last(partition);
-    let position = model.positions_in(group, partition, timeline).last();
-    let mut polls = model.delivered_to(group).filter(|(_, it, _)| it.partition == *partition);
-    model.partitions.was_recreated(partition)
-        && matches!(position.and_then(|it| it.kind.client()),
-            Some(ClientEvent::PositionSet { offset, why: PositionReason::Committed, .. }) if *offset > Offset(0))
-        && !polls.any(|(poll, ..)| timeline.existed_at(poll.id))
 }
 
 /// Checks whether the last commit undid a higher one, although its sender had not read the partition since. If both are

@@ -1,9 +1,7 @@
 //! Checks that no records are appended to a transaction after its end, and that a partition accepts nothing from a
 //! replaced producer or coordinator.
 
-use std::ops::Range;
-
-use retrial_history::{DecisionReason, Event, EventId, TransactionChange, TransactionResult};
+use retrial_history::{DecisionReason, EventId, TransactionResult};
 use retrial_model::{Append, Model, Transaction};
 use retrial_plan::{Cause, Exemption};
 use retrial_types::{SortedMap, TopicPartition};
@@ -130,7 +128,8 @@ fn aborted_in_same_epoch(model: &Model<'_>, transaction: &Transaction<'_>) -> Op
     let acked = transaction.sent.iter().find_map(|record| model.ack_of(record))?;
     let batch = model.transactions.batch_at(acked.partition, acked.offset)?;
     let marker = model.transactions.abort_of(&acked)?;
-    let (decided, _, reason) = decisions(model, transaction, batch.event..marker.event).next()?;
+    let (decided, _, reason) =
+        model.transactions.decisions(transaction, batch.event..marker.event).next()?;
     let is_same = batch.part?.producer_epoch == marker.part?.producer_epoch;
     let is_known = !model.partitions.was_recreated(acked.partition);
     (is_same && is_known && reason != DecisionReason::Requested).then(|| {
@@ -147,12 +146,10 @@ fn committed_after_abort(model: &Model<'_>, transaction: &Transaction<'_>) -> Op
     let (reported, _) =
         transaction.confirmed_end.filter(|(_, result)| *result == TransactionResult::Commit)?;
     let acked = transaction.sent.iter().find_map(|record| model.ack_of(record))?;
-    let (aborted, result, reason) = decisions(model, transaction, acked.event..reported).last()?;
+    let (aborted, result, reason) =
+        model.transactions.decisions(transaction, acked.event..reported).last()?;
     // A commit whose response is slow may be followed by the transaction of a successor.
-    let mut processes = model.transactions.initialised.iter();
-    let has_successor = processes.any(|(event, _, id)| {
-        *event > transaction.initialised && *id == transaction.transactional_id
-    });
+    let has_successor = model.transactions.replacement(transaction).is_some();
     let is_aborted = result == TransactionResult::Abort
         && reason != DecisionReason::Requested
         && (transaction.commit_requested > Some(aborted.id) || !has_successor);
@@ -168,24 +165,6 @@ fn committed_after_abort(model: &Model<'_>, transaction: &Transaction<'_>) -> Op
     })
 }
 
-/// Returns what coordinators decided for the transaction's id during these events.
-pub(super) fn decisions<'a>(
-    model: &Model<'a>,
-    transaction: &Transaction<'_>,
-    during: Range<EventId>,
-) -> impl Iterator<Item = (&'a Event, TransactionResult, DecisionReason)> {
-    model.transactions.coordinated.iter().filter_map(move |event| {
-        match event.kind.transaction()? {
-            (id, TransactionChange::Decided { result, reason })
-                if **id == *transaction.transactional_id && during.contains(&event.id) =>
-            {
-                Some((*event, *result, *reason))
-            }
-            _ => None,
-        }
-    })
-}
-
 /// Checks that the marker before a batch is not that of the batch's own transaction. With transaction version 1 a batch
 /// may legitimately slip into the producer's next one.
 fn after_its_marker(
@@ -198,7 +177,7 @@ fn after_its_marker(
         return None;
     }
     let (decided, result, _) =
-        decisions(model, transaction, transaction.begun..marker.event).next()?;
+        model.transactions.decisions(transaction, transaction.begun..marker.event).next()?;
     let is_another_open = model.transactions.all.iter().any(|other| {
         other.transactional_id == transaction.transactional_id
             && other.begun != transaction.begun

@@ -121,18 +121,12 @@ fn timed_out_id<'a>(model: &Model<'a>, event: &'a Event) -> Option<&'a str> {
             (&**transactional_id, outcome)
         }
         ProgramEvent::TransactionEnded { outcome, .. } => {
-            (transactional_id(model, &event.node, event.id)?, outcome)
+            (model.transactions.identity(&event.node, event.id)?.1, outcome)
         }
         _ => return None,
     };
     let (Outcome::Failed { error } | Outcome::Unknown { error }) = outcome else { return None };
     (&*error.name == "TimeoutException").then_some(id)
-}
-
-/// Returns the transactional id that the machine last initialised before `then`.
-fn transactional_id<'a>(model: &Model<'a>, node: &str, then: EventId) -> Option<&'a str> {
-    let mut initialised = model.transactions.initialised.iter();
-    initialised.rfind(|(event, by, _)| *event < then && ***by == *node).map(|(.., id)| *id)
 }
 
 /// Returns the error that has kept the producer's previous transaction without a marker until `then`. The records of
@@ -142,7 +136,7 @@ pub fn rejected_marker<'a>(
     node: &str,
     then: EventId,
 ) -> Option<(&'a Event, &'a Failure)> {
-    let id = transactional_id(model, node, then)?;
+    let (_, id) = model.transactions.identity(node, then)?;
     let mut rejected = SortedMap::new();
     for event in model.transactions.coordinated.iter().take_while(|event| event.id < then) {
         match event.kind.transaction().filter(|(of, _)| ***of == *id) {

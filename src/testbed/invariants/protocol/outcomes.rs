@@ -5,7 +5,7 @@ use retrial_model::{Model, ReportedOutcome, Transaction};
 use retrial_plan::{Cause, Exemption};
 use retrial_types::{Offset, TopicPartition};
 
-use super::fencing::{decisions, lifetime};
+use super::fencing::lifetime;
 use super::violation::{ProtocolViolations, is_real};
 use crate::exemptions::may_forget_producer;
 use crate::violation::{Evidence, Violation, at};
@@ -50,7 +50,7 @@ fn left_open(
     // Only its epoch fences a producer that was replaced.
     let is_forgotten = late.as_ref().zip(transaction).is_some_and(|(late, transaction)| {
         let append = model.history.event(late.event);
-        replacement(model, transaction).is_some_and(|event| event < append.id)
+        model.transactions.replacement(transaction).is_some_and(|event| event < append.id)
             && may_forget_producer(
                 model,
                 partition,
@@ -98,14 +98,10 @@ fn late_append(
 /// Returns the transaction's last event, or the event at which another process took over its transactional id if that
 /// is earlier.
 fn last_moment(model: &Model<'_>, transaction: &Transaction<'_>) -> EventId {
-    replacement(model, transaction)
+    model
+        .transactions
+        .replacement(transaction)
         .map_or(transaction.last_event, |event| transaction.last_event.min(event))
-}
-
-fn replacement(model: &Model<'_>, transaction: &Transaction<'_>) -> Option<EventId> {
-    let mut later =
-        model.transactions.initialised.iter().filter(|it| it.0 > transaction.initialised);
-    later.find(|(.., id)| *id == transaction.transactional_id).map(|(event, ..)| *event)
 }
 
 /// Checks that a transaction's records in the logs are all committed or all aborted, as reported to the application.
@@ -137,7 +133,7 @@ fn wrong_outcome(
             .min(last_moment(model, transaction)),
         TransactionResult::Abort => transaction.last_event,
     };
-    let mut during = decisions(model, transaction, transaction.begun..EventId(until.0 + 1));
+    let mut during = model.transactions.decisions(transaction, transaction.begun..=until);
     let decision = during.find(|(_, it, _)| *it == result);
     // `fencing` checks the commits that follow a timeout.
     if decision.is_some_and(|(.., why)| why == DecisionReason::Timeout) {

@@ -4,7 +4,7 @@ use retrial_history::{Event, EventId, EventKind, FaultKind, MachineEvent, Phase,
 use retrial_types::TopicPartition;
 
 use crate::clients::machine_of;
-use crate::{model::Model, timelines::Timeline};
+use crate::model::Model;
 
 /// The reason why the history lacks the final logs and offsets.
 #[derive(Clone, Copy, PartialEq, Debug)]
@@ -21,14 +21,6 @@ impl<'a> Model<'a> {
     /// Returns the event at which the phase began, if it did.
     pub fn phase(&self, wanted: Phase) -> Option<&'a Event> {
         self.phases.iter().find(|(phase, _)| *phase == wanted).map(|(_, event)| *event)
-    }
-
-    /// Returns the starts of a machine, in order.
-    pub fn starts(&self, node: &str) -> impl DoubleEndedIterator<Item = EventId> {
-        let changes = self.machines.get(node).map_or(&[][..], Timeline::changes);
-        changes.iter().map(|(event, _)| *event).filter(|event| {
-            matches!(self.history.event(*event).kind.machine(), Some(MachineEvent::Started { .. }))
-        })
     }
 
     /// Returns the first stop of the machine after the event.
@@ -109,6 +101,30 @@ impl<'a> Model<'a> {
                     .then_some(MissingFinalState::NotReadBack)
             }
         }
+    }
+
+    /// Returns the event that ended a fault: a step that healed it, or the start of the heal phase.
+    pub fn end_of_fault(&self, fault: &Event) -> Option<EventId> {
+        let MachineEvent::Fault { what, .. } = fault.kind.machine()? else { return None };
+        let heals = self.heals.iter().filter(|(_, it)| **it == **what).map(|(event, _)| *event);
+        let ends = heals.chain(self.phase(Phase::Heal)).map(|event| event.id);
+        ends.filter(|end| *end > fault.id).min()
+    }
+
+    /// Returns the last event at or before this virtual time, in nanoseconds.
+    pub fn event_at(&self, time: u64) -> Option<&'a Event> {
+        let events = &self.history.events;
+        events[..events.partition_point(|event| event.at <= time)].last()
+    }
+
+    /// Returns what `class_of` makes of each event up to and including `until`, for statistics. It sees one event at a
+    /// time and can keep nothing: a question about several events belongs in a table of the model.
+    pub fn classify<T>(
+        &self,
+        until: EventId,
+        class_of: impl Fn(&Event) -> T,
+    ) -> impl Iterator<Item = T> {
+        self.history.events.iter().take_while(move |event| event.id <= until).map(class_of)
     }
 
     /// True if no member of the group is running at the end.

@@ -4,6 +4,7 @@ mod commits;
 mod end;
 mod events;
 mod groups;
+mod progress;
 mod records;
 mod work;
 

@@ -1,12 +1,14 @@
 //! Queries about records: when they were sent, how their sends ended, and whether the logs have them.
 
-use retrial_history::{ClientEvent, Event, EventId, EventKind, Outcome, ProgramEvent, RecordId};
+use retrial_history::{
+    ClientEvent, Event, EventId, EventKind, NodeName, Outcome, ProgramEvent, RecordId,
+};
 use retrial_types::{Offset, TopicPartition};
 use rustc_hash::FxHashSet as HashSet;
 
 use crate::clients::is_part_of;
 use crate::records::{Acked, Likeness};
-use crate::{model::Model, transactions::Transaction};
+use crate::{model::Model, terms::Term, transactions::Transaction};
 
 impl<'a> Model<'a> {
     /// Returns the event at which the record was sent; `None` if the workload did not send it.
@@ -63,6 +65,48 @@ impl<'a> Model<'a> {
             matches!(event.kind.client(), Some(ClientEvent::BatchRetried { partition: at, .. })
                 if at == partition)
         })
+    }
+
+    /// Returns the terms of the partition that began before the event, in order.
+    pub fn terms(&self, partition: &TopicPartition, before: EventId) -> &[Term<'a>] {
+        let all = self.terms.0.get(partition).map_or(&[][..], Vec::as_slice);
+        &all[..all.partition_point(|term| term.began.id < before)]
+    }
+
+    /// Returns the term that was current just before the event; `None` if its broker had stopped.
+    pub fn term(&self, partition: &TopicPartition, before: EventId) -> Option<&Term<'a>> {
+        self.terms(partition, before).last().filter(|term| {
+            self.stop_after(&term.began.node, term.began.id).is_none_or(|stop| stop >= before)
+        })
+    }
+
+    /// Returns the last batch retry of the client's process before the event: to this partition, or to any.
+    pub fn last_retry(
+        &self,
+        client: &NodeName,
+        partition: Option<&TopicPartition>,
+        before: EventId,
+    ) -> Option<&'a Event> {
+        let retries = self.retries.get(client)?;
+        let mut earlier = retries[..retries.partition_point(|it| it.id < before)].iter().copied();
+        let last = earlier.rfind(|it| partition.is_none() || it.kind.partition() == partition)?;
+        self.stop_after(client, last.id).is_none_or(|stop| stop >= before).then_some(last)
+    }
+
+    /// Returns the last acknowledgement that the client's process received before the event: from this partition, or
+    /// from any.
+    pub fn last_ack(
+        &self,
+        client: &NodeName,
+        partition: Option<&TopicPartition>,
+        before: EventId,
+    ) -> Option<EventId> {
+        let own = self.targets.iter().filter(|((node, target), _)| {
+            *node == client && partition.is_none_or(|it| it == *target)
+        });
+        let lasts = own.filter_map(|(_, all)| all[..all.partition_point(|it| *it < before)].last());
+        let last = *lasts.max()?;
+        self.stop_after(client, last).is_none_or(|stop| stop >= before).then_some(last)
     }
 
     /// True if the record is at its offset in the final log.
@@ -135,7 +179,7 @@ impl<'a> Model<'a> {
         is_part_of(client, of)
             || self
                 .targets
-                .iter()
+                .keys()
                 .any(|(node, it)| ***node == *client && Self::matches_partition(it, of))
     }
 

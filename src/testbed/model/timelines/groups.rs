@@ -34,11 +34,26 @@ pub struct AcceptedCommit {
     pub client: Arc<str>,
 }
 
-/// A group as its coordinators see it. Of the events of a replaced coordinator, only commits are applied.
+/// One join of a client under a member id.
+#[derive(Clone, PartialEq, Debug)]
+pub struct Membership {
+    /// The member id.
+    pub id: Arc<str>,
+    /// The client that has it.
+    pub client: Arc<str>,
+    /// The event at which a coordinator added the member.
+    pub joined: EventId,
+    /// The event at which one removed it. There is none if a coordinator loaded the group without the member.
+    pub left: Option<EventId>,
+}
+
+/// A group as its coordinators see it. Of the events of a replaced coordinator, only commits and memberships are applied.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct GroupTimeline {
     /// The broker that loaded the group last, or decided on its members.
     pub coordinator: Timeline<NodeName>,
+    /// The members that have joined, in order.
+    pub memberships: Vec<Membership>,
     /// Each assignment that a coordinator made.
     pub assignments: Timeline<Assignment>,
     /// True from the start of a rebalance until the next complete assignment, or the next load.
@@ -74,8 +89,19 @@ impl GroupTimeline {
             | GroupChange::ShareAdvanced { partition, start } => {
                 self.share_starts.entry(partition.clone()).or_default().set(event.id, *start);
             }
+            GroupChange::MemberJoined { member, client } => {
+                let (id, client) = (Arc::clone(member), Arc::clone(client));
+                self.memberships.push(Membership { id, client, joined: event.id, left: None });
+                if !is_stale {
+                    self.coordinator.set(event.id, event.node.clone());
+                }
+            }
+            GroupChange::MemberLeft { member, .. } => {
+                for membership in self.memberships.iter_mut().filter(|it| it.id == *member) {
+                    membership.left.get_or_insert(event.id);
+                }
+            }
             _ if is_stale => {}
-            GroupChange::MemberJoined { .. } => self.coordinator.set(event.id, event.node.clone()),
             GroupChange::RebalanceStarted { .. } => self.is_rebalancing.set(event.id, true),
             GroupChange::Loaded { generation, members, .. } => {
                 self.generations.set(event.id, (*generation, members.len()));
@@ -141,6 +167,8 @@ pub struct ConsumerTimeline {
     pub generation: Timeline<Option<i32>>,
     /// Its position in each partition; `None` while it does not consume the partition.
     pub positions: SortedMap<TopicPartition, Timeline<Option<Offset>>>,
+    /// Its last poll with records of each partition, and the offset after them.
+    pub(super) received: SortedMap<TopicPartition, (EventId, Offset)>,
 }
 
 impl ConsumerTimeline {
@@ -181,6 +209,7 @@ impl ConsumerTimeline {
                     let last = &run[run.len() - 1];
                     let position = self.positions.entry(last.partition.clone()).or_default();
                     position.set(event.id, Some(last.offset + 1));
+                    self.received.insert(last.partition.clone(), (event.id, last.offset + 1));
                 }
             }
             kind if kind.is_stop() => {

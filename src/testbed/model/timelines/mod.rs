@@ -6,6 +6,7 @@
 mod coordinators;
 mod groups;
 mod partitions;
+mod producers;
 mod roles;
 mod stale_replicas;
 mod timeline;

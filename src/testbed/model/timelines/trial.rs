@@ -5,11 +5,12 @@ use std::sync::Arc;
 use retrial_history::{
     ClusterEvent, Event, EventId, EventKind, History, Loss, MachineEvent, NodeName, ReplicaChange,
 };
-use retrial_types::{SortedMap, TopicPartition};
+use retrial_types::{Offset, SortedMap, TopicPartition};
 
 use super::groups::{ConsumerTimeline, GroupTimeline};
 use super::{coordinators::Coordinators, partitions::PartitionTimelines};
-use super::{roles::Roles, timeline::Timeline};
+use super::{producers::ProducerTimeline, roles::Roles, timeline::Timeline};
+use crate::clients::machine_of;
 
 /// The topic whose one partition is the log of the metadata quorum.
 pub const METADATA_TOPIC: &str = "__cluster_metadata";
@@ -53,6 +54,9 @@ pub struct Timelines {
     pub groups: SortedMap<Arc<str>, GroupTimeline>,
     /// Each consumer, as it sees itself.
     pub consumers: SortedMap<NodeName, ConsumerTimeline>,
+    /// Each transactional producer, as it sees itself.
+    pub producers: SortedMap<NodeName, ProducerTimeline>,
+    starts: SortedMap<NodeName, Vec<EventId>>,
     coordinators: Coordinators,
     /// Events of coordinators that another one had replaced, ascending.
     stale: Vec<EventId>,
@@ -103,6 +107,9 @@ impl Timelines {
                 self.stale.extend(is_stale.then_some(event.id));
                 self.groups.entry(Arc::clone(group)).or_default().apply(event, change, is_stale);
             }
+            EventKind::Program(act) if ProducerTimeline::is_changed_by(act) => {
+                self.producers.entry(event.node.clone()).or_default().apply(event.id, act);
+            }
             kind if ConsumerTimeline::is_changed_by(kind) => {
                 self.consumers.entry(event.node.clone()).or_default().apply(event);
             }
@@ -136,6 +143,9 @@ impl Timelines {
             _ => return,
         };
         self.machines.entry(event.node.clone()).or_default().set(event.id, state);
+        if let MachineEvent::Started { .. } = change {
+            self.starts.entry(event.node.clone()).or_default().push(event.id);
+        }
         if let MachineEvent::Started { .. } | MachineEvent::Stopped { .. } = change
             && let Some(broker) = self.brokers.get_mut(&event.node)
         {
@@ -152,6 +162,43 @@ impl Timelines {
         self.stale.binary_search(&event).is_ok()
     }
 
+    /// Replaces the coordinator-assigned member ids in a text with the names of their clients.
+    pub fn with_names(&self, text: &str) -> String {
+        let members = self.groups.values().flat_map(|group| &group.memberships);
+        members.fold(text.to_owned(), |text, member| text.replace(&*member.id, &member.client))
+    }
+
+    /// Returns the consumer's last poll that returned records.
+    pub fn last_receipt(&self, consumer: &str) -> Option<EventId> {
+        self.consumers.get(consumer)?.received.values().map(|(poll, _)| *poll).max()
+    }
+
+    /// Returns the offset after the last record that the machine's latest process received, by consumer and partition.
+    pub fn received_by(
+        &self,
+        machine: &str,
+    ) -> impl Iterator<Item = (&NodeName, &TopicPartition, Offset)> {
+        let own = self.consumers.iter().filter(move |(client, _)| machine_of(client) == machine);
+        let started = self.starts(machine).next_back();
+        own.flat_map(move |(client, consumer)| {
+            let since = consumer.received.iter().filter(move |(_, it)| Some(it.0) > started);
+            since.map(move |(partition, (_, next))| (client, partition, *next))
+        })
+    }
+
+    /// True if the machine's latest process has begun a transaction, and has ended none since.
+    pub fn is_in_transaction(&self, machine: &str) -> bool {
+        let own = self.producers.iter().filter(|(client, _)| machine_of(client) == machine);
+        let last = own.filter_map(|(_, it)| it.in_transaction.changes().last()).max();
+        let started = self.starts(machine).next_back();
+        last.is_some_and(|(event, is_open)| *is_open && Some(*event) > started)
+    }
+
+    /// Returns the starts of a machine, in order.
+    pub fn starts(&self, node: &str) -> impl DoubleEndedIterator<Item = EventId> {
+        self.starts.get(node).into_iter().flatten().copied()
+    }
+
     /// Returns the stops of a machine, in order.
     pub fn stops(&self, node: &str) -> impl DoubleEndedIterator<Item = (EventId, Loss)> {
         let changes = self.machines.get(node).map_or(&[][..], Timeline::changes);
@@ -159,5 +206,29 @@ impl Timelines {
             MachineState::Stopped(loss) => Some((*event, *loss)),
             _ => None,
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use retrial_script::history_of;
+
+    use super::*;
+
+    #[test]
+    fn a_new_process_has_received_nothing_and_has_no_transaction() {
+        let state = |script: &str| {
+            let timelines = Timelines::of(&history_of(script));
+            let received = timelines.received_by("billing/1").map(|(.., next)| next.0);
+            (received.collect::<Vec<_>>(), timelines.is_in_transaction("billing/1"))
+        };
+        let open = "billing/1 initialises till\n billing/1 polls 0..4\n billing/1 opens";
+        assert_eq!(state(open), (vec![5], true));
+        assert_eq!(state(&format!("{open}\n billing/1 fails-to commit")), (vec![5], true));
+        assert_eq!(state(&format!("{open}\n billing/1 ends commit")), (vec![5], false));
+        assert_eq!(
+            state(&format!("{open}\n billing/1 crashes\n billing/1 boots")),
+            (vec![], false)
+        );
     }
 }

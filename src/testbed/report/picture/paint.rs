@@ -32,7 +32,7 @@ pub fn picture(report: &Report, max_tables: usize) -> Picture {
         picture.add(&table.table, changing.chain(events.last()), |event| table.rows(event));
     }
     for producer in producers(&model) {
-        let changing = events.iter().filter(|event| event.node == producer.name);
+        let changing = model.events_on(&producer.name, ..);
         picture.add(&producer.table, changing, |event| producer.rows(&model, event));
     }
     picture.changes.sort_by_key(|change| change.event);

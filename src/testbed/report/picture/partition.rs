@@ -60,7 +60,7 @@ impl<'a> PartitionTable<'a> {
         scenes: &[Scene],
     ) -> Self {
         let partition = &records.partition;
-        let last = model.history.events.last().map_or(END, |event| event.id);
+        let last = model.last_event().map_or(END, |event| event.id);
         let work = work(report, model, records, last);
         // The log end offsets in the scenes are always shown.
         let scenes = scenes.iter().map(|scene| scene.event);

@@ -412,7 +412,7 @@ impl<'a> TimelineWriter<'a> {
                 if self.trial.history.setup.groups.get(group).is_none_or(|g| g.members.len() < 2) {
                     return;
                 }
-                let reason = self.trial.history.with_names(reason);
+                let reason = self.timelines.with_names(reason);
                 line(event, "rebalance", format!("{group}: {reason}"))
             }
             EventKind::Transaction {

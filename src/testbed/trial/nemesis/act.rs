@@ -177,11 +177,7 @@ impl Nemesis {
             NodeRef::Step(step) => {
                 self.agenda.lock().acted_on.get(step).cloned().unwrap_or_default()
             }
-            role => self.machines.recorder.with(|history| {
-                self.progress.with_timelines(|timelines| {
-                    roles::resolve(role, &self.placement, history, timelines)
-                })
-            }),
+            role => self.progress.with_timelines(|it| roles::resolve(role, &self.placement, it)),
         }
     }
 

@@ -1,6 +1,6 @@
 //! Resolves a role to the machines that currently have it: leader, follower, ISR, coordinator or active controller.
 
-use retrial_history::{History, NodeName, ProgramEvent};
+use retrial_history::NodeName;
 use retrial_model::{TRANSACTIONS_TOPIC, Timelines};
 use retrial_plan::NodeRef;
 use retrial_types::{TopicPartition, partition_of_key};
@@ -12,7 +12,6 @@ use crate::cluster::Placement;
 pub(super) fn resolve(
     node: &NodeRef,
     placement: &Placement,
-    history: &History,
     timelines: &Timelines,
 ) -> Vec<NodeName> {
     let roles = Roles { placement, timelines };
@@ -29,7 +28,7 @@ pub(super) fn resolve(
             others.filter(|voter| Some(voter) != active).take(1).collect()
         }
         NodeRef::Voters => placement.voters(),
-        NodeRef::Coordinator(name) => match transactions_of(name, history, timelines) {
+        NodeRef::Coordinator(name) => match transactions_of(name, timelines) {
             Some(partition) => roles.leader(&partition).into_iter().collect(),
             None => {
                 let group = timelines.groups.get(name.as_str());
@@ -75,18 +74,8 @@ impl Roles<'_> {
 
 /// Returns the partition of `__transaction_state` that owns the client's `transactional.id`
 /// (`TransactionStateManager.partitionFor`).
-fn transactions_of(
-    client: &str,
-    history: &History,
-    timelines: &Timelines,
-) -> Option<TopicPartition> {
-    let mut of_client = history.events.iter().rev().filter(|event| *event.node == *client);
-    let id = of_client.find_map(|event| match event.kind.program() {
-        Some(ProgramEvent::TransactionsInitialised { transactional_id, .. }) => {
-            Some(transactional_id)
-        }
-        _ => None,
-    })?;
+fn transactions_of(client: &str, timelines: &Timelines) -> Option<TopicPartition> {
+    let id = timelines.producers.get(client)?.transactional_id.now()?;
     let partitions = timelines.partitions.topics().get(TRANSACTIONS_TOPIC)?.len();
     let partitions = i32::try_from(partitions).ok().filter(|count| *count > 0)?;
     Some(TopicPartition::new(TRANSACTIONS_TOPIC, partition_of_key(id, partitions)))

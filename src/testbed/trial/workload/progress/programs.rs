@@ -76,7 +76,7 @@ impl Progress {
                 }
             }
         }
-        let (client, partition) = account.uncommitted_by(group, process, true)?;
+        let (client, partition) = account.uncommitted_by(group, node, true)?;
         Some(format!("{client} has not committed all of {partition}"))
     }
 
@@ -119,7 +119,7 @@ impl Progress {
         let process = &program.process;
         let active = process.last_active.max(process.started);
         let is_in_doubt = !process.unfinished.is_empty()
-            || account.uncommitted_by(program.group.as_ref()?, process, false).is_some();
+            || account.uncommitted_by(program.group.as_ref()?, node, false).is_some();
         let least = if is_in_doubt { LINGER_IN_DOUBT } else { LINGER };
         // A program that flushes periodically gets two more periods.
         let usual = active + least.max(2 * program.longest_silence);
@@ -290,7 +290,8 @@ impl Progress {
         if waits.is_some() {
             return waits;
         }
-        if process.in_transaction && account.open_transaction(machines).is_some() {
+        if account.timelines.is_in_transaction(node) && account.open_transaction(machines).is_some()
+        {
             return Some("its transaction is still open".into());
         }
         let name = program.group.as_ref()?;
@@ -303,8 +304,8 @@ impl Progress {
         // A program that has committed past an unfinished record drops records: it is not holding the others for later.
         let drops = undone().any(|(partition, offset, _)| {
             // A retry topic may be read by another group of the process, which then commits it.
-            let readers = process.received.keys().filter(|(_, read)| read == partition);
-            let reader = readers.min().and_then(|(client, _)| client.split_once('+'));
+            let reader = account.timelines.received_by(node).find(|(_, it, _)| *it == partition);
+            let reader = reader.and_then(|(client, ..)| client.split_once('+'));
             let committer = reader.map_or(&**name, |(_, own)| own);
             account.committed(committer, partition) > *offset
         });
@@ -338,18 +339,18 @@ impl Account {
     /// Returns a consumer of the process and a partition of which it has received more records than its group has
     /// committed. `is_member` selects the consumers that have joined their group, or the others, which may never
     /// commit.
-    fn uncommitted_by<'a>(
+    fn uncommitted_by(
         &self,
         group: &str,
-        process: &'a Process,
+        node: &str,
         is_member: bool,
-    ) -> Option<&'a (NodeName, TopicPartition)> {
-        let found = process.received.iter().find(|((client, partition), next)| {
+    ) -> Option<(&NodeName, &TopicPartition)> {
+        let found = self.timelines.received_by(node).find(|(client, partition, next)| {
             let group = client.split_once('+').map_or(group, |(_, own)| own);
             self.joined(client).is_some() == is_member
                 && self.position(client, partition).is_some()
-                && self.committed(group, partition) < **next
+                && self.committed(group, partition) < *next
         });
-        found.map(|(key, _)| key)
+        found.map(|(client, partition, _)| (client, partition))
     }
 }

@@ -77,11 +77,8 @@ pub(super) struct Process {
     pub started: Instant,
     /// The records that it received and has not completed itself, with the time of their receipt.
     pub unfinished: BTreeMap<Place, Instant>,
-    /// The offset after the last record that it received, by consumer and partition.
-    pub received: BTreeMap<(NodeName, TopicPartition), Offset>,
     /// Its sends without an outcome, by producer and number.
     pub sends: BTreeSet<(Arc<str>, u64)>,
-    pub in_transaction: bool,
     pub first_received: Option<Instant>,
     pub last_sent: Option<Instant>,
     /// When it last received or completed a record, or a send of it ended.
@@ -163,7 +160,7 @@ impl Work {
                 }
                 false
             }
-            EventKind::Program(event) => program.apply(client, event, group, now),
+            EventKind::Program(event) => program.apply(event, group, now),
             _ => false,
         };
         if is_progress {
@@ -203,17 +200,11 @@ impl Program {
     }
 
     /// Applies an event, and returns true if it is progress.
-    fn apply(
-        &mut self,
-        client: &NodeName,
-        event: &ProgramEvent,
-        group: Option<&mut GroupWork>,
-        now: Instant,
-    ) -> bool {
+    fn apply(&mut self, event: &ProgramEvent, group: Option<&mut GroupWork>, now: Instant) -> bool {
         let process = &mut self.process;
         match (event, group) {
             (ProgramEvent::Polled { records }, group) => {
-                return self.receive(client, records, group, now);
+                return self.receive(records, group, now);
             }
             (ProgramEvent::Processed { partition, offset, record }, Some(group)) => {
                 return self.complete((partition.clone(), *offset, record.clone()), group, now);
@@ -245,10 +236,6 @@ impl Program {
             }
             (ProgramEvent::ProcessingFailed { .. }, _) => process.last_error = Some(now),
             (ProgramEvent::Called { .. }, _) => self.has_worked = true,
-            (ProgramEvent::TransactionBegun, _) => process.in_transaction = true,
-            (ProgramEvent::TransactionEnded { outcome, .. }, _) => {
-                process.in_transaction &= *outcome != Outcome::Ok;
-            }
             (ProgramEvent::ConsumerClosed | ProgramEvent::ProducerDone { .. }, _) => {
                 process.has_exited = true;
             }
@@ -260,7 +247,6 @@ impl Program {
 
     fn receive(
         &mut self,
-        client: &NodeName,
         records: &[Delivery],
         mut group: Option<&mut GroupWork>,
         now: Instant,
@@ -270,7 +256,6 @@ impl Program {
             let partition = &record.partition;
             let next = record.offset + 1;
             self.has_worked = true;
-            self.process.received.insert((client.clone(), partition.clone()), next);
             let Some(group) = &mut group else { continue };
             let place = place(record);
             let original = group.original(&place);
