@@ -133,6 +133,29 @@ fn sans_io_rule(source: &Source) -> Vec<Violation> {
         .collect()
 }
 
+/// Checkers query the model, so that each piece of state is derived once. Only the contents of each replica's log are
+/// replayed outside of it.
+fn model_rule(source: &Source) -> Vec<Violation> {
+    let checkers = ["checker", "diagnosis", "guarantees", "invariants"];
+    if source.is_test()
+        || source.is_in("src/testbed/invariants/replicas/model")
+        || !checkers.iter().any(|name| source.is_in(&format!("src/testbed/{name}")))
+    {
+        return Vec::new();
+    }
+    let found = source.lines_outside_tests().filter(|(_, line)| line.contains("history.events"));
+    found
+        .map(|(number, _)| source.violation(number, "query the model, not the raw events"))
+        .collect()
+}
+
+#[test]
+fn checkers_query_the_model() {
+    assert_none(&check_all_files(model_rule));
+    let scans = Source::new("src/testbed/diagnosis/a.rs", "fn f() { case.history.events.iter() }");
+    assert_eq!(model_rule(&scans).len(), 1);
+}
+
 #[test]
 fn nothing_bypasses_env() {
     assert_none(&check_all_files(rule));

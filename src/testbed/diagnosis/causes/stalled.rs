@@ -108,9 +108,9 @@ fn blocking_cause(case: &Case<'_>, group: &str, since: EventId, event: &Event) -
         return Some(Cause::PollTimeout);
     }
     match &event.kind {
-        EventKind::Program(ProgramEvent::ProcessingFailed { partition, offset, .. }) => {
-            (!case.is_processed_after(partition, *offset, event.id)).then_some(Cause::HandlerFails)
-        }
+        EventKind::Program(ProgramEvent::ProcessingFailed { partition, offset, .. }) => (!case
+            .is_processed_after(group, partition, *offset, event.id))
+        .then_some(Cause::HandlerFails),
         EventKind::Client(ClientEvent::Error { name, .. }) => {
             let received = case.last_receipt(&event.node);
             match &**name {

@@ -157,7 +157,7 @@ fn blocks(model: &Model<'_>, group: &str, since: EventId, event: &Event) -> bool
         },
         EventKind::Program(ProgramEvent::ProcessingFailed { partition, offset, .. }) => {
             !is_redelivery_overdue(model, group, event)
-                && !model.is_processed_after(partition, *offset, event.id)
+                && !model.is_processed_after(group, partition, *offset, event.id)
         }
         EventKind::Machine(MachineEvent::Stopped { .. }) => model.has_no_member(group),
         _ => false,

@@ -42,22 +42,27 @@ impl<'a> Model<'a> {
         })
     }
 
-    /// True if `max.poll.interval.ms` expired at this event of a member, unless that is the only expiry from `since` on
-    /// and the member has rejoined.
+    /// True if `max.poll.interval.ms` expired at this event of a member, unless that is the group's only expiry from
+    /// `since` on and the member has rejoined.
     pub fn keeps_timing_out(&self, group: &str, event: &Event, since: EventId) -> bool {
         let is_timeout = |event: &Event| withdrawal(event) == Some(&LeaveReason::PollTimeout);
         let mut joins = self.group(group).joins.iter().map(|join| join.event);
-        let all = self.group_logs.values().chain([&self.undeclared]).flat_map(|it| &it.withdrawals);
+        let all = self.group(group).withdrawals.iter();
         is_timeout(event)
             && (!joins.any(|join| join.node == event.node && join.id > event.id)
                 || all.filter(|it| it.id >= since && is_timeout(it)).count() > 1)
     }
 
-    /// True if any group processed the record at this offset after the event.
-    pub fn is_processed_after(&self, at: &TopicPartition, offset: Offset, event: EventId) -> bool {
-        let groups = self.history.setup.groups.keys();
-        let entries = groups.filter_map(|it| self.consumption.group(it)?.get(at)?.get(&offset));
-        entries.flatten().any(|entry| entry.processed.last() > Some(&event))
+    /// True if the group processed the record at this offset after the event.
+    pub fn is_processed_after(
+        &self,
+        group: &str,
+        at: &TopicPartition,
+        offset: Offset,
+        event: EventId,
+    ) -> bool {
+        let entries = self.consumption.group(group).and_then(|it| it.get(at)?.get(&offset));
+        entries.into_iter().flatten().any(|entry| entry.processed.last() > Some(&event))
     }
 
     /// Returns the first join and the number of joins of a process that has only kept rejoining since the group's last
