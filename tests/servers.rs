@@ -94,6 +94,7 @@ fn a_wrong_schema_or_query_is_a_set_up_error() {
     let rows = |query| with(&format!("groups.billing.effect={{ rows = '{query}', in = 'db' }}"));
     assert_ends(2, "column \"order\" does not exist", rows("select \"order\" from invoices"));
     assert_ends(2, "relation \"bills\" does not exist", rows("select order_id from bills"));
+    assert_ends(2, "division by zero", rows("select 1 / (order_id - 3) from invoices"));
     assert_ends(2, "read-only transaction", rows("delete from invoices returning order_id"));
     assert_ends(2, "missing.sql, cannot be read", with("servers.db.init='missing.sql'"));
     let directory = tempfile::tempdir().unwrap();

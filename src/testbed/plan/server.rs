@@ -10,8 +10,9 @@ use crate::named;
 /// The default of `user` and `database`.
 const APP: &str = "app";
 
-/// A real server on a machine of its own. Its name is its host name: postgresql://app@db/app. Clients start once its
-/// port accepts connections. It begins each trial with fresh files, keeps them over a restart, and is restarted after
+/// A real server on a machine of its own. Its name is its host name: postgresql://app@db/app. Servers start in the
+/// order of the file, each once the port of the one before accepts connections, and clients start last.
+/// It begins each trial with fresh files, keeps them over a restart, and is restarted after
 /// a second if it fails.
 #[derive(Clone, PartialEq, Default, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields, default)]

@@ -48,7 +48,8 @@ const INLINE: [(&str, &str, &str, &str); 14] = [
         ROWS,
         "A query whose result has one row for each time that a record was processed. Its columns must identify the \
          record. A row counts from its commit, and only if it still exists at the end. Rows from before the programs \
-         started are ignored. The rows of one transaction have no order.",
+         started are ignored. The rows of one transaction have no order. Beside other columns, a number in the column \
+         `id` is taken for a serial key and ignored, unless id = \"id\" says that it is the record's.",
     ),
     ("in", "effect", ROWS, "The PostgreSQL server that has the rows."),
     (

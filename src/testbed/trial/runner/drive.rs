@@ -23,7 +23,8 @@ use crate::cluster::{Machines, Placement, Status, add_brokers, bootstrap, conten
 use crate::programs::{Probes, ProgramObservers, Programs, TrialDirectories};
 use crate::servers::{Inspector, Launch, Servers, SetupError};
 use crate::workload::{
-    Actors, Auditor, FinalState, Progress, add_clients, audit_program, is_harmless,
+    Actors, Auditor, FinalState, IDLE_TIMEOUT_KEY, Progress, add_clients, audit_program,
+    is_harmless,
 };
 use crate::{
     nemesis::Nemesis,
@@ -235,11 +236,11 @@ impl Driver {
             self.machines.start(&node, None);
         }
         self.machines.start(&self.trial, None);
-        for name in self.plan.services.keys().chain(self.plan.servers.keys()) {
+        for name in self.plan.services.keys() {
             self.machines.start(&name.as_str().into(), None);
         }
         self.await_topics().await.map_err(|what| TrialEnd::NoProgress { what })?;
-        self.await_servers().await?;
+        self.start_servers().await?;
         self.start_actors();
         let loaded = self.load(self.world.now() + limit).await?;
         self.record_stall(&loaded);
@@ -249,9 +250,15 @@ impl Driver {
         self.heal();
         let heals_by = self.world.now() + CLUSTER_HEALS_WITHIN;
         let limit = self.world.now() + limit;
+        let mut statements_end_by = None;
         loop {
             self.record(TrialEvent::Phase { phase: Phase::Drain });
             let drained = self.drain(limit, heals_by).await?;
+            let deadline =
+                *statements_end_by.get_or_insert(self.world.now() + self.plan.idle_timeout());
+            if self.await_statements(deadline).await {
+                continue;
+            }
             self.record_stall(&drained);
             self.stop_waiting(&drained)?;
             self.record(TrialEvent::Phase { phase: Phase::Check });
@@ -289,24 +296,49 @@ impl Driver {
         Err(format!("Apache Kafka does not have the plan's topics{}", ended.unwrap_or_default()))
     }
 
-    /// Waits until all servers accept connections, unless a fault keeps one from it.
-    async fn await_servers(&self) -> Ended<()> {
-        let deadline = self.world.now() + SERVER_STARTS_WITHIN;
-        while self.servers.unready().is_some() && self.world.now() < deadline {
-            self.check_servers(false)?;
-            if self.progress.has_faults()
+    /// Starts each server once the one before it accepts connections, unless a fault keeps that one from it.
+    async fn start_servers(&self) -> Ended<()> {
+        let is_disturbed = || {
+            self.progress.has_faults()
                 && self.world.now() >= Instant::default() + CLUSTER_STARTS_WITHIN
-            {
-                break;
+        };
+        for name in self.plan.servers.keys() {
+            self.machines.start(&name.as_str().into(), None);
+            let deadline = self.world.now() + SERVER_STARTS_WITHIN;
+            while !self.servers.has_listened(name) && !is_disturbed() {
+                self.check_servers((self.world.now() >= deadline).then_some(name))?;
+                self.world.sleep(POLL_INTERVAL).await;
+            }
+        }
+        self.check_servers(None)
+    }
+
+    /// Ends the trial if a server is misconfigured. `due` names one that should have been ready by now.
+    fn check_servers(&self, due: Option<&str>) -> Ended<()> {
+        self.servers.setup_error(due).map_or(Ok(()), |error| Err(self.fail_setup(error)))
+    }
+
+    /// Waits until no server executes a statement, whose client may have given up on it. Returns true if one did so
+    /// for a while, since programs may react to its result. At the deadline it cuts that server off instead.
+    async fn await_statements(&self, deadline: Instant) -> bool {
+        let began = self.world.now();
+        while let Some((server, statement)) = self.servers.busy().await {
+            if self.world.now() >= deadline {
+                let what = format!("it is still executing `{statement}`");
+                let reason = format!(
+                    "the trial stopped waiting for {server}: {what}. Raise `{IDLE_TIMEOUT_KEY}`"
+                );
+                self.servers.report_uncertain(&server, &reason);
+                self.record(TrialEvent::CutOff {
+                    client: server,
+                    what: what.into(),
+                    key: IDLE_TIMEOUT_KEY.into(),
+                });
+                return false;
             }
             self.world.sleep(POLL_INTERVAL).await;
         }
-        self.check_servers(!self.progress.has_faults())
-    }
-
-    /// Ends the trial if a server is misconfigured. `is_final` is true once all should have been ready.
-    fn check_servers(&self, is_final: bool) -> Ended<()> {
-        self.servers.setup_error(is_final).map_or(Ok(()), |error| Err(self.fail_setup(error)))
+        self.world.now() >= began + POLL_INTERVAL
     }
 
     /// Observes the rows of servers for the last time, and returns the states that expectations are about.
@@ -387,7 +419,7 @@ impl Driver {
 
     /// Ends the trial if a real program is misconfigured. `is_final` is true once the trial has stopped waiting for it.
     fn check_setup(&self, is_final: bool) -> Ended<()> {
-        self.check_servers(false)?;
+        self.check_servers(None)?;
         let error = self.progress.setup_error(&self.machines, is_final);
         error.map_or(Ok(()), |error| Err(self.fail_setup(error)))
     }

@@ -16,6 +16,13 @@ const SNAPSHOT: &str = "select pg_current_snapshot()";
 const NO_TABLE: [&str; 2] = ["42P01", "3F000"];
 const NO_COLUMN: &str = "42703";
 
+/// The class of SQLSTATEs for data exceptions, such as a failed cast.
+const DATA_EXCEPTION: &str = "22";
+
+/// Returns a statement that is being executed. A session that waits for an advisory lock is usually a standby.
+const RUNNING: &str = "select left(query, 80) from pg_stat_activity where backend_type = 'client backend' \
+    and state = 'active' and application_name <> 'retrial' and wait_event is distinct from 'advisory' limit 1";
+
 /// One run of PostgreSQL, from its start until its machine stops.
 pub(super) struct Relay {
     server: Arc<Server>,
@@ -73,10 +80,10 @@ impl Relay {
                     return Ok(());
                 }
                 // A server that is shutting down ends each session with an error, and accepts no new one.
-                if buffer[0] == b'E' {
-                    let _ = self.try_observe(client_host).await;
-                } else {
-                    self.observe(client_host).await;
+                match buffer[0] {
+                    _ if self.server.queries.is_empty() => {}
+                    b'E' => drop(self.try_observe(client_host).await),
+                    _ => self.observe(client_host).await,
                 }
                 to_client.write_all(&buffer[..read]).await?;
             }
@@ -95,12 +102,14 @@ impl Relay {
         }
     }
 
+    /// Observes once more, on a new session if the old one has been closed meanwhile. Returns false if that fails.
+    pub async fn refresh(&self) -> bool {
+        self.try_observe("").await.is_ok() || self.try_observe("").await.is_ok()
+    }
+
     /// Like [`Self::observe`], but fails instead of waiting. `client_host` is the machine that is about to get a response.
-    pub async fn try_observe(&self, client_host: &str) -> io::Result<()> {
+    async fn try_observe(&self, client_host: &str) -> io::Result<()> {
         let mut slot = self.monitor.lock().await;
-        if self.server.queries.is_empty() && slot.is_some() {
-            return Ok(());
-        }
         // If this future fails or is dropped, so is the session, in which a response may be pending.
         let mut monitor = match slot.take() {
             Some(monitor) => monitor,
@@ -116,6 +125,15 @@ impl Relay {
         monitor.snapshot = snapshot;
         *slot = Some(monitor);
         Ok(())
+    }
+
+    /// Returns a statement that PostgreSQL is executing for a client, which may have given up on it.
+    pub async fn running_statement(&self) -> Option<String> {
+        let mut slot = self.monitor.lock().await;
+        let mut monitor = slot.take()?;
+        let result = monitor.session.query(RUNNING).await.ok()?;
+        *slot = Some(monitor);
+        result.ok()?.rows.pop()?.pop()?
     }
 
     /// Opens a session of its own.
@@ -136,18 +154,20 @@ impl Relay {
         let is_first = !self.server.has_listened();
         let has_succeeded = query.outcome.lock().has_succeeded;
         let rows = match &result {
-            Ok(table) => Some(table.to_json()),
+            Ok(table) => Some(table.to_json(query.has_named_id)),
             // A program may create its tables itself.
             Err(error) if NO_TABLE.contains(&&*error.code) => Some(Vec::new()),
             Err(error) if error.code == NO_COLUMN && !is_first => Some(Vec::new()),
             Err(_) => None,
         };
+        let is_wrong =
+            is_first || result.as_ref().is_err_and(|it| it.code.starts_with(DATA_EXCEPTION));
         let problem = result.err().map(|error| {
             format!("the query `{}` of {} failed: {}", query.text, query.of, error.message)
         });
         match (rows, &problem) {
             (Some(rows), _) => query.effect.on_rows(rows, name, client_host, has_restarted),
-            (None, Some(problem)) if is_first => {
+            (None, Some(problem)) if is_wrong => {
                 self.server.fail(format!("{problem}. Correct `rows`"))
             }
             (None, Some(problem)) if has_succeeded => {

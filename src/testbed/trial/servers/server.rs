@@ -35,6 +35,8 @@ pub(super) struct Query {
     /// The group or caller whose effect it is.
     pub of: String,
     pub effect: RowsEffect,
+    /// True if the scenario names the column with the id.
+    pub has_named_id: bool,
     pub outcome: Lock<Outcome>,
 }
 
@@ -100,6 +102,7 @@ fn queries(name: &str, plan: &Plan, programs: &Programs) -> Vec<Query> {
                     text: query.clone(),
                     of: of.clone(),
                     effect: programs.rows_effect(of, index),
+                    has_named_id: effect.id.is_some(),
                     outcome: Lock::default(),
                 });
             }

@@ -143,11 +143,17 @@ fn row(mut body: Bytes) -> io::Result<Vec<Option<String>>> {
 
 impl Table {
     /// Returns each row as a JSON object, without its nulls. A value that is a JSON object or array is not quoted.
-    pub fn to_json(&self) -> Vec<String> {
+    ///
+    /// Beside other columns, a number in the column `id` is probably a serial key, which equals a record's id only by
+    /// chance. It is left out, unless `keeps_id`.
+    pub fn to_json(&self, keeps_id: bool) -> Vec<String> {
+        let is_serial = |name: &str, value: &str| {
+            !keeps_id && self.columns.len() > 1 && name == "id" && value.parse::<i64>().is_ok()
+        };
         let quoted = |text: &str| serde_json::Value::from(text).to_string();
         let objects = self.rows.iter().map(|row| {
             let fields = self.columns.iter().zip(row).filter_map(|(name, value)| {
-                let value = value.as_deref()?;
+                let value = value.as_deref().filter(|value| !is_serial(name, value))?;
                 let is_json = value.starts_with(['{', '['])
                     && serde_json::from_str::<serde_json::Value>(value).is_ok();
                 let value = if is_json { value.to_owned() } else { quoted(value) };

@@ -78,7 +78,12 @@ impl Servers {
         servers.collect::<Result<_, _>>().map(Servers)
     }
 
-    /// Returns a server that does not accept connections.
+    /// True if the server has ever accepted connections.
+    pub fn has_listened(&self, name: &str) -> bool {
+        self.0.iter().any(|it| *it.server.name == *name && it.server.has_listened())
+    }
+
+    /// Returns the first server that does not accept connections.
     pub fn unready(&self) -> Option<&NodeName> {
         self.0
             .iter()
@@ -87,15 +92,35 @@ impl Servers {
             .map(|server| &server.name)
     }
 
-    /// Returns a server that is certainly misconfigured. `is_final` is true if all should have been ready by now, and
-    /// no fault has been injected.
-    pub fn setup_error(&self, is_final: bool) -> Option<SetupError> {
+    /// Returns a server that is certainly misconfigured. `due` names one that should have been ready by now.
+    pub fn setup_error(&self, due: Option<&str>) -> Option<SetupError> {
         self.0.iter().map(|it| &it.server).find_map(|server| {
-            let late = (is_final && !server.has_listened()).then(|| {
+            let late = (due == Some(&server.name) && !server.has_listened()).then(|| {
                 format!("it does not accept connections on port {}. Check `port`, and that it listens on all addresses", server.plan.port())
             });
             Some((server.name.clone(), server.setup_error().or(late)?))
         })
+    }
+
+    /// Returns a server that is still executing a statement, and that statement.
+    pub async fn busy(&self) -> Option<(NodeName, String)> {
+        for runner in &self.0 {
+            if let Some(relay) = runner.relay()
+                && relay.refresh().await
+                && let Some(statement) = relay.running_statement().await
+            {
+                return Some((runner.server.name.clone(), statement));
+            }
+        }
+        None
+    }
+
+    /// Records that the rows of a server cannot be known.
+    pub fn report_uncertain(&self, server: &str, reason: &str) {
+        let runners = self.0.iter().filter(|it| *it.server.name == *server);
+        runners
+            .flat_map(|it| &it.server.queries)
+            .for_each(|it| it.effect.report_uncertain(reason.into()));
     }
 
     /// Observes all rows for the last time. Returns a server whose query has never succeeded.
@@ -103,7 +128,7 @@ impl Servers {
         for runner in self.0.iter().filter(|it| !it.server.queries.is_empty()) {
             let server = &runner.server;
             let is_read = match runner.relay() {
-                Some(relay) => relay.try_observe("").await.is_ok(),
+                Some(relay) => relay.refresh().await,
                 None => false,
             };
             for query in &server.queries {

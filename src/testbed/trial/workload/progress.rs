@@ -16,6 +16,7 @@ use retrial_types::{SortedMap, SortedSet, TopicPartition};
 use retrial_wire::Written;
 
 use self::account::{Account, Log};
+pub(crate) use self::programs::IDLE_TIMEOUT_KEY;
 use self::work::Work;
 use super::advance::StallTimeout;
 use super::remainder::transaction_wait;

@@ -17,7 +17,7 @@ use super::{Account, Progress};
 use crate::cluster::Machines;
 use crate::programs::TimedWait;
 
-const IDLE_TIMEOUT_KEY: &str = "run.idle-timeout";
+pub(crate) const IDLE_TIMEOUT_KEY: &str = "run.idle-timeout";
 
 /// How long a member that has done everything is still watched for duplicates.
 const LINGER: Duration = Duration::from_secs(5);
