@@ -2,7 +2,7 @@
 
 use anyhow::Context;
 use retrial_checker::Trial;
-use retrial_report::{BASE, closing, logs, moment, read_trace, trial_page};
+use retrial_report::{BASE, Notices, closing, logs, moment, read_trace, trial_page};
 use retrial_viewer::{Page, PageRun};
 
 use super::page::{RecordedRun, run_traced};
@@ -54,7 +54,13 @@ pub(super) fn replay(args: &Replay, streams: &mut Streams) -> anyhow::Result<Exi
         runs.push((report, sent));
     }
     let shown: Vec<&Trial> = runs.iter().map(|(report, _)| &report.trial).collect();
-    streams.print(&closing(&shown, &recordings[0].origin, began.elapsed(), &layout))?;
+    streams.print(&closing(
+        &shown,
+        Notices::default(),
+        &recordings[0].origin,
+        began.elapsed(),
+        &layout,
+    ))?;
     streams.print(&layout.finish(comparison))?;
     if let Some(file) = &args.html {
         let title = recordings[0].plan.title.as_str();

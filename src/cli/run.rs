@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, bail};
 use retrial_checker::Trial;
 use retrial_report::{
-    BASE, REAL_TIME, RELEASE, Tally, closing, difference, logs, trial_page, variant_line,
+    BASE, Notices, REAL_TIME, RELEASE, Tally, closing, difference, logs, trial_page, variant_line,
     write_trace,
 };
 use retrial_scenario::Problems;
@@ -168,6 +168,7 @@ fn report_in_full(
     let mut exit = Exit::AsExpected;
     let mut ran: Vec<RecordedRun> = Vec::new();
     let mut junit = Junit::new(layout);
+    let mut notices = Notices::default();
     for case in cases {
         let seed = *case.seeds.start();
         let variant = case.variant.as_deref();
@@ -194,6 +195,7 @@ fn report_in_full(
         let mut own_exit = Exit::of_trial(&report.trial);
         if args.twice {
             own_exit = own_exit.worst(repeat(case, &report.trial, &mut tally, streams)?);
+            notices.merge(tally.notices.clone());
         }
         exit = exit.worst(own_exit);
         if args.junit.is_some() {
@@ -214,7 +216,7 @@ fn report_in_full(
         streams.print(&retrial_report::takeaway(takeaway, &layout))?;
     }
     let shown: Vec<&Trial> = ran.iter().map(|(report, _)| &report.trial).collect();
-    streams.print(&closing(&shown, &loaded.origin, began.elapsed(), &layout))?;
+    streams.print(&closing(&shown, notices, &loaded.origin, began.elapsed(), &layout))?;
     write_files(args, loaded, &ran)?;
     if let Some(file) = &args.junit {
         junit.write(file, began.elapsed())?;

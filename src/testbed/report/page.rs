@@ -77,7 +77,14 @@ pub fn takeaway(text: &str, layout: &Layout) -> String {
 }
 
 /// Returns `7 of 7 expectations met, 3 trials, 27.4 s of virtual time in 31 ms`, and the command that reproduces the run.
-pub fn closing(trials: &[&Trial], origin: &Origin, wall: Duration, layout: &Layout) -> String {
+/// `notices` are those that the trials themselves do not show.
+pub fn closing(
+    trials: &[&Trial],
+    mut notices: Notices,
+    origin: &Origin,
+    wall: Duration,
+    layout: &Layout,
+) -> String {
     let mut met = 0;
     let mut all = 0;
     let mut optional = 0;
@@ -117,7 +124,6 @@ pub fn closing(trials: &[&Trial], origin: &Origin, wall: Duration, layout: &Layo
         } else {
             origin.reproduce(trial.variant.as_deref(), trial.seed)
         };
-        let mut notices = Notices::default();
         trials.iter().for_each(|trial| notices.merge(Notices::of(trial)));
         out.push_str(&format!("{}  {line}\n", notices.label()));
         if notices.escapes.is_empty() {

@@ -150,6 +150,7 @@ impl Tally {
 
     /// Records that the same seed gave two digests. The smallest such seed is kept.
     pub fn record_difference(&mut self, seed: u64, first: &str, second: &str) {
+        self.notices.escapes.insert("two runs of one seed differed".to_owned());
         if self.difference.as_ref().is_none_or(|kept| seed < kept.seed) {
             let digests = (first.to_owned(), second.to_owned());
             self.difference = Some(Difference { seed, digests });

@@ -28,7 +28,13 @@ fn origin() -> Origin {
 fn a_lesson_reads_as_timeline_log_table_and_verdicts() {
     let trial = sample::lesson();
     let mut page = trial_page(&report(&trial), 2, Some(ABOUT), &layout());
-    page.push_str(&closing(&[&trial], &origin(), Duration::from_millis(31), &layout()));
+    page.push_str(&closing(
+        &[&trial],
+        crate::Notices::default(),
+        &origin(),
+        Duration::from_millis(31),
+        &layout(),
+    ));
     assert_snapshot!(plain(&page));
 }
 
@@ -36,7 +42,13 @@ fn a_lesson_reads_as_timeline_log_table_and_verdicts() {
 fn a_failing_trial_says_everything_that_went_wrong() {
     let trial = sample::failing_trial();
     let mut page = trial_page(&report(&trial), 0, None, &layout());
-    page.push_str(&closing(&[&trial], &origin(), Duration::from_millis(1500), &layout()));
+    page.push_str(&closing(
+        &[&trial],
+        crate::Notices::default(),
+        &origin(),
+        Duration::from_millis(1500),
+        &layout(),
+    ));
     assert_snapshot!(plain(&page));
 }
 
