@@ -94,10 +94,9 @@ extern "C" fn on_fault(signal: c_int, info: *mut libc::siginfo_t, context: *mut 
 }
 
 #[cfg(test)]
+#[cfg(target_arch = "x86_64")]
+#[allow(clippy::disallowed_methods, reason = "the trap is a property of real threads")]
 mod tests {
-    #![cfg(target_arch = "x86_64")]
-    #![allow(clippy::disallowed_methods, reason = "the trap is a property of real threads")]
-
     use std::{arch::x86_64::_rdtsc, process::Command, thread};
 
     use super::*;

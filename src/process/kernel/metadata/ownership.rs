@@ -2,8 +2,9 @@
 //!
 //! An overlay cannot copy up what its user namespace has no ids for. So such directories are covered by copies in a
 //! layer of their own (see `sandbox`), and such a file is replaced by a copy when the program is about to change it.
+#![allow(clippy::disallowed_methods, reason = "these are the host's files")]
 
-use std::{fs, os::unix::fs::symlink, path::Path};
+use std::{fs, io, os::unix::fs::symlink, path::Path};
 
 use rustix::fs::AtFlags;
 
@@ -14,7 +15,7 @@ use crate::{
     sandbox::is_foreign,
 };
 
-/// The name of a copy until it is complete.
+/// The start of the name of a copy until it is complete.
 const INCOMPLETE: &str = ".retrial-copy";
 
 impl Kernel {
@@ -29,11 +30,17 @@ impl Kernel {
             let source = sandbox.source_path(path).ok_or(Errno(libc::ENOENT))?;
             let directory = sandbox.open(path.parent().unwrap_or(path))?;
             let (before, link) = (real_mtime(&directory.metadata()?), link_to(&directory));
-            let copy = link.join(INCOMPLETE);
+            // The program may have put anything at that name, such as a link to a file of the host.
+            let mut names = (0_u64..).map(|number| link.join(format!("{INCOMPLETE}-{number}")));
+            let copy = names
+                .find(|it| it.symlink_metadata().is_err())
+                .expect("the numbers do not run out");
             if real.is_symlink() {
                 symlink(fs::read_link(source)?, &copy)?;
             } else if real.is_file() && real.len() <= MAX_FILE_BYTES {
-                fs::copy(source, &copy)?;
+                let mut created = fs::File::create_new(&copy)?;
+                io::copy(&mut fs::File::open(source)?, &mut created)?;
+                created.set_permissions(real.permissions())?;
             } else {
                 return Err(Errno(libc::EPERM));
             }

@@ -149,10 +149,12 @@ fn modes_depend_on_the_program_but_not_on_the_umask_of_the_checkout() {
 
 #[test]
 fn a_machine_looks_the_same_whoever_owns_its_source() {
-    // Root owns it, and root itself gives a copy away.
+    // Root owns it, and root itself gives a copy away. The link is where a file would first be copied, outside of
+    // the sandbox.
     let installed = Path::new("/usr/include/linux/netfilter");
     let succeeds = |command: &mut Command| assert!(command.status().unwrap().success());
     let script = "show() { ls -lRi --full-time .; }; show
+        ln -s /nonexistent/victim ipset/.retrial-copy-0
         cd ipset; test -w . -a -w ip_set.h; echo more >> ip_set.h; tail -n 2 ip_set.h; cd ..; show
         cd ipset; mv ip_set_hash.h moved; chmod 600 ip_set_list.h; mkdir new; echo > new/file; cd ..; show
         ln x_tables.h link; ln ipset/ip_set.h other; test link -ef x_tables.h -a other -ef ipset/ip_set.h
