@@ -2,7 +2,7 @@
 
 use std::{env, fs, path::Path, process::Command};
 
-use crate::clients::environment::python;
+use crate::clients::environment::{self, python};
 
 /// Runs a scenario of `fixtures/servers` with more arguments, and returns the exit code and the output on one line.
 fn run(scenario: &str, arguments: &[&str], path: &str) -> (i32, String) {
@@ -51,6 +51,12 @@ fn any_program_can_be_a_server() {
 #[ignore = "needs Python"]
 fn an_accepted_request_is_owed() {
     assert_ends(0, "expectations met", run("requests", &[], &with_python()));
+    let directory = tempfile::tempdir().unwrap();
+    let trace = directory.path().join("trace");
+    let traced = ["--variant", "base", "--trace", trace.to_str().unwrap()];
+    assert_ends(0, "expectations met", run("requests", &traced, &with_python()));
+    let mut replay = Command::new(env!("CARGO_BIN_EXE_retrial"));
+    environment::run(replay.arg("replay").arg(trace).env("PATH", with_python())).unwrap();
     let sleeps = ["--variant", "base", "--set", "servers.shop.env.DELAY='600'"];
     assert_ends(
         1,

@@ -230,7 +230,8 @@ impl<'a> Model<'a> {
                 self.last_stable.insert(partition, (event.id, *last_stable));
             }
             FinalEvent::State { expectation, is_reference, result } => {
-                self.inspected.insert((*expectation, *is_reference), result);
+                self.inspected
+                    .insert((*expectation, *is_reference), result.as_deref().map_err(|why| &**why));
             }
             FinalEvent::Leaderless { partition } => self.leaderless.push(partition),
             FinalEvent::Committed { group, partition, offset } => {

@@ -116,7 +116,7 @@ pub struct Model<'a> {
     /// The final state of each group, by Kafka's name for it.
     pub final_states: SortedMap<&'a str, (EventId, &'a str)>,
     /// The states that expectations are about, by the expectation's index and whether it is the state without faults.
-    pub(crate) inspected: SortedMap<(usize, bool), &'a Result<Arc<str>, Arc<str>>>,
+    pub(crate) inspected: SortedMap<(usize, bool), Result<&'a str, &'a str>>,
     /// Partitions without a leader at the end, whose logs could not be read.
     pub(crate) leaderless: Vec<&'a TopicPartition>,
     /// The event at which reading back the logs began. In a stalled trial, programs are still active at that point.

@@ -30,7 +30,7 @@ pub fn try_to_toml(plan: &Plan) -> Result<String, String> {
                     if key == "groups" {
                         shorten(&name, &mut table);
                     }
-                    if table.contains_key("program") {
+                    if key != "servers" && table.contains_key("program") {
                         keep_what_programs_have(&key, &mut table);
                     }
                     if table.contains_key("replicas") {

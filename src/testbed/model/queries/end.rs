@@ -85,7 +85,7 @@ impl<'a> Model<'a> {
             .inspected
             .get(&(expectation, is_reference))
             .ok_or("the trial did not reach its end")?;
-        result.as_deref().map_err(ToString::to_string)
+        result.map_err(str::to_owned)
     }
 
     /// Returns why the history lacks the final logs and offsets; `None` if it has them.

@@ -15,7 +15,9 @@ use crate::cluster::Machines;
 /// The trackers of one caller.
 pub struct Follower {
     caller: Process,
-    /// The last word of the path, such as `orders`. Like the name of a topic, it suggests the name of the id.
+    /// The position of the caller in the plan, which serves as the partition of its requests.
+    index: i32,
+    /// The last segment of the path before any id, such as `orders`. Like the name of a topic, it suggests the name of the id.
     collection: String,
     /// The last is the caller's effect.
     hops: Vec<(Observable, Lock<Tracker>)>,
@@ -27,9 +29,15 @@ pub struct Follower {
 impl Follower {
     /// # Errors
     /// Returns a message if a pattern is invalid.
-    pub(super) fn new(name: &str, plan: &CallerPlan, machines: &Machines) -> Result<Self, String> {
+    pub(super) fn new(
+        name: &str,
+        index: i32,
+        plan: &CallerPlan,
+        machines: &Machines,
+    ) -> Result<Self, String> {
         let path = plan.call.0.split('?').next().unwrap_or_default();
-        let collection = path.rsplit('/').find(|it| !it.is_empty() && !it.contains('{'));
+        let segments = path.split('/').skip(3).take_while(|it| !it.contains('{'));
+        let collection = segments.filter(|it| !it.is_empty()).last();
         let collection = collection.unwrap_or(name).to_owned();
         let hops = plan.hops().map(|hop| {
             let tracker = Tracker::new(std::slice::from_ref(hop), vec![collection.clone()])?;
@@ -38,27 +46,26 @@ impl Follower {
         Ok(Follower {
             caller: Process { machine: name.into(), start: 1 },
             hops: hops.collect::<Result<_, String>>()?,
+            index,
             collection,
             seen: Lock::default(),
             machines: machines.clone(),
         })
     }
 
-    /// Handles an attempt, before it is sent.
-    pub fn on_request(&self, number: u64, path: &str, body: &str) {
+    /// Handles an attempt of any caller before it is sent. A hop that two callers share has the effects of both.
+    pub fn on_request(&self, of: &Follower, number: u64, path: &str, body: &str) {
         let delivery = Delivery {
-            partition: TopicPartition::new(self.collection.as_str(), 0),
+            partition: TopicPartition::new(self.collection.as_str(), of.index),
             offset: Offset(number as i64),
-            record: Some(RecordId {
-                producer: Arc::clone(&self.caller.machine),
-                number,
-                attempt: 1,
-            }),
+            record: Some(RecordId { producer: Arc::clone(&of.caller.machine), number, attempt: 1 }),
         };
         // An id in the path is named after the segment before it: orders/7.
         let key = path.replace(['/', '?', '&'], " ");
-        for (_, tracker) in &self.hops {
-            tracker.lock().on_receive(&self.caller, &delivery, key.as_bytes(), body.as_bytes());
+        for (observable, tracker) in &self.hops {
+            if of.hops.iter().any(|(other, _)| other == observable) {
+                tracker.lock().on_receive(&self.caller, &delivery, key.as_bytes(), body.as_bytes());
+            }
         }
     }
 
@@ -109,6 +116,7 @@ impl Follower {
         let is_effect = hop + 1 == self.hops.len();
         for event in events {
             let event = match event {
+                _ if event.partition().is_some_and(|it| it.partition != self.index) => continue,
                 ProgramEvent::Observed { of, output, .. } => {
                     self.seen.lock().1 |= is_effect;
                     ProgramEvent::Reached {

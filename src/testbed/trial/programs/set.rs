@@ -42,8 +42,8 @@ impl Programs {
         probes: &Probes,
         bootstrap: &[Address],
     ) -> Result<Self, String> {
-        let followers = plan.callers.iter().map(|(name, caller)| {
-            Ok((name.clone(), Arc::new(Follower::new(name, caller, machines)?)))
+        let followers = plan.callers.iter().zip(0..).map(|((name, caller), index)| {
+            Ok((name.clone(), Arc::new(Follower::new(name, index, caller, machines)?)))
         });
         let context = Arc::new(Context {
             followers: followers.collect::<Result<_, String>>()?,

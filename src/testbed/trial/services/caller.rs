@@ -20,6 +20,8 @@ struct Caller {
     name: NodeName,
     plan: CallerPlan,
     follower: Arc<Follower>,
+    /// Those of all callers, including its own.
+    followers: Vec<Arc<Follower>>,
     machines: Machines,
     /// The number of the next request. A restart continues with it.
     next: Lock<u64>,
@@ -27,11 +29,13 @@ struct Caller {
 
 /// Installs every caller of the plan on its machine, without starting it.
 pub(crate) fn add_callers(plan: &Plan, programs: &Programs, machines: &Machines) {
+    let followers: Vec<_> = plan.callers.keys().map(|name| programs.follower(name)).collect();
     for (name, plan) in &plan.callers {
         let caller = Arc::new(Caller {
             name: name.as_str().into(),
             plan: plan.clone(),
             follower: programs.follower(name),
+            followers: followers.clone(),
             machines: machines.clone(),
             next: Lock::default(),
         });
@@ -81,7 +85,9 @@ impl Caller {
         let message = format!("{method} {path} HTTP/1.1\r\n{head}\r\n{body}");
         let address = Address::new(service, port);
         for attempt in 1..=retries + 1 {
-            self.follower.on_request(number, &path, &body);
+            self.followers
+                .iter()
+                .for_each(|it| it.on_request(&self.follower, number, &path, &body));
             let line = format!("{method} {path}").into();
             self.record(ProgramEvent::Requested { request: number, attempt, line });
             let deadline = env.clock.now() + timeout.0;

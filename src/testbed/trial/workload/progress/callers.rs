@@ -17,6 +17,7 @@ pub(super) struct Requests {
     reached: BTreeSet<(u64, usize)>,
     /// When a request last got a response, or reached a hop for the first time.
     pub last_progress: Instant,
+    pub first_sent: Option<Instant>,
 }
 
 impl Callers {
@@ -37,6 +38,10 @@ impl Callers {
             }
             Some(ProgramEvent::Reached { request, hop, .. }) => {
                 requests.reached.insert((*request, *hop))
+            }
+            Some(ProgramEvent::Requested { .. }) => {
+                requests.first_sent.get_or_insert(Instant::from_nanos(event.at));
+                false
             }
             _ => false,
         };

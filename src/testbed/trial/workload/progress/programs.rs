@@ -102,7 +102,8 @@ impl Progress {
         }
         let members = account.work.programs.iter().filter(|(node, _)| machines.is_up(node));
         let ends = members.filter_map(|(node, it)| self.lingers_until(&account, node, it, now));
-        let callers = account.work.callers.iter().map(|(_, it)| it.last_progress + LINGER);
+        // Nothing shows whether a program has finished with a request.
+        let callers = account.work.callers.iter().map(|(_, it)| it.last_progress + LINGER_IN_DOUBT);
         let ends = ends.chain(callers);
         // A timer disappears when it fires, before its thread has acted.
         account.lingers_until = ends.fold(account.lingers_until, Instant::max);
@@ -208,22 +209,26 @@ impl Progress {
                 events.push(TrialEvent::CutOff { client, what: what.into(), key });
             }
         }
-        if account.work.callers.iter().any(|(_, requests)| requests.owed().is_some()) {
-            events.extend(self.sleeping_server(machines));
-        }
+        let owing = account.work.callers.iter().filter(|(_, requests)| requests.owed().is_some());
+        let since = owing.filter_map(|(_, requests)| requests.first_sent).min();
+        events.extend(since.and_then(|since| self.sleeping_server(machines, since)));
         let timeout = Span(self.plan.idle_timeout());
         let idle = first.map(|what| format!("no progress for {timeout}: {what}").into());
         idle.map(|what| TrialEvent::IdleTimeout { what }).into_iter().chain(events).collect()
     }
 
-    /// Cuts off a server that sleeps for longer than the idle timeout, and may pass a request on afterwards.
-    fn sleeping_server(&self, machines: &Machines) -> Option<TrialEvent> {
+    /// Cuts off a server that waits for longer than the idle timeout, and may pass a request on afterwards. A timed wait
+    /// that began before `since`, the first request, is housekeeping.
+    fn sleeping_server(&self, machines: &Machines, since: Instant) -> Option<TrialEvent> {
         let now = machines.world.now();
         let mut programs = self.plan.servers.iter().filter(|(_, server)| server.kind.is_none());
         programs.find_map(|(name, _)| {
             let client: NodeName = name.as_str().into();
             let due = self.probes.with(&client, |probe| {
-                let sleeps = probe.timers.iter().filter(|it| it.is_sleep && it.due > now);
+                let sleeps = probe
+                    .timers
+                    .iter()
+                    .filter(|it| (it.is_sleep || it.began >= since) && it.due > now);
                 sleeps
                     .filter(|it| it.due - it.began >= self.plan.idle_timeout())
                     .map(|it| it.due)
