@@ -127,6 +127,9 @@ pub enum ProgramEvent {
     Reached { request: u64, hop: usize, by: NodeName, output: Option<RecordId> },
     /// The latest such effect no longer exists. Its cause is a `RowRemoved`, with the same `is_lost`.
     Withdrawn { request: u64, hop: usize, is_lost: bool },
+    /// The record that the program is about to send was encoded with a schema. `content` is the beginning of its value as
+    /// JSON, after its key if that has a schema.
+    Serialised { record: RecordId, content: Arc<str> },
 }
 
 impl ProgramEvent {

@@ -7,7 +7,8 @@ use std::time::Duration;
 use retrial_checker::Trial;
 use retrial_history::TrialEvent;
 use retrial_plan::{
-    Action, ConfigMap, Controllers, End, NetworkPlan, Plan, Span, Step, Target, Trigger,
+    Action, ConfigMap, Controllers, End, NetworkPlan, Plan, ProducerPlan, Span, Step, Target,
+    Trigger,
 };
 use retrial_trial::occurrences;
 
@@ -100,9 +101,11 @@ fn fewer_actors(trial: &Trial) -> Vec<Plan> {
     let plan = &*trial.plan;
     let actors = plan.groups.keys().chain(plan.readers.keys()).chain(plan.producers.keys());
     let mut plans = Vec::new();
-    for name in
-        actors.chain(plan.services.keys()).chain(plan.servers.keys()).chain(plan.callers.keys())
-    {
+    // Without the registry, producers would write their values in another format.
+    let registry = plan.schema_registry().map(|(name, _)| name);
+    let has_schema = plan.producers.values().any(ProducerPlan::has_schema);
+    let services = plan.services.keys().filter(|name| !has_schema || Some(*name) != registry);
+    for name in actors.chain(services).chain(plan.servers.keys()).chain(plan.callers.keys()) {
         plans.push(changed(plan, |plan| {
             plan.groups.shift_remove(name);
             plan.readers.shift_remove(name);

@@ -1,31 +1,34 @@
 //! Turns the text of a key or a value into its bytes.
 
-use base64::{Engine as _, prelude::BASE64_STANDARD};
-use retrial_plan::Format;
+use std::sync::Arc;
 
-/// A [`Format`] that is ready for use.
+use base64::{Engine as _, prelude::BASE64_STANDARD};
+
+use crate::schema::Schema;
+
+/// A [`Format`](retrial_plan::Format) that is ready for use.
 pub(crate) enum Encoder {
     Text,
     Hex,
     Base64,
     Int,
     Long,
+    Schema {
+        /// The bytes before each value.
+        header: Vec<u8>,
+        schema: Arc<Schema>,
+        /// The position of a Protobuf message.
+        message: Vec<usize>,
+    },
 }
 
 impl Encoder {
-    pub fn new(format: &Format) -> Self {
-        match format {
-            Format::Text => Encoder::Text,
-            Format::Hex => Encoder::Hex,
-            Format::Base64 => Encoder::Base64,
-            Format::Int => Encoder::Int,
-            Format::Long => Encoder::Long,
-        }
-    }
-
     pub fn encode(&self, text: String) -> Result<Vec<u8>, String> {
         let (bytes, expected) = match self {
             Encoder::Text => return Ok(text.into_bytes()),
+            Encoder::Schema { header, schema, message } => {
+                return Ok([&header[..], &schema.encode(message, &text)?].concat());
+            }
             Encoder::Hex => (from_hex(&text), "pairs of hexadecimal digits"),
             Encoder::Base64 => (BASE64_STANDARD.decode(text.trim()).ok(), "Base64 with padding"),
             Encoder::Int => {

@@ -3,10 +3,11 @@
 use std::fmt;
 
 use jiff::Timestamp;
-use retrial_plan::{ProducerPlan, TextTemplate};
+use retrial_plan::{Format, ProducerPlan, TextTemplate};
 
 use crate::encoder::Encoder;
 use crate::placeholder::{Placeholder, Values};
+use crate::schemas::{Part, Schemas};
 
 /// The time at which records are made for validation: 2026-01-01, when simulated worlds begin.
 const VALIDATION_TIME: i64 = 1_767_225_600_000;
@@ -63,11 +64,15 @@ pub struct Generator {
 }
 
 impl Generator {
-    /// Creates the generator of the producer with this name.
+    /// Creates the generator of the producer with this name, and registers its schemas.
     ///
     /// # Errors
-    /// Fails if a template has an unknown placeholder.
-    pub fn new(producer: &str, plan: &ProducerPlan) -> Result<Self, Invalid> {
+    /// Fails if a template has an unknown placeholder, or a schema is invalid.
+    pub fn new(
+        producer: &str,
+        plan: &ProducerPlan,
+        schemas: &mut Schemas,
+    ) -> Result<Self, Invalid> {
         let templates = [
             ("key", plan.key.as_ref()),
             ("value", Some(&plan.value)),
@@ -81,8 +86,18 @@ impl Generator {
                 return Err(Invalid { help: Some(PLACEHOLDERS), ..Invalid::new(key, message) });
             }
         }
-        let key = Encoder::new(&plan.key_format);
-        let value = Encoder::new(&plan.value_format);
+        let mut encoder = |key, part, format: &Format| match format {
+            Format::Text => Ok(Encoder::Text),
+            Format::Hex => Ok(Encoder::Hex),
+            Format::Base64 => Ok(Encoder::Base64),
+            Format::Int => Ok(Encoder::Int),
+            Format::Long => Ok(Encoder::Long),
+            Format::Schema(schema) => {
+                schemas.encoder(&plan.topic, part, schema).map_err(|why| Invalid::new(key, why))
+            }
+        };
+        let key = encoder("key-format", Part::Key, &plan.key_format)?;
+        let value = encoder("value-format", Part::Value, &plan.value_format)?;
         Ok(Generator {
             producer: producer.to_owned(),
             records: plan.records,

@@ -7,6 +7,8 @@ use retrial_plan::{Span, TextTemplate};
 use serde_json::Value;
 use xxhash_rust::xxh3::xxh3_128_with_seed;
 
+use crate::schema::parse_value;
+
 #[derive(Clone, Copy)]
 pub(crate) enum Placeholder<'t> {
     /// `{uuid}`
@@ -91,7 +93,7 @@ impl<'r> Values<'r> {
             Placeholder::Sample => Ok(sample()?.to_owned()),
             Placeholder::Field(path) => {
                 let sample = sample()?;
-                let json = self.sample_as_json.get_or_init(|| parse_json(sample)).as_ref()?;
+                let json = self.sample_as_json.get_or_init(|| parse_value(sample)).as_ref()?;
                 match json.pointer(&format!("/{}", path.replace('.', "/"))) {
                     Some(Value::String(text)) => Ok(text.clone()),
                     Some(other) => Ok(other.to_string()),
@@ -115,13 +117,4 @@ pub fn render(sender: &str, number: u64, now: i64, template: &TextTemplate) -> S
     Values::new(sender, number, now, None)
         .render(template)
         .unwrap_or_else(|_| template.render(number))
-}
-
-/// Parses the text of one record.
-pub(crate) fn parse_json(text: &str) -> Result<Value, String> {
-    serde_json::from_str(text).map_err(|error| {
-        // The line within the text would be mistaken for that of the sample file.
-        let why = error.to_string().replace(" at line 1 column ", " at column ");
-        format!("`{}` is not JSON: {why}", crate::shortened(text))
-    })
 }

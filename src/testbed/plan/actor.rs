@@ -120,6 +120,11 @@ pub struct ProducerPlan {
     /// How the text of `value` becomes bytes. "text", the default, sends it as UTF-8. With "hex" and "base64" it spells
     /// out the bytes. With "int" and "long" it is a number, which is sent as by Kafka's IntegerSerializer and
     /// LongSerializer.
+    ///
+    /// With the file of a schema, the text is JSON, and is sent as Avro ("order.avsc"), as Protobuf ("order.proto"), or
+    /// as it is after a check against a JSON Schema ("order.json"). { schema = "shop.proto", message = "Order" } selects a
+    /// message other than the first. If the scenario has a Schema Registry, the schema is registered there as TOPIC-value
+    /// before the trial, and each value begins with its id, as with Confluent's serializers.
     #[serde(default, skip_serializing_if = "is_default")]
     pub value_format: Format,
     /// The headers of each record. Their values have the same placeholders as `key`. A last header, `retrial`, is always
@@ -155,6 +160,11 @@ pub struct ProducerPlan {
 impl ProducerPlan {
     /// The name of the header in which a simulated producer sends a record's id.
     pub const ID_HEADER: &'static str = "retrial";
+
+    /// True if its keys or values are encoded with a schema.
+    pub fn has_schema(&self) -> bool {
+        [&self.key_format, &self.value_format].iter().any(|it| matches!(it, Format::Schema(_)))
+    }
 }
 
 fn samples(_: &mut SchemaGenerator) -> Schema {
@@ -270,8 +280,8 @@ pub struct GroupPlan {
     ///
     /// An effect is attributed to the received records whose id it contains. A record's id is its coordinates
     /// (orders-0@17), its whole value, or a field of its key or value that is unique within the topic. Fields are the
-    /// values of JSON, the words of other text, and the strings and integers that can be decoded from binary data
-    /// without a schema. An id that mixes letters and digits, such as order-3 or a UUID, matches anywhere. A bare
+    /// values of JSON and of data whose schema Retrial knows, the words of other text, and the strings and integers that
+    /// can be decoded from other binary data. An id that mixes letters and digits, such as order-3 or a UUID, matches anywhere. A bare
     /// number or plain word is ambiguous, so it matches only on its own or under the id's name ({"id": 3}, order_id=3,
     /// "ids": [3, 4]). If the records have a field named `id` or named after their topic, no other number matches.
     /// Adjacent ids form a batch: its records count as processed in that order, and an id that a list contains twice

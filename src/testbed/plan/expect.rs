@@ -364,8 +364,8 @@ pub struct StateExpectation {
     /// "total"]. Its result is its standard output.
     pub command: Option<Command>,
     /// The expected final state: the result of `query` or `command`. Without those, `of` names a topic, and its state
-    /// has a line key|value with the last committed value of each key, sorted by key. White space at the ends of lines is
-    /// ignored.
+    /// has a line key|value with the last committed value of each key, sorted by key. A key or a value that has a schema is
+    /// written as JSON, with its fields in alphabetical order. White space at the ends of lines is ignored.
     pub result: Option<String>,
     /// If true, the final state must be that of the same trial without its faults, which is run as well. This
     /// replaces `result`.

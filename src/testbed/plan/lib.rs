@@ -13,7 +13,7 @@
 //! | `cluster`, `placement` | brokers, controllers and topics; the default replica assignment |
 //! | `actor`, `clients` | producers, groups and readers; their typed client configurations |
 //! | `caller` | simulated HTTP clients |
-//! | `payload` | the templates and formats of keys and values |
+//! | `payload` | the templates, formats and schemas of keys and values |
 //! | `program`, `effect`, `service`, `server` | real programs, their observable effects, and the services and servers they use |
 //! | `trigger`, `action`, `chaos` | when a step fires, what it does, and random faults |
 //! | `expect`, `guarantee`, `cause`, `exemption` | expectations, and the vocabulary of verdicts |
@@ -65,12 +65,12 @@ pub use expect::{
     Comparison, Expectation, ExpectedVerdict, FactKind, RecordAt, StateExpectation, Tolerance,
 };
 pub use guarantee::{Guarantee, Subject};
-pub use payload::{Format, TextTemplate};
+pub use payload::{Format, SchemaPlan, SchemaType, TextTemplate};
 pub use placement::replicas_of_topics;
 pub use program::{Command, Environment};
 pub use retrial_config::ClientLibrary;
 pub use server::{ServerKind, ServerPlan};
-pub use service::{RealServer, ServicePlan};
+pub use service::{RealServer, ServiceKind, ServicePlan};
 pub use top_level::{End, NetworkPlan, Plan, RunPlan, Step};
 pub use trigger::{EventName, Trigger};
 

@@ -1,6 +1,8 @@
 //! What a simulated producer puts into its records: templates, and the formats in which their text is sent.
 
+use indexmap::IndexMap;
 use schemars::JsonSchema;
+use serde::de::{Error as _, MapAccess, value::MapAccessDeserializer};
 use serde::{Deserialize, Serialize};
 
 use super::file_format::{FileValue, file_value};
@@ -92,6 +94,8 @@ pub enum Format {
     Int,
     /// Eight bytes, as Kafka's `LongSerializer` writes a number.
     Long,
+    /// The text is JSON, and is encoded with this schema.
+    Schema(Box<SchemaPlan>),
 }
 
 const NAMED_FORMATS: [(&str, Format); 5] = [
@@ -103,23 +107,99 @@ const NAMED_FORMATS: [(&str, Format); 5] = [
 ];
 
 impl FileValue for Format {
-    const EXPECTED: &'static str = "\"text\", \"hex\", \"base64\", \"int\" or \"long\"";
+    const EXPECTED: &'static str = "\"text\", \"hex\", \"base64\", \"int\", \"long\", or a schema: a file that ends in .avsc, .proto or .json";
 
     fn from_text(text: &str) -> Result<Self, String> {
         let named = NAMED_FORMATS.into_iter().find(|(name, _)| *name == text);
+        let schema = || SchemaPlan::from_text(text).ok().map(|it| Format::Schema(it.into()));
         let unknown = || format!("unknown format `{text}`: expected {}", Self::EXPECTED);
-        named.map(|(_, format)| format).ok_or_else(unknown)
+        named.map(|(_, format)| format).or_else(schema).ok_or_else(unknown)
+    }
+
+    fn from_table<'de, A: MapAccess<'de>>(map: A) -> Result<Self, A::Error> {
+        Ok(Format::Schema(SchemaPlan::from_table(map)?.into()))
     }
 }
 
-file_value!(Format, schemars::json_schema!({ "type": "string" }));
+file_value!(Format, schemars::json_schema!({ "type": ["string", "object"] }));
 
 impl Serialize for Format {
     fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        if let Format::Schema(schema) = self {
+            return schema.serialize(serializer);
+        }
         let named = NAMED_FORMATS.into_iter().find(|(_, format)| format == self);
         serializer.serialize_str(named.map_or("", |(name, _)| name))
     }
 }
+
+/// A schema language. It is serialised as the Schema Registry names it.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "UPPERCASE")]
+#[allow(missing_docs)]
+pub enum SchemaType {
+    Avro,
+    Protobuf,
+    Json,
+}
+
+impl SchemaType {
+    /// Returns the language that a file's extension stands for.
+    pub fn of_file(name: &str) -> Option<Self> {
+        match name.rsplit_once('.')?.1 {
+            "avsc" => Some(SchemaType::Avro),
+            "proto" => Some(SchemaType::Protobuf),
+            "json" => Some(SchemaType::Json),
+            _ => None,
+        }
+    }
+}
+
+/// A schema: `"order.avsc"`, or `{ schema = "shop.proto", message = "Order" }`.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
+pub struct SchemaPlan {
+    /// The name of its file.
+    pub schema: String,
+    /// The Protobuf message; `None` for the first in the file.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub message: Option<String>,
+    /// The contents of that file and of those that it imports, by name. Loading a scenario reads the missing ones.
+    pub files: IndexMap<String, String>,
+}
+
+impl SchemaPlan {
+    /// Returns its language, which every loaded schema has.
+    pub fn schema_type(&self) -> Option<SchemaType> {
+        SchemaType::of_file(&self.schema)
+    }
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct SchemaKeys {
+    schema: String,
+    message: Option<String>,
+    #[serde(default)]
+    files: IndexMap<String, String>,
+}
+
+impl FileValue for SchemaPlan {
+    const EXPECTED: &'static str = "a file that ends in .avsc, .proto or .json";
+
+    fn from_text(text: &str) -> Result<Self, String> {
+        SchemaType::of_file(text)
+            .map(|_| SchemaPlan { schema: text.to_owned(), message: None, files: IndexMap::new() })
+            .ok_or_else(|| format!("`{text}` is not a schema: expected {}", Self::EXPECTED))
+    }
+
+    fn from_table<'de, A: MapAccess<'de>>(map: A) -> Result<Self, A::Error> {
+        let SchemaKeys { schema, message, files } =
+            SchemaKeys::deserialize(MapAccessDeserializer::new(map))?;
+        Ok(SchemaPlan { message, files, ..Self::from_text(&schema).map_err(A::Error::custom)? })
+    }
+}
+
+file_value!(SchemaPlan, schemars::json_schema!({ "type": ["string", "object"] }));
 
 #[cfg(test)]
 mod tests {

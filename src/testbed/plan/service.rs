@@ -2,16 +2,24 @@
 
 use std::fmt;
 
+use indexmap::IndexMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::SpanRange;
+use super::{Plan, SchemaPlan, SpanRange, top_level::is_default};
 
 /// A simulated HTTP service. Its name is its host name: http://payments/charges.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields, default)]
 pub struct ServicePlan {
-    /// The port that it listens on.
+    /// What the service does with a call. If omitted, it is "http".
+    #[serde(skip_serializing_if = "is_default")]
+    pub kind: ServiceKind,
+    /// The schemas that a Schema Registry has from the start, besides those of simulated producers, by subject. A program
+    /// with auto.register.schemas=false needs them.
+    #[serde(skip_serializing_if = "IndexMap::is_empty")]
+    pub subjects: IndexMap<String, SchemaPlan>,
+    /// The port that it listens on. That of a Schema Registry is 8081 if omitted.
     pub port: u16,
     /// The time until the service responds. The call itself takes effect as soon as it arrives.
     pub latency: SpanRange,
@@ -34,6 +42,24 @@ pub struct ServicePlan {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>")]
     pub real: Option<RealServer>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Default, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+#[allow(missing_docs, reason = "a doc line would be part of the schema")]
+pub enum ServiceKind {
+    /// Responds to every call with `status` and `body`.
+    #[default]
+    Http,
+    /// Has the REST API of Confluent's Schema Registry. Its schemas survive a crash.
+    SchemaRegistry,
+}
+
+impl Plan {
+    /// Returns the Schema Registry with its name. A plan has at most one.
+    pub fn schema_registry(&self) -> Option<(&String, &ServicePlan)> {
+        self.services.iter().find(|(_, service)| service.kind == ServiceKind::SchemaRegistry)
+    }
 }
 
 /// The address of a server outside the simulation: `localhost:5432`.
@@ -76,6 +102,8 @@ fn is_zero(fraction: &f64) -> bool {
 impl Default for ServicePlan {
     fn default() -> Self {
         ServicePlan {
+            kind: ServiceKind::Http,
+            subjects: IndexMap::new(),
             port: 80,
             latency: SpanRange::default(),
             status: 200,

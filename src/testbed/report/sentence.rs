@@ -157,6 +157,7 @@ sentences! {
         Called { caller, request } "{caller} calls {request}, which changes nothing";
         Escaped { how } "{how}";
         Stuck { how } "{how}";
+        Serialised { record, content } "serialises {record}: {content}";
         Unsupported { call } "made the system call {call}, which is not simulated and failed";
         Printed { line } "prints: {line}";
         TransactionsInitialised { transactional_id, outcome } "is the producer with transactional.id {transactional_id}: {}", ended(outcome);

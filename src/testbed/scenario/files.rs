@@ -3,8 +3,13 @@
 //! A plan therefore needs no other file, and neither do the traces and shrunk scenarios that contain it.
 #![allow(clippy::disallowed_methods, reason = "files are read before any trial")]
 
-use std::{fs::File, io::Read as _, path::Path};
+use std::{
+    fs::File,
+    io::Read as _,
+    path::{Path, PathBuf},
+};
 
+use retrial_plan::SchemaType;
 use retrial_types::SortedMap;
 
 use super::problem::{Findings, Place};
@@ -26,8 +31,64 @@ pub(super) fn embed(root: &mut Table, directory: &Path, found: &mut Findings) ->
         if let Some(origin) = samples(producer, header, directory, found) {
             lines.insert(name.to_owned(), origin);
         }
+        producer.entries.retain_mut(|entry| {
+            !entry.key.ends_with("-format") || schema(&mut entry.node, directory, found)
+        });
+    }
+    for (.., service) in root.named_mut("services") {
+        if let Some(subjects) = service.table_mut("subjects") {
+            subjects.entries.retain_mut(|entry| schema(&mut entry.node, directory, found));
+        }
     }
     lines
+}
+
+/// If the node names a schema, makes it a table with the contents of its `files`. Returns false if one cannot be read.
+fn schema(node: &mut Node, directory: &Path, found: &mut Findings) -> bool {
+    let place = node.place;
+    let mut table = match &node.value {
+        Value::Table(table) => table.clone(),
+        _ => Table::default(),
+    };
+    if let Value::Text(_) = node.value {
+        table.fill("schema", place, node.value.clone());
+    }
+    // `read` reports all that is not a schema.
+    let Some(main) = table.text("schema").map(str::to_owned) else { return true };
+    let Some(kind) = SchemaType::of_file(&main) else { return true };
+    table.fill("files", place, Value::Table(Table::default()));
+    let Some(files) = table.table_mut("files") else { return true };
+    let mut open = vec![(main.clone(), PathBuf::from(main))];
+    while let Some((name, path)) = open.pop() {
+        if files.get(&name).is_some() {
+            continue;
+        }
+        let text = match schema_text(directory, &path.to_string_lossy(), files) {
+            Ok(text) => text,
+            Err(why) => {
+                found.add(place, why);
+                return false;
+            }
+        };
+        // An import that is nowhere is either built in, or reported with its line when the schema is parsed.
+        open.extend(retrial_payloads::imports(kind, &text).into_iter().filter_map(|import| {
+            let mut places = path.ancestors().skip(1).map(|root| root.join(&import));
+            places.find(|it| directory.join(it).exists()).map(|path| (import.clone(), path))
+        }));
+        files.fill(&name, place, Value::Text(text));
+    }
+    node.value = Value::Table(table);
+    true
+}
+
+/// Reads a file of a schema, which has the files `others` already.
+fn schema_text(directory: &Path, file: &str, others: &Table) -> Result<String, String> {
+    let bytes = read(directory, file)?;
+    let texts = others.entries.iter().filter_map(|entry| others.text(&entry.key));
+    if bytes.len() + texts.map(str::len).sum::<usize>() > MAX_EMBEDDED_BYTES {
+        return Err(format!("{file} is too large: a schema may have {MAX_EMBEDDED_BYTES} bytes"));
+    }
+    String::from_utf8(bytes).map_err(|_| format!("{file} is not UTF-8"))
 }
 
 /// Replaces the name of a sample file with as many of its lines as the producer sends.

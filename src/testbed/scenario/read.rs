@@ -364,6 +364,7 @@ impl<'de> Deserializer<'de> for Reader<'_> {
 fn kind(name: &str) -> String {
     match name {
         "EventName" => "event".to_owned(),
+        "ServiceKind" => "kind of service".to_owned(),
         "FactKind" => "fact".to_owned(),
         "ExpectedVerdict" => "verdict".to_owned(),
         "ElectionType" => "election".to_owned(),

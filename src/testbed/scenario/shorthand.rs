@@ -14,6 +14,9 @@ use super::tree::{Entry, Node, Table, Value};
 /// An upper limit. Reports of larger trials are hard to read.
 const MAX_MEMBERS: usize = 64;
 
+/// The default of Confluent's `listeners`.
+const SCHEMA_REGISTRY_PORT: i64 = 8081;
+
 /// Expands the tree in place, and splits off and returns the scenario's metadata.
 pub(crate) fn expand(
     root: &mut Table,
@@ -67,6 +70,11 @@ pub(crate) fn expand(
         seek(reader, header);
         let library = library(reader);
         name_as_kafka(reader.table_mut("config"), library, Side::Consumer);
+    }
+    for (_, header, service) in root.named_mut("services") {
+        if service.text("kind") == Some("schema-registry") {
+            service.fill("port", header, Value::Integer(SCHEMA_REGISTRY_PORT));
+        }
     }
     each(root, "step", |step, header| self::step(step, header, found));
     each(root, "expect", |expectation, header| self::expectation(expectation, header, found));

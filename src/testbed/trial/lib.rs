@@ -12,6 +12,7 @@
 //! | `real_time` | real programs as ordinary processes or containers, in real time |
 //! | `servers` | real servers, such as databases, and their rows |
 //! | `services` | simulated HTTP services that real programs call, and callers that call them |
+//! | `schemas` | the schemas that the Schema Registry serves, and by which records are decoded |
 //! | `nemesis` | executes the plan's steps: injects and heals faults |
 //! | `watch` | matches events against the triggers of steps |
 
@@ -21,6 +22,7 @@ mod nemesis;
 mod programs;
 mod real_time;
 mod runner;
+mod schemas;
 mod servers;
 mod services;
 mod watch;

@@ -337,6 +337,9 @@ impl<'a> TimelineWriter<'a> {
             EventKind::Program(ProgramEvent::Sent { topic, .. }) => {
                 self.sends_of(event).on_sent(event, topic)
             }
+            EventKind::Program(ProgramEvent::Serialised { record, content }) => {
+                self.sends_of(event).on_serialised(record, content)
+            }
             EventKind::Program(ProgramEvent::SendEnded { record, outcome, .. }) => {
                 let (word, what) = match outcome {
                     Outcome::Ok => {

@@ -28,6 +28,8 @@ pub(super) struct Sends {
     until: u64,
     /// The number of records by topic.
     sent: IndexMap<Arc<str>, usize>,
+    /// The first record that has a schema, with its content.
+    example: Option<String>,
     acked: usize,
     acked_until: u64,
     /// By word and error.
@@ -38,6 +40,10 @@ impl Sends {
     pub(crate) fn on_sent(&mut self, event: &Event, topic: &Arc<str>) {
         self.touch(event);
         *self.sent.entry(Arc::clone(topic)).or_default() += 1;
+    }
+
+    pub(crate) fn on_serialised(&mut self, record: &RecordId, content: &str) {
+        self.example.get_or_insert_with(|| format!("; {record} is {content}"));
     }
 
     pub(crate) fn on_acked(&mut self, event: &Event) {
@@ -117,7 +123,8 @@ impl Sends {
         let topics = self.sent.iter();
         let topics =
             topics.map(|(topic, sent)| format!("{} to {topic}", text::count(*sent, "record")));
-        format!("{}; {acked}", topics.collect::<Vec<_>>().join(", "))
+        let example = self.example.as_deref().unwrap_or_default();
+        format!("{}; {acked}{example}", topics.collect::<Vec<_>>().join(", "))
     }
 }
 

@@ -1,7 +1,7 @@
-//! Checks the contents of simulated producers' records, by making all of them.
+//! Checks the contents of simulated producers' records, by making all of them, and the Schema Registry.
 
-use retrial_payloads::{Generator, Invalid};
-use retrial_plan::{Format, Plan, ProducerPlan, TextTemplate};
+use retrial_payloads::{Generator, Invalid, Schemas};
+use retrial_plan::{Format, Plan, ProducerPlan, ServiceKind, ServicePlan, TextTemplate};
 
 use super::{clients::MAX_RECORDS, cursor::Cursor};
 use crate::files::{MAX_EMBEDDED_BYTES, SampleLines};
@@ -11,18 +11,65 @@ use crate::tree::Table;
 pub(crate) fn payloads(plan: &Plan, root: &Table, lines: &SampleLines, found: &mut Findings) {
     let top = Cursor { table: root, header: Place::default() };
     let mut room = Room(Some(MAX_EMBEDDED_BYTES));
+    let mut schemas = registry(plan, top.inner("services"), &mut room, found);
     for (name, producer) in plan.producers.iter().filter(|(_, it)| !it.is_program()) {
         let at = top.inner("producers").inner(name);
         keys(producer, at, found);
         room.take(producer.samples.iter().map(|it| &it.0), at.value("samples"), found);
+        for (key, format) in
+            [("key-format", &producer.key_format), ("value-format", &producer.value_format)]
+        {
+            if let Format::Schema(schema) = format {
+                room.take(schema.files.values(), at.value(key), found);
+            }
+        }
         // Too many records are reported elsewhere.
         let is_sane = producer.records <= MAX_RECORDS.unsigned_abs();
-        let made = Generator::new(name, producer)
+        let made = Generator::new(name, producer, &mut schemas)
             .and_then(|generator| if is_sane { generator.validate() } else { Ok(()) });
         if let Err(invalid) = made {
             report(&invalid, lines.get(name), at, found);
         }
     }
+}
+
+/// Checks the keys of all services that concern the Schema Registry, and returns its schemas.
+fn registry(plan: &Plan, services: Cursor<'_>, room: &mut Room, found: &mut Findings) -> Schemas {
+    let first = plan.schema_registry().map_or("", |(name, _)| name.as_str());
+    for (name, service) in &plan.services {
+        let at = services.inner(name);
+        if service.kind != ServiceKind::SchemaRegistry {
+            if !service.subjects.is_empty() {
+                let message = "`subjects` has no effect: this service is no Schema Registry";
+                found.add(at.entry("subjects"), message).help("add kind = \"schema-registry\"");
+            }
+            continue;
+        }
+        if name != first {
+            let message =
+                format!("a scenario has at most one Schema Registry, and `{first}` is one");
+            found.add(at.entry("kind"), message);
+        }
+        let usual = ServicePlan::default();
+        let given = [
+            ("status", service.status != usual.status),
+            ("body", service.body != usual.body),
+            ("idempotency-key", service.idempotency_key.is_some()),
+            ("real", service.real.is_some()),
+        ];
+        for (key, _) in given.into_iter().filter(|(_, is_given)| *is_given) {
+            let help = "it has port, subjects, latency, fails and loses-responses";
+            found
+                .add(at.entry(key), format!("`{key}` does not apply to a Schema Registry"))
+                .help(help);
+        }
+        let files = service.subjects.values().flat_map(|schema| schema.files.values());
+        room.take(files, at.value("subjects"), found);
+    }
+    Schemas::new(plan).unwrap_or_else(|(subject, why)| {
+        found.add(services.inner(first).inner("subjects").value(&subject), why);
+        Schemas::default()
+    })
 }
 
 /// The bytes that are left for the contents of files; `None` once they have run out.

@@ -1,10 +1,10 @@
-//! Tests the loading of samples and formats, and their errors.
+//! Tests the loading of samples, formats and schemas, and their errors.
 
 #![allow(clippy::disallowed_methods, reason = "the files are the test's own")]
 
 use std::fs;
 
-use retrial_plan::Plan;
+use retrial_plan::{Format, Plan};
 
 use crate::{Scenario, to_toml};
 
@@ -106,5 +106,72 @@ fn bad_templates_and_formats_are_reported_at_their_key() {
         ),
     ] {
         assert_error(&format!("records = 2\n{keys}"), &[], expected);
+    }
+}
+
+const ORDER: &str = r#"{"type": "record", "name": "Order", "fields": [
+  {"name": "id", "type": "long"}]}"#;
+
+#[test]
+fn a_schema_becomes_part_of_the_plan_with_its_imports() {
+    let order = "syntax = \"proto3\";\nimport \"common/money.proto\";\nimport \"google/protobuf/empty.proto\";\n\
+                 message Other {}\nmessage Order { Money total = 1; }";
+    let files: [(&str, &[u8]); 3] = [
+        ("proto/shop/order.proto", order.as_bytes()),
+        ("proto/common/money.proto", b"syntax = 'proto3'; message Money { int64 cents = 1; }"),
+        ("order.avsc", ORDER.as_bytes()),
+    ];
+    let keys = "records = 1\nvalue = '{\"total\": {\"cents\": 5}}'\n\
+                value-format = { schema = 'proto/shop/order.proto', message = 'Order' }\n\
+                [services.registry]\nkind = 'schema-registry'\nsubjects.invoices-value = 'order.avsc'";
+    let plan = load(keys, &files).unwrap();
+    let Format::Schema(schema) = &plan.producers["shop"].value_format else { panic!("{plan:?}") };
+    assert_eq!(
+        schema.files.keys().collect::<Vec<_>>(),
+        ["proto/shop/order.proto", "common/money.proto"]
+    );
+    assert_eq!(plan.services["registry"].port, 8081);
+    assert_self_contained(&plan);
+}
+
+#[test]
+fn bad_schemas_and_registries_are_reported_with_file_line_and_key() {
+    let files: [(&str, &[u8]); 8] = [
+        ("order.avsc", ORDER.as_bytes()),
+        ("a.jsonl", b"{\"id\": 1}\n{\"id\": \"2\"}\n"),
+        ("comma.avsc", b"{\n\"type\": \"int\",\n}"),
+        ("unknown.avsc", b"\"Money\""),
+        ("type.proto", b"syntax = 'proto3';\nmessage A {\n  Money a = 1;\n}"),
+        ("import.proto", b"syntax = 'proto3';\nimport 'gone.proto';"),
+        ("cycle.json", b"{\"items\": {\"$ref\": \"cycle.json\"}}"),
+        ("type.json", b"{\"type\": \"text\"}"),
+    ];
+    let registry = "[services.registry]\nkind = 'schema-registry'";
+    for (keys, expected) in [
+        (
+            "value-format = 'order.avsc'\nsamples = 'a.jsonl'",
+            "8: a.jsonl:2: `value` of record 1: `id`: expected long, found \"2\"",
+        ),
+        ("value-format = 'gone.avsc'", "7: cannot read gone.avsc"),
+        ("value-format = 'comma.avsc'", "7: comma.avsc:3:1: trailing comma"),
+        ("value-format = 'unknown.avsc'", "7: unknown.avsc: Unknown primitive type: Money"),
+        ("value-format = 'type.proto'", "7: type.proto:3:3: name 'Money' is not defined"),
+        ("value-format = 'import.proto'", "7: import.proto:2:1: import 'gone.proto' not found"),
+        ("value-format = 'cycle.json'", "7: cycle.json is part of a cycle"),
+        ("value-format = 'type.json'", "7: type.json: `type`: "),
+        (
+            "value-format = { schema = 'order.avsc', message = 'A' }",
+            "7: order.avsc: only a Protobuf",
+        ),
+        (&format!("{registry}\nsubjects.a = 'comma.avsc'"), "9: comma.avsc:3:1"),
+        (&format!("{registry}\nsubjects.a = 'a.jsonl'"), "9: `a.jsonl` is not a schema"),
+        (&format!("{registry}\nstatus = 201"), "9: `status` does not apply"),
+        (
+            &format!("{registry}\n[services.other]\nkind = 'schema-registry'"),
+            "10: a scenario has at most one",
+        ),
+        ("[services.mail]\nsubjects.a = 'order.avsc'", "8: `subjects` has no effect"),
+    ] {
+        assert_error(&format!("records = 2\n{keys}"), &files, expected);
     }
 }

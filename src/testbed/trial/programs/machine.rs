@@ -30,6 +30,7 @@ use super::{
 use crate::{
     cluster::{Deployment, Exit, Machines},
     real_time,
+    schemas::SharedSchemas,
 };
 
 /// A program that fails this many times in a row without connecting is in a crash loop. Its restart delay then doubles
@@ -52,6 +53,7 @@ pub(super) struct Context {
     pub probes: Probes,
     /// By caller.
     pub followers: SortedMap<String, Arc<Follower>>,
+    pub schemas: SharedSchemas,
     pub machines: Machines,
 }
 
@@ -374,6 +376,7 @@ impl ProgramObserver {
     }
 
     fn record_all(&self, kinds: Vec<(NodeName, EventKind)>) {
+        let Context { machines, schemas, .. } = &*self.real.context;
         let Seen { received, sent: contents } = self.streams().wire.take_seen();
         for (client, kind) in kinds {
             let sent = match kind.program() {
@@ -382,18 +385,29 @@ impl ProgramObserver {
                 }
                 _ => None,
             };
-            self.real.context.machines.record_of_client(&self.real.node, &client, kind);
-            if let Some(((record, it), topic)) = sent {
+            let sent = sent.map(|((record, it), topic)| {
+                (record, it, schemas.decode(&topic, &it.key, &it.value), topic)
+            });
+            if let Some(event) =
+                sent.as_ref().and_then(|(record, _, decoded, _)| decoded.event(record))
+            {
+                machines.record_of_client(&self.real.node, &client, event.into());
+            }
+            machines.record_of_client(&self.real.node, &client, kind);
+            if let Some((record, it, decoded, topic)) = sent {
+                let [key, value] = decoded.or(&it.key, &it.value);
                 for follower in self.real.context.followers.values() {
-                    follower.on_send(&self.real.node, record, &topic, &it.key, &it.value);
+                    follower.on_send(&self.real.node, record, &topic, key, value);
                 }
-                self.track(None, |tracker, by| {
-                    tracker.on_send(by, record, &topic, &it.key, &it.value)
-                });
+                self.track(None, |tracker, by| tracker.on_send(by, record, &topic, key, value));
             }
         }
         for (delivery, Content { key, value }) in &received {
-            self.track(None, |tracker, by| tracker.on_receive(by, delivery, key, value));
+            self.track(None, |tracker, by| {
+                let decoded = schemas.decode(delivery.partition.topic.as_str(), key, value);
+                let [key, value] = decoded.or(key, value);
+                tracker.on_receive(by, delivery, key, value)
+            });
         }
     }
 

@@ -17,6 +17,7 @@ use super::{
     directories::TrialDirectories, disk::is_disk_at_risk, effects::Effects, probe::Probes,
 };
 use crate::cluster::{Machines, Program};
+use crate::schemas::SharedSchemas;
 
 /// The delay before a server that has failed is restarted.
 const SERVER_RESTART: Span = Span::from_millis(1_000);
@@ -41,6 +42,7 @@ impl Programs {
         watches: &ProgramObservers,
         probes: &Probes,
         bootstrap: &[Address],
+        schemas: &SharedSchemas,
     ) -> Result<Self, String> {
         let followers = plan.callers.iter().zip(0..).map(|((name, caller), index)| {
             Ok((name.clone(), Arc::new(Follower::new(name, index, caller, machines)?)))
@@ -53,6 +55,7 @@ impl Programs {
             written: Arc::default(),
             watches: watches.clone(),
             probes: probes.clone(),
+            schemas: schemas.clone(),
             machines: machines.clone(),
         });
         let mut programs = Programs { context, effects: SortedMap::new() };

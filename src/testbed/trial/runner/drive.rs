@@ -29,6 +29,7 @@ use crate::workload::{
 use crate::{
     nemesis::Nemesis,
     real_time::keep_pace,
+    schemas::SharedSchemas,
     services::{add_callers, add_services},
 };
 
@@ -94,6 +95,7 @@ struct Driver {
     auditor: Arc<Auditor>,
     placement: Placement,
     watches: ProgramObservers,
+    schemas: SharedSchemas,
     servers: Servers,
     inspector: Inspector,
     trial: NodeName,
@@ -161,13 +163,21 @@ impl Driver {
         let placement = Placement::of(&plan);
         let addresses: Vec<Address> = bootstrap(&plan);
         let watches = ProgramObservers::default();
-        add_services(&plan, &machines, &watches);
+        let schemas = SharedSchemas::new(&plan);
+        add_services(&plan, &machines, &watches, &schemas);
         let needs_directories = plan.has_programs() || plan.run.apache_kafka.is_some();
         let directories = needs_directories.then(|| TrialDirectories::new(&plan, seed)).transpose();
         let directories = directories.map_err(of_trial)?.map(Arc::new);
         let probes = Probes::default();
-        let programs =
-            Programs::add(&plan, directories.as_ref(), &machines, &watches, &probes, &addresses);
+        let programs = Programs::add(
+            &plan,
+            directories.as_ref(),
+            &machines,
+            &watches,
+            &probes,
+            &addresses,
+            &schemas,
+        );
         let programs = programs.map_err(of_trial)?;
         let servers = Servers::add(servers, &plan, &programs, &machines).map_err(of_trial)?;
         add_callers(&plan, &programs, &machines);
@@ -203,7 +213,7 @@ impl Driver {
             }
         };
         let auditor = Auditor::new(Arc::clone(&plan), addresses.clone(), written, apache.clone());
-        add_clients(&plan, &machines, &actors, &addresses, auditor.written())
+        add_clients(&plan, &machines, &actors, &addresses, auditor.written(), &schemas)
             .expect("the plan's client settings are checked");
         let audit = audit_program(Arc::clone(&auditor), operations, &machines, &trial);
         machines.add(trial.clone(), audit);
@@ -217,6 +227,7 @@ impl Driver {
             auditor,
             placement,
             watches,
+            schemas,
             servers,
             inspector,
             trial,
@@ -349,7 +360,7 @@ impl Driver {
         let mut states = Vec::new();
         for (expectation, state) in self.plan.final_states() {
             let result = self.inspector.read(expectation, state).await;
-            let result = result.unwrap_or_else(|| findings.state_of(&state.of));
+            let result = result.unwrap_or_else(|| findings.state_of(&state.of, &self.schemas));
             let result = result.map(Into::into).map_err(Into::into);
             states.push(FinalEvent::State { expectation, is_reference: false, result });
         }

@@ -6,13 +6,14 @@ use rand_chacha::ChaCha8Rng;
 use retrial_effects::Call;
 use retrial_env::{Address, Env, Lock, Stream};
 use retrial_history::{NodeName, ProgramEvent};
-use retrial_plan::{Plan, RealServer, ServicePlan};
+use retrial_payloads::Response;
+use retrial_plan::{Plan, RealServer, ServiceKind, ServicePlan};
 use retrial_sim::Probability;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 use super::relay::{connect, relay};
 use crate::cluster::{Exit, Machines, Program};
-use crate::{programs::ProgramObservers, workload::sample};
+use crate::{programs::ProgramObservers, schemas::SharedSchemas, workload::sample};
 
 /// The largest request that a service accepts, in bytes.
 const MAX_REQUEST_BYTES: usize = 1 << 20;
@@ -28,6 +29,7 @@ struct Service {
     plan: ServicePlan,
     machines: Machines,
     watches: ProgramObservers,
+    schemas: SharedSchemas,
     /// The idempotency keys that it has seen. They survive restarts.
     known: Lock<BTreeSet<String>>,
 }
@@ -45,13 +47,19 @@ struct Request {
 }
 
 /// Installs every service of the plan on its machine, without starting it.
-pub(crate) fn add_services(plan: &Plan, machines: &Machines, watches: &ProgramObservers) {
+pub(crate) fn add_services(
+    plan: &Plan,
+    machines: &Machines,
+    watches: &ProgramObservers,
+    schemas: &SharedSchemas,
+) {
     for (name, service) in &plan.services {
         let service = Arc::new(Service {
             name: name.as_str().into(),
             plan: service.clone(),
             machines: machines.clone(),
             watches: watches.clone(),
+            schemas: schemas.clone(),
             known: Lock::default(),
         });
         let program: Program = Arc::new(move |env, _start| {
@@ -109,11 +117,16 @@ impl Service {
     ) -> io::Result<()> {
         let mut bytes = Vec::new();
         let key = self.plan.idempotency_key.as_deref();
-        while let Some(request) = read_request(&mut stream, &mut bytes, key).await? {
+        while let Some(mut request) = read_request(&mut stream, &mut bytes, key).await? {
+            if let Some(json) = self.schemas.decode_body(&request.body) {
+                request.body = json.into_bytes();
+            }
             let fails = Probability::of(self.plan.fails).sample(&mut rng);
             let is_lost = Probability::of(self.plan.loses_responses).sample(&mut rng);
-            let status = if fails { 500 } else { self.plan.status };
-            let is_rejected = status >= FIRST_ERROR;
+            let Response { status, body: response } = self.execute(&request, fails);
+            let is_registry = self.plan.kind == ServiceKind::SchemaRegistry;
+            // To a registry's clients, "not found" is an answer like any other.
+            let is_rejected = if is_registry { fails } else { status >= FIRST_ERROR };
             let watch = self.watches.of(caller);
             self.record_call(caller, &request, !is_rejected && self.is_new(&request));
             // The call has taken effect even if the caller dies before the response.
@@ -125,9 +138,9 @@ impl Service {
             if is_lost && !fails {
                 return Ok(());
             }
-            let response = if fails { "" } else { self.plan.body.as_str() };
+            let media_type = if is_registry { Response::CONTENT_TYPE } else { "application/json" };
             let head = format!(
-                "HTTP/1.1 {status} \r\nContent-Type: application/json\r\nContent-Length: {}\r\n\r\n",
+                "HTTP/1.1 {status} \r\nContent-Type: {media_type}\r\nContent-Length: {}\r\n\r\n",
                 response.len()
             );
             stream.write_all(&[head.as_bytes(), response.as_bytes()].concat()).await?;
@@ -136,6 +149,20 @@ impl Service {
             }
         }
         Ok(())
+    }
+
+    /// Returns the response to a call. One that `fails` changes nothing.
+    fn execute(&self, request: &Request, fails: bool) -> Response {
+        match (self.plan.kind, fails) {
+            (ServiceKind::Http, false) => {
+                Response { status: self.plan.status, body: self.plan.body.clone() }
+            }
+            (ServiceKind::Http, true) => Response { status: 500, body: String::new() },
+            (ServiceKind::SchemaRegistry, false) => {
+                self.schemas.respond(&request.line, &request.body)
+            }
+            (ServiceKind::SchemaRegistry, true) => Response::store_error(),
+        }
     }
 
     /// Remembers the request's idempotency key. Returns false if it was seen before.

@@ -17,6 +17,7 @@ use tokio::sync::{Notify, mpsc};
 use super::{consume::stored, observe::ClientRecorder, operator};
 use crate::apache::Apache;
 use crate::cluster::{Machines, Program};
+use crate::schemas::SharedSchemas;
 
 const POLL_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -36,15 +37,15 @@ pub(crate) struct FinalState {
 }
 
 impl FinalState {
-    /// Returns a line `key|value` for each key of the topic.
+    /// Returns a line `key|value` for each key of the topic. What has a schema is written as JSON.
     ///
     /// # Errors
     /// Fails if not all of its partitions could be read.
-    pub(crate) fn state_of(&self, topic: &str) -> Result<String, String> {
+    pub(crate) fn state_of(&self, topic: &str, schemas: &SharedSchemas) -> Result<String, String> {
         if let Some(partition) = self.leaderless.iter().find(|it| it.topic.as_str() == topic) {
             return Err(format!("{partition} has no leader"));
         }
-        let text = |bytes: &Bytes| match str::from_utf8(bytes) {
+        let text = |bytes: &[u8]| match str::from_utf8(bytes) {
             Ok(text) if !text.contains(char::is_control) => text.to_owned(),
             _ => bytes.escape_ascii().to_string(),
         };
@@ -52,7 +53,12 @@ impl FinalState {
         if values.contains_key(&[][..]) {
             return Err(format!("{topic} has records without a key. Inspect it with a `command`"));
         }
-        Ok(values.iter().map(|(key, value)| format!("{}|{}\n", text(key), text(value))).collect())
+        let decoded = values.iter().map(|(key, value)| {
+            schemas.decode(topic, key, value).or(key, value).map(<[u8]>::to_vec)
+        });
+        let mut pairs: Vec<_> = decoded.collect();
+        pairs.sort();
+        Ok(pairs.iter().map(|[key, value]| format!("{}|{}\n", text(key), text(value))).collect())
     }
 }
 

@@ -19,6 +19,7 @@ use retrial_types::{Timestamp, TopicName};
 use super::pace::{Backoff, sample};
 use super::{Control, observe::ClientRecorder, sending::RecordedProducer};
 use crate::cluster::{Exit, Program};
+use crate::schemas::SharedSchemas;
 
 /// The state of a producer application that survives restarts.
 pub(super) struct ProducerApp {
@@ -26,6 +27,8 @@ pub(super) struct ProducerApp {
     pub plan: ProducerPlan,
     pub topic: TopicName,
     pub generator: Generator,
+    /// `None` unless it uses a schema.
+    pub schemas: Option<SharedSchemas>,
     pub config: ProducerConfig,
     pub bootstrap: Vec<Address>,
     pub recorder: ClientRecorder,
@@ -224,6 +227,13 @@ impl Run {
                 self.sending.begin()?;
             }
             self.uncommitted.push(id.clone());
+        }
+        if let Some(schemas) = &self.app.schemas {
+            let [key, value] =
+                [&record.key, &record.value].map(|it| it.as_deref().unwrap_or_default());
+            if let Some(event) = schemas.decode(&self.app.plan.topic, key, value).event(&id) {
+                self.app.recorder.record(None, event);
+            }
         }
         self.sending.send(id, None, record).await;
         Ok(())

@@ -4,7 +4,6 @@ use std::sync::{Arc, atomic::AtomicU64};
 
 use retrial_config::{ConfigError, ConsumerConfig, ProducerConfig, ProducerPolicy};
 use retrial_env::Address;
-use retrial_payloads::Generator;
 use retrial_plan::{GroupPlan, Plan, Span};
 use retrial_wire::Written;
 
@@ -12,6 +11,7 @@ use super::consume::{self, ConsumerApp, Reads};
 use super::produce::{self, ProducerApp};
 use super::{Actors, handle::Output, observe::ClientRecorder};
 use crate::cluster::{Machines, Program};
+use crate::schemas::SharedSchemas;
 
 /// Installs every simulated producer, member and reader of the plan on its machine, without starting it.
 ///
@@ -23,6 +23,7 @@ pub(crate) fn add_clients(
     actors: &Actors,
     bootstrap: &[Address],
     written: &Arc<Written>,
+    schemas: &SharedSchemas,
 ) -> Result<(), Vec<ConfigError>> {
     let policy = plan.historical_bugs.producer;
     for (name, producer) in plan.producers.iter().filter(|(_, plan)| !plan.is_program()) {
@@ -30,7 +31,8 @@ pub(crate) fn add_clients(
             name: name.as_str().into(),
             plan: producer.clone(),
             topic: producer.topic.as_str().into(),
-            generator: Generator::new(name, producer).expect("the plan's templates are checked"),
+            generator: schemas.generator(name, producer),
+            schemas: producer.has_schema().then(|| schemas.clone()),
             config: ProducerConfig { policy, ..producer.client_config(name)? },
             bootstrap: bootstrap.to_vec(),
             recorder: ClientRecorder::new(machines.clone(), name.as_str().into()),

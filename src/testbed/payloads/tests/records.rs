@@ -2,7 +2,7 @@
 
 use retrial_plan::{Format, ProducerPlan, TextTemplate};
 
-use crate::{Generated, Generator};
+use crate::{Generated, Generator, Schemas};
 
 /// 2026-01-01T00:00:01.500Z
 const NOW: i64 = 1_767_225_601_500;
@@ -16,7 +16,7 @@ fn plan(value: &str, value_format: Format) -> ProducerPlan {
 }
 
 fn record(plan: &ProducerPlan, number: u64) -> Generated {
-    Generator::new("shop", plan).unwrap().generate(number, NOW).unwrap()
+    Generator::new("shop", plan, &mut Schemas::default()).unwrap().generate(number, NOW).unwrap()
 }
 
 fn text(bytes: Option<Vec<u8>>) -> String {
@@ -26,7 +26,9 @@ fn text(bytes: Option<Vec<u8>>) -> String {
 #[test]
 fn a_uuid_depends_on_the_producer_and_the_number_only() {
     let uuid = |producer, number, now| {
-        let generator = Generator::new(producer, &plan("{uuid}", Format::Text)).unwrap();
+        let generator =
+            Generator::new(producer, &plan("{uuid}", Format::Text), &mut Schemas::default())
+                .unwrap();
         text(generator.generate(number, now).unwrap().value)
     };
     assert_eq!(uuid("shop", 1, 0), uuid("shop", 1, NOW));
@@ -79,7 +81,8 @@ fn binary_formats_give_their_bytes() {
 #[test]
 fn validation_finds_the_first_record_that_cannot_be_made() {
     let plan = ProducerPlan { records: 11, ..plan("0{i}", Format::Hex) };
-    let invalid = Generator::new("shop", &plan).unwrap().validate().unwrap_err();
+    let invalid =
+        Generator::new("shop", &plan, &mut Schemas::default()).unwrap().validate().unwrap_err();
     assert_eq!(
         invalid.message,
         "`value` of record 10: expected pairs of hexadecimal digits, found `010`"
