@@ -93,9 +93,9 @@ extern "C" fn on_fault(signal: c_int, info: *mut libc::siginfo_t, context: *mut 
     }
 }
 
-#[cfg(test)]
 #[cfg(target_arch = "x86_64")]
 #[allow(clippy::disallowed_methods, reason = "the trap is a property of real threads")]
+#[cfg(test)]
 mod tests {
     use std::{arch::x86_64::_rdtsc, process::Command, thread};
 
