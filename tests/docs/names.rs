@@ -8,8 +8,14 @@ use crate::markdown::{Page, files, pages};
 use crate::session::Session;
 
 /// Hyphenated names that belong to other projects or to an example.
-const FOREIGN: [&str; 5] =
-    ["kafka-acls", "kafka-configs", "kafka-protocol", "leader-epoch-checkpoint", "no-switches"];
+const FOREIGN: [&str; 6] = [
+    "kafka-acls",
+    "kafka-configs",
+    "kafka-protocol",
+    "leader-epoch-checkpoint",
+    "no-switches",
+    "redis-cli",
+];
 
 /// Fails with every inline code span for which `is_wrong` is true.
 fn assert_no_span(problem: &str, is_wrong: impl Fn(&Page, &str) -> bool) {
