@@ -26,7 +26,8 @@ impl Json {
         let mut compiled = Schemas::new();
         let root = compiler
             .add_resource(BASE, document.clone())
-            .and_then(|()| compiler.compile(BASE, &mut compiled))
+            .map_err(Box::new)
+            .and_then(|()| compiler.compile(BASE, &mut compiled).map_err(Box::new))
             .map_err(|error| match error {
                 boon::CompileError::ValidationError { src, .. } => first_cause(&src),
                 other => format!("{other:#}").replace(BASE, "").replace("registry:///", ""),
