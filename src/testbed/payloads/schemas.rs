@@ -81,18 +81,19 @@ impl Schemas {
             .written
             .iter()
             .filter(|it| it.topic == topic && it.part == part && !bytes.is_empty());
-        candidates.find_map(|it| it.schema.decode(&it.message, bytes)).map(|json| json.to_string())
+        candidates.find_map(|it| it.schema.decode(&it.message, bytes))
     }
 
     /// Like [`Schemas::decode`], for bytes from anywhere that begin with the id of their schema.
     pub fn decode_framed(&self, bytes: &[u8]) -> Option<String> {
         let (id, rest) = framing::split_id(bytes).filter(|_| self.is_served)?;
         let schema = self.registry.schema(id)?;
-        let (message, rest) = match **schema {
-            Schema::Protobuf(_) => framing::split_message(rest)?,
-            _ => (Vec::new(), rest),
-        };
-        schema.decode(&message, rest).map(|json| json.to_string())
+        if !matches!(**schema, Schema::Protobuf(_)) {
+            return schema.decode(&[], rest);
+        }
+        let decoded = framing::split_message(rest).and_then(|(at, rest)| schema.decode(&at, rest));
+        // The serializer of kafkajs omits the position of the message.
+        decoded.or_else(|| schema.decode(&[0], rest).filter(|_| !rest.is_empty()))
     }
 
     /// Executes a request to the Schema Registry. `line` is its method and its target: `GET /schemas/ids/1`.

@@ -73,7 +73,13 @@ fn schema(node: &mut Node, directory: &Path, found: &mut Findings) -> bool {
         // An import that is nowhere is either built in, or reported with its line when the schema is parsed.
         open.extend(retrial_payloads::imports(kind, &text).into_iter().filter_map(|import| {
             let mut places = path.ancestors().skip(1).map(|root| root.join(&import));
-            places.find(|it| directory.join(it).exists()).map(|path| (import.clone(), path))
+            // Whether a file exists elsewhere is none of the scenario's business.
+            let is_inside = |file: &PathBuf| {
+                let [file, directory] =
+                    [&directory.join(file), &directory.join(".")].map(|it| it.canonicalize().ok());
+                file.zip(directory).is_some_and(|(file, directory)| file.starts_with(directory))
+            };
+            places.find(is_inside).map(|path| (import.clone(), path))
         }));
         files.fill(&name, place, Value::Text(text));
     }

@@ -285,7 +285,12 @@ fn datum(schema: &Schema, value: &Value) -> Option<Datum> {
         Schema::Boolean => Datum::Boolean(value.as_bool()?),
         Schema::Int => Datum::Int(int(value.as_i64()?)?),
         Schema::Long => Datum::Long(value.as_i64()?),
-        Schema::Float => Datum::Float(value.as_f64()? as f32),
+        Schema::Float => {
+            // A union must not round an integer that another branch can hold.
+            let float = value.as_f64()? as f32;
+            let is_exact = value.as_i64().is_none_or(|integer| float as i64 == integer);
+            (float.is_finite() && is_exact).then_some(Datum::Float(float))?
+        }
         Schema::Double => Datum::Double(value.as_f64()?),
         Schema::String => Datum::String(value.as_str()?.to_owned()),
         Schema::Bytes => Datum::Bytes(latin1(value.as_str()?)?),

@@ -28,7 +28,7 @@ impl Json {
             .add_resource(BASE, document.clone())
             .map_err(Box::new)
             .and_then(|()| compiler.compile(BASE, &mut compiled).map_err(Box::new))
-            .map_err(|error| match error {
+            .map_err(|error| match *error {
                 boon::CompileError::ValidationError { src, .. } => first_cause(&src),
                 other => format!("{other:#}").replace(BASE, "").replace("registry:///", ""),
             })

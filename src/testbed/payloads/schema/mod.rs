@@ -95,12 +95,18 @@ impl Schema {
         }
     }
 
-    /// Decodes a value; `None` unless the bytes are exactly one.
-    pub fn decode(&self, message: &[usize], bytes: &[u8]) -> Option<Value> {
+    /// Decodes a value to JSON; `None` unless the bytes are exactly one.
+    pub fn decode(&self, message: &[usize], bytes: &[u8]) -> Option<String> {
         match self {
-            Schema::Avro(avro) => avro.decode(bytes),
-            Schema::Protobuf(protobuf) => protobuf.decode(message, bytes),
-            Schema::Json(_) => serde_json::from_slice(bytes).ok(),
+            Schema::Avro(avro) => avro.decode(bytes).map(|json| json.to_string()),
+            Schema::Protobuf(protobuf) => {
+                protobuf.decode(message, bytes).map(|json| json.to_string())
+            }
+            // Printing the parsed value would round its numbers.
+            Schema::Json(_) => str::from_utf8(bytes)
+                .ok()
+                .filter(|text| parse_value(text).is_ok())
+                .map(str::to_owned),
         }
     }
 }

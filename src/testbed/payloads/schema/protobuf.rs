@@ -175,14 +175,37 @@ fn file(source: &Source) -> Result<File, String> {
     if let Some(descriptor) = bytes.and_then(|it| FileDescriptorProto::decode(&*it).ok()) {
         return Ok(FileDescriptorProto { name: Some(name.clone()), ..descriptor }.into());
     }
-    let mut depth = 0_usize;
-    for byte in text.bytes() {
-        depth = (depth + usize::from(byte == b'{')).saturating_sub(usize::from(byte == b'}'));
-        if depth > MAX_NESTING {
-            return Err(format!("{name}: more than {MAX_NESTING} levels of braces"));
-        }
+    if nesting(text) > MAX_NESTING {
+        return Err(format!("{name}: more than {MAX_NESTING} levels of braces"));
     }
     File::from_source(name, text).map_err(|error| format!("{error:?}"))
+}
+
+/// Returns how deeply brackets of any kind are nested, outside of comments and strings. The parser recurses for each.
+fn nesting(text: &str) -> usize {
+    let (mut depth, mut deepest) = (0_usize, 0);
+    let mut bytes = text.bytes().peekable();
+    while let Some(byte) = bytes.next() {
+        match (byte, bytes.peek().copied()) {
+            (b'{' | b'<' | b'[' | b'(', _) => depth += 1,
+            (b'}' | b'>' | b']' | b')', _) => depth = depth.saturating_sub(1),
+            (b'/', Some(b'/')) | (b'#', _) => _ = bytes.find(|it| *it == b'\n'),
+            (b'/', Some(b'*')) => {
+                bytes.next();
+                while bytes.next().is_some_and(|it| it != b'*' || bytes.next_if_eq(&b'/').is_none())
+                {
+                }
+            }
+            (b'"' | b'\'', _) => {
+                while let Some(inner) = bytes.next().filter(|it| *it != byte && *it != b'\n') {
+                    bytes.next_if(|_| inner == b'\\');
+                }
+            }
+            _ => {}
+        }
+        deepest = deepest.max(depth);
+    }
+    deepest
 }
 
 pub(super) fn imports(text: &str) -> Vec<String> {

@@ -149,3 +149,34 @@ fn without_a_registry_the_schema_of_the_topic_decodes() {
     assert_eq!(schemas.decode("orders", Part::Value, b"xy"), None);
     assert_eq!(schemas.decode("orders", Part::Value, b""), None);
 }
+
+#[test]
+fn numbers_are_not_rounded() {
+    let mut schemas = served();
+    let exact = r#"{"a":12345678901234567890.01}"#;
+    let bytes = encode(&mut schemas, &schema(&[("a.json", "{}")]), exact).unwrap();
+    assert_eq!(schemas.decode_framed(&bytes).unwrap(), exact);
+    let union = schema(&[("a.avsc", r#"["float", "long"]"#)]);
+    let bytes = encode(&mut schemas, &union, "123456789").unwrap();
+    assert_eq!(schemas.decode_framed(&bytes).unwrap(), "123456789");
+    assert!(encode(&mut schemas, &union, "1e300").is_err());
+}
+
+#[test]
+fn a_deeply_nested_option_is_an_error() {
+    for level in ["a<", "a{ /* } */", "a{ b: '}'"] {
+        let text = format!("option (o) = {{ {}", level.repeat(100_000));
+        let error = encode(&mut served(), &schema(&[("a.proto", &text)]), "{}").unwrap_err();
+        assert!(error.contains("levels of braces"), "{error}");
+    }
+}
+
+#[test]
+fn protobuf_is_decoded_without_the_position_of_its_message() {
+    let mut schemas = served();
+    let mut bytes =
+        encode(&mut schemas, &schema(&[("a.proto", PROTO)]), r#"{"order_id": 7}"#).unwrap();
+    let decoded = schemas.decode_framed(&bytes).unwrap();
+    bytes.remove(5);
+    assert_eq!(schemas.decode_framed(&bytes), Some(decoded));
+}
