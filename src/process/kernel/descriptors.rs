@@ -10,6 +10,7 @@ use retrial_trap::Syscall;
 
 use crate::{
     Output,
+    calls::FIRST_VIRTUAL_FD,
     errno::Errno,
     inotify::Inotify,
     kernel::{Kernel, Outcome},
@@ -307,7 +308,10 @@ impl Kernel {
     /// True if the descriptor is not virtual, so that the host kernel knows whether it is open.
     pub fn is_host_fd(&self, number: u64) -> bool {
         let number = number as i32;
-        number >= 0 && self.process().descriptors.get(number).is_none()
+        // A placeholder outlives its descriptor until the thread that closes it runs again. A call on it would block.
+        let is_closing =
+            || number >= FIRST_VIRTUAL_FD && self.supervisor.is_reserved(self.process().id, number);
+        number >= 0 && self.process().descriptors.get(number).is_none() && !is_closing()
     }
 
     /// True if the descriptor belongs to the host kernel and is open there.
