@@ -36,7 +36,7 @@ macro_rules! kinds {
     };
 }
 
-// `DamagedLog`, those of services and servers, and those from `BrokerCrash` to `FailingHandler` have events of their own, and no `MachineEvent::Fault`.
+// `DamagedLog`, the crashes and power losses of services and servers, and those from `BrokerCrash` to `FailingHandler` have events of their own, and no `MachineEvent::Fault`.
 kinds! {
     NetworkPartition "network partition" "network partitions"
     Hold "held link" "held links"
@@ -62,6 +62,7 @@ kinds! {
     ServiceCrash "service crash" "service crashes"
     ServerCrash "server crash" "server crashes"
     ServerPowerLoss "server power loss" "server power losses"
+    FailingService "failing service" "failing services"
 }
 
 /// The start of the text of a network partition: as reports show it, and as the history records it. Digests hash the

@@ -255,6 +255,12 @@ pub enum Action {
     },
     /// Makes a member's handler throw on its current record. `app.on-error` determines how the poll loop reacts.
     Throw { node: NodeRef },
+    /// Makes a simulated service respond to every call with status 500, without executing it, for the time in `for`.
+    FailCalls {
+        node: NodeRef,
+        #[serde(rename = "for")]
+        lasts: Span,
+    },
     /// Makes a reader call seek() on all of its partitions before its next poll.
     Seek {
         node: NodeRef,
@@ -507,6 +513,7 @@ impl Action {
             | Action::Resume { node }
             | Action::Stall { node, .. }
             | Action::Throw { node }
+            | Action::FailCalls { node, .. }
             | Action::Seek { node, .. }
             | Action::Stop { node }
             | Action::Deploy { node, .. }
@@ -561,6 +568,7 @@ impl fmt::Display for Action {
             Action::Resume { node } => write!(f, "resume {node}"),
             Action::Stall { node, lasts } => write!(f, "stall the handler of {node} for {lasts}"),
             Action::Throw { node } => write!(f, "the handler of {node} fails"),
+            Action::FailCalls { node, lasts } => write!(f, "fail the calls to {node} for {lasts}"),
             Action::Seek { node, to } => write!(f, "{node} seeks to {to}"),
             Action::Start { actor } => write!(f, "start {actor}"),
             Action::Stop { node } => write!(f, "stop {node}"),

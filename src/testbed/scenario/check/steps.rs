@@ -79,6 +79,9 @@ impl Steps<'_> {
             Action::Stall { node: who, .. } | Action::Throw { node: who } => {
                 self.handler(&who.to_string(), node, found);
             }
+            Action::FailCalls { node: who, .. } => {
+                self.simulated_service(&who.to_string(), node, found)
+            }
             Action::Seek { node: who, .. } => {
                 self.references.check(&who.to_string(), node, &[Subject::Reader], found);
             }
@@ -165,6 +168,16 @@ impl Steps<'_> {
         if programs.any(|group| group.members.contains(who)) {
             let message = format!("`{who}` is a real program, so its handler cannot be controlled");
             found.add(node, message).help("use `pause`, or make a service slow or failing");
+        }
+    }
+
+    /// Checks the target of `fail-calls`.
+    fn simulated_service(&self, who: &str, node: Place, found: &mut Findings) {
+        self.references.check(who, node, &[Subject::Service], found);
+        if self.plan.services.get(who).is_some_and(|service| service.real.is_some()) {
+            let message =
+                format!("`{who}` is a real server, so its responses cannot be controlled");
+            found.add(node, message).help("use `crash` or `reset`");
         }
     }
 

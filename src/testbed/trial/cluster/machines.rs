@@ -2,7 +2,7 @@
 
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
-use retrial_env::{BoxFuture, Env, Lock};
+use retrial_env::{BoxFuture, Env, Instant, Lock};
 use retrial_history::{EventId, EventKind, Loss, MachineEvent, NodeName, ProgramEvent, Recorder};
 use retrial_kernel::MachineDisk;
 use retrial_plan::{Command, Environment};
@@ -67,6 +67,8 @@ struct Machine {
     /// The time after which a real program that was asked to shut down is killed.
     grace_period: Option<Duration>,
     deployment: Deployment,
+    /// Its simulated service fails every call before this time.
+    fails_until: Instant,
     /// Ties its real files to its simulated disk; `None` if it has none, or no fault is aimed at them.
     disk: Option<MachineDisk>,
     /// The program's operating system process, in real-time mode.
@@ -112,6 +114,7 @@ impl Machines {
             restart_after: None,
             grace_period: None,
             deployment: Deployment::default(),
+            fails_until: Instant::default(),
             disk: None,
             process: None,
             log_directory: None,
@@ -144,6 +147,16 @@ impl Machines {
 
     pub(crate) fn deployment(&self, node: &str) -> Deployment {
         self.by_name.lock().get(node).map(|it| it.deployment.clone()).unwrap_or_default()
+    }
+
+    /// Makes the machine's simulated service fail every call before this time.
+    pub(crate) fn fail_calls_until(&self, node: &str, until: Instant) {
+        self.change(node, |machine| machine.fails_until = until);
+    }
+
+    /// True if the machine's simulated service has to fail a call now.
+    pub(crate) fn fails_calls(&self, node: &str) -> bool {
+        self.by_name.lock().get(node).is_some_and(|it| self.world.now() < it.fails_until)
     }
 
     /// Records that the machine's logs also exist as real files.

@@ -225,6 +225,14 @@ impl Nemesis {
                 injection.record(node, FaultKind::Stall, format!("handler stalled for {lasts}"));
             }),
             Action::Throw { node } => self.on_each(node, |node| self.actors.control(node).throw()),
+            Action::FailCalls { node, lasts } => self.on_each(node, |node| {
+                machines.fail_calls_until(node, machines.world.now() + lasts.0);
+                injection.record(
+                    node,
+                    FaultKind::FailingService,
+                    format!("calls fail for {lasts}"),
+                );
+            }),
             Action::Seek { node, to } => {
                 self.on_each(node, |node| self.actors.control(node).seek(*to));
             }

@@ -126,7 +126,8 @@ impl Service {
             let (index, route) = self.plan.route(&request.line).unzip();
             let ServicePlan { fails, loses_responses, latency, .. } = &self.plan;
             let route = route.unwrap_or_else(|| self.default_route());
-            let fails = Probability::of(route.fails.unwrap_or(*fails)).sample(&mut rng);
+            let fails = Probability::of(route.fails.unwrap_or(*fails)).sample(&mut rng)
+                || self.machines.fails_calls(&self.name);
             let is_lost =
                 Probability::of(route.loses_responses.unwrap_or(*loses_responses)).sample(&mut rng);
             let response = self.execute(&request, &route, fails);
