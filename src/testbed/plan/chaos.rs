@@ -1,32 +1,74 @@
-//! Random faults, generated from the seed.
+//! Random faults, and the steps that inject and end a fault.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{NodeRef, Span, SpanRange};
+use super::{Action, Links, NodeRef, Plan, Span, SpanRange, SpanShape, Step, Trigger};
 use crate::named;
 
-/// Random faults, injected one at a time. Each seed generates its own sequence, which the timeline shows as steps.
+/// Random faults, injected one at a time. Each seed generates its own sequence, which the timeline shows as steps. Every key
+/// has a default, so a bare [chaos] is enough.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "kebab-case", deny_unknown_fields)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields, default)]
 pub struct ChaosPlan {
-    /// The kinds of fault to choose from.
+    /// The kinds of fault to choose from. The default has all but `power-loss`, which Kafka does not survive with its
+    /// default settings.
     pub faults: Vec<ChaosFault>,
-    /// The machines and clients to choose from: ["b1", "b2", "billing/1"].
-    pub nodes: Vec<NodeRef>,
+    /// The machines and clients to choose from: ["b1", "b2", "billing/1"]. If omitted, they are all brokers, controllers,
+    /// members of groups, services and servers.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub nodes: Option<Vec<NodeRef>>,
     /// The interval between the end of one fault and the start of the next.
     pub every: SpanRange,
     /// How long each fault lasts.
     #[serde(rename = "for")]
     pub lasts: SpanRange,
     /// No fault starts before this time.
-    #[serde(default)]
     pub from: Span,
     /// No fault starts after this time.
     pub until: Span,
 }
 
-/// A kind of random fault.
+impl Default for ChaosPlan {
+    fn default() -> Self {
+        use ChaosFault::*;
+        let millis = |min, max| SpanRange {
+            min: Span::from_millis(min),
+            max: Span::from_millis(max),
+            shape: SpanShape::Uniform,
+        };
+        ChaosPlan {
+            faults: vec![Crash, Stop, Pause, NetworkPartition, Hold, Reset, FailCalls],
+            nodes: None,
+            every: millis(500, 4_000),
+            lasts: millis(200, 8_000),
+            from: Span::default(),
+            until: Span::from_millis(60_000),
+        }
+    }
+}
+
+impl ChaosPlan {
+    /// Returns the machines among which this kind of fault chooses; empty if it applies to none.
+    pub fn targets(&self, fault: ChaosFault, plan: &Plan) -> Vec<NodeRef> {
+        let mut nodes = self.nodes.clone().unwrap_or_else(|| {
+            let brokers = (1..=plan.cluster.brokers).map(|number| format!("b{number}"));
+            let controllers = plan.cluster.controllers.names().filter(|it| it.starts_with('c'));
+            let members = plan.groups.values().flat_map(|group| &group.members);
+            let others = members.chain(plan.services.keys()).chain(plan.servers.keys()).cloned();
+            brokers.chain(controllers).chain(others).map(NodeRef::Name).collect()
+        });
+        nodes.retain(|node| match fault {
+            ChaosFault::FailCalls => plan.is_simulated_service(&node.to_string()),
+            // A simulated service has no graceful shutdown.
+            ChaosFault::Stop => !plan.services.contains_key(&node.to_string()),
+            _ => true,
+        });
+        nodes
+    }
+}
+
+/// A kind of fault that `[chaos]` and `retrial check` inject.
 #[derive(
     Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize, JsonSchema,
 )]
@@ -40,6 +82,46 @@ pub enum ChaosFault {
     Pause,
     /// Isolates the machine by dropping all packets on its links.
     NetworkPartition,
+    /// Shuts the process down gracefully and restarts it later. A real program gets SIGTERM.
+    Stop,
+    /// Holds back all packets on the machine's links, and delivers them later.
+    Hold,
+    /// Resets the machine's open connections.
+    Reset,
+    /// Makes a simulated service respond to every call with status 500.
+    FailCalls,
 }
 
 named!(ChaosFault);
+
+impl ChaosFault {
+    /// Returns the step `id`, which injects the fault, followed by the step that restarts the machine if it needs one.
+    pub fn steps(self, id: String, trigger: Trigger, node: NodeRef, lasts: Span) -> Vec<Step> {
+        // A role may have moved by then.
+        let stopped =
+            if let NodeRef::Name(_) = node { node.clone() } else { NodeRef::Step(id.clone()) };
+        let action = match self {
+            ChaosFault::Crash => Action::Crash { node },
+            ChaosFault::PowerLoss => Action::PowerLoss { node },
+            ChaosFault::Stop => Action::Stop { node },
+            ChaosFault::Pause => Action::Pause { node, lasts: Some(lasts) },
+            ChaosFault::NetworkPartition => {
+                Action::NetworkPartition { links: Links::Of(node), lasts: Some(lasts) }
+            }
+            ChaosFault::Hold => Action::Hold { links: Links::Of(node), lasts: Some(lasts) },
+            ChaosFault::Reset => Action::Reset { links: Links::Of(node) },
+            ChaosFault::FailCalls => Action::FailCalls { node, lasts },
+        };
+        let mut steps = vec![Step { id: Some(id.clone()), trigger, action, say: None }];
+        if matches!(self, ChaosFault::Crash | ChaosFault::PowerLoss | ChaosFault::Stop) {
+            let trigger = Trigger::After { step: id, wait: lasts };
+            steps.push(Step {
+                id: None,
+                trigger,
+                action: Action::Restart { node: stopped },
+                say: None,
+            });
+        }
+        steps
+    }
+}

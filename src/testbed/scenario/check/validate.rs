@@ -57,8 +57,9 @@ pub(crate) fn plan(
     }
     Steps { references, plan }.all(top.list("step").collect(), found);
     if let Some(chaos) = &plan.chaos {
-        self::chaos(chaos, references, top.inner("chaos"), found);
-        for node in chaos.nodes.iter().filter(|_| chaos.faults.contains(&ChaosFault::PowerLoss)) {
+        self::chaos(plan, chaos, references, top.inner("chaos"), found);
+        let nodes = chaos.targets(ChaosFault::PowerLoss, plan);
+        for node in nodes.iter().filter(|_| chaos.faults.contains(&ChaosFault::PowerLoss)) {
             super::steps::power_loss(plan, node, top.inner("chaos").value("nodes"), found);
         }
     }
@@ -92,14 +93,27 @@ fn run(plan: &Plan, at: Cursor<'_>, found: &mut Findings) {
     }
 }
 
-fn chaos(chaos: &ChaosPlan, references: References<'_>, at: Cursor<'_>, found: &mut Findings) {
-    for (key, is_empty) in [("faults", chaos.faults.is_empty()), ("nodes", chaos.nodes.is_empty())]
-    {
+fn chaos(
+    plan: &Plan,
+    chaos: &ChaosPlan,
+    references: References<'_>,
+    at: Cursor<'_>,
+    found: &mut Findings,
+) {
+    let has_no_nodes = chaos.nodes.as_ref().is_some_and(Vec::is_empty);
+    for (key, is_empty) in [("faults", chaos.faults.is_empty()), ("nodes", has_no_nodes)] {
         if is_empty {
             found.add(at.value(key), format!("`{key}` must not be empty"));
         }
     }
-    for node in &chaos.nodes {
+    let mut idle = chaos.faults.iter().filter(|fault| chaos.targets(**fault, plan).is_empty());
+    if let Some(fault) = idle.next().filter(|_| at.is_explicit("faults") && !has_no_nodes) {
+        let message = format!("`{fault}` applies to none of the machines");
+        found
+            .add(at.value("faults"), message)
+            .help("`fail-calls` needs a simulated service, and `stop` any other machine");
+    }
+    for node in chaos.nodes.iter().flatten() {
         references.node(node, at.value("nodes"), found);
         if !matches!(node, NodeRef::Name(_)) {
             let message = format!("`{node}` is a role, which may be vacant when the fault is due");

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use rand::{SeedableRng, seq::IndexedRandom};
 use rand_chacha::ChaCha8Rng;
-use retrial_plan::{Action, ChaosFault, ChaosPlan, Links, Plan, Span, Step, Trigger};
+use retrial_plan::{Action, ChaosFault, ChaosPlan, Plan, Span, Step, Trigger};
 use retrial_sim::Fork;
 
 use crate::workload::sample;
@@ -16,12 +16,13 @@ const STREAM: u64 = 0x6368_616f;
 pub(super) fn expand(plan: &Arc<Plan>, seed: u64, fork: Option<Fork>) -> Arc<Plan> {
     let Some(chaos) = &plan.chaos else { return Arc::clone(plan) };
     let mut expanded = Plan { chaos: None, ..(**plan).clone() };
-    expanded.steps.extend(steps(chaos, seed, fork));
+    expanded.steps.extend(steps(plan, chaos, seed, fork));
     // A program's disk is simulated only if a step concerns it. That must not depend on which faults the seed picks, or
     // a fork would change the past.
-    let nodes = chaos.nodes.iter().filter(|_| chaos.faults.contains(&ChaosFault::PowerLoss));
+    let nodes = chaos.targets(ChaosFault::PowerLoss, plan).into_iter();
+    let nodes = nodes.filter(|_| chaos.faults.contains(&ChaosFault::PowerLoss));
     for node in nodes.filter(|node| plan.runs_program(&node.to_string())) {
-        let action = Action::HealDisk { node: node.clone() };
+        let action = Action::HealDisk { node };
         expanded.steps.push(Step {
             id: None,
             trigger: Trigger::At(Span::default()),
@@ -32,9 +33,11 @@ pub(super) fn expand(plan: &Arc<Plan>, seed: u64, fork: Option<Fork>) -> Arc<Pla
     Arc::new(expanded)
 }
 
-fn steps(chaos: &ChaosPlan, seed: u64, mut fork: Option<Fork>) -> Vec<Step> {
+fn steps(plan: &Plan, chaos: &ChaosPlan, seed: u64, mut fork: Option<Fork>) -> Vec<Step> {
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
     rng.set_stream(STREAM);
+    let mut faults = chaos.faults.clone();
+    faults.retain(|fault| !chaos.targets(*fault, plan).is_empty());
     let mut steps = Vec::new();
     let mut at = chaos.from.0;
     for number in 1.. {
@@ -49,28 +52,9 @@ fn steps(chaos: &ChaosPlan, seed: u64, mut fork: Option<Fork>) -> Vec<Step> {
             break;
         }
         let lasts = Span(sample(&chaos.lasts, &mut rng));
-        let (Some(fault), Some(node)) =
-            (chaos.faults.choose(&mut rng), chaos.nodes.choose(&mut rng))
-        else {
-            break;
-        };
-        let node = node.clone();
-        let restart = Some(Action::Restart { node: node.clone() });
-        let (action, heal) = match fault {
-            ChaosFault::Crash => (Action::Crash { node }, restart),
-            ChaosFault::PowerLoss => (Action::PowerLoss { node }, restart),
-            ChaosFault::Pause => (Action::Pause { node, lasts: Some(lasts) }, None),
-            ChaosFault::NetworkPartition => {
-                (Action::NetworkPartition { links: Links::Of(node), lasts: Some(lasts) }, None)
-            }
-        };
-        let id = format!("chaos-{number}");
-        let trigger = Trigger::At(Span(at));
-        steps.push(Step { id: Some(id.clone()), trigger, action, say: None });
-        if let Some(action) = heal {
-            let trigger = Trigger::After { step: id, wait: lasts };
-            steps.push(Step { id: None, trigger, action, say: None });
-        }
+        let Some(fault) = faults.choose(&mut rng) else { break };
+        let node = chaos.targets(*fault, plan).choose(&mut rng).expect("it has a target").clone();
+        steps.extend(fault.steps(format!("chaos-{number}"), Trigger::At(Span(at)), node, lasts));
         at += lasts.0;
     }
     steps

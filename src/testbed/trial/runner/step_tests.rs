@@ -287,3 +287,14 @@ fn a_reader_seeks_when_a_step_says_so() {
     let sought: Vec<i64> = sought.collect();
     assert!(matches!(sought[..], [3, end] if end > 10), "{sought:?}");
 }
+
+#[test]
+fn a_bare_chaos_table_injects_faults_that_a_replicated_cluster_survives() {
+    let plan = plan_of(
+        "scenario = 1\ntitle = 'chaos'\ncluster.brokers = 3\ntopics.orders.replication-factor = 3\n\
+         producers.shop = { topic = 'orders', records = 60, every = '1s' }\n[chaos]\n\
+         [[expect]]\nguarantee = 'acked-records-survive'\nof = 'shop'\nverdict = 'holds'",
+    );
+    let trial = passing(&plan);
+    assert!(trial.plan.steps.len() >= 5, "{:?}", trial.plan.steps);
+}
