@@ -5,9 +5,9 @@ use std::sync::Arc;
 use proptest::strategy::{BoxedStrategy, Strategy, ValueTree};
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
 use retrial_checker::CoverageGoal;
-use retrial_plan::{Action, Exemption, Guarantee, Plan};
+use retrial_plan::{Action, Exemption, Expectation, Guarantee, Plan};
 
-use super::claims::{except, holds};
+use super::claims::except;
 
 /// A family of plans, and the claim about them.
 #[allow(missing_docs)]
@@ -34,7 +34,7 @@ impl Campaign {
         if plan.steps.iter().any(|step| matches!(step.action, Action::PowerLoss { .. })) {
             except(&mut plan.expectations, Guarantee::ALL, &[Exemption::RegistrationInterrupted]);
         }
-        plan.expectations.insert(0, holds(Guarantee::ProtocolConformance, "cluster"));
+        plan.expectations.insert(0, Expectation::holds(Guarantee::ProtocolConformance, "cluster"));
         Arc::new(plan)
     }
 }

@@ -1,24 +1,6 @@
 //! Derives claims from generated settings: the guarantees that must hold on every seed.
 
-use retrial_plan::{
-    EffectKind, Exemption, Expectation, ExpectedVerdict, Guarantee, LoopStep, Plan, ProducerPlan,
-    Tolerance,
-};
-
-/// Returns the expectation that the guarantee holds on every seed.
-pub(super) fn holds(guarantee: Guarantee, of: &str) -> Expectation {
-    Expectation::Guarantee {
-        guarantee,
-        of: of.into(),
-        verdict: ExpectedVerdict::Holds,
-        records: None,
-        count: None,
-        causes: Vec::new(),
-        except: Vec::new(),
-        over: Tolerance::EverySeed,
-        say: None,
-    }
-}
+use retrial_plan::{EffectKind, Exemption, Expectation, Guarantee, LoopStep, Plan, ProducerPlan};
 
 pub(super) fn has(producer: &ProducerPlan, setting: &str, value: &str) -> bool {
     producer.config.get(setting).is_some_and(|given| given == value)
@@ -95,7 +77,7 @@ pub(super) fn claims(plan: &Plan, deleted: &[&str]) -> Vec<Expectation> {
             claims.push((guarantee, name));
         }
     }
-    claims.into_iter().map(|(guarantee, of)| holds(guarantee, of)).collect()
+    claims.into_iter().map(|(guarantee, of)| Expectation::holds(guarantee, of)).collect()
 }
 
 /// Drops the claims of all other guarantees.

@@ -6,8 +6,8 @@
 use proptest::{collection::vec, prelude::*, sample::select};
 use retrial_checker::CoverageGoal::*;
 use retrial_plan::{
-    Action, Exemption, Guarantee, NodeRef, Plan, ProducerApp, ProducerPlan, Span, Step,
-    TextTemplate,
+    Action, Exemption, Expectation, Guarantee, NodeRef, Plan, ProducerApp, ProducerPlan, Span,
+    Step, TextTemplate,
 };
 
 use super::actors::{config, first_partition, topic_name, up_to};
@@ -17,7 +17,7 @@ use super::swarm::varied;
 use super::{
     blank::set,
     campaign::Campaign,
-    claims::{except, holds, keep_claims},
+    claims::{except, keep_claims},
     faults::crash,
     maintenance, replication,
 };
@@ -147,7 +147,8 @@ fn maintenance_with_crashes() -> impl Strategy<Value = Plan> {
             [Guarantee::WritesAccepted, Guarantee::ProcessedExactlyOnce, Guarantee::TopicOrder];
         keep_claims(&mut plan, |guarantee| !calm.contains(&guarantee));
         plan.expectations.extend(
-            [Guarantee::ReplicasAgree, Guarantee::ClusterHeals].map(|it| holds(it, "cluster")),
+            [Guarantee::ReplicasAgree, Guarantee::ClusterHeals]
+                .map(|it| Expectation::holds(it, "cluster")),
         );
         plan
     })

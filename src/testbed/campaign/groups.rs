@@ -14,7 +14,7 @@ use retrial_plan::{
 
 use super::actors::{config, named_producers, topic_name, up_to, writer};
 use super::blank::{blank, cluster, topic};
-use super::claims::{claims, except, holds};
+use super::claims::{claims, except};
 use super::faults::{on_links, pause};
 use super::steps::{GeneratedAction, link, node, span, step, steps};
 use super::swarm::varied;
@@ -361,12 +361,12 @@ fn add_twin(plan: &mut Plan, at: Span) {
 
 fn guarantees_of(plan: &Plan, flavour: Flavour, has_twin: bool) -> Vec<Expectation> {
     let mut expected = claims(plan, &[]);
-    expected.push(holds(Guarantee::ZombiesCannotCommit, GROUP));
+    expected.push(Expectation::holds(Guarantee::ZombiesCannotCommit, GROUP));
     if !flavour.protocol.is_eager() && !flavour.deployed.is_some_and(Protocol::is_eager) {
-        expected.push(holds(Guarantee::OnlyMovedPartitionsStop, GROUP));
+        expected.push(Expectation::holds(Guarantee::OnlyMovedPartitionsStop, GROUP));
     }
     if flavour.is_static {
-        expected.push(holds(Guarantee::StaticMembersKeepPartitions, GROUP));
+        expected.push(Expectation::holds(Guarantee::StaticMembersKeepPartitions, GROUP));
     }
     // A cooperative member keeps reading during a rebalance, and its commits fail then (`sendOffsetCommitRequest`). The
     // loop commits again only with the next records, and there may be none.
@@ -375,10 +375,13 @@ fn guarantees_of(plan: &Plan, flavour: Flavour, has_twin: bool) -> Vec<Expectati
         && flavour.protocol == Protocol::Classic("cooperative-sticky")
         && !flavour.needs_supervisor()
     {
-        expected.retain(|expectation| *expectation != holds(Guarantee::LagDrains, GROUP));
+        expected
+            .retain(|expectation| *expectation != Expectation::holds(Guarantee::LagDrains, GROUP));
     }
     // Members with the same instance id get the same partitions in the same generation.
-    expected.retain(|expectation| !has_twin || *expectation != holds(Guarantee::OneOwner, GROUP));
+    expected.retain(|expectation| {
+        !has_twin || *expectation != Expectation::holds(Guarantee::OneOwner, GROUP)
+    });
     let mut protocols = flavour.deployed.into_iter().chain([flavour.protocol]);
     let is_cooperative = protocols.any(|it| it == Protocol::Classic("cooperative-sticky"));
     let need_an_owner =

@@ -12,7 +12,7 @@ use retrial_plan::{
 
 use super::actors::{config, group, named_groups, named_producers, producer, topic_name};
 use super::blank::{blank, cluster, topic};
-use super::claims::{claims, has, holds, keeps_order, never_duplicates, writers};
+use super::claims::{claims, has, keeps_order, never_duplicates, writers};
 use super::steps::{GeneratedAction, node, span, steps};
 use super::swarm::varied;
 use super::{campaign::Campaign, faults::crash};
@@ -233,17 +233,17 @@ fn guarantees_of(plan: &Plan) -> Vec<Expectation> {
         let whole = topic.config.is_empty() && !recreated.contains(&name.as_str());
         if keyed && ordered && one_partitioner && whole && !grows && has_lasting_writers(plan, name)
         {
-            expected.push(holds(Guarantee::KeyOrder, name));
+            expected.push(Expectation::holds(Guarantee::KeyOrder, name));
         }
     }
     for name in
         plan.producers.keys().filter(|name| is_undisturbed(plan, name) && recreated.is_empty())
     {
-        expected.push(holds(Guarantee::WritesAccepted, name));
+        expected.push(Expectation::holds(Guarantee::WritesAccepted, name));
     }
     for (name, group) in &plan.groups {
         let guarantees = of_group(plan, name, group, is_undisturbed(plan, name));
-        expected.extend(guarantees.map(|guarantee| holds(guarantee, name)));
+        expected.extend(guarantees.map(|guarantee| Expectation::holds(guarantee, name)));
     }
     expected
 }

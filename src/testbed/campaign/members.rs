@@ -5,8 +5,8 @@
 use proptest::{collection::vec, prelude::*};
 use retrial_checker::CoverageGoal::LeaderMoved;
 use retrial_plan::{
-    Action, App, ClientLibrary, Controllers, GroupPlan, Guarantee, LoopStep, NodeRef, OnError,
-    Plan, Span, TextTemplate,
+    Action, App, ClientLibrary, Controllers, Expectation, GroupPlan, Guarantee, LoopStep, NodeRef,
+    OnError, Plan, Span, TextTemplate,
 };
 
 use super::actors::{config, named_groups, named_producers, topic_name, up_to, writer};
@@ -14,7 +14,6 @@ use super::blank::{blank, cluster, topic};
 use super::steps::{GeneratedAction, links_between, node, span, steps};
 use super::{
     campaign::Campaign,
-    claims::holds,
     faults::{delay, pause},
 };
 
@@ -172,7 +171,10 @@ fn plan(load_ms: u64, replicas: u32, claims: &[Guarantee]) -> Plan {
         topics: [(topic_name(0), topic(6, replicas))].into(),
         producers: named_producers(vec![producer]),
         groups: named_groups(vec![group]),
-        expectations: claims.iter().map(|guarantee| holds(*guarantee, GROUP)).collect(),
+        expectations: claims
+            .iter()
+            .map(|guarantee| Expectation::holds(*guarantee, GROUP))
+            .collect(),
         ..blank("a generated plan", cluster(1, Controllers::Dedicated(1), settings), load_ms, 4)
     }
 }

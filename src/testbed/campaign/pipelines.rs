@@ -10,19 +10,19 @@
 use proptest::{collection::vec, prelude::*, sample::select, strategy::Union};
 use retrial_checker::CoverageGoal;
 use retrial_plan::{
-    Action, App, ConfigMap, Controllers, EffectKind, ElectionType, EventName, GroupPlan, Guarantee,
-    Links, LoopStep, MemberProducer, NodeRef, OnError, Plan, ProducerApp, ProducerPlan, Span, Step,
-    Trigger,
+    Action, App, ConfigMap, Controllers, EffectKind, ElectionType, EventName, Expectation,
+    GroupPlan, Guarantee, Links, LoopStep, MemberProducer, NodeRef, OnError, Plan, ProducerApp,
+    ProducerPlan, Span, Step, Trigger,
 };
 use retrial_types::TopicPartition;
 
 use super::actors::{config, topic_name, up_to, writer};
 use super::blank::{blank, topic};
 use super::blank::{cluster, set};
+use super::campaign::Campaign;
 use super::faults::{on_links, pause};
 use super::steps::{GeneratedAction, link, node, span, steps};
 use super::swarm::varied;
-use super::{campaign::Campaign, claims::holds};
 
 /// A transactional producer, a pipeline that reads its records, and a group that reads its output.
 pub const TRANSACTIONS: Campaign = Campaign {
@@ -208,12 +208,15 @@ fn claims() -> Vec<retrial_plan::Expectation> {
         LagDrains,
         GroupSettles,
     ];
-    let mut claims = vec![holds(NoReadCycle, "cluster"), holds(ClusterHeals, "cluster")];
+    let mut claims = vec![
+        Expectation::holds(NoReadCycle, "cluster"),
+        Expectation::holds(ClusterHeals, "cluster"),
+    ];
     for topic in [topic_name(0), topic_name(1)] {
-        claims.extend(of_topics.map(|guarantee| holds(guarantee, &topic)));
+        claims.extend(of_topics.map(|guarantee| Expectation::holds(guarantee, &topic)));
     }
-    claims.extend(of_groups.map(|guarantee| holds(guarantee, PIPELINE)));
-    claims.extend(of_groups[1..].iter().map(|guarantee| holds(*guarantee, SINK)));
+    claims.extend(of_groups.map(|guarantee| Expectation::holds(guarantee, PIPELINE)));
+    claims.extend(of_groups[1..].iter().map(|guarantee| Expectation::holds(*guarantee, SINK)));
     claims
 }
 

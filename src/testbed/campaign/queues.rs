@@ -2,13 +2,15 @@
 
 use proptest::{collection::vec, prelude::*, sample::select};
 use retrial_checker::CoverageGoal;
-use retrial_plan::{App, Controllers, GroupPlan, Guarantee, LoopStep, Plan, ProducerPlan, Start};
+use retrial_plan::{
+    App, Controllers, Expectation, GroupPlan, Guarantee, LoopStep, Plan, ProducerPlan, Start,
+};
 
 use super::actors::{config, named_groups, named_producers, producer, topic_name, up_to};
 use super::blank::{blank, cluster, topic};
 use super::faults::{Kinds, Targets, faults, kinds};
 use super::swarm::varied;
-use super::{campaign::Campaign, claims::holds, steps::span};
+use super::{campaign::Campaign, steps::span};
 
 /// Share groups on three brokers with replication.
 pub const QUEUES: Campaign = Campaign {
@@ -106,7 +108,10 @@ fn assemble(partitions: u32, producers: Vec<ProducerPlan>, group: GroupPlan) -> 
     Plan {
         topics: [(topic_name(0), topic(partitions, 3))].into(),
         producers: named_producers(producers),
-        expectations: groups.keys().flat_map(|name| claims.map(|it| holds(it, name))).collect(),
+        expectations: groups
+            .keys()
+            .flat_map(|name| claims.map(|it| Expectation::holds(it, name)))
+            .collect(),
         groups,
         ..blank("a generated plan", cluster(3, Controllers::default_for(3), config), LOAD_MS, 4)
     }

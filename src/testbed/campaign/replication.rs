@@ -23,8 +23,8 @@
 use proptest::{collection::vec, prelude::*, sample::select, strategy::Union};
 use retrial_checker::CoverageGoal;
 use retrial_plan::{
-    Action, ConfigMap, Controllers, ElectionType, GroupPlan, Guarantee, Link, Links, NodeRef, Plan,
-    ProducerPlan, Span, Step,
+    Action, ConfigMap, Controllers, ElectionType, Expectation, GroupPlan, Guarantee, Link, Links,
+    NodeRef, Plan, ProducerPlan, Span, Step,
 };
 use retrial_types::TopicPartition;
 
@@ -34,7 +34,7 @@ use super::actors::{
 use super::blank::{blank, topic};
 use super::blank::{cluster, set};
 use super::campaign::Campaign;
-use super::claims::{claims, holds};
+use super::claims::claims;
 use super::faults::{
     crash, delay, full_disk, hold, network_partition, pause, power_loss, reset, slow_disk,
 };
@@ -180,10 +180,11 @@ fn assemble(shape: &Shape, producers: Vec<ProducerPlan>, group: GroupPlan) -> Pl
     set(&mut plan, "first-sequence-on-empty-state", "zero");
     plan.expectations = claims(&plan, &[DELETED_TOPIC]);
     for guarantee in [Guarantee::ReplicasAgree, Guarantee::QuorumAgrees, Guarantee::ClusterHeals] {
-        plan.expectations.push(holds(guarantee, "cluster"));
+        plan.expectations.push(Expectation::holds(guarantee, "cluster"));
     }
-    plan.expectations
-        .extend(plan.groups.keys().map(|it| holds(Guarantee::CommittedReadsStable, it)));
+    plan.expectations.extend(
+        plan.groups.keys().map(|it| Expectation::holds(Guarantee::CommittedReadsStable, it)),
+    );
     plan
 }
 

@@ -14,7 +14,7 @@ use retrial_plan::{
 
 use super::actors::{config, first_partition, topic_name, writer};
 use super::blank::{blank, cluster, topic};
-use super::claims::{awaits_acks, holds, keeps_order, never_duplicates};
+use super::claims::{awaits_acks, keeps_order, never_duplicates};
 use super::faults::{delay, hold, network_partition, pause, reset};
 use super::steps::{GeneratedAction, links_between, node, span, step, steps};
 
@@ -317,7 +317,10 @@ fn assemble(setting: Setting, config: ConfigMap, placement: Vec<String>, latency
 
 /// Returns the guarantees that hold whatever was lost: replicas agree, and so do controllers.
 fn agreement() -> Vec<Expectation> {
-    vec![holds(Guarantee::ReplicasAgree, &topic_name(0)), holds(Guarantee::QuorumAgrees, "cluster")]
+    vec![
+        Expectation::holds(Guarantee::ReplicasAgree, &topic_name(0)),
+        Expectation::holds(Guarantee::QuorumAgrees, "cluster"),
+    ]
 }
 
 /// Returns the guarantees of safe settings: no acknowledged record is lost, replicas and controllers agree, and one
@@ -326,14 +329,14 @@ fn agreement() -> Vec<Expectation> {
 fn claims(plan: &Plan) -> Vec<Expectation> {
     let mut claims = agreement();
     if plan.producers.values().any(awaits_acks) {
-        claims.push(holds(Guarantee::AckedRecordsSurvive, &topic_name(0)));
+        claims.push(Expectation::holds(Guarantee::AckedRecordsSurvive, &topic_name(0)));
     }
     for (name, producer) in &plan.producers {
         if never_duplicates(producer) {
-            claims.push(holds(Guarantee::NoDuplicateAppend, name));
+            claims.push(Expectation::holds(Guarantee::NoDuplicateAppend, name));
         }
         if keeps_order(producer) {
-            claims.push(holds(Guarantee::PartitionOrder, name));
+            claims.push(Expectation::holds(Guarantee::PartitionOrder, name));
         }
     }
     claims

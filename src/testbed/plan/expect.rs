@@ -387,6 +387,21 @@ pub struct StateExpectation {
 }
 
 impl Expectation {
+    /// Returns the expectation that a guarantee of `of` holds on every seed, without further exemptions.
+    pub fn holds(guarantee: Guarantee, of: &str) -> Expectation {
+        Expectation::Guarantee {
+            guarantee,
+            of: of.to_owned(),
+            verdict: ExpectedVerdict::Holds,
+            records: None,
+            count: None,
+            causes: Vec::new(),
+            except: Vec::new(),
+            over: Tolerance::EverySeed,
+            say: None,
+        }
+    }
+
     /// Returns the seeds on which it must be met.
     pub fn tolerance(&self) -> Tolerance {
         match self {

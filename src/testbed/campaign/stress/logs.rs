@@ -1,14 +1,16 @@
 //! The stress campaigns for replication, producers, log cleanup and the quorum.
 
 use proptest::{prelude::*, test_runner::TestRng};
-use retrial_plan::{Action, Controllers, EventName, Guarantee, NodeRef, Plan, SeekTo, Span};
+use retrial_plan::{
+    Action, Controllers, EventName, Expectation, Guarantee, NodeRef, Plan, SeekTo, Span,
+};
 
 use super::parts::{
     FAULTS_MS, LOAD_MS, SAFE_DELETE_RETENTION_MS, add_producer, add_readers, add_step, compact,
     fault_schedule, keep_records, orders,
 };
 use crate::actors::{config, first_partition, topic_name};
-use crate::claims::{holds, keep_claims};
+use crate::claims::keep_claims;
 use crate::fault_patterns::{FaultPattern, FaultSchedule, one_of};
 use crate::steps::link;
 
@@ -16,7 +18,7 @@ pub(super) fn replication(plan: &mut Plan, rng: &mut TestRng) {
     add_producer(plan, "shop", 120);
     add_producer(plan, "web", 60);
     keep_records(plan, rng);
-    plan.expectations.push(holds(Guarantee::PartitionOrder, &topic_name(0)));
+    plan.expectations.push(Expectation::holds(Guarantee::PartitionOrder, &topic_name(0)));
     let from = if rng.random_bool(0.5) { reassign(plan, rng) } else { FAULTS_MS.0 };
     add_readers(plan, rng);
     let schedule = fault_schedule(plan, &[FaultPattern::LostResponses], &[EventName::Deduplicated]);

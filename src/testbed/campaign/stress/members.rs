@@ -9,7 +9,7 @@ use retrial_plan::{
 use super::parts::{LOAD_MS, add_step, fault_schedule};
 use super::transactions::{OF_TRANSACTIONS, add_transactional};
 use crate::actors::{config, first_partition, topic_name, up_to};
-use crate::claims::{except, holds, keep_claims};
+use crate::claims::{except, keep_claims};
 use crate::fault_patterns::{FaultPattern, FaultSchedule, one_of};
 use crate::groups;
 use crate::nemeses::named;
@@ -140,7 +140,7 @@ fn stress_group(plan: &mut Plan, patterns: &[FaultPattern], rng: &mut TestRng) {
     // The operator may fail to create the second topic during the faults, and then there is nothing to check for its
     // producer.
     if let Some((second, _)) = plan.producers.get_index(1) {
-        let claim = holds(Guarantee::AckedRecordsSurvive, second);
+        let claim = Expectation::holds(Guarantee::AckedRecordsSurvive, second);
         plan.expectations.retain(|it| *it != claim);
     }
     // Its members then keep reading for longer than the offsets of an empty group are kept.
@@ -182,7 +182,8 @@ pub(super) fn queue(plan: &mut Plan, rng: &mut TestRng) {
     }
     let timeout = one_of(&["300", "5000"], rng);
     plan.cluster.config.extend(config(&[("share.coordinator.write.timeout.ms", timeout)]));
-    plan.expectations.push(holds(Guarantee::AcknowledgedIsFinal, &plan.groups.keys()[0]));
+    plan.expectations
+        .push(Expectation::holds(Guarantee::AcknowledgedIsFinal, &plan.groups.keys()[0]));
     except(&mut plan.expectations, &[Guarantee::AcknowledgedIsFinal], &[Exemption::DeposedLeader]);
     let events = [EventName::Acquired, EventName::Settled, EventName::Settled];
     let mut patterns =

@@ -2,13 +2,13 @@
 
 use proptest::{prelude::*, test_runner::TestRng};
 use retrial_plan::{
-    Action, App, ConfigMap, Controllers, EventName, GroupPlan, Guarantee, LoopStep, OnError, Plan,
-    ProducerPlan, Span, Start, TextTemplate,
+    Action, App, ConfigMap, Controllers, EventName, Expectation, GroupPlan, Guarantee, LoopStep,
+    OnError, Plan, ProducerPlan, Span, Start, TextTemplate,
 };
 
 use crate::actors::{config, topic_name, up_to, writer};
 use crate::blank::{blank, cluster, set, topic};
-use crate::claims::{has, holds};
+use crate::claims::has;
 use crate::fault_patterns::{FaultPattern, FaultSchedule, OF_BROKERS, OF_REPLICAS, one_of};
 use crate::{seekers, steps};
 
@@ -74,7 +74,7 @@ pub(super) fn shorten_timeouts(plan: &mut Plan, rng: &mut TestRng) {
         reader.config.extend(config(&SHORT_CLIENT_TIMEOUTS));
     }
     for guarantee in [Guarantee::ClusterHeals, Guarantee::QuorumAgrees] {
-        let claim = holds(guarantee, "cluster");
+        let claim = Expectation::holds(guarantee, "cluster");
         if !plan.expectations.contains(&claim) {
             plan.expectations.push(claim);
         }
@@ -153,9 +153,9 @@ pub(super) fn add_reader(
     use Guarantee::*;
     let claims =
         [ProcessedAtLeastOnce, MonotonicPolls, PositionsFollowCommits, CommittedReadsStable];
-    plan.expectations.extend(claims.map(|guarantee| holds(guarantee, name)));
+    plan.expectations.extend(claims.map(|guarantee| Expectation::holds(guarantee, name)));
     if plan.has_transactions() {
-        plan.expectations.push(holds(ReadCommitted, name));
+        plan.expectations.push(Expectation::holds(ReadCommitted, name));
     }
 }
 
@@ -186,7 +186,7 @@ pub(super) fn keep_records(plan: &mut Plan, rng: &mut TestRng) {
     orders(plan).extend(config(&[("segment.bytes", segments)]));
     use Guarantee::*;
     let claims = [AckedRecordsSurvive, NoDuplicateAppend, OffsetsAgree, ReplicasAgree];
-    plan.expectations.extend(claims.map(|guarantee| holds(guarantee, &topic_name(0))));
+    plan.expectations.extend(claims.map(|guarantee| Expectation::holds(guarantee, &topic_name(0))));
 }
 
 /// A `delete.retention.ms` that elapses within a trial but outlasts any outage. With a shorter one, a replica that is

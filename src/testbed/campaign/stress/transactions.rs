@@ -2,8 +2,8 @@
 
 use proptest::{prelude::*, test_runner::TestRng};
 use retrial_plan::{
-    Action, EventName, Exemption, Guarantee, Plan, ProducerApp, ProducerExit, Span, SpanRange,
-    Start, TextTemplate,
+    Action, EventName, Exemption, Expectation, Guarantee, Plan, ProducerApp, ProducerExit, Span,
+    SpanRange, Start, TextTemplate,
 };
 
 use super::parts::{
@@ -12,7 +12,7 @@ use super::parts::{
 };
 use crate::actors::{config, topic_name, up_to, writer};
 use crate::blank::{set, topic};
-use crate::claims::{except, holds};
+use crate::claims::except;
 use crate::fault_patterns::{FaultPattern, FaultSchedule, one_of};
 use crate::nemeses::{named, step, when};
 
@@ -46,7 +46,7 @@ fn keep_transactions(plan: &mut Plan, rng: &mut TestRng) -> bool {
     use Guarantee::*;
     let claims =
         [TransactionsAtomic, TransactionsInOrder, NoHangingTransaction, LastStableOffsetAdvances];
-    plan.expectations.extend(claims.map(|guarantee| holds(guarantee, &topic_name(0))));
+    plan.expectations.extend(claims.map(|guarantee| Expectation::holds(guarantee, &topic_name(0))));
     except(&mut plan.expectations, &[NoDuplicateAppend], &[Exemption::BatchRenumbered]);
     let is_second = rng.random_bool(0.6);
     set(plan, "transaction-version", if is_second { "2" } else { "1" });
