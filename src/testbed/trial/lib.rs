@@ -31,7 +31,11 @@ mod watch;
 mod workload;
 
 pub use apache::Release;
+pub use programs::{Observations, is_kafka_port};
 pub use retrial_kernel::allow_unconfined;
 pub use retrial_sim::Fork;
-pub use runner::{Job, run_fork, run_traced, run_trial, run_trial_with_messages, sweep};
+pub use runner::{
+    Job, run_fork, run_observed, run_traced, run_trial, run_trial_with_messages, sweep,
+    without_faults,
+};
 pub use watch::{Occurrence, occurrences};

@@ -1,9 +1,9 @@
 //! Matches events with the triggers of steps.
 
 use retrial_history::{
-    BrokerEvent, ClientEvent, ClusterEvent, Event, EventKind, GroupChange, History, LogChange,
-    MachineEvent, NodeName, Outcome, PartitionChange, Phase, ProgramEvent, ReplicaChange,
-    TransactionChange, TransactionResult, TrialEvent,
+    BrokerEvent, ClientEvent, ClusterEvent, Event, EventId, EventKind, GroupChange, History,
+    LogChange, MachineEvent, NodeName, Outcome, PartitionChange, Phase, ProgramEvent,
+    ReplicaChange, TransactionChange, TransactionResult, TrialEvent,
 };
 use retrial_plan::{EventName, RecordAt, Trigger};
 use retrial_types::{SortedMap, TopicName, TopicPartition};
@@ -59,6 +59,8 @@ impl EventMatcher {
 pub struct Occurrence {
     /// The name of the event in scenario files.
     pub name: EventName,
+    /// Its position in the history.
+    pub event: EventId,
     /// Its virtual time, in nanoseconds.
     pub at: u64,
     /// The machine that recorded it.
@@ -96,6 +98,7 @@ pub fn occurrences(history: &History) -> Vec<Occurrence> {
         let topic = event.kind.partition().map(|partition| partition.topic.clone());
         all.push(Occurrence {
             name,
+            event: event.id,
             at: event.at,
             node: event.node.clone(),
             topic,

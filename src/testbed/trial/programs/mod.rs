@@ -23,5 +23,5 @@ pub use directories::TrialDirectories;
 pub use machine::{ProgramObservers, RealProgram};
 pub(crate) use network::with_host_names;
 pub use printed::{Lines, StderrTail};
-pub use probe::{Probe, Probes, Target, TimedWait};
+pub use probe::{Observations, Probe, Probes, Target, TimedWait, is_kafka_port};
 pub use set::{Programs, RowsEffect};

@@ -9,6 +9,8 @@ use retrial_env::{Address, Instant, Lock, Stream};
 use retrial_history::NodeName;
 use retrial_kernel::{FileObserver, Observer, Output, Timer, Writer};
 use retrial_sim::World;
+use retrial_types::SortedSet;
+use retrial_wire::Written;
 
 use crate::security::{Security, TLS_HANDSHAKE, Tap};
 
@@ -18,7 +20,7 @@ const MAX_TIMER: Duration = Duration::from_secs(23 * 3600);
 /// The time that a new thread takes to reach its first wait.
 const THREAD_START: Duration = Duration::from_millis(50);
 
-/// The most unreachable targets that are kept for one machine.
+/// The most unreachable targets, and the most contacted addresses, that are kept for one machine.
 const MAX_TARGETS: usize = 32;
 
 /// The observations about all real programs of a trial; cheap to clone.
@@ -39,9 +41,29 @@ pub struct Probe {
     /// The number of connections to brokers that it closed after a response.
     pub closed: usize,
     pub unreachable: Vec<Target>,
+    /// The addresses to which it has tried to connect, after aliases are resolved.
+    contacted: Vec<Address>,
     /// The timed waits of its threads, as of the last time that all were blocked.
     pub timers: Vec<TimedWait>,
     connections: BTreeMap<u64, Connection>,
+}
+
+/// What the real programs of a trial asked of their environment, whether or not it exists. It is not in the history.
+#[derive(Clone, Default, Debug)]
+pub struct Observations {
+    /// The host and port of each attempt to connect, after aliases are resolved. A name that did not resolve has no port.
+    pub addresses: SortedSet<(String, Option<u16>)>,
+    /// The topics that did not exist when a program requested their metadata.
+    pub unknown_topics: SortedSet<String>,
+    /// True if a program tried TLS although it is not enabled.
+    pub wants_tls: bool,
+    /// The longest session timeout of any member of a group, simulated or real.
+    pub longest_session: Duration,
+}
+
+/// True for the ports on which brokers usually listen: 9092 to 9098, also with a leading digit as in 29092.
+pub fn is_kafka_port(port: u16) -> bool {
+    (9092..=9098).contains(&(port % 10_000))
 }
 
 /// A name that does not resolve, or an address at which nothing listens.
@@ -93,6 +115,19 @@ impl Probes {
         let world = world.clone();
         let security = Arc::clone(security);
         Arc::new(Probing { probes, node, brokers: brokers.to_vec(), security, world, inner })
+    }
+
+    /// Returns what the programs have asked for. `written` has the results of their Kafka requests.
+    pub fn observations(&self, written: &Written) -> Observations {
+        let mut all =
+            Observations { longest_session: written.longest_session(), ..Observations::default() };
+        for (node, probe) in self.0.lock().iter() {
+            all.addresses.extend(probe.unreachable.iter().map(|it| (it.host.clone(), it.port)));
+            all.addresses.extend(probe.contacted.iter().map(|it| (it.host.clone(), Some(it.port))));
+            all.unknown_topics.extend(written.unknown_topics(node));
+            all.wants_tls |= probe.wants_tls.is_some();
+        }
+        all
     }
 
     /// Calls `access` with the observations about a machine.
@@ -158,6 +193,9 @@ impl Observer for Probing {
     fn on_connect(&self, connection: u64, to: &Address) {
         self.update(|probe, now| {
             probe.has_connected = true;
+            if !probe.contacted.contains(to) && probe.contacted.len() < MAX_TARGETS {
+                probe.contacted.push(to.clone());
+            }
             if self.brokers.contains(to) {
                 probe.has_found_broker = true;
             } else if to.host == "localhost" || self.brokers.iter().any(|it| it.host == to.host) {

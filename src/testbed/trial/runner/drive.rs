@@ -20,7 +20,7 @@ use super::{
 };
 use crate::apache::{Apache, add_apache_kafka};
 use crate::cluster::{Machines, Placement, Status, add_brokers, bootstrap, contents, transactions};
-use crate::programs::{Probes, ProgramObservers, Programs, TrialDirectories};
+use crate::programs::{Observations, Probes, ProgramObservers, Programs, TrialDirectories};
 use crate::servers::{Inspector, Launch, Servers, SetupError, Statement};
 use crate::workload::{
     Actors, Auditor, FinalState, IDLE_TIMEOUT_KEY, Progress, add_clients, audit_program,
@@ -61,6 +61,7 @@ pub(super) struct Driven {
     pub kept: Vec<Message>,
     /// What the requests of real programs have revealed.
     pub written: Arc<Written>,
+    pub observations: Observations,
     /// The part of the model that was folded during the trial, if it ran to its end.
     pub timelines: Option<Timelines>,
     /// Why the trial ended before its last phase.
@@ -95,6 +96,7 @@ struct Driver {
     auditor: Arc<Auditor>,
     placement: Placement,
     watches: ProgramObservers,
+    probes: Probes,
     schemas: SharedSchemas,
     servers: Servers,
     inspector: Inspector,
@@ -131,7 +133,10 @@ pub(super) async fn drive(
         drive.record(TrialEvent::NoProgress { what: what.as_str().into() });
     }
     let trace = drive.world.trace();
+    let mut observations = drive.probes.observations(drive.auditor.written());
+    observations.longest_session = observations.longest_session.max(longest_session(&drive.plan));
     Driven {
+        observations,
         digest: Some(trace.digest()),
         messages: trace.messages(),
         kept: drive.world.take_messages(),
@@ -187,7 +192,7 @@ impl Driver {
         let inspector =
             Inspector { servers: servers.clone(), programs, machines: machines.clone() };
         let progress = Arc::new(recorder.with(|history| {
-            Progress::new(Arc::clone(&plan), &history.setup, probes, Arc::clone(&written))
+            Progress::new(Arc::clone(&plan), &history.setup, probes.clone(), Arc::clone(&written))
         }));
         let nemesis = Arc::new(Nemesis::new(
             Arc::clone(&plan),
@@ -229,6 +234,7 @@ impl Driver {
             auditor,
             placement,
             watches,
+            probes,
             schemas,
             servers,
             inspector,

@@ -12,5 +12,7 @@ mod sweep;
 #[cfg(test)]
 mod tests;
 
-pub use run::{run_fork, run_traced, run_trial, run_trial_with_messages};
+pub use run::{
+    run_fork, run_observed, run_traced, run_trial, run_trial_with_messages, without_faults,
+};
 pub use sweep::{Job, sweep};

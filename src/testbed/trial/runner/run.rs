@@ -11,7 +11,7 @@ use retrial_types::CoveragePoints;
 
 use super::drive::{Driven, drive};
 use super::{chaos::expand, links::link_options, messages::named, setup::setup};
-use crate::{real_time, servers::Servers, workload::is_harmless};
+use crate::{programs::Observations, real_time, servers::Servers, workload::is_harmless};
 
 /// Enough stack for deeply nested futures, and for histories in a debug build.
 const STACK_BYTES: usize = 16 << 20;
@@ -28,19 +28,23 @@ pub fn run_trial_with_messages(
     variant: Option<&str>,
     seed: u64,
 ) -> (Trial, Vec<Message>) {
-    run_on_new_thread(
-        plan,
-        variant,
-        seed,
-        WorldOptions { keeps_messages: true, ..WorldOptions::default() },
-        false,
-    )
+    let options = WorldOptions { keeps_messages: true, ..WorldOptions::default() };
+    let (trial, messages, _) = run_on_new_thread(plan, variant, seed, options, false);
+    (trial, messages)
+}
+
+/// Like [`run_trial`], and also returns what the real programs asked of their environment.
+pub fn run_observed(plan: &Arc<Plan>, seed: u64) -> (Trial, Observations) {
+    let (trial, _, observations) =
+        run_on_new_thread(plan, None, seed, WorldOptions::default(), false);
+    (trial, observations)
 }
 
 /// Like [`run_trial_with_messages`], and also keeps the system calls and libraries of real programs in the history.
 pub fn run_traced(plan: &Arc<Plan>, variant: Option<&str>, seed: u64) -> (Trial, Vec<Message>) {
     let options = WorldOptions { keeps_messages: true, ..WorldOptions::default() };
-    run_on_new_thread(plan, variant, seed, options, true)
+    let (trial, messages, _) = run_on_new_thread(plan, variant, seed, options, true);
+    (trial, messages)
 }
 
 /// Runs a fork of a trial. From the fork's time on, packet latencies and the faults of `[chaos]` differ.
@@ -61,7 +65,7 @@ fn run_on_new_thread(
     seed: u64,
     options: WorldOptions,
     is_traced: bool,
-) -> (Trial, Vec<Message>) {
+) -> (Trial, Vec<Message>, Observations) {
     thread::scope(|scope| {
         let trial = thread::Builder::new()
             .name(format!("{} seed {seed}", plan.name))
@@ -79,7 +83,7 @@ fn run_here(
     seed: u64,
     options: WorldOptions,
     is_traced: bool,
-) -> (Trial, Vec<Message>) {
+) -> (Trial, Vec<Message>, Observations) {
     let plan = &expand(plan, seed, options.fork);
     let recorder = Recorder::new(setup(plan));
     if is_traced {
@@ -127,7 +131,7 @@ fn run_here(
         coverage_points: coverage,
         reached,
     };
-    (trial, named(&driven.kept))
+    (trial, named(&driven.kept), driven.observations)
 }
 
 /// Runs the trial without its faults if an expectation refers to that, and records its final states.
@@ -148,8 +152,9 @@ fn record_references(plan: &Plan, seed: u64, recorder: &Recorder) {
 
 /// Returns the plan with a perfect network and perfect services. Steps that disturb something still fire, since others
 /// may wait for them, but do nothing.
-fn without_faults(plan: &Plan) -> Plan {
+pub fn without_faults(plan: &Plan) -> Plan {
     let mut calm = plan.clone();
+    calm.chaos = None;
     calm.network.loss = 0.0;
     calm.services.values_mut().for_each(ServicePlan::remove_faults);
     for step in calm.steps.iter_mut().filter(|step| !is_harmless(&step.action)) {

@@ -12,7 +12,7 @@ use retrial_plan::{Action, Cause, EventName, Expectation, Plan, Start, Trigger};
 
 use super::{Account, Progress};
 use crate::cluster::{Machines, Status};
-use crate::programs::{Probe, Target};
+use crate::programs::{Probe, Target, is_kafka_port};
 
 /// How long a program may look for brokers at a wrong address without trying a right one.
 const FINDS_BROKER_WITHIN: Duration = Duration::from_secs(10);
@@ -159,7 +159,7 @@ impl Suspect<'_> {
         let is_named = bootstrap
             .any(|(_, servers)| port.is_some() && port_after(host, servers) == port)
             || (port.is_none() && ["kafka", "broker"].iter().any(|word| host.contains(word)));
-        let has_kafkas_port = port.is_some_and(|port| (9092..=9098).contains(&(port % 10_000)));
+        let has_kafkas_port = port.is_some_and(is_kafka_port);
         (has_kafkas_port || (is_lost && is_named))
             .then(|| format!("{host}:{}", port.unwrap_or(9092)))
     }
