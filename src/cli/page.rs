@@ -47,7 +47,6 @@ pub(super) fn page(
         title: &scenario.title,
         summary: scenario.summary.as_deref(),
         takeaway: scenario.takeaway.as_deref(),
-        origin,
         question: scenario.predict.as_ref().map(|it| Question {
             ask: &it.ask,
             options: &it.options,
@@ -59,6 +58,8 @@ pub(super) fn page(
     };
     let shown = ran.iter().map(|(report, messages)| PageRun {
         report,
+        origin,
+        name: None,
         about: description(scenario, report.trial.variant.as_deref()),
         messages,
     });

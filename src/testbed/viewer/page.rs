@@ -1,6 +1,5 @@
 //! Bundles the data, the scripts and the style sheet of a page into one HTML file.
 
-use retrial_report::Origin;
 use serde_json::{Value, json};
 
 use super::run::PageRun;
@@ -26,7 +25,6 @@ pub struct Page<'a> {
     pub title: &'a str,
     pub summary: Option<&'a str>,
     pub takeaway: Option<&'a str>,
-    pub origin: &'a Origin,
     /// Asked before the run is shown.
     pub question: Option<Question<'a>>,
     /// True if the scenario is a game for `retrial play`.
@@ -88,7 +86,7 @@ impl Page<'_> {
     }
 
     fn run(&self, shown: &PageRun) -> String {
-        run::data(shown, self.origin, &|text| self.translate(text)).to_string()
+        run::data(shown, &|text| self.translate(text)).to_string()
     }
 }
 

@@ -16,7 +16,7 @@ export class Run {
     this.verdicts = ofType("verdict");
     this.facts = ofType("expectation").filter((line) => line.verdict === null);
     this.steps = new Map(ofType("step-fired").map((step) => [step.event, step]));
-    this.name = this.head.variant ?? "base";
+    this.name = run.name ?? this.head.variant ?? "base";
     this.forget();
   }
 
