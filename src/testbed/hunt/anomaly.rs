@@ -2,9 +2,10 @@
 
 use std::{fmt, time::Duration};
 
-use retrial_checker::{Evidence, Trial, TrialEnd, Verdict, check_all_guarantees};
-use retrial_plan::{Cause, Expectation, Guarantee};
+use retrial_checker::{Evidence, Trial, TrialEnd, Verdict, Violation, check_all_guarantees};
+use retrial_plan::{Cause, Expectation, Guarantee, Plan};
 use retrial_report::{Charset, Layout, as_expected, difference, expectations};
+use retrial_scenario::to_toml;
 use serde::{Deserialize, Serialize};
 
 /// One in this many seeds runs twice, to check determinism.
@@ -85,6 +86,52 @@ impl Find {
         find
     }
 
+    /// Returns the find for one violation of a guarantee of `of`.
+    pub fn of_violation(
+        trial: &Trial,
+        guarantee: Guarantee,
+        of: &str,
+        violation: &Violation,
+    ) -> Find {
+        let anomaly = Anomaly::Violated(guarantee, violation.cause);
+        Find { of: of.to_owned(), ..Find::new(trial, anomaly, &violation.what, &violation.why) }
+    }
+
+    /// Returns the find for a final state of `of` that is wrong. `actual` describes the state.
+    pub fn of_state(trial: &Trial, of: &str, actual: &str) -> Find {
+        let what = format!("{of} has {actual}");
+        Find { of: of.to_owned(), ..Find::new(trial, Anomaly::WrongState, &what, &[]) }
+    }
+
+    /// Returns a find if the trial did not run through all of its phases.
+    pub fn of_end(trial: &Trial) -> Option<Find> {
+        Some(match &trial.end {
+            TrialEnd::Finished => return None,
+            TrialEnd::NoProgress { what } => {
+                Find::new(trial, Anomaly::NoProgress(without_numbers(what)), what, &[])
+            }
+            TrialEnd::SetupFailed { client, what, output } => {
+                let find =
+                    Find::new(trial, Anomaly::SetupFailed, &format!("{client}: {what}"), &[]);
+                Find { timeline: output.clone(), ..find }
+            }
+            TrialEnd::Crashed { message, .. } => {
+                Find::new(trial, Anomaly::Crash(without_numbers(message)), message, &[])
+            }
+            TrialEnd::Broken(broken) => {
+                let anomaly = Anomaly::Invariant(broken.invariant.to_string());
+                Find::new(trial, anomaly, &broken.what, &broken.why)
+            }
+        })
+    }
+
+    /// Renders a scenario file, with `origin` and the find's timeline as a comment.
+    pub fn to_file(&self, origin: &str, plan: &Plan) -> String {
+        let comment = format!("{origin}\n\n{self}");
+        let lines = comment.lines().map(|line| format!("# {line}").trim_end().to_owned() + "\n");
+        lines.collect::<String>() + &to_toml(plan)
+    }
+
     /// Returns a find if `retrial run` would fail this trial of a scenario file.
     pub(crate) fn of_unmet(trial: &Trial) -> Option<Find> {
         if as_expected(trial) {
@@ -115,7 +162,7 @@ impl fmt::Display for Find {
 
 /// Returns the anomalies that the plan does not expect. A plan without expectations expects none.
 pub fn unexpected(trial: &Trial) -> Vec<Find> {
-    let mut finds: Vec<Find> = of_end(trial).into_iter().collect();
+    let mut finds: Vec<Find> = Find::of_end(trial).into_iter().collect();
     // Violations after a bug are its consequences, and their causes would mislead.
     if matches!(
         trial.end,
@@ -146,26 +193,6 @@ pub fn finds(trial: &Trial) -> Vec<Find> {
     finds
 }
 
-fn of_end(trial: &Trial) -> Option<Find> {
-    Some(match &trial.end {
-        TrialEnd::Finished => return None,
-        TrialEnd::NoProgress { what } => {
-            Find::new(trial, Anomaly::NoProgress(without_numbers(what)), what, &[])
-        }
-        TrialEnd::SetupFailed { client, what, output } => {
-            let find = Find::new(trial, Anomaly::SetupFailed, &format!("{client}: {what}"), &[]);
-            Find { timeline: output.clone(), ..find }
-        }
-        TrialEnd::Crashed { message, .. } => {
-            Find::new(trial, Anomaly::Crash(without_numbers(message)), message, &[])
-        }
-        TrialEnd::Broken(broken) => {
-            let anomaly = Anomaly::Invariant(broken.invariant.to_string());
-            Find::new(trial, anomaly, &broken.what, &broken.why)
-        }
-    })
-}
-
 pub(crate) fn without_numbers(text: &str) -> String {
     text.replace(|character: char| character.is_ascii_digit(), "")
 }
@@ -184,11 +211,7 @@ fn add_judged(trial: &Trial, met: bool, finds: &mut Vec<Find>) {
     if let Some(result) = results().find(|it| it.state_differs)
         && let Expectation::State(state) = &trial.plan.expectations[result.expectation]
     {
-        let what = format!("{} has {}", state.of, result.actual);
-        finds.push(Find {
-            of: state.of.clone(),
-            ..Find::new(trial, Anomaly::WrongState, &what, &[])
-        });
+        finds.push(Find::of_state(trial, &state.of, &result.actual));
     }
 }
 
@@ -204,8 +227,7 @@ fn add_violations(
     for violation in violations {
         let anomaly = Anomaly::Violated(guarantee, violation.cause);
         if finds.iter().all(|known| known.anomaly != anomaly) {
-            let find = Find::new(trial, anomaly, &violation.what, &violation.why);
-            finds.push(Find { of: of.to_owned(), ..find });
+            finds.push(Find::of_violation(trial, guarantee, of, violation));
         }
     }
 }

@@ -1,11 +1,10 @@
 //! Shrinks a find: tries smaller plans, and keeps each one that shows the same anomaly with the same cause.
 
-use std::{fmt::Write as _, sync::Arc};
+use std::sync::Arc;
 
 use retrial_checker::Trial;
 use retrial_env::Lock;
 use retrial_plan::{Expectation, ExpectedVerdict, Plan, StateExpectation, Tolerance};
-use retrial_scenario::to_toml;
 use retrial_trial::{Job, sweep};
 
 use crate::{
@@ -185,13 +184,9 @@ impl Shrunk {
 
     /// Renders a scenario file, with the find's timeline as a comment. `origin` says where the find came from.
     pub fn to_file(&self, origin: &str) -> String {
-        let mut text = String::new();
-        for line in format!("{origin}\n{FOR_ONE_SEED}\n\n{}", self.find).lines() {
-            let _ = writeln!(text, "{}", format!("# {line}").trim_end());
-        }
         let mut plan = Plan::clone(&self.trial.plan);
         plan.title = self.find.anomaly.to_string();
         plan.run.seed = self.trial.seed;
-        text + &to_toml(&plan)
+        self.find.to_file(&format!("{origin}\n{FOR_ONE_SEED}"), &plan)
     }
 }

@@ -4,7 +4,7 @@ use retrial_checker::{Trial, Violation};
 use retrial_plan::{BugIn, Plan};
 
 /// Returns the sentences that follow the evidence of a violation.
-pub(super) fn advice(trial: &Trial, violation: &Violation) -> String {
+pub fn advice(trial: &Trial, violation: &Violation) -> String {
     let remedy = violation.cause.remedy();
     bug(trial, violation).map_or_else(|| remedy.to_owned(), |bug| format!("{bug} {remedy}"))
 }

@@ -49,7 +49,7 @@ pub use explain::{explain, explanations, vocabulary};
 pub use glossary::{Explanation, nearest};
 pub use load::Scenario;
 pub use metadata::{Game, Prediction};
-pub use print::{to_toml, try_to_toml};
+pub use print::{to_toml, toml_key, try_to_toml};
 #[cfg(test)]
 pub(crate) use problem::Finding;
 pub use problem::Problems;

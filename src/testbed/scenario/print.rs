@@ -36,7 +36,7 @@ pub fn try_to_toml(plan: &Plan) -> Result<String, String> {
                     if table.contains_key("replicas") {
                         table.remove("replication-factor");
                     }
-                    section(&format!("{key}.{}", bare(&name)), table, &mut text);
+                    section(&format!("{key}.{}", toml_key(&name)), table, &mut text);
                 }
             }
             Value::Table(table) => section(&key, table, &mut text),
@@ -103,7 +103,7 @@ fn section(header: &str, mut table: Table, text: &mut String) {
         }
         for (member, own) in inner {
             if let Value::Table(own) = own {
-                section(&format!("{header}.{}", bare(&member)), own, text);
+                section(&format!("{header}.{}", toml_key(&member)), own, text);
             }
         }
     }
@@ -128,7 +128,7 @@ fn lines(table: Table, text: &mut String) {
 }
 
 fn line(key: &str, value: &Value, text: &mut String) {
-    text.push_str(&format!("{} = {}\n", bare(key), in_line(value)));
+    text.push_str(&format!("{} = {}\n", toml_key(key), in_line(value)));
 }
 
 /// Formats a setting as `name = value`. Integers and booleans are unquoted if they read back as the same string.
@@ -136,7 +136,7 @@ fn setting(name: &str, config: &Table) -> String {
     let value = &config[name];
     // TOML reads dots as nested tables, so a name that extends another name must be quoted.
     let continues = name.match_indices('.').any(|(dot, _)| config.contains_key(&name[..dot]));
-    let name = if continues { bare(name) } else { name.to_owned() };
+    let name = if continues { toml_key(name) } else { name.to_owned() };
     let written = value.as_str().unwrap_or_default();
     let number = written.parse::<i64>().is_ok_and(|number| number.to_string() == written);
     match number || written == "true" || written == "false" {
@@ -156,7 +156,7 @@ fn in_line(value: &Value) -> String {
                             config.keys().map(|name| format!("config.{}", setting(name, config))),
                         );
                     }
-                    value => all.push(format!("{} = {}", bare(key), in_line(value))),
+                    value => all.push(format!("{} = {}", toml_key(key), in_line(value))),
                 }
             }
             format!("{{ {} }}", all.join(", "))
@@ -169,7 +169,8 @@ fn in_line(value: &Value) -> String {
     }
 }
 
-fn bare(name: &str) -> String {
+/// Returns a name as a key of a TOML file: in quotes, unless it is a bare key.
+pub fn toml_key(name: &str) -> String {
     let is_bare =
         name.chars().all(|character| character.is_ascii_alphanumeric() || "-_".contains(character));
     match is_bare && !name.is_empty() {
