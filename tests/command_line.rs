@@ -54,8 +54,11 @@ fn the_examples_of_help_work() {
     let commands = top.get_subcommands().filter(|it| !it.is_hide_set()).map(|it| it.get_name());
     for command in [""].into_iter().chain(commands) {
         for line in shell.examples(command) {
-            // These run until they are stopped, need Java, or run every lesson. They have tests of their own.
-            if line == "retrial serve" || ["play", "compare", "book"].contains(&command) {
+            // These run until they are stopped, need Java or a program, or run every lesson. They have tests of their own.
+            if line == "retrial serve"
+                || line.contains(" -- ")
+                || ["play", "compare", "book"].contains(&command)
+            {
                 top.clone().try_get_matches_from(line.split(' ')).unwrap();
                 let mut files = line.split(' ').filter(|word| word.starts_with("scenarios/"));
                 assert!(files.all(|file| Path::new(CHECKOUT).join(file).exists()), "{line}");
@@ -120,4 +123,30 @@ for suite in junitparser.JUnitXml.fromfile('junit.xml'):
             print(case.classname, case.name, type(it).__name__, 'reproduce  retrial run' in it.text)";
     let (out, _) = shell.run(&format!("'{}' -c \"{script}\"", python().display()));
     assert_eq!(out, "scenarios/lessons/20-acks-1-leader-loss base Failure True\n");
+}
+
+#[test]
+fn a_check_writes_its_findings_and_reports_and_overwrites_only_its_own_files() {
+    let shell = Shell::new();
+    let read = |file: &str| std::fs::read_to_string(shell.0.path().join(file)).unwrap();
+    let finding = "early-billing-loses-work-committed-before-processing";
+    shell.run("cp scenarios/lessons/12-commit-before-processing.scenario.toml early.scenario.toml");
+    shell.run(&format!("echo mine > {finding}.scenario.toml"));
+    for _ in 0..2 {
+        let output = shell.try_run(
+            "retrial check early.scenario.toml --fail-fast --json --junit r.xml --html r.html",
+        );
+        assert_eq!(output.status.code(), Some(1), "{output:?}");
+        let result: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
+        assert_eq!(result["findings"][0]["file"], format!("{finding}-2.scenario.toml"), "{result}");
+    }
+    assert_eq!(read(&format!("{finding}.scenario.toml")), "mine\n");
+    assert_eq!(
+        shell.try_run(&format!("retrial run {finding}-2.scenario.toml")).status.code(),
+        Some(1)
+    );
+    assert!(
+        read("r.xml").contains(r#"message="billing loses work (committed-before-processing)""#)
+    );
+    assert!(read("r.html").contains(&format!("retrial run {finding}-2.scenario.toml")));
 }

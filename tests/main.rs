@@ -13,6 +13,7 @@ mod clients;
 mod command_line;
 mod conformance;
 mod determinism;
+mod discovery;
 mod ending;
 mod examples;
 mod hang_guard;

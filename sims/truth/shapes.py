@@ -113,45 +113,66 @@ SHAPES = [
 ]
 
 
-def scenario(shape):
-    """Returns the text of a scenario file. Its base is the correct twin, and its variant `bug` has the bug."""
-    audited = ["orders"] + [effect.declared for effect in shape.effects if effect.kind == "topic"]
-    members = [f"billing/{n + 1}" for n in range(shape.members)]
-    buggy = "groups.billing" if shape.consumer else "producers.shop"
+def outputs(shape):
+    return [effect.declared for effect in shape.effects if effect.kind == "topic"]
+
+
+def system(shape):
+    """Returns the tables of the cluster, the workload and the programs, each with its header."""
     shop = {"program": shape.producer, "unique": shape.unique} if shape.producer else {
         "topic": "orders", "records": RECORDS, "every": "100ms", "key": "customer-{i%5}", "value": shape.value}
     tables = [
         ("[run]", {"idle-timeout": shape.idle}),
         ("[cluster]", {"brokers": 3, "config": {"group.initial.rebalance.delay.ms": 500}}),
         *((f"[topics.{topic}]", {"partitions": shape.partitions, "replication-factor": 3, "config": {"min.insync.replicas": 2}})
-          for topic in dict.fromkeys(shape.topics + audited)),
+          for topic in dict.fromkeys(shape.topics + ["orders"] + outputs(shape))),
         ("[producers.shop]", shop),
-        ("[groups.auditor]", {"topics": audited, "program": go("auditor") + audited}),
-        *(("[[step]]", step) for step in shape.steps),
     ]
     if shape.consumer:
         effects = [{effect.kind: effect.declared} | ({"alternative": True} if effect.alternative else {})
                    for effect in shape.effects]
-        tables += [
-            ("[groups.billing]", {"topics": shape.topics, "members": shape.members, "program": shape.consumer,
-                                  "env": {"MEMBER": "{member}"}, "app": {"restart-after": "1s"},
-                                  "effect": effects if len(effects) > 1 else effects[0]}),
-            # One crash is certain to come while there is work in hand. The others are random.
-            ("[[step]]", {"id": "busy", "when": "processed", "of": "billing", "count": 12, "do": "note", "say": "12 orders are done"}),
-            *(("[[step]]", {"after": "busy", "wait": wait, "do": action, "node": member})
-              for wait, action in [("350ms", "crash"), ("1s", "restart")] for member in members),
-            ("[chaos]", {"faults": ["crash", "crash", "pause", "network-partition"], "nodes": members * (6 // shape.members) + BROKERS,
-                         "from": "4s", "every": "1s..3s", "for": "200ms..8s", "until": "30s"}),
-        ]
-    else:
-        tables.append(("[chaos]", {"faults": ["crash", "pause", "network-partition"], "nodes": BROKERS,
-                                   "from": "6s", "every": "500ms..2s", "for": "200ms..5s", "until": "20s"}))
+        tables.append(("[groups.billing]", {"topics": shape.topics, "members": shape.members, "program": shape.consumer,
+                                            "env": {"MEMBER": "{member}"}, "app": {"restart-after": "1s"},
+                                            "effect": effects if len(effects) > 1 else effects[0]}))
     if POSTED in shape.effects:
         tables.append(("[services.payments]", {"latency": "100ms..300ms", **shape.service}))
+    return tables
+
+
+def faults(shape):
+    """Returns the steps that are aimed at the work, and the random faults."""
+    members = [f"billing/{n + 1}" for n in range(shape.members)]
+    tables = [("[[step]]", step) for step in shape.steps]
+    if not shape.consumer:
+        return tables + [("[chaos]", {"faults": ["crash", "pause", "network-partition"], "nodes": BROKERS,
+                                      "from": "6s", "every": "500ms..2s", "for": "200ms..5s", "until": "20s"})]
+    return tables + [
+        # One crash is certain to come while there is work in hand. The others are random.
+        ("[[step]]", {"id": "busy", "when": "processed", "of": "billing", "count": 12, "do": "note", "say": "12 orders are done"}),
+        *(("[[step]]", {"after": "busy", "wait": wait, "do": action, "node": member})
+          for wait, action in [("350ms", "crash"), ("1s", "restart")] for member in members),
+        ("[chaos]", {"faults": ["crash", "crash", "pause", "network-partition"], "nodes": members * (6 // shape.members) + BROKERS,
+                     "from": "4s", "every": "1s..3s", "for": "200ms..8s", "until": "30s"}),
+    ]
+
+
+def bug(shape):
+    buggy = "groups.billing" if shape.consumer else "producers.shop"
+    return "[[variant]]", {"id": "bug", f"set.{buggy}.env.BUG": "yes"}
+
+
+def scenario(shape):
+    """Returns the text of a scenario file. Its base is the correct twin, and its variant `bug` has the bug."""
+    audited = ["orders"] + outputs(shape)
+    tables = system(shape)
+    tables.insert([header for header, _ in tables].index("[producers.shop]") + 1,
+                  ("[groups.auditor]", {"topics": audited, "program": go("auditor") + audited}))
     claims = [{"guarantee": name, "of": subject, "verdict": "holds"} for name, subject in shape.claims()]
-    tables += [("[[expect]]", claim) for claim in claims]
-    tables.append(("[[variant]]", {"id": "bug", f"set.{buggy}.env.BUG": "yes"}))
-    tables += [("[[variant.expect]]", claim) for claim in claims]
+    return render(shape, [*tables, *faults(shape), *(("[[expect]]", claim) for claim in claims),
+                          bug(shape), *(("[[variant.expect]]", claim) for claim in claims)])
+
+
+def render(shape, tables):
     text = f'scenario = 1\ntitle = "{shape.name}"\n'
     for header, table in tables:
         text += f"\n{header}\n" + "".join(f"{key} = {toml(value)}\n" for key, value in table.items())

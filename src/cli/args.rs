@@ -4,6 +4,7 @@ use std::{num::NonZeroUsize, ops::RangeInclusive, path::PathBuf, str::FromStr};
 
 use clap::{CommandFactory, Parser, Subcommand};
 use clap_complete::Shell;
+use retrial_explore::Semantics;
 use retrial_hunt::Shard;
 use retrial_plan::{Controllers, Span};
 use retrial_report::Moment;
@@ -38,6 +39,16 @@ pub(super) struct Args {
 
 #[derive(Subcommand, Debug)]
 pub(super) enum Subcommands {
+    /// Find out what a program loses, duplicates, reorders or stalls on
+    ///
+    /// The program runs once without faults. Then it runs once for each fault, such as SIGKILL or a slow response, at each
+    /// kind of its actions, and for some pairs of faults. Each finding is written as a scenario file. Loss or a stall
+    /// fails the command.
+    ///
+    /// A program after `--` needs no scenario: its group, topics, services and effects are discovered. Of a scenario file,
+    /// the faults are ignored, and the guarantees and final states that it expects are required too.
+    #[command(after_help = sections("check"))]
+    Check(Check),
     /// Run scenarios and check their expectations
     ///
     /// One file with one seed prints the full report: timeline, logs, verdicts and evidence. Several files, or --seeds,
@@ -95,6 +106,95 @@ pub(super) enum Subcommands {
     /// Print the man page, or write one for each command
     #[command(after_help = sections("man"))]
     Man(Man),
+}
+
+#[derive(clap::Args, Debug)]
+pub(super) struct Check {
+    /// A scenario file
+    #[arg(value_name = "FILE", required_unless_present = "program", conflicts_with_all = ["program", "value", "env", "topic", "line", "write"])]
+    pub file: Option<PathBuf>,
+
+    /// The command line of a program, which runs in the current directory
+    #[arg(last = true, value_name = "PROGRAM")]
+    pub program: Vec<String>,
+
+    /// A sample of a record's value, or a file that has one. Its id is made unique, or {i} or {uuid} stands for it
+    #[arg(long, value_name = "FILE|TEXT")]
+    pub value: Option<String>,
+
+    /// Set an environment variable of the program, which inherits none
+    #[arg(long, value_name = "NAME=VALUE", value_parser = variable)]
+    pub env: Vec<(String, String)>,
+
+    /// The topic that gets the records, if the program reads several
+    #[arg(long, value_name = "NAME")]
+    pub topic: Option<String>,
+
+    /// The printed line that shows finished work, such as "charged {record}" [default: its calls and output records]
+    #[arg(long, value_name = "PATTERN")]
+    pub line: Option<String>,
+
+    /// Check nothing, and write what was discovered to this scenario file
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["json", "junit", "html", "overrides"])]
+    pub write: Option<PathBuf>,
+
+    /// Use this variant of the file
+    #[arg(long, value_name = "ID", conflicts_with = "program")]
+    pub variant: Option<String>,
+
+    /// Override a value in the scenario, as in groups.billing.members=1
+    #[arg(long = "set", value_name = "KEY=VALUE")]
+    pub overrides: Vec<String>,
+
+    /// Also fail on duplicates (exactly-once), or on reordered keys (ordered)
+    #[arg(long, value_name = "SEMANTICS", value_delimiter = ',')]
+    pub expect: Vec<Semantics>,
+
+    /// Also send one record with this value, which the program cannot parse, and check that it does not stall
+    #[arg(long, value_name = "TEXT")]
+    pub malformed: Option<String>,
+
+    /// The most pairs of faults to try
+    #[arg(long, value_name = "N", default_value_t = 12)]
+    pub pairs: usize,
+
+    /// Stop at the first finding that fails the command
+    #[arg(long)]
+    pub fail_fast: bool,
+
+    /// Use this seed, for other timings
+    #[arg(long, value_name = "N", allow_negative_numbers = true, value_parser = seed)]
+    pub seed: Option<u64>,
+
+    /// Run shard K of N of the faults, to split a check across machines. K counts from 0
+    #[arg(long, value_name = "K/N", default_value = "0/1")]
+    pub shard: Shard,
+
+    /// Allow a scenario that uses the Apache Kafka in this directory
+    #[arg(long, value_name = "DIR")]
+    pub kafka: Option<String>,
+
+    /// Number of trials to run in parallel [default: one per core]
+    #[arg(long, value_name = "N", allow_negative_numbers = true, value_parser = jobs)]
+    pub jobs: Option<NonZeroUsize>,
+
+    /// Print a line of JSON instead of text
+    #[arg(long)]
+    pub json: bool,
+
+    /// Write the results to this file as JUnit XML, with one test case for each claim
+    #[arg(long, value_name = "FILE")]
+    pub junit: Option<PathBuf>,
+
+    /// Write the findings to this file as an interactive HTML page
+    #[arg(long, value_name = "PAGE")]
+    pub html: Option<PathBuf>,
+}
+
+fn variable(text: &str) -> Result<(String, String), &'static str> {
+    let (name, value) =
+        text.split_once('=').filter(|it| !it.0.is_empty()).ok_or("expected NAME=VALUE")?;
+    Ok((name.to_owned(), value.to_owned()))
 }
 
 #[derive(clap::Args, Debug)]

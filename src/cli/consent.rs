@@ -26,6 +26,7 @@ impl Consent {
             Subcommands::Run(run) => (run.real_time, run.kafka.clone()),
             Subcommands::Replay(replay) => (replay.real_time, replay.kafka.clone()),
             Subcommands::Play(play) => (play.real_time, None),
+            Subcommands::Check(check) => (false, check.kafka.clone()),
             Subcommands::Hunt(hunt) => (false, hunt.kafka.clone()),
             Subcommands::Shrink(shrink) => (false, shrink.failing.kafka.clone()),
             Subcommands::Forks(forks) => (false, forks.failing.kafka.clone()),

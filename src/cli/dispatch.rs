@@ -9,8 +9,8 @@ use super::args::{self, Args, Subcommands};
 use super::consent::Consent;
 use super::streams::{Destination, Streams};
 use super::{
-    book, compare, diff, exit::Exit, explain, hunt, lint, list, logging, manual, play, replay, run,
-    serve, shrink,
+    book, check, compare, diff, exit::Exit, explain, hunt, lint, list, logging, manual, play,
+    replay, run, serve, shrink,
 };
 
 /// Runs the program with the process's arguments and standard streams. `version` is the text of `--version`.
@@ -57,6 +57,7 @@ fn dispatch<A: Into<OsString> + Clone>(
     }
     streams.consent = Consent::of(&args);
     let ended = match &args.subcommand {
+        Subcommands::Check(check) => check::check(check, &mut streams),
         Subcommands::Run(run) => run::run(run, &mut streams),
         Subcommands::Hunt(hunt) => hunt::hunt(hunt, &mut streams),
         Subcommands::Shrink(shrink) => shrink::shrink(shrink, &mut streams),

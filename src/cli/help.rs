@@ -6,7 +6,7 @@
 /// The exit codes of every command except `serve`, with their meanings. See [`Exit`](crate::Exit).
 pub const EXIT_CODES: &[(u8, &str)] = &[
     (0, "every expectation was met"),
-    (1, "an expectation was not met, a step never fired, or a hunt found a violation"),
+    (1, "an expectation was not met, a step never fired, or a check or hunt found a violation"),
     (2, "invalid usage, an invalid file, or a program that is set up wrongly; nothing was tested"),
     (3, "nondeterminism: the same seed produced two different traces"),
     (4, "no progress: a trial reached its virtual time limit"),
@@ -39,7 +39,7 @@ pub(super) fn sections(command: &str) -> String {
         text.push_str(&format!("  # {what}\n  {line}\n"));
     }
     match command {
-        "retrial" | "run" | "hunt" => {
+        "retrial" | "check" | "run" | "hunt" => {
             text.push_str(&exit_codes(EXIT_CODES));
             text.push_str("  If several apply, the order of precedence is 130, 101, 2, 3, 4, 1.\n");
         }
@@ -80,6 +80,12 @@ fn examples(command: &str) -> &'static [Example] {
              "retrial run scenarios/lessons/20-acks-1-leader-loss.scenario.toml"),
             ("Look up a setting, a guarantee or a cause",
              "retrial explain acks"),
+        ],
+        "check" => &[
+            ("Find the delivery semantics of a program that reads records like the one in order.json",
+             "retrial check --value order.json -- python3 billing.py"),
+            ("Check the clients of a scenario, with single faults only",
+             "retrial check scenarios/lessons/13-process-first-then-crash.scenario.toml --pairs 0"),
         ],
         "run" => &[
             ("Show the timeline and the verdicts of one scenario",

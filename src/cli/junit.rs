@@ -91,6 +91,30 @@ impl Junit {
         });
     }
 
+    /// Adds a claim of `retrial check`, with the message of its failure if it has one.
+    pub(super) fn add_claim(
+        &mut self,
+        scenario: &str,
+        name: String,
+        failure: Option<String>,
+        text: String,
+    ) {
+        let child = match failure {
+            Some(message) => {
+                let attributes =
+                    vec![("type", "expectation-not-met".to_owned()), ("message", message)];
+                Some(Child { tag: "failure", attributes, text })
+            }
+            None => (!text.is_empty()).then(|| Child {
+                tag: "system-out",
+                attributes: Vec::new(),
+                text,
+            }),
+        };
+        let (suite, classname) = (scenario.to_owned(), scenario.to_owned());
+        self.cases.push(TestCase { suite, classname, name, time: Duration::ZERO, child });
+    }
+
     fn child(&self, result: &CaseResult) -> Option<Child> {
         let (tag, kind) = match result.exit {
             Exit::AsExpected => {

@@ -8,6 +8,7 @@
 //! | `dispatch` | the entry point, which dispatches to a command |
 //! | `args`, `address`, `help` | the clap definitions; examples, exit codes and environment variables for `--help` |
 //! | `exit` | exit codes |
+//! | `check` | `check`: the search for faults that a program does not survive |
 //! | `run`, `sweep`, `junit`, `ask` | `run`: one scenario in full, or many trials in parallel; `--junit`; `--ask` |
 //! | `hunt`, `journal` | `hunt`, and the checkpoint from which it resumes |
 //! | `shrink` | `shrink` and `forks` |
@@ -22,6 +23,7 @@ mod address;
 mod args;
 mod ask;
 mod book;
+mod check;
 mod compare;
 mod consent;
 mod diff;

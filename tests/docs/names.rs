@@ -54,7 +54,9 @@ fn commands_and_flags_exist() {
         // Aliases are old spellings, so they are not accepted here.
         let command = retrial.get_subcommands().find(|command| command.get_name() == name);
         let Some(command) = command else { return name.starts_with(char::is_alphabetic) };
-        let mut flags = words.filter_map(|word| word.strip_prefix("--"));
+        // What follows `--` belongs to another program.
+        let mut flags =
+            words.take_while(|word| *word != "--").filter_map(|word| word.strip_prefix("--"));
         flags.any(|flag| command.get_arguments().all(|known| known.get_long() != Some(flag)))
     };
     assert!(is_wrong("retrial walk") && is_wrong("retrial run --sed 1"));

@@ -1,0 +1,203 @@
+//! The claims that each trial of a check has to meet, and their results.
+
+use std::str::FromStr;
+
+use retrial_checker::{ExpectationResult, Trial, Verdict, Violation};
+use retrial_hunt::Find;
+use retrial_plan::{Cause, Expectation, ExpectedVerdict, Guarantee, Plan, StateExpectation};
+use retrial_report::advice;
+use serde::Serialize;
+
+/// The delivery semantics that a check requires.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Semantics {
+    /// Nothing is lost, and nothing stalls.
+    AtLeastOnce,
+    /// Nothing is duplicated either.
+    ExactlyOnce,
+    /// The records of each key stay in order.
+    Ordered,
+}
+
+impl FromStr for Semantics {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        match text {
+            "at-least-once" => Ok(Semantics::AtLeastOnce),
+            "exactly-once" => Ok(Semantics::ExactlyOnce),
+            "ordered" => Ok(Semantics::Ordered),
+            _ => Err("expected at-least-once, exactly-once or ordered"),
+        }
+    }
+}
+
+/// What goes wrong if a claim is violated.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Symptom {
+    Loss,
+    Stall,
+    Duplicate,
+    Reorder,
+    /// Another expectation of the scenario is not met.
+    Unmet,
+}
+
+/// A property of one group, producer, caller or server.
+#[derive(Clone, Debug)]
+pub(crate) struct Claim {
+    pub symptom: Symptom,
+    pub of: String,
+    pub expectation: Expectation,
+    /// True if a violation fails the check.
+    pub is_required: bool,
+}
+
+/// The result of one claim in one trial.
+pub(crate) enum Judgement {
+    Holds,
+    /// One find for each cause, with its remedy.
+    Violated(Vec<(Find, String)>),
+    /// It could not be decided, for this reason.
+    Unknown(String),
+    /// There was nothing to check, for this reason.
+    Vacuous(String),
+}
+
+const STATE_REMEDY: &str = "Compare the state with the duplicates and losses of the same trial.";
+
+/// True if the check injects faults into this group or producer: any real program, or without those any simulated client.
+pub(crate) fn is_under_test(plan: &Plan, actor: &str) -> bool {
+    let group = plan.groups.get(actor).map(|it| it.is_program());
+    let server = plan.servers.get(actor).filter(|it| it.kind.is_none()).map(|_| true);
+    let is_program = group.or(server).or(plan.producers.get(actor).map(|it| it.is_program()));
+    is_program.is_some_and(|is_program| is_program || !plan.has_programs())
+}
+
+/// Returns the claims about the programs of a plan, followed by the plan's own expectations that say something else.
+pub(crate) fn claims(plan: &Plan, required: &[Semantics]) -> Vec<Claim> {
+    use {Guarantee::*, Symptom::*};
+    let mut claims = Vec::new();
+    let mut add = |of: &String, all: &[(Symptom, Guarantee)]| {
+        claims.extend(all.iter().map(|&(symptom, guarantee)| Claim {
+            symptom,
+            of: of.clone(),
+            expectation: Expectation::holds(guarantee, of),
+            is_required: match symptom {
+                Duplicate => required.contains(&Semantics::ExactlyOnce),
+                Reorder => required.contains(&Semantics::Ordered),
+                Loss | Stall | Unmet => true,
+            },
+        }));
+    };
+    for (name, group) in &plan.groups {
+        if is_under_test(plan, name) && !(group.is_program() && group.effect.is_empty()) {
+            add(name, &[(Loss, EffectAtLeastOnce), (Stall, LagDrains)]);
+            add(name, &[(Duplicate, EffectAtMostOnce), (Reorder, EffectsInKeyOrder)]);
+        }
+    }
+    for name in plan.producers.keys().filter(|name| is_under_test(plan, name)) {
+        add(
+            name,
+            &[(Loss, AckedRecordsSurvive), (Duplicate, NoDuplicateAppend), (Reorder, KeyOrder)],
+        );
+    }
+    for name in plan.callers.keys().chain(plan.inputs.keys()) {
+        add(name, &[(Loss, RequestAtLeastOnce), (Duplicate, RequestAtMostOnce)]);
+    }
+    plan.expectations.iter().for_each(|expectation| require(expectation, &mut claims));
+    claims
+}
+
+/// Makes an expectation of the scenario a required claim, unless it describes the scenario's own faults.
+fn require(expectation: &Expectation, claims: &mut Vec<Claim>) {
+    use Guarantee::*;
+    let (of, expectation) = match expectation {
+        Expectation::Guarantee { guarantee, of, verdict: ExpectedVerdict::Holds, .. } => {
+            let same = match guarantee {
+                EffectExactlyOnce => EffectAtMostOnce,
+                other => *other,
+            };
+            let same = Expectation::holds(same, of);
+            if let Some(claim) = claims.iter_mut().find(|claim| claim.expectation == same) {
+                claim.is_required = true;
+                return;
+            }
+            (of, expectation.clone())
+        }
+        Expectation::State(state) => {
+            let right = StateExpectation { differs: false, say: None, ..state.clone() };
+            (&state.of, Expectation::State(right))
+        }
+        Expectation::Guarantee { .. } | Expectation::Fact { .. } => return,
+    };
+    claims.push(Claim { symptom: Symptom::Unmet, of: of.clone(), expectation, is_required: true });
+}
+
+/// Returns the result of each claim. The first expectations of the trial's plan must be those of the claims.
+pub(crate) fn judge(claims: &[Claim], trial: &Trial) -> Vec<Judgement> {
+    let results = || claims.iter().zip(&trial.expectation_results);
+    let result_of = |symptom, of: &str| {
+        results().find(|(claim, _)| claim.symptom == symptom && claim.of == of).map(|it| it.1)
+    };
+    // Lag is a stall only if work is left undone. A program may keep its offsets elsewhere, and never commit.
+    let stalls = |of: &str| {
+        let mut stalls = result_of(Symptom::Stall, of).map(violations).unwrap_or_default();
+        let is_done = result_of(Symptom::Loss, of).is_some_and(|result| result.met);
+        stalls.retain(|it| !is_done && it.cause != Cause::NotCommitted);
+        stalls
+    };
+    let judged = results().map(|(claim, result)| {
+        let stalls = stalls(&claim.of);
+        let mut found = violations(result);
+        match claim.symptom {
+            Symptom::Stall if result_of(Symptom::Loss, &claim.of).is_some_and(|it| it.met) => {
+                return Judgement::Holds;
+            }
+            Symptom::Stall => found = stalls,
+            Symptom::Loss => found.retain(|it| stalls.iter().all(|stall| stall.cause != it.cause)),
+            _ => {}
+        }
+        claim.judgement(trial, result, found)
+    });
+    judged.collect()
+}
+
+fn violations(result: &ExpectationResult) -> Vec<&Violation> {
+    match &result.verdict {
+        Some(Verdict::Violated { violations }) if !result.met => violations.iter().collect(),
+        _ => Vec::new(),
+    }
+}
+
+impl Claim {
+    /// `found` are the violations in `result` that belong to this claim.
+    fn judgement(
+        &self,
+        trial: &Trial,
+        result: &ExpectationResult,
+        mut found: Vec<&Violation>,
+    ) -> Judgement {
+        found.sort_by_key(|violation| violation.cause);
+        found.dedup_by_key(|violation| violation.cause);
+        let reason = || result.actual.trim_start_matches("unknown: ").to_owned();
+        match (&self.expectation, &result.verdict) {
+            _ if result.met => Judgement::Holds,
+            (Expectation::Guarantee { guarantee, .. }, _) if !found.is_empty() => {
+                let find =
+                    |it| (Find::of_violation(trial, *guarantee, &self.of, it), advice(trial, it));
+                Judgement::Violated(found.into_iter().map(find).collect())
+            }
+            (_, Some(Verdict::Violated { .. })) => {
+                Judgement::Vacuous("another claim has the violation".into())
+            }
+            (_, Some(Verdict::Unknown { is_open: false, .. })) => Judgement::Vacuous(reason()),
+            _ if result.state_differs => {
+                let find = Find::of_state(trial, &self.of, &result.actual);
+                Judgement::Violated(vec![(find, STATE_REMEDY.to_owned())])
+            }
+            _ => Judgement::Unknown(reason()),
+        }
+    }
+}

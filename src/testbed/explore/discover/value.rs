@@ -1,0 +1,65 @@
+//! Turns a sample of a record's value into a template that gives each record a unique id.
+
+use serde_json::Value;
+
+/// The value of each record if no sample is given.
+const DEFAULT: &str = r#"{"id": "record-{i}"}"#;
+
+/// Returns the template for a sample. One that has `{i}` or `{uuid}` is a template already.
+///
+/// # Errors
+/// Fails if the sample has neither a placeholder nor a field that is evidently its id.
+pub(super) fn template(sample: Option<&str>) -> Result<String, String> {
+    let sample = sample.unwrap_or(DEFAULT).trim();
+    if sample.contains("{i}") || sample.contains("{uuid}") {
+        return Ok(sample.to_owned());
+    }
+    with_unique_id(sample).ok_or_else(|| {
+        "--value is not a JSON object with exactly one id field, such as `id` or `order_id`\n  = help: it takes a file or a \
+         text. Put {i} or {uuid} where each record has its own id"
+            .to_owned()
+    })
+}
+
+fn with_unique_id(sample: &str) -> Option<String> {
+    const MARK: &str = "\0";
+    let Ok(Value::Object(mut fields)) = serde_json::from_str(sample) else { return None };
+    let is_id = |name: &&String| ["_id", "Id", "ID"].iter().any(|suffix| name.ends_with(suffix));
+    let ids: Vec<&String> = fields.keys().filter(is_id).collect();
+    let name = match ids[..] {
+        _ if fields.contains_key("id") => "id".to_owned(),
+        [only] => only.clone(),
+        _ => return None,
+    };
+    // The id keeps its type and form, because the program may parse it.
+    let id = match std::mem::replace(&mut fields[&name], MARK.into()) {
+        Value::Number(_) => "1000{i}".to_owned(),
+        Value::String(id) if id.len() == 36 && id.matches('-').count() == 4 => {
+            "\"{uuid}\"".to_owned()
+        }
+        Value::String(id) => Value::from(id + "{i}").to_string(),
+        _ => return None,
+    };
+    Some(Value::Object(fields).to_string().replace(&Value::from(MARK).to_string(), &id))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_id_of_a_sample_becomes_unique_and_keeps_its_type() {
+        let of = |sample| template(Some(sample)).ok();
+        assert_eq!(of(r#"{"id": 7}"#).unwrap(), r#"{"id":1000{i}}"#);
+        assert_eq!(of(r#"{"orderId": "A-7"}"#).unwrap(), r#"{"orderId":"A-7{i}"}"#);
+        assert_eq!(
+            of(r#"{"id": "0b9f3c1e-7a55-4c1d-9d59-2f6f8a1b7c10"}"#).unwrap(),
+            r#"{"id":"{uuid}"}"#
+        );
+        assert_eq!(of("order-{i}\n").unwrap(), "order-{i}");
+        for unclear in ["order-7", "[1]", r#"{"order_id": 1, "customer_id": 2}"#, r#"{"id": null}"#]
+        {
+            assert_eq!(of(unclear), None, "{unclear}");
+        }
+    }
+}

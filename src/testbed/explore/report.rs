@@ -1,0 +1,299 @@
+//! Renders the result of a check: as text, as JSON, and each finding as a scenario file.
+
+use retrial_hunt::Anomaly;
+use retrial_plan::{Expectation, Guarantee, Observable, Plan};
+use retrial_report::{count, quoted};
+use retrial_scenario::to_toml;
+use serde_json::{Value, json};
+
+use crate::claims::{Claim, Symptom, is_under_test};
+use crate::faults::Fault;
+use crate::outcome::{Finding, Outcome, Status, add_condition};
+
+/// The first line of a finding's scenario file.
+pub const FINDING_HEADER: &str = "# Written by `retrial check`, which may overwrite it.";
+
+/// Returns a sentence about each program under test: what it reads, and what counts as its work.
+pub fn describe(plan: &Plan) -> String {
+    let mut text = String::new();
+    for (name, group) in plan.groups.iter().filter(|(name, _)| is_under_test(plan, name)) {
+        let effects = |alternative| {
+            let all = group.effect.iter().filter(move |it| it.is_alternative == alternative);
+            all.map(|effect| match &effect.observable {
+                Observable::Line(line) => format!("prints \"{line}\""),
+                Observable::Topic(topic) => format!("sends to {topic}"),
+                Observable::Call(call) => format!("calls {call}"),
+                Observable::Rows { database, .. } => format!("writes a row in {database}"),
+            })
+        };
+        let required = effects(false).collect::<Vec<_>>().join(" and ");
+        let work =
+            [required].into_iter().chain(effects(true)).collect::<Vec<_>>().join(", or else ");
+        let work = match (work.is_empty(), group.is_program()) {
+            (false, _) => format!(" For each record it {work}."),
+            (true, true) => " It has no `effect`, so its own work is not judged.".to_owned(),
+            (true, false) => String::new(),
+        };
+        let topics = plan.topics_of(group).join(" and ");
+        text += &format!(
+            "The group {name} reads {topics} with {}.{work}\n",
+            count(group.members.len(), "member")
+        );
+    }
+    for name in plan.producers.keys().filter(|name| is_under_test(plan, name)) {
+        text += &format!(
+            "The producer {name} is judged by the records that were acknowledged to it.\n"
+        );
+    }
+    text
+}
+
+impl Claim {
+    /// Returns what its subject does if it is violated, and if it holds.
+    fn verbs(&self) -> (String, String) {
+        let (violated, holds) = match (self.symptom, &self.expectation) {
+            (
+                Symptom::Loss,
+                Expectation::Guarantee { guarantee: Guarantee::AckedRecordsSurvive, .. },
+            ) => ("loses acknowledged records", "loses no acknowledged record"),
+            (Symptom::Loss, _) => ("loses work", "loses nothing"),
+            (Symptom::Stall, _) => ("stalls", "does not stall"),
+            (Symptom::Duplicate, _) => ("duplicates work", "duplicates nothing"),
+            (Symptom::Reorder, _) => ("reorders a key", "keeps each key in order"),
+            (Symptom::Unmet, Expectation::Guarantee { guarantee, .. }) => {
+                return (format!("violates {guarantee}"), format!("keeps {guarantee}"));
+            }
+            (Symptom::Unmet, _) => ("ends in a wrong state", "ends in the right state"),
+        };
+        (violated.to_owned(), holds.to_owned())
+    }
+
+    /// Returns the claim as a sentence: `billing loses nothing`.
+    fn sentence(&self) -> String {
+        format!("{} {}", self.of, self.verbs().1)
+    }
+}
+
+/// Returns `SIGKILL`, `a slow response and then SIGKILL`, or `no fault`.
+fn condition(faults: &[Fault]) -> String {
+    let faults: Vec<String> = faults.iter().map(Fault::to_string).collect();
+    if faults.is_empty() { "no fault at all".to_owned() } else { faults.join(" and then ") }
+}
+
+fn conditions(all: &[Vec<Fault>]) -> String {
+    all.iter().map(|faults| condition(faults)).collect::<Vec<_>>().join(", ")
+}
+
+fn symbol(status: Status, is_required: bool) -> char {
+    match status {
+        Status::NotChecked => '·',
+        Status::Holds => '✓',
+        Status::Unknown => '?',
+        Status::Violated if !is_required => '!',
+        Status::Violated | Status::Crashed => '✗',
+    }
+}
+
+/// The result of one claim, for a test report.
+#[derive(Debug)]
+pub struct ClaimReport {
+    /// `billing loses nothing`.
+    pub name: String,
+    /// Set if the claim fails the check: one line about why.
+    pub failure: Option<String>,
+    /// Its findings in full.
+    pub details: String,
+}
+
+impl Outcome {
+    /// Returns `billing loses work (closed-after-error)`.
+    pub fn title(&self, finding: &Finding) -> String {
+        let Some(claim) = finding.claim.map(|index| &self.tallies[index].claim) else {
+            return "the simulation failed".to_owned();
+        };
+        match finding.anomaly() {
+            None => format!("unknown whether {}", claim.sentence()),
+            Some(Anomaly::Violated(_, cause)) => {
+                format!("{} {} ({cause})", claim.of, claim.verbs().0)
+            }
+            Some(_) => format!("{} {}", claim.of, claim.verbs().0),
+        }
+    }
+
+    /// Returns the scenario file of a finding, which fails until its cause is fixed.
+    pub fn to_file(&self, finding: &Finding) -> String {
+        let plan = Plan { title: self.title(finding), ..Plan::clone(&finding.plan) };
+        let origin = format!("{}\n→ {}", trigger(finding), finding.advice);
+        let rest = match &finding.find {
+            Some(find) => find.to_file(&origin, &plan),
+            None => {
+                origin.lines().map(|line| format!("# {line}\n")).collect::<String>()
+                    + &to_toml(&plan)
+            }
+        };
+        format!("{FINDING_HEADER}\n{rest}")
+    }
+
+    /// Returns the whole report. `files` has the path of each finding's scenario file.
+    pub fn text(&self, files: &[String]) -> String {
+        let mut text = String::new();
+        // What fails the check comes last, next to the summary.
+        for is_required in [false, true] {
+            let all = self.findings.iter().zip(files);
+            for (finding, file) in all.filter(|(it, _)| self.is_required(it) == is_required) {
+                text += &format!("\n{}", self.details(finding, file));
+            }
+        }
+        text += &format!("\n{}\n", self.coverage());
+        let rows: Vec<(String, String)> =
+            (0..self.tallies.len()).map(|claim| self.row(claim)).collect();
+        let width = rows.iter().map(|(head, _)| head.chars().count()).max().unwrap_or_default();
+        rows.iter().for_each(|(head, rest)| text += &format!("{head:width$}  {rest}\n"));
+        text
+    }
+
+    /// Returns the line of a claim in the summary, in two columns.
+    fn row(&self, index: usize) -> (String, String) {
+        let tally = &self.tallies[index];
+        let status = self.status_of(index);
+        let findings = || self.findings_of(index).filter(|finding| finding.status() == status);
+        let mut all: Vec<Vec<Fault>> = findings().flat_map(|it| it.under.clone()).collect();
+        all.sort_by_key(|faults| (faults.len(), faults.clone()));
+        let mut under = Vec::new();
+        all.into_iter().for_each(|faults| add_condition(&mut under, faults));
+        let (violated, holds) = tally.claim.verbs();
+        let (verb, rest) = match status {
+            Status::NotChecked => {
+                (holds, format!("not checked: {}", tally.vacuous.as_deref().unwrap_or_default()))
+            }
+            Status::Holds => {
+                let others = 1 + self.singles.tried + self.pairs.tried - tally.held;
+                let others = (others > 0).then(|| format!("; {others} more had nothing to check"));
+                (holds, format!("in {}{}", count(tally.held, "trial"), others.unwrap_or_default()))
+            }
+            Status::Unknown => (
+                holds,
+                format!("in {}; unknown under {}", count(tally.held, "trial"), conditions(&under)),
+            ),
+            Status::Violated | Status::Crashed => {
+                (violated, format!("under {}", conditions(&under)))
+            }
+        };
+        (format!("{} {} {verb}", symbol(status, tally.claim.is_required), tally.claim.of), rest)
+    }
+
+    fn details(&self, finding: &Finding, file: &str) -> String {
+        let symbol = symbol(finding.status(), self.is_required(finding));
+        let mut lines = vec![
+            format!("{symbol} {}", self.title(finding)),
+            format!(
+                "    under   {}; in {}",
+                conditions(&finding.under),
+                count(finding.trials, "trial")
+            ),
+            format!("    first   {}", trigger(finding)),
+        ];
+        if let Some(find) = &finding.find {
+            lines.push(format!("    result  {}", find.what));
+            lines.extend(find.timeline.iter().map(|line| format!("           {line}")));
+        }
+        lines.push(format!("    →  {}", finding.advice));
+        lines.push(format!("    retrial run {}\n", quoted(file)));
+        lines.join("\n")
+    }
+
+    /// Says what was tried and what was not.
+    fn coverage(&self) -> String {
+        let Outcome { singles, pairs, options, .. } = self;
+        let mut text = format!(
+            "Tried {} of {} at {}, and {} of {}.\n",
+            singles.tried,
+            count(singles.planned, "fault"),
+            count(self.points.len(), "point"),
+            pairs.tried,
+            count(pairs.planned, "pair")
+        );
+        if singles.tried == 0 && self.status() > Status::Holds {
+            return text + "The check fails even without faults, so none was injected.\n";
+        }
+        if self.status() == Status::NotChecked {
+            text += "The check fails, because a required claim was never checked.\n";
+        }
+        let faults: Vec<String> = self.faults.iter().map(Fault::to_string).collect();
+        text += &format!("Injected:   {}\n", faults.join(", "));
+        let missed = format!("{} whose step did not fire", count(self.missed, "trial"));
+        let missing = [
+            (self.missed > 0, missed.as_str()),
+            (options.shard.count > 1, "the faults of other shards"),
+            (
+                options.fails_fast && self.status() == Status::Violated,
+                "anything after the first failure",
+            ),
+            (pairs.planned > options.pairs, "further pairs (--pairs)"),
+            (options.malformed.is_none(), "a malformed record (--malformed)"),
+            (true, "other timings (--seed), DNS failures, power losses of programs and brokers"),
+        ];
+        let missing: Vec<&str> = missing.iter().filter(|it| it.0).map(|it| it.1).collect();
+        text + &format!("Not tried:  {}\n", missing.join(", "))
+    }
+
+    /// Returns the result of each claim, and of the simulation itself if it failed. `files` is as in [`Outcome::text`].
+    pub fn claim_reports(&self, files: &[String]) -> Vec<ClaimReport> {
+        let has_bug = self.status() == Status::Crashed;
+        let claims = (0..self.tallies.len()).map(Some).chain(has_bug.then_some(None));
+        let reports = claims.map(|claim| {
+            let own = || self.findings.iter().zip(files).filter(|(it, _)| it.claim == claim);
+            let failure =
+                own().map(|it| it.0).filter(|it| self.is_required(it)).max_by_key(|it| it.status());
+            ClaimReport {
+                name: claim.map_or("simulation".to_owned(), |it| self.tallies[it].claim.sentence()),
+                failure: failure.map(|finding| self.title(finding)).or_else(|| {
+                    let claim = claim.filter(|it| self.status_of(*it) == self.status())?;
+                    let is_missing = self.status() == Status::NotChecked
+                        && self.tallies[claim].claim.is_required;
+                    is_missing.then(|| "it was never checked".to_owned())
+                }),
+                details: own().map(|(finding, file)| self.details(finding, file)).collect(),
+            }
+        });
+        reports.collect()
+    }
+
+    /// Returns the result as a JSON object. `files` is as in [`Outcome::text`].
+    pub fn json(&self, files: &[String]) -> Value {
+        let claims = self.tallies.iter().enumerate().map(|(index, tally)| {
+            let Claim { symptom, of, is_required, .. } = &tally.claim;
+            json!({ "symptom": symptom, "of": of, "required": is_required, "status": self.status_of(index), "held": tally.held })
+        });
+        let findings = self.findings.iter().zip(files).map(|(finding, file)| {
+            json!({
+                "title": self.title(finding),
+                "claim": finding.claim,
+                "status": finding.status(),
+                "trials": finding.trials,
+                "under": finding.under.iter().map(|faults| condition(faults)).collect::<Vec<_>>(),
+                "first": trigger(finding),
+                "find": finding.find,
+                "advice": finding.advice,
+                "file": file,
+            })
+        });
+        json!({
+            "status": self.status(),
+            "points": self.points,
+            "faults": self.singles,
+            "pairs": self.pairs,
+            "claims": claims.collect::<Vec<_>>(),
+            "findings": findings.collect::<Vec<_>>(),
+            "notices": self.notices,
+        })
+    }
+}
+
+/// Returns the faults of a finding's first trial: `SIGKILL (billing after a commit)`.
+fn trigger(finding: &Finding) -> String {
+    let faults = finding.first.iter().map(|(fault, point)| format!("{fault} ({point})"));
+    Some(faults.collect::<Vec<_>>().join(", and then "))
+        .filter(|it| !it.is_empty())
+        .unwrap_or_else(|| condition(&[]))
+}

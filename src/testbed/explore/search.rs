@@ -1,0 +1,264 @@
+//! Runs a check: the reference, each single fault, and then the likeliest pairs.
+//!
+//! The result depends on neither the number of threads nor the order in which trials finish.
+
+use std::{ops::ControlFlow, sync::Arc};
+
+use retrial_checker::{Trial, TrialEnd};
+use retrial_env::Lock;
+use retrial_hunt::Find;
+use retrial_plan::{Expectation, Format, Guarantee, Plan, ProducerPlan, Span, Start, TextTemplate};
+use retrial_report::Notices;
+use retrial_trial::{run_observed, run_trial, sweep, without_faults};
+use retrial_types::{SortedMap, SortedSet};
+
+use crate::attempt::{Attempt, Options, Tried};
+use crate::claims::{Claim, Judgement, Symptom, claims, is_under_test, judge};
+use crate::faults::{Fault, Injection, Injector, MALFORMED, RESTART, faults_at};
+use crate::outcome::Outcome;
+use crate::points::{Point, activities, early_commits, points};
+
+/// The restart delay of a program in a crash loop. A shorter one would only cost more starts.
+const CRASH_LOOP_RESTART: Span = Span::from_millis(30_000);
+
+/// Checks the programs of a plan. The plan's own faults are ignored. `progress` gets the number of finished trials and
+/// of those that are planned so far, and may end the search.
+///
+/// # Errors
+/// Returns a message with the remedy if the trial without faults cannot be judged, so that nothing was tested.
+pub fn check(
+    plan: &Plan,
+    options: &Options,
+    progress: impl FnMut(usize, usize) -> ControlFlow<()> + Send,
+) -> Result<Outcome, String> {
+    let claims = claims(plan, &options.required);
+    let base = Arc::new(base_plan(plan, &claims));
+    let (trial, observations) = run_observed(&base, base.run.seed);
+    let actions = activities(&trial);
+    let points = [early_commits(&trial, &actions), points(&actions)].concat();
+    let known = points.iter().map(|point| point.label.clone()).collect();
+    let search =
+        Search { base: &base, claims: &claims, options, known, progress: Lock::new(progress) };
+    let reference = search.keep(Vec::new(), &trial);
+    require_verdicts(&claims, &reference, &trial)?;
+
+    let injector = Injector {
+        plan: &base,
+        session: observations.longest_session,
+        has_malformed_record: options.malformed.is_some(),
+    };
+    let mut singles = singles(&injector, &points);
+    let mut outcome = Outcome::new(&claims, &points, singles.len(), options);
+    let is_broken = reference.fails(&claims) || reference.bug.is_some();
+    outcome.add(reference);
+    if is_broken {
+        return Ok(outcome);
+    }
+    let mut numbers = 0..;
+    singles.retain(|_| {
+        numbers.next().is_some_and(|it| it % options.shard.count == options.shard.index)
+    });
+    if singles.is_empty() {
+        return Err(format!(
+            "shard {} has none of the {} faults: use fewer shards",
+            options.shard, outcome.singles.planned
+        ));
+    }
+    let (tried, ended) = search.run_all(&singles, 0);
+    let mut pairs = pairs(&injector, &tried);
+    outcome.pairs.planned = pairs.len();
+    pairs.truncate(if ended.is_break() { 0 } else { options.pairs });
+    let (second, _) = search.run_all(&pairs, singles.len());
+    tried.into_iter().chain(second).for_each(|it| outcome.add(it));
+    Ok(outcome)
+}
+
+/// Returns the plan without its faults, with a supervisor for each program, and with the claims as its expectations.
+fn base_plan(plan: &Plan, claims: &[Claim]) -> Plan {
+    let mut base = without_faults(plan);
+    base.steps.iter_mut().for_each(|step| step.say = None);
+    // A former fault stays as a note only if another step waits for it.
+    while let Some(unused) = base.steps.iter().position(|step| {
+        let is_awaited = |id| base.steps.iter().any(|it| it.trigger.after() == Some(id));
+        step.is_narration() && !step.id.as_deref().is_some_and(is_awaited)
+    }) {
+        base.steps.remove(unused);
+    }
+    base.run.heal = true;
+    let groups = base.groups.iter_mut().map(|(name, it)| (name, &mut it.app.restart_after));
+    let producers = base.producers.iter_mut().map(|(name, it)| (name, &mut it.app.restart_after));
+    for (_, restart) in groups.chain(producers).filter(|(name, _)| is_under_test(plan, name)) {
+        restart.get_or_insert(RESTART);
+    }
+    // These only show where to aim a crash.
+    let groups = claims.iter().filter(|claim| claim.symptom == Symptom::Stall);
+    let aims = groups.map(|it| Expectation::holds(Guarantee::NoCommitPassesUnprocessed, &it.of));
+    base.expectations = claims.iter().map(|it| it.expectation.clone()).chain(aims).collect();
+    base
+}
+
+/// Fails unless the trial without faults has decided something, and has left no required claim open.
+fn require_verdicts(claims: &[Claim], reference: &Tried, trial: &Trial) -> Result<(), String> {
+    if matches!(trial.end, TrialEnd::SetupFailed { .. } | TrialEnd::NoProgress { .. }) {
+        return Err(Find::of_end(trial).expect("the trial did not finish").to_string());
+    }
+    let mut is_decided = reference.bug.is_some();
+    for (claim, judgement) in claims.iter().zip(&reference.judgements) {
+        match judgement {
+            Judgement::Unknown(reason) if claim.is_required && !reference.fails(claims) => {
+                return Err(format!(
+                    "{} cannot be judged, even without faults: {reason}",
+                    claim.of
+                ));
+            }
+            Judgement::Holds | Judgement::Violated(_) => {
+                is_decided |= claim.is_required && claim.symptom != Symptom::Stall
+            }
+            Judgement::Unknown(_) | Judgement::Vacuous(_) => {}
+        }
+    }
+    let nothing = "there is nothing to check: no producer sends a record, and no group shows its work on one. Give the group \
+                   an `effect`, and its topic a producer";
+    if is_decided { Ok(()) } else { Err(nothing.to_owned()) }
+}
+
+/// Returns each fault at each of its points, the likeliest faults first.
+fn singles(injector: &Injector, points: &[Point]) -> Vec<Attempt> {
+    let mut all: Vec<Injection> = Vec::new();
+    for point in points {
+        for injection in faults_at(point).iter().filter_map(|it| injector.inject(*it, point, 1)) {
+            if all.iter().all(|known| known.steps != injection.steps) {
+                all.push(injection);
+            }
+        }
+    }
+    all.sort_by_key(|injection| injection.fault);
+    all.into_iter().map(|injection| vec![injection]).collect()
+}
+
+/// Returns the pairs of faults, the likeliest first. The second is a crash at a point that the first has brought about.
+fn pairs(injector: &Injector, singles: &[Tried]) -> Vec<Attempt> {
+    let all = singles.iter().flat_map(|tried| tried.next.iter().map(move |next| (tried, next)));
+    let mut seen = SortedSet::new();
+    let mut repeats: SortedMap<&str, usize> = SortedMap::new();
+    let mut ranked = Vec::new();
+    for (tried, (rank, point)) in all {
+        let first = &tried.attempt[0];
+        if seen.insert((first.fault, &point.label)) {
+            // Each point gets a trial before any gets a second, after another first fault.
+            let repeat = repeats.entry(&point.label).or_default();
+            *repeat += usize::from(*rank > 0);
+            let second = injector.inject(Fault::Kill, point, 2).expect("any program can be killed");
+            ranked.push(((*repeat, *rank), vec![first.clone(), second]));
+        }
+    }
+    ranked.sort_by_key(|(order, _)| *order);
+    ranked.into_iter().map(|(_, attempt)| attempt).collect()
+}
+
+struct Search<'s, P> {
+    base: &'s Plan,
+    claims: &'s [Claim],
+    options: &'s Options,
+    /// The labels of the reference's points.
+    known: SortedSet<String>,
+    progress: Lock<P>,
+}
+
+impl<P: FnMut(usize, usize) -> ControlFlow<()> + Send> Search<'_, P> {
+    /// Runs the attempts, and returns the results of all or, if the search ends early, of the first ones. `before` is the
+    /// number of trials of earlier rounds.
+    fn run_all(&self, attempts: &[Attempt], before: usize) -> (Vec<Tried>, ControlFlow<()>) {
+        let results = Lock::new(SortedMap::new());
+        let last = Lock::new(usize::MAX);
+        let numbered: Vec<(usize, &Attempt)> = attempts.iter().enumerate().collect();
+        let run = |&(index, attempt): &(usize, &Attempt)| {
+            if index > *last.lock() {
+                return;
+            }
+            let plan = Arc::new(self.plan_of(attempt));
+            let tried = self.keep(attempt.clone(), &run_trial(&plan, None, plan.run.seed));
+            let fails = self.options.fails_fast && tried.fails(self.claims);
+            let mut results = results.lock();
+            results.insert(index, tried);
+            let flow = (self.progress.lock())(before + results.len(), before + attempts.len());
+            if fails || flow.is_break() {
+                let mut last = last.lock();
+                *last = index.min(*last);
+            }
+        };
+        sweep(&numbered, self.options.threads, run, |_, ()| {});
+        let last = last.into_inner();
+        let results = results.into_inner().into_iter().filter(|(index, _)| *index <= last);
+        let flow =
+            if last == usize::MAX { ControlFlow::Continue(()) } else { ControlFlow::Break(()) };
+        (results.map(|(_, tried)| tried).collect(), flow)
+    }
+
+    fn plan_of(&self, attempt: &Attempt) -> Plan {
+        let mut plan = self.base.clone();
+        plan.steps.extend(attempt.iter().flat_map(|injection| injection.steps.clone()));
+        if let Some(value) = self.options.malformed.as_ref().filter(|_| is_malformed(attempt)) {
+            let topic = attempt[0].topic.clone().expect("a fetch has a topic");
+            // As text, its braces would be placeholders.
+            let value = TextTemplate(value.bytes().map(|byte| format!("{byte:02x}")).collect());
+            let producer = ProducerPlan {
+                value_format: Format::Hex,
+                topic,
+                records: 1,
+                value,
+                start: Start::ByStep,
+                ..ProducerPlan::default()
+            };
+            plan.producers.insert(MALFORMED.to_owned(), producer);
+            for restart in plan.groups.values_mut().filter_map(|it| it.app.restart_after.as_mut()) {
+                *restart = CRASH_LOOP_RESTART;
+            }
+        }
+        plan
+    }
+
+    fn keep(&self, attempt: Attempt, trial: &Trial) -> Tried {
+        let mut judgements = judge(self.claims, trial);
+        let is_bug = matches!(trial.end, TrialEnd::Crashed { .. } | TrialEnd::Broken(_));
+        for (claim, judgement) in self.claims.iter().zip(&mut judgements) {
+            // Violations after a bug are its consequences. A malformed record has no effect, and need not have one.
+            if is_bug || (is_malformed(&attempt) && claim.symptom != Symptom::Stall) {
+                *judgement = Judgement::Vacuous(String::new());
+            } else if let TrialEnd::SetupFailed { client, what, .. } = &trial.end {
+                *judgement = Judgement::Unknown(format!("{client}: {what}"));
+            }
+        }
+        let mut tried = Tried {
+            plan: Arc::clone(&trial.plan),
+            judgements,
+            has_fired: trial.unfired.iter().all(|it| it.step < self.base.steps.len()),
+            bug: Find::of_end(trial).filter(|_| is_bug),
+            notices: Notices::of(trial),
+            next: Vec::new(),
+            attempt,
+        };
+        if tried.attempt.len() == 1 && !is_malformed(&tried.attempt) && !tried.fails(self.claims) {
+            tried.next = self.new_points(trial);
+        }
+        tried
+    }
+
+    /// Returns the points after a trial's fault that are worth a second one: commits that pass unfinished work, then new
+    /// kinds of action, then new successions.
+    fn new_points(&self, trial: &Trial) -> Vec<(u8, Point)> {
+        let fault = trial.history.events.iter().find(|event| {
+            matches!(event.kind.trial(), Some(retrial_history::TrialEvent::Step { step, .. })
+                if *step >= self.base.steps.len() && !trial.plan.steps[*step].is_narration())
+        });
+        let mut actions = activities(trial);
+        actions.retain(|action| fault.is_some_and(|fault| action.at > fault.at));
+        let aimed = early_commits(trial, &actions).into_iter().map(|point| (0, point));
+        let new = points(&actions).into_iter().filter(|point| !self.known.contains(&point.label));
+        aimed.chain(new.map(|point| (1 + u8::from(point.before.is_some()), point))).collect()
+    }
+}
+
+fn is_malformed(attempt: &Attempt) -> bool {
+    attempt.iter().any(|injection| injection.fault == Fault::Malformed)
+}
