@@ -9,6 +9,7 @@ use std::{
     sync::Mutex,
 };
 
+use regex::Regex;
 use tempfile::TempDir;
 
 use crate::generated::{is_updating, stale, without_numbers, without_wall_time};
@@ -166,8 +167,10 @@ impl Session {
 /// Returns the lines from the first that contains `from` to the next that contains `to`, with its indented continuation.
 /// `...` replaces the rest.
 fn excerpt(output: &str, from: Option<&str>, to: Option<&str>) -> Result<String, String> {
-    // Whether `shrink` prints its progress depends on the speed of the machine.
-    let lines = output.lines().filter(|line| !line.trim_start().starts_with("shrinking:"));
+    // Whether `shrink` and `check` print their progress depends on the speed of the machine.
+    let progress =
+        Regex::new(r"^ +(shrinking:|looking for |trying a |\d+ of \d+ trials$)").unwrap();
+    let lines = output.lines().filter(|line| !progress.is_match(line));
     let lines: Vec<&str> = lines.map(str::trim_end).collect();
     let find = |text: &str, start: usize| {
         let found = (start..lines.len()).find(|index| lines[*index].contains(text));
