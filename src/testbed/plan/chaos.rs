@@ -7,7 +7,7 @@ use super::{Action, Links, NodeRef, Plan, Span, SpanRange, SpanShape, Step, Trig
 use crate::named;
 
 /// Random faults, injected one at a time. Each seed generates its own sequence, which the timeline shows as steps. Every key
-/// has a default, so a bare [chaos] is enough.
+/// has a default, so an empty table is enough.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields, default)]
 pub struct ChaosPlan {
