@@ -2,12 +2,17 @@
 //!
 //! Only a machine's own files change, and only while one of its threads runs. So the host watches them, and its events
 //! are collected at the next intercepted call. Reads are not reported, because this process reads those files too.
+//!
+//! The host reports `IN_DELETE_SELF` at a file's last close. That time is not repeatable: this process has files open,
+//! and so has every child that another trial is starting. So the event is generated here, when the last name is removed.
 #![allow(clippy::disallowed_methods, reason = "these are the host's files")]
 
 use std::{
     collections::{BTreeMap, VecDeque},
+    fs::{self, File},
     mem::MaybeUninit,
     os::{fd::OwnedFd, unix::fs::MetadataExt as _},
+    path::PathBuf,
     sync::{Arc, Weak},
 };
 
@@ -38,13 +43,27 @@ const HEADER_BYTES: usize = 16;
 #[derive(Default)]
 pub(crate) struct Instances {
     list: Vec<Weak<Lock<Inotify>>>,
-    /// True if a file may have lost its last name since events were last collected.
-    pub may_have_removed: bool,
+    /// The file whose last name the current call may remove, with its path on the host.
+    removing: Option<(File, PathBuf)>,
 }
 
 impl Instances {
     pub fn is_empty(&self) -> bool {
         self.list.is_empty()
+    }
+
+    /// Prepares for a call that removes or replaces a name of this file.
+    pub fn before_removal(&mut self, file: File) {
+        if !self.is_empty() && file.metadata().is_ok_and(|it| it.is_dir() || it.nlink() == 1) {
+            self.removing = fs::read_link(link_to(&file)).ok().map(|path| (file, path));
+        }
+    }
+
+    /// Returns the file that the previous call has removed, if any.
+    fn take_removed(&mut self) -> Option<File> {
+        let (file, path) = self.removing.take()?;
+        // Linux appends "(deleted)". In an overlay, the number of links may stay the same.
+        (fs::read_link(link_to(&file)).ok()? != path).then_some(file)
     }
 }
 
@@ -59,8 +78,8 @@ enum Watched {
 struct Watch {
     /// The watch descriptor that the program sees.
     number: i32,
-    /// `IN_ONESHOT`. On the host, an event that is left out would use it up.
-    is_once: bool,
+    /// The program's mask. The host does not get `IN_ONESHOT`, because an event that is left out would use it up.
+    mask: u32,
 }
 
 /// An inotify instance.
@@ -146,12 +165,12 @@ impl Inotify {
             match self.watches.get(&watched) {
                 _ if mask == libc::IN_Q_OVERFLOW => self.push(-1, mask, 0, b""),
                 _ if mask == libc::IN_IGNORED => self.remove(watched),
-                Some(&Watch { number, is_once }) if wanted => {
+                Some(&Watch { number, mask: watches }) if wanted => {
                     if cookie != 0 && cookie != self.cookies.0 {
                         self.cookies = (cookie, self.cookies.1.wrapping_add(1));
                     }
                     self.push(number, mask, if cookie == 0 { 0 } else { self.cookies.1 }, &name);
-                    if is_once {
+                    if watches & libc::IN_ONESHOT != 0 {
                         self.remove(watched);
                     }
                 }
@@ -159,6 +178,23 @@ impl Inotify {
             }
         }
         self.queued != before
+    }
+
+    /// Ends the watch on a file that has been removed. True if there was one.
+    fn on_removal(&mut self, file: &File) -> bool {
+        let Some(host) = &self.host else { return false };
+        // Adding a watch is the only way to look one up.
+        let flags = WatchFlags::DELETE_SELF | WatchFlags::MASK_ADD;
+        let Ok(on_host) = inotify::add_watch(host, link_to(file), flags) else { return false };
+        let Some(&Watch { number, mask }) = self.watches.get(&Watched::Changing(on_host)) else {
+            let _ = inotify::remove_watch(host, on_host);
+            return false;
+        };
+        if mask & libc::IN_DELETE_SELF != 0 {
+            self.push(number, libc::IN_DELETE_SELF, 0, b"");
+        }
+        self.remove(Watched::Changing(on_host));
+        true
     }
 
     /// Has the host watch a file.
@@ -231,10 +267,11 @@ impl Kernel {
         } else {
             Watched::Constant(real.dev(), real.ino())
         };
-        let known = instance.watches.get(&watched).map(|watch| watch.number);
-        let number = known.unwrap_or(instance.last_number + 1);
+        let known = instance.watches.get(&watched);
+        let number = known.map_or(instance.last_number + 1, |watch| watch.number);
+        let kept = known.filter(|_| mask & libc::IN_MASK_ADD != 0).map_or(0, |watch| watch.mask);
         instance.last_number = instance.last_number.max(number);
-        instance.watches.insert(watched, Watch { number, is_once: mask & libc::IN_ONESHOT != 0 });
+        instance.watches.insert(watched, Watch { number, mask: mask | kept });
         Ok(Outcome::Return(number.into()))
     }
 
@@ -250,13 +287,12 @@ impl Kernel {
 
     /// Queues the events for what the program has done to its files.
     pub fn collect_file_events(&mut self) {
-        if self.files.inotify.is_empty() {
-            return;
-        }
-        if std::mem::take(&mut self.files.inotify.may_have_removed) {
-            self.own_files.release_removed();
-        }
         self.take_file_events(true);
+        if let Some(file) = self.files.inotify.take_removed() {
+            for instance in self.files.inotify.list.iter().filter_map(Weak::upgrade) {
+                self.needs_retry |= instance.lock().on_removal(&file);
+            }
+        }
     }
 
     /// Makes a change to the program's files that it must not hear of.

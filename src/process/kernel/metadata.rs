@@ -256,17 +256,6 @@ impl OwnFiles {
         });
         *self.inodes.entry(shown).or_insert(number)
     }
-
-    /// Closes and forgets the recent files that have been removed. Linux tells inotify of that only at the last close.
-    pub fn release_removed(&mut self) {
-        self.newest.retain(|handle| match handle.metadata() {
-            Ok(real) if real.nlink() == 0 => {
-                self.inodes.remove(&(real.ino(), birth_time(&real)));
-                false
-            }
-            _ => true,
-        });
-    }
 }
 
 fn first_inode(path: &Path) -> u64 {

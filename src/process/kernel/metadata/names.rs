@@ -70,8 +70,9 @@ impl Kernel {
                 }
             }
             Some(Change::Remove(named)) => {
-                if let Some((path, Some(_))) = self.own_entry(named, false)? {
+                if let Some((path, Some(file))) = self.own_entry(named, false)? {
                     self.before_change_of_entry(&path);
+                    self.files.inotify.before_removal(file);
                 }
             }
             Some(Change::Truncate(named)) => {
@@ -87,8 +88,10 @@ impl Kernel {
                 if let Some((from, Some(moved))) = from {
                     self.before_change_of_entry(&from);
                     self.before_move(&from, &moved, &to)?;
-                    if let Some(replaced) = replaced.filter(|_| exchanges) {
-                        self.before_move(&to, &replaced, &from)?;
+                    match replaced {
+                        Some(other) if exchanges => self.before_move(&to, &other, &from)?,
+                        Some(replaced) => self.files.inotify.before_removal(replaced),
+                        None => {}
                     }
                 }
             }
@@ -131,7 +134,6 @@ impl Kernel {
 
     /// Prepares for the creation, removal or replacement of the entry at this path.
     fn before_change_of_entry(&mut self, path: &Path) {
-        self.files.inotify.may_have_removed = true;
         if let Some(directory) = path.parent() {
             self.check_owner_of(directory);
             self.track_change(directory);

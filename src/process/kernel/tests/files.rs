@@ -87,6 +87,14 @@ fn inotify_reports_changes() {
         CHECK(inotify_add_watch(events, ".", IN_CREATE | IN_ONESHOT) == 3);
         mkdir("one", 0755); mkdir("two", 0755);
         next(3, IN_CREATE | IN_ISDIR, "one"); next(3, IN_IGNORED, "");
+        close(creat("two/old", 0644)); close(creat("new", 0644)); link("two/old", "other");
+        CHECK(inotify_add_watch(events, "two", IN_DELETE_SELF) == 4 && inotify_add_watch(events, "other", IN_DELETE_SELF) == 5);
+        CHECK(inotify_add_watch(events, "one", IN_CREATE) == 6);
+        EXPECT(ENOTEMPTY, rmdir("two"));
+        unlink("other");
+        CHECK(poll(&(struct pollfd) { events, POLLIN }, 1, 0) == 0);
+        rename("new", "two/old"); rmdir("one");
+        next(5, IN_DELETE_SELF, ""); next(5, IN_IGNORED, ""); next(6, IN_IGNORED, "");
     }"#,
     );
 }
