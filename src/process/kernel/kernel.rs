@@ -181,6 +181,8 @@ pub(crate) struct Kernel {
     pub current: usize,
     /// Threads that have been cloned but have not made a call yet.
     pub pending_clones: Vec<PendingClone>,
+    /// The host's and the virtual id of a new thread, until its creator has made a call.
+    pub new_thread: Option<(Pid, i32)>,
     pub next_virtual_tid: i32,
     /// The number of futex waits so far, which orders the waiters.
     pub waits: u64,
@@ -283,6 +285,7 @@ impl Kernel {
             threads: vec![Thread::new(first, FIRST_PID, first)],
             current: 0,
             pending_clones: Vec::new(),
+            new_thread: None,
             next_virtual_tid: FIRST_PID + 1,
             waits: 0,
             sockets: Sockets::default(),
@@ -473,6 +476,9 @@ impl Kernel {
         let caller = self.threads.iter_mut().find(|thread| thread.id == call.thread);
         if let Some(caller) = caller {
             caller.state = ThreadState::Intercepted(call);
+        }
+        if self.new_thread.is_some() && !self.is_running() {
+            self.translate_new_thread();
         }
         Ok(())
     }

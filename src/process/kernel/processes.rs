@@ -239,7 +239,24 @@ impl Kernel {
             }
         }
         self.threads.push(pending.thread(id, pending.parent, self.clock.now));
+        self.new_thread = Some((id, pending.virtual_tid));
         Ok(())
+    }
+
+    /// Replaces the host's id of a new thread in its creator's first call. pthread_create(3) applies an explicit policy
+    /// or affinity at once, and may have read the id before it was overwritten.
+    pub fn translate_new_thread(&mut self) {
+        let Some((host, virtual_tid)) = self.new_thread.take() else { return };
+        if let Some(creator) = self.threads.get_mut(self.current)
+            && let ThreadState::Intercepted(call) = &mut creator.state
+            && matches!(
+                call.number.into(),
+                libc::SYS_sched_setaffinity | libc::SYS_sched_setscheduler
+            )
+            && call.arguments[0] as Pid == host
+        {
+            call.arguments[0] = virtual_tid as u64;
+        }
     }
 
     /// Stops waiting for a thread that the host has refused to create. Called when no thread is known to be running.

@@ -172,6 +172,25 @@ fn calls_cost_more_in_a_loop_that_never_blocks() {
 }
 
 #[test]
+fn a_thread_starts_with_an_explicit_policy_or_affinity() {
+    check_as_on_linux(
+        r#"#include <pthread.h>
+        void *policy(void *unused) { return (void *) (long) sched_getscheduler(0); }
+        int main() {
+        cpu_set_t cpus; sched_getaffinity(0, sizeof cpus, &cpus);
+        for (int round = 0; round < 20; round++) {
+            pthread_attr_t attributes; pthread_t thread; void *found;
+            pthread_attr_init(&attributes);
+            pthread_attr_setinheritsched(&attributes, PTHREAD_EXPLICIT_SCHED);
+            pthread_attr_setschedpolicy(&attributes, SCHED_OTHER);
+            if (round % 2) pthread_attr_setaffinity_np(&attributes, sizeof cpus, &cpus);
+            CHECK(!pthread_create(&thread, &attributes, policy, 0) && !pthread_join(thread, &found) && !found);
+        }
+    }"#,
+    );
+}
+
+#[test]
 fn threads_have_names_and_mutexes_with_priority_inheritance() {
     check_as_on_linux(
         r#"#include <pthread.h>
