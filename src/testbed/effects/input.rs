@@ -133,6 +133,7 @@ impl InputTracker {
         topic: &str,
         [key, value]: [&[u8]; 2],
     ) -> InputEvents {
+        self.declarations.iter_mut().for_each(|it| it.on_send(&seen.by));
         let mut events = Vec::new();
         for (number, hop) in self.hops.iter_mut().enumerate() {
             if matches!(&hop.source, Source::Topic(own) if own == topic) {

@@ -15,6 +15,18 @@ use crate::rows::Rows;
 use crate::source::{Call, Match, Source, id_name};
 use crate::wildcards::Wording;
 
+/// Less output than fills any usual buffer.
+const SMALL_OUTPUT_BYTES: usize = 1024;
+
+/// What the latest process of a machine has printed and sent.
+#[derive(Default)]
+struct Output {
+    start: u32,
+    bytes: usize,
+    /// True if it has sent a record after a declaration, which no full buffer had pushed out.
+    has_sent_since: bool,
+}
+
 /// The declarations of one input. Its methods return the ids that are new.
 pub(super) struct Declarations {
     observable: Observable,
@@ -24,6 +36,9 @@ pub(super) struct Declarations {
     ids: BTreeMap<String, Vec<String>>,
     /// The processes that have printed a declaration, by machine and start count.
     printers: BTreeSet<(NodeName, u32)>,
+    outputs: BTreeMap<NodeName, Output>,
+    /// The machines whose program has shown that it flushes: it declared, sent, and declared again, with little output.
+    flushing: BTreeSet<NodeName>,
     /// The first machine with a process whose lines may not all have been seen.
     buffering: Option<NodeName>,
     /// The first line or call that matched only in part.
@@ -40,6 +55,8 @@ impl Declarations {
             id: id_name(plan),
             ids: BTreeMap::new(),
             printers: BTreeSet::new(),
+            outputs: BTreeMap::new(),
+            flushing: BTreeSet::new(),
             buffering: None,
             near_miss: None,
             unreadable: None,
@@ -48,6 +65,11 @@ impl Declarations {
 
     pub fn on_line(&mut self, by: &Process, line: &str) -> Vec<String> {
         let Source::Line(pattern) = &self.source else { return Vec::new() };
+        let output = self.outputs.entry(by.machine.clone()).or_default();
+        if output.start != by.start {
+            *output = Output { start: by.start, ..Output::default() };
+        }
+        output.bytes += line.len();
         let Some(mention) = pattern.capture(line) else {
             if pattern.matches_part(line) {
                 self.near_miss.get_or_insert_with(|| quote(line));
@@ -55,6 +77,7 @@ impl Declarations {
             return Vec::new();
         };
         self.printers.insert((by.machine.clone(), by.start));
+        self.flushing.extend(output.has_sent_since.then(|| by.machine.clone()));
         if mention.skipped.iter().any(|it| Wording::new(it, |_| false).negates()) {
             let why = "may not mean that the item is accepted. Write its other words into the pattern, instead of {*}";
             return self.reject(&quote(line), why);
@@ -62,10 +85,19 @@ impl Declarations {
         self.read(&mention)
     }
 
+    pub fn on_send(&mut self, machine: &NodeName) {
+        if let Some(output) = self.outputs.get_mut(machine) {
+            output.has_sent_since |= output.bytes < SMALL_OUTPUT_BYTES
+                && self.printers.contains(&(machine.clone(), output.start));
+        }
+    }
+
     pub fn on_end(&mut self, of: &Process, unterminated: &[&str]) {
         let Source::Line(pattern) = &self.source else { return };
         // A program that flushes each line shows that with its first declaration. A full buffer ends within a line.
-        if !unterminated.is_empty() || !self.printers.contains(&(of.machine.clone(), of.start)) {
+        let flushes = self.printers.contains(&(of.machine.clone(), of.start))
+            || self.flushing.contains(&of.machine);
+        if !unterminated.is_empty() || !flushes {
             self.buffering.get_or_insert_with(|| of.machine.clone());
         }
         if let Some(line) = unterminated.iter().find(|it| pattern.may_continue(it.trim())) {

@@ -126,6 +126,18 @@ fn lines_that_may_be_left_in_a_buffer_are_uncertain() {
 }
 
 #[test]
+fn a_process_that_never_declared_is_no_doubt_if_another_of_its_program_flushes() {
+    let after = |noise: &str| {
+        let mut input = Input::new("accepted {record}");
+        input.prints(noise).prints("accepted order-1").sends("order-2").prints("accepted order-2");
+        input.sends("order-3").0.on_end(&process(2), &[]);
+        input
+    };
+    assert!(after("starting").0.finish().is_none());
+    after(&"x".repeat(4096)).is_uncertain("output buffer");
+}
+
+#[test]
 fn rows_declare_items_and_are_their_effects() {
     let mut input = Input::with(effects(query(), Some("name")), effects(query(), None));
     input.has_rows(0, &[]).has_rows(1, &[r#"{"name": "old-1", "n": 1}"#]);
