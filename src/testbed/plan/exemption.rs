@@ -71,8 +71,8 @@ exemptions! {
     ApplicationSeek { scope: "one position, or one record before it", source: "KafkaConsumer.seek" }
     /// The position was not in the log, so auto.offset.reset chose another.
     OffsetOutOfRange { scope: "one position", source: "auto.offset.reset; OFFSET_OUT_OF_RANGE" }
-    /// The offset belongs to a commit with an unknown outcome: it received no response, or its coordinator was
-    /// replaced.
+    /// The offset belongs to a commit with an unknown outcome: it received no response, it timed out, or its
+    /// coordinator was replaced.
     CommitInDoubt { scope: "one offset", source: "CoordinatorRuntime appends a commit before it responds" }
     /// An empty group accepts commits from any client, because admin tools and assign() depend on that.
     EmptyGroup { scope: "one commit", source: "ClassicGroup.validateOffsetCommit" }

@@ -71,11 +71,23 @@ impl Wire {
         commit: Commit,
         response: &OffsetCommitResponse,
     ) {
-        use ResponseError::{FencedInstanceId, UnknownMemberId};
+        use ResponseError::{
+            CoordinatorNotAvailable, FencedInstanceId, NotCoordinator, RequestTimedOut,
+            UnknownMemberId,
+        };
         let partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
         let code = partitions.map(|one| one.error_code).find(|code| *code != 0).unwrap_or(0);
         let Commit { reader, member, .. } = commit;
-        self.end_commit(commit, outcome(code));
+        let outcome = match (outcome(code), ResponseError::try_from_code(code)) {
+            // A coordinator also returns these for a commit that it has appended, if that is not replicated in time or
+            // the coordinator is replaced.
+            (
+                Outcome::Failed { error },
+                Some(CoordinatorNotAvailable | NotCoordinator | RequestTimedOut),
+            ) => Outcome::Unknown { error },
+            (outcome, _) => outcome,
+        };
+        self.end_commit(commit, outcome);
         let reader = &mut self.readers[reader];
         if let Some(code @ (UnknownMemberId | FencedInstanceId)) =
             ResponseError::try_from_code(code)

@@ -30,6 +30,19 @@ fn fetches(mut app: Process, offset: i64) -> String {
 }
 
 #[test]
+fn a_commit_that_the_coordinator_gave_up_on_may_be_in_effect() {
+    let after = |code| {
+        let mut app = at_work();
+        let commit = app.commit("billing", 14);
+        app.committed(commit, code);
+        app.take_events().to_lowercase()
+    };
+    let (coordinator_not_available, rebalance_in_progress) = (15, 27);
+    assert!(after(coordinator_not_available).ends_with("unknown"));
+    assert!(after(rebalance_in_progress).ends_with("failed"));
+}
+
+#[test]
 fn a_consumer_may_fetch_again_what_it_has_not_finished() {
     assert_eq!(fetches(at_work(), 16), "");
     assert_eq!(fetches(at_work(), 14), "at 14 unhandled");
