@@ -97,6 +97,17 @@ fn a_lost_response_is_reported_after_the_work() {
 
 #[test]
 #[ignore = "needs Python"]
+fn lookups_of_other_machines_fail_for_a_while() {
+    let script = "import socket, time\nfor _ in range(3):\n socket.gethostbyname('shop')\n try: socket.gethostbyname('payments'); \
+                  print('found')\n except OSError as error: print(error)\n time.sleep(10)";
+    let program = format!("producers.shop.program=['python3', '-c', {script:?}]");
+    let step = "[[step]]\nat = '5s'\ndo = 'fail-lookups'\nnode = 'shop'\nfor = '10s'";
+    let outputs = outputs(&run_with(step, &[&program], 1));
+    assert_eq!(outputs, ["found", "[Errno -3] Temporary failure in name resolution", "found"]);
+}
+
+#[test]
+#[ignore = "needs Python"]
 fn a_program_does_the_same_in_real_time() {
     let trial = run(
         &["run.real-time=true", "producers.shop.program=[\"python3\", \"charge.py\", \"0.1\"]"],

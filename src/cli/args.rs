@@ -150,7 +150,7 @@ pub(super) struct Check {
     #[arg(long, value_name = "SEMANTICS", value_delimiter = ',')]
     pub expect: Vec<Semantics>,
 
-    /// Also send one record with this value, which the program cannot parse, and check that it does not stall
+    /// Use this value for the record that the program cannot parse, and fail if the program stops at it
     #[arg(long, value_name = "TEXT")]
     pub malformed: Option<String>,
 

@@ -53,7 +53,7 @@ pub(super) fn check(args: &Check, streams: &mut Streams) -> anyhow::Result<Exit>
     if let Some(file) = args.junit.as_ref().filter(|_| !is_interrupted) {
         let mut junit = Junit::new(layout);
         for claim in outcome.claim_reports(&files) {
-            junit.add_claim(&plan.name, claim.name, claim.failure, claim.details);
+            junit.add_claim(&plan.name, claim);
         }
         junit.write(file, began.elapsed())?;
     }

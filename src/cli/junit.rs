@@ -7,6 +7,7 @@
 use std::{ops::RangeInclusive, path::Path, time::Duration};
 
 use anyhow::Context;
+use retrial_explore::ClaimReport;
 use retrial_report::{
     BASE, Layout, Origin, Report, Tally, as_expected, failure_details, failure_message, sweep_line,
     trial_page,
@@ -92,18 +93,17 @@ impl Junit {
     }
 
     /// Adds a claim of `retrial check`, with the message of its failure if it has one.
-    pub(super) fn add_claim(
-        &mut self,
-        scenario: &str,
-        name: String,
-        failure: Option<String>,
-        text: String,
-    ) {
+    pub(super) fn add_claim(&mut self, scenario: &str, claim: ClaimReport) {
+        let ClaimReport { name, failure, is_checked, details: text } = claim;
         let child = match failure {
             Some(message) => {
                 let attributes =
                     vec![("type", "expectation-not-met".to_owned()), ("message", message)];
                 Some(Child { tag: "failure", attributes, text })
+            }
+            None if !is_checked => {
+                let attributes = vec![("message", "there was nothing to check".to_owned())];
+                Some(Child { tag: "skipped", attributes, text })
             }
             None => (!text.is_empty()).then(|| Child {
                 tag: "system-out",

@@ -23,6 +23,7 @@ const TYPE_A: u16 = 1;
 const CLASS_INTERNET: u16 = 1;
 /// The header flags of a response: QR, RD and RA.
 const RESPONSE_FLAGS: u16 = 0x8180;
+const SERVFAIL: u16 = 2;
 const NXDOMAIN: u16 = 3;
 /// The TTL of a record, in seconds.
 const TTL_SECONDS: u32 = 60;
@@ -43,10 +44,10 @@ impl Hosts {
         self.aliases.push((alias, of));
     }
 
-    /// Returns the content of `/etc/hosts`, where many programs look first.
-    pub(crate) fn hosts_file(&self) -> String {
+    /// Returns the content of `/etc/hosts`, where many programs look first: all hosts, or `only` one.
+    pub(crate) fn hosts_file(&self, only: Option<&str>) -> String {
         let mut file = "127.0.0.1 localhost\n".to_owned();
-        for host in &self.hosts {
+        for host in self.hosts.iter().filter(|host| only.is_none_or(|only| only == *host)) {
             if let Some(address) = self.address_of(host) {
                 file.push_str(&format!("{address} {host}\n"));
             }
@@ -93,14 +94,18 @@ impl Hosts {
         (is_unknown && number_at(query, end)? == TYPE_A).then(|| name.to_owned())
     }
 
-    /// Builds the response to a DNS query; `None` if the query is malformed.
-    pub(crate) fn respond(&self, query: &[u8]) -> Option<Vec<u8>> {
+    /// Builds the response to a DNS query, which is SERVFAIL if the server `fails`; `None` if the query is malformed.
+    pub(crate) fn respond(&self, query: &[u8], fails: bool) -> Option<Vec<u8>> {
         let (name, end) = name_at(query, HEADER_BYTES)?;
         let kind = number_at(query, end)?;
         let class = number_at(query, end + 2)?;
         let address = self.address_of(name.trim_end_matches('.'));
-        let given = address.filter(|_| kind == TYPE_A && class == CLASS_INTERNET);
-        let flags = if address.is_some() { RESPONSE_FLAGS } else { RESPONSE_FLAGS | NXDOMAIN };
+        let given = address.filter(|_| kind == TYPE_A && class == CLASS_INTERNET && !fails);
+        let flags = match address {
+            _ if fails => RESPONSE_FLAGS | SERVFAIL,
+            Some(_) => RESPONSE_FLAGS,
+            None => RESPONSE_FLAGS | NXDOMAIN,
+        };
         let mut response = query[..2].to_vec();
         for number in [flags, 1, u16::from(given.is_some()), 0, 0] {
             response.extend(number.to_be_bytes());
@@ -187,7 +192,7 @@ mod tests {
         assert_eq!(at(format!("{kafka}:29092")), "b1:9092");
         assert_eq!(at("127.0.0.1:9092".to_owned()), "b1:9092");
         assert_eq!(at("127.0.0.1:80".to_owned()), "localhost:80");
-        assert!(names.hosts_file().contains(&format!("{kafka} kafka\n")));
+        assert!(names.hosts_file(None).contains(&format!("{kafka} kafka\n")));
         assert_eq!(at("10.211.55.5:9092".to_owned()), "b1:9092");
         assert_eq!(names.machine_at("10.211.55.5:80".parse().unwrap()), None);
     }
@@ -195,14 +200,14 @@ mod tests {
     #[test]
     fn the_resolver_knows_machines_and_nothing_else() {
         let names = Hosts::new(["b1".to_owned()]);
-        let response = names.respond(&query("B1", TYPE_A)).unwrap();
+        let response = names.respond(&query("B1", TYPE_A), false).unwrap();
         assert!(response.ends_with(&names.address_of("b1").unwrap().octets()));
         assert_eq!(response[7], 1, "one answer");
-        let of_ipv6 = names.respond(&query("b1", 28)).unwrap();
+        let of_ipv6 = names.respond(&query("b1", 28), false).unwrap();
         assert_eq!((of_ipv6[3], of_ipv6[7]), (0x80, 0), "it exists, without one");
-        let unknown = names.respond(&query("example.com", TYPE_A)).unwrap();
+        let unknown = names.respond(&query("example.com", TYPE_A), false).unwrap();
         assert_eq!(unknown[3], 0x83, "no such name");
-        assert_eq!(names.respond(&[1, 2, 3]), None);
+        assert_eq!(names.respond(&[1, 2, 3], false), None);
         assert_eq!(names.unknown_name(&query("example.com", TYPE_A)).unwrap(), "example.com");
         assert_eq!(names.unknown_name(&query("b1", TYPE_A)), None);
     }

@@ -172,7 +172,10 @@ impl Kernel {
         }
         match path {
             "/dev/urandom" | "/dev/random" => Content::Random,
-            "/etc/hosts" => Content::Text(self.hosts.hosts_file()),
+            "/etc/hosts" => {
+                let own = Some(&*self.host).filter(|_| self.observer.fails_lookups());
+                Content::Text(self.hosts.hosts_file(own))
+            }
             "/proc/self" | "/proc/thread-self" => Content::Real,
             _ if path.starts_with(HSPERFDATA) => Content::Missing,
             _ if !["/proc", "/sys"].iter().any(|top| Path::new(path).starts_with(top)) => {

@@ -256,7 +256,7 @@ impl Kernel {
         arguments.extend(program.arguments.iter().map(Into::into));
         let filter = calls::filter(program.disk.is_some());
         program.disk.iter().try_for_each(|disk| disk.boot(program))?;
-        let (supervisor, sandbox) = Sandbox::start(program, &names.hosts_file(), |confined| {
+        let (supervisor, sandbox) = Sandbox::start(program, &names.hosts_file(None), |confined| {
             Supervisor::start(&Launch {
                 program: confined.file,
                 arguments: &arguments,

@@ -191,6 +191,11 @@ pub trait Observer: Send + Sync {
     /// The program closed the connection.
     fn on_disconnect(&self, connection: u64);
 
+    /// True while the names of other machines cannot be resolved.
+    fn fails_lookups(&self) -> bool {
+        false
+    }
+
     /// The program looked up a name that does not exist, or connected to an address and port that no machine has.
     fn on_unreachable(&self, _host: &str, _port: Option<u16>) {}
 

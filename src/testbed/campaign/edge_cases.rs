@@ -174,7 +174,7 @@ fn unclean() -> impl Strategy<Value = Plan> {
         plan.steps.extend(step(
             "gone".into(),
             Span(at.0 + alone.0 - Span::from_millis(50).0),
-            GeneratedAction::crash(leader),
+            crash(leader),
             down,
         ));
         let kept = [

@@ -1,7 +1,7 @@
 //! Generates faults. Each plan disables some kinds, so that they do not mask the effects of the others (swarm testing).
 
 use proptest::{collection::vec, prelude::*, strategy::Union};
-use retrial_plan::{Action, Link, Links, NodeRef, Span, Step};
+use retrial_plan::{Action, ChaosFault, Link, Links, NodeRef, Span, Step, Victim};
 
 use super::steps::{GeneratedAction, node, span, steps};
 
@@ -100,11 +100,11 @@ pub(super) fn faults(kinds: Kinds, targets: &Targets, until: u64) -> BoxedStrate
 }
 
 pub(super) fn crash(node: NodeRef) -> GeneratedAction {
-    GeneratedAction::away(Action::Crash { node: node.clone() }, node)
+    GeneratedAction::Chaos(ChaosFault::Crash, Victim::Node(node), None)
 }
 
 pub(super) fn power_loss(node: NodeRef) -> GeneratedAction {
-    GeneratedAction::away(Action::PowerLoss { node: node.clone() }, node)
+    GeneratedAction::Chaos(ChaosFault::PowerLoss, Victim::Node(node), None)
 }
 
 fn stall((node, lasts): (NodeRef, Span)) -> GeneratedAction {
@@ -121,7 +121,7 @@ pub(super) fn full_disk((node, lasts): (NodeRef, Span)) -> GeneratedAction {
 }
 
 pub(super) fn pause((node, lasts): (NodeRef, Span)) -> GeneratedAction {
-    GeneratedAction::Once(Action::Pause { node, lasts: Some(lasts) })
+    GeneratedAction::Chaos(ChaosFault::Pause, Victim::Node(node), Some(lasts))
 }
 
 pub(super) fn slow_disk((node, by, lasts): (NodeRef, Span, Span)) -> GeneratedAction {
@@ -129,15 +129,15 @@ pub(super) fn slow_disk((node, by, lasts): (NodeRef, Span, Span)) -> GeneratedAc
 }
 
 pub(super) fn reset(links: Links) -> GeneratedAction {
-    GeneratedAction::Once(Action::Reset { links })
+    GeneratedAction::Chaos(ChaosFault::Reset, Victim::Links(links), None)
 }
 
 pub(super) fn network_partition((links, lasts): (Links, Span)) -> GeneratedAction {
-    GeneratedAction::Once(Action::NetworkPartition { links, lasts: Some(lasts) })
+    GeneratedAction::Chaos(ChaosFault::NetworkPartition, Victim::Links(links), Some(lasts))
 }
 
 pub(super) fn hold((links, lasts): (Links, Span)) -> GeneratedAction {
-    GeneratedAction::Once(Action::Hold { links, lasts: Some(lasts) })
+    GeneratedAction::Chaos(ChaosFault::Hold, Victim::Links(links), Some(lasts))
 }
 
 pub(super) fn delay((links, by, lasts): (Links, Span, Span)) -> GeneratedAction {

@@ -15,7 +15,7 @@ use retrial_plan::{
 use super::actors::{config, named_producers, topic_name, up_to, writer};
 use super::blank::{blank, cluster, topic};
 use super::claims::{claims, except};
-use super::faults::{on_links, pause};
+use super::faults::{crash, on_links, pause};
 use super::steps::{GeneratedAction, link, node, span, step, steps};
 use super::swarm::varied;
 use super::{campaign::Campaign, pipelines};
@@ -323,12 +323,12 @@ fn fault(group: &GroupPlan, partitions: u32) -> impl Strategy<Value = GeneratedA
         partitions: partitions + more,
     });
     prop_oneof![
-        3 => member.clone().prop_map(GeneratedAction::crash),
+        3 => member.clone().prop_map(crash),
         3 => member.clone().prop_map(|node| GeneratedAction::Down(Action::Stop { node })),
         3 => (member.clone(), lasts.clone()).prop_map(pause),
         2 => (member, lasts.clone()).prop_map(|(node, lasts)| GeneratedAction::Once(Action::Stall { node, lasts })),
         3 => on_links(links, [2, 2, 2, 1], 800, LONGEST_MS),
-        1 => Just(GeneratedAction::crash(coordinator.clone())),
+        1 => Just(crash(coordinator.clone())),
         2 => Just(GeneratedAction::Down(Action::Stop { node: coordinator.clone() })),
         1 => (Just(coordinator), lasts).prop_map(pause),
         1 => grown.prop_map(GeneratedAction::Once),

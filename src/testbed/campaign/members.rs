@@ -14,7 +14,7 @@ use super::blank::{blank, cluster, topic};
 use super::steps::{GeneratedAction, links_between, node, span, steps};
 use super::{
     campaign::Campaign,
-    faults::{delay, pause},
+    faults::{crash, delay, pause},
 };
 
 const GROUP: &str = "group1";
@@ -49,12 +49,7 @@ pub const DYING_MEMBERS: Campaign = Campaign {
     name: "members-dying",
     claim: "a group becomes stable although members crash while they join",
     strategy: || {
-        with_faults(
-            plan(10_000, 1, SAFE),
-            node(MEMBERS.into()).prop_map(GeneratedAction::crash),
-            6_000,
-            2_000,
-        )
+        with_faults(plan(10_000, 1, SAFE), node(MEMBERS.into()).prop_map(crash), 6_000, 2_000)
     },
     must_reach: &[],
 };
@@ -67,7 +62,7 @@ pub const BUSY_MEMBERS: Campaign = Campaign {
         let mut plan = plan(20_000, 1, SAFE);
         commit_automatically(&mut plan.groups[GROUP]);
         plan.groups[GROUP].app.process = up_to(600);
-        with_faults(plan, node(MEMBERS.into()).prop_map(GeneratedAction::crash), 20_000, 2_000)
+        with_faults(plan, node(MEMBERS.into()).prop_map(crash), 20_000, 2_000)
     },
     must_reach: &[],
 };
@@ -126,11 +121,7 @@ pub const TRUNCATED_MEMBERS: Campaign = Campaign {
         let paused = (node(MEMBERS.into()), span(1_000..=5_000)).prop_map(pause);
         let paused = vec((span(0..=20_000), paused, Just(Span::default())), 0..=4);
         let crashed = ["b1", "b2"].map(|broker| {
-            (
-                span(0..=15_000),
-                node(vec![broker]).prop_map(GeneratedAction::crash),
-                span(2_000..=10_000),
-            )
+            (span(0..=15_000), node(vec![broker]).prop_map(crash), span(2_000..=10_000))
         });
         let generated =
             (paused, crashed).prop_map(|(paused, crashed)| [paused, crashed.into()].concat());

@@ -20,7 +20,7 @@ use super::actors::{config, topic_name, up_to, writer};
 use super::blank::{blank, topic};
 use super::blank::{cluster, set};
 use super::campaign::Campaign;
-use super::faults::{on_links, pause};
+use super::faults::{crash, on_links, pause, power_loss};
 use super::steps::{GeneratedAction, link, node, span, steps};
 use super::swarm::varied;
 
@@ -280,10 +280,10 @@ fn faults(kinds: Kinds, programs: &[String]) -> BoxedStrategy<Vec<Step>> {
     let clients = node(programs.to_vec());
     let mut choices: Vec<BoxedStrategy<GeneratedAction>> = Vec::new();
     if kinds.crashes {
-        choices.push(server.clone().prop_map(GeneratedAction::crash).boxed());
+        choices.push(server.clone().prop_map(crash).boxed());
     }
     if kinds.power {
-        choices.push(Just(GeneratedAction::power_loss(NodeRef::Name("b2".into()))).boxed());
+        choices.push(Just(power_loss(NodeRef::Name("b2".into()))).boxed());
     }
     if kinds.pauses {
         let machine = prop_oneof![3 => clients.clone(), 1 => server.clone()];

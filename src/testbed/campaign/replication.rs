@@ -23,8 +23,8 @@
 use proptest::{collection::vec, prelude::*, sample::select, strategy::Union};
 use retrial_checker::CoverageGoal;
 use retrial_plan::{
-    Action, ConfigMap, Controllers, ElectionType, Expectation, GroupPlan, Guarantee, Link, Links,
-    NodeRef, Plan, ProducerPlan, Span, Step,
+    Action, ChaosFault, ConfigMap, Controllers, ElectionType, Expectation, GroupPlan, Guarantee,
+    Link, Links, NodeRef, Plan, ProducerPlan, Span, Step, Victim,
 };
 use retrial_types::TopicPartition;
 
@@ -269,7 +269,7 @@ fn wipes(brokers: u32) -> impl Strategy<Value = Vec<Fault>> {
 }
 
 fn stop(node: NodeRef) -> GeneratedAction {
-    GeneratedAction::away(Action::Stop { node: node.clone() }, node)
+    GeneratedAction::Chaos(ChaosFault::Stop, Victim::Node(node), None)
 }
 
 /// Generates a rolling restart for every other plan: each machine in turn stops and starts again.

@@ -15,7 +15,7 @@ use retrial_plan::{
 use super::actors::{config, first_partition, topic_name, writer};
 use super::blank::{blank, cluster, topic};
 use super::claims::{awaits_acks, keeps_order, never_duplicates};
-use super::faults::{delay, hold, network_partition, pause, reset};
+use super::faults::{crash, delay, hold, network_partition, pause, power_loss, reset};
 use super::steps::{GeneratedAction, links_between, node, span, step, steps};
 
 /// The faults of a generated trial.
@@ -201,9 +201,7 @@ fn faults(setting: Setting) -> BoxedStrategy<Vec<Step>> {
         _ => 4..=14usize,
     };
     let generated = match setting {
-        Setting::Crashes => {
-            prop_oneof![6 => victim().prop_map(GeneratedAction::crash), 18 => on_links()].boxed()
-        }
+        Setting::Crashes => prop_oneof![6 => victim().prop_map(crash), 18 => on_links()].boxed(),
         // No broker crashes here, because after an unclean shutdown it is no longer eligible (KIP-966). If none is, the
         // last leader is elected whatever it lost.
         Setting::Links
@@ -231,7 +229,7 @@ fn faults(setting: Setting) -> BoxedStrategy<Vec<Step>> {
 }
 
 fn with_power_loss(mut steps: Vec<Step>, at: Span, node: NodeRef, wait: Span) -> Vec<Step> {
-    steps.extend(step("power".into(), at, GeneratedAction::power_loss(node), wait));
+    steps.extend(step("power".into(), at, power_loss(node), wait));
     steps
 }
 
@@ -266,8 +264,8 @@ fn on_controllers(voters: u32) -> BoxedStrategy<GeneratedAction> {
     let victim = prop_oneof![1 => node(names.to_vec()), 2 => Just(NodeRef::Controller)];
     let lasts = span(100..=3_000);
     prop_oneof![
-        4 => victim.clone().prop_map(GeneratedAction::crash),
-        4 => victim.clone().prop_map(GeneratedAction::power_loss),
+        4 => victim.clone().prop_map(crash),
+        4 => victim.clone().prop_map(power_loss),
         3 => (links_between(names, names), lasts.clone()).prop_map(network_partition),
         2 => (links_between(names, names), lasts.clone()).prop_map(hold),
         1 => (victim, lasts).prop_map(pause),

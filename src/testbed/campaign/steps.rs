@@ -3,13 +3,17 @@
 use std::{fmt::Debug, ops::RangeInclusive};
 
 use proptest::{prelude::*, sample::select};
-use retrial_plan::{Action, ElectionType, Link, Links, NodeRef, Span, Step, Trigger};
+use retrial_plan::{
+    Action, ChaosFault, ElectionType, Link, Links, NodeRef, Span, Step, Trigger, Victim,
+};
 use retrial_types::TopicPartition;
 
 /// An action at a random time, optionally followed by a second one.
 #[derive(Clone, Debug)]
 #[allow(clippy::large_enum_variant, reason = "a plan has only a few")]
 pub(super) enum GeneratedAction {
+    /// A fault that `[chaos]` has too. It lasts for a random time, unless that is given here.
+    Chaos(ChaosFault, Victim, Option<Span>),
     /// The action alone.
     Once(Action),
     /// The wait is random, unless it is given here.
@@ -21,11 +25,6 @@ pub(super) enum GeneratedAction {
 }
 
 impl GeneratedAction {
-    /// Restarts `node` some time after `first`. A role is resolved only then.
-    pub(crate) fn away(first: Action, node: NodeRef) -> GeneratedAction {
-        GeneratedAction::Twice { first, wait: None, second: Action::Restart { node } }
-    }
-
     /// Gives the partition another preferred leader, and elects it.
     pub(crate) fn moved(partition: TopicPartition, order: [&str; 3]) -> GeneratedAction {
         let replicas = order.map(str::to_owned).into();
@@ -34,14 +33,6 @@ impl GeneratedAction {
             wait: Some(Span::from_millis(150)),
             second: Action::Elect { partition: Some(partition), election: ElectionType::Preferred },
         }
-    }
-
-    pub(crate) fn crash(node: NodeRef) -> GeneratedAction {
-        GeneratedAction::Down(Action::Crash { node })
-    }
-
-    pub(crate) fn power_loss(node: NodeRef) -> GeneratedAction {
-        GeneratedAction::Down(Action::PowerLoss { node })
     }
 }
 
@@ -86,6 +77,13 @@ pub(super) fn steps(generated: Vec<(Span, GeneratedAction, Span)>) -> Vec<Step> 
 /// Returns the steps of one generated action, with ids that begin with `name`.
 pub(super) fn step(name: String, at: Span, generated: GeneratedAction, wait: Span) -> Vec<Step> {
     let (first, then) = match generated {
+        GeneratedAction::Chaos(fault, victim, lasts) => {
+            let mut steps = fault.steps(name, Trigger::At(at), victim, lasts.unwrap_or(wait));
+            if let [only] = &mut steps[..] {
+                only.id = None;
+            }
+            return steps;
+        }
         GeneratedAction::Once(action) => (action, vec![]),
         GeneratedAction::Twice { first, wait: given, second } => {
             (first, vec![(given.unwrap_or(wait), second)])

@@ -17,7 +17,7 @@ pub struct Options {
     pub required: Vec<Semantics>,
     /// The most pairs of faults to try.
     pub pairs: usize,
-    /// A value that the programs cannot parse, to be sent once.
+    /// The value of the malformed record. If it is given, the programs must get past it.
     pub malformed: Option<String>,
     /// If true, the search ends with the first finding that fails the check.
     pub fails_fast: bool,

@@ -38,6 +38,8 @@ impl FromStr for Semantics {
 pub(crate) enum Symptom {
     Loss,
     Stall,
+    /// A stall on a malformed record.
+    Blocked,
     Duplicate,
     Reorder,
     /// Another expectation of the scenario is not met.
@@ -63,6 +65,8 @@ pub(crate) enum Judgement {
     Unknown(String),
     /// There was nothing to check, for this reason.
     Vacuous(String),
+    /// The claim is not about this trial.
+    Skipped,
 }
 
 const STATE_REMEDY: &str = "Compare the state with the duplicates and losses of the same trial.";
@@ -76,7 +80,8 @@ pub(crate) fn is_under_test(plan: &Plan, actor: &str) -> bool {
 }
 
 /// Returns the claims about the programs of a plan, followed by the plan's own expectations that say something else.
-pub(crate) fn claims(plan: &Plan, required: &[Semantics]) -> Vec<Claim> {
+/// A program may stop at a malformed record on purpose, so that is forbidden only with `skips_malformed`.
+pub(crate) fn claims(plan: &Plan, required: &[Semantics], skips_malformed: bool) -> Vec<Claim> {
     use {Guarantee::*, Symptom::*};
     let mut claims = Vec::new();
     let mut add = |of: &String, all: &[(Symptom, Guarantee)]| {
@@ -87,13 +92,14 @@ pub(crate) fn claims(plan: &Plan, required: &[Semantics]) -> Vec<Claim> {
             is_required: match symptom {
                 Duplicate => required.contains(&Semantics::ExactlyOnce),
                 Reorder => required.contains(&Semantics::Ordered),
+                Blocked => skips_malformed,
                 Loss | Stall | Unmet => true,
             },
         }));
     };
     for (name, group) in &plan.groups {
         if is_under_test(plan, name) && !(group.is_program() && group.effect.is_empty()) {
-            add(name, &[(Loss, EffectAtLeastOnce), (Stall, LagDrains)]);
+            add(name, &[(Loss, EffectAtLeastOnce), (Stall, LagDrains), (Blocked, LagDrains)]);
             add(name, &[(Duplicate, EffectAtMostOnce), (Reorder, EffectsInKeyOrder)]);
         }
     }
@@ -156,6 +162,13 @@ pub(crate) fn judge(claims: &[Claim], trial: &Trial) -> Vec<Judgement> {
                 return Judgement::Holds;
             }
             Symptom::Stall => found = stalls,
+            Symptom::Blocked if found.is_empty() => {}
+            Symptom::Blocked => {
+                found.retain(|it| it.cause != Cause::NotCommitted);
+                if found.is_empty() {
+                    return Judgement::Holds;
+                }
+            }
             Symptom::Loss => found.retain(|it| stalls.iter().all(|stall| stall.cause != it.cause)),
             _ => {}
         }

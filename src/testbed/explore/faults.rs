@@ -1,10 +1,12 @@
 //! The faults that a check injects, the points at which each is worth a trial, and their steps.
 
-use std::{fmt, time::Duration};
+use std::fmt;
 
 use retrial_plan::{
-    Action, ChaosFault, EventName, Link, Links, NodeRef, Plan, Span, Step, Target, Trigger,
+    Action, ChaosFault, ElectionType, EventName, Link, Links, NodeRef, Plan, Span, Step, Trigger,
+    Victim,
 };
+use retrial_trial::Observations;
 
 use crate::points::Point;
 
@@ -14,11 +16,15 @@ pub(crate) const RESTART: Span = Span::from_millis(1_000);
 /// The length of an outage. It outlasts a broker's session (9 s) and most retries with a backoff.
 const OUTAGE: Span = Span::from_millis(12_000);
 
-/// The delay of a slow response. It outlasts `request.timeout.ms` (30 s) and the usual timeouts of HTTP clients.
+/// The delay of a slow response. It outlasts `request.timeout.ms` (30 s), the usual timeouts of HTTP clients, and a
+/// JVM's DNS cache.
 const SLOW: Span = Span::from_millis(35_000);
 
 /// It outlasts `delivery.timeout.ms` of the Java producer (120 s) and of librdkafka (300 s).
 const LONG_OUTAGE: Span = Span::from_millis(310_000);
+
+/// The time that brokers need to learn of a reassignment.
+const PROPAGATION: Span = Span::from_millis(100);
 
 /// The name of the producer that sends a malformed record.
 pub(crate) const MALFORMED: &str = "malformed";
@@ -35,12 +41,18 @@ pub(crate) enum Fault {
     RollingDeploy,
     Rebalance,
     Pause,
+    Dns,
+    LeaderMove,
     LeaderStop,
     LeaderCrash,
+    CoordinatorStop,
     CoordinatorCrash,
     LeaderIsolated,
     FollowersPaused,
+    FollowersStop,
     DatabasePowerLoss,
+    SlowHandler,
+    LongPause,
     BrokersUnreachable,
     Malformed,
 }
@@ -57,11 +69,17 @@ impl fmt::Display for Fault {
             Fault::RollingDeploy => "a rolling deployment",
             Fault::Rebalance => "a member that leaves and joins",
             Fault::Pause => "a pause past the session timeout",
+            Fault::Dns => "a DNS failure",
+            Fault::SlowHandler => "a response later than the poll interval",
+            Fault::LongPause => "a pause past the poll interval",
+            Fault::CoordinatorStop => "a coordinator shutdown",
+            Fault::LeaderMove => "a leader that moves",
             Fault::LeaderStop => "a leader shutdown",
             Fault::LeaderCrash => "a leader crash",
             Fault::CoordinatorCrash => "a coordinator crash",
             Fault::LeaderIsolated => "a leader crash before replication",
             Fault::FollowersPaused => "stalled followers",
+            Fault::FollowersStop => "too few in-sync replicas",
             Fault::DatabasePowerLoss => "a power loss of the database",
             Fault::BrokersUnreachable => "unreachable brokers",
             Fault::Malformed => "a malformed record",
@@ -76,7 +94,9 @@ pub(crate) fn faults_at(point: &Point) -> &'static [Fault] {
         // The request is on its way.
         (Some(Called), _) => &[Kill, Reset],
         (Some(_), _) => &[Kill],
-        (_, Polled) => &[Kill, Terminate, Reset, Rebalance, Pause, LeaderCrash, Malformed],
+        (_, Polled) => {
+            &[Kill, Terminate, Reset, Rebalance, Pause, LeaderStop, LeaderCrash, Malformed]
+        }
         (_, Called | Processed | Reached) => &[
             Kill,
             Terminate,
@@ -87,13 +107,26 @@ pub(crate) fn faults_at(point: &Point) -> &'static [Fault] {
             RollingDeploy,
             Rebalance,
             Pause,
+            Dns,
             DatabasePowerLoss,
+            SlowHandler,
+            LongPause,
         ],
-        (_, Sent) => &[Kill, Terminate, Reset, RollingDeploy, Pause, BrokersUnreachable],
-        (_, Appended) => {
-            &[Kill, Reset, SlowResponse, LeaderStop, LeaderCrash, LeaderIsolated, FollowersPaused]
+        (_, Sent) => &[Kill, Terminate, Reset, RollingDeploy, Pause, Dns, BrokersUnreachable],
+        (_, Appended) => &[
+            Kill,
+            Reset,
+            SlowResponse,
+            LeaderMove,
+            LeaderStop,
+            LeaderCrash,
+            LeaderIsolated,
+            FollowersPaused,
+            FollowersStop,
+        ],
+        (_, Committing | TransactionEnding) => {
+            &[Kill, Reset, Pause, CoordinatorStop, CoordinatorCrash]
         }
-        (_, Committing | TransactionEnding) => &[Kill, Reset, Pause, CoordinatorCrash],
         (_, OffsetsAccepted | TransactionDecided) => &[Kill, Reset, SlowResponse],
         (_, OffsetsSent) => &[Kill, Pause],
         (_, Joined) => &[Kill, CoordinatorCrash],
@@ -117,9 +150,8 @@ pub(crate) struct Injection {
 /// Builds the steps of faults for one plan.
 pub(crate) struct Injector<'p> {
     pub plan: &'p Plan,
-    /// The longest session timeout of the plan's groups.
-    pub session: Duration,
-    pub has_malformed_record: bool,
+    /// Those of the trial without faults.
+    pub observations: &'p Observations,
 }
 
 impl Injector<'_> {
@@ -149,11 +181,22 @@ impl Injector<'_> {
         let plan = self.plan;
         let at = &point.after;
         let own = name(&at.machine);
-        let basic = |kind: Basic, node, lasts| kind.steps(id.clone(), trigger.clone(), node, lasts);
+        let basic = |kind: Basic, node, lasts| {
+            kind.steps(id.clone(), trigger.clone(), Victim::Node(node), lasts)
+        };
+        let on_links = |kind: Basic, links, lasts| {
+            kind.steps(id.clone(), trigger.clone(), Victim::Links(Links::Some(links)), lasts)
+        };
+        let after = |wait| Trigger::After { step: id.clone(), wait };
         let then = |kind: Basic, node, wait, lasts| {
-            kind.steps(format!("{id}-then"), Trigger::After { step: id.clone(), wait }, node, lasts)
+            kind.steps(format!("{id}-then"), after(wait), Victim::Node(node), lasts)
         };
         let peer = at.peer.as_deref();
+        let response = || Some(vec![Link { from: name(peer?), to: own.clone(), both_ways: false }]);
+        let Observations { longest_session, longest_poll_interval, .. } = *self.observations;
+        // Some frameworks switch the interval off with a huge value.
+        let past_poll_interval = Some(Span(longest_poll_interval + 3 * RESTART.0))
+            .filter(|it| longest_poll_interval > longest_session && it.0 < 2 * LONG_OUTAGE.0);
         let group = plan.groups.get(&at.kind.actor);
         let other = group.and_then(|group| group.members.iter().find(|it| **it != at.machine));
         let brokers = || (1..=plan.cluster.brokers).map(|number| format!("b{number}"));
@@ -169,7 +212,7 @@ impl Injector<'_> {
             Fault::Reset => basic(Basic::Reset, own, RESTART),
             Fault::Pause => {
                 group?;
-                basic(Basic::Pause, own, Span(self.session + 3 * RESTART.0))
+                basic(Basic::Pause, own, Span(longest_session + 3 * RESTART.0))
             }
             Fault::Rebalance => basic(Basic::Stop, name(other?), RESTART),
             Fault::RollingDeploy => {
@@ -187,34 +230,76 @@ impl Injector<'_> {
                 name(peer.filter(|it| plan.servers.contains_key(*it))?),
                 RESTART,
             ),
-            Fault::SlowResponse => {
-                let link = Link { from: name(peer?), to: own.clone(), both_ways: false };
-                on_links(basic(Basic::Hold, own, SLOW), vec![link])
+            Fault::Dns if Basic::FailLookups.applies_to(&own, plan) => {
+                basic(Basic::FailLookups, own, SLOW)
             }
-            Fault::BrokersUnreachable => on_links(
-                basic(Basic::NetworkPartition, own, LONG_OUTAGE),
-                between(&at.machine, brokers()),
-            ),
+            Fault::SlowResponse => on_links(Basic::Hold, response()?, SLOW),
+            Fault::SlowHandler => {
+                on_links(Basic::Hold, response()?, group.and(past_poll_interval)?)
+            }
+            // It costs many virtual minutes, so it is only for handlers that wait for no response.
+            Fault::LongPause if peer.is_none() => {
+                basic(Basic::Pause, own, group.and(past_poll_interval)?)
+            }
+            Fault::BrokersUnreachable => {
+                on_links(Basic::NetworkPartition, between(&at.machine, brokers()), LONG_OUTAGE)
+            }
+            Fault::LeaderMove if is_replicated => {
+                let (partition, leader) = (partition?, peer?);
+                let factor = plan.topics[partition.topic.as_str()].replication_factor as usize;
+                let others = brokers().filter(|it| it != leader).take(factor - 1);
+                let replicas = others.chain([leader.to_owned()]).collect();
+                let reassign = Action::Reassign { partition: partition.clone(), replicas };
+                let elect =
+                    Action::Elect { partition: Some(partition), election: ElectionType::Preferred };
+                vec![
+                    Step { id: Some(id.clone()), trigger, action: reassign, say: None },
+                    Step { id: None, trigger: after(PROPAGATION), action: elect, say: None },
+                ]
+            }
             Fault::LeaderStop => basic(Basic::Stop, NodeRef::Leader(partition?), OUTAGE),
             Fault::LeaderCrash => basic(Basic::Crash, NodeRef::Leader(partition?), OUTAGE),
             Fault::FollowersPaused if is_replicated => {
                 basic(Basic::Pause, NodeRef::Followers(partition?), SLOW)
             }
+            // One after the other, because they may be the controllers that have to shrink the ISR.
+            Fault::FollowersStop if is_replicated => {
+                let partition = partition?;
+                let others =
+                    then(Basic::Stop, NodeRef::Followers(partition.clone()), RESTART, OUTAGE);
+                [basic(Basic::Stop, NodeRef::Follower(partition), OUTAGE), others].concat()
+            }
             Fault::LeaderIsolated if is_replicated => {
                 let leader = peer?;
-                let isolate = basic(Basic::NetworkPartition, name(leader), Span(2 * RESTART.0));
                 let links = between(leader, brokers().filter(|it| it != leader));
-                [on_links(isolate, links), then(Basic::Crash, name(leader), RESTART, OUTAGE)]
-                    .concat()
+                [
+                    on_links(Basic::NetworkPartition, links, Span(2 * RESTART.0)),
+                    then(Basic::Crash, name(leader), RESTART, OUTAGE),
+                ]
+                .concat()
             }
-            Fault::FollowersPaused | Fault::LeaderIsolated => return None,
-            Fault::CoordinatorCrash => {
+            Fault::Dns
+            | Fault::LongPause
+            | Fault::LeaderMove
+            | Fault::FollowersPaused
+            | Fault::FollowersStop
+            | Fault::LeaderIsolated => return None,
+            Fault::CoordinatorStop | Fault::CoordinatorCrash => {
+                let kind = if fault == Fault::CoordinatorStop { Basic::Stop } else { Basic::Crash };
                 let is_transaction = at.kind.name == EventName::TransactionEnding;
                 let of = if is_transaction { &at.machine } else { &at.kind.actor };
-                basic(Basic::Crash, NodeRef::Coordinator(of.clone()), OUTAGE)
+                basic(kind, NodeRef::Coordinator(of.clone()), OUTAGE)
             }
             Fault::Malformed => {
-                group.filter(|_| self.has_malformed_record).and(partition)?;
+                // It is sent early, so that other records follow it.
+                let of = Some(group.and(partition)?.topic.to_string());
+                let trigger = Trigger::When {
+                    event: EventName::Appended,
+                    of,
+                    record: None,
+                    count: 1,
+                    after: None,
+                };
                 let action = Action::Start { actor: MALFORMED.to_owned() };
                 vec![Step { id: Some(id), trigger, action, say: None }]
             }
@@ -230,12 +315,4 @@ fn between(one: &str, others: impl Iterator<Item = String>) -> Vec<Link> {
     others
         .map(|other| Link { from: name(one), to: NodeRef::Name(other), both_ways: true })
         .collect()
-}
-
-/// Restricts a network fault to these links.
-fn on_links(mut steps: Vec<Step>, only: Vec<Link>) -> Vec<Step> {
-    if let Target::Links(links) = steps[0].action.target() {
-        *links = Links::Some(only);
-    }
-    steps
 }

@@ -31,5 +31,5 @@ pub use attempt::Options;
 pub use claims::Semantics;
 pub use discover::{Program, discover};
 pub use outcome::{Outcome, Status};
-pub use report::{FINDING_HEADER, describe};
+pub use report::{ClaimReport, FINDING_HEADER, describe};
 pub use search::check;

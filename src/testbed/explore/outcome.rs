@@ -8,7 +8,7 @@ use retrial_report::Notices;
 use serde::Serialize;
 
 use crate::attempt::{Options, Tried};
-use crate::claims::{Claim, Judgement};
+use crate::claims::{Claim, Judgement, Symptom};
 use crate::faults::Fault;
 use crate::points::Point;
 
@@ -41,7 +41,9 @@ pub(crate) struct Tally {
     pub claim: Claim,
     /// The number of trials in which it held.
     pub held: usize,
-    /// Why the trial without faults had nothing to check, if so.
+    /// The number of trials that had nothing to check.
+    pub unchecked: usize,
+    /// Why the first of those had nothing.
     pub vacuous: Option<String>,
 }
 
@@ -103,8 +105,12 @@ impl Outcome {
         singles: usize,
         options: &Options,
     ) -> Self {
-        let tallies =
-            claims.iter().map(|claim| Tally { claim: claim.clone(), held: 0, vacuous: None });
+        let tallies = claims.iter().map(|claim| Tally {
+            claim: claim.clone(),
+            held: 0,
+            unchecked: 0,
+            vacuous: None,
+        });
         Outcome {
             tallies: tallies.collect(),
             findings: Vec::new(),
@@ -141,7 +147,11 @@ impl Outcome {
         for (index, judgement) in std::mem::take(&mut tried.judgements).into_iter().enumerate() {
             match judgement {
                 Judgement::Holds => self.tallies[index].held += usize::from(tried.has_fired),
-                Judgement::Vacuous(reason) => _ = self.tallies[index].vacuous.get_or_insert(reason),
+                Judgement::Vacuous(reason) => {
+                    self.tallies[index].unchecked += usize::from(tried.has_fired);
+                    self.tallies[index].vacuous.get_or_insert(reason);
+                }
+                Judgement::Skipped => {}
                 Judgement::Unknown(reason) => self.add_finding(&tried, Some(index), None, reason),
                 Judgement::Violated(finds) => {
                     for (find, advice) in finds {
@@ -207,7 +217,12 @@ impl Outcome {
                 it.claim.symptom == symptom && self.status_of(index) != Status::NotChecked
             })
         };
-        let mut required = self.tallies.iter().filter(|tally| tally.claim.is_required);
+        // Only one shard sends the malformed record.
+        let is_elsewhere = |symptom| symptom == Symptom::Blocked && self.options.shard.count > 1;
+        let mut required = self
+            .tallies
+            .iter()
+            .filter(|it| it.claim.is_required && !is_elsewhere(it.claim.symptom));
         let is_complete = required.all(|tally| is_checked(tally.claim.symptom));
         let least =
             if self.singles.tried > 0 && is_complete { Status::Holds } else { Status::NotChecked };

@@ -58,6 +58,7 @@ impl Claim {
             ) => ("loses acknowledged records", "loses no acknowledged record"),
             (Symptom::Loss, _) => ("loses work", "loses nothing"),
             (Symptom::Stall, _) => ("stalls", "does not stall"),
+            (Symptom::Blocked, _) => ("stops at a bad record", "gets past a bad record"),
             (Symptom::Duplicate, _) => ("duplicates work", "duplicates nothing"),
             (Symptom::Reorder, _) => ("reorders a key", "keeps each key in order"),
             (Symptom::Unmet, Expectation::Guarantee { guarantee, .. }) => {
@@ -101,6 +102,8 @@ pub struct ClaimReport {
     pub name: String,
     /// Set if the claim fails the check: one line about why.
     pub failure: Option<String>,
+    /// False if no trial had anything to check.
+    pub is_checked: bool,
     /// Its findings in full.
     pub details: String,
 }
@@ -163,11 +166,15 @@ impl Outcome {
         all.into_iter().for_each(|faults| add_condition(&mut under, faults));
         let (violated, holds) = tally.claim.verbs();
         let (verb, rest) = match status {
-            Status::NotChecked => {
-                (holds, format!("not checked: {}", tally.vacuous.as_deref().unwrap_or_default()))
-            }
+            Status::NotChecked => (
+                holds,
+                format!(
+                    "not checked: {}",
+                    tally.vacuous.as_deref().unwrap_or("no trial tested it")
+                ),
+            ),
             Status::Holds => {
-                let others = 1 + self.singles.tried + self.pairs.tried - tally.held;
+                let others = tally.unchecked;
                 let others = (others > 0).then(|| format!("; {others} more had nothing to check"));
                 (holds, format!("in {}{}", count(tally.held, "trial"), others.unwrap_or_default()))
             }
@@ -230,8 +237,7 @@ impl Outcome {
                 "anything after the first failure",
             ),
             (pairs.planned > options.pairs, "further pairs (--pairs)"),
-            (options.malformed.is_none(), "a malformed record (--malformed)"),
-            (true, "other timings (--seed), DNS failures, power losses of programs and brokers"),
+            (true, "other timings (--seed), power losses of programs and brokers"),
         ];
         let missing: Vec<&str> = missing.iter().filter(|it| it.0).map(|it| it.1).collect();
         text + &format!("Not tried:  {}\n", missing.join(", "))
@@ -253,6 +259,7 @@ impl Outcome {
                         && self.tallies[claim].claim.is_required;
                     is_missing.then(|| "it was never checked".to_owned())
                 }),
+                is_checked: claim.is_none_or(|it| self.status_of(it) != Status::NotChecked),
                 details: own().map(|(finding, file)| self.details(finding, file)).collect(),
             }
         });

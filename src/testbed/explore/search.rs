@@ -21,6 +21,10 @@ use crate::points::{Point, activities, early_commits, points};
 /// The restart delay of a program in a crash loop. A shorter one would only cost more starts.
 const CRASH_LOOP_RESTART: Span = Span::from_millis(30_000);
 
+/// The default value of a malformed record. It is not valid as JSON, Protobuf or Confluent's wire format. As a word,
+/// it identifies its record if a program processes it anyway.
+const MALFORMED_VALUE: &str = "malformed";
+
 /// Checks the programs of a plan. The plan's own faults are ignored. `progress` gets the number of finished trials and
 /// of those that are planned so far, and may end the search.
 ///
@@ -31,7 +35,7 @@ pub fn check(
     options: &Options,
     progress: impl FnMut(usize, usize) -> ControlFlow<()> + Send,
 ) -> Result<Outcome, String> {
-    let claims = claims(plan, &options.required);
+    let claims = claims(plan, &options.required, options.malformed.is_some());
     let base = Arc::new(base_plan(plan, &claims));
     let (trial, observations) = run_observed(&base, base.run.seed);
     let actions = activities(&trial);
@@ -42,11 +46,7 @@ pub fn check(
     let reference = search.keep(Vec::new(), &trial);
     require_verdicts(&claims, &reference, &trial)?;
 
-    let injector = Injector {
-        plan: &base,
-        session: observations.longest_session,
-        has_malformed_record: options.malformed.is_some(),
-    };
+    let injector = Injector { plan: &base, observations: &observations };
     let mut singles = singles(&injector, &points);
     let mut outcome = Outcome::new(&claims, &points, singles.len(), options);
     let is_broken = reference.fails(&claims) || reference.bug.is_some();
@@ -114,7 +114,7 @@ fn require_verdicts(claims: &[Claim], reference: &Tried, trial: &Trial) -> Resul
             Judgement::Holds | Judgement::Violated(_) => {
                 is_decided |= claim.is_required && claim.symptom != Symptom::Stall
             }
-            Judgement::Unknown(_) | Judgement::Vacuous(_) => {}
+            Judgement::Unknown(_) | Judgement::Vacuous(_) | Judgement::Skipped => {}
         }
     }
     let nothing = "there is nothing to check: no producer sends a record, and no group shows its work on one. Give the group \
@@ -198,11 +198,15 @@ impl<P: FnMut(usize, usize) -> ControlFlow<()> + Send> Search<'_, P> {
     fn plan_of(&self, attempt: &Attempt) -> Plan {
         let mut plan = self.base.clone();
         plan.steps.extend(attempt.iter().flat_map(|injection| injection.steps.clone()));
-        if let Some(value) = self.options.malformed.as_ref().filter(|_| is_malformed(attempt)) {
+        if is_malformed(attempt) {
+            let value = self.options.malformed.as_deref().unwrap_or(MALFORMED_VALUE);
             let topic = attempt[0].topic.clone().expect("a fetch has a topic");
             // As text, its braces would be placeholders.
             let value = TextTemplate(value.bytes().map(|byte| format!("{byte:02x}")).collect());
+            // Without an acknowledgement the record is not owed, whereas all others still are.
+            let config = [("acks", "0"), ("enable.idempotence", "false")];
             let producer = ProducerPlan {
+                config: config.into_iter().map(|(key, it)| (key.into(), it.into())).collect(),
                 value_format: Format::Hex,
                 topic,
                 records: 1,
@@ -221,10 +225,19 @@ impl<P: FnMut(usize, usize) -> ControlFlow<()> + Send> Search<'_, P> {
     fn keep(&self, attempt: Attempt, trial: &Trial) -> Tried {
         let mut judgements = judge(self.claims, trial);
         let is_bug = matches!(trial.end, TrialEnd::Crashed { .. } | TrialEnd::Broken(_));
+        let is_blocked = self.claims.iter().zip(&judgements).any(|(claim, judgement)| {
+            claim.symptom == Symptom::Blocked && !matches!(judgement, Judgement::Holds)
+        });
         for (claim, judgement) in self.claims.iter().zip(&mut judgements) {
-            // Violations after a bug are its consequences. A malformed record has no effect, and need not have one.
-            if is_bug || (is_malformed(&attempt) && claim.symptom != Symptom::Stall) {
-                *judgement = Judgement::Vacuous(String::new());
+            let applies = match claim.symptom {
+                Symptom::Blocked => is_malformed(&attempt),
+                // The records behind a malformed one are waiting, and not lost.
+                Symptom::Loss => !(is_malformed(&attempt) && is_blocked),
+                _ => !is_malformed(&attempt),
+            };
+            // Violations after a bug are its consequences.
+            if is_bug || !applies {
+                *judgement = Judgement::Skipped;
             } else if let TrialEnd::SetupFailed { client, what, .. } = &trial.end {
                 *judgement = Judgement::Unknown(format!("{client}: {what}"));
             }

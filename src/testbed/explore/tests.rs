@@ -148,22 +148,26 @@ fn a_plan_without_work_is_an_error_and_not_a_pass() {
 fn every_fault_at_every_point_is_a_valid_scenario() {
     let plan = plan(TRANSACTIONAL);
     let (trial, observations) = run_observed(&plan, 1);
-    let injector = Injector {
-        plan: &plan,
-        session: observations.longest_session,
-        has_malformed_record: false,
-    };
+    let injector = Injector { plan: &plan, observations: &observations };
     let mut faults = Vec::new();
     for point in points(&activities(&trial)) {
         for injection in faults_at(&point).iter().filter_map(|it| injector.inject(*it, &point, 1)) {
+            if injection.fault == Fault::Malformed {
+                continue;
+            }
             let faulty = Plan { steps: injection.steps, ..Plan::clone(&plan) };
             assert_eq!(load(&to_toml(&faulty)).steps, faulty.steps);
             faults.push(injection.fault);
         }
     }
-    for fault in
-        [Fault::LeaderIsolated, Fault::CoordinatorCrash, Fault::RollingDeploy, Fault::SlowResponse]
-    {
+    for fault in [
+        Fault::LeaderMove,
+        Fault::LeaderIsolated,
+        Fault::CoordinatorStop,
+        Fault::CoordinatorCrash,
+        Fault::RollingDeploy,
+        Fault::SlowResponse,
+    ] {
         assert!(faults.contains(&fault), "{fault}");
     }
 }

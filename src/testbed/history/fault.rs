@@ -63,6 +63,7 @@ kinds! {
     ServerCrash "server crash" "server crashes"
     ServerPowerLoss "server power loss" "server power losses"
     FailingService "failing service" "failing services"
+    Dns "DNS failure" "DNS failures"
 }
 
 /// The start of the text of a network partition: as reports show it, and as the history records it. Digests hash the

@@ -261,6 +261,13 @@ pub enum Action {
         #[serde(rename = "for")]
         lasts: Span,
     },
+    /// Makes a real program's DNS lookups of other machines fail with SERVFAIL, for the time in `for`. Open connections
+    /// and the program's own cache are not affected, so it usually takes a `reset` as well.
+    FailLookups {
+        node: NodeRef,
+        #[serde(rename = "for")]
+        lasts: Span,
+    },
     /// Makes a reader call seek() on all of its partitions before its next poll.
     Seek {
         node: NodeRef,
@@ -514,6 +521,7 @@ impl Action {
             | Action::Stall { node, .. }
             | Action::Throw { node }
             | Action::FailCalls { node, .. }
+            | Action::FailLookups { node, .. }
             | Action::Seek { node, .. }
             | Action::Stop { node }
             | Action::Deploy { node, .. }
@@ -569,6 +577,9 @@ impl fmt::Display for Action {
             Action::Stall { node, lasts } => write!(f, "stall the handler of {node} for {lasts}"),
             Action::Throw { node } => write!(f, "the handler of {node} fails"),
             Action::FailCalls { node, lasts } => write!(f, "fail the calls to {node} for {lasts}"),
+            Action::FailLookups { node, lasts } => {
+                write!(f, "fail the DNS lookups of {node} for {lasts}")
+            }
             Action::Seek { node, to } => write!(f, "{node} seeks to {to}"),
             Action::Start { actor } => write!(f, "start {actor}"),
             Action::Stop { node } => write!(f, "stop {node}"),

@@ -38,7 +38,7 @@ impl Default for ChaosPlan {
             shape: SpanShape::Uniform,
         };
         ChaosPlan {
-            faults: vec![Crash, Stop, Pause, NetworkPartition, Hold, Reset, FailCalls],
+            faults: vec![Crash, Stop, Pause, NetworkPartition, Hold, Reset, FailCalls, FailLookups],
             nodes: None,
             every: millis(500, 4_000),
             lasts: millis(200, 8_000),
@@ -58,17 +58,12 @@ impl ChaosPlan {
             let others = members.chain(plan.services.keys()).chain(plan.servers.keys()).cloned();
             brokers.chain(controllers).chain(others).map(NodeRef::Name).collect()
         });
-        nodes.retain(|node| match fault {
-            ChaosFault::FailCalls => plan.is_simulated_service(&node.to_string()),
-            // A simulated service has no graceful shutdown.
-            ChaosFault::Stop => !plan.services.contains_key(&node.to_string()),
-            _ => true,
-        });
+        nodes.retain(|node| fault.applies_to(node, plan));
         nodes
     }
 }
 
-/// A kind of fault that `[chaos]` and `retrial check` inject.
+/// A kind of fault that `[chaos]`, `retrial check` and the campaigns inject.
 #[derive(
     Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize, JsonSchema,
 )]
@@ -90,38 +85,74 @@ pub enum ChaosFault {
     Reset,
     /// Makes a simulated service respond to every call with status 500.
     FailCalls,
+    /// Makes a real program's DNS lookups fail, and resets its connections.
+    FailLookups,
 }
 
 named!(ChaosFault);
 
+/// What a [`ChaosFault`] hits.
+#[derive(Clone, Debug)]
+pub enum Victim {
+    /// A machine. A network fault hits all of its links.
+    Node(NodeRef),
+    /// Only these links.
+    Links(Links),
+}
+
 impl ChaosFault {
-    /// Returns the step `id`, which injects the fault, followed by the step that restarts the machine if it needs one.
-    pub fn steps(self, id: String, trigger: Trigger, node: NodeRef, lasts: Span) -> Vec<Step> {
-        // A role may have moved by then.
-        let stopped =
-            if let NodeRef::Name(_) = node { node.clone() } else { NodeRef::Step(id.clone()) };
-        let action = match self {
-            ChaosFault::Crash => Action::Crash { node },
-            ChaosFault::PowerLoss => Action::PowerLoss { node },
-            ChaosFault::Stop => Action::Stop { node },
-            ChaosFault::Pause => Action::Pause { node, lasts: Some(lasts) },
-            ChaosFault::NetworkPartition => {
-                Action::NetworkPartition { links: Links::Of(node), lasts: Some(lasts) }
-            }
-            ChaosFault::Hold => Action::Hold { links: Links::Of(node), lasts: Some(lasts) },
-            ChaosFault::Reset => Action::Reset { links: Links::Of(node) },
-            ChaosFault::FailCalls => Action::FailCalls { node, lasts },
-        };
-        let mut steps = vec![Step { id: Some(id.clone()), trigger, action, say: None }];
-        if matches!(self, ChaosFault::Crash | ChaosFault::PowerLoss | ChaosFault::Stop) {
-            let trigger = Trigger::After { step: id, wait: lasts };
-            steps.push(Step {
-                id: None,
-                trigger,
-                action: Action::Restart { node: stopped },
-                say: None,
-            });
+    /// True if this machine of the plan can have the fault.
+    pub fn applies_to(self, node: &NodeRef, plan: &Plan) -> bool {
+        let name = node.to_string();
+        match self {
+            ChaosFault::FailCalls => plan.is_simulated_service(&name),
+            ChaosFault::FailLookups => plan.runs_program(&name) && !plan.run.real_time,
+            // A simulated service has no graceful shutdown.
+            ChaosFault::Stop => !plan.services.contains_key(&name),
+            _ => true,
         }
-        steps
+    }
+
+    /// Returns the step `id`, which injects the fault, followed by the step that completes or ends it if it needs one.
+    ///
+    /// # Panics
+    /// Panics if the victim is links, and the fault is not a network fault.
+    pub fn steps(self, id: String, trigger: Trigger, victim: Victim, lasts: Span) -> Vec<Step> {
+        let links = || match victim.clone() {
+            Victim::Node(node) => Links::Of(node),
+            Victim::Links(links) => links,
+        };
+        let node = || match victim.clone() {
+            Victim::Node(node) => node,
+            Victim::Links(_) => panic!("{self} needs a machine"),
+        };
+        let restart = || match node() {
+            node @ NodeRef::Name(_) => Some((lasts, Action::Restart { node })),
+            // A role may have moved by then.
+            _ => Some((lasts, Action::Restart { node: NodeRef::Step(id.clone()) })),
+        };
+        let (action, then) = match self {
+            ChaosFault::Crash => (Action::Crash { node: node() }, restart()),
+            ChaosFault::PowerLoss => (Action::PowerLoss { node: node() }, restart()),
+            ChaosFault::Stop => (Action::Stop { node: node() }, restart()),
+            ChaosFault::Pause => (Action::Pause { node: node(), lasts: Some(lasts) }, None),
+            ChaosFault::NetworkPartition => {
+                (Action::NetworkPartition { links: links(), lasts: Some(lasts) }, None)
+            }
+            ChaosFault::Hold => (Action::Hold { links: links(), lasts: Some(lasts) }, None),
+            ChaosFault::Reset => (Action::Reset { links: links() }, None),
+            ChaosFault::FailCalls => (Action::FailCalls { node: node(), lasts }, None),
+            ChaosFault::FailLookups => {
+                let reset = (Span::default(), Action::Reset { links: links() });
+                (Action::FailLookups { node: node(), lasts }, Some(reset))
+            }
+        };
+        let then = then.map(|(wait, action)| Step {
+            id: None,
+            trigger: Trigger::After { step: id.clone(), wait },
+            action,
+            say: None,
+        });
+        [Step { id: Some(id), trigger, action, say: None }].into_iter().chain(then).collect()
     }
 }

@@ -61,7 +61,7 @@ pub use actor::{
 pub use apache::{Obstacle, Part};
 pub use caller::{CallerPlan, InputPlan};
 pub use cause::{BugIn, Cause};
-pub use chaos::{ChaosFault, ChaosPlan};
+pub use chaos::{ChaosFault, ChaosPlan, Victim};
 pub use cluster::{ClusterPlan, Controllers, TopicPlan};
 pub use duration::{Span, SpanRange, SpanShape};
 pub use effect::{EffectPlan, Effects, Observable, ServiceCall};

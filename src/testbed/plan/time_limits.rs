@@ -69,7 +69,9 @@ impl Plan {
         let grace_period =
             members.chain(self.producers.keys()).filter_map(|it| self.grace_period(it)).max();
         let faults = self.steps.iter().map(|step| match step.action {
-            Action::Stall { lasts, .. } | Action::FailCalls { lasts, .. } => Some(lasts.0),
+            Action::Stall { lasts, .. }
+            | Action::FailCalls { lasts, .. }
+            | Action::FailLookups { lasts, .. } => Some(lasts.0),
             Action::Stop { .. } | Action::Deploy { .. } => grace_period,
             _ => step.action.end().map(|(lasts, _)| lasts.0),
         });

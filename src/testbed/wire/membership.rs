@@ -155,6 +155,7 @@ impl Wire {
             return None;
         }
         let session = Duration::from_millis(u64::try_from(request.session_timeout_ms).unwrap_or(0));
+        self.written.record_rebalance_timeout(request.rebalance_timeout_ms);
         let instance = request.group_instance_id.as_ref();
         let at = self.enter(origin, &request.group_id, &request.member_id, instance, session);
         let metadata = request.protocols.first().map(|protocol| protocol.metadata.clone());

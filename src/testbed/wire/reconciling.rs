@@ -65,6 +65,7 @@ impl Wire {
         let ConsumerGroupHeartbeatRequest { group_id, member_id, member_epoch, .. } = request;
         let at = match *member_epoch {
             JOINING => {
+                self.written.record_rebalance_timeout(request.rebalance_timeout_ms);
                 self.enter(origin, group_id, member_id, request.instance_id.as_ref(), SESSION)
             }
             _ => self.member(group_id, member_id)?,

@@ -37,6 +37,8 @@ struct Known {
     read_committed: SortedSet<Arc<str>>,
     /// The longest session timeout that a member requested.
     longest_session: Duration,
+    /// The longest rebalance timeout that a member requested.
+    longest_rebalance: Duration,
     /// The `group.instance.id` of each machine that has one.
     instance_ids: SortedMap<Arc<str>, Arc<str>>,
     /// The groups that the programs of each of the scenario's groups have used.
@@ -121,6 +123,17 @@ impl Written {
         let mut known = self.0.lock();
         known.longest_session = known.longest_session.max(session);
         known.instance_ids.extend(instance.map(|id| (Arc::clone(node), id.into())));
+    }
+
+    pub(crate) fn record_rebalance_timeout(&self, millis: i32) {
+        let timeout = Duration::from_millis(u64::try_from(millis).unwrap_or(0));
+        let mut known = self.0.lock();
+        known.longest_rebalance = known.longest_rebalance.max(timeout);
+    }
+
+    /// Returns the longest rebalance timeout that a real program requested. Most clients send `max.poll.interval.ms`.
+    pub fn longest_rebalance_timeout(&self) -> Duration {
+        self.0.lock().longest_rebalance
     }
 
     /// Returns the longest session timeout that a real program requested, which is how long its death may go unnoticed.

@@ -259,7 +259,9 @@ impl Kernel {
         server: SocketAddr,
         header: IpHeader,
     ) {
-        let Some(response) = self.hosts.respond(query) else { return };
+        let Some(response) = self.hosts.respond(query, self.observer.fails_lookups()) else {
+            return;
+        };
         if let Some(name) = self.hosts.unknown_name(query) {
             self.observer.on_unreachable(&name, None);
         }

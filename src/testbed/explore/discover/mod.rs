@@ -128,6 +128,13 @@ fn group_of(trial: &Trial, wanted: Option<&str>) -> Result<Option<Group>, String
     let input = match inputs[..] {
         _ if all.is_empty() => return Ok(None),
         [input] => input,
+        [] if wanted.is_some() => {
+            return Err(format!(
+                "--topic {}: the program reads only {}",
+                wanted.unwrap_or_default(),
+                all.join(", ")
+            ));
+        }
         _ => {
             return Err(format!(
                 "the program reads {}\n  = help: name the one that is its input with --topic",

@@ -2,8 +2,8 @@
 
 use retrial_config::Side;
 use retrial_plan::{
-    Action, Command, ConfigMap, End, EventName, Links, NodeRef, Plan, RecordAt, SeekTo, Span, Step,
-    Subject, Target, Trigger,
+    Action, ChaosFault, Command, ConfigMap, End, EventName, Links, NodeRef, Plan, RecordAt, SeekTo,
+    Span, Step, Subject, Target, Trigger,
 };
 use retrial_types::{SortedMap, SortedSet};
 
@@ -81,6 +81,16 @@ impl Steps<'_> {
             }
             Action::FailCalls { node: who, .. } => {
                 self.simulated_service(&who.to_string(), node, found)
+            }
+            Action::FailLookups { node: who, .. } => {
+                self.target(action, at, found);
+                if !ChaosFault::FailLookups.applies_to(who, self.plan) {
+                    let message =
+                        format!("`{who}` is not a real program that runs in virtual time");
+                    found
+                        .add(node, message)
+                        .help("only those look up names. Use `network-partition`");
+                }
             }
             Action::Seek { node: who, .. } => {
                 self.references.check(&who.to_string(), node, &[Subject::Reader], found);

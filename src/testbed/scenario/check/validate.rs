@@ -111,7 +111,7 @@ fn chaos(
         let message = format!("`{fault}` applies to none of the machines");
         found
             .add(at.value("faults"), message)
-            .help("`fail-calls` needs a simulated service, and `stop` any other machine");
+            .help("`fail-calls` needs a simulated service, `stop` any other machine, and `fail-lookups` a real program");
     }
     for node in chaos.nodes.iter().flatten() {
         references.node(node, at.value("nodes"), found);

@@ -52,6 +52,15 @@ pub(crate) struct Deployment {
     pub env: Environment,
 }
 
+/// What a step can make fail for a while.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Failing {
+    /// The calls to a simulated service.
+    Calls,
+    /// The DNS lookups of a real program.
+    Lookups,
+}
+
 struct Machine {
     program: Program,
     status: Status,
@@ -67,8 +76,8 @@ struct Machine {
     /// The time after which a real program that was asked to shut down is killed.
     grace_period: Option<Duration>,
     deployment: Deployment,
-    /// Its simulated service fails every call before this time.
-    fails_until: Instant,
+    /// What fails on it, and until when.
+    fails_until: SortedMap<Failing, Instant>,
     /// Ties its real files to its simulated disk; `None` if it has none, or no fault is aimed at them.
     disk: Option<MachineDisk>,
     /// The program's operating system process, in real-time mode.
@@ -114,7 +123,7 @@ impl Machines {
             restart_after: None,
             grace_period: None,
             deployment: Deployment::default(),
-            fails_until: Instant::default(),
+            fails_until: SortedMap::new(),
             disk: None,
             process: None,
             log_directory: None,
@@ -149,14 +158,25 @@ impl Machines {
         self.by_name.lock().get(node).map(|it| it.deployment.clone()).unwrap_or_default()
     }
 
-    /// Makes the machine's simulated service fail every call before this time.
-    pub(crate) fn fail_calls_until(&self, node: &str, until: Instant) {
-        self.change(node, |machine| machine.fails_until = until);
+    /// Makes the machine's calls or lookups fail before this time, or for as long as an earlier fault lasts.
+    pub(crate) fn fail_until(&self, node: &str, what: Failing, until: Instant) {
+        self.change(node, |machine| {
+            let end = machine.fails_until.entry(what).or_default();
+            *end = until.max(*end);
+        });
     }
 
-    /// True if the machine's simulated service has to fail a call now.
-    pub(crate) fn fails_calls(&self, node: &str) -> bool {
-        self.by_name.lock().get(node).is_some_and(|it| self.world.now() < it.fails_until)
+    /// True if the machine's calls or lookups have to fail now.
+    pub(crate) fn fails(&self, node: &str, what: Failing) -> bool {
+        let until = self.by_name.lock().get(node).and_then(|it| it.fails_until.get(&what).copied());
+        until.is_some_and(|until| self.world.now() < until)
+    }
+
+    /// Makes the machine's calls and lookups work again. True if any were failing.
+    pub(crate) fn end_failures(&self, node: &str) -> bool {
+        let mut ends = SortedMap::new();
+        self.change(node, |machine| ends = std::mem::take(&mut machine.fails_until));
+        ends.values().any(|until| self.world.now() < *until)
     }
 
     /// Records that the machine's logs also exist as real files.

@@ -10,4 +10,4 @@ pub(crate) use contents::{
     Segments, StoredBatch, contents, contents_and_transactions, segments, stored_batch,
     transactions,
 };
-pub(crate) use machines::{Deployment, Exit, Machines, Program, Status};
+pub(crate) use machines::{Deployment, Exit, Failing, Machines, Program, Status};

@@ -12,7 +12,7 @@ use tokio::sync::Notify;
 
 use super::faults::{DiskFault, Injection, LinkFault};
 use super::{board::Board, roles, targets};
-use crate::cluster::{Deployment, Machines, Placement};
+use crate::cluster::{Deployment, Failing, Machines, Placement};
 use crate::workload::{Actors, Progress, is_harmless};
 
 /// The nemesis, shared between the recorder, which passes it events, and the task for timed steps.
@@ -226,12 +226,16 @@ impl Nemesis {
             }),
             Action::Throw { node } => self.on_each(node, |node| self.actors.control(node).throw()),
             Action::FailCalls { node, lasts } => self.on_each(node, |node| {
-                machines.fail_calls_until(node, machines.world.now() + lasts.0);
+                machines.fail_until(node, Failing::Calls, machines.world.now() + lasts.0);
                 injection.record(
                     node,
                     FaultKind::FailingService,
                     format!("calls fail for {lasts}"),
                 );
+            }),
+            Action::FailLookups { node, lasts } => self.on_each(node, |node| {
+                machines.fail_until(node, Failing::Lookups, machines.world.now() + lasts.0);
+                injection.record(node, FaultKind::Dns, format!("DNS lookups fail for {lasts}"));
             }),
             Action::Seek { node, to } => {
                 self.on_each(node, |node| self.actors.control(node).seek(*to));

@@ -31,7 +31,7 @@ use super::{
     trust::trust,
 };
 use crate::{
-    cluster::{Deployment, Exit, Machines},
+    cluster::{Deployment, Exit, Failing, Machines},
     real_time,
     schemas::SharedSchemas,
     security::Security,
@@ -571,6 +571,10 @@ impl Observer for ProgramObserver {
         if call.waits_since.is_some_and(|sent| !is_farewell(sent)) {
             self.record_no_response(&call.service);
         }
+    }
+
+    fn fails_lookups(&self) -> bool {
+        self.real.context.machines.fails(&self.real.node, Failing::Lookups)
     }
 
     fn on_unsupported(&self, call: &str) {

@@ -59,6 +59,8 @@ pub struct Observations {
     pub wants_tls: bool,
     /// The longest session timeout of any member of a group, simulated or real.
     pub longest_session: Duration,
+    /// The longest rebalance timeout, or `max.poll.interval.ms`, of any real member.
+    pub longest_poll_interval: Duration,
 }
 
 /// True for the ports on which brokers usually listen: 9092 to 9098, also with a leading digit as in 29092.
@@ -119,8 +121,11 @@ impl Probes {
 
     /// Returns what the programs have asked for. `written` has the results of their Kafka requests.
     pub fn observations(&self, written: &Written) -> Observations {
-        let mut all =
-            Observations { longest_session: written.longest_session(), ..Observations::default() };
+        let mut all = Observations {
+            longest_session: written.longest_session(),
+            longest_poll_interval: written.longest_rebalance_timeout(),
+            ..Observations::default()
+        };
         for (node, probe) in self.0.lock().iter() {
             all.addresses.extend(probe.unreachable.iter().map(|it| (it.host.clone(), it.port)));
             all.addresses.extend(probe.contacted.iter().map(|it| (it.host.clone(), Some(it.port))));
@@ -269,6 +274,10 @@ impl Observer for Probing {
             );
         });
         self.inner.on_disconnect(connection);
+    }
+
+    fn fails_lookups(&self) -> bool {
+        self.inner.fails_lookups()
     }
 
     fn on_unreachable(&self, host: &str, port: Option<u16>) {

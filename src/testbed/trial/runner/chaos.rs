@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use rand::{SeedableRng, seq::IndexedRandom};
 use rand_chacha::ChaCha8Rng;
-use retrial_plan::{Action, ChaosFault, ChaosPlan, Plan, Span, Step, Trigger};
+use retrial_plan::{Action, ChaosFault, ChaosPlan, Plan, Span, Step, Trigger, Victim};
 use retrial_sim::Fork;
 
 use crate::workload::sample;
@@ -54,7 +54,12 @@ fn steps(plan: &Plan, chaos: &ChaosPlan, seed: u64, mut fork: Option<Fork>) -> V
         let lasts = Span(sample(&chaos.lasts, &mut rng));
         let Some(fault) = faults.choose(&mut rng) else { break };
         let node = chaos.targets(*fault, plan).choose(&mut rng).expect("it has a target").clone();
-        steps.extend(fault.steps(format!("chaos-{number}"), Trigger::At(Span(at)), node, lasts));
+        steps.extend(fault.steps(
+            format!("chaos-{number}"),
+            Trigger::At(Span(at)),
+            Victim::Node(node),
+            lasts,
+        ));
         at += lasts.0;
     }
     steps

@@ -509,8 +509,7 @@ impl Driver {
         self.world.heal_all();
         for name in self.machines.names() {
             self.nemesis.heal_links_of(&name);
-            ends_fault |= self.machines.fails_calls(&name);
-            self.machines.fail_calls_until(&name, Instant::default());
+            ends_fault |= self.machines.end_failures(&name);
             if self.actors.has(&name) {
                 self.actors.control(&name).stall_until(Instant::default());
             }

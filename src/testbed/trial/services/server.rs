@@ -12,7 +12,7 @@ use retrial_sim::Probability;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 use super::relay::{connect, relay};
-use crate::cluster::{Exit, Machines, Program};
+use crate::cluster::{Exit, Failing, Machines, Program};
 use crate::{programs::ProgramObservers, schemas::SharedSchemas, workload::sample};
 
 /// The largest request that a service accepts, in bytes.
@@ -127,7 +127,7 @@ impl Service {
             let ServicePlan { fails, loses_responses, latency, .. } = &self.plan;
             let route = route.unwrap_or_else(|| self.default_route());
             let fails = Probability::of(route.fails.unwrap_or(*fails)).sample(&mut rng)
-                || self.machines.fails_calls(&self.name);
+                || self.machines.fails(&self.name, Failing::Calls);
             let is_lost =
                 Probability::of(route.loses_responses.unwrap_or(*loses_responses)).sample(&mut rng);
             let response = self.execute(&request, &route, fails);
