@@ -141,7 +141,18 @@ fn run_found(directory: &str, seeds: &str) {
 #[test]
 #[ignore = "needs Python, Java, Maven, Node.js, Go and librdkafka"]
 fn each_example_shows_its_bug_and_its_fix() {
-    let home = Path::new(env!("CARGO_MANIFEST_DIR")).join("examples");
+    run_listed("examples");
+}
+
+#[test]
+#[ignore = "needs Python, Node.js and Go"]
+fn client_libraries_show_the_bugs_that_were_found() {
+    run_listed("scenarios/found");
+}
+
+/// Builds and runs each program that the README of this directory lists.
+fn run_listed(directory: &str) {
+    let home = Path::new(env!("CARGO_MANIFEST_DIR")).join(directory);
     let mut failed = String::new();
     for example in examples(&home) {
         let directory = match prepare(&home, &example) {
