@@ -7,6 +7,7 @@ use retrial_plan::{
     Victim,
 };
 use retrial_trial::Observations;
+use retrial_types::TopicPartition;
 
 use crate::points::Point;
 
@@ -193,13 +194,8 @@ impl Injector<'_> {
         };
         let peer = at.peer.as_deref();
         let response = || Some(vec![Link { from: name(peer?), to: own.clone(), both_ways: false }]);
-        let Observations { longest_session, longest_poll_interval, .. } = *self.observations;
-        // Some frameworks switch the interval off with a huge value.
-        let past_poll_interval = Some(Span(longest_poll_interval + 3 * RESTART.0))
-            .filter(|it| longest_poll_interval > longest_session && it.0 < 2 * LONG_OUTAGE.0);
         let group = plan.groups.get(&at.kind.actor);
         let other = group.and_then(|group| group.members.iter().find(|it| **it != at.machine));
-        let brokers = || (1..=plan.cluster.brokers).map(|number| format!("b{number}"));
         // A role can name only the plan's own topics.
         let partition =
             at.partition.clone().filter(|it| plan.topics.contains_key(it.topic.as_str()));
@@ -212,7 +208,7 @@ impl Injector<'_> {
             Fault::Reset => basic(Basic::Reset, own, RESTART),
             Fault::Pause => {
                 group?;
-                basic(Basic::Pause, own, Span(longest_session + 3 * RESTART.0))
+                basic(Basic::Pause, own, Span(self.observations.longest_session + 3 * RESTART.0))
             }
             Fault::Rebalance => basic(Basic::Stop, name(other?), RESTART),
             Fault::RollingDeploy => {
@@ -235,28 +231,16 @@ impl Injector<'_> {
             }
             Fault::SlowResponse => on_links(Basic::Hold, response()?, SLOW),
             Fault::SlowHandler => {
-                on_links(Basic::Hold, response()?, group.and(past_poll_interval)?)
+                on_links(Basic::Hold, response()?, group.and(self.past_poll_interval())?)
             }
             // It costs many virtual minutes, so it is only for handlers that wait for no response.
             Fault::LongPause if peer.is_none() => {
-                basic(Basic::Pause, own, group.and(past_poll_interval)?)
+                basic(Basic::Pause, own, group.and(self.past_poll_interval())?)
             }
             Fault::BrokersUnreachable => {
-                on_links(Basic::NetworkPartition, between(&at.machine, brokers()), LONG_OUTAGE)
+                on_links(Basic::NetworkPartition, between(&at.machine, self.brokers()), LONG_OUTAGE)
             }
-            Fault::LeaderMove if is_replicated => {
-                let (partition, leader) = (partition?, peer?);
-                let factor = plan.topics[partition.topic.as_str()].replication_factor as usize;
-                let others = brokers().filter(|it| it != leader).take(factor - 1);
-                let replicas = others.chain([leader.to_owned()]).collect();
-                let reassign = Action::Reassign { partition: partition.clone(), replicas };
-                let elect =
-                    Action::Elect { partition: Some(partition), election: ElectionType::Preferred };
-                vec![
-                    Step { id: Some(id.clone()), trigger, action: reassign, say: None },
-                    Step { id: None, trigger: after(PROPAGATION), action: elect, say: None },
-                ]
-            }
+            Fault::LeaderMove if is_replicated => self.move_leader(partition?, peer?, id, trigger),
             Fault::LeaderStop => basic(Basic::Stop, NodeRef::Leader(partition?), OUTAGE),
             Fault::LeaderCrash => basic(Basic::Crash, NodeRef::Leader(partition?), OUTAGE),
             Fault::FollowersPaused if is_replicated => {
@@ -271,7 +255,7 @@ impl Injector<'_> {
             }
             Fault::LeaderIsolated if is_replicated => {
                 let leader = peer?;
-                let links = between(leader, brokers().filter(|it| it != leader));
+                let links = between(leader, self.brokers().filter(|it| it != leader));
                 [
                     on_links(Basic::NetworkPartition, links, Span(2 * RESTART.0)),
                     then(Basic::Crash, name(leader), RESTART, OUTAGE),
@@ -291,20 +275,51 @@ impl Injector<'_> {
                 basic(kind, NodeRef::Coordinator(of.clone()), OUTAGE)
             }
             Fault::Malformed => {
-                // It is sent early, so that other records follow it.
-                let of = Some(group.and(partition)?.topic.to_string());
-                let trigger = Trigger::When {
-                    event: EventName::Appended,
-                    of,
-                    record: None,
-                    count: 1,
-                    after: None,
-                };
-                let action = Action::Start { actor: MALFORMED.to_owned() };
-                vec![Step { id: Some(id), trigger, action, say: None }]
+                vec![send_malformed(&group.and(partition)?, id)]
             }
         })
     }
+
+    /// Returns the steps that make another replica the leader, while the old one keeps running.
+    fn move_leader(
+        &self,
+        partition: TopicPartition,
+        leader: &str,
+        id: String,
+        trigger: Trigger,
+    ) -> Vec<Step> {
+        let factor = self.plan.topics[partition.topic.as_str()].replication_factor as usize;
+        let others = self.brokers().filter(|it| it != leader).take(factor - 1);
+        let replicas = others.chain([leader.to_owned()]).collect();
+        let reassign = Action::Reassign { partition: partition.clone(), replicas };
+        let elect = Action::Elect { partition: Some(partition), election: ElectionType::Preferred };
+        let then = Trigger::After { step: id.clone(), wait: PROPAGATION };
+        vec![
+            Step { id: Some(id), trigger, action: reassign, say: None },
+            Step { id: None, trigger: then, action: elect, say: None },
+        ]
+    }
+
+    /// Returns a time that outlasts the poll interval; `None` if a pause past the session timeout does that already, or
+    /// if a framework has switched the interval off with a huge value.
+    fn past_poll_interval(&self) -> Option<Span> {
+        let Observations { longest_session, longest_poll_interval: interval, .. } =
+            *self.observations;
+        let time = interval + 3 * RESTART.0;
+        (interval > longest_session && time < 2 * LONG_OUTAGE.0).then_some(Span(time))
+    }
+
+    fn brokers(&self) -> impl Iterator<Item = String> + use<> {
+        (1..=self.plan.cluster.brokers).map(|number| format!("b{number}"))
+    }
+}
+
+/// Returns the step that sends the malformed record to this partition's topic. It comes early, so that others follow it.
+fn send_malformed(partition: &TopicPartition, id: String) -> Step {
+    let of = Some(partition.topic.to_string());
+    let trigger =
+        Trigger::When { event: EventName::Appended, of, record: None, count: 1, after: None };
+    Step { id: Some(id), trigger, action: Action::Start { actor: MALFORMED.to_owned() }, say: None }
 }
 
 fn name(machine: &str) -> NodeRef {
