@@ -100,7 +100,7 @@ causes! {
     /// The record went through a retry topic, and later records were finished in the meantime.
     RetryTopic => "Retry in place where order matters, or send the later records of that key the same way.";
     /// A bug: a running member stopped sending heartbeats, was removed from its group, and never rejoined.
-    HeartbeatsStopped => "Look for a handler or callback that blocks. If there is none, upgrade the client library.";
+    HeartbeatsStopped => "Look for a handler or callback that blocks, and otherwise upgrade the client library.";
     /// The record was acknowledged while it was only in the page cache, and then the power failed.
     UnflushedPowerLoss =>
         "Use acks=all and min.insync.replicas=2 with replicas that do not share their power, or set flush.messages=1.";
