@@ -229,12 +229,22 @@ impl Lookup<'_> {
                 .entry(entry.work)
                 .or_default() += 1;
         }
-        let largest = readings.iter().max_by_key(|(_, named)| named.len());
+        let is_outlier = |field: &usize| {
+            hits.iter()
+                .filter(|hit| hit.entry.field == *field)
+                .all(|hit| self.is_outlier(hit.word, hit.entry))
+        };
+        let largest =
+            readings.iter().max_by_key(|((_, field), named)| (!is_outlier(field), named.len()));
         let ((name, field), _) = largest.ok_or(Unattributable::NoRecord)?;
         // A batch may have records of several topics.
         let topic = |field: &usize| self.catalog.fields[*field].topic;
+        let is_listed =
+            |field: &usize| hits.iter().any(|it| it.entry.field == *field && it.word.is_in_list);
         let batch = readings.iter().filter(|((other_name, other), _)| {
-            other_name == name && (other == field || topic(other) != topic(field))
+            let is_beside = other_name == name;
+            (is_beside && (other == field || topic(other) != topic(field)))
+                || ((is_beside || is_listed(other)) && is_outlier(other))
         });
         let fields = batch.clone().map(|((_, field), _)| *field).collect();
         let mut named: Counts = batch.flat_map(|(_, named)| named.clone()).collect();
@@ -266,6 +276,13 @@ impl Lookup<'_> {
         Ok(Batch { column: name.clone(), fields, counts: named })
     }
 
+    /// True if the word is the whole value of a record, and most records of its topic have another format. A batch may
+    /// contain such a value as it is.
+    fn is_outlier(&self, word: &Word, entry: Entry) -> bool {
+        self.catalog.with_value(word.text.as_bytes()) == Some(entry.work)
+            && !self.topic(entry).is_usual(&self.catalog.fields[entry.field])
+    }
+
     /// Returns the words of a batch by record, each with its position.
     fn ids<'w>(
         &self,
@@ -273,10 +290,12 @@ impl Lookup<'_> {
         words: &'w [Word],
     ) -> BTreeMap<WorkId, Vec<(usize, &'w Word)>> {
         let mut ids: BTreeMap<WorkId, Vec<_>> = BTreeMap::new();
-        for (at, word) in words.iter().enumerate().filter(|(_, it)| it.column() == batch.column) {
-            if let Some(entry) =
-                self.entries(&word.text).find(|it| batch.fields.contains(&it.field))
-            {
+        for (at, word) in words.iter().enumerate() {
+            let is_in_batch = |entry: &Entry| {
+                batch.fields.contains(&entry.field)
+                    && (word.column() == batch.column || self.is_outlier(word, *entry))
+            };
+            if let Some(entry) = self.entries(&word.text).find(is_in_batch) {
                 ids.entry(entry.work).or_default().push((at, word));
             }
         }
@@ -336,11 +355,12 @@ impl Lookup<'_> {
         Naming { work, times, is_repeated: is_spread && are_alike }
     }
 
-    /// Returns the record that an unlabelled number or plain word identifies, if the record also contains all other
-    /// words.
+    /// Returns the record whose id or whole value is an unlabelled word, if the record also contains all other words.
     fn alone(&self, words: &[Word]) -> Result<Named, Unattributable> {
         let mut works = BTreeSet::new();
         for word in words.iter().filter(|word| word.path.is_empty()) {
+            let whole = self.catalog.with_value(word.text.as_bytes());
+            works.extend(whole.filter(|work| (self.is_received)(*work)));
             for entry in self
                 .entries(&word.text)
                 .filter(|it| self.is_unique(it.field, word) && self.may_be_id(*it))

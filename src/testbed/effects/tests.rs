@@ -645,3 +645,25 @@ fn a_row_belongs_to_the_member_that_owes_it() {
         "both owe it, and the first has called"
     );
 }
+
+#[test]
+fn a_value_of_one_word_identifies_its_record_among_objects() {
+    for id in [None, Some("id".to_owned())] {
+        let effect = EffectPlan { id, ..line("charged {record}") };
+        let mut group = Group::with(&[effect], "", ORDER);
+        group.receive(13, "", b"oops");
+        assert_eq!(group.print("charged oops"), "13");
+        // It could be this record or the one with that id.
+        group.receive(14, "", b"7");
+        assert_eq!(group.print("charged 7"), UNKNOWN);
+    }
+}
+
+#[test]
+fn a_batch_may_contain_a_value_of_another_format() {
+    let mut group = Group::with(&[line("stored [{records}]"), line("posted {record}")], "", ORDER);
+    group.receive(13, "", b"oops-1");
+    assert_eq!(group.print("stored [3, oops-1, 4]"), "3 13 4");
+    assert_eq!(group.print(r#"posted [{"id": 5}, oops-1]"#), "5 13");
+    assert_eq!(group.print(r#"posted {"id": 6, "after": "oops-1"}"#), UNKNOWN);
+}
