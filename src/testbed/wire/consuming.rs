@@ -19,18 +19,23 @@ const READ_COMMITTED: i8 = 1;
 /// (KIP-227).
 pub(crate) type Session = SortedMap<TopicPartition, Offset>;
 
+/// The most fetch sessions that are kept for one process. The least recently used is evicted first.
+const MAX_SESSIONS: usize = 256;
+
 /// A Fetch in flight. Its response is interpreted against these offsets, whatever happens meanwhile.
 pub(crate) struct Fetch {
     reads_committed: bool,
+    /// The session that a full request asks for. Its id is in the response.
+    new_session: Option<Session>,
     partitions: SortedMap<TopicPartition, (Offset, Attribution)>,
 }
 
 impl Wire {
     pub(crate) fn on_fetch_request(&mut self, origin: &Origin, request: &FetchRequest) -> Fetch {
-        let mut session = self.sessions.remove(&origin.connection).unwrap_or_default();
-        if request.session_epoch <= 0 {
-            session.clear();
-        }
+        let is_incremental = request.session_epoch > 0;
+        let known = self.sessions.iter().position(|(id, _)| *id == request.session_id);
+        let known = known.map(|index| self.sessions.remove(index).1);
+        let mut session = known.filter(|_| is_incremental).unwrap_or_default();
         for topic in &request.topics {
             for one in &topic.partitions {
                 let partition = self.topics.partition(&topic.topic, topic.topic_id, one.partition);
@@ -55,8 +60,18 @@ impl Wire {
             }
             partitions.insert(partition.clone(), (*offset, of));
         }
-        self.sessions.insert(origin.connection, session);
-        Fetch { reads_committed, partitions }
+        let new_session = (request.session_epoch == 0).then(|| session.clone());
+        if is_incremental {
+            self.keep_session(request.session_id, session);
+        }
+        Fetch { reads_committed, new_session, partitions }
+    }
+
+    fn keep_session(&mut self, id: i32, session: Session) {
+        if self.sessions.len() == MAX_SESSIONS {
+            self.sessions.remove(0);
+        }
+        self.sessions.push((id, session));
     }
 
     /// Records a position change if a fetch does not continue after the last records received.
@@ -92,6 +107,9 @@ impl Wire {
         fetch: &Fetch,
         response: FetchResponse,
     ) {
+        if let Some(session) = fetch.new_session.as_ref().filter(|_| response.session_id != 0) {
+            self.keep_session(response.session_id, session.clone());
+        }
         let mut polls: SortedMap<usize, Vec<Delivery>> =
             fetch.partitions.values().map(|(_, of)| (of.reader, Vec::new())).collect();
         for topic in response.responses {

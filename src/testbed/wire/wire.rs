@@ -16,7 +16,6 @@ use retrial_history::{
 use retrial_protocol::message::{RequestHead, decode_request, decode_response};
 use retrial_protocol::{ResponseError, codecs::Codec, exception::exception_of};
 use retrial_types::{SortedMap, SortedSet, TopicPartition};
-use rustc_hash::FxHashMap as HashMap;
 
 use crate::consuming::{Fetch, Session};
 use crate::membership::MemberAt;
@@ -32,7 +31,8 @@ pub struct Wire {
     /// Returns the time since the trial began.
     clock: Box<dyn Fn() -> Duration + Send>,
     connections: BTreeMap<u64, Connection>,
-    pub(crate) sessions: HashMap<u64, Session>,
+    /// The fetch sessions by id, the least recently used first. A session outlives its connection.
+    pub(crate) sessions: Vec<(i32, Session)>,
     pub(crate) topics: Topics,
     pub(crate) written: Arc<Written>,
     pub(crate) producers: Vec<Producer>,
@@ -125,7 +125,7 @@ impl Wire {
             machine,
             clock: Box::new(clock),
             connections: BTreeMap::new(),
-            sessions: HashMap::default(),
+            sessions: Vec::new(),
             topics: Topics::default(),
             written,
             producers: Vec::new(),
@@ -183,7 +183,6 @@ impl Wire {
     /// Handles a closed or broken connection. Its requests in flight have an unknown outcome.
     pub fn on_disconnect(&mut self, connection: u64) -> Vec<(NodeName, EventKind)> {
         let Some(closed) = self.connections.remove(&connection) else { return Vec::new() };
-        self.sessions.remove(&connection);
         self.producers.iter_mut().for_each(|producer| producer.on_disconnect(connection));
         for reader in &mut self.readers {
             reader.group_connections.remove(&connection);

@@ -175,9 +175,7 @@ impl Process {
     }
 
     fn fetch(&mut self, offset: i64) -> Pending {
-        let partition = FetchPartition::default().with_fetch_offset(offset);
-        let topic = FetchTopic::default().with_topic(orders()).with_partitions(vec![partition]);
-        self.request(11, &FetchRequest::default().with_topics(vec![topic]))
+        self.request(11, &fetch_request(offset))
     }
 
     fn respond_with(&mut self, fetch: Pending, data: PartitionData) {
@@ -196,6 +194,12 @@ impl Process {
         let fetch = self.fetch(from);
         self.fetched(fetch, from, count);
     }
+}
+
+fn fetch_request(offset: i64) -> FetchRequest {
+    let partition = FetchPartition::default().with_fetch_offset(offset);
+    let topic = FetchTopic::default().with_topic(orders()).with_partitions(vec![partition]);
+    FetchRequest::default().with_topics(vec![topic])
 }
 
 fn orders() -> TopicName {

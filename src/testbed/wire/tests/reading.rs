@@ -164,3 +164,16 @@ fn a_restore_consumer_does_not_move_the_member() {
     app.on(1).read(16, 1);
     assert_eq!(app.take_events(), "polled [16]");
 }
+
+#[test]
+fn a_fetch_session_outlives_its_connection() {
+    let mut app = at_work();
+    let full = app.request(11, &fetch_request(16).with_session_epoch(0));
+    app.respond(full, &FetchResponse::default().with_session_id(7));
+    app.disconnect();
+    // It omits the partition, whose offset has not changed.
+    let incremental = FetchRequest::default().with_session_id(7).with_session_epoch(1);
+    let fetch = app.on(9).request(11, &incremental);
+    app.fetched(fetch, 16, 2);
+    assert_eq!(fetches(app, 18), "polled []; polled [16, 17]");
+}
