@@ -101,6 +101,12 @@ causes! {
     RetryTopic => "Retry in place where order matters, or send the later records of that key the same way.";
     /// A bug: a running member stopped sending heartbeats, was removed from its group, and never rejoined.
     HeartbeatsStopped => "Look for a handler or callback that blocks, and otherwise upgrade the client library.";
+    /// A program left its group, kept running, and never rejoined. Client libraries do that when the application has
+    /// not polled for max.poll.interval.ms.
+    StoppedPolling => "Look for a call that blocks or a task that has died, and exit the process when the poll loop ends.";
+    /// A running member is assigned the partition, but does not fetch it. The program has left it paused, or its client
+    /// library has given up on it after an error.
+    NotFetched => "Resume paused partitions after a rebalance, and exit or subscribe again if poll() returns an error.";
     /// The record was acknowledged while it was only in the page cache, and then the power failed.
     UnflushedPowerLoss =>
         "Use acks=all and min.insync.replicas=2 with replicas that do not share their power, or set flush.messages=1.";

@@ -1,11 +1,15 @@
 //! Attributes a violation to a piece of software, if it is a bug, and suggests a fix.
 
 use retrial_checker::{Trial, Violation};
-use retrial_plan::{BugIn, Plan};
+use retrial_plan::{BugIn, Cause, Plan};
 
 /// Returns the sentences that follow the evidence of a violation.
 pub fn advice(trial: &Trial, violation: &Violation) -> String {
     let remedy = violation.cause.remedy();
+    let is_retry = matches!(violation.cause, Cause::RetryDuplicate | Cause::RetryReorder);
+    if is_retry && involves_program(trial, violation) {
+        return format!("{remedy} If it is set already, this is a bug in your client library.");
+    }
     bug(trial, violation).map_or_else(|| remedy.to_owned(), |bug| format!("{bug} {remedy}"))
 }
 

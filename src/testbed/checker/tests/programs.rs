@@ -304,7 +304,9 @@ const CAUSES: &str = "
     log 0
     = heartbeats-stopped billing lag-drains 0@0
     * shop acks 0 => billing/1 joins 2 orders-0; shop acks 0
-    = unexplained billing lag-drains 0@0
+    = not-fetched billing lag-drains 0@0
+    * b1 removes billing/1 => billing/1 leaves closed
+    = stopped-polling billing lag-drains 0@0
 
     # a client goes back by itself
     is-a-program

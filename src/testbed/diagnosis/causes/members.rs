@@ -1,9 +1,10 @@
-//! Diagnoses dead or silent members that block their group.
+//! Diagnoses dead, silent or idle members that block their group.
 
 use retrial_history::{GroupChange, RemovalReason};
 use retrial_invariants::{Evidence, Reason};
 use retrial_model::MachineState;
 use retrial_plan::Cause;
+use retrial_types::TopicPartition;
 
 use super::evidence::evidence_of;
 use crate::case::Case;
@@ -69,4 +70,44 @@ pub(super) fn silent_member(case: &Case<'_>, group: &str) -> Option<Reason> {
             )
         })
     })
+}
+
+/// Checks whether a running program has left its group for good, so that nobody owns the partition.
+pub(super) fn departed_member(
+    case: &Case<'_>,
+    group: &str,
+    partition: &TopicPartition,
+) -> Option<Reason> {
+    let log = case.group(group);
+    let ownerships = log.ownerships.get(partition)?;
+    let left = log.withdrawals.iter().rfind(|left| {
+        case.is_program(&left.node)
+            && case.stop_after(&left.node, left.id).is_none()
+            && !log.joins.iter().any(|it| it.event.node == left.node && it.event.id > left.id)
+    });
+    let left = left.filter(|left| {
+        ownerships.iter().all(|it| it.ended.is_some() || it.began.node == left.node)
+    })?;
+    let says = format!("{} left the group; it still runs, but never joins again", left.node);
+    let receipt = case.last_receipt(&left.node).map(|it| evidence_of(case, case.history.event(it)));
+    Some(Reason::new(
+        Cause::StoppedPolling,
+        receipt.into_iter().chain([Evidence::new(left.id, says)]),
+    ))
+}
+
+/// Checks whether a running program owns the partition, and has received none of its records since it was assigned.
+pub(super) fn idle_owner(
+    case: &Case<'_>,
+    group: &str,
+    partition: &TopicPartition,
+) -> Option<Reason> {
+    let log = case.group(group);
+    let assigned = log.ownerships.get(partition)?.iter().rfind(|it| it.ended.is_none())?.began;
+    let mut polls = log.polls.iter().filter(|poll| poll.id > assigned.id);
+    let has_received =
+        polls.any(|poll| poll.kind.polled().iter().any(|it| it.partition == *partition));
+    let says = format!("{} was assigned {partition}, and never read it", assigned.node);
+    (case.is_program(&assigned.node) && !has_received)
+        .then(|| Reason::new(Cause::NotFetched, [Evidence::new(assigned.id, says)]))
 }

@@ -68,10 +68,13 @@ pub(crate) fn why_repeated_work<'i, 'a>(
     case: &'i Case<'a>,
     record: Repetition<'i>,
 ) -> RepetitionCause<'i, 'a> {
-    let Repetition { group, partition, done, .. } = record;
+    let Repetition { group, partition, mut done, .. } = record;
     if done[0].event == done[1].event {
         // There was one completion, whose output was appended twice.
         return RepetitionCause { cause: Cause::RetryDuplicate, events: None };
+    }
+    if done[0].poll == done[1].poll && lost_response(case, group, &done).is_none() {
+        done[0].poll = unfinished_delivery(case, record).unwrap_or(done[0].poll);
     }
     let unexplained = RepetitionCause { cause: Cause::Unexplained, events: None };
     let attempts = done.map(|completion| {
@@ -113,6 +116,22 @@ pub(crate) fn why_repeated_work<'i, 'a>(
     RepetitionCause { cause, events: Some((event, [earlier.ownership, later.ownership])) }
 }
 
+/// Returns an earlier poll of the record whose work the same process may have had in progress when it received the record
+/// again.
+fn unfinished_delivery(case: &Case<'_>, record: Repetition<'_>) -> Option<EventId> {
+    let Repetition { group, partition, offset, done: [first, _] } = record;
+    let entries = case.consumption.group(group)?.get(partition)?.get(&offset)?;
+    let entry = entries.iter().find(|it| it.delivered.contains(&first.poll))?;
+    let node = &case.history.event(first.poll).node;
+    let mut own =
+        entry.delivered.iter().copied().filter(|it| case.history.event(*it).node == *node);
+    own.rfind(|poll| *poll < first.poll).filter(|poll| {
+        case.is_program(node)
+            && case.stop_after(node, *poll).is_none_or(|stop| stop > first.event)
+            && !entry.processed.iter().any(|it| (*poll..first.poll).contains(it))
+    })
+}
+
 /// Returns the failed call that made the program retry, although the service had done the work.
 fn lost_response<'a>(case: &Case<'a>, group: &str, done: &[Completion; 2]) -> Option<&'a Event> {
     let caller = &case.history.event(done[0].event).node;
@@ -148,14 +167,20 @@ fn undone_commit<'a>(
 ) -> Option<TurningPoint<'a>> {
     let Repetition { group, partition, offset, .. } = record;
     let began = later.ownership.began;
-    if is_pending(case, (partition, offset), earlier.done, began.id) {
-        return Some((Cause::PendingOffsets, began));
-    }
     let timeline = case.partitions.at(partition, began.id);
     let commits = case.commits_in(group, partition, timeline);
-    let last = commits.take_while(|commit| commit.event < began.id).last()?;
+    let commits: Vec<_> = commits.take_while(|commit| commit.event < began.id).collect();
+    let passed = commits.iter().rposition(|it| it.upto > offset && it.event > earlier.done);
+    if passed.is_none() && is_pending(case, (partition, offset), earlier.done, began.id) {
+        return Some((Cause::PendingOffsets, began));
+    }
+    let last = commits.last()?;
     if !case.is_member(group, last.member) {
         return Some((Cause::OffsetsReset, case.history.event(last.event)));
+    }
+    let back = passed.and_then(|passed| commits.get(passed + 1));
+    if let Some(back) = back.filter(|_| case.runs_programs(group)) {
+        return Some((Cause::StaleCommit, case.history.event(back.event)));
     }
     let is_reset = matches!(
         began.kind.client(),

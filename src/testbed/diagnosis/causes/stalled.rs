@@ -15,7 +15,7 @@ use super::transactions::why_unreadable;
 use super::{
     evidence::{evidence_of, reason},
     lost::why_commit_lost,
-    members::{absent_static_member, dead_member, silent_member},
+    members::{absent_static_member, dead_member, departed_member, idle_owner, silent_member},
     transactions::why_outdated,
     unprocessed::reset_past,
 };
@@ -36,6 +36,7 @@ pub(crate) fn why_stalled(
         .or_else(|| without_leader(case, partition))
         .or_else(|| dead_member(case, group))
         .or_else(|| silent_member(case, group))
+        .or_else(|| departed_member(case, group, partition))
         .or_else(|| stale_commit(case, group, partition))
         .or_else(|| Some(Reason::new(Cause::NeverAssigned, unassigned(case, group, partition)?.1)))
         .or_else(|| {
@@ -47,6 +48,7 @@ pub(crate) fn why_stalled(
         .or_else(|| joins_in_a_loop(case, group))
         .or_else(|| absent_static_member(case, group))
         .or_else(|| position_of_deleted_topic(case, group, partition))
+        .or_else(|| idle_owner(case, group, partition))
         .unwrap_or_else(|| Cause::Unexplained.into())
 }
 
