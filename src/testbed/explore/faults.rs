@@ -9,6 +9,7 @@ use retrial_plan::{
 use retrial_trial::Observations;
 use retrial_types::TopicPartition;
 
+use crate::claims::is_under_test;
 use crate::points::Point;
 
 /// The time after which a supervisor restarts a program.
@@ -42,7 +43,9 @@ pub(crate) enum Fault {
     RollingDeploy,
     Rebalance,
     Pause,
+    IdleReset,
     Dns,
+    RebalanceInOutage,
     LeaderMove,
     LeaderStop,
     LeaderCrash,
@@ -70,7 +73,9 @@ impl fmt::Display for Fault {
             Fault::RollingDeploy => "a rolling deployment",
             Fault::Rebalance => "a member that leaves and joins",
             Fault::Pause => "a pause past the session timeout",
+            Fault::IdleReset => "a connection reset while idle",
             Fault::Dns => "a DNS failure",
+            Fault::RebalanceInOutage => "a rebalance during an outage",
             Fault::SlowHandler => "a response later than the poll interval",
             Fault::LongPause => "a pause past the poll interval",
             Fault::CoordinatorStop => "a coordinator shutdown",
@@ -95,9 +100,17 @@ pub(crate) fn faults_at(point: &Point) -> &'static [Fault] {
         // The request is on its way.
         (Some(Called), _) => &[Kill, Reset],
         (Some(_), _) => &[Kill],
-        (_, Polled) => {
-            &[Kill, Terminate, Reset, Rebalance, Pause, LeaderStop, LeaderCrash, Malformed]
-        }
+        (_, Polled) => &[
+            Kill,
+            Terminate,
+            Reset,
+            Rebalance,
+            Pause,
+            IdleReset,
+            LeaderStop,
+            LeaderCrash,
+            Malformed,
+        ],
         (_, Called | Processed | Reached) => &[
             Kill,
             Terminate,
@@ -109,6 +122,7 @@ pub(crate) fn faults_at(point: &Point) -> &'static [Fault] {
             Rebalance,
             Pause,
             Dns,
+            RebalanceInOutage,
             DatabasePowerLoss,
             SlowHandler,
             LongPause,
@@ -221,6 +235,15 @@ impl Injector<'_> {
                 OUTAGE,
             ),
             Fault::Outage => basic(Basic::Crash, name(peer?), OUTAGE),
+            Fault::RebalanceInOutage => {
+                let leave = then(Basic::Stop, name(other?), Span(OUTAGE.0 / 2), RESTART);
+                [basic(Basic::Crash, name(peer?), SLOW), leave].concat()
+            }
+            Fault::IdleReset => {
+                let input = name(self.only_input(&partition?)?);
+                let reset = then(Basic::Reset, own, Span(OUTAGE.0 / 2), RESTART);
+                [basic(Basic::Pause, input, OUTAGE), reset].concat()
+            }
             Fault::DatabasePowerLoss => basic(
                 Basic::PowerLoss,
                 name(peer.filter(|it| plan.servers.contains_key(*it))?),
@@ -307,6 +330,14 @@ impl Injector<'_> {
             *self.observations;
         let time = interval + 3 * RESTART.0;
         (interval > longest_session && time < 2 * LONG_OUTAGE.0).then_some(Span(time))
+    }
+
+    /// Returns the producer of the partition's topic, if there is only one and it is not under test.
+    fn only_input(&self, partition: &TopicPartition) -> Option<&str> {
+        let producers = self.plan.producers.iter();
+        let mut inputs = producers.filter(|(_, it)| it.topic == partition.topic.as_str());
+        let (name, _) = inputs.next()?;
+        (inputs.next().is_none() && !is_under_test(self.plan, name)).then_some(name)
     }
 
     fn brokers(&self) -> impl Iterator<Item = String> + use<> {

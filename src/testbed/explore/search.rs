@@ -21,9 +21,9 @@ use crate::points::{Point, activities, early_commits, points};
 /// The restart delay of a program in a crash loop. A shorter one would only cost more starts.
 const CRASH_LOOP_RESTART: Span = Span::from_millis(30_000);
 
-/// The default value of a malformed record. It is not valid as JSON, Protobuf or Confluent's wire format. As a word,
-/// it identifies its record if a program processes it anyway.
-const MALFORMED_VALUE: &str = "malformed";
+/// The default value of a malformed record. It is not valid as JSON, Protobuf or Confluent's wire format. It has letters
+/// and a digit, so it identifies its record anywhere in an effect if a program processes it anyway.
+const MALFORMED_VALUE: &str = "malformed-x1";
 
 /// Checks the programs of a plan. The plan's own faults are ignored. `progress` gets the number of finished trials and
 /// of those that are planned so far, and may end the search.
@@ -225,14 +225,20 @@ impl<P: FnMut(usize, usize) -> ControlFlow<()> + Send> Search<'_, P> {
     fn keep(&self, attempt: Attempt, trial: &Trial) -> Tried {
         let mut judgements = judge(self.claims, trial);
         let is_bug = matches!(trial.end, TrialEnd::Crashed { .. } | TrialEnd::Broken(_));
-        let is_blocked = self.claims.iter().zip(&judgements).any(|(claim, judgement)| {
+        let blocked = self.claims.iter().zip(&judgements).filter(|(claim, judgement)| {
             claim.symptom == Symptom::Blocked && !matches!(judgement, Judgement::Holds)
         });
+        let blocked: Vec<&str> = blocked.map(|(claim, _)| claim.of.as_str()).collect();
+        // Any group may be a hop of a caller's requests.
+        let is_blocked = |of: &str| match self.base.groups.contains_key(of) {
+            true => blocked.contains(&of),
+            false => !blocked.is_empty() && !self.base.producers.contains_key(of),
+        };
         for (claim, judgement) in self.claims.iter().zip(&mut judgements) {
             let applies = match claim.symptom {
                 Symptom::Blocked => is_malformed(&attempt),
                 // The records behind a malformed one are waiting, and not lost.
-                Symptom::Loss => !(is_malformed(&attempt) && is_blocked),
+                Symptom::Loss => !(is_malformed(&attempt) && is_blocked(&claim.of)),
                 _ => !is_malformed(&attempt),
             };
             // Violations after a bug are its consequences.

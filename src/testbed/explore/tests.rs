@@ -197,3 +197,18 @@ fn a_malformed_record_is_sent_verbatim_to_the_topic_that_has_the_work() {
         checked(&two, &Options { malformed: Some("{oops}".into()), pairs: 0, ..options() });
     assert!(text(&outcome).contains("first   a malformed record"), "{}", text(&outcome));
 }
+
+#[test]
+fn a_group_that_stops_at_a_malformed_record_does_not_hide_the_losses_of_another() {
+    let lossy = "[groups.audit]\ntopics = ['orders']\nconfig.auto.offset.reset = 'earliest'\napp.on-error = 'skip'";
+    let mut two = Plan::clone(&plan(&format!("{COMMITS_LAST}\n{lossy}")));
+    two.topics["orders"].partitions = 1;
+    // Only the malformed record makes the log that long.
+    for group in two.groups.values_mut() {
+        group.app.fails_on = vec!["orders-0@20".parse().unwrap()];
+    }
+    let text = text(&checked(&two, &Options { pairs: 0, ..options() }));
+    assert!(text.contains("! billing stops at a bad record"), "{text}");
+    let loss = "audit loses work (skipped-after-error)\n    under   a malformed record";
+    assert!(text.contains(loss), "{text}");
+}
