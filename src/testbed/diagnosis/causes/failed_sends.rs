@@ -64,6 +64,12 @@ pub(crate) fn why_send_failed(case: &Case<'_>, record: &FailedSend<'_>) -> Reaso
     let node = &record.event.node;
     let retry = delays::retry(case, record);
     let own = cause_of(record.error);
+    // A process that exits closes its connections, which fails the sends in flight.
+    let exit = case.stop_after(node, record.event.id).map(|stop| case.history.event(stop));
+    let is_abandoned = case.is_program(node) && own == Some(Cause::NoLeader) && retry.is_none();
+    if let Some(exit) = exit.filter(|exit| is_abandoned && exit.at == record.event.at) {
+        return why_never_sent(exit);
+    }
     let reported = match own {
         // The broker's last response may be more specific.
         None | Some(Cause::NoLeader | Cause::BufferFull) => {
