@@ -8,6 +8,7 @@ use retrial_allocator as _;
 
 mod apache_kafka;
 mod browser;
+mod checkpoints;
 mod cleaning_crashes;
 mod clients;
 mod command_line;

@@ -1,10 +1,12 @@
 //! Runs a program on Linux.
 
-use std::sync::Arc;
+use std::{future::poll_fn, pin::Pin, sync::Arc};
 
 use retrial_env::{BoxFuture, Env};
 
-use crate::{Hosts, Observer, Program, Termination, kernel::Kernel, meter::metered};
+use crate::{
+    Hosts, Observer, Program, Termination, checkpoint::register, kernel::Kernel, meter::metered,
+};
 
 /// Runs a program to completion. Dropping the future kills it. When `shutdown_signal` completes, the program gets `SIGTERM`.
 ///
@@ -20,7 +22,8 @@ pub async fn run(
         match Kernel::start(env.clone(), program, names, observer, shutdown_signal) {
             Ok(mut kernel) => {
                 kernel.show_first_files();
-                kernel.await
+                let kernel = register(kernel);
+                poll_fn(|context| Pin::new(&mut *kernel.lock()).poll(context)).await
             }
             Err(error) => {
                 let file = program.file.display();

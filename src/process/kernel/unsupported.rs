@@ -57,3 +57,41 @@ pub fn check_confinement() -> Result<(), String> {
 pub fn missing_namespaces() -> Option<String> {
     None
 }
+
+/// Always fails: no program runs in virtual time here, so there is none to copy.
+///
+/// # Errors
+/// Always.
+pub fn fork() -> std::io::Result<Option<i32>> {
+    Err(std::io::ErrorKind::Unsupported.into())
+}
+
+/// It cannot be taken on this platform.
+pub enum Checkpoint {}
+
+#[allow(missing_docs, reason = "they are documented on Linux")]
+impl Checkpoint {
+    pub fn take() -> Result<Checkpoint, String> {
+        Err("programs can be copied only on Linux".into())
+    }
+
+    pub fn copy(&mut self) -> Result<(), String> {
+        match *self {}
+    }
+
+    pub fn adopt(self) -> Result<(), String> {
+        match self {}
+    }
+
+    pub fn check_independence() -> Result<(), String> {
+        Ok(())
+    }
+
+    pub fn discard(&mut self) -> Result<(), String> {
+        match *self {}
+    }
+
+    pub fn release(self) -> Result<(), String> {
+        match self {}
+    }
+}

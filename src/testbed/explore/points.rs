@@ -8,11 +8,12 @@ use retrial_plan::{
 };
 use retrial_trial::{Occurrence, occurrences};
 use retrial_types::{SortedMap, TopicPartition};
+use serde::{Deserialize, Serialize};
 
 use crate::claims::is_under_test;
 
 /// What all actions of one kind have in common.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 pub(crate) struct Kind {
     /// The group, producer or server whose program acts.
     pub actor: String,
@@ -22,9 +23,11 @@ pub(crate) struct Kind {
 }
 
 /// One visible action of a program, or its arrival at a broker.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Activity {
     pub kind: Kind,
+    /// Its position in the history of its own trial.
+    #[serde(skip)]
     pub event: EventId,
     /// Its virtual time, in nanoseconds.
     pub at: u64,
@@ -38,7 +41,7 @@ pub(crate) struct Activity {
 }
 
 /// A moment at which a fault can be injected.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Point {
     /// The last action before it.
     pub after: Activity,

@@ -54,6 +54,7 @@ fn options() -> Options {
         fails_fast: false,
         shard,
         threads: 2,
+        uses_checkpoints: false,
     }
 }
 
