@@ -8,7 +8,6 @@ use retrial_allocator as _;
 
 mod apache_kafka;
 mod browser;
-mod checkpoints;
 mod cleaning_crashes;
 mod clients;
 mod command_line;

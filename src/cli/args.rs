@@ -162,10 +162,6 @@ pub(super) struct Check {
     #[arg(long)]
     pub fail_fast: bool,
 
-    /// Run each trial from its start, instead of from a copy of the running programs
-    #[arg(long)]
-    pub no_checkpoints: bool,
-
     /// Use this seed, for other timings
     #[arg(long, value_name = "N", allow_negative_numbers = true, value_parser = seed)]
     pub seed: Option<u64>,

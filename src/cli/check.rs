@@ -44,9 +44,6 @@ pub(super) fn check(args: &Check, streams: &mut Streams) -> anyhow::Result<Exit>
     }
     let (outcome, is_interrupted) = search(&plan, args, streams)?;
     streams.eprint(&outcome.notices.lines("warning: "))?;
-    if let Some(reason) = &outcome.checkpoint_error {
-        streams.eprint(&format!("note: {reason}\n"))?;
-    }
     let files = write_findings(&outcome, &plan, args)?;
     let layout = streams.layout();
     streams.print(&match args.json {
@@ -141,9 +138,6 @@ fn search(plan: &Plan, args: &Check, streams: &mut Streams) -> anyhow::Result<(O
         fails_fast: args.fail_fast,
         shard: args.shard,
         threads: threads(args.jobs),
-        // A process that has embedded the command may have busy threads.
-        uses_checkpoints: !args.no_checkpoints
-            && matches!(streams.destination, Destination::Process),
     };
     let interrupt = match streams.destination {
         Destination::Process => Interrupt::listen(&[]),

@@ -41,10 +41,6 @@ struct Opening {
 }
 
 impl Fifos {
-    pub fn has_waiters(&self) -> bool {
-        !self.waiting.is_empty()
-    }
-
     /// Returns how often the other end has been opened.
     fn partners(&self, file: (u64, u64), end: &PipeEnd) -> u64 {
         self.open.get(&file).map_or(0, |fifo| fifo.opens[usize::from(end.incoming.is_some())])

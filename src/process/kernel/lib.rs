@@ -36,7 +36,6 @@
 //! | `memory`, `errno` | access to the caller's memory; error numbers |
 //! | `turns` | examines the files between turns, also for a [`FileObserver`] |
 //! | `strace` | describes calls and loaded files, for traces |
-//! | `checkpoint` | stops and copies all programs of a simulation |
 //! | `watchdog` | detects a program that spins or blocks outside the simulation |
 //! | `deadlock` | detects a program whose threads all wait for each other |
 //! | `reaper` | starts ordinary processes; kills the program if this process dies |
@@ -52,7 +51,6 @@ mod reaper;
 cfg_if::cfg_if! {
     if #[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))] {
         mod calls;
-        mod checkpoint;
         mod children;
         mod deadlock;
         mod disk;
@@ -90,15 +88,13 @@ cfg_if::cfg_if! {
         mod turns;
         mod watchdog;
 
-        pub use checkpoint::Checkpoint;
         pub use disk::MachineDisk;
-        pub use retrial_trap::fork;
         pub use run::run;
         pub use sandbox::{allow_unconfined, check_confinement, missing_namespaces};
     } else {
         mod unsupported;
 
-        pub use unsupported::{Checkpoint, MachineDisk, allow_unconfined, check_confinement, fork, missing_namespaces, run};
+        pub use unsupported::{MachineDisk, allow_unconfined, check_confinement, missing_namespaces, run};
     }
 }
 

@@ -20,7 +20,6 @@ use rustix::fs::FlockOperation;
 
 pub(crate) use self::stand_ins::StandIns;
 use crate::{
-    checkpoint::record_interference,
     errno::Errno,
     files,
     kernel::{Kernel, On, Outcome, ThreadState, Wait},
@@ -38,9 +37,6 @@ pub(crate) const LOCK_COMMANDS: [i32; 6] = [
 
 /// The `l_pid` of a lock that an open file description holds.
 const NO_PROCESS: Pid = -1;
-
-/// Such a lock belongs to an open file description, which a checkpoint keeps open after its copy has closed it.
-const LOCKS_DESCRIPTION: &str = "takes a file lock";
 
 /// The threads that wait for a lock.
 #[derive(Default)]
@@ -89,7 +85,6 @@ impl Kernel {
     /// flock(2) on a host file.
     pub fn flock(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         self.stop_waiting_for_lock();
-        record_interference(LOCKS_DESCRIPTION);
         if let Some(file) = self.shared_file(call.arguments[0]) {
             return self.flock_stand_in(file, call.arguments[1] as i32);
         }
@@ -108,9 +103,6 @@ impl Kernel {
     pub fn lock_record(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
         self.stop_waiting_for_lock();
         let [number, command, address, ..] = call.arguments;
-        if matches!(command as i32, libc::F_OFD_SETLK | libc::F_OFD_SETLKW) {
-            record_interference(LOCKS_DESCRIPTION);
-        }
         if let Some(file) = self.shared_file(number) {
             return self.lock_stand_in(file, command as i32, address);
         }

@@ -11,7 +11,6 @@ use syscalls::Sysno;
 
 use crate::{
     calls,
-    checkpoint::record_interference,
     errno::Errno,
     kernel::{Kernel, Outcome},
     metadata::FileRef,
@@ -294,9 +293,11 @@ impl Kernel {
             // All of a machine's I/O has the default priority.
             Sysno::ioprio_get | Sysno::ioprio_set => Ok(Outcome::Return(0)),
 
-            Sysno::setxattr | Sysno::removexattr => self.change_xattr(FileRef::path(first, 0)),
-            Sysno::lsetxattr | Sysno::lremovexattr => self.change_xattr(link),
-            Sysno::fsetxattr | Sysno::fremovexattr => self.change_xattr(FileRef::descriptor(first)),
+            Sysno::setxattr | Sysno::removexattr => self.change_metadata(FileRef::path(first, 0)),
+            Sysno::lsetxattr | Sysno::lremovexattr => self.change_metadata(link),
+            Sysno::fsetxattr | Sysno::fremovexattr => {
+                self.change_metadata(FileRef::descriptor(first))
+            }
             Sysno::fchmodat2 => self.chmod(FileRef::at(call, fourth), third),
             Sysno::mknodat => self.mknod(name, call, third),
             Sysno::preadv2 => self.vectored(call, Sysno::readv, Sysno::preadv),
@@ -323,11 +324,6 @@ impl Kernel {
             Sysno::arch_prctl => Err(Errno(libc::EINVAL)),
             _ => Err(self.unknown(call)),
         }
-    }
-
-    fn change_xattr(&mut self, file: FileRef) -> Result<Outcome, Errno> {
-        record_interference("changes an extended attribute");
-        self.change_metadata(file)
     }
 
     /// Reports a call that has neither a rule nor a handler, and returns `ENOSYS`.

@@ -1,12 +1,10 @@
 //! Runs a program on Linux.
 
-use std::{future::poll_fn, pin::Pin, sync::Arc};
+use std::sync::Arc;
 
 use retrial_env::{BoxFuture, Env};
 
-use crate::{
-    Hosts, Observer, Program, Termination, checkpoint::register, kernel::Kernel, meter::metered,
-};
+use crate::{Hosts, Observer, Program, Termination, kernel::Kernel, meter::metered};
 
 /// Runs a program to completion. Dropping the future kills it. When `shutdown_signal` completes, the program gets `SIGTERM`.
 ///
@@ -22,8 +20,7 @@ pub async fn run(
         match Kernel::start(env.clone(), program, names, observer, shutdown_signal) {
             Ok(mut kernel) => {
                 kernel.show_first_files();
-                let kernel = register(kernel);
-                poll_fn(|context| Pin::new(&mut *kernel.lock()).poll(context)).await
+                kernel.await
             }
             Err(error) => {
                 let file = program.file.display();

@@ -166,11 +166,6 @@ impl Signals {
         }
     }
 
-    /// Returns the host's ids of the threads that have a pending signal.
-    pub fn host_ids(&mut self) -> impl Iterator<Item = &mut Pid> {
-        self.pending.iter_mut().filter_map(|pending| pending.thread.as_mut())
-    }
-
     /// Returns the pending signal of a POSIX timer.
     pub fn of_timer(&mut self, timer: i32) -> Option<&mut Siginfo> {
         let mut infos = self.pending.iter_mut().map(|pending| &mut pending.info);

@@ -132,17 +132,6 @@ impl Timers {
         }
     }
 
-    /// Returns the host's ids of the threads and processes that the timers signal or measure.
-    pub fn host_ids(&mut self) -> impl Iterator<Item = &mut Pid> {
-        self.list.iter_mut().flat_map(|timer| {
-            let measured = match &mut timer.clock {
-                ClockId::Process(id) | ClockId::Thread(id) => Some(id),
-                ClockId::Wall | ClockId::Monotonic => None,
-            };
-            timer.thread.iter_mut().chain(measured)
-        })
-    }
-
     /// Returns the expirations on the machine's clock that may have an effect.
     pub fn deadlines(&self) -> impl Iterator<Item = u64> {
         let heard = self.list.iter().filter(|timer| timer.info.is_some() && !timer.is_unheard);

@@ -98,11 +98,6 @@ impl FastPaths {
         self.processes.remove(&process);
     }
 
-    pub fn on_copy(&mut self, process: Pid, copy: Pid) {
-        let loaded = self.processes.remove(&process);
-        self.processes.extend(loaded.map(|loaded| (copy, loaded)));
-    }
-
     pub fn is_used(&self) -> bool {
         !self.trampolines.is_empty()
     }

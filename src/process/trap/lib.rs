@@ -20,7 +20,6 @@
 //! | `filter` | compiles the seccomp BPF filter |
 //! | `restart` | runs a call with different arguments, using ptrace(2) |
 //! | `spawn`, `delivery` | creates processes and delivers signals, with the ids that the supervisor chooses |
-//! | `template` | copies a process with all of its threads |
 //! | `placeholder`, `descriptors` | placeholders for emulated descriptors; file locks |
 //! | `image` | patches a process after `execve` |
 //! | `clock` | the replacements for the vDSO's functions |
@@ -52,7 +51,6 @@ mod restart;
 mod spawn;
 mod supervisor;
 mod syscall;
-mod template;
 #[cfg(test)]
 mod tests;
 mod tsc;
@@ -72,7 +70,6 @@ pub use placeholder::OPEN_FILES;
 pub use spawn::Spawned;
 pub use supervisor::{ExitStatus, Notification, Supervisor};
 pub use syscall::Syscall;
-pub use template::{Template, fork};
 pub use tsc::{HAS_VIRTUAL_TSC, is_fault_query};
 
 /// A process or thread id of the host kernel.

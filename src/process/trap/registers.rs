@@ -95,10 +95,6 @@ impl Registers {
         [self.0.rdi, self.0.rsi, self.0.rdx, self.0.r10, self.0.r8, self.0.r9] = arguments;
     }
 
-    pub fn arguments(&self) -> [u64; 6] {
-        [self.0.rdi, self.0.rsi, self.0.rdx, self.0.r10, self.0.r8, self.0.r9]
-    }
-
     pub fn result(&self) -> i64 {
         self.0.rax as i64
     }
@@ -140,10 +136,6 @@ impl Registers {
 
     pub fn set_arguments(&mut self, arguments: [u64; 6]) {
         self.0.regs[..6].copy_from_slice(&arguments);
-    }
-
-    pub fn arguments(&self) -> [u64; 6] {
-        std::array::from_fn(|index| self.0.regs[index])
     }
 
     pub fn result(&self) -> i64 {

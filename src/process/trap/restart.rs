@@ -13,7 +13,7 @@ use crate::{
 };
 
 /// `ERESTARTNOINTR`, which is internal to the kernel: the call is restarted after the ptrace stop.
-pub(crate) const ERESTARTNOINTR: i64 = -513;
+const ERESTARTNOINTR: i64 = -513;
 
 /// The stop signal of a syscall-stop under `PTRACE_O_TRACESYSGOOD`.
 pub(crate) const SYSCALL_STOP: i32 = libc::SIGTRAP | 0x80;

@@ -99,14 +99,6 @@ impl Supervisor {
         self.first
     }
 
-    /// Forgets all processes without killing them, and supervises this copy of the first instead.
-    pub(crate) fn replace_first(&mut self, copy: Pid, pidfd: OwnedFd) {
-        self.fast_paths.on_copy(self.first, copy);
-        self.first = copy;
-        self.processes = BTreeMap::from([(copy, pidfd)]);
-        self.zombies.clear();
-    }
-
     /// False if address space layout randomisation could not be disabled.
     pub fn is_aslr_disabled(&self) -> bool {
         self.is_aslr_disabled
@@ -155,11 +147,6 @@ impl Supervisor {
                 return Ok(Some(Notification::Exited(process)));
             }
         }
-    }
-
-    /// True if a call can be received without blocking.
-    pub(crate) fn has_call(&self) -> bool {
-        is_readable(&self.listener, 0)
     }
 
     /// Waits for the imminent call of one thread, and queues those of others.
@@ -317,8 +304,7 @@ impl Supervisor {
         // SAFETY: the kernel writes into a live variable.
         if unsafe { libc::waitid(libc::P_PID, process as libc::id_t, &raw mut info, options) } == -1
         {
-            let error = io::Error::last_os_error();
-            return status_of_zombie(process).ok_or(error);
+            return Err(io::Error::last_os_error());
         }
         // SAFETY: waitid(2) fills in the fields of `SIGCHLD`.
         let status = unsafe { info.si_status() };
@@ -438,32 +424,9 @@ fn pollfd(descriptor: &OwnedFd) -> libc::pollfd {
     libc::pollfd { fd: descriptor.as_raw_fd(), events: libc::POLLIN, revents: 0 }
 }
 
-/// Waits for up to `timeout` milliseconds, or without a limit if that is negative.
-fn is_readable(descriptor: &OwnedFd, timeout: i32) -> bool {
-    let mut watched = pollfd(descriptor);
-    // SAFETY: the kernel changes only a live variable.
-    unsafe { libc::poll(&raw mut watched, 1, timeout) };
-    watched.revents & libc::POLLIN != 0
-}
-
-/// Returns the status of an exited process that is not a child of this one, as an adopted copy is not.
-#[allow(clippy::disallowed_methods, reason = "these are the host's files")]
-fn status_of_zombie(process: Pid) -> Option<ExitStatus> {
-    // `exit_code` is the 52nd field, and the 50th after the name (proc_pid_stat(5)).
-    let text = std::fs::read(format!("/proc/{process}/stat")).ok()?;
-    let text = String::from_utf8_lossy(&text);
-    let status = text.rsplit(')').next()?.split_ascii_whitespace().nth(49)?.parse().ok()?;
-    Some(match libc::WIFEXITED(status) {
-        true => ExitStatus::Code(libc::WEXITSTATUS(status)),
-        false => ExitStatus::Signal(libc::WTERMSIG(status)),
-    })
-}
-
 impl Drop for Supervisor {
     fn drop(&mut self) {
         self.processes.values().for_each(kill);
-        // A pidfd is readable once its process has exited, whoever its parent is.
-        self.processes.values().for_each(|process| _ = is_readable(process, -1));
         self.processes.keys().chain(&self.zombies).copied().for_each(wait_for_exit);
         release_tsc();
     }

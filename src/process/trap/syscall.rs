@@ -15,11 +15,3 @@ pub struct Syscall {
     pub(crate) return_address: u64,
     pub(crate) id: u64,
 }
-
-impl Syscall {
-    /// Returns the same call with other arguments, as the supervisor is to interpret it.
-    #[must_use]
-    pub fn with_arguments(self, arguments: [u64; 6]) -> Syscall {
-        Syscall { arguments, ..self }
-    }
-}

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use retrial_hunt::{Find, Shard};
 use retrial_plan::Plan;
 use retrial_report::Notices;
-use serde::{Deserialize, Serialize};
 
 use crate::claims::{Claim, Judgement, Semantics};
 use crate::faults::Injection;
@@ -26,8 +25,6 @@ pub struct Options {
     pub shard: Shard,
     /// The number of trials that run in parallel.
     pub threads: usize,
-    /// If true, trials begin at checkpoints where they can. That forks the process, whose other threads must be idle.
-    pub uses_checkpoints: bool,
 }
 
 /// The faults of one trial: none, one or two.
@@ -37,12 +34,6 @@ pub(crate) type Attempt = Vec<Injection>;
 pub(crate) struct Tried {
     pub attempt: Attempt,
     pub plan: Arc<Plan>,
-    pub result: Judged,
-}
-
-/// The result of one trial.
-#[derive(Serialize, Deserialize)]
-pub(crate) struct Judged {
     /// One for each claim.
     pub judgements: Vec<Judgement>,
     /// False if a fault could not be injected, for example because no broker had its role.
@@ -54,7 +45,7 @@ pub(crate) struct Judged {
     pub next: Vec<(u8, Point)>,
 }
 
-impl Judged {
+impl Tried {
     /// True if it violated a required claim.
     pub(crate) fn fails(&self, claims: &[Claim]) -> bool {
         let mut results = claims.iter().zip(&self.judgements);

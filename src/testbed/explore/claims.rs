@@ -6,7 +6,7 @@ use retrial_checker::{ExpectationResult, Trial, Verdict, Violation};
 use retrial_hunt::Find;
 use retrial_plan::{Cause, Expectation, ExpectedVerdict, Guarantee, Plan, StateExpectation};
 use retrial_report::advice;
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 
 /// The delivery semantics that a check requires.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -57,7 +57,6 @@ pub(crate) struct Claim {
 }
 
 /// The result of one claim in one trial.
-#[derive(Serialize, Deserialize)]
 pub(crate) enum Judgement {
     Holds,
     /// One find for each cause, with its remedy.

@@ -1,6 +1,6 @@
 //! The faults that a check injects, the points at which each is worth a trial, and their steps.
 
-use std::{fmt, time::Duration};
+use std::fmt;
 
 use retrial_plan::{
     Action, ChaosFault, ElectionType, EventName, Link, Links, NodeRef, Plan, Span, Step, Trigger,
@@ -158,8 +158,6 @@ pub(crate) struct Injection {
     pub point: String,
     /// The topic that the point concerns, if any.
     pub topic: Option<String>,
-    /// The virtual time of the point's action.
-    pub at: Duration,
     /// The first of these fires at the point's action.
     pub steps: Vec<Step>,
 }
@@ -184,8 +182,7 @@ impl Injector<'_> {
         }
         steps.extend(self.steps(fault, point, format!("fault-{number}"), trigger)?);
         let topic = point.after.partition.as_ref().map(|it| it.topic.to_string());
-        let at = Duration::from_nanos(point.after.at);
-        Some(Injection { fault, point: point.label.clone(), topic, at, steps })
+        Some(Injection { fault, point: point.label.clone(), topic, steps })
     }
 
     fn steps(

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use retrial_hunt::{Anomaly, Find};
 use retrial_plan::Plan;
 use retrial_report::Notices;
-use retrial_trial::CheckpointError;
 use serde::Serialize;
 
 use crate::attempt::{Options, Tried};
@@ -83,8 +82,6 @@ pub struct Outcome {
     pub(crate) options: Options,
     /// What may have made the trials differ from a real run.
     pub notices: Notices,
-    /// Why trials have run from their start although checkpoints were asked for.
-    pub checkpoint_error: Option<CheckpointError>,
 }
 
 impl Finding {
@@ -124,13 +121,12 @@ impl Outcome {
             faults: Vec::new(),
             options: options.clone(),
             notices: Notices::default(),
-            checkpoint_error: None,
         }
     }
 
     /// Adds a trial. The reference must come first, and all single faults before the pairs.
     pub(crate) fn add(&mut self, mut tried: Tried) {
-        if tried.result.has_fired {
+        if tried.has_fired {
             match &tried.attempt[..] {
                 [] => {}
                 [only] => {
@@ -143,18 +139,16 @@ impl Outcome {
         } else {
             self.missed += 1;
         }
-        self.notices.merge(std::mem::take(&mut tried.result.notices));
-        if let Some(bug) = tried.result.bug.take() {
+        self.notices.merge(std::mem::take(&mut tried.notices));
+        if let Some(bug) = tried.bug.take() {
             let advice = "This is a bug in Retrial, not in your program. Report it with this file.";
             self.add_finding(&tried, None, Some(bug), advice.to_owned());
         }
-        for (index, judgement) in
-            std::mem::take(&mut tried.result.judgements).into_iter().enumerate()
-        {
+        for (index, judgement) in std::mem::take(&mut tried.judgements).into_iter().enumerate() {
             match judgement {
-                Judgement::Holds => self.tallies[index].held += usize::from(tried.result.has_fired),
+                Judgement::Holds => self.tallies[index].held += usize::from(tried.has_fired),
                 Judgement::Vacuous(reason) => {
-                    self.tallies[index].unchecked += usize::from(tried.result.has_fired);
+                    self.tallies[index].unchecked += usize::from(tried.has_fired);
                     self.tallies[index].vacuous.get_or_insert(reason);
                 }
                 Judgement::Skipped => {}

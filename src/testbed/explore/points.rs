@@ -8,12 +8,11 @@ use retrial_plan::{
 };
 use retrial_trial::{Occurrence, occurrences};
 use retrial_types::{SortedMap, TopicPartition};
-use serde::{Deserialize, Serialize};
 
 use crate::claims::is_under_test;
 
 /// What all actions of one kind have in common.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) struct Kind {
     /// The group, producer or server whose program acts.
     pub actor: String,
@@ -23,11 +22,9 @@ pub(crate) struct Kind {
 }
 
 /// One visible action of a program, or its arrival at a broker.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug)]
 pub(crate) struct Activity {
     pub kind: Kind,
-    /// Its position in the history of its own trial.
-    #[serde(skip)]
     pub event: EventId,
     /// Its virtual time, in nanoseconds.
     pub at: u64,
@@ -41,7 +38,7 @@ pub(crate) struct Activity {
 }
 
 /// A moment at which a fault can be injected.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug)]
 pub(crate) struct Point {
     /// The last action before it.
     pub after: Activity,

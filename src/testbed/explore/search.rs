@@ -2,19 +2,17 @@
 //!
 //! The result depends on neither the number of threads nor the order in which trials finish.
 
-use std::{collections::BTreeSet, ops::ControlFlow, sync::Arc};
+use std::{ops::ControlFlow, sync::Arc};
 
 use retrial_checker::{Trial, TrialEnd};
 use retrial_env::Lock;
-use retrial_hunt::{Anomaly, Find};
+use retrial_hunt::Find;
 use retrial_plan::{Expectation, Format, Guarantee, Plan, ProducerPlan, Span, Start, TextTemplate};
 use retrial_report::Notices;
-use retrial_trial::{
-    Branch, Branches, CheckpointError, run_observed, run_trial, sweep, without_faults,
-};
+use retrial_trial::{run_observed, run_trial, sweep, without_faults};
 use retrial_types::{SortedMap, SortedSet};
 
-use crate::attempt::{Attempt, Judged, Options, Tried};
+use crate::attempt::{Attempt, Options, Tried};
 use crate::claims::{Claim, Judgement, Symptom, claims, is_under_test, judge};
 use crate::faults::{Fault, Injection, Injector, MALFORMED, RESTART, faults_at};
 use crate::outcome::Outcome;
@@ -22,9 +20,6 @@ use crate::points::{Point, activities, early_commits, points};
 
 /// The restart delay of a program in a crash loop. A shorter one would only cost more starts.
 const CRASH_LOOP_RESTART: Span = Span::from_millis(30_000);
-
-/// With `--fail-fast`, this many of the likeliest faults come first. Checkpoints need the others in the order of their times.
-const LIKELIEST: usize = 2;
 
 /// The default value of a malformed record. It is not valid as JSON, Protobuf or Confluent's wire format. It has letters
 /// and a digit, so it identifies its record anywhere in an effect if a program processes it anyway.
@@ -38,20 +33,6 @@ const MALFORMED_VALUE: &str = "malformed-x1";
 pub fn check(
     plan: &Plan,
     options: &Options,
-    mut progress: impl FnMut(usize, usize) -> ControlFlow<()> + Send,
-) -> Result<Outcome, String> {
-    let outcome = search(plan, options, &mut progress)?;
-    if outcome.checkpoint_error != Some(CheckpointError::Diverged) {
-        return Ok(outcome);
-    }
-    let options = Options { uses_checkpoints: false, ..options.clone() };
-    let repeated = search(plan, &options, &mut progress)?;
-    Ok(Outcome { checkpoint_error: outcome.checkpoint_error, ..repeated })
-}
-
-fn search(
-    plan: &Plan,
-    options: &Options,
     progress: impl FnMut(usize, usize) -> ControlFlow<()> + Send,
 ) -> Result<Outcome, String> {
     let claims = claims(plan, &options.required, options.malformed.is_some());
@@ -60,23 +41,16 @@ fn search(
     let actions = activities(&trial);
     let points = [early_commits(&trial, &actions), points(&actions)].concat();
     let known = points.iter().map(|point| point.label.clone()).collect();
-    let search = Search {
-        base: &base,
-        claims: &claims,
-        options,
-        known,
-        progress: Lock::new(progress),
-        checkpoint_error: Lock::default(),
-        failures: Lock::default(),
-    };
-    let reference = search.judge(&Vec::new(), &trial);
+    let search =
+        Search { base: &base, claims: &claims, options, known, progress: Lock::new(progress) };
+    let reference = search.keep(Vec::new(), &trial);
     require_verdicts(&claims, &reference, &trial)?;
 
     let injector = Injector { plan: &base, observations: &observations };
     let mut singles = singles(&injector, &points);
     let mut outcome = Outcome::new(&claims, &points, singles.len(), options);
     let is_broken = reference.fails(&claims) || reference.bug.is_some();
-    outcome.add(Tried { attempt: Vec::new(), plan: Arc::clone(&base), result: reference });
+    outcome.add(reference);
     if is_broken {
         return Ok(outcome);
     }
@@ -96,7 +70,6 @@ fn search(
     pairs.truncate(if ended.is_break() { 0 } else { options.pairs });
     let (second, _) = search.run_all(&pairs, singles.len());
     tried.into_iter().chain(second).for_each(|it| outcome.add(it));
-    outcome.checkpoint_error = search.checkpoint_error.into_inner();
     Ok(outcome)
 }
 
@@ -125,7 +98,7 @@ fn base_plan(plan: &Plan, claims: &[Claim]) -> Plan {
 }
 
 /// Fails unless the trial without faults has decided something, and has left no required claim open.
-fn require_verdicts(claims: &[Claim], reference: &Judged, trial: &Trial) -> Result<(), String> {
+fn require_verdicts(claims: &[Claim], reference: &Tried, trial: &Trial) -> Result<(), String> {
     if matches!(trial.end, TrialEnd::SetupFailed { .. } | TrialEnd::NoProgress { .. }) {
         return Err(Find::of_end(trial).expect("the trial did not finish").to_string());
     }
@@ -165,8 +138,7 @@ fn singles(injector: &Injector, points: &[Point]) -> Vec<Attempt> {
 
 /// Returns the pairs of faults, the likeliest first. The second is a crash at a point that the first has brought about.
 fn pairs(injector: &Injector, singles: &[Tried]) -> Vec<Attempt> {
-    let all =
-        singles.iter().flat_map(|tried| tried.result.next.iter().map(move |next| (tried, next)));
+    let all = singles.iter().flat_map(|tried| tried.next.iter().map(move |next| (tried, next)));
     let mut seen = SortedSet::new();
     let mut repeats: SortedMap<&str, usize> = SortedMap::new();
     let mut ranked = Vec::new();
@@ -185,95 +157,46 @@ fn pairs(injector: &Injector, singles: &[Tried]) -> Vec<Attempt> {
 }
 
 struct Search<'s, P> {
-    base: &'s Arc<Plan>,
+    base: &'s Plan,
     claims: &'s [Claim],
     options: &'s Options,
     /// The labels of the reference's points.
     known: SortedSet<String>,
     progress: Lock<P>,
-    /// Why checkpoints have been given up.
-    checkpoint_error: Lock<Option<CheckpointError>>,
-    /// The failures that trials have shown after a checkpoint, each with the index of its claim.
-    failures: Lock<BTreeSet<(Option<usize>, Option<Anomaly>)>>,
 }
 
 impl<P: FnMut(usize, usize) -> ControlFlow<()> + Send> Search<'_, P> {
     /// Runs the attempts, and returns the results of all or, if the search ends early, of the first ones. `before` is the
     /// number of trials of earlier rounds.
     fn run_all(&self, attempts: &[Attempt], before: usize) -> (Vec<Tried>, ControlFlow<()>) {
-        let branches = attempts
-            .iter()
-            .map(|attempt| Branch { plan: Arc::new(self.plan_of(attempt)), at: attempt[0].at });
-        let branches: Vec<Branch> = branches.collect();
         let results = Lock::new(SortedMap::new());
         let last = Lock::new(usize::MAX);
-        let is_interrupted = Lock::new(false);
-        let is_wanted = |index| {
-            index <= *last.lock() && !*is_interrupted.lock() && !results.lock().contains_key(&index)
-        };
-        let judge = |index: usize, trial: &Trial| self.judge(&attempts[index], trial);
-        let done = |index: usize, result: Judged| {
-            if self.options.fails_fast && result.fails(self.claims) {
+        let numbered: Vec<(usize, &Attempt)> = attempts.iter().enumerate().collect();
+        let run = |&(index, attempt): &(usize, &Attempt)| {
+            if index > *last.lock() {
+                return;
+            }
+            let plan = Arc::new(self.plan_of(attempt));
+            let tried = self.keep(attempt.clone(), &run_trial(&plan, None, plan.run.seed));
+            let fails = self.options.fails_fast && tried.fails(self.claims);
+            let mut results = results.lock();
+            results.insert(index, tried);
+            let flow = (self.progress.lock())(before + results.len(), before + attempts.len());
+            if fails || flow.is_break() {
                 let mut last = last.lock();
                 *last = index.min(*last);
             }
-            let mut results = results.lock();
-            results.insert(index, result);
-            let flow = (self.progress.lock())(before + results.len(), before + attempts.len());
-            *is_interrupted.lock() |= flow.is_break();
         };
-        let from_start = |count: usize| {
-            let run = |&index: &usize| {
-                let plan = &branches[index].plan;
-                if is_wanted(index) {
-                    done(index, judge(index, &run_trial(plan, None, plan.run.seed)));
-                }
-            };
-            let indexes: Vec<usize> = (0..count.min(branches.len())).collect();
-            sweep(&indexes, self.options.threads, run, |_, ()| {});
-        };
-        let may_branch = self.base.has_programs() && self.checkpoint_error.lock().is_none();
-        if self.options.uses_checkpoints && may_branch {
-            from_start(if self.options.fails_fast { LIKELIEST } else { 0 });
-            let all = Branches { base: self.base, all: &branches, threads: self.options.threads };
-            let error = all.sweep(judge, is_wanted, |it| self.is_new_failure(it), done).err();
-            *is_interrupted.lock() |= error == Some(CheckpointError::Diverged);
-            *self.checkpoint_error.lock() = error;
-        } else {
-            from_start(usize::MAX);
-        }
+        sweep(&numbered, self.options.threads, run, |_, ()| {});
         let last = last.into_inner();
-        let is_whole = last == usize::MAX && !is_interrupted.into_inner();
         let results = results.into_inner().into_iter().filter(|(index, _)| *index <= last);
-        let tried = results.map(|(index, result)| Tried {
-            attempt: attempts[index].clone(),
-            plan: Arc::clone(&branches[index].plan),
-            result,
-        });
-        (tried.collect(), if is_whole { ControlFlow::Continue(()) } else { ControlFlow::Break(()) })
-    }
-
-    /// True if the trial fails the check in a way that no earlier call has seen.
-    fn is_new_failure(&self, result: &Judged) -> bool {
-        let mut failures: Vec<_> = result.bug.iter().map(|it| (None, Some(&it.anomaly))).collect();
-        let judgements = result.judgements.iter().enumerate();
-        for (claim, judgement) in judgements.filter(|(claim, _)| self.claims[*claim].is_required) {
-            match judgement {
-                Judgement::Violated(finds) => {
-                    failures.extend(finds.iter().map(|(it, _)| (Some(claim), Some(&it.anomaly))));
-                }
-                Judgement::Unknown(_) => failures.push((Some(claim), None)),
-                _ => {}
-            }
-        }
-        let mut known = self.failures.lock();
-        let before = known.len();
-        known.extend(failures.into_iter().map(|(claim, anomaly)| (claim, anomaly.cloned())));
-        known.len() > before
+        let flow =
+            if last == usize::MAX { ControlFlow::Continue(()) } else { ControlFlow::Break(()) };
+        (results.map(|(_, tried)| tried).collect(), flow)
     }
 
     fn plan_of(&self, attempt: &Attempt) -> Plan {
-        let mut plan = Plan::clone(self.base);
+        let mut plan = self.base.clone();
         plan.steps.extend(attempt.iter().flat_map(|injection| injection.steps.clone()));
         if is_malformed(attempt) {
             let value = self.options.malformed.as_deref().unwrap_or(MALFORMED_VALUE);
@@ -299,7 +222,7 @@ impl<P: FnMut(usize, usize) -> ControlFlow<()> + Send> Search<'_, P> {
         plan
     }
 
-    fn judge(&self, attempt: &Attempt, trial: &Trial) -> Judged {
+    fn keep(&self, attempt: Attempt, trial: &Trial) -> Tried {
         let mut judgements = judge(self.claims, trial);
         let is_bug = matches!(trial.end, TrialEnd::Crashed { .. } | TrialEnd::Broken(_));
         let blocked = self.claims.iter().zip(&judgements).filter(|(claim, judgement)| {
@@ -313,10 +236,10 @@ impl<P: FnMut(usize, usize) -> ControlFlow<()> + Send> Search<'_, P> {
         };
         for (claim, judgement) in self.claims.iter().zip(&mut judgements) {
             let applies = match claim.symptom {
-                Symptom::Blocked => is_malformed(attempt),
+                Symptom::Blocked => is_malformed(&attempt),
                 // The records behind a malformed one are waiting, and not lost.
-                Symptom::Loss => !(is_malformed(attempt) && is_blocked(&claim.of)),
-                _ => !is_malformed(attempt),
+                Symptom::Loss => !(is_malformed(&attempt) && is_blocked(&claim.of)),
+                _ => !is_malformed(&attempt),
             };
             // Violations after a bug are its consequences.
             if is_bug || !applies {
@@ -325,17 +248,19 @@ impl<P: FnMut(usize, usize) -> ControlFlow<()> + Send> Search<'_, P> {
                 *judgement = Judgement::Unknown(format!("{client}: {what}"));
             }
         }
-        let mut result = Judged {
+        let mut tried = Tried {
+            plan: Arc::clone(&trial.plan),
             judgements,
             has_fired: trial.unfired.iter().all(|it| it.step < self.base.steps.len()),
             bug: Find::of_end(trial).filter(|_| is_bug),
             notices: Notices::of(trial),
             next: Vec::new(),
+            attempt,
         };
-        if attempt.len() == 1 && !is_malformed(attempt) && !result.fails(self.claims) {
-            result.next = self.new_points(trial);
+        if tried.attempt.len() == 1 && !is_malformed(&tried.attempt) && !tried.fails(self.claims) {
+            tried.next = self.new_points(trial);
         }
-        result
+        tried
     }
 
     /// Returns the points after a trial's fault that are worth a second one: commits that pass unfinished work, then new

@@ -54,7 +54,6 @@ fn options() -> Options {
         fails_fast: false,
         shard,
         threads: 2,
-        uses_checkpoints: false,
     }
 }
 

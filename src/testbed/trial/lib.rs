@@ -5,7 +5,6 @@
 //! | module | contents |
 //! |---|---|
 //! | `runner` | sets up the simulation and drives its phases: load, heal, drain and check |
-//! | `live_plan` | the plan of a running trial, which a branch at a checkpoint extends |
 //! | `cluster` | the machines, and Retrial's own brokers on them |
 //! | `apache` | Apache Kafka's brokers on the simulated kernel, as an alternative |
 //! | `workload` | simulated producers, consumers and admin operations; detects when a trial is quiescent |
@@ -20,7 +19,6 @@
 
 mod apache;
 mod cluster;
-mod live_plan;
 mod nemesis;
 mod programs;
 mod real_time;
@@ -37,7 +35,7 @@ pub use programs::{Observations, is_kafka_port};
 pub use retrial_kernel::allow_unconfined;
 pub use retrial_sim::Fork;
 pub use runner::{
-    Branch, Branches, CheckpointError, Job, run_fork, run_observed, run_traced, run_trial,
-    run_trial_with_messages, sweep, without_faults,
+    Job, run_fork, run_observed, run_traced, run_trial, run_trial_with_messages, sweep,
+    without_faults,
 };
 pub use watch::{Occurrence, occurrences};

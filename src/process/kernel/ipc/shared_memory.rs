@@ -51,7 +51,6 @@ impl Kernel {
 
     /// Runs a call that [`Self::screen_shm`] has accepted.
     pub fn run_shm(&mut self, call: &Syscall) -> Result<(), Errno> {
-        crate::checkpoint::record_interference("uses System V shared memory");
         self.supervisor.restart_with(call, call.arguments)?;
         let mut result = self.supervisor.wait_for_result(call.thread)?;
         if result >= 0 && self.record_shm(call, result).is_err() {

@@ -32,12 +32,6 @@ pub(crate) struct StandIns {
     has_escaped: bool,
 }
 
-impl StandIns {
-    pub fn is_empty(&self) -> bool {
-        self.list.is_empty()
-    }
-}
-
 struct StandIn {
     file: Identity,
     owner: Owner,

@@ -99,10 +99,9 @@ pub(super) struct Layout {
     tools: Tools,
 }
 
-/// Returns the scratch directory of a machine's overlay. A fork of this process has another, because the overlay of a
-/// checkpoint stays mounted.
+/// Returns the scratch directory of a machine's overlay.
 pub(super) fn work(program: &Program) -> PathBuf {
-    program.files.private.join(format!("overlay-{}", std::process::id()))
+    program.files.private.join("overlay")
 }
 
 /// Empties the directories that are [`IN_MEMORY`], as a reboot does. The machine must not be running.

@@ -13,13 +13,12 @@ use tokio::sync::Notify;
 use super::faults::{DiskFault, Injection, LinkFault};
 use super::{board::Board, roles, targets};
 use crate::cluster::{Deployment, Failing, Machines, Placement};
-use crate::live_plan::LivePlan;
 use crate::workload::{Actors, Progress, is_harmless};
 
 /// The nemesis, shared between the recorder, which passes it events, and the task for timed steps.
 pub(crate) struct Nemesis {
     pub(super) machines: Machines,
-    plan: LivePlan,
+    plan: Arc<Plan>,
     actors: Arc<Actors>,
     progress: Arc<Progress>,
     placement: Placement,
@@ -43,7 +42,7 @@ struct Agenda {
 impl Nemesis {
     /// `healthy` are the options of a link without a fault.
     pub(crate) fn new(
-        plan: LivePlan,
+        plan: Arc<Plan>,
         machines: Machines,
         actors: Arc<Actors>,
         progress: Arc<Progress>,
@@ -63,19 +62,6 @@ impl Nemesis {
             trial: "trial".into(),
             healthy,
         }
-    }
-
-    /// True if a step that `plan` has in addition to the current ones would already have fired.
-    pub(crate) fn has_missed(&self, plan: &Plan) -> bool {
-        let mut board = Board::new(&plan.steps[self.plan.steps.len()..]);
-        let recorder = &self.machines.recorder;
-        recorder.with(|history| history.events.iter().any(|it| !board.on_event(it).is_empty()))
-    }
-
-    /// Watches for the steps that the plan has gained, as if from the start. None of them may have been missed.
-    pub(crate) fn on_branch(&self) {
-        let board = &mut self.agenda.lock().board;
-        self.machines.recorder.with(|history| board.extend(&self.plan.steps, &history.events));
     }
 
     /// True if each step has fired or never will.

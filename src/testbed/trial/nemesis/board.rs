@@ -40,28 +40,21 @@ fn bit(name: EventName) -> u128 {
 
 impl Board {
     pub(super) fn new(steps: &[Step]) -> Self {
-        let mut board = Board::default();
-        board.extend(steps, &[]);
-        board
-    }
-
-    /// Adds the steps beyond those that it has, and counts the events of the past for them.
-    pub(super) fn extend(&mut self, steps: &[Step], past: &[Event]) {
-        for (step, Step { trigger, .. }) in steps.iter().enumerate().skip(self.fired.len()) {
+        let mut board = Board { fired: vec![false; steps.len()], ..Board::default() };
+        for (step, Step { trigger, .. }) in steps.iter().enumerate() {
             match trigger {
-                Trigger::At(span) => self.timed.push((span.0, step)),
+                Trigger::At(span) => board.timed.push((span.0, step)),
                 Trigger::After { step: id, wait } => {
-                    self.following.entry(id.clone()).or_default().push((step, wait.0));
+                    board.following.entry(id.clone()).or_default().push((step, wait.0));
                 }
                 Trigger::When { event, of, record, count, after } => {
-                    let mut watch = EventMatcher::new(*event, of.clone(), record.clone(), *count);
-                    assert!(!past.iter().any(|it| watch.on_event(it)), "a new step is not due yet");
-                    self.watching.push(Watching { step, watch, after: after.clone() });
+                    let watch = EventMatcher::new(*event, of.clone(), record.clone(), *count);
+                    board.watching.push(Watching { step, watch, after: after.clone() });
                 }
             }
         }
-        self.fired.resize(steps.len(), false);
-        self.watch_names();
+        board.watch_names();
+        board
     }
 
     fn watch_names(&mut self) {

@@ -19,11 +19,6 @@ use retrial_kernel::{
 };
 use retrial_plan::Plan;
 
-use super::snapshot::Snapshot;
-
-/// The prefix of the directory that stores a machine's working directory.
-pub(super) const WORK: &str = "work-";
-
 /// Removes a directory if standard input ends without a line, that is, if this process dies. Programs may still be
 /// writing to it at first, and may have made parts of it read-only.
 const JANITOR: &str = r#"read -r line && exit
@@ -37,8 +32,6 @@ const MAX_ATTEMPTS: u32 = 10_000;
 pub struct TrialDirectories {
     trial: PathBuf,
     janitor: Child,
-    /// The process that removes them. A branch leaves that to its trunk.
-    owner: u32,
 }
 
 impl TrialDirectories {
@@ -73,7 +66,7 @@ impl TrialDirectories {
                 created => created?,
             }
             let janitor = spawn_janitor(&trial).inspect_err(|_| drop(fs::remove_dir(&trial)))?;
-            return Ok(TrialDirectories { trial, janitor, owner: std::process::id() });
+            return Ok(TrialDirectories { trial, janitor });
         }
         Err(io::ErrorKind::AlreadyExists.into())
     }
@@ -83,18 +76,13 @@ impl TrialDirectories {
     pub fn of_machine(&self, machine: &str) -> io::Result<(PathBuf, MachineFiles)> {
         // No two names give the same directory, and none leads out of the trial's.
         let name = machine.replace('+', "+2B").replace('/', "+2F");
-        let directory = self.trial.join(format!("{WORK}{name}"));
+        let directory = self.trial.join(format!("work-{name}"));
         if !directory.exists() {
             fs::create_dir(&directory)?;
             fs::set_permissions(&directory, Permissions::from_mode(0o755))?;
         }
         let files = MachineFiles::new(self.trial.join(format!("system-{name}"))).inheriting();
         Ok((directory, files))
-    }
-
-    /// Saves the files of all machines.
-    pub(crate) fn snapshot(&self) -> io::Result<Snapshot> {
-        Snapshot::of(&self.trial)
     }
 }
 
@@ -112,9 +100,6 @@ fn spawn_janitor(directory: &Path) -> io::Result<Child> {
 
 impl Drop for TrialDirectories {
     fn drop(&mut self) {
-        if self.owner != std::process::id() {
-            return;
-        }
         // Unless it is dismissed, the janitor removes what is left.
         if let Some(mut input) = self.janitor.stdin.take()
             && remove_tree(&self.trial).is_ok()

@@ -16,7 +16,6 @@ mod own_files;
 mod printed;
 mod probe;
 mod set;
-mod snapshot;
 mod trust;
 
 pub use command::run_command;
@@ -26,4 +25,3 @@ pub(crate) use network::with_host_names;
 pub use printed::{Lines, StderrTail};
 pub use probe::{Observations, Probe, Probes, Target, TimedWait, is_kafka_port};
 pub use set::{Programs, RowsEffect};
-pub(crate) use snapshot::Snapshot;

@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use retrial_checker::{TrialEnd, UnfiredStep};
-use retrial_env::{Address, Instant, Lock};
+use retrial_env::{Address, Instant};
 use retrial_history::{
     EventKind, FinalEvent, LogChange, NodeName, Phase, Recorder, TransactionalBatch, TrialEvent,
     cut_off_reason,
@@ -17,7 +17,6 @@ use retrial_wire::Written;
 use super::{
     links::link_options,
     setup::{broker_config, longest_session},
-    trunk::{Next, Trunk},
 };
 use crate::apache::{Apache, add_apache_kafka};
 use crate::cluster::{Machines, Placement, Status, add_brokers, bootstrap, contents, transactions};
@@ -28,7 +27,6 @@ use crate::workload::{
     is_harmless,
 };
 use crate::{
-    live_plan::LivePlan,
     nemesis::Nemesis,
     real_time::keep_pace,
     schemas::SharedSchemas,
@@ -90,10 +88,7 @@ type Ended<T> = Result<T, TrialEnd>;
 
 struct Driver {
     world: World,
-    plan: LivePlan,
-    directories: Option<Arc<TrialDirectories>>,
-    /// Present if other trials branch from this one.
-    trunk: Option<Arc<Lock<Trunk>>>,
+    plan: Arc<Plan>,
     machines: Machines,
     actors: Arc<Actors>,
     nemesis: Arc<Nemesis>,
@@ -112,14 +107,13 @@ struct Driver {
 
 pub(super) async fn drive(
     world: World,
-    plan: LivePlan,
+    plan: Arc<Plan>,
     seed: u64,
     servers: Result<Vec<Launch>, SetupError>,
     recorder: Recorder,
-    trunk: Option<Arc<Lock<Trunk>>>,
 ) -> Driven {
     let drive = servers.and_then(|it| Driver::set_up(world, plan, seed, it, recorder.clone()));
-    let mut drive = match drive {
+    let drive = match drive {
         Ok(drive) => drive,
         Err((client, what)) => {
             let event =
@@ -130,7 +124,6 @@ pub(super) async fn drive(
             return Driven { aborted: Some(end), ..Driven::default() };
         }
     };
-    drive.trunk = trunk;
     let aborted = drive.phases().await.err();
     drive.watches.finish();
     drive.inspector.programs.finish(|caller| {
@@ -164,12 +157,11 @@ impl Drop for Driver {
 impl Driver {
     fn set_up(
         world: World,
-        live: LivePlan,
+        plan: Arc<Plan>,
         seed: u64,
         servers: Vec<Launch>,
         recorder: Recorder,
     ) -> Result<Driver, SetupError> {
-        let plan = Arc::clone(live.current());
         let trial: NodeName = "trial".into();
         let of_trial = |what| (trial.clone(), what);
         let machines = Machines::new(world.clone(), recorder.clone());
@@ -200,10 +192,10 @@ impl Driver {
         let inspector =
             Inspector { servers: servers.clone(), programs, machines: machines.clone() };
         let progress = Arc::new(recorder.with(|history| {
-            Progress::new(live.clone(), &history.setup, probes.clone(), Arc::clone(&written))
+            Progress::new(Arc::clone(&plan), &history.setup, probes.clone(), Arc::clone(&written))
         }));
         let nemesis = Arc::new(Nemesis::new(
-            live.clone(),
+            Arc::clone(&plan),
             machines.clone(),
             Arc::clone(&actors),
             Arc::clone(&progress),
@@ -234,9 +226,7 @@ impl Driver {
         machines.add(trial.clone(), audit);
         Ok(Driver {
             world,
-            plan: live,
-            directories,
-            trunk: None,
+            plan,
             machines,
             actors,
             nemesis,
@@ -255,6 +245,7 @@ impl Driver {
 
     /// Runs all phases in turn.
     async fn phases(&self) -> Ended<()> {
+        let limit = self.plan.limit().0;
         self.record(TrialEvent::Phase { phase: Phase::Load });
         self.world.spawn(Box::pin(Arc::clone(&self.nemesis).run_timers()));
         if self.plan.run.real_time {
@@ -270,14 +261,14 @@ impl Driver {
         self.await_topics().await.map_err(|what| TrialEnd::NoProgress { what })?;
         self.start_servers().await?;
         self.start_actors();
-        let loaded = self.load().await?;
+        let loaded = self.load(self.world.now() + limit).await?;
         self.record_stall(&loaded);
         if !self.plan.run.heal {
             return self.stop_waiting(&loaded);
         }
         self.heal();
         let heals_by = self.world.now() + CLUSTER_HEALS_WITHIN;
-        let limit = self.world.now() + self.plan.limit().0;
+        let limit = self.world.now() + limit;
         let mut statements_end_by = None;
         loop {
             self.record(TrialEvent::Phase { phase: Phase::Drain });
@@ -478,23 +469,17 @@ impl Driver {
     }
 
     /// Waits until the plan's end, while load and faults run.
-    async fn load(&self) -> Ended<PhaseEnd> {
+    async fn load(&self, limit: Instant) -> Ended<PhaseEnd> {
         if let End::At(at) = self.plan.run.end {
             let end = Instant::default() + at.0;
             while self.plan.has_programs() && self.world.now() + POLL_INTERVAL < end {
-                self.serve_branches()?;
                 self.check_setup(false)?;
                 self.world.sleep(POLL_INTERVAL).await;
             }
             self.world.sleep_until(end).await;
             return Ok(PhaseEnd::End);
         }
-        let began = self.world.now();
-        let mut limit = began + self.plan.limit().0;
         loop {
-            if self.serve_branches()? {
-                limit = began + self.plan.limit().0;
-            }
             self.check_setup(false)?;
             let now = self.world.now();
             let pending = self.progress.pending(&self.machines);
@@ -513,28 +498,6 @@ impl Driver {
                 }
             }
             self.world.sleep(POLL_INTERVAL).await;
-        }
-    }
-
-    /// If this is a trunk, runs the branches that are due before the next poll. Returns true in the process of each.
-    fn serve_branches(&self) -> Ended<bool> {
-        let (Some(trunk), Some(directories)) = (&self.trunk, &self.directories) else {
-            return Ok(false);
-        };
-        let mut trunk = trunk.lock();
-        if trunk.branch.is_some() {
-            return Ok(false);
-        }
-        let until = Duration::from_nanos(self.world.now().as_nanos()) + POLL_INTERVAL;
-        match trunk.serve(until, directories, |plan| self.nemesis.has_missed(plan)) {
-            Next::Continue => Ok(false),
-            Next::Stop => Err(TrialEnd::NoProgress { what: "no branch is left".into() }),
-            Next::Branch(plan) => {
-                self.plan.branch(plan);
-                self.progress.on_branch();
-                self.nemesis.on_branch();
-                Ok(true)
-            }
         }
     }
 

@@ -1,6 +1,5 @@
 //! Runs one trial from a plan and a seed to its verdicts, or many trials in parallel.
 
-mod branches;
 mod chaos;
 mod drive;
 mod links;
@@ -12,11 +11,8 @@ mod step_tests;
 mod sweep;
 #[cfg(test)]
 mod tests;
-mod trunk;
 
-pub use branches::{Branches, CheckpointError};
 pub use run::{
     run_fork, run_observed, run_traced, run_trial, run_trial_with_messages, without_faults,
 };
 pub use sweep::{Job, sweep};
-pub use trunk::Branch;

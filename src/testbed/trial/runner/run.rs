@@ -3,7 +3,6 @@
 use std::{sync::Arc, thread, time::Duration};
 
 use retrial_checker::{BrokenInvariant, CheckResults, Trial, TrialEnd, check_trial};
-use retrial_env::Lock;
 use retrial_history::{FinalEvent, MachineEvent, Message, NodeName, Recorder};
 use retrial_model::{Model, Timelines};
 use retrial_plan::{Action, Expectation, Plan, ServicePlan};
@@ -11,10 +10,8 @@ use retrial_sim::{Crash, Fork, World, WorldOptions};
 use retrial_types::CoveragePoints;
 
 use super::drive::{Driven, drive};
-use super::{chaos::expand, links::link_options, messages::named, setup::setup, trunk::Trunk};
-use crate::{
-    live_plan::LivePlan, programs::Observations, real_time, servers::Servers, workload::is_harmless,
-};
+use super::{chaos::expand, links::link_options, messages::named, setup::setup};
+use crate::{programs::Observations, real_time, servers::Servers, workload::is_harmless};
 
 /// Enough stack for deeply nested futures, and for histories in a debug build.
 const STACK_BYTES: usize = 16 << 20;
@@ -69,27 +66,11 @@ fn run_on_new_thread(
     options: WorldOptions,
     is_traced: bool,
 ) -> (Trial, Vec<Message>, Observations) {
-    on_new_thread(plan, seed, || run_here(plan, variant, seed, options, is_traced, None))
-}
-
-/// Runs a trunk. `ended` gets the trial on its own thread, which in the process of a branch is the only one.
-pub(super) fn run_trunk(
-    plan: &Arc<Plan>,
-    trunk: &Arc<Lock<Trunk>>,
-    ended: impl FnOnce(&Trial) + Send,
-) {
-    let (seed, trunk) = (plan.run.seed, Some(Arc::clone(trunk)));
-    on_new_thread(plan, seed, || {
-        ended(&run_here(plan, None, seed, WorldOptions::default(), false, trunk).0);
-    });
-}
-
-fn on_new_thread<T: Send>(plan: &Plan, seed: u64, run: impl FnOnce() -> T + Send) -> T {
     thread::scope(|scope| {
         let trial = thread::Builder::new()
             .name(format!("{} seed {seed}", plan.name))
             .stack_size(STACK_BYTES)
-            .spawn_scoped(scope, run)
+            .spawn_scoped(scope, || run_here(plan, variant, seed, options, is_traced))
             .expect("a thread can be spawned");
         // The simulator catches the panics of its machines; only the testbed itself can panic here.
         trial.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
@@ -102,10 +83,8 @@ fn run_here(
     seed: u64,
     options: WorldOptions,
     is_traced: bool,
-    trunk: Option<Arc<Lock<Trunk>>>,
 ) -> (Trial, Vec<Message>, Observations) {
-    let first = expand(plan, seed, options.fork);
-    let (plan, live) = (&first, LivePlan::new(Arc::clone(&first)));
+    let plan = &expand(plan, seed, options.fork);
     let recorder = Recorder::new(setup(plan));
     if is_traced {
         recorder.keep_system_log();
@@ -116,10 +95,9 @@ fn run_here(
     let servers = Servers::prepare(plan);
     let (result, coverage) = CoveragePoints::during(|| {
         World::run(seed, options, |world| {
-            drive(world, live.clone(), seed, servers, recorder.clone(), trunk)
+            drive(world, Arc::clone(plan), seed, servers, recorder.clone())
         })
     });
-    let plan = live.current();
     let (driven, crash) = match result {
         Ok(driven) => (driven, None),
         Err(crash) => (Driven::default(), Some(crash)),
@@ -153,8 +131,6 @@ fn run_here(
         coverage_points: coverage,
         reached,
     };
-    let is_branch = !Arc::ptr_eq(plan, &first);
-    tracing::debug!(digest = trial.digest(), is_branch, "a trial has ended");
     (trial, named(&driven.kept), driven.observations)
 }
 

@@ -17,17 +17,16 @@ use self::account::{Account, Log};
 pub(crate) use self::programs::IDLE_TIMEOUT_KEY;
 use super::{remainder::transaction_wait, stall::StallTimeout};
 use crate::cluster::{Machines, Status};
-use crate::live_plan::LivePlan;
 use crate::programs::Probes;
 
 /// The state of the trial so far.
 pub(crate) struct Progress {
-    plan: LivePlan,
+    plan: Arc<Plan>,
     account: Lock<Account>,
     transactions: Transactions,
     probes: Probes,
     written: Arc<Written>,
-    stall_timeout: Lock<StallTimeout>,
+    stall_timeout: StallTimeout,
 }
 
 struct Transactions {
@@ -41,7 +40,7 @@ struct Transactions {
 
 impl Progress {
     pub(crate) fn new(
-        plan: LivePlan,
+        plan: Arc<Plan>,
         setup: &Setup,
         probes: Probes,
         written: Arc<Written>,
@@ -54,7 +53,7 @@ impl Progress {
             since: Lock::default(),
         };
         let account = Account::new(&plan, setup);
-        let stall_timeout = Lock::new(StallTimeout::of(&plan));
+        let stall_timeout = StallTimeout::of(&plan);
         Progress { plan, account: Lock::new(account), transactions, probes, written, stall_timeout }
     }
 
@@ -93,19 +92,14 @@ impl Progress {
     /// happen.
     pub(crate) fn is_stalled(&self, now: Instant) -> bool {
         let account = self.account.lock();
-        self.stall_timeout.lock().is_over(account.advance.last, now)
+        self.stall_timeout.is_over(account.advance.last, now)
             && !self.waits_for_programs(&account, now)
     }
 
     /// True if there was recent progress, so that the trial only needs more time.
     pub(crate) fn is_progressing(&self, now: Instant) -> bool {
         let account = self.account.lock();
-        self.stall_timeout.lock().is_fresh(account.advance.last.max(account.last_work()), now)
-    }
-
-    /// Allows for the steps that the plan has gained.
-    pub(crate) fn on_branch(&self) {
-        *self.stall_timeout.lock() = StallTimeout::of(&self.plan);
+        self.stall_timeout.is_fresh(account.advance.last.max(account.last_work()), now)
     }
 
     /// Records that the heal phase has ended a fault, which restarts the clients' timeouts.
@@ -124,7 +118,7 @@ impl Progress {
     pub(crate) fn cut_offs(&self, machines: &Machines, key: &str) -> Vec<TrialEvent> {
         let account = self.account.lock();
         let now = machines.world.now();
-        let is_stuck = self.stall_timeout.lock().is_over(account.last_change(), now);
+        let is_stuck = self.stall_timeout.is_over(account.last_change(), now);
         let unsettled = account.groups.keys().filter_map(|name| {
             let what = self.group_unsettled(&account, name, machines)?;
             self.waits_for(&account, name, now).then_some((&**name, what))
