@@ -21,6 +21,11 @@ use crate::points::{Point, activities, early_commits, points};
 /// The restart delay of a program in a crash loop. A shorter one would only cost more starts.
 const CRASH_LOOP_RESTART: Span = Span::from_millis(30_000);
 
+/// Options of the JIT compiler that make a JVM's start cheaper, which is most of what its trials cost. A program's command
+/// line overrides them. They have it compile only with C1, only hot methods, and at once: one thread runs at a time, so
+/// compiling in the background gains nothing.
+const JVM_OPTIONS: &str = "-XX:TieredStopAtLevel=1 -XX:CompileThresholdScaling=5 -Xbatch";
+
 /// The default value of a malformed record. It is not valid as JSON, Protobuf or Confluent's wire format. It has letters
 /// and a digit, so it identifies its record anywhere in an effect if a program processes it anyway.
 const MALFORMED_VALUE: &str = "malformed-x1";
@@ -74,7 +79,7 @@ pub fn check(
 }
 
 /// Returns the plan without its faults, with a supervisor for each program, and with the claims as its expectations.
-fn base_plan(plan: &Plan, claims: &[Claim]) -> Plan {
+pub(crate) fn base_plan(plan: &Plan, claims: &[Claim]) -> Plan {
     let mut base = without_faults(plan);
     base.steps.iter_mut().for_each(|step| step.say = None);
     // A former fault stays as a note only if another step waits for it.
@@ -90,11 +95,20 @@ fn base_plan(plan: &Plan, claims: &[Claim]) -> Plan {
     for (_, restart) in groups.chain(producers).filter(|(name, _)| is_under_test(plan, name)) {
         restart.get_or_insert(RESTART);
     }
+    let groups = base.groups.values_mut().map(|it| (&it.program, &mut it.env));
+    let producers = base.producers.values_mut().map(|it| (&it.program, &mut it.env));
+    for (_, env) in groups.chain(producers).filter(|(program, _)| is_java(program.as_deref())) {
+        env.entry("JAVA_TOOL_OPTIONS".to_owned()).or_insert_with(|| JVM_OPTIONS.to_owned());
+    }
     // These only show where to aim a crash.
     let groups = claims.iter().filter(|claim| claim.symptom == Symptom::Stall);
     let aims = groups.map(|it| Expectation::holds(Guarantee::NoCommitPassesUnprocessed, &it.of));
     base.expectations = claims.iter().map(|it| it.expectation.clone()).chain(aims).collect();
     base
+}
+
+fn is_java(command: Option<&[String]>) -> bool {
+    command.and_then(<[_]>::first).is_some_and(|file| file.rsplit('/').next() == Some("java"))
 }
 
 /// Fails unless the trial without faults has decided something, and has left no required claim open.

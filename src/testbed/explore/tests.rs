@@ -9,6 +9,7 @@ use retrial_trial::{run_observed, run_trial};
 
 use crate::faults::{Fault, Injector, faults_at};
 use crate::points::{activities, points};
+use crate::search::base_plan;
 use crate::{Options, Outcome, Semantics, Status, check};
 
 const COMMITS_LAST: &str = r#"app.loop = ["poll", "process", "commit"]
@@ -211,4 +212,18 @@ fn a_group_that_stops_at_a_malformed_record_does_not_hide_the_losses_of_another(
     assert!(text.contains("! billing stops at a bad record"), "{text}");
     let loss = "audit loses work (skipped-after-error)\n    under   a malformed record";
     assert!(text.contains(loss), "{text}");
+}
+
+#[test]
+fn only_a_jvm_without_options_of_its_own_gets_those_for_a_cheap_start() {
+    let options = |program: &str, own: Option<&str>| {
+        let mut plan = Plan::clone(&plan(COMMITS_LAST));
+        let group = &mut plan.groups["billing"];
+        group.program = Some(vec![program.to_owned()]);
+        group.env.extend(own.map(|own| ("JAVA_TOOL_OPTIONS".to_owned(), own.to_owned())));
+        base_plan(&plan, &[]).groups["billing"].env.get("JAVA_TOOL_OPTIONS").cloned()
+    };
+    assert!(options("/opt/jdk/bin/java", None).is_some_and(|it| it.contains("-Xbatch")));
+    assert_eq!(options("java", Some("")), Some(String::new()));
+    assert_eq!(options("python3", None), None);
 }
