@@ -359,8 +359,8 @@ impl Lookup<'_> {
     fn alone(&self, words: &[Word]) -> Result<Named, Unattributable> {
         let mut works = BTreeSet::new();
         for word in words.iter().filter(|word| word.path.is_empty()) {
-            let whole = self.catalog.with_value(word.text.as_bytes());
-            works.extend(whole.filter(|work| (self.is_received)(*work)));
+            let outliers = self.entries(&word.text).filter(|it| self.is_outlier(word, *it));
+            works.extend(outliers.map(|it| it.work));
             for entry in self
                 .entries(&word.text)
                 .filter(|it| self.is_unique(it.field, word) && self.may_be_id(*it))
