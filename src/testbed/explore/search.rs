@@ -9,7 +9,7 @@ use retrial_env::Lock;
 use retrial_hunt::Find;
 use retrial_plan::{Expectation, Format, Guarantee, Plan, ProducerPlan, Span, Start, TextTemplate};
 use retrial_report::Notices;
-use retrial_trial::{run_observed, run_trial, sweep, without_faults};
+use retrial_trial::{JAVA_TOOL_OPTIONS, run_observed, run_trial, sweep, without_faults};
 use retrial_types::{SortedMap, SortedSet};
 
 use crate::attempt::{Attempt, Options, Tried};
@@ -98,7 +98,7 @@ pub(crate) fn base_plan(plan: &Plan, claims: &[Claim]) -> Plan {
     let groups = base.groups.values_mut().map(|it| (&it.program, &mut it.env));
     let producers = base.producers.values_mut().map(|it| (&it.program, &mut it.env));
     for (_, env) in groups.chain(producers).filter(|(program, _)| is_java(program.as_deref())) {
-        env.entry("JAVA_TOOL_OPTIONS".to_owned()).or_insert_with(|| JVM_OPTIONS.to_owned());
+        env.entry(JAVA_TOOL_OPTIONS.to_owned()).or_insert_with(|| JVM_OPTIONS.to_owned());
     }
     // These only show where to aim a crash.
     let groups = claims.iter().filter(|claim| claim.symptom == Symptom::Stall);

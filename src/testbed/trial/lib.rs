@@ -31,7 +31,7 @@ mod watch;
 mod workload;
 
 pub use apache::Release;
-pub use programs::{Observations, is_kafka_port};
+pub use programs::{Observations, is_kafka_port, java::JAVA_TOOL_OPTIONS};
 pub use retrial_kernel::allow_unconfined;
 pub use retrial_sim::Fork;
 pub use runner::{

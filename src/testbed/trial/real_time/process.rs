@@ -25,12 +25,10 @@ use super::{
     handle::Handle,
     pace::TICK,
 };
+use crate::JAVA_TOOL_OPTIONS;
 
 /// The default port of an HTTP service.
 const HTTP: u16 = 80;
-
-/// The variable from which every JVM reads additional options.
-const JAVA_OPTIONS: &str = "JAVA_TOOL_OPTIONS";
 
 /// How long a client of the proxy may take to send its request line.
 const FIRST_LINE: Duration = Duration::from_secs(1);
@@ -102,10 +100,10 @@ fn listen() -> io::Result<TcpListener> {
 
 /// Points a program at the HTTP proxy. A JVM ignores `http_proxy`, so it gets system properties.
 fn add_proxy(environment: &mut Vec<(OsString, OsString)>, port: u16) {
-    let given = environment.iter().find(|(name, _)| name == JAVA_OPTIONS);
+    let given = environment.iter().find(|(name, _)| name == JAVA_TOOL_OPTIONS);
     let mut options = given.map(|(_, options)| options.clone()).unwrap_or_default();
     options.push(format!(" -Dhttp.proxyHost=127.0.0.1 -Dhttp.proxyPort={port}"));
-    environment.push((JAVA_OPTIONS.into(), options));
+    environment.push((JAVA_TOOL_OPTIONS.into(), options));
     environment.push(("http_proxy".into(), format!("http://127.0.0.1:{port}").into()));
 }
 
@@ -315,7 +313,7 @@ mod tests {
 
     #[test]
     fn a_jvm_is_pointed_at_the_proxy_and_keeps_its_options() {
-        let mut environment = vec![(JAVA_OPTIONS.into(), "-Xmx1g".into())];
+        let mut environment = vec![(JAVA_TOOL_OPTIONS.into(), "-Xmx1g".into())];
         add_proxy(&mut environment, 7);
         assert_eq!(environment[1].1, "-Xmx1g -Dhttp.proxyHost=127.0.0.1 -Dhttp.proxyPort=7");
     }

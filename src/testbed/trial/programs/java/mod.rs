@@ -6,5 +6,5 @@ mod options;
 mod tools;
 
 pub use agent::switch_threads;
-pub use options::{add_jvm_option, is_echo_of_options};
+pub use options::{JAVA_TOOL_OPTIONS, add_jvm_option, is_echo_of_options};
 pub use tools::{JARS, cached_directory, compile, download, run};

@@ -2,22 +2,23 @@
 
 use std::ffi::OsString;
 
-const OPTIONS: &str = "JAVA_TOOL_OPTIONS";
+/// The environment variable from which every JVM reads additional options.
+pub const JAVA_TOOL_OPTIONS: &str = "JAVA_TOOL_OPTIONS";
 
 /// Adds an option before the existing ones, so that the scenario's own options and the command line override it.
 pub fn add_jvm_option(environment: &mut Vec<(OsString, OsString)>, option: &str) {
     let mut all = OsString::from(format!("\"{option}\""));
-    if let Some(index) = environment.iter().position(|(name, _)| name == OPTIONS) {
+    if let Some(index) = environment.iter().position(|(name, _)| name == JAVA_TOOL_OPTIONS) {
         all.push(" ");
         all.push(environment.remove(index).1);
     }
-    environment.push((OPTIONS.into(), all));
+    environment.push((JAVA_TOOL_OPTIONS.into(), all));
 }
 
 /// True for the line in which a JVM echoes these options. It contains host paths, which must stay out of the history
 /// and its digest.
 pub fn is_echo_of_options(line: &str) -> bool {
-    line.strip_prefix("Picked up ").is_some_and(|rest| rest.starts_with(OPTIONS))
+    line.strip_prefix("Picked up ").is_some_and(|rest| rest.starts_with(JAVA_TOOL_OPTIONS))
 }
 
 #[cfg(test)]
@@ -26,8 +27,8 @@ mod tests {
 
     #[test]
     fn the_options_of_the_scenario_come_last() {
-        let mut environment = vec![(OPTIONS.into(), "-Da=own".into())];
+        let mut environment = vec![(JAVA_TOOL_OPTIONS.into(), "-Da=own".into())];
         add_jvm_option(&mut environment, "-Da=with space");
-        assert_eq!(environment, [(OPTIONS.into(), "\"-Da=with space\" -Da=own".into())]);
+        assert_eq!(environment, [(JAVA_TOOL_OPTIONS.into(), "\"-Da=with space\" -Da=own".into())]);
     }
 }
