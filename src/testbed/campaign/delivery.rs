@@ -108,7 +108,7 @@ fn assemble(
 
 fn targets(plan: &Plan) -> Targets {
     Targets {
-        brokers: (1..=plan.cluster.brokers).map(|broker| format!("b{broker}")).collect(),
+        brokers: plan.cluster.broker_names().collect(),
         members: plan.groups.values().flat_map(|group| group.members.clone()).collect(),
         producers: plan.producers.keys().cloned().collect(),
     }

@@ -139,7 +139,7 @@ struct ScheduleBuilder<'a> {
 impl FaultSchedule {
     /// Adds its steps to the plan.
     pub(super) fn add_to(&self, plan: &mut Plan, rng: &mut TestRng) {
-        let brokers: Vec<String> = (1..=plan.cluster.brokers).map(|id| format!("b{id}")).collect();
+        let brokers: Vec<String> = plan.cluster.broker_names().collect();
         let mut builder = ScheduleBuilder {
             schedule: self,
             power_loss_broker: (self.may_lose_power && rng.random_bool(0.3))

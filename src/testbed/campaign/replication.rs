@@ -190,7 +190,7 @@ fn assemble(shape: &Shape, producers: Vec<ProducerPlan>, group: GroupPlan) -> Pl
 
 /// Returns the names of brokers and controllers. A machine that is both appears once, as a broker.
 fn machines(plan: &Plan) -> Vec<String> {
-    let mut machines: Vec<_> = (1..=plan.cluster.brokers).map(|id| format!("b{id}")).collect();
+    let mut machines: Vec<_> = plan.cluster.broker_names().collect();
     machines.extend(plan.cluster.controllers.names().filter(|name| name.starts_with('c')));
     machines
 }

@@ -196,6 +196,7 @@ impl Injector<'_> {
         let plan = self.plan;
         let at = &point.after;
         let own = name(&at.machine);
+        let brokers = plan.cluster.broker_names();
         let basic = |kind: Basic, node, lasts| {
             kind.steps(id.clone(), trigger.clone(), Victim::Node(node), lasts)
         };
@@ -211,11 +212,8 @@ impl Injector<'_> {
         let group = plan.groups.get(&at.kind.actor);
         let other = group.and_then(|group| group.members.iter().find(|it| **it != at.machine));
         // A role can name only the plan's own topics.
-        let partition =
-            at.partition.clone().filter(|it| plan.topics.contains_key(it.topic.as_str()));
-        let is_replicated = partition
-            .as_ref()
-            .is_some_and(|it| plan.topics[it.topic.as_str()].replication_factor > 1);
+        let partition = at.partition.clone().filter(|it| self.replication_factor(it).is_some());
+        let is_replicated = partition.as_ref().and_then(|it| self.replication_factor(it)) > Some(1);
         Some(match fault {
             Fault::Kill => basic(Basic::Crash, own, RESTART),
             Fault::Terminate => basic(Basic::Stop, own, RESTART),
@@ -229,11 +227,9 @@ impl Injector<'_> {
                 let second = then(Basic::Stop, name(other?), Span(3 * RESTART.0), RESTART);
                 [basic(Basic::Stop, own, RESTART), second].concat()
             }
-            Fault::FailCalls => basic(
-                Basic::FailCalls,
-                name(peer.filter(|it| plan.is_simulated_service(it))?),
-                OUTAGE,
-            ),
+            Fault::FailCalls if plan.is_simulated_service(peer?) => {
+                basic(Basic::FailCalls, name(peer?), OUTAGE)
+            }
             Fault::Outage => basic(Basic::Crash, name(peer?), OUTAGE),
             Fault::RebalanceInOutage => {
                 let leave = then(Basic::Stop, name(other?), Span(OUTAGE.0 / 2), RESTART);
@@ -244,11 +240,9 @@ impl Injector<'_> {
                 let reset = then(Basic::Reset, own, Span(OUTAGE.0 / 2), RESTART);
                 [basic(Basic::Pause, input, OUTAGE), reset].concat()
             }
-            Fault::DatabasePowerLoss => basic(
-                Basic::PowerLoss,
-                name(peer.filter(|it| plan.servers.contains_key(*it))?),
-                RESTART,
-            ),
+            Fault::DatabasePowerLoss if plan.servers.contains_key(peer?) => {
+                basic(Basic::PowerLoss, name(peer?), RESTART)
+            }
             Fault::Dns if Basic::FailLookups.applies_to(&own, plan) => {
                 basic(Basic::FailLookups, own, SLOW)
             }
@@ -261,7 +255,7 @@ impl Injector<'_> {
                 basic(Basic::Pause, own, group.and(self.past_poll_interval())?)
             }
             Fault::BrokersUnreachable => {
-                on_links(Basic::NetworkPartition, between(&at.machine, self.brokers()), LONG_OUTAGE)
+                on_links(Basic::NetworkPartition, between(&at.machine, brokers), LONG_OUTAGE)
             }
             Fault::LeaderMove if is_replicated => self.move_leader(partition?, peer?, id, trigger),
             Fault::LeaderStop => basic(Basic::Stop, NodeRef::Leader(partition?), OUTAGE),
@@ -278,28 +272,24 @@ impl Injector<'_> {
             }
             Fault::LeaderIsolated if is_replicated => {
                 let leader = peer?;
-                let links = between(leader, self.brokers().filter(|it| it != leader));
+                let links = between(leader, brokers.filter(|it| it != leader));
                 [
                     on_links(Basic::NetworkPartition, links, Span(2 * RESTART.0)),
                     then(Basic::Crash, name(leader), RESTART, OUTAGE),
                 ]
                 .concat()
             }
-            Fault::Dns
+            Fault::FailCalls
+            | Fault::DatabasePowerLoss
+            | Fault::Dns
             | Fault::LongPause
             | Fault::LeaderMove
             | Fault::FollowersPaused
             | Fault::FollowersStop
             | Fault::LeaderIsolated => return None,
-            Fault::CoordinatorStop | Fault::CoordinatorCrash => {
-                let kind = if fault == Fault::CoordinatorStop { Basic::Stop } else { Basic::Crash };
-                let is_transaction = at.kind.name == EventName::TransactionEnding;
-                let of = if is_transaction { &at.machine } else { &at.kind.actor };
-                basic(kind, NodeRef::Coordinator(of.clone()), OUTAGE)
-            }
-            Fault::Malformed => {
-                vec![send_malformed(&group.and(partition)?, id)]
-            }
+            Fault::CoordinatorStop => basic(Basic::Stop, coordinator(point), OUTAGE),
+            Fault::CoordinatorCrash => basic(Basic::Crash, coordinator(point), OUTAGE),
+            Fault::Malformed => vec![send_malformed(&group.and(partition)?, id)],
         })
     }
 
@@ -311,8 +301,8 @@ impl Injector<'_> {
         id: String,
         trigger: Trigger,
     ) -> Vec<Step> {
-        let factor = self.plan.topics[partition.topic.as_str()].replication_factor as usize;
-        let others = self.brokers().filter(|it| it != leader).take(factor - 1);
+        let factor = self.replication_factor(&partition).expect("the topic is one of the plan's");
+        let others = self.plan.cluster.broker_names().filter(|it| it != leader).take(factor - 1);
         let replicas = others.chain([leader.to_owned()]).collect();
         let reassign = Action::Reassign { partition: partition.clone(), replicas };
         let elect = Action::Elect { partition: Some(partition), election: ElectionType::Preferred };
@@ -340,8 +330,9 @@ impl Injector<'_> {
         (inputs.next().is_none() && !is_under_test(self.plan, name)).then_some(name)
     }
 
-    fn brokers(&self) -> impl Iterator<Item = String> + use<> {
-        (1..=self.plan.cluster.brokers).map(|number| format!("b{number}"))
+    /// Returns `None` if the plan does not declare the partition's topic.
+    fn replication_factor(&self, partition: &TopicPartition) -> Option<usize> {
+        Some(self.plan.topics.get(partition.topic.as_str())?.replication_factor as usize)
     }
 }
 
@@ -351,6 +342,13 @@ fn send_malformed(partition: &TopicPartition, id: String) -> Step {
     let trigger =
         Trigger::When { event: EventName::Appended, of, record: None, count: 1, after: None };
     Step { id: Some(id), trigger, action: Action::Start { actor: MALFORMED.to_owned() }, say: None }
+}
+
+/// Returns the coordinator of the transaction that ends at the point, or else that of the group.
+fn coordinator(point: &Point) -> NodeRef {
+    let at = &point.after;
+    let is_transaction = at.kind.name == EventName::TransactionEnding;
+    NodeRef::Coordinator(if is_transaction { &at.machine } else { &at.kind.actor }.clone())
 }
 
 fn name(machine: &str) -> NodeRef {

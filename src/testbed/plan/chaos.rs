@@ -52,7 +52,7 @@ impl ChaosPlan {
     /// Returns the machines among which this kind of fault chooses; empty if it applies to none.
     pub fn targets(&self, fault: ChaosFault, plan: &Plan) -> Vec<NodeRef> {
         let mut nodes = self.nodes.clone().unwrap_or_else(|| {
-            let brokers = (1..=plan.cluster.brokers).map(|number| format!("b{number}"));
+            let brokers = plan.cluster.broker_names();
             let controllers = plan.cluster.controllers.names().filter(|it| it.starts_with('c'));
             let members = plan.groups.values().flat_map(|group| &group.members);
             let others = members.chain(plan.services.keys()).chain(plan.servers.keys()).cloned();

@@ -30,6 +30,13 @@ pub struct ClusterPlan {
     pub config: ConfigMap,
 }
 
+impl ClusterPlan {
+    /// Returns the names of the initial brokers: b1, b2, and so on.
+    pub fn broker_names(&self) -> impl Iterator<Item = String> + use<> {
+        (1..=self.brokers).map(|id| node_name(BrokerId(id as i32)))
+    }
+}
+
 /// The voters of the KRaft metadata quorum: 1, 3 or 5 machines, one of which is the active controller.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Controllers {

@@ -130,7 +130,7 @@ impl<'p> Draft<'p> {
                 ));
             }
             let plan = &trial.plan;
-            let is_broker = (1..=plan.cluster.brokers).any(|number| *host == format!("b{number}"));
+            let is_broker = plan.cluster.broker_names().any(|broker| *host == broker);
             let is_served = plan.services.get(host).is_some_and(|it| Some(it.port) == *port);
             if !is_broker
                 && !is_served

@@ -256,7 +256,7 @@ impl<'a> TimelineWriter<'a> {
     /// True if the machine is a broker or a controller.
     fn is_server(&self, node: &str) -> bool {
         let cluster = &self.trial.plan.cluster;
-        let brokers = (1..=cluster.brokers).map(|number| format!("b{number}"));
+        let brokers = cluster.broker_names();
         let added = self.trial.plan.added_brokers().into_iter().map(|(name, _)| name.to_owned());
         brokers.chain(added).chain(cluster.controllers.names()).any(|name| name == node)
     }

@@ -130,7 +130,7 @@ impl<'a> Page<'a> {
         let mut machines: Vec<NodeName> = Vec::new();
         let plan = &trial.plan;
         machines.extend(plan.producers.keys().map(|name| Arc::from(name.as_str())));
-        machines.extend((1..=plan.cluster.brokers).map(|number| Arc::from(format!("b{number}"))));
+        machines.extend(plan.cluster.broker_names().map(Arc::from));
         for group in plan.groups.values() {
             machines.extend(group.members.iter().map(|name| Arc::from(name.as_str())));
         }
