@@ -11,6 +11,7 @@
 //! | `programs` | real client programs on the simulated kernel |
 //! | `security` | TLS and SASL on the connections of real programs |
 //! | `real_time` | real programs as ordinary processes or containers, in real time |
+//! | `jvm_options` | the options that Retrial passes to a JVM |
 //! | `servers` | real servers, such as databases, and their rows |
 //! | `services` | simulated HTTP services that real programs call, and callers that call them |
 //! | `schemas` | the schemas that the Schema Registry serves, and by which records are decoded |
@@ -19,6 +20,7 @@
 
 mod apache;
 mod cluster;
+mod jvm_options;
 mod nemesis;
 mod programs;
 mod real_time;
@@ -31,7 +33,8 @@ mod watch;
 mod workload;
 
 pub use apache::Release;
-pub use programs::{Observations, is_kafka_port, java::JAVA_TOOL_OPTIONS};
+pub use jvm_options::JAVA_TOOL_OPTIONS;
+pub use programs::{Observations, is_kafka_port};
 pub use retrial_kernel::allow_unconfined;
 pub use retrial_sim::Fork;
 pub use runner::{

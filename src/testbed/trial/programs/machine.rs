@@ -23,7 +23,7 @@ use super::{
     effects::Effects,
     follower::Follower,
     input::Input,
-    java::{add_jvm_option, switch_threads},
+    java::switch_threads,
     network::with_host_names,
     own_files::own_files,
     printed::{StderrTail, Writers, failure, shortened},
@@ -32,6 +32,7 @@ use super::{
 };
 use crate::{
     cluster::{Deployment, Exit, Failing, Machines},
+    jvm_options::add_jvm_option,
     real_time,
     schemas::SharedSchemas,
     security::Security,

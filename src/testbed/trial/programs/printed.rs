@@ -7,7 +7,7 @@ use std::{
 
 use retrial_kernel::{Output, Termination, Writer};
 
-use super::java::is_echo_of_options;
+use crate::jvm_options::is_echo_of_options;
 
 /// The most characters of a line that the history and messages keep. Effects are read from the whole line.
 const MAX_LINE_CHARS: usize = 2_000;

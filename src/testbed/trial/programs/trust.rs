@@ -5,7 +5,7 @@ use std::{fs, io};
 
 use retrial_kernel::{Program, missing_namespaces};
 
-use super::java::add_jvm_option;
+use crate::jvm_options::add_jvm_option;
 use crate::security::{Authority, TRUSTSTORE_PASSWORD};
 
 /// The machine path of the authority's files.

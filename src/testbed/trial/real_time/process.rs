@@ -25,7 +25,7 @@ use super::{
     handle::Handle,
     pace::TICK,
 };
-use crate::JAVA_TOOL_OPTIONS;
+use crate::jvm_options::JAVA_TOOL_OPTIONS;
 
 /// The default port of an HTTP service.
 const HTTP: u16 = 80;
