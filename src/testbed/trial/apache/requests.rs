@@ -42,7 +42,7 @@ pub struct Requests {
     metadata: Metadata,
     /// The latest request that may end a transaction, by transactional id.
     ends: SortedMap<String, (RequestId, DecisionReason)>,
-    /// The machine that last joined each group with each `group.instance.id`.
+    /// The machine that last joined each group as a new member with each `group.instance.id`.
     instances: SortedMap<(String, String), NodeName>,
     /// The node's last vote.
     vote: Option<Vote>,
@@ -622,7 +622,10 @@ impl Requests {
                 let request: JoinGroupRequest = decode_request(frame, version).ok()?;
                 let instance =
                     (request.group_id.to_string(), request.group_instance_id?.to_string());
-                self.instances.insert(instance, Arc::clone(client));
+                // A request with a member id replaces no member: it is from the current one, or is fenced.
+                if request.member_id.is_empty() {
+                    self.instances.insert(instance, Arc::clone(client));
+                }
                 None
             }
             _ => None,
@@ -663,7 +666,7 @@ impl Requests {
         Some(self.commits.remove(found).client)
     }
 
-    /// Returns the machine that last joined the group with this `group.instance.id`.
+    /// Returns the machine that last joined the group as a new member with this `group.instance.id`.
     pub fn instance(&self, group: &str, id: &str) -> Option<&NodeName> {
         self.instances.get(&(group.to_owned(), id.to_owned()))
     }

@@ -4,10 +4,10 @@
 use std::{fs, io::Write as _, path::Path};
 
 use kafka_protocol::messages::{
-    AlterPartitionRequest, AlterPartitionResponse, FetchRequest, FetchResponse,
-    InitProducerIdRequest, InitProducerIdResponse, TopicName, TransactionalId, VoteRequest,
-    VoteResponse, alter_partition_request, alter_partition_response, fetch_response, vote_request,
-    vote_response,
+    AlterPartitionRequest, AlterPartitionResponse, FetchRequest, FetchResponse, GroupId,
+    InitProducerIdRequest, InitProducerIdResponse, JoinGroupRequest, TopicName, TransactionalId,
+    VoteRequest, VoteResponse, alter_partition_request, alter_partition_response, fetch_response,
+    vote_request, vote_response,
 };
 use retrial_env::Address;
 use retrial_events::{BrokerEvent, DecisionReason, Event, ReplicaChange};
@@ -192,6 +192,23 @@ fn a_request_that_has_its_response_is_not_the_reason_of_a_later_decision() {
     requests.on_receive(1, &init);
     requests.on_send(1, &encode_response(7, 4, &InitProducerIdResponse::default()).unwrap());
     assert_eq!(requests.take_reason("shop"), DecisionReason::Timeout);
+}
+
+#[test]
+fn a_fenced_static_member_does_not_take_its_instance_back() {
+    let mut requests = Requests::new(Metadata::new([]));
+    let mut join = |connection, machine: &str, member: &'static str| {
+        let request = JoinGroupRequest::default()
+            .with_group_id(GroupId("billing".into()))
+            .with_group_instance_id(Some("pod-1".into()))
+            .with_member_id(member.into());
+        requests.on_accept(connection, &Address::new(machine, 40_000));
+        requests.on_receive(connection, &encode_request(7, machine, 5, &request).unwrap());
+        requests.instance("billing", "pod-1").unwrap().to_string()
+    };
+    assert_eq!(join(1, "first", ""), "first");
+    assert_eq!(join(2, "second", ""), "second");
+    assert_eq!(join(3, "first", "pod-1-of-first"), "second");
 }
 
 #[test]
