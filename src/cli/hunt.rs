@@ -148,7 +148,8 @@ fn search(
         journal.summary.merge(of_seed);
         let summary = &journal.summary;
         let rate = (summary.trials - before.trials) as f64 / began.elapsed().as_secs_f64();
-        line.show(streams.err, || format!("{}, {rate:.0} trials/s", totals(summary)));
+        let (rate, unit) = if rate < 1.0 { (rate * 60.0, "min") } else { (rate, "s") };
+        line.show(streams.err, || format!("{}, {rate:.1} trials/{unit}", totals(summary)));
         if saved.elapsed() > SAVE_EVERY {
             saved = Instant::now();
             // A write error recurs, and is reported, at the final save.

@@ -20,7 +20,7 @@ const MAX_TRIALS: usize = 500;
 /// seed to show the anomaly.
 const SEEDS: u64 = 3;
 
-const FOR_ONE_SEED: &str = "It was shrunk for its seed: with another seed its steps may not fire.";
+const FOR_ONE_SEED: &str = "It depends on its seed: with another seed its steps may not fire.";
 
 /// The smallest trial found that shows an anomaly.
 pub struct Shrunk {
