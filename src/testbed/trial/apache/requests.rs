@@ -8,8 +8,8 @@ use kafka_protocol::{
     messages::{
         AlterPartitionRequest, AlterPartitionResponse, ApiKey, BrokerHeartbeatRequest,
         DeleteRecordsResponse, EndTxnRequest, FetchRequest, FetchResponse, InitProducerIdRequest,
-        JoinGroupRequest, OffsetCommitRequest, OffsetCommitResponse, ProduceRequest,
-        ProduceResponse, ReadShareGroupStateRequest, TxnOffsetCommitRequest,
+        JoinGroupRequest, JoinGroupResponse, OffsetCommitRequest, OffsetCommitResponse,
+        ProduceRequest, ProduceResponse, ReadShareGroupStateRequest, TxnOffsetCommitRequest,
         TxnOffsetCommitResponse, VoteRequest, VoteResponse, fetch_request::FetchPartition,
     },
     protocol::HeaderVersion,
@@ -42,8 +42,8 @@ pub struct Requests {
     metadata: Metadata,
     /// The latest request that may end a transaction, by transactional id.
     ends: SortedMap<String, (RequestId, DecisionReason)>,
-    /// The machine that last joined each group as a new member with each `group.instance.id`.
-    instances: SortedMap<(String, String), NodeName>,
+    /// The recent joins of new static members, oldest first, without those that were rejected.
+    static_joins: Vec<StaticJoin>,
     /// The node's last vote.
     vote: Option<Vote>,
 }
@@ -76,6 +76,7 @@ enum RequestContext {
     Markers,
     /// A request that may end a transaction.
     End,
+    StaticJoin,
     Commit {
         group: Arc<str>,
         is_transactional: bool,
@@ -154,6 +155,17 @@ struct Commit {
     offset: Offset,
 }
 
+/// A JoinGroup request with a `group.instance.id` and no member id, which replaces any member of that instance.
+struct StaticJoin {
+    request_id: RequestId,
+    client: NodeName,
+    group: String,
+    instance: String,
+}
+
+/// More joins than a coordinator receives before it writes a new member to its log.
+const MAX_STATIC_JOINS: usize = 10_000;
+
 /// More commits than can be in flight. Older ones have lost their connections.
 const MAX_COMMITS: usize = 10_000;
 
@@ -168,7 +180,7 @@ impl Requests {
             sequences: SortedMap::new(),
             metadata,
             ends: SortedMap::new(),
-            instances: SortedMap::new(),
+            static_joins: Vec::new(),
             vote: None,
         }
     }
@@ -267,6 +279,12 @@ impl Requests {
             // By now these two requests have either reached the log or had no effect.
             RequestContext::End => {
                 self.ends.retain(|_, (requested, _)| *requested != request_id);
+                Vec::new()
+            }
+            RequestContext::StaticJoin => {
+                if response.decode::<JoinGroupResponse>()?.error_code != 0 {
+                    self.static_joins.retain(|join| join.request_id != request_id);
+                }
                 Vec::new()
             }
             RequestContext::Commit { group, is_transactional } => {
@@ -620,13 +638,19 @@ impl Requests {
             }
             ApiKey::JoinGroup => {
                 let request: JoinGroupRequest = decode_request(frame, version).ok()?;
-                let instance =
-                    (request.group_id.to_string(), request.group_instance_id?.to_string());
                 // A request with a member id replaces no member: it is from the current one, or is fenced.
-                if request.member_id.is_empty() {
-                    self.instances.insert(instance, Arc::clone(client));
+                let instance =
+                    request.group_instance_id.filter(|_| request.member_id.is_empty())?;
+                if self.static_joins.len() == MAX_STATIC_JOINS {
+                    self.static_joins.remove(0);
                 }
-                None
+                self.static_joins.push(StaticJoin {
+                    request_id,
+                    client: Arc::clone(client),
+                    group: request.group_id.to_string(),
+                    instance: instance.to_string(),
+                });
+                Some(RequestContext::StaticJoin)
             }
             _ => None,
         }
@@ -668,7 +692,8 @@ impl Requests {
 
     /// Returns the machine that last joined the group as a new member with this `group.instance.id`.
     pub fn instance(&self, group: &str, id: &str) -> Option<&NodeName> {
-        self.instances.get(&(group.to_owned(), id.to_owned()))
+        let last = self.static_joins.iter().rfind(|it| it.group == group && it.instance == id);
+        last.map(|join| &join.client)
     }
 
     /// Returns why the coordinator decided to end a transaction: on a request, or on timeout.

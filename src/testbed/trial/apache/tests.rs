@@ -5,9 +5,9 @@ use std::{fs, io::Write as _, path::Path};
 
 use kafka_protocol::messages::{
     AlterPartitionRequest, AlterPartitionResponse, FetchRequest, FetchResponse, GroupId,
-    InitProducerIdRequest, InitProducerIdResponse, JoinGroupRequest, TopicName, TransactionalId,
-    VoteRequest, VoteResponse, alter_partition_request, alter_partition_response, fetch_response,
-    vote_request, vote_response,
+    InitProducerIdRequest, InitProducerIdResponse, JoinGroupRequest, JoinGroupResponse, TopicName,
+    TransactionalId, VoteRequest, VoteResponse, alter_partition_request, alter_partition_response,
+    fetch_response, vote_request, vote_response,
 };
 use retrial_env::Address;
 use retrial_events::{BrokerEvent, DecisionReason, Event, ReplicaChange};
@@ -195,20 +195,26 @@ fn a_request_that_has_its_response_is_not_the_reason_of_a_later_decision() {
 }
 
 #[test]
-fn a_fenced_static_member_does_not_take_its_instance_back() {
+fn only_a_new_member_that_is_not_rejected_replaces_a_static_member() {
     let mut requests = Requests::new(Metadata::new([]));
-    let mut join = |connection, machine: &str, member: &'static str| {
+    let mut join = |connection, machine: &str, member: &'static str, error: Option<i16>| {
         let request = JoinGroupRequest::default()
             .with_group_id(GroupId("billing".into()))
             .with_group_instance_id(Some("pod-1".into()))
             .with_member_id(member.into());
         requests.on_accept(connection, &Address::new(machine, 40_000));
         requests.on_receive(connection, &encode_request(7, machine, 5, &request).unwrap());
+        if let Some(error) = error {
+            let response = JoinGroupResponse::default().with_error_code(error);
+            requests.on_send(connection, &encode_response(7, 5, &response).unwrap());
+        }
         requests.instance("billing", "pod-1").unwrap().to_string()
     };
-    assert_eq!(join(1, "first", ""), "first");
-    assert_eq!(join(2, "second", ""), "second");
-    assert_eq!(join(3, "first", "pod-1-of-first"), "second");
+    assert_eq!(join(1, "first", "", Some(0)), "first");
+    assert_eq!(join(2, "second", "", None), "second");
+    assert_eq!(join(3, "first", "pod-1-of-first", None), "second");
+    let inconsistent = kafka_protocol::ResponseError::InconsistentGroupProtocol.code();
+    assert_eq!(join(4, "third", "", Some(inconsistent)), "second");
 }
 
 #[test]
