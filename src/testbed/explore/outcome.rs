@@ -1,6 +1,6 @@
 //! The result of a check: the trials counted by claim, and the violations grouped by cause.
 
-use std::sync::Arc;
+use std::{cmp::Reverse, sync::Arc};
 
 use retrial_hunt::{Anomaly, Find};
 use retrial_plan::Plan;
@@ -69,7 +69,7 @@ pub struct Finding {
 #[derive(Debug)]
 pub struct Outcome {
     pub(crate) tallies: Vec<Tally>,
-    /// In the order in which they were found.
+    /// Those that fail the check first, then the worst first, and otherwise in the order in which they were found.
     pub findings: Vec<Finding>,
     /// The labels of the points.
     pub(crate) points: Vec<String>,
@@ -192,6 +192,9 @@ impl Outcome {
             first,
             plan: Arc::new(plan),
         });
+        let mut findings = std::mem::take(&mut self.findings);
+        findings.sort_by_key(|finding| Reverse((self.is_required(finding), finding.status())));
+        self.findings = findings;
     }
 
     pub(crate) fn findings_of(&self, claim: usize) -> impl Iterator<Item = &Finding> {

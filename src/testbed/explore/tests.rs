@@ -93,6 +93,16 @@ fn duplicates_fail_a_check_if_the_options_or_the_file_forbid_them() {
 }
 
 #[test]
+fn findings_that_fail_a_check_come_before_allowed_ones() {
+    // With librdkafka's auto-commit, the search finds a duplicate before it finds the loss.
+    let auto_commit = "client = 'librdkafka'\napp.loop = ['poll', 'process']";
+    let outcome = checked(&plan(auto_commit), &options());
+    let required: Vec<bool> = outcome.findings.iter().map(|it| outcome.is_required(it)).collect();
+    assert!(required[0] && !required[required.len() - 1], "{}", text(&outcome));
+    assert!(required.is_sorted_by(|earlier, later| earlier >= later), "{}", text(&outcome));
+}
+
+#[test]
 fn a_transactional_loop_is_exactly_once() {
     let strict = Options { required: vec![Semantics::ExactlyOnce], ..options() };
     let outcome = checked(&plan(TRANSACTIONAL), &strict);
