@@ -111,7 +111,7 @@ pub(super) enum Subcommands {
 #[derive(clap::Args, Debug)]
 pub(super) struct Check {
     /// A scenario file
-    #[arg(value_name = "FILE", required_unless_present = "program", conflicts_with_all = ["program", "value", "env", "topic", "line", "write"])]
+    #[arg(value_name = "FILE", conflicts_with_all = ["program", "value", "env", "topic", "line", "write"])]
     pub file: Option<PathBuf>,
 
     /// The command line of a program, which runs in the current directory

@@ -75,6 +75,11 @@ fn plan(args: &Check, streams: &mut Streams) -> anyhow::Result<Option<Plan>> {
             let variant = args.variant.as_deref().filter(|it| *it != retrial_report::BASE);
             scenarios::load_plan(file, &args.overrides, variant, streams)?
         }
+        None if args.program.is_empty() => {
+            bail!(
+                "name a scenario file, or a program after `--`: retrial check -- python3 billing.py"
+            )
+        }
         None => {
             if let Some(file) = &args.write {
                 check_new_scenario(file)?;
@@ -113,6 +118,10 @@ fn infer_scenario(args: &Check, streams: &mut Streams) -> anyhow::Result<(String
         Some(file) if Path::new(file).is_file() => {
             let bytes = scenarios::read(Path::new(file), Scenario::MAX_BYTES as u64)?;
             Some(String::from_utf8(bytes).with_context(|| format!("--value {file} is not UTF-8"))?)
+        }
+        // Both a JSON object and a placeholder have a brace.
+        Some(text) if !text.contains('{') => {
+            bail!("--value {text} is not a file, a JSON object, or a text with {{i}} or {{uuid}}")
         }
         text => text.map(str::to_owned),
     };

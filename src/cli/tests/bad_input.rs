@@ -33,6 +33,13 @@ fn files_and_directories_that_are_not_there_are_named() {
 }
 
 #[test]
+fn a_check_needs_a_program_and_a_sample_that_it_can_read() {
+    rejected(&["check"], &["a scenario file, or a program after `--`"]);
+    rejected(&["check", "--value", "no.json", "--", "true"], &["no.json is not a file"]);
+    rejected(&["check", "--value", "{\"id\": ", "--", "true"], &["not JSON: ", "column"]);
+}
+
+#[test]
 fn the_error_of_a_wrong_number_shows_its_range() {
     let (_dir, file) = small();
     for (flag, value, part) in [

@@ -14,16 +14,17 @@ pub(super) fn template(sample: Option<&str>) -> Result<String, String> {
     if sample.contains("{i}") || sample.contains("{uuid}") {
         return Ok(sample.to_owned());
     }
-    with_unique_id(sample).ok_or_else(|| {
-        "--value is not a JSON object with exactly one id field, such as `id` or `order_id`\n  = help: it takes a file or a \
-         text. Put {i} or {uuid} where each record has its own id"
-            .to_owned()
+    const HELP: &str = "  = help: put {i} or {uuid} where each record has its own id";
+    let json = serde_json::from_str(sample)
+        .map_err(|error| format!("--value is not JSON: {error}\n{HELP}"))?;
+    with_unique_id(json).ok_or_else(|| {
+        format!("--value is not a JSON object with exactly one id field, such as `id` or `order_id`\n{HELP}")
     })
 }
 
-fn with_unique_id(sample: &str) -> Option<String> {
+fn with_unique_id(sample: Value) -> Option<String> {
     const MARK: &str = "\0";
-    let Ok(Value::Object(mut fields)) = serde_json::from_str(sample) else { return None };
+    let Value::Object(mut fields) = sample else { return None };
     let is_id = |name: &&String| ["_id", "Id", "ID"].iter().any(|suffix| name.ends_with(suffix));
     let ids: Vec<&String> = fields.keys().filter(is_id).collect();
     let name = match ids[..] {
