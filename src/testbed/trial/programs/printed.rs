@@ -21,6 +21,10 @@ pub fn shortened(line: &str) -> &str {
 pub fn failure(ending: &Termination, stderr: &str) -> Option<String> {
     let how = match ending {
         Termination::ShutDown | Termination::Exited(0) => return None,
+        // The convention of shells, which the launcher follows if execve(2) fails.
+        Termination::Exited(127) if stderr.is_empty() => {
+            "the program ended with exit code 127, so its command is probably missing or not executable".to_owned()
+        }
         Termination::Exited(code) => format!("the program ended with exit code {code}"),
         Termination::Killed(signal) => format!("the program was ended by signal {signal}"),
         Termination::Failed(why) => why.clone(),

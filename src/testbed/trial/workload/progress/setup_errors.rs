@@ -295,8 +295,8 @@ impl Suspect<'_> {
             let is_disturbed = self.account.first_fault.is_some_and(|at| at <= first_failure);
             (!is_disturbed || !probe.has_connected).then(|| {
                 format!(
-                    "it failed at its start{}: {message}. Check `program` and `env`, and that the command runs in the \
-                     scenario's directory",
+                    "it failed at its start{}: {message}. Check its command line and environment. It runs in the \
+                     directory of the scenario file, or without one in the current directory",
                     unreachable(probe)
                 )
             })
