@@ -193,7 +193,8 @@ impl Log {
         Ok(None)
     }
 
-    /// Reads the slice that [`Log::locate`] returns.
+    /// Reads the slice that [`Log::locate`] returns. If it has records, `next_offset` is greater than `from`, even in a
+    /// damaged log.
     pub fn read(
         &self,
         from: Offset,
@@ -248,13 +249,15 @@ impl Log {
         Ok(segment.find(upto)?.map_or(segment.size, |place| place.position))
     }
 
-    /// Keeps the batches that are complete and end below `upto`.
+    /// Keeps the batches that are complete, in order, and end below `upto`.
     fn take_complete_batches(&self, mut bytes: BytesMut, upto: Offset, info: &mut ReadInfo) {
         let mut end = 0;
         while !starts_with_partial(&bytes[end..]) {
             // Stop at a corrupt batch. The next read starts there and reports the error.
             let Ok(header) = BatchHeader::parse(&bytes[end..]) else { break };
-            if header.last_offset() >= upto {
+            // A checksum does not cover the base offset, so a damaged batch may lie before its predecessor. Stop there,
+            // or a reader would return to offsets that it has read.
+            if !(info.next_offset..upto).contains(&header.last_offset()) {
                 break;
             }
             end += header.size();

@@ -315,6 +315,18 @@ fn a_last_batch_with_an_offset_outside_its_segment_is_truncated() {
 }
 
 #[test]
+fn a_read_advances_although_a_damaged_offset_goes_back() {
+    let mut log = Fixture::with(rolling());
+    log.fill(5);
+    log.flush();
+    // After a clean shutdown, only the last segment is checked.
+    log.disk.edit(LOG, |bytes| retrial_protocol::batch::assign(bytes, Offset(4), LeaderEpoch(0)));
+    let log = Fixture::open(log.disk.clone(), rolling(), &options(5, Shutdown::Clean));
+    let read = log.read(Offset(0), 1 << 20, Offset(5), MinOneMessage::Yes).unwrap();
+    assert_eq!((read.records.len(), read.next_offset), (batch(&[b"x"]).len(), Offset(5)));
+}
+
+#[test]
 fn a_start_beyond_the_end_empties_the_log() {
     let mut log = Fixture::new();
     log.append(&batch(&[b"x"])).unwrap();
