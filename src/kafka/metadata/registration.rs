@@ -188,7 +188,19 @@ impl PartitionImage {
         index.and_then(|index| self.directories.get(index)).copied().unwrap_or(directory::MIGRATING)
     }
 
-    /// Applies a change, as `PartitionRegistration.merge` does.
+    /// Describes why no controller can have written this partition, or returns `None` if one can.
+    pub fn inconsistency(&self) -> Option<&'static str> {
+        if self.has_leader() && !self.isr.contains(&self.leader) {
+            Some("its leader is not in the ISR")
+        } else if self.leader_epoch.0 == i32::MAX || self.partition_epoch.0 == i32::MAX {
+            Some("an epoch has the largest possible value")
+        } else {
+            None
+        }
+    }
+
+    /// Applies a change, as `PartitionRegistration.merge` does. Epochs saturate, which is an
+    /// [inconsistency](Self::inconsistency).
     pub fn change(&mut self, change: &PartitionChange) {
         let resized =
             change.replicas.as_ref().is_some_and(|new| new.len() != self.directories.len());
@@ -205,10 +217,10 @@ impl PartitionImage {
         }
         if let Some(leader) = change.leader {
             self.leader = leader;
-            self.leader_epoch.0 += 1;
+            self.leader_epoch.0 = self.leader_epoch.0.saturating_add(1);
         }
         self.recovery = change.recovery.unwrap_or(self.recovery);
-        self.partition_epoch.0 += 1;
+        self.partition_epoch.0 = self.partition_epoch.0.saturating_add(1);
     }
 }
 

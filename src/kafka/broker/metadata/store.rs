@@ -193,13 +193,29 @@ impl MetadataStore {
                     });
                 }
                 Ok(_) => return Ok(state.loaded.clone()),
-                Err(error) => {
-                    let source = std::io::Error::other(format!("from offset {from}: {error}"));
-                    let path = self.log.id.to_string();
-                    return Err(LogError::Io { action: "replay", path, source });
+                Err(error) => return Err(self.replay_error(format!("from offset {from}: {error}"))),
+            }
+        }
+    }
+
+    /// Like [`load`](Self::load), but rejects inconsistent partitions, which a controller cannot take over. They come
+    /// from damage that checksums do not reveal.
+    pub fn load_for_controller(&self) -> Result<Loaded, LogError> {
+        let loaded = self.load()?;
+        for topic in loaded.image.topics() {
+            for (index, partition) in &topic.partitions {
+                if let Some(reason) = partition.inconsistency() {
+                    let name = &topic.name;
+                    return Err(self.replay_error(format!("{name}-{index} is corrupt: {reason}")));
                 }
             }
         }
+        Ok(loaded)
+    }
+
+    fn replay_error(&self, reason: String) -> LogError {
+        let source = std::io::Error::other(reason);
+        LogError::Io { action: "replay", path: self.log.id.to_string(), source }
     }
 
     /// Loads a snapshot, unless the loaded image is at least as recent.

@@ -481,7 +481,7 @@ impl Task {
     }
 
     fn activate(&mut self, epoch: LeaderEpoch) -> Result<(), Stopped> {
-        let loaded = self.parts.context.metadata.load();
+        let loaded = self.parts.context.metadata.load_for_controller();
         let loaded = self.check(loaded)?;
         let now = self.parts.context.now();
         let choices = self.choices.take().expect("there is one active controller at a time");
