@@ -114,7 +114,7 @@ pub fn with_header(attributes: i16, count: i32, payload: &[u8]) -> Vec<u8> {
 /// A mutation of a data directory, applied before a broker opens it.
 #[derive(Clone, Debug)]
 pub struct Edit {
-    /// The file's index, modulo the number of files. An odd index selects among non-empty files only.
+    /// Twice the file's index, modulo the number of files. An odd number selects among non-empty files only.
     pub file: u8,
     pub change: Change,
 }
@@ -257,7 +257,7 @@ fn apply(edit: &Edit, files: &mut Files) {
     let (count, number) = (files.len(), usize::from(edit.file));
     let eligible = |index: &usize| number.is_multiple_of(2) || !files[*index].1.is_empty();
     let eligible: Vec<usize> = (0..count).filter(eligible).collect();
-    let Some(&index) = eligible.get(number % eligible.len().max(1)) else { return };
+    let Some(&index) = eligible.get(number / 2 % eligible.len().max(1)) else { return };
     let (path, contents) = &mut files[index];
     let place = |at: u16, len: usize| usize::from(at) % len.max(1);
     let len = contents.len();

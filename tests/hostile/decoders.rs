@@ -3,6 +3,9 @@
 //! Some inputs are random bytes. Most are mutations of valid ones: bit flips, truncations, insertions, and huge lengths
 //! and counts.
 
+use std::io::Write;
+use std::sync::mpsc::{self, RecvTimeoutError};
+
 use kafka_protocol::messages::{self, ApiKey, TopicName};
 use kafka_protocol::protocol::StrBytes;
 use proptest::{collection::vec, prelude::*, sample::Index};
@@ -289,21 +292,62 @@ proptest! {
     #[test]
     fn a_broker_opens_or_rejects_any_directory(
         ended in prop::sample::select(vec![Ended::Killed, Ended::Clean]),
-        edits in vec(edit(), 0..8),
+        mut edits in vec(edit(), 0..8),
+        only_file in prop::option::of(any::<u8>()),
     ) {
-        bodies::directory(ended, &edits);
+        // Some defects need several edits of one file.
+        for edit in &mut edits {
+            edit.file = only_file.unwrap_or(edit.file);
+        }
+        directory(ended, &edits);
     }
 }
+
+/// Runs [`bodies::directory`], and ends the process if it hangs: a thread in an endless loop cannot be stopped.
+fn directory(ended: Ended, edits: &[Edit]) {
+    let (_running, finished) = mpsc::channel::<()>();
+    let input = format!("{ended:?}, {edits:?}");
+    std::thread::spawn(move || {
+        if finished.recv_timeout(crate::HANG_GUARD) == Err(RecvTimeoutError::Timeout) {
+            // The test harness would capture `eprintln!`.
+            let _ = writeln!(std::io::stderr(), "the broker hangs on this directory: {input}");
+            std::process::abort();
+        }
+    });
+    bodies::directory(ended, edits);
+}
+
+// Values of `Edit::file` after a clean shutdown.
+const METADATA_LOG: u8 = 4;
+const OFFSETS_LOG: u8 = 26;
+const THIRD_SEGMENT: u8 = 60;
 
 /// This edit makes the leader epoch of a partition negative.
 #[test]
 fn a_damaged_leader_epoch_fails_no_assertion() {
     let change = Change::Reseal { batch: 235, at: 205, bytes: vec![255; 4] };
-    bodies::directory(Ended::Clean, &[Edit { file: 214, change }]);
+    directory(Ended::Clean, &[Edit { file: METADATA_LOG, change }]);
 }
 
 /// This edit replaces the last segment of a log by a copy of an earlier one.
 #[test]
 fn a_segment_under_the_wrong_name_fails_no_assertion() {
-    bodies::directory(Ended::Clean, &[Edit { file: 136, change: Change::Copy { offset: 25 } }]);
+    directory(Ended::Clean, &[Edit { file: THIRD_SEGMENT, change: Change::Copy { offset: 25 } }]);
+}
+
+/// These edits put a leader outside the ISR, and give a leader epoch and a partition epoch the largest value.
+#[test]
+fn an_inconsistent_partition_fails_no_assertion() {
+    let largest = i32::MAX.to_be_bytes();
+    for (batch, at, bytes) in [(9, 120, &[127][..]), (4, 208, &largest), (4, 212, &largest)] {
+        let change = Change::Reseal { batch, at, bytes: bytes.to_vec() };
+        directory(Ended::Clean, &[Edit { file: METADATA_LOG, change }]);
+    }
+}
+
+/// These edits raise the offset of the first batch above the others, and add a segment so that this one is not checked.
+#[test]
+fn a_coordinator_loads_a_log_whose_offsets_go_back() {
+    let changes = [Change::Flip { at: 4, bits: 64 }, Change::Copy { offset: 31 }];
+    directory(Ended::Clean, &changes.map(|change| Edit { file: OFFSETS_LOG, change }));
 }
