@@ -57,13 +57,17 @@ pub fn requests(attempts: Vec<Attempt>) {
     simulated(&[], |fixture| async move {
         let mut untrusted = UntrustedClient::open(&fixture).await;
         let served = served(&mut untrusted).await;
+        let mut may_be_unregistered = false;
         for (correlation, attempt) in (100..).zip(attempts) {
             let (key, version) = served[usize::from(attempt.api) % served.len()];
+            // Kafka, too, unregisters a running broker on request, and then omits it from Metadata responses.
+            may_be_unregistered |= key == ApiKey::UnregisterBroker as i16
+                && attempt.body.starts_with(&1_i32.to_be_bytes());
             try_request(&fixture, &mut untrusted, (key, version, correlation), &attempt.body).await;
         }
         let mut other = UntrustedClient::open(&fixture).await;
         let response = other.call(1, &MetadataRequest::default()).await;
-        assert_eq!(response.brokers.len(), 1);
+        assert!(response.brokers.len() == 1 || may_be_unregistered, "{response:?}");
     });
 }
 
