@@ -249,19 +249,22 @@ impl Log {
         Ok(segment.find(upto)?.map_or(segment.size, |place| place.position))
     }
 
-    /// Keeps the batches that are complete, in order, and end below `upto`.
+    /// Keeps the batches that are complete and end below `upto`.
     fn take_complete_batches(&self, mut bytes: BytesMut, upto: Offset, info: &mut ReadInfo) {
+        let from = info.next_offset;
         let mut end = 0;
         while !starts_with_partial(&bytes[end..]) {
             // Stop at a corrupt batch. The next read starts there and reports the error.
             let Ok(header) = BatchHeader::parse(&bytes[end..]) else { break };
-            // A checksum does not cover the base offset, so a damaged batch may lie before its predecessor. Stop there,
-            // or a reader would return to offsets that it has read.
-            if !(info.next_offset..upto).contains(&header.last_offset()) {
+            if header.last_offset() >= upto {
                 break;
             }
             end += header.size();
-            info.next_offset = header.next_offset();
+            // A checksum does not cover the base offset, so the offsets of a damaged log can decrease. A reader must
+            // still advance.
+            if header.last_offset() >= from {
+                info.next_offset = header.next_offset();
+            }
         }
         bytes.truncate(end);
         info.records = bytes.freeze();

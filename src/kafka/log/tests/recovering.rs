@@ -316,14 +316,18 @@ fn a_last_batch_with_an_offset_outside_its_segment_is_truncated() {
 
 #[test]
 fn a_read_advances_although_a_damaged_offset_goes_back() {
-    let mut log = Fixture::with(rolling());
+    let mut log = Fixture::with(TopicConfig { index_interval_bytes: 4096, ..rolling() });
     log.fill(5);
     log.flush();
-    // After a clean shutdown, only the last segment is checked.
-    log.disk.edit(LOG, |bytes| retrial_protocol::batch::assign(bytes, Offset(4), LeaderEpoch(0)));
+    // The first segment now has the offsets 0, 2, 0. After a clean shutdown, only the last segment is checked.
+    let size = batch(&[b"x"]).len();
+    log.disk.edit(LOG, |bytes| {
+        retrial_protocol::batch::assign(&mut bytes[size..], Offset(2), LeaderEpoch(0));
+        retrial_protocol::batch::assign(&mut bytes[2 * size..], Offset(0), LeaderEpoch(0));
+    });
     let log = Fixture::open(log.disk.clone(), rolling(), &options(5, Shutdown::Clean));
-    let read = log.read(Offset(0), 1 << 20, Offset(5), MinOneMessage::Yes).unwrap();
-    assert_eq!((read.records.len(), read.next_offset), (batch(&[b"x"]).len(), Offset(5)));
+    let read = log.read(Offset(1), 1 << 20, Offset(5), MinOneMessage::Yes).unwrap();
+    assert_eq!((read.records.len(), read.next_offset), (2 * size, Offset(3)));
 }
 
 #[test]
