@@ -188,7 +188,7 @@ impl PartitionImage {
         index.and_then(|index| self.directories.get(index)).copied().unwrap_or(directory::MIGRATING)
     }
 
-    /// Describes why no controller can have written this partition, or returns `None` if one can.
+    /// Describes why a controller cannot take over this partition, or returns `None` if it can.
     pub fn inconsistency(&self) -> Option<&'static str> {
         if self.has_leader() && !self.isr.contains(&self.leader) {
             Some("its leader is not in the ISR")

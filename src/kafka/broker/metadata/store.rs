@@ -198,10 +198,13 @@ impl MetadataStore {
         }
     }
 
-    /// Like [`load`](Self::load), but rejects inconsistent partitions, which a controller cannot take over. They come
-    /// from damage that checksums do not reveal.
+    /// Like [`load`](Self::load), but rejects what a controller cannot take over: an incomplete image, or an
+    /// inconsistent partition. Both come from damage that checksums do not reveal.
     pub fn load_for_controller(&self) -> Result<Loaded, LogError> {
         let loaded = self.load()?;
+        if loaded.end < self.log.lock().high_watermark() {
+            return Err(self.replay_error(format!("no batch continues at offset {}", loaded.end)));
+        }
         for topic in loaded.image.topics() {
             for (index, partition) in &topic.partitions {
                 if let Some(reason) = partition.inconsistency() {
