@@ -118,7 +118,7 @@ pub fn with_header(attributes: i16, count: i32, payload: &[u8]) -> Vec<u8> {
 /// A mutation of a data directory, applied before a broker opens it.
 #[derive(Clone, Debug)]
 pub struct Edit {
-    /// Twice the file's index, modulo the number of files. An odd number selects among non-empty files only.
+    /// Selects the file with the index `file / 2`, modulo their number. An odd value counts non-empty files only.
     pub file: u8,
     pub change: Change,
 }
@@ -151,12 +151,22 @@ pub enum Ended {
     Clean,
 }
 
-/// Starts a broker on the mutated directory. It may run, fail with an error, or stop later, but must not panic.
-pub fn directory(ended: Ended, edits: &[Edit]) {
+/// Returns the [`Edit::file`] that selects this path of the unchanged directory.
+pub fn file_number(ended: Ended, path: &str) -> u8 {
+    let index = unchanged_directory(ended).iter().position(|(it, _)| it == path).unwrap();
+    u8::try_from(2 * index).unwrap()
+}
+
+fn unchanged_directory(ended: Ended) -> &'static Files {
     static KILLED: OnceLock<Files> = OnceLock::new();
     static CLEAN: OnceLock<Files> = OnceLock::new();
     let kept = if ended == Ended::Killed { &KILLED } else { &CLEAN };
-    let mut files = kept.get_or_init(|| used_directory(ended)).clone();
+    kept.get_or_init(|| used_directory(ended))
+}
+
+/// Starts a broker on the mutated directory. It may run, fail with an error, or stop later, but must not panic.
+pub fn directory(ended: Ended, edits: &[Edit]) {
+    let mut files = unchanged_directory(ended).clone();
     for edit in edits {
         apply(edit, &mut files);
     }

@@ -317,22 +317,25 @@ fn directory(ended: Ended, edits: &[Edit]) {
     bodies::directory(ended, edits);
 }
 
-// Values of `Edit::file` after a clean shutdown.
-const METADATA_LOG: u8 = 4;
-const OFFSETS_LOG: u8 = 26;
-const THIRD_SEGMENT: u8 = 60;
+const METADATA_LOG: &str = "__cluster_metadata-0/00000000000000000000.log";
+
+/// Changes one file after a clean shutdown.
+fn directory_with(path: &str, changes: impl IntoIterator<Item = Change>) {
+    let file = bodies::file_number(Ended::Clean, path);
+    let edits: Vec<_> = changes.into_iter().map(|change| Edit { file, change }).collect();
+    directory(Ended::Clean, &edits);
+}
 
 /// This edit makes the leader epoch of a partition negative.
 #[test]
 fn a_damaged_leader_epoch_fails_no_assertion() {
-    let change = Change::Reseal { batch: 235, at: 205, bytes: vec![255; 4] };
-    directory(Ended::Clean, &[Edit { file: METADATA_LOG, change }]);
+    directory_with(METADATA_LOG, [Change::Reseal { batch: 235, at: 205, bytes: vec![255; 4] }]);
 }
 
 /// This edit replaces the last segment of a log by a copy of an earlier one.
 #[test]
 fn a_segment_under_the_wrong_name_fails_no_assertion() {
-    directory(Ended::Clean, &[Edit { file: THIRD_SEGMENT, change: Change::Copy { offset: 25 } }]);
+    directory_with("t-0/00000000000000000010.log", [Change::Copy { offset: 25 }]);
 }
 
 /// These edits put a leader outside the ISR, and give a leader epoch and a partition epoch the largest value.
@@ -340,8 +343,7 @@ fn a_segment_under_the_wrong_name_fails_no_assertion() {
 fn an_inconsistent_partition_fails_no_assertion() {
     let largest = i32::MAX.to_be_bytes();
     for (batch, at, bytes) in [(9, 120, &[127][..]), (4, 208, &largest), (4, 212, &largest)] {
-        let change = Change::Reseal { batch, at, bytes: bytes.to_vec() };
-        directory(Ended::Clean, &[Edit { file: METADATA_LOG, change }]);
+        directory_with(METADATA_LOG, [Change::Reseal { batch, at, bytes: bytes.to_vec() }]);
     }
 }
 
@@ -349,5 +351,5 @@ fn an_inconsistent_partition_fails_no_assertion() {
 #[test]
 fn a_coordinator_loads_a_log_whose_offsets_go_back() {
     let changes = [Change::Flip { at: 4, bits: 64 }, Change::Copy { offset: 31 }];
-    directory(Ended::Clean, &changes.map(|change| Edit { file: OFFSETS_LOG, change }));
+    directory_with("__consumer_offsets-1/00000000000000000000.log", changes);
 }
