@@ -247,8 +247,10 @@ impl Controller {
     }
 
     fn track_leader(&mut self, key: PartitionKey, partition: &PartitionImage) {
-        let is_led = !partition.has_leader() || partition.isr.contains(&partition.leader);
-        assert!(is_led, "the leader of {key:?} is not in the ISR: {partition:?}");
+        assert!(
+            !partition.has_leader_outside_isr(),
+            "the leader of {key:?} is not in the ISR: {partition:?}"
+        );
         set_membership(&mut self.leaderless, key, !partition.has_leader());
         set_membership(&mut self.imbalanced, key, !partition.has_preferred_leader());
     }

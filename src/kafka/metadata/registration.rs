@@ -172,6 +172,11 @@ impl PartitionImage {
         self.leader != BrokerId::NONE
     }
 
+    /// True if there is a leader that is not in sync, which no election produces.
+    pub fn has_leader_outside_isr(&self) -> bool {
+        self.has_leader() && !self.isr.contains(&self.leader)
+    }
+
     /// True if the first replica leads.
     pub fn has_preferred_leader(&self) -> bool {
         self.replicas.first() == Some(&self.leader)
@@ -190,7 +195,7 @@ impl PartitionImage {
 
     /// Describes why a controller cannot take over this partition, or returns `None` if it can.
     pub fn inconsistency(&self) -> Option<&'static str> {
-        if self.has_leader() && !self.isr.contains(&self.leader) {
+        if self.has_leader_outside_isr() {
             Some("its leader is not in the ISR")
         } else if self.leader_epoch.0 == i32::MAX || self.partition_epoch.0 == i32::MAX {
             Some("an epoch has the largest possible value")
