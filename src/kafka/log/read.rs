@@ -210,7 +210,7 @@ impl Log {
         };
         if let Some((segment, slice)) = self.locate_in(from, max_bytes, upto, min_one)? {
             let bytes = read_exact(segment, slice.position as u32, slice.len)?;
-            self.take_complete_batches(bytes, upto, &mut info);
+            self.take_complete_batches(bytes, from, upto, &mut info);
         }
         Ok(info)
     }
@@ -250,8 +250,13 @@ impl Log {
     }
 
     /// Keeps the batches that are complete and end below `upto`.
-    fn take_complete_batches(&self, mut bytes: BytesMut, upto: Offset, info: &mut ReadInfo) {
-        let from = info.next_offset;
+    fn take_complete_batches(
+        &self,
+        mut bytes: BytesMut,
+        from: Offset,
+        upto: Offset,
+        info: &mut ReadInfo,
+    ) {
         let mut end = 0;
         while !starts_with_partial(&bytes[end..]) {
             // Stop at a corrupt batch. The next read starts there and reports the error.
