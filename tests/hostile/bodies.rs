@@ -67,7 +67,8 @@ pub fn requests(attempts: Vec<Attempt>) {
         }
         let mut other = UntrustedClient::open(&fixture).await;
         let response = other.call(1, &MetadataRequest::default()).await;
-        assert!(response.brokers.len() == 1 || may_be_unregistered, "{response:?}");
+        let brokers = response.brokers.len();
+        assert!(brokers == 1 || (brokers == 0 && may_be_unregistered), "{response:?}");
     });
 }
 
