@@ -10,6 +10,7 @@
 //! | `event` | [`Event`] and its families; broker and client events come from `retrial_events` |
 //! | `trial`, `fault` | phases, steps, machine starts and stops, and the kinds of fault |
 //! | `program` | what applications do: sends, polls, processing and transactions |
+//! | `io` | the inputs and outputs of real programs, with their content |
 //! | `end`, `transactions` | the final logs and offsets, and the transaction outcomes that follow from them |
 //! | `record` | the ids of records |
 //! | `setup` | the topics, clients and settings that checkers need to know |
@@ -22,6 +23,7 @@ mod digest;
 mod end;
 mod event;
 mod fault;
+mod io;
 mod message;
 mod program;
 mod record;
@@ -34,6 +36,7 @@ mod trial;
 pub use end::{FinalEvent, TransactionalBatch};
 pub use event::{Event, EventId, EventKind};
 pub use fault::FaultKind;
+pub use io::{Change, Content, EffectMatch, Field, Input, Output, Purpose, Source};
 pub use message::Message;
 pub use program::{Delivery, NO_RESPONSE, PROGRAM_FAILED, ProgramEvent, Uncertainty};
 pub use record::{LoggedRecord, RecordId, key_text};

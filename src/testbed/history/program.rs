@@ -7,6 +7,7 @@ use retrial_types::{Offset, TopicPartition, TransactionResult};
 use serde::Serialize;
 
 use super::RecordId;
+use crate::{Input, Output};
 
 /// The name of the error that is recorded when a program exits abnormally.
 pub const PROGRAM_FAILED: &str = "ProgramFailed";
@@ -135,6 +136,10 @@ pub enum ProgramEvent {
     /// The program of the machine `by` declared for the first time that it has accepted the item with this id. The event is
     /// the input's, and its items count as requests, in the order of their declarations.
     Accepted { request: u64, id: Arc<str>, by: NodeName },
+    /// A real program was given something to work on.
+    Input(Arc<Input>),
+    /// A real program wrote something.
+    Output(Arc<Output>),
 }
 
 impl ProgramEvent {

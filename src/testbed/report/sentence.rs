@@ -175,6 +175,8 @@ sentences! {
         Reached { request, hop, by } "request {request} reaches hop {} through {by}", hop + 1;
         Withdrawn { request, hop } "the effect of request {request} at hop {} is gone", hop + 1;
         Listening { port } "accepts connections on port {port}";
+        Input { 0: input } "input: {}", input.content;
+        Output { 0: output } "{output}";
         RowAdded { row } "commits the row {row}";
         RowRemoved { row, is_lost: true } "has lost the row {row}";
         RowRemoved { row } "no longer has the row {row}";
