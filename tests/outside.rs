@@ -12,7 +12,7 @@ edition = "2024"
 path = "shop.rs"
 
 [dev-dependencies]
-retrial-check = { path = "RETRIAL/src/check" }
+retrial-harness = { path = "RETRIAL/src/harness" }
 
 [workspace]
 "#;
@@ -20,12 +20,12 @@ retrial-check = { path = "RETRIAL/src/check" }
 const TESTS: &str = r#"
 #[test]
 fn holds() {
-    retrial_check::scenario("shop.scenario.toml", 1..=2);
+    retrial_harness::scenario("shop.scenario.toml", 1..=2);
 }
 
 #[test]
 fn breaks() {
-    retrial_check::scenario("lost.scenario.toml", 1..=2);
+    retrial_harness::scenario("lost.scenario.toml", 1..=2);
 }
 "#;
 

@@ -12,7 +12,7 @@ const ALLOWED: [(&str, &str); 12] = [
     ("log/append", "`Log` is one type in several files"),
     ("plan/action", "a plan is one type, whose parts name each other"),
     ("raft/candidate", "each role turns into the others"),
-    ("scenario/check/clients", "the parts of a plan are checked against each other"),
+    ("scenario/validate/clients", "the parts of a plan are checked against each other"),
     ("sim/disk", "`World` owns the machines, and their disks and sockets crash with them"),
     ("sim/disk/faults", "the same, by file"),
     ("trial/nemesis/act", "`Nemesis` is one type in several files"),
@@ -146,7 +146,7 @@ fn crates(sources: &[Source], directory: &str) -> BTreeMap<String, Crate> {
 fn cycle_violations(sources: &[Source], allowed: &[(&str, &str)]) -> Vec<Violation> {
     let mut violations = Vec::new();
     let mut of_top = crates(sources, "src/");
-    of_top.retain(|name, _| ["check", "cli", "env", "sim"].contains(&name.as_str()));
+    of_top.retain(|name, _| ["cli", "env", "harness", "sim"].contains(&name.as_str()));
     let of_directories = ["src/kafka/", "src/testbed/", "src/process/"];
     let in_directories =
         of_directories.into_iter().flat_map(|directory| crates(sources, directory));

@@ -49,7 +49,7 @@ const FENCED: &[(&str, &[&str], &str)] = &[
     ),
     (
         "Command::new",
-        &["src/cli", "src/check", "src/process/kernel/reaper"],
+        &["src/cli", "src/harness", "src/process/kernel/reaper"],
         "retrial_kernel::host_command",
     ),
     ("tokio::net", &["src/env/real"], "env.network"),

@@ -10,7 +10,7 @@
 //! | `files` | replaces the names of sample files and schemas with their contents |
 //! | `shorthand` | expands shorthand and fills in defaults |
 //! | `read` | deserialises the tree into a [`Plan`](retrial_plan::Plan) |
-//! | `check` | validates ranges, references and Kafka configurations |
+//! | `validate` | validates ranges, references and Kafka configurations |
 //!
 //! The other modules:
 //!
@@ -25,7 +25,6 @@
 //! | `changes` | lists and compares settings for `retrial play` |
 
 mod changes;
-mod check;
 mod explain;
 mod files;
 mod glossary;
@@ -39,6 +38,7 @@ mod schema;
 mod shorthand;
 mod stages;
 mod tree;
+mod validate;
 mod variants;
 
 #[cfg(test)]

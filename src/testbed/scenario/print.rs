@@ -3,8 +3,8 @@
 use retrial_plan::Plan;
 use toml::{Table, Value};
 
-use super::check::programs::{OF_APP, OF_GROUPS, OF_PRODUCERS};
 use super::shorthand::{fold, short_name};
+use super::validate::programs::{OF_APP, OF_GROUPS, OF_PRODUCERS};
 use super::{metadata::VERSION, tree::NAMED};
 
 /// Keys whose tables get a header of their own. All other tables are written inline.

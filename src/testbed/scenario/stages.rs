@@ -1,12 +1,12 @@
-//! Runs the last four stages of loading on a merged tree: `files`, `shorthand`, `read` and `check`.
+//! Runs the last four stages of loading on a merged tree: `files`, `shorthand`, `read` and `validate`.
 
 use std::path::Path;
 
 use retrial_plan::Plan;
 
-use super::check::{self, Names};
 use super::metadata::{About, Prediction};
 use super::problem::{Findings, Place};
+use super::validate::{self, Names};
 use super::{files, read::read, shorthand, tree::Table};
 
 /// The name of a scenario, and the directory of its file.
@@ -24,14 +24,14 @@ pub(super) fn plan(
 ) -> Option<(Plan, About)> {
     let names = Names::of(&root);
     let sample_lines = files::embed(&mut root, origin.directory, found);
-    check::historical_bugs(&mut root, found);
+    validate::historical_bugs(&mut root, found);
     shorthand::cluster(&mut root);
-    let cluster = check::cluster_settings(&root, found);
+    let cluster = validate::cluster_settings(&root, found);
     let mut about = shorthand::expand(&mut root, cluster.1.as_ref(), found);
     let about: Option<About> = read(&mut about, Place::default(), found);
     let plan: Plan = read(&mut root, Place::default(), found)?;
-    check::plan(&plan, &root, &names, &cluster, found);
-    check::payloads(&plan, &root, &sample_lines, found);
+    validate::plan(&plan, &root, &names, &cluster, found);
+    validate::payloads(&plan, &root, &sample_lines, found);
     if let Some(Prediction { options, answer, .. }) = about.as_ref()?.predict.as_ref()
         && !(1..=options.len()).contains(answer)
     {

@@ -17,10 +17,10 @@ mod services;
 mod settings;
 mod shares;
 mod steps;
+mod top_level;
 mod transactions;
-mod validate;
 
 pub(super) use historical_bugs::historical_bugs;
 pub(super) use names::Names;
 pub(super) use payloads::payloads;
-pub(super) use validate::{cluster_settings, plan};
+pub(super) use top_level::{cluster_settings, plan};

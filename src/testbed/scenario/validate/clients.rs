@@ -9,8 +9,8 @@ use retrial_types::{Pattern, TopicPartition};
 
 use super::settings::{self, CheckedSettings};
 use super::{
-    cursor::Cursor, programs, references::References, steps::awaited, transactions,
-    validate::within,
+    cursor::Cursor, programs, references::References, steps::awaited, top_level::within,
+    transactions,
 };
 use crate::problem::{Findings, Place};
 use crate::shorthand::short_name;

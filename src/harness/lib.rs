@@ -3,7 +3,7 @@
 //! ```no_run
 //! #[test]
 //! fn nobody_is_charged_twice() {
-//!     retrial_check::scenario("tests/billing.scenario.toml", 1..=50);
+//!     retrial_harness::scenario("tests/billing.scenario.toml", 1..=50);
 //! }
 //! ```
 //!

@@ -8,7 +8,7 @@ use retrial_plan::{
 use retrial_types::{SortedMap, SortedSet};
 
 use super::cluster::{MAX_BROKERS, MAX_PARTITIONS, check_probability, placed};
-use super::{cursor::Cursor, programs, references::References, settings, validate::within};
+use super::{cursor::Cursor, programs, references::References, settings, top_level::within};
 use crate::problem::{Findings, Place};
 
 const CLIENTS: &[Subject] =

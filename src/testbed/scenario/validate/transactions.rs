@@ -5,7 +5,7 @@ use retrial_plan::{App, EffectKind, GroupPlan, LoopStep, ProducerPlan, Subject, 
 
 use super::clients::{CLIENT_ID, Clients, check_template};
 use super::settings::{self, CheckedSettings};
-use super::{cursor::Cursor, validate::within};
+use super::{cursor::Cursor, top_level::within};
 use crate::problem::Findings;
 
 const ID: &str = "transactional.id";

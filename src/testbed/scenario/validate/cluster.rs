@@ -4,7 +4,7 @@ use retrial_config::{BrokerConfig, Side};
 use retrial_plan::{ClusterPlan, Controllers, Plan, TopicPlan};
 
 use super::settings::{self, CheckedSettings};
-use super::{cursor::Cursor, names::Names, validate::within};
+use super::{cursor::Cursor, names::Names, top_level::within};
 use crate::problem::{Findings, Place};
 
 /// Upper limits. Larger trials are slow and their reports unreadable, and campaigns and lessons need far less.

@@ -5,7 +5,9 @@ use retrial_plan::{
     TextTemplate, host_name,
 };
 
-use super::{cursor::Cursor, programs, references::References, services::header, validate::within};
+use super::{
+    cursor::Cursor, programs, references::References, services::header, top_level::within,
+};
 use crate::problem::{Findings, Place};
 
 const MAX_REQUESTS: i64 = 10_000;
