@@ -46,6 +46,6 @@ mod written;
 
 pub use frames::Frames;
 pub use identity::Stored;
-pub use seen::{Content, Seen};
+pub use seen::{Payload, Seen};
 pub use wire::Wire;
 pub use written::Written;

@@ -1,24 +1,29 @@
-//! The keys and values of records, which the history does not keep but the attribution of effects needs.
+//! The keys, values and headers of records, which client events do not have.
 
 use bytes::Bytes;
 use retrial_history::{Delivery, RecordId};
-use retrial_protocol::batch::Record;
+use retrial_protocol::batch::{Record, RecordHeader};
 use rustc_hash::FxHashMap as HashMap;
 
-/// The key and the value of a record. Null is represented as empty.
+/// The key, the value and the headers of a record.
 #[derive(Default, Debug)]
 #[allow(missing_docs)]
-pub struct Content {
-    pub key: Bytes,
-    pub value: Bytes,
+pub struct Payload {
+    pub key: Option<Bytes>,
+    pub value: Option<Bytes>,
+    pub headers: Vec<RecordHeader>,
 }
 
-impl From<&Record> for Content {
-    fn from(record: &Record) -> Self {
-        Content {
-            key: record.key.clone().unwrap_or_default(),
-            value: record.value.clone().unwrap_or_default(),
-        }
+impl Payload {
+    /// Returns the key and the value, with null as empty.
+    pub fn key_and_value(&self) -> [&[u8]; 2] {
+        [&self.key, &self.value].map(|it| it.as_deref().unwrap_or_default())
+    }
+}
+
+impl From<&Record> for Payload {
+    fn from(Record { key, value, headers, .. }: &Record) -> Self {
+        Payload { key: key.clone(), value: value.clone(), headers: headers.clone() }
     }
 }
 
@@ -26,6 +31,6 @@ impl From<&Record> for Content {
 #[derive(Default, Debug)]
 #[allow(missing_docs)]
 pub struct Seen {
-    pub received: Vec<(Delivery, Content)>,
-    pub sent: HashMap<RecordId, Content>,
+    pub received: Vec<(Delivery, Payload)>,
+    pub sent: HashMap<RecordId, Payload>,
 }

@@ -229,6 +229,11 @@ impl Written {
         }
     }
 
+    /// True if a program has created this topic as a compacted one.
+    pub fn is_compacted(&self, topic: &str) -> bool {
+        self.0.lock().topics.get(topic).is_some_and(|it| it.compacted)
+    }
+
     /// Adds the settings inferred from requests to those of the plan.
     pub fn describe(&self, setup: &mut Setup) {
         let known = self.0.lock();

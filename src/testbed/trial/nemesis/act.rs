@@ -5,6 +5,7 @@ use std::{sync::Arc, time::Duration};
 use retrial_checker::UnfiredStep;
 use retrial_env::{Instant, Lock};
 use retrial_history::{Event, EventId, FaultKind, Loss, NodeName, TrialEvent, Watcher};
+use retrial_machines::{Deployment, Failing, Machines, Placement};
 use retrial_plan::{Action, NodeRef, Plan};
 use retrial_sim::LinkOptions;
 use retrial_types::{Offset, SortedMap};
@@ -12,7 +13,6 @@ use tokio::sync::Notify;
 
 use super::faults::{DiskFault, Injection, LinkFault};
 use super::{board::Board, roles, targets};
-use crate::cluster::{Deployment, Failing, Machines, Placement};
 use crate::workload::{Actors, Progress, is_harmless};
 
 /// The nemesis, shared between the recorder, which passes it events, and the task for timed steps.

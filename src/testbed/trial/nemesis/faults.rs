@@ -2,7 +2,9 @@
 
 use std::num::NonZeroU64;
 
+use retrial_apache::overwrite;
 use retrial_history::{EventId, FaultKind, LogChange, MachineEvent, NodeName};
+use retrial_machines::{StoredBatch, stored_batch};
 use retrial_plan::{Action, Damage, Link, Links, NodeRef, Span, Target};
 use retrial_sim::{
     DiskControl, Effect, Latency, LinkControl, LinkOptions, Operation, Probability, Repeat,
@@ -10,8 +12,6 @@ use retrial_sim::{
 use retrial_types::{Offset, TopicPartition};
 
 use super::{Nemesis, targets::name};
-use crate::apache::overwrite;
-use crate::cluster::{StoredBatch, stored_batch};
 
 /// The bytes that a full disk still accepts: less than one batch, so that the next append is partial.
 const LEFT_ON_A_FULL_DISK: u64 = 60;

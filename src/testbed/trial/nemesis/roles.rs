@@ -1,11 +1,10 @@
 //! Resolves a role to the machines that currently have it: leader, follower, ISR, coordinator or active controller.
 
 use retrial_history::NodeName;
+use retrial_machines::Placement;
 use retrial_model::{TRANSACTIONS_TOPIC, Timelines};
 use retrial_plan::NodeRef;
 use retrial_types::{TopicPartition, partition_of_key};
-
-use crate::cluster::Placement;
 
 /// Returns the machines that have a role. There may be none, for example before a group's first member joins. Machines
 /// are in replica order, with an ISR's leader first. Until a partition exists, its roles come from the plan.

@@ -7,11 +7,11 @@
 use std::fmt;
 
 use retrial_history::NodeName;
+use retrial_machines::stored_batch;
 use retrial_plan::{Action, Link, Links, NodeRef, Target};
 use retrial_types::{Offset, SortedSet};
 
 use super::Nemesis;
-use crate::cluster::stored_batch;
 
 /// The reason why an action would have no effect.
 #[derive(Clone, PartialEq, Eq, Debug)]

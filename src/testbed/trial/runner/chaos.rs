@@ -4,10 +4,9 @@ use std::sync::Arc;
 
 use rand::{SeedableRng, seq::IndexedRandom};
 use rand_chacha::ChaCha8Rng;
+use retrial_machines::sample;
 use retrial_plan::{Action, ChaosFault, ChaosPlan, Plan, Span, Step, Trigger, Victim};
 use retrial_sim::Fork;
-
-use crate::workload::sample;
 
 /// A separate random stream, independent of the seed's other uses.
 const STREAM: u64 = 0x6368_616f;

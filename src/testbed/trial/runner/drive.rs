@@ -2,15 +2,22 @@
 
 use std::{sync::Arc, time::Duration};
 
+use retrial_apache::{Apache, add_apache_kafka};
 use retrial_checker::{TrialEnd, UnfiredStep};
 use retrial_env::{Address, Instant};
 use retrial_history::{
     EventKind, FinalEvent, LogChange, NodeName, Phase, Recorder, TransactionalBatch, TrialEvent,
     cut_off_reason,
 };
+use retrial_machines::{
+    Machines, Placement, Status, TrialDirectories, add_brokers, bootstrap, contents,
+    real_time::keep_pace, transactions,
+};
 use retrial_model::Timelines;
 use retrial_plan::{Action, End, Plan, Start};
+use retrial_programs::{Observations, Probes, Programs, Servers, add_callers, read_state};
 use retrial_sim::{Digest, DiskControl, Message, World};
+use retrial_sinks::{Context, Pending, Prepared, SetupError, Sink, Sinks};
 use retrial_types::{Offset, TopicPartition};
 use retrial_wire::Written;
 
@@ -18,19 +25,10 @@ use super::{
     links::link_options,
     setup::{broker_config, longest_session},
 };
-use crate::apache::{Apache, add_apache_kafka};
-use crate::cluster::{Machines, Placement, Status, add_brokers, bootstrap, contents, transactions};
-use crate::programs::{Observations, Probes, ProgramObservers, Programs, TrialDirectories};
-use crate::servers::{Inspector, Launch, Servers, SetupError, Statement};
+use crate::nemesis::Nemesis;
 use crate::workload::{
     Actors, Auditor, FinalState, IDLE_TIMEOUT_KEY, Progress, add_clients, audit_program,
     is_harmless,
-};
-use crate::{
-    nemesis::Nemesis,
-    real_time::keep_pace,
-    schemas::SharedSchemas,
-    services::{add_callers, add_services},
 };
 
 /// How often the driver checks whether the trial is quiescent. It affects only when the trial ends.
@@ -95,11 +93,11 @@ struct Driver {
     progress: Arc<Progress>,
     auditor: Arc<Auditor>,
     placement: Placement,
-    watches: ProgramObservers,
     probes: Probes,
-    schemas: SharedSchemas,
+    context: Context,
+    sinks: Sinks,
     servers: Servers,
-    inspector: Inspector,
+    programs: Programs,
     trial: NodeName,
     /// Present if the nodes are those of Apache Kafka.
     apache: Option<Arc<Apache>>,
@@ -109,10 +107,10 @@ pub(super) async fn drive(
     world: World,
     plan: Arc<Plan>,
     seed: u64,
-    servers: Result<Vec<Launch>, SetupError>,
+    sinks: Result<Prepared, SetupError>,
     recorder: Recorder,
 ) -> Driven {
-    let drive = servers.and_then(|it| Driver::set_up(world, plan, seed, it, recorder.clone()));
+    let drive = sinks.and_then(|it| Driver::set_up(world, plan, seed, it, recorder.clone()));
     let drive = match drive {
         Ok(drive) => drive,
         Err((client, what)) => {
@@ -125,15 +123,12 @@ pub(super) async fn drive(
         }
     };
     let aborted = drive.phases().await.err();
-    drive.watches.finish();
-    drive.inspector.programs.finish(|caller| {
-        drive.progress.with_timelines(|it| it.requests.callers[caller].has_no_effect())
-    });
+    drive.programs.finish();
     if let Some(TrialEnd::NoProgress { what }) = &aborted {
         drive.record(TrialEvent::NoProgress { what: what.as_str().into() });
     }
     let trace = drive.world.trace();
-    let mut observations = drive.probes.observations(drive.auditor.written());
+    let mut observations = drive.probes.observations(&drive.context);
     observations.longest_session = observations.longest_session.max(longest_session(&drive.plan));
     Driven {
         observations,
@@ -150,7 +145,6 @@ pub(super) async fn drive(
 impl Drop for Driver {
     fn drop(&mut self) {
         self.machines.clear();
-        self.watches.clear();
     }
 }
 
@@ -159,7 +153,7 @@ impl Driver {
         world: World,
         plan: Arc<Plan>,
         seed: u64,
-        servers: Vec<Launch>,
+        sinks: Prepared,
         recorder: Recorder,
     ) -> Result<Driver, SetupError> {
         let trial: NodeName = "trial".into();
@@ -169,28 +163,16 @@ impl Driver {
         let actors = Arc::new(actors);
         let placement = Placement::of(&plan);
         let addresses: Vec<Address> = bootstrap(&plan);
-        let watches = ProgramObservers::default();
-        let schemas = SharedSchemas::new(&plan);
-        add_services(&plan, &machines, &watches, &schemas);
         let needs_directories = plan.has_programs() || plan.run.apache_kafka.is_some();
         let directories = needs_directories.then(|| TrialDirectories::new(&plan, seed)).transpose();
         let directories = directories.map_err(of_trial)?.map(Arc::new);
         let probes = Probes::default();
-        let programs = Programs::add(
-            &plan,
-            directories.as_ref(),
-            &machines,
-            &watches,
-            &probes,
-            &addresses,
-            &schemas,
-        );
-        let programs = programs.map_err(of_trial)?;
-        let servers = Servers::add(servers, &plan, &programs, &machines).map_err(of_trial)?;
-        add_callers(&plan, &programs, &machines);
-        let written = programs.written();
-        let inspector =
-            Inspector { servers: servers.clone(), programs, machines: machines.clone() };
+        let context = Context::new(&plan, &machines, directories.clone());
+        let sinks = sinks.start(&context).map_err(of_trial)?;
+        let programs = Programs::add(&context, &sinks, &probes).map_err(of_trial)?;
+        let servers = Servers::add(&programs).map_err(of_trial)?;
+        add_callers(&context);
+        let written = Arc::clone(&context.written);
         let progress = Arc::new(recorder.with(|history| {
             Progress::new(Arc::clone(&plan), &history.setup, probes.clone(), Arc::clone(&written))
         }));
@@ -220,7 +202,7 @@ impl Driver {
             }
         };
         let auditor = Auditor::new(Arc::clone(&plan), addresses.clone(), written, apache.clone());
-        add_clients(&plan, &machines, &actors, &addresses, auditor.written(), &schemas)
+        add_clients(&plan, &machines, &actors, &addresses, auditor.written(), &context.schemas)
             .expect("the plan's client settings are checked");
         let audit = audit_program(Arc::clone(&auditor), operations, &machines, &trial);
         machines.add(trial.clone(), audit);
@@ -233,11 +215,11 @@ impl Driver {
             progress,
             auditor,
             placement,
-            watches,
             probes,
-            schemas,
+            context,
+            sinks,
             servers,
-            inspector,
+            programs,
             trial,
             apache,
         })
@@ -269,13 +251,13 @@ impl Driver {
         self.heal();
         let heals_by = self.world.now() + CLUSTER_HEALS_WITHIN;
         let limit = self.world.now() + limit;
-        let mut statements_end_by = None;
+        let mut servers_end_by = None;
         loop {
             self.record(TrialEvent::Phase { phase: Phase::Drain });
             let drained = self.drain(limit, heals_by).await?;
             let deadline =
-                *statements_end_by.get_or_insert(self.world.now() + self.plan.idle_timeout());
-            if self.await_statements(deadline).await {
+                *servers_end_by.get_or_insert(self.world.now() + self.plan.idle_timeout());
+            if self.await_servers(deadline).await {
                 continue;
             }
             self.record_stall(&drained);
@@ -330,24 +312,22 @@ impl Driver {
         self.check_servers(None)
     }
 
-    /// Ends the trial if a server is misconfigured. `due` names one that should have been ready by now.
+    /// Ends the trial if a server or a sink is misconfigured. `due` names one that should have been ready by now.
     fn check_servers(&self, due: Option<&str>) -> Ended<()> {
-        self.servers.setup_error(due).map_or(Ok(()), |error| Err(self.fail_setup(error)))
+        let of_sinks = || self.sinks.iter().find_map(Sink::setup_error);
+        let error = self.servers.setup_error(due).or_else(of_sinks);
+        error.map_or(Ok(()), |error| Err(self.fail_setup(error)))
     }
 
-    /// Waits until no server executes a statement, whose client may have given up on it. Returns true if one did so
+    /// Waits until no server has pending work, whose client may have given up on it. Returns true if one had some
     /// for a while, since programs may react to its result. At the deadline it cuts that server off instead.
-    async fn await_statements(&self, deadline: Instant) -> bool {
+    async fn await_servers(&self, deadline: Instant) -> bool {
         let began = self.world.now();
-        while let Some((server, statement)) = self.servers.busy().await {
+        while let Some(Pending { server, what }) = self.sinks.pending().await {
             if self.world.now() >= deadline {
-                let what = match statement {
-                    Statement::Running(text) => format!("it is still executing `{text}`"),
-                    Statement::Unknown(why) => format!("its statements cannot be listed: {why}"),
-                    Statement::Standby => break,
-                };
+                let Some(what) = what else { break };
                 let reason = cut_off_reason(&server, &what, IDLE_TIMEOUT_KEY);
-                self.servers.report_uncertain(&server, &reason);
+                self.sinks.iter().for_each(|sink| sink.on_cut_off(&server, &reason));
                 self.record(TrialEvent::CutOff {
                     client: server,
                     what: what.into(),
@@ -356,21 +336,22 @@ impl Driver {
                 return false;
             }
             // Each look costs real time, and a standby usually waits until the deadline.
-            let intervals = if matches!(statement, Statement::Standby) { 50 } else { 1 };
+            let intervals = if what.is_none() { 50 } else { 1 };
             self.world.sleep(intervals * POLL_INTERVAL).await;
         }
         self.world.now() >= began + POLL_INTERVAL
     }
 
-    /// Observes the rows of servers for the last time, and returns the states that expectations are about.
+    /// Lets the sinks observe for the last time, and returns the states that expectations are about.
     async fn inspect(&self, findings: &FinalState) -> Ended<Vec<FinalEvent>> {
-        if let Some(error) = self.servers.finish().await {
+        if let Some(error) = self.sinks.finish().await {
             return Err(self.fail_setup(error));
         }
         let mut states = Vec::new();
         for (expectation, state) in self.plan.final_states() {
-            let result = self.inspector.read(expectation, state).await;
-            let result = result.unwrap_or_else(|| findings.state_of(&state.of, &self.schemas));
+            let result = read_state(&self.programs, expectation, state).await;
+            let result =
+                result.unwrap_or_else(|| findings.state_of(&state.of, &self.context.schemas));
             let result = result.map(Into::into).map_err(Into::into);
             states.push(FinalEvent::State { expectation, is_reference: false, result });
         }

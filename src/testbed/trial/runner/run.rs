@@ -4,14 +4,17 @@ use std::{sync::Arc, thread, time::Duration};
 
 use retrial_checker::{BrokenInvariant, CheckResults, Trial, TrialEnd, check_trial};
 use retrial_history::{FinalEvent, MachineEvent, Message, NodeName, Recorder};
+use retrial_machines::real_time;
 use retrial_model::{Model, Timelines};
 use retrial_plan::{Action, Expectation, Plan, ServicePlan};
+use retrial_programs::Observations;
 use retrial_sim::{Crash, Fork, World, WorldOptions};
+use retrial_sinks::Prepared;
 use retrial_types::CoveragePoints;
 
 use super::drive::{Driven, drive};
 use super::{chaos::expand, links::link_options, messages::named, setup::setup};
-use crate::{programs::Observations, real_time, servers::Servers, workload::is_harmless};
+use crate::workload::is_harmless;
 
 /// Enough stack for deeply nested futures, and for histories in a debug build.
 const STACK_BYTES: usize = 16 << 20;
@@ -92,10 +95,10 @@ fn run_here(
     // A broker rejects timestamps in the future, so its clock must agree with that of real processes.
     let began = plan.run.real_time.then(real_time::wall_time);
     let options = WorldOptions { link: link_options(plan), start_time: began, ..options };
-    let servers = Servers::prepare(plan);
+    let sinks = Prepared::new(plan);
     let (result, coverage) = CoveragePoints::during(|| {
         World::run(seed, options, |world| {
-            drive(world, Arc::clone(plan), seed, servers, recorder.clone())
+            drive(world, Arc::clone(plan), seed, sinks, recorder.clone())
         })
     });
     let (driven, crash) = match result {

@@ -5,19 +5,19 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use bytes::Bytes;
+use retrial_apache::Apache;
 use retrial_client::{Admin, AdminConfig, ClientError, Consumer, ConsumerRecord};
 use retrial_config::{ConsumerConfig, IsolationLevel};
 use retrial_env::{Address, Env, Lock};
 use retrial_history::{LoggedRecord, NodeName, key_text};
+use retrial_machines::{Machines, Program};
 use retrial_plan::{Action, Plan};
+use retrial_sinks::SharedSchemas;
 use retrial_types::{Offset, SortedMap, SortedSet, TopicPartition};
 use retrial_wire::Written;
 use tokio::sync::{Notify, mpsc};
 
 use super::{consume::stored, observe::ClientRecorder, operator};
-use crate::apache::Apache;
-use crate::cluster::{Machines, Program};
-use crate::schemas::SharedSchemas;
 
 const POLL_TIMEOUT: Duration = Duration::from_secs(1);
 

@@ -11,6 +11,7 @@ use retrial_client::{ClientError, Consumer, ConsumerRecord, OffsetsByPartition};
 use retrial_config::{ClientLibrary, ConsumerConfig};
 use retrial_env::{Address, Env, Instant};
 use retrial_history::{ClientEvent, Delivery, PositionReason, ProgramEvent, TransactionResult};
+use retrial_machines::{Exit, Program};
 use retrial_plan::{App, CommitEvery, LoopStep, OnError, SeekTo};
 use retrial_types::{Offset, TopicPartition};
 use retrial_wire::{Stored, Written};
@@ -21,7 +22,6 @@ use super::{
     Control, observe::ClientRecorder, operator::offsets_since, pace::Backoff,
     sending::RecordedProducer,
 };
-use crate::cluster::{Exit, Program};
 use kafkajs::Handling;
 
 /// Timeout of one poll: short enough for auto-commit and a stop, long enough to cost little.

@@ -10,10 +10,11 @@ use retrial_client::ProducerRecord;
 use retrial_config::ProducerConfig;
 use retrial_env::{Clock, Env};
 use retrial_history::{EventId, ProgramEvent, RecordId};
+use retrial_machines::sample;
 use retrial_plan::EffectKind;
 use retrial_types::{Offset, TopicName, TopicPartition};
 
-use super::{consume::ConsumerApp, pace::sample, sending::RecordedProducer};
+use super::{consume::ConsumerApp, sending::RecordedProducer};
 
 /// The minimum processing time, so that a machine that is killed when it starts a record never finishes it.
 const MIN_PROCESSING_TIME: Duration = Duration::from_micros(1);

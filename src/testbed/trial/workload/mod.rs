@@ -24,6 +24,5 @@ mod stall;
 pub(crate) use actors::Actors;
 pub(crate) use audit::{Auditor, FinalState, audit_program};
 pub(crate) use control::Control;
-pub(crate) use pace::sample;
 pub(crate) use programs::add_clients;
 pub(crate) use progress::{IDLE_TIMEOUT_KEY, Progress, is_harmless};

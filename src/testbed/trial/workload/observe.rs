@@ -2,8 +2,7 @@
 
 use retrial_client::{ClientError, ClientObserver};
 use retrial_history::{ClientEvent, EventId, EventKind, NodeName};
-
-use crate::cluster::Machines;
+use retrial_machines::Machines;
 
 /// Writer of one machine's events into the history; cheap to clone.
 #[derive(Clone)]

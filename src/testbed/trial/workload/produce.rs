@@ -11,15 +11,15 @@ use retrial_client::{ClientError, ProducerRecord};
 use retrial_config::ProducerConfig;
 use retrial_env::{Address, Env, Instant, WallTime};
 use retrial_history::{ProgramEvent, RecordId, TransactionResult};
+use retrial_machines::{Exit, Program, sample};
 use retrial_payloads::{Generated, Generator};
 use retrial_plan::{AwaitSend, OnSendError, ProducerExit, ProducerPlan};
 use retrial_protocol::batch::RecordHeader;
+use retrial_sinks::SharedSchemas;
 use retrial_types::{Timestamp, TopicName};
 
-use super::pace::{Backoff, sample};
+use super::pace::Backoff;
 use super::{Control, observe::ClientRecorder, sending::RecordedProducer};
-use crate::cluster::{Exit, Program};
-use crate::schemas::SharedSchemas;
 
 /// The state of a producer application that survives restarts.
 pub(super) struct ProducerApp {

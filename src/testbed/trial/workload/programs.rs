@@ -4,14 +4,14 @@ use std::sync::{Arc, atomic::AtomicU64};
 
 use retrial_config::{ConfigError, ConsumerConfig, ProducerConfig, ProducerPolicy};
 use retrial_env::Address;
+use retrial_machines::{Machines, Program};
 use retrial_plan::{GroupPlan, Plan, Span};
+use retrial_sinks::SharedSchemas;
 use retrial_wire::Written;
 
 use super::consume::{self, ConsumerApp, Reads};
 use super::produce::{self, ProducerApp};
 use super::{Actors, handle::Output, observe::ClientRecorder};
-use crate::cluster::{Machines, Program};
-use crate::schemas::SharedSchemas;
 
 /// Installs every simulated producer, member and reader of the plan on its machine, without starting it.
 ///

@@ -8,16 +8,16 @@ use std::{sync::Arc, time::Duration};
 
 use retrial_env::{Instant, Lock};
 use retrial_history::{Event, NodeName, Setup, TrialEvent, Watcher};
+use retrial_machines::{Machines, Status};
 use retrial_model::{BrokerState, END, Timelines};
 use retrial_plan::{Action, ClientLibrary, Plan, Start};
+use retrial_programs::Probes;
 use retrial_types::{SortedMap, SortedSet, TopicPartition};
 use retrial_wire::Written;
 
 use self::account::{Account, Log};
 pub(crate) use self::programs::IDLE_TIMEOUT_KEY;
 use super::{remainder::transaction_wait, stall::StallTimeout};
-use crate::cluster::{Machines, Status};
-use crate::programs::Probes;
 
 /// The state of the trial so far.
 pub(crate) struct Progress {

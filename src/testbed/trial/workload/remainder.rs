@@ -6,11 +6,10 @@
 use std::time::Duration;
 
 use retrial_history::{BatchAt, NodeName, TransactionOutcome, TransactionalBatch, with_outcomes};
+use retrial_machines::{Segments, contents_and_transactions, segments};
 use retrial_plan::Plan;
 use retrial_sim::DiskControl;
 use retrial_types::{Offset, TopicPartition};
-
-use crate::cluster::{Segments, contents_and_transactions, segments};
 
 /// The time that a coordinator may need beyond `transaction.timeout.ms` to abort a transaction: it checks every 10 s,
 /// and may have to load its partition first.

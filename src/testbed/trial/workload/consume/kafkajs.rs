@@ -7,10 +7,11 @@
 use std::time::Duration;
 
 use retrial_client::ClientError;
+use retrial_machines::Exit;
 use retrial_plan::OnError;
 
 use super::{Next, Run};
-use crate::{cluster::Exit, workload::handle::Thrown};
+use crate::workload::handle::Thrown;
 
 /// From `retry/defaults.js`: the number of retries before the consumer restarts, and the initial backoff, which
 /// doubles.

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use retrial_client::ShareConsumer;
 use retrial_env::Env;
 use retrial_history::{Delivery, ProgramEvent, Settlement};
+use retrial_machines::Exit;
 use retrial_plan::{LoopStep, OnError};
 
 use super::super::{
@@ -12,7 +13,6 @@ use super::super::{
     pace::Backoff,
 };
 use super::{CLOSE_TIMEOUT, ConsumerApp, Next, POLL_TIMEOUT};
-use crate::cluster::Exit;
 
 struct Run {
     app: Arc<ConsumerApp>,

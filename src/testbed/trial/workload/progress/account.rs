@@ -4,11 +4,11 @@ use std::{borrow::Cow, cell::RefCell, ops::Deref, sync::Arc};
 
 use retrial_env::Instant;
 use retrial_history::{Event, EventId, NodeName, Setup};
+use retrial_machines::Machines;
 use retrial_model::{END, Timelines, machine_of};
 use retrial_plan::{ClientLibrary, Plan};
 use retrial_types::{Offset, SortedMap, SortedSet, TopicPartition};
 
-use crate::cluster::Machines;
 use crate::workload::{healing::unhealed, remainder::Remainder};
 
 /// The model of a trial so far, to which it dereferences, and what the runner knows besides.

@@ -8,13 +8,13 @@ use std::time::Duration;
 
 use retrial_env::Instant;
 use retrial_history::{Delivery, NodeName, ProgramEvent, TrialEvent, Uncertainty, cut_off_reason};
+use retrial_machines::Machines;
 use retrial_model::{Process, Program, extra_name, machine_of};
 use retrial_plan::{End, ServiceCall, Span};
+use retrial_programs::TimedWait;
 use retrial_types::TopicPartition;
 
 use super::{Account, Progress};
-use crate::cluster::Machines;
-use crate::programs::TimedWait;
 
 pub(crate) const IDLE_TIMEOUT_KEY: &str = "run.idle-timeout";
 
@@ -129,7 +129,7 @@ impl Progress {
         // A periodic timer counts once: its next wait begins too late.
         let has_timer = self.probes.with(node, |probe| {
             probe.timers.iter().any(|timer| {
-                (timer.may_act_for(process) || timer.is_set_at_work(process))
+                (may_act_for(timer, process) || is_set_at_work(timer, process))
                     && timer.began <= active + REACTION
                     && timer.due + REACTION < active + self.plan.idle_timeout()
             })
@@ -295,8 +295,8 @@ impl Progress {
             }
             // Shorter timers have fired without any progress.
             let timer = probe.timers.iter().filter(|timer| timer.due > now).find(|timer| {
-                (timer.may_act_for(process) && timer.due - timer.began >= timeout)
-                    || (program.group.is_none() && timer.follows_send(process))
+                (may_act_for(timer, process) && timer.due - timer.began >= timeout)
+                    || (program.group.is_none() && follows_send(timer, process))
             })?;
             Some(format!("one of its threads sleeps until {}", timer.due))
         });
@@ -328,25 +328,23 @@ impl Progress {
     }
 }
 
-impl TimedWait {
-    /// True unless the timer looks like housekeeping of a runtime or library: a timed wait for another thread that began
-    /// before the process received the records that it holds.
-    fn may_act_for(&self, process: &Process) -> bool {
-        self.is_sleep || process.unfinished.values().any(|received| *received <= self.began)
-    }
+/// True unless the timer looks like housekeeping of a runtime or library: a timed wait for another thread that began
+/// before the process received the records that it holds.
+fn may_act_for(timer: &TimedWait, process: &Process) -> bool {
+    timer.is_sleep || process.unfinished.values().any(|received| *received <= timer.began)
+}
 
-    /// True if the timer began after the first record, and is short or has a thread of its own.
-    fn is_set_at_work(&self, process: &Process) -> bool {
-        process.first_received.is_some_and(|first| first <= self.began)
-            && (self.has_own_thread || self.due - self.began <= LONGEST_SHARED_TIMER + REACTION)
-    }
+/// True if the timer began after the first record, and is short or has a thread of its own.
+fn is_set_at_work(timer: &TimedWait, process: &Process) -> bool {
+    process.first_received.is_some_and(|first| first <= timer.began)
+        && (timer.has_own_thread || timer.due - timer.began <= LONGEST_SHARED_TIMER + REACTION)
+}
 
-    /// True if the timer began with the last send. The JVM's `Thread.sleep` is a timed wait like any other.
-    fn follows_send(&self, process: &Process) -> bool {
-        process.last_sent.is_some_and(|sent| {
-            sent <= self.began + REACTION && self.began <= sent.max(process.last_active) + REACTION
-        })
-    }
+/// True if the timer began with the last send. The JVM's `Thread.sleep` is a timed wait like any other.
+fn follows_send(timer: &TimedWait, process: &Process) -> bool {
+    process.last_sent.is_some_and(|sent| {
+        sent <= timer.began + REACTION && timer.began <= sent.max(process.last_active) + REACTION
+    })
 }
 
 impl Account {

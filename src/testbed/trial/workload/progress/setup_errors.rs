@@ -7,12 +7,12 @@ use std::time::Duration;
 
 use retrial_env::Instant;
 use retrial_history::{NodeName, PROGRAM_FAILED};
+use retrial_machines::{Machines, Status};
 use retrial_model::{Program, Timelines};
 use retrial_plan::{Action, Cause, EventName, Expectation, Plan, Start, Trigger};
+use retrial_programs::{Probe, Target, is_kafka_port};
 
 use super::{Account, Progress};
-use crate::cluster::{Machines, Status};
-use crate::programs::{Probe, Target, is_kafka_port};
 
 /// How long a program may look for brokers at a wrong address without trying a right one.
 const FINDS_BROKER_WITHIN: Duration = Duration::from_secs(10);

@@ -1,0 +1,37 @@
+//! The machines of a trial, and what is needed to run brokers and real processes on them.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `machines` | starts, stops and pauses the programs of machines |
+//! | `brokers`, `observe`, `contents` | Retrial's own brokers, their events, and the logs on their disks |
+//! | `directories`, `network` | the files and the host names that real processes see |
+//! | `command`, `printed` | runs a short command; splits output into lines |
+//! | `java`, `jvm_options` | builds Java code, and passes options to a JVM |
+//! | `real_time` | ordinary processes or containers, in real time |
+//! | `spans` | samples durations |
+
+mod brokers;
+mod command;
+mod contents;
+mod directories;
+pub mod java;
+mod jvm_options;
+mod machines;
+mod network;
+mod observe;
+mod printed;
+pub mod real_time;
+mod spans;
+
+pub use brokers::{BROKER_PORT, Placement, add_brokers, bootstrap};
+pub use command::{CommandOutput, run_command};
+pub use contents::{
+    Segments, StoredBatch, contents, contents_and_transactions, segments, stored_batch,
+    transactions,
+};
+pub use directories::TrialDirectories;
+pub use jvm_options::{JAVA_TOOL_OPTIONS, add_jvm_option};
+pub use machines::{Deployment, Exit, Failing, Machines, Program, Status};
+pub use network::with_host_names;
+pub use printed::{Lines, StderrTail, Writers, failure, shortened};
+pub use spans::sample;

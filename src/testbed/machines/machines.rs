@@ -1,0 +1,460 @@
+//! The machines of a trial: starts, stops and pauses their programs, and records these events.
+
+use std::{path::PathBuf, sync::Arc, time::Duration};
+
+use retrial_env::{BoxFuture, Env, Instant, Lock};
+use retrial_history::{EventId, EventKind, Loss, MachineEvent, NodeName, ProgramEvent, Recorder};
+use retrial_kernel::MachineDisk;
+use retrial_plan::{Command, Environment};
+use retrial_sim::{MachineOptions, World};
+use retrial_types::SortedMap;
+use tokio::sync::Notify;
+
+use crate::real_time::Handle;
+
+/// How a program ended by itself.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Exit {
+    /// It closed its resources and returned.
+    Graceful,
+    /// It closed its resources after an error, and returned.
+    Failed,
+    /// It ended without closing anything, as a process with an unhandled error does.
+    Died,
+}
+
+/// The program that a machine runs at each start. Its second argument is the start count, from 1.
+pub type Program = Arc<dyn Fn(Env, u32) -> BoxFuture<'static, Exit> + Send + Sync>;
+
+/// The state of a machine's program.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Status {
+    /// Not started yet.
+    Waiting,
+    /// Started, and not paused.
+    Running,
+    /// Started, and frozen by a step.
+    Paused,
+    /// Killed, without power, or ended by its own error.
+    Down,
+    /// Shut down, gracefully or at the end of its grace period.
+    Ended,
+}
+
+impl Status {
+    /// True if there is a process, paused or not.
+    fn is_up(self) -> bool {
+        matches!(self, Status::Running | Status::Paused)
+    }
+}
+
+/// What the latest `deploy` changed about a real program.
+#[derive(Clone, Default)]
+pub struct Deployment {
+    /// The new command, if any.
+    pub program: Option<Command>,
+    /// The variables that are added or replaced.
+    pub env: Environment,
+}
+
+/// What a step can make fail for a while.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Failing {
+    /// The calls to a simulated service.
+    Calls,
+    /// The DNS lookups of a real program.
+    Lookups,
+}
+
+struct Machine {
+    program: Program,
+    status: Status,
+    starts: u32,
+    /// Signals a shutdown request to the current run.
+    shutdown_signal: Arc<Notify>,
+    /// True if a shutdown has been requested.
+    is_shutting_down: bool,
+    /// True if the machine restarts once it has stopped.
+    restarts: bool,
+    /// The delay after which a failed program is restarted.
+    restart_after: Option<Duration>,
+    /// The time after which a real program that was asked to shut down is killed.
+    grace_period: Option<Duration>,
+    deployment: Deployment,
+    /// What fails on it, and until when.
+    fails_until: SortedMap<Failing, Instant>,
+    /// Ties its real files to its simulated disk; `None` if it has none, or no fault is aimed at them.
+    disk: Option<MachineDisk>,
+    /// The program's operating system process, in real-time mode.
+    process: Option<Handle>,
+    /// Where Apache Kafka keeps its logs, in real files.
+    log_directory: Option<PathBuf>,
+    /// The names of the additional clients in its process, such as `billing/1+audit`.
+    clients: Vec<NodeName>,
+}
+
+/// The minimum delay before a supervisor restarts a program.
+const MIN_RESTART_DELAY: Duration = Duration::from_millis(1);
+
+/// Handle to all machines of the trial; cheap to clone.
+#[derive(Clone)]
+pub struct Machines {
+    /// The simulation that they are in.
+    pub world: World,
+    /// The history of the trial.
+    pub recorder: Recorder,
+    by_name: Arc<Lock<SortedMap<NodeName, Machine>>>,
+}
+
+impl Machines {
+    /// Starts without any machine.
+    pub fn new(world: World, recorder: Recorder) -> Self {
+        Machines { world, recorder, by_name: Arc::default() }
+    }
+
+    /// Drops the programs of all machines. They hold this handle, and the reference cycle would otherwise leak.
+    pub fn clear(&self) {
+        let machines = std::mem::take(&mut *self.by_name.lock());
+        // The programs may use this handle while they are dropped.
+        drop(machines);
+    }
+
+    /// Adds a machine, without starting it.
+    pub fn add(&self, node: NodeName, program: Program) {
+        self.world.add_machine(&node, MachineOptions::default());
+        let machine = Machine {
+            program,
+            status: Status::Waiting,
+            starts: 0,
+            shutdown_signal: Arc::default(),
+            is_shutting_down: false,
+            restarts: false,
+            restart_after: None,
+            grace_period: None,
+            deployment: Deployment::default(),
+            fails_until: SortedMap::new(),
+            disk: None,
+            process: None,
+            log_directory: None,
+            clients: Vec::new(),
+        };
+        self.by_name.lock().insert(node, machine);
+    }
+
+    /// Changes a machine, if it exists.
+    fn change(&self, node: &str, change: impl FnOnce(&mut Machine)) {
+        if let Some(machine) = self.by_name.lock().get_mut(node) {
+            change(machine);
+        }
+    }
+
+    /// Makes a supervisor restart the machine after this delay whenever its program fails.
+    pub fn set_restart_delay(&self, node: &str, time: Duration) {
+        self.change(node, |machine| machine.restart_after = Some(time.max(MIN_RESTART_DELAY)));
+    }
+
+    /// Makes a supervisor kill the machine's program if a shutdown takes longer than this.
+    pub fn set_grace_period(&self, node: &str, period: Option<Duration>) {
+        self.change(node, |machine| machine.grace_period = period);
+    }
+
+    /// Changes the machine's real program from its next start.
+    pub fn deploy(&self, node: &str, deployment: Deployment) {
+        self.change(node, |machine| machine.deployment = deployment);
+    }
+
+    /// Returns what the latest `deploy` has changed.
+    pub fn deployment(&self, node: &str) -> Deployment {
+        self.by_name.lock().get(node).map(|it| it.deployment.clone()).unwrap_or_default()
+    }
+
+    /// Makes the machine's calls or lookups fail before this time, or for as long as an earlier fault lasts.
+    pub fn fail_until(&self, node: &str, what: Failing, until: Instant) {
+        self.change(node, |machine| {
+            let end = machine.fails_until.entry(what).or_default();
+            *end = until.max(*end);
+        });
+    }
+
+    /// True if the machine's calls or lookups have to fail now.
+    pub fn fails(&self, node: &str, what: Failing) -> bool {
+        let until = self.by_name.lock().get(node).and_then(|it| it.fails_until.get(&what).copied());
+        until.is_some_and(|until| self.world.now() < until)
+    }
+
+    /// Makes the machine's calls and lookups work again. True if any were failing.
+    pub fn end_failures(&self, node: &str) -> bool {
+        let mut ends = SortedMap::new();
+        self.change(node, |machine| ends = std::mem::take(&mut machine.fails_until));
+        ends.values().any(|until| self.world.now() < *until)
+    }
+
+    /// Records that the machine's logs also exist as real files.
+    pub fn set_log_directory(&self, node: &str, directory: PathBuf) {
+        self.change(node, |machine| machine.log_directory = Some(directory));
+    }
+
+    /// Returns the directory of the machine's real log files, if it has any.
+    pub fn log_directory(&self, node: &str) -> Option<PathBuf> {
+        self.by_name.lock().get(node)?.log_directory.clone()
+    }
+
+    /// Puts the machine's real files on its simulated disk; see [`MachineDisk::new`].
+    pub fn mount_disk(&self, node: &str, mount_point: Option<&str>) {
+        let disk = MachineDisk::new(&self.world.disk(node), mount_point);
+        self.change(node, |machine| machine.disk = Some(disk));
+    }
+
+    /// Returns the simulated disk behind a machine's real files, if it has one.
+    pub fn mounted_disk(&self, node: &str) -> Option<MachineDisk> {
+        self.by_name.lock().get(node)?.disk.clone()
+    }
+
+    /// Records the operating system process that runs the machine's program.
+    pub fn set_process(&self, node: &str, process: Handle) {
+        self.change(node, |machine| machine.process = Some(process));
+    }
+
+    /// Returns `None` for a machine that does not exist.
+    pub fn status(&self, node: &str) -> Option<Status> {
+        self.by_name.lock().get(node).map(|machine| machine.status)
+    }
+
+    /// True if the machine has a process; false for an unknown machine.
+    pub fn is_up(&self, node: &str) -> bool {
+        self.status(node).is_some_and(Status::is_up)
+    }
+
+    /// True if the machine is up and has not been restarted since this start.
+    pub fn runs(&self, node: &str, start: u32) -> bool {
+        let machines = self.by_name.lock();
+        machines.get(node).is_some_and(|machine| machine.starts == start && machine.status.is_up())
+    }
+
+    /// Returns how often the machine has started.
+    pub fn starts(&self, node: &str) -> u32 {
+        self.by_name.lock().get(node).map_or(0, |machine| machine.starts)
+    }
+
+    /// Returns the names of all machines.
+    pub fn names(&self) -> Vec<NodeName> {
+        self.by_name.lock().keys().cloned().collect()
+    }
+
+    /// Records an event of a machine at the current time.
+    pub fn record(
+        &self,
+        node: &NodeName,
+        cause: Option<EventId>,
+        kind: impl Into<EventKind>,
+    ) -> EventId {
+        self.recorder.record(self.world.now().as_nanos(), node, cause, kind)
+    }
+
+    /// Records an event of a client's program, unless its machine is down. A step triggered by an event may kill the
+    /// program, which still runs until its next await. Its events until then are dropped, and the last recorded event's
+    /// id is returned.
+    pub fn record_of_program(
+        &self,
+        node: &NodeName,
+        cause: Option<EventId>,
+        kind: impl Into<EventKind>,
+    ) -> EventId {
+        let is_down = self.status(node) == Some(Status::Down);
+        match is_down.then(|| self.recorder.last_of(node)).flatten() {
+            Some(last) => last,
+            None => self.record(node, cause, kind),
+        }
+    }
+
+    /// Records an event of one of the clients in a machine's process. A client with its own name starts at its first
+    /// event, and stops and pauses with the machine. Returns an id as [`Self::record_of_program`] does.
+    pub fn record_of_client(&self, node: &NodeName, client: &NodeName, kind: EventKind) -> EventId {
+        if client == node {
+            return self.record_of_program(node, None, kind);
+        }
+        let mut started = None;
+        self.change(node, |machine| {
+            if machine.status.is_up() && !machine.clients.contains(client) {
+                machine.clients.push(client.clone());
+                started = Some(MachineEvent::Started { incarnation: machine.starts });
+            }
+        });
+        if let Some(started) = started {
+            self.record(client, self.recorder.last_of(node), started);
+        }
+        match self.is_up(node) {
+            true => self.record(client, None, kind),
+            false => self.recorder.last_of(node).unwrap_or_default(),
+        }
+    }
+
+    /// Records an event of a machine, preceded by a copy for each additional client in its process.
+    fn record_of_all(
+        &self,
+        node: &NodeName,
+        cause: Option<EventId>,
+        event: MachineEvent,
+    ) -> EventId {
+        let clients = self.by_name.lock().get(node).map(|machine| machine.clients.clone());
+        for client in clients.iter().flatten() {
+            self.record(client, cause, event.clone());
+        }
+        self.record(node, cause, event)
+    }
+
+    /// Starts a machine that is not running. A machine that is shutting down restarts once it has stopped; other
+    /// running machines are unaffected.
+    pub fn start(&self, node: &NodeName, cause: Option<EventId>) {
+        let (program, starts) = {
+            let mut locked = self.by_name.lock();
+            let Some(machine) = locked.get_mut(node) else { return };
+            if machine.status.is_up() {
+                if machine.is_shutting_down && !machine.restarts {
+                    machine.restarts = true;
+                    let machines = self.clone();
+                    let name = node.clone();
+                    self.world
+                        .spawn(Box::pin(async move { machines.start_after(&name, cause).await }));
+                }
+                return;
+            }
+            machine.status = Status::Running;
+            machine.shutdown_signal = Arc::default();
+            machine.is_shutting_down = false;
+            machine.restarts = false;
+            machine.starts += 1;
+            machine.clients.clear();
+            (Arc::clone(&machine.program), machine.starts)
+        };
+        let machines = self.clone();
+        let name = node.clone();
+        self.world.start(node, move |env| {
+            Box::pin(async move {
+                let exit = program(env, starts).await;
+                machines.on_exit(&name, exit);
+            })
+        });
+        // A step may wait for this event and crash the machine, which must exist by then.
+        self.record(node, cause, MachineEvent::Started { incarnation: starts });
+    }
+
+    /// Requests a graceful shutdown. Does nothing if the machine is not up.
+    pub fn shut_down(&self, node: &NodeName, cause: Option<EventId>) {
+        let (period, start) = {
+            let mut locked = self.by_name.lock();
+            let Some(machine) = locked.get_mut(node).filter(|it| it.status.is_up()) else { return };
+            let is_first = !std::mem::replace(&mut machine.is_shutting_down, true);
+            machine.restarts = false;
+            machine.shutdown_signal.notify_one();
+            (machine.grace_period.filter(|_| is_first), machine.starts)
+        };
+        let Some(period) = period else { return };
+        let grace_period_ms = u64::try_from(period.as_millis()).unwrap_or(u64::MAX);
+        let asked = self.record(node, cause, ProgramEvent::Terminating { grace_period_ms });
+        let machines = self.clone();
+        let node = node.clone();
+        // The timer is not the machine's own, because a paused program is killed too.
+        self.world.spawn(Box::pin(async move {
+            machines.world.sleep(period).await;
+            if machines.runs(&node, start) {
+                let expired = ProgramEvent::GracePeriodExpired { grace_period_ms };
+                let expired = machines.record(&node, Some(asked), expired);
+                // It was meant to end, so neither its supervisor nor the heal phase restarts it.
+                let loss = Loss::Process;
+                machines.change(&node, |machine| machine.status = Status::Ended);
+                machines.world.kill(&node);
+                machines.record_of_all(&node, Some(expired), MachineEvent::Stopped { loss });
+            }
+        }));
+    }
+
+    /// True if a shutdown has been requested and the machine is still up.
+    pub fn is_shutting_down(&self, node: &str) -> bool {
+        self.by_name.lock().get(node).is_some_and(|it| it.is_shutting_down && it.status.is_up())
+    }
+
+    /// True if a supervisor is about to restart the machine's program.
+    pub fn is_restarting(&self, node: &str) -> bool {
+        self.by_name.lock().get(node).is_some_and(|it| it.restarts && it.status == Status::Down)
+    }
+
+    /// Returns a future that completes when a shutdown of the current run is requested.
+    pub fn shutdown_signal(&self, node: &NodeName) -> impl Future<Output = ()> + use<> {
+        let signal =
+            self.by_name.lock().get(node).map(|machine| Arc::clone(&machine.shutdown_signal));
+        async move {
+            match signal {
+                Some(signal) => signal.notified().await,
+                None => std::future::pending().await,
+            }
+        }
+    }
+
+    async fn start_after(&self, node: &NodeName, cause: Option<EventId>) {
+        self.world.wait_for_exit(node).await;
+        if self.by_name.lock().get(node).is_some_and(|machine| machine.restarts) {
+            self.start(node, cause);
+        }
+    }
+
+    fn on_exit(&self, node: &NodeName, exit: Exit) {
+        let (status, loss) = match exit {
+            Exit::Graceful | Exit::Failed => (Status::Ended, Loss::Nothing),
+            Exit::Died => (Status::Down, Loss::Process),
+        };
+        self.change(node, |machine| machine.status = status);
+        let stopped = self.record_of_all(node, None, MachineEvent::Stopped { loss });
+        let supervised = self.by_name.lock().get(node).and_then(|machine| machine.restart_after);
+        if let (Exit::Failed | Exit::Died, Some(time)) = (exit, supervised) {
+            self.by_name.lock().get_mut(node).expect("the machine exists").restarts = true;
+            let machines = self.clone();
+            let node = node.clone();
+            self.world.spawn(Box::pin(async move {
+                machines.world.sleep(time).await;
+                machines.start(&node, Some(stopped));
+            }));
+        }
+    }
+
+    /// Kills the process or cuts the power. Does nothing if the machine is not up.
+    pub fn stop(&self, node: &NodeName, loss: Loss, cause: Option<EventId>) {
+        if !self.is_up(node) {
+            return;
+        }
+        self.change(node, |machine| {
+            machine.status = Status::Down;
+            // Cancel any pending shutdown and restart.
+            machine.is_shutting_down = false;
+            machine.restarts = false;
+        });
+        match loss {
+            Loss::Power => {
+                self.mounted_disk(node).inspect(MachineDisk::before_power_loss);
+                self.world.power_loss(node);
+            }
+            Loss::Process | Loss::Nothing => self.world.kill(node),
+        }
+        self.record_of_all(node, cause, MachineEvent::Stopped { loss });
+    }
+
+    /// Freezes a running machine.
+    pub fn pause(&self, node: &NodeName, cause: Option<EventId>) {
+        if self.status(node) == Some(Status::Running) {
+            self.change(node, |machine| machine.status = Status::Paused);
+            self.world.pause(node);
+            self.change(node, |machine| machine.process.iter().for_each(Handle::pause));
+            self.record_of_all(node, cause, MachineEvent::Paused);
+        }
+    }
+
+    /// Lets a paused machine continue.
+    pub fn resume(&self, node: &NodeName, cause: Option<EventId>) {
+        if self.status(node) == Some(Status::Paused) {
+            self.change(node, |machine| machine.status = Status::Running);
+            self.world.resume(node);
+            self.change(node, |machine| machine.process.iter().for_each(Handle::resume));
+            self.record_of_all(node, cause, MachineEvent::Resumed);
+        }
+    }
+}

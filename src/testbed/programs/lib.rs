@@ -1,0 +1,31 @@
+//! Real clients and servers on the machines of a trial.
+//!
+//! `retrial_kernel` runs a program in virtual time, and `retrial_wire` turns its Kafka traffic into client events. This
+//! crate records those and the program's inputs, and shows what it writes to `retrial_sinks`.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `set`, `servers` | install the plan's clients and servers |
+//! | `machine` | runs and observes one program |
+//! | `disk`, `own_files` | decide which disk and which files it gets |
+//! | `probe` | what it waits for, and whom it fails to reach |
+//! | `security`, `trust` | TLS and SASL on its connections |
+//! | `caller` | simulated HTTP clients that call it |
+//! | `state` | runs the queries and commands of expectations |
+
+mod caller;
+mod disk;
+mod machine;
+mod own_files;
+mod probe;
+mod security;
+mod servers;
+mod set;
+mod state;
+mod trust;
+
+pub use caller::add_callers;
+pub use probe::{Observations, Probe, Probes, Target, TimedWait, is_kafka_port};
+pub use servers::Servers;
+pub use set::Programs;
+pub use state::read_state;

@@ -1,0 +1,37 @@
+//! Observes what real programs write, and records it as [`Output`](retrial_history::Output) events.
+//!
+//! Each kind of destination is one directory, which implements the trait in `sink` and is listed in `registry`. A sink
+//! knows nothing of ids, or of the input that caused a write. The other modules are shared:
+//!
+//! | module | contents |
+//! |---|---|
+//! | `context` | what a sink may use of its trial, and the declared effects |
+//! | `content`, `schemas` | decompresses and decodes data into fields |
+//! | `names` | replaces the varying parts of a destination's name |
+//! | `pattern` | the patterns of declared lines and paths |
+//! | `view` | the results of declared queries |
+//! | `server`, `installed` | the state of a real server, and its executable on the host |
+
+mod content;
+mod context;
+mod http;
+mod installed;
+mod names;
+mod pattern;
+mod postgres;
+mod redis;
+mod registry;
+mod schemas;
+mod server;
+mod sink;
+mod sqlite;
+mod stdout;
+mod topic;
+mod view;
+
+pub use context::Context;
+pub use http::{MAX_HEADERS, chunked};
+pub use registry::{Prepared, Sinks};
+pub use schemas::SharedSchemas;
+pub use server::{RETRY_INTERVAL, Server};
+pub use sink::{Line, Pending, Process, SentRecord, SetupError, Sink};

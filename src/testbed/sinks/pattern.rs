@@ -1,0 +1,164 @@
+//! Matches printed lines and HTTP calls against the effect patterns of a scenario.
+
+use percent_encoding::percent_decode_str;
+use regex::Regex;
+use retrial_history::{EffectMatch, Field};
+
+use crate::content::Decoder;
+
+/// The placeholders and their regular expressions.
+const PLACEHOLDERS: [(&str, &str); 8] = [
+    ("*", ".*?"),
+    ("record", ".+?"),
+    ("records", ".*?"),
+    ("key", r"[^\s,;]+?"),
+    ("value", ".+?"),
+    ("topic", r"[\w.-]+"),
+    ("partition", "[0-9]+"),
+    ("offset", "[0-9]+"),
+];
+
+/// The pattern of a line or of a path.
+pub(crate) struct Pattern {
+    whole: Regex,
+    anywhere: Regex,
+    /// The number of characters outside of placeholders.
+    pub length: usize,
+    /// The text before the first placeholder.
+    start: String,
+    /// The placeholder of each capture.
+    names: Vec<&'static str>,
+    is_path: bool,
+    /// Its effect, without captures.
+    pub effect: EffectMatch,
+}
+
+impl Pattern {
+    /// Compiles the pattern of a line.
+    pub fn of_line(text: &str, effect: EffectMatch) -> Result<Self, String> {
+        Pattern::new(text.trim(), false, effect).map_err(|error| error.to_string())
+    }
+
+    /// Compiles the pattern of a URL path, in which a placeholder matches within one segment.
+    pub fn of_path(text: &str, effect: EffectMatch) -> Result<Self, String> {
+        Pattern::new(text.trim_end_matches('/'), true, effect).map_err(|error| error.to_string())
+    }
+
+    fn new(text: &str, is_path: bool, effect: EffectMatch) -> Result<Self, regex::Error> {
+        let any = if is_path { "[^/]" } else { "." };
+        let mut expression = String::new();
+        let mut names = Vec::new();
+        let mut length = 0;
+        let mut rest = text;
+        while let Some(character) = rest.chars().next() {
+            let placeholder = PLACEHOLDERS.iter().find_map(|(name, meaning)| {
+                Some((*name, meaning, rest.strip_prefix(&format!("{{{name}}}"))?))
+            });
+            if let Some((name, meaning, after)) = placeholder {
+                let meaning = meaning
+                    .strip_prefix('.')
+                    .map_or_else(|| (*meaning).to_owned(), |count| format!("{any}{count}"));
+                expression += &format!("({meaning})");
+                names.push(name);
+                rest = after;
+            } else {
+                expression += &regex::escape(character.encode_utf8(&mut [0; 4]));
+                length += 1;
+                rest = &rest[character.len_utf8()..];
+            }
+        }
+        Ok(Pattern {
+            whole: Regex::new(&format!("^{expression}$"))?,
+            anywhere: Regex::new(&expression)?,
+            start: text.split('{').next().unwrap_or_default().to_owned(),
+            length,
+            names,
+            is_path,
+            effect,
+        })
+    }
+
+    /// Returns the text of the placeholders if the whole text matches.
+    pub fn capture(&self, text: &str) -> Option<EffectMatch> {
+        let found = self.whole.captures(text)?;
+        let mut decoder = Decoder::default();
+        let (mut topic, mut partition, mut offset) = (None, None, None);
+        for (name, text) in self.names.iter().zip(found.iter().skip(1)) {
+            let text = text?.as_str();
+            let text = if self.is_path {
+                percent_decode_str(text).decode_utf8_lossy()
+            } else {
+                text.into()
+            };
+            match *name {
+                "*" if self.is_path => {}
+                "*" => _ = decoder.scalar(Field::SKIPPED, &text),
+                "topic" => topic = Some(text),
+                "partition" => partition = Some(text.parse::<i32>().ok()?),
+                "offset" => offset = Some(text.parse::<i64>().ok()?),
+                "records" => add_list(&mut decoder, &text),
+                _ => _ = decoder.text(Field::CAPTURED, &text),
+            }
+        }
+        if let Some(offset) = offset {
+            let partition = partition.map(|it| format!("{}-{it}", topic.unwrap_or_default()));
+            decoder.scalar(Field::PLACE, &format!("{}@{offset}", partition.unwrap_or_default()));
+        }
+        let identifies = self.names.iter().any(|it| !matches!(*it, "*" | "topic" | "partition"));
+        Some(EffectMatch { captured: identifies.then(|| decoder.finish()), ..self.effect.clone() })
+    }
+
+    /// True if the pattern's prefix occurs twice at the start, because an earlier line was left unterminated.
+    pub fn begins_twice(&self, line: &str) -> bool {
+        !self.start.is_empty()
+            && line.strip_prefix(&self.start).is_some_and(|rest| rest.starts_with(&self.start))
+    }
+
+    /// True if an unterminated line could be the start of a match: it matches, or it ends just before the first
+    /// placeholder.
+    pub fn may_continue(&self, line: &str) -> bool {
+        line == self.start.trim_end() || self.whole.is_match(line)
+    }
+
+    /// Returns a partial match if the pattern occurs anywhere in the text.
+    pub fn find_part(&self, text: &str) -> Option<EffectMatch> {
+        self.anywhere
+            .is_match(text)
+            .then(|| EffectMatch { is_partial: true, ..self.effect.clone() })
+    }
+}
+
+/// Adds the elements of a list as any language prints it: `a,b`, `[a b]`, `{'a', 'b'}` or `[{"id": 1}, {"id": 2}]`.
+fn add_list(decoder: &mut Decoder, list: &str) {
+    let mut all = elements(list);
+    if let [one] = all[..] {
+        let is_object = one.starts_with('{') && one.contains("\":");
+        let inner = one.strip_prefix(OPENING).and_then(|it| it.strip_suffix(CLOSING));
+        all = inner.filter(|_| !is_object).map_or(all, elements);
+    }
+    if all.is_empty() {
+        decoder.scalar(Field::CAPTURED, "[]");
+    }
+    for (index, element) in all.into_iter().enumerate() {
+        let unquoted = element.strip_prefix('\'').and_then(|it| it.strip_suffix('\''));
+        decoder.text(&format!("{}[{index}]", Field::CAPTURED), unquoted.unwrap_or(element));
+    }
+}
+
+const OPENING: [char; 3] = ['[', '(', '{'];
+const CLOSING: [char; 3] = [']', ')', '}'];
+
+/// Splits a text at the separators that are outside of brackets and double quotes.
+fn elements(text: &str) -> Vec<&str> {
+    let (mut depth, mut is_quoted, mut is_escaped) = (0_usize, false, false);
+    let is_separator = |character: char| {
+        is_quoted ^= character == '"' && !is_escaped;
+        is_escaped = character == '\\' && !is_escaped;
+        if !is_quoted {
+            depth += usize::from(OPENING.contains(&character));
+            depth = depth.saturating_sub(CLOSING.contains(&character).into());
+        }
+        depth == 0 && !is_quoted && (character.is_whitespace() || ",;|".contains(character))
+    };
+    text.split(is_separator).filter(|it| !it.is_empty()).collect()
+}

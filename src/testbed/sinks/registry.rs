@@ -1,0 +1,85 @@
+//! The list of all kinds of sink, and the calls whose results have to be combined.
+
+use std::sync::Arc;
+
+use retrial_kernel::{FileCall, FileObserver, Files};
+use retrial_plan::Plan;
+
+use crate::context::Context;
+use crate::sink::{Factory, Pending, SetupError, Sink};
+
+/// The sinks of a trial that has not begun.
+pub struct Prepared(Vec<Factory>);
+
+impl Prepared {
+    /// Finds the plan's servers on the host, and prepares their data. It must be called outside of a simulation.
+    ///
+    /// # Errors
+    /// Fails if a server is not installed, or if its data cannot be prepared.
+    pub fn new(plan: &Plan) -> Result<Self, SetupError> {
+        Ok(Prepared(vec![
+            Box::new(crate::http::start),
+            Box::new(crate::topic::start),
+            crate::postgres::prepare(plan)?,
+            crate::redis::prepare(plan)?,
+            Box::new(crate::stdout::start),
+            Box::new(crate::sqlite::start),
+        ]))
+    }
+
+    /// Creates the sinks in the simulation.
+    ///
+    /// # Errors
+    /// Fails if a pattern is invalid, or if a directory cannot be created.
+    pub fn start(self, context: &Context) -> Result<Sinks, String> {
+        self.0.into_iter().map(|factory| factory(context)).collect::<Result<_, _>>().map(Sinks)
+    }
+}
+
+/// All sinks of a trial; cheap to clone.
+#[derive(Clone)]
+pub struct Sinks(Arc<[Arc<dyn Sink>]>);
+
+impl Sinks {
+    /// Returns them in the order of the list.
+    pub fn iter(&self) -> impl Iterator<Item = &dyn Sink> {
+        self.0.iter().map(|sink| &**sink)
+    }
+
+    /// Returns an observer that shows a machine's files to each sink that wants them.
+    pub fn file_observer(&self, machine: &str) -> Option<Arc<dyn FileObserver>> {
+        let all: Vec<_> = self.iter().filter_map(|sink| sink.file_observer(machine)).collect();
+        (!all.is_empty()).then(|| Arc::new(FileObservers(all)) as _)
+    }
+
+    /// Returns some pending work. A wait that may last forever comes last.
+    pub async fn pending(&self) -> Option<Pending> {
+        let mut all = Vec::new();
+        for sink in &*self.0 {
+            all.extend(sink.pending().await);
+        }
+        all.into_iter().min_by_key(|it| it.what.is_none())
+    }
+
+    /// Lets each sink observe for the last time, until one finds a mistake in the scenario.
+    pub async fn finish(&self) -> Option<SetupError> {
+        for sink in &*self.0 {
+            if let Some(error) = sink.finish().await {
+                return Some(error);
+            }
+        }
+        None
+    }
+}
+
+struct FileObservers(Vec<Arc<dyn FileObserver>>);
+
+impl FileObserver for FileObservers {
+    fn on_start(&self, files: &dyn Files) {
+        self.0.iter().for_each(|it| it.on_start(files));
+    }
+
+    fn on_turn(&self, files: &dyn Files, thread: i32, call: FileCall) {
+        self.0.iter().for_each(|it| it.on_turn(files, thread, call));
+    }
+}

@@ -1,0 +1,73 @@
+//! The state of one server: whether it is ready, and whether its set-up has failed.
+
+use std::time::Duration;
+
+use retrial_env::Lock;
+use retrial_history::{NodeName, ProgramEvent};
+use retrial_machines::Machines;
+use retrial_plan::{Plan, ServerPlan};
+
+/// How often a server that is not ready is tried again.
+pub const RETRY_INTERVAL: Duration = Duration::from_millis(50);
+
+/// A real server, with or without a kind.
+#[allow(missing_docs)]
+pub struct Server {
+    pub name: NodeName,
+    pub plan: ServerPlan,
+    machines: Machines,
+    state: Lock<State>,
+}
+
+#[derive(Default)]
+struct State {
+    /// The start count of its latest run.
+    start: u32,
+    /// The start count of the last run in which it became ready.
+    listened: Option<u32>,
+    setup_error: Option<String>,
+}
+
+impl Server {
+    pub(crate) fn new(name: &str, plan: &Plan, machines: &Machines) -> Self {
+        Server {
+            name: name.into(),
+            plan: plan.servers[name].clone(),
+            machines: machines.clone(),
+            state: Lock::default(),
+        }
+    }
+
+    /// Notes the start count of a new run.
+    pub fn on_start(&self, start: u32) {
+        self.state.lock().start = start;
+    }
+
+    /// Records that the current run accepts connections.
+    pub fn on_listening(&self) {
+        let mut state = self.state.lock();
+        state.listened = Some(state.start);
+        drop(state);
+        self.machines.record(&self.name, None, ProgramEvent::Listening { port: self.plan.port() });
+    }
+
+    /// True if it has ever been ready.
+    pub fn has_listened(&self) -> bool {
+        self.state.lock().listened.is_some()
+    }
+
+    /// True if it accepts connections now.
+    pub fn is_ready(&self) -> bool {
+        self.state.lock().listened.is_some_and(|start| self.machines.runs(&self.name, start))
+    }
+
+    /// Ends the trial with a set-up error.
+    pub fn fail(&self, why: String) {
+        self.state.lock().setup_error.get_or_insert(why);
+    }
+
+    /// Returns the first error that was passed to [`Self::fail`].
+    pub fn setup_error(&self) -> Option<String> {
+        self.state.lock().setup_error.clone()
+    }
+}

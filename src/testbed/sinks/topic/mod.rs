@@ -1,0 +1,51 @@
+//! The records that real programs produce.
+
+use std::sync::Arc;
+
+use retrial_history::{Change, EventId, Output, Purpose};
+use retrial_plan::Observable;
+
+use crate::context::{Context, whole_match};
+use crate::sink::{Process, SentRecord, Sink};
+
+struct Topics(Context);
+
+pub(crate) fn start(context: &Context) -> Result<Arc<dyn Sink>, String> {
+    Ok(Arc::new(Topics(context.clone())))
+}
+
+impl Topics {
+    /// True if only the last record of each key counts. Kafka Streams, Faust and Quix Streams read their changelogs
+    /// that way, however those were created.
+    fn is_keyed(&self, topic: &str) -> bool {
+        let Context { machines, written, .. } = &self.0;
+        machines.recorder.with(|it| it.setup.topics.get(topic).is_some_and(|it| it.compacted))
+            || written.is_compacted(topic)
+            || topic.ends_with("-changelog")
+            || topic.starts_with("changelog__")
+    }
+}
+
+impl Sink for Topics {
+    fn on_record(&self, by: &Process, record: &SentRecord<'_>, sent: EventId) {
+        let SentRecord { id, topic, payload } = *record;
+        let key = payload.key.as_ref().filter(|_| self.is_keyed(topic));
+        let change = match key.map(|key| key.escape_ascii().to_string().into()) {
+            Some(key) if payload.value.is_some() => Change::Set(key),
+            Some(key) => Change::Delete(key),
+            None => Change::Append,
+        };
+        let mut declared = self.0.declared().map(|(_, it)| &it.observable);
+        let effect = declared.find(|it| matches!(it, Observable::Topic(name) if name == topic));
+        let output = Output {
+            destination: format!("topic {topic}").into(),
+            purpose: Purpose::Work,
+            by: by.machine.clone(),
+            change,
+            content: self.0.decoder().record(topic, payload).finish(),
+            record: Some(id.clone()),
+            effects: effect.map(whole_match).into_iter().collect(),
+        };
+        self.0.record(&by.machine, Some(sent), output);
+    }
+}
