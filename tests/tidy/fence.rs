@@ -9,7 +9,7 @@ const FENCED: &[(&str, &[&str], &str)] = &[
     ("std::time::Instant", &["src/env/real", "src/cli"], "env::Instant"),
     (
         "SystemTime",
-        &["src/env/real", "src/cli", "src/testbed/trial/servers/template"],
+        &["src/env/real", "src/cli", "src/testbed/sinks/postgres/template"],
         "env.clock.wall_time()",
     ),
     (
@@ -29,9 +29,10 @@ const FENCED: &[(&str, &[&str], &str)] = &[
             "src/cli",
             "src/main",
             "src/process",
-            "src/testbed/trial/programs",
-            "src/testbed/trial/servers/template",
-            "src/testbed/trial/apache",
+            "src/testbed/machines/directories",
+            "src/testbed/machines/java",
+            "src/testbed/sinks/postgres/template",
+            "src/testbed/apache",
         ],
         "the plan or the command line",
     ),
@@ -41,9 +42,9 @@ const FENCED: &[(&str, &[&str], &str)] = &[
             "src/env/real",
             "src/cli",
             "src/process",
-            "src/testbed/trial/real_time",
-            "src/testbed/trial/services/relay",
-            "src/testbed/trial/apache",
+            "src/testbed/machines/real_time",
+            "src/testbed/sinks/http/relay",
+            "src/testbed/apache",
         ],
         "env.network",
     ),
@@ -150,15 +151,17 @@ fn model_rule(source: &Source) -> Vec<Violation> {
 }
 
 /// The runner queries the model too. Only the triggers of steps and clients look into recorded events, which they count,
-/// and the observer of SQLite files, which a stop or a wipe of its machine triggers.
+/// and the observer of a program, which tells its wire what has been processed.
 fn runner_rule(source: &Source) -> Vec<Violation> {
     let triggers = [
         "src/testbed/trial/watch",
         "src/testbed/trial/nemesis/board",
-        "src/testbed/trial/servers/sqlite",
+        "src/testbed/programs/machine",
     ];
     if source.is_test()
-        || !source.is_in("src/testbed/trial")
+        || !["trial", "machines", "programs", "apache"]
+            .iter()
+            .any(|name| source.is_in(&format!("src/testbed/{name}")))
         || triggers.iter().any(|place| source.is_in(place))
     {
         return Vec::new();

@@ -162,3 +162,54 @@ fn elements(text: &str) -> Vec<&str> {
     };
     text.split(is_separator).filter(|it| !it.is_empty()).collect()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::content::tests::shown;
+
+    fn effect() -> EffectMatch {
+        EffectMatch { effect: "effect".into(), captured: None, is_partial: false }
+    }
+
+    fn captured(pattern: &str, line: &str) -> String {
+        let found = Pattern::of_line(pattern, effect()).unwrap().capture(line);
+        shown(&found.unwrap().captured.unwrap())
+    }
+
+    #[test]
+    fn placeholders_become_fields() {
+        assert_eq!(captured("{*} paid {key}", "INFO paid k3"), "{*}=INFO {record}=k3");
+        assert_eq!(captured("paid {value}", r#"paid {"id": 3}"#), "{record}.id=3");
+        assert_eq!(captured("{offset} {topic} {partition}", "17 a-b 0"), "{offset}=a-b-0@17");
+        assert_eq!(captured("{partition}:{offset}", "0:17"), "{offset}=-0@17");
+        assert_eq!(captured("at {offset}", "at 17"), "{offset}=@17");
+    }
+
+    #[test]
+    fn a_list_is_split_in_any_notation() {
+        for list in ["a,b", "[a b]", "{'a', 'b'}", r#"["a","b"]"#] {
+            assert_eq!(captured("{records}", list), "{record}[0]=a {record}[1]=b");
+        }
+        for list in [r#"[{"a": "\"], "}]"#, r#"{"a": "\"], "}"#] {
+            assert_eq!(captured("{records}", list), "{record}[0].a=\"], ");
+        }
+        assert_eq!(captured("{records}", "[]"), "{record}=[]");
+    }
+
+    #[test]
+    fn a_placeholder_in_a_path_matches_one_segment() {
+        let pattern = Pattern::of_path("/{*}/{record}/", effect()).unwrap();
+        assert_eq!(shown(&pattern.capture("/v1/a%2Fb").unwrap().captured.unwrap()), "{record}=a/b");
+        assert_eq!(pattern.capture("/v1/a/b"), None);
+        assert!(pattern.find_part("/v1/a/b").unwrap().is_partial);
+        assert_eq!(Pattern::of_path("/{*}", effect()).unwrap().capture("/a"), Some(effect()));
+    }
+
+    #[test]
+    fn torn_lines_are_recognised() {
+        let pattern = Pattern::of_line("paid {record}", effect()).unwrap();
+        assert!(pattern.begins_twice("paid paid k1") && !pattern.begins_twice("paid k1"));
+        assert!(pattern.may_continue("paid") && !pattern.may_continue("waiting"));
+    }
+}

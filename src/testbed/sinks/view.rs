@@ -226,3 +226,27 @@ impl Table {
         lines.collect::<Vec<_>>().join("\n")
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_changed_row_keeps_its_key() {
+        let mut rows = Rows::default();
+        // Each word is a row, and each character a column.
+        let mut update = |result: &str, is_lost| {
+            let row = |word: &str| word.chars().map(|it| Some(it.into())).collect();
+            let columns = vec!["order".into(), "state".into()];
+            let table = Table { columns, rows: result.split_whitespace().map(row).collect() };
+            let changes = rows.update(table, is_lost).into_iter().map(|(it, _)| format!("{it:?}"));
+            changes.collect::<Vec<_>>().join(" ").replace('"', "")
+        };
+        assert_eq!(update("z0", false), "");
+        assert_eq!(update("a0 b0", false), "Set(1) Set(2)");
+        assert_eq!(update("c0 b1 a1", false), "Set(3) Set(2) Set(1)");
+        assert_eq!(update("a1 a1 b1 c0", false), "Set(4)");
+        assert_eq!(update("a1 b1 c0", false), "Delete(4)");
+        assert_eq!(update("a1 b0", true), "Lost(2) Lost(3) Set(2)");
+    }
+}

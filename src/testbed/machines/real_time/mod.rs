@@ -12,6 +12,6 @@ mod pace;
 mod process;
 
 pub use container::starts_container;
-pub use handle::Handle;
+pub(crate) use handle::Handle;
 pub use pace::{keep_pace, wall_time};
 pub use process::run;

@@ -7,6 +7,8 @@ mod binary;
 mod compression;
 mod json;
 mod multipart;
+#[cfg(test)]
+pub(crate) mod tests;
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use percent_encoding::percent_decode;
