@@ -21,7 +21,7 @@ from shapes import RECORDS, SHAPES, Shape, scenario
 HOME = Path(__file__).resolve().parent
 ROOT = HOME.parent.parent
 # The cheaper a language's trials, the more seeds it gets.
-SEEDS = {"Go": 12, "Python": 5, "Node": 3}
+SEEDS = {"Go": 9, "Python": 2, "Node": 2}
 COLUMNS = ["verdicts", "truly violated", "right", "false holds", "false alarms", "unknown"]
 
 
@@ -67,18 +67,23 @@ def run(trial, retrial, work):
 def compare(trial, ledger, verdicts):
     shape = trial.shape
     orders = {order for order, _ in ledger.log("orders")}
-    if len(ledger.sent if shape.producer else orders) != RECORDS:
-        trial.errors.append(f"the trial ended with {len(orders)} of {RECORDS} orders in the ledger")
+    records = RECORDS + shape.tombstones
+    if len(ledger.sent if shape.producer else orders) != records:
+        trial.errors.append(f"the trial ended with {len(orders)} of {records} orders in the ledger")
         return
     truth = ledger.producer_verdicts() if shape.producer else {}
     if shape.consumer:
-        truth |= ledger.group_verdicts("billing", shape.effects)
+        truth |= ledger.group_verdicts("billing", shape)
     trial.broken = bool(truth[shape.breaks])
     # Retrial and the ledgers would agree on a loss if a trial ended too early. This check does not let that pass.
     if trial.broken and trial.variant == "base":
         trial.errors.append(f"the correct twin violates {shape.breaks}: {', '.join(truth[shape.breaks][:5])}")
     for guarantee, subject in shape.claims():
-        said, violations = verdicts[guarantee, subject], truth[guarantee]
+        said, violations = verdicts[guarantee, subject], truth.get(guarantee)
+        if violations is None:
+            if said["verdict"] == "violated":
+                trial.errors.append(f"{guarantee} has nothing to check. Retrial: {said['actual']}")
+            continue
         if said["verdict"] not in ("holds", "violated"):
             column = "unknown"
         elif said["verdict"] == "holds":

@@ -3,7 +3,10 @@
 The programs write these lines to standard error, unbuffered:
 
     LEDGER got GROUP TOPIC PARTITION OFFSET      the client returned this record to the application
-    LEDGER did GROUP ID[,ID...]                  the application did the work that its printed line reports
+    LEDGER did GROUP ID[,ID...]                  the application did the work that a line reports, printed or in a file
+    LEDGER fetched ID                            this record reached the member's client
+    LEDGER storing METHOD KEY VALUE              the member's next such request carries this order or total
+    LEDGER saved KEY TOTAL                       the application replaced the file with this total
     LEDGER sent ID KEY                           a producer sent this order for the first time
     LEDGER acked ID                              its client reported success
     LEDGER log TOPIC PARTITION OFFSET ID KEY     the auditor, a read_committed consumer, read this record
@@ -14,7 +17,11 @@ log. Nothing else in a trace is read.
 
 import json
 import re
-from collections import Counter, defaultdict
+from collections import Counter, defaultdict, namedtuple
+
+from shapes import AMOUNT, DUPLICATED, LOST, REORDERED
+
+Write = namedtuple("Write", "key value by_zombie")
 
 
 class Ledger:
@@ -23,21 +30,39 @@ class Ledger:
         self.did = defaultdict(list)
         self.sent = {}
         self.acked = set()
-        self.calls = []
+        self.calls = defaultdict(list)
+        self.fetched_last_by = {}
+        self.storing = {}
+        self.writes = []
+        self.saved = {}
         self.places = defaultdict(dict)
         for event in map(json.loads, trace):
             if event.get("event") == "printed" and event["line"].startswith("LEDGER "):
-                self.enter(*event["line"].split()[1:])
+                self.enter(event["node"], *event["line"].split()[1:])
             elif event.get("event") == "called" and event["has_worked"]:
-                tag = re.search(r"ledger=x([0-9a-f]+)", event["request"])[1]
-                self.calls += bytes.fromhex(tag).decode().split(",")
+                self.serve(event["node"], event["caller"], *event["request"].split()[:2])
 
-    def enter(self, entry, *fields):
+    def serve(self, service, member, method, target):
+        if method == "POST":
+            tag = re.search(r"ledger=x([0-9a-f]+)", target)
+            self.calls[service] += bytes.fromhex(tag[1]).decode().split(",") if tag else [None]
+        elif method in ("PUT", "DELETE"):
+            key = target.rpartition("/")[2]
+            value = self.storing[member, method, key]
+            self.writes.append(Write(key, value, self.fetched_last_by.get(value, member) != member))
+
+    def enter(self, member, entry, *fields):
         match entry, fields:
             case "got", (group, topic, partition, offset):
                 self.got.add((group, topic, int(partition), int(offset)))
             case "did", (group, ids):
                 self.did[group] += ids.split(",")
+            case "fetched", (order,):
+                self.fetched_last_by[order] = member
+            case "storing", (method, key, value):
+                self.storing[member, method, key] = value
+            case "saved", (key, total):
+                self.saved[key] = total
             case "sent", (order, key):
                 self.sent[order] = key
             case "acked", (order,):
@@ -51,29 +76,34 @@ class Ledger:
         """Returns the id and key of each committed record, in the order of each partition."""
         return [record for _, record in sorted(self.places[topic].items())]
 
-    def done(self, group, effect):
-        """Returns the ids of the orders that have an effect, in order and with repetitions."""
-        if effect.kind == "line":
-            return self.did[group]
-        return self.calls if effect.kind == "call" else [order for order, _ in self.log(effect.declared)]
+    def done(self, group, output):
+        """Returns the entries of an output, in order and with repetitions. Each is ID, or ID/ITEM."""
+        if output.kind == "topic":
+            # Every program keeps the key, so the outputs of a key are in one partition.
+            return [order for order, _ in self.log(output.name)]
+        return self.calls[output.name] if output.kind == "call" else self.did[group]
 
-    def group_verdicts(self, group, effects):
-        """Returns the orders that violate each guarantee of a group."""
+    def group_verdicts(self, group, shape):
+        """Returns what violates each guarantee of a group. A guarantee with nothing to check is left out."""
         orders = dict(self.log("orders"))
-        required = [Counter(self.done(group, effect)) for effect in effects if not effect.alternative]
-        alternatives = [Counter(self.done(group, effect)) for effect in effects if effect.alternative]
-
-        def outcomes(order):
-            return all(count[order] for count in required) + sum(count[order] > 0 for count in alternatives)
-
-        return {
-            "effect-at-least-once": [order for order in orders if outcomes(order) == 0],
-            "effect-at-most-once": [order for order in orders if outcomes(order) > 1
-                                    or any(count[order] > 1 for count in required + alternatives)],
-            "effects-in-key-order": [order for effect in effects if not effect.alternative
-                                     for order in overtaken(orders, self.done(group, effect))],
-            "no-skip": self.skipped(group),
-        }
+        diverted = [order for output in shape.outputs if output.rule == "diverted" for order in self.done(group, output)]
+        verdicts = {"no-skip": self.skipped(group)}
+        for output in shape.outputs:
+            match output.rule:
+                case "each":
+                    found = judge_entries(orders, shape.owes, self.done(group, output), diverted)
+                case "latest":
+                    found = judge_store(orders, self.writes)
+                case "count":
+                    found = judge_numbers({"calls": len(orders)}, {"calls": len(self.done(group, output))})
+                case "total":
+                    totals = self.saved if output.kind == "file" else {write.key: write.value for write in self.writes}
+                    found = judge_numbers({key: count * AMOUNT for key, count in Counter(orders.values()).items()}, totals)
+                case "diverted":
+                    continue
+            for guarantee, violations in found.items():
+                verdicts.setdefault(guarantee, []).extend(violations)
+        return verdicts
 
     def skipped(self, group):
         """Returns the orders that a group never received, although it received a later one of their partition."""
@@ -92,6 +122,44 @@ class Ledger:
             "no-duplicate-append": [order for order, count in Counter(appended).items() if count > 1],
             "key-order": overtaken(self.sent, appended),
         }
+
+
+def judge_entries(orders, owes, done, diverted):
+    """A diversion takes the place of the work, so an order that has both is there twice."""
+    counts = Counter(done + diverted)
+    owed = [entry for order in orders for entry in owes(order)]
+    if unexpected := counts.keys() - set(owed):
+        raise ValueError(f"no order owes {unexpected}")
+    return {
+        LOST: [entry for entry in owed if counts[entry] == 0],
+        DUPLICATED: [entry for entry in owed if counts[entry] > 1],
+        REORDERED: overtaken(orders, [entry.partition("/")[0] for entry in done]),
+    }
+
+
+def judge_store(orders, writes):
+    """Each key must end with its last record. A write that is repeated or superseded leaves no trace."""
+    lost, stale = [], []
+    for key, right in {key: order for order, key in orders.items()}.items():
+        history = [write for write in writes if write.key == key]
+        if not history:
+            if not right.startswith("tombstone:"):
+                lost.append(key)
+        elif history[-1].value != right:
+            stale.append(key)
+            # No consumer can keep a zombie from undoing finished work; only the store could.
+            if not (history[-1].by_zombie and any(write.value == right for write in history)):
+                lost.append(key)
+    return {LOST: lost, DUPLICATED: [], REORDERED: stale + overtaken(orders, [write.value for write in writes])}
+
+
+def judge_numbers(owed, actual):
+    """Without ids there is no order, and a loss and a duplicate cancel out."""
+    excess = {name: int(actual.get(name, 0)) - number for name, number in owed.items()}
+    return {
+        LOST: [f"{name} {number:+}" for name, number in excess.items() if number < 0],
+        DUPLICATED: [f"{name} {number:+}" for name, number in excess.items() if number > 0],
+    }
 
 
 def overtaken(keys, sequence):

@@ -20,7 +20,6 @@ from shapes import DUPLICATED, LOST, REORDERED, SHAPES, bug, render, system
 SYMPTOMS = {
     LOST: ("loss", "at-least-once"),
     "acked-records-survive": ("loss", "at-least-once"),
-    "request-at-least-once": ("loss", "at-least-once"),
     DUPLICATED: ("duplicate", "exactly-once"),
     # Even the correct producers start again from their first record after a restart. So their duplicates cannot be required.
     "no-duplicate-append": ("duplicate", "at-least-once"),

@@ -1,9 +1,11 @@
 """The shapes of service, and the scenario file of each."""
 
 import json
+from collections.abc import Callable
 from dataclasses import dataclass, field
 
 RECORDS = 60
+AMOUNT = 25  # of every order that is added to a total
 
 LOST = "effect-at-least-once"
 DUPLICATED = "effect-at-most-once"
@@ -13,20 +15,35 @@ PRODUCER_GUARANTEES = ["acked-records-survive", "no-duplicate-append", "key-orde
 
 TEXT = "order-{i}"
 NUMERIC = '{"id": {i}, "customer": {i%5}, "quantity": {i%3}, "amount": 25}'
+WIDE = '{"id": {id}, "customer": {i%5}, "quantity": {i%3}, "amount": 25}'
+ITEMS = ["lamp", "desk", "chair"]
+BASKETS = [json.dumps({"id": "order-{i}", "items": ITEMS[:n + 1]}) for n in range(3)]
 UUID = '{"id": "{uuid}", "customer": {i%5}, "amount": 25}'
 LONG = '{"text": "' + " ".join(f"word{n}" for n in range(800)) + '", "id": "{uuid}"}'
 
 
 @dataclass
-class Effect:
-    kind: str  # line, topic or call
-    declared: str  # as the scenario declares it
-    alternative: bool = False
+class Output:
+    """What the ledger must know about an output. The scenario does not declare it."""
+
+    kind: str  # line, file, topic or call
+    name: str = None  # of the topic or the service
+    rule: str = "each"  # each, diverted, latest, count or total; see README.md
 
 
-CHARGED = Effect("line", "charged {record}")
-INVOICED = Effect("topic", "invoices")
-POSTED = Effect("call", "POST http://payments/charges")
+CHARGED = Output("line")
+INVOICED = Output("topic", "invoices")
+POSTED = Output("call", "payments")
+STORED = Output("call", "search", "latest")
+SAVED = Output("file", rule="total")
+
+
+def unless_empty(order):
+    return [order] if int(order) % 3 else []
+
+
+def each_item(order):
+    return [f"{order}/{item}" for item in ITEMS[:int(order.removeprefix("order-")) % 3 + 1]]
 
 
 def go(name):
@@ -46,14 +63,18 @@ class Shape:
     name: str
     breaks: str  # the guarantee that the bug violates and the correct twin keeps
     consumer: list = None
-    effects: list = field(default_factory=lambda: [CHARGED])
-    value: str = TEXT
+    outputs: list = field(default_factory=lambda: [CHARGED])
+    value: str | list = TEXT  # a template, or samples
+    owes: Callable = lambda order: [order]  # the ledger's entries for an order, in each output
+    best_effort: str = None  # the outputs that the ledger does not cover
+    keys: int = 5
+    tombstones: int = 0  # this many keys are deleted after the last order
     producer: list = None  # a real program in place of the simulated producer
     unique: bool = False  # the scenario declares that the real producer sends no equal records on purpose
     members: int = 2
     partitions: int = 3
     topics: list = field(default_factory=lambda: ["orders"])  # the consumer's input
-    service: dict = field(default_factory=dict)
+    services: dict = field(default_factory=dict)
     steps: list = field(default_factory=list)
     idle: str = "30s"  # longer than the program's longest timer; the default would cost CPU time after each loss
 
@@ -69,6 +90,7 @@ class Shape:
 
 BROKERS = ["b1", "b2", "b3"]
 FLAKY = {"fails": 0.15}
+FAILING = {"fails": 0.35}
 # The responses of all brokers are lost for a while, after they have appended a record.
 LOST_RESPONSES = [
     {"id": "lost", "when": "appended", "of": "orders", "count": 10, "do": "network-partition",
@@ -84,59 +106,76 @@ LOST_LEADER = [
 
 SHAPES = [
     Shape("commit-first", LOST, go("commit-first")),
-    Shape("batch-line", LOST, go("batch-line"), [Effect("line", "stored [{records}]")], NUMERIC, idle="2m"),
-    Shape("batch-call", LOST, go("batch-call"), [POSTED], UUID, service=FLAKY),
+    Shape("batch-line", LOST, go("batch-line"), value=WIDE, idle="2m"),
+    Shape("batch-call", LOST, go("batch-call"), [POSTED], UUID, services={"payments": FLAKY}),
     Shape("http-retry", DUPLICATED, go("http-retry"), [POSTED], NUMERIC,
-          service={"fails": 0.1, "loses-responses": 0.05, "idempotency-key": "X-Request-Id"}),
+          services={"payments": {"fails": 0.1, "loses-responses": 0.05, "idempotency-key": "X-Request-Id"}}),
     Shape("transactions", DUPLICATED, go("transactions"), [INVOICED], UUID),
     Shape("topic-ack", LOST, go("topic-ack"), [INVOICED]),
-    Shape("dead-letter", LOST, go("dead-letter"), [CHARGED, Effect("topic", "orders-dlq", alternative=True)]),
-    Shape("retry-topic", LOST, go("retry-topic"), value=UUID, topics=["orders", "orders-retry"]),
+    Shape("dead-letter", LOST, go("dead-letter"), [POSTED, Output("topic", "orders-dlq", "diverted")], UUID,
+          services={"payments": FLAKY}),
+    Shape("second-provider", LOST, go("second-provider"), [POSTED, Output("call", "spare", "diverted")], WIDE,
+          services={"payments": FAILING, "spare": FAILING}),
+    Shape("filter", LOST, go("filter"), [INVOICED], NUMERIC, owes=unless_empty),
+    Shape("line-items", LOST, go("line-items"), [POSTED], BASKETS, owes=each_item, services={"payments": FLAKY}),
+    # Only the last write of a key decides its final value, so more keys give a bug more chances.
+    Shape("upsert", LOST, go("upsert"), [STORED], UUID, keys=20, services={"search": FLAKY}),
+    Shape("tombstones", LOST, go("tombstones"), [STORED], WIDE, keys=20, tombstones=10, services={"search": FAILING}),
+    Shape("totals-file", DUPLICATED, go("totals-file"), [SAVED], UUID, members=1),
+    Shape("totals-put", LOST, go("totals-put"), [SAVED, Output("call", "search", "total")], UUID, members=1,
+          services={"search": FAILING}),
+    Shape("anonymous-calls", LOST, go("anonymous-calls"), [Output("call", "payments", "count")], UUID,
+          services={"payments": FLAKY}),
+    Shape("file-lines", LOST, go("file-lines"), [Output("file")], WIDE),
+    Shape("retry-topic", LOST, go("retry-topic"), value=UUID, topics=["orders", "orders-retry"], services={"rates": FAILING}),
     Shape("two-effects", LOST, go("two-effects"), [CHARGED, INVOICED]),
-    Shape("inbox", LOST, go("inbox"), value=UUID, members=1),
-    Shape("outbox", LOST, go("outbox"), [INVOICED], members=1, partitions=1),
+    Shape("inbox", LOST, go("inbox"), value=UUID, members=1, best_effort="file inbox*"),
+    Shape("outbox", LOST, go("outbox"), [INVOICED], members=1, partitions=1, best_effort="file *"),
     Shape("key-workers", REORDERED, go("key-workers"), value=NUMERIC),
     Shape("two-groups", LOST, go("two-groups")),
-    Shape("slow-handler", LOST, go("slow-handler"), members=1, idle="2m"),
+    Shape("slow-handler", LOST, go("slow-handler"), members=1, services={"rates": FAILING}, idle="2m"),
     Shape("protobuf", LOST, go("protobuf"), producer=go("protobuf-shop")),
-    Shape("binary-mirror", LOST, go("binary-mirror"), [Effect("topic", "archive")], producer=go("binary-shop")),
+    Shape("binary-mirror", LOST, go("binary-mirror"), [Output("topic", "archive")], producer=go("binary-shop")),
     Shape("own-resend", "no-duplicate-append", producer=go("own-resend"), unique=True, steps=LOST_RESPONSES),
     Shape("unsafe-retries", "no-duplicate-append", producer=go("unsafe-retries"), steps=LOST_RESPONSES),
     Shape("auto-commit-pool", LOST, python("auto_commit_pool"), value=NUMERIC),
-    Shape("abort-rewind", LOST, python("abort_rewind"), [INVOICED], NUMERIC),
-    Shape("long-payload", LOST, python("long_payload"),
-          [Effect("line", "INFO indexed document {record}")], LONG),
+    Shape("abort-rewind", LOST, python("abort_rewind"), [INVOICED], NUMERIC, services={"rates": FLAKY}),
+    Shape("long-payload", LOST, python("long_payload"), value=LONG, services={"rates": FLAKY}),
     Shape("acks-one", "acked-records-survive", producer=python("acks_one"), steps=LOST_LEADER),
-    Shape("not-awaited", LOST, node("not-awaited"), [POSTED], NUMERIC, members=1, service=FLAKY),
+    Shape("not-awaited", LOST, node("not-awaited"), [POSTED], NUMERIC, members=1, services={"payments": FLAKY}),
     Shape("copied-headers", LOST, node("copied-headers"), [INVOICED], UUID, members=1),
     Shape("client-retries", "no-duplicate-append", producer=node("client-retries"), steps=LOST_RESPONSES),
 ]
 
 
-def outputs(shape):
-    return [effect.declared for effect in shape.effects if effect.kind == "topic"]
+def output_topics(shape):
+    return [output.name for output in shape.outputs if output.kind == "topic"]
 
 
 def system(shape):
     """Returns the tables of the cluster, the workload and the programs, each with its header."""
+    records = {"topic": "orders", "every": "100ms", "key": f"customer-{{i%{shape.keys}}}"}
     shop = {"program": shape.producer, "unique": shape.unique} if shape.producer else {
-        "topic": "orders", "records": RECORDS, "every": "100ms", "key": "customer-{i%5}", "value": shape.value}
+        **records, "records": RECORDS, "samples" if isinstance(shape.value, list) else "value": shape.value}
     tables = [
         ("[run]", {"idle-timeout": shape.idle}),
         ("[cluster]", {"brokers": 3, "config": {"group.initial.rebalance.delay.ms": 500}}),
         *((f"[topics.{topic}]", {"partitions": shape.partitions, "replication-factor": 3, "config": {"min.insync.replicas": 2}})
-          for topic in dict.fromkeys(shape.topics + ["orders"] + outputs(shape))),
+          for topic in dict.fromkeys(shape.topics + ["orders"] + output_topics(shape))),
         ("[producers.shop]", shop),
     ]
+    if shape.tombstones:
+        tables.append(("[producers.eraser]", {**records, "records": shape.tombstones, "tombstones": True,
+                                              "start": {"when": "done", "of": "shop"}}))
     if shape.consumer:
-        effects = [{effect.kind: effect.declared} | ({"alternative": True} if effect.alternative else {})
-                   for effect in shape.effects]
-        tables.append(("[groups.billing]", {"topics": shape.topics, "members": shape.members, "program": shape.consumer,
-                                            "env": {"MEMBER": "{member}"}, "app": {"restart-after": "1s"},
-                                            "effect": effects if len(effects) > 1 else effects[0]}))
-    if POSTED in shape.effects:
-        tables.append(("[services.payments]", {"latency": "100ms..300ms", **shape.service}))
-    return tables
+        group = {"topics": shape.topics, "members": shape.members, "program": shape.consumer,
+                 "env": {"MEMBER": "{member}"}, "app": {"restart-after": "1s"}}
+        if CHARGED in shape.outputs:
+            group["outputs.stdout"] = "at-least-once"
+        if shape.best_effort:
+            group[f'outputs."{shape.best_effort}"'] = "best-effort"
+        tables.append(("[groups.billing]", group))
+    return tables + [(f"[services.{name}]", {"latency": "100ms..300ms", **keys}) for name, keys in shape.services.items()]
 
 
 def faults(shape):
@@ -146,9 +185,11 @@ def faults(shape):
     if not shape.consumer:
         return tables + [("[chaos]", {"faults": ["crash", "pause", "network-partition"], "nodes": BROKERS,
                                       "from": "6s", "every": "500ms..2s", "for": "200ms..5s", "until": "20s"})]
+    # An output without an id does not show that a particular record is processed.
+    when, count = ("committed", 3) if shape.outputs[0].rule in ("count", "total") else ("processed", 12)
     return tables + [
         # One crash is certain to come while there is work in hand. The others are random.
-        ("[[step]]", {"id": "busy", "when": "processed", "of": "billing", "count": 12, "do": "note", "say": "12 orders are done"}),
+        ("[[step]]", {"id": "busy", "when": when, "of": "billing", "count": count, "do": "note", "say": "some orders are done"}),
         *(("[[step]]", {"after": "busy", "wait": wait, "do": action, "node": member})
           for wait, action in [("350ms", "crash"), ("1s", "restart")] for member in members),
         ("[chaos]", {"faults": ["crash", "crash", "pause", "network-partition"], "nodes": members * (6 // shape.members) + BROKERS,
@@ -163,10 +204,10 @@ def bug(shape):
 
 def scenario(shape):
     """Returns the text of a scenario file. Its base is the correct twin, and its variant `bug` has the bug."""
-    audited = ["orders"] + outputs(shape)
+    audited = ["orders"] + output_topics(shape)
     tables = system(shape)
     tables.insert([header for header, _ in tables].index("[producers.shop]") + 1,
-                  ("[groups.auditor]", {"topics": audited, "program": go("auditor") + audited}))
+                  ("[groups.auditor]", {"topics": audited, "program": go("auditor") + audited, 'outputs."*"': "best-effort"}))
     claims = [{"guarantee": name, "of": subject, "verdict": "holds"} for name, subject in shape.claims()]
     return render(shape, [*tables, *faults(shape), *(("[[expect]]", claim) for claim in claims),
                           bug(shape), *(("[[variant.expect]]", claim) for claim in claims)])

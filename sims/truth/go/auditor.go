@@ -10,7 +10,7 @@ func auditor() {
 	for {
 		records := client.PollFetches(ctx).Records()
 		for _, record := range records {
-			ledger("log", record.Topic, record.Partition, record.Offset, orderID(record.Value), string(record.Key))
+			ledger("log", record.Topic, record.Partition, record.Offset, recordID(record), string(record.Key))
 		}
 		commit(client, records...)
 	}

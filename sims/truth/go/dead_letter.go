@@ -6,25 +6,24 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// deadLetter charges an order, or sends it to a dead-letter topic. Bug: it only logs one kind of invalid order.
+// deadLetter sends an order whose charge fails to a dead-letter topic. Bug: it only logs every second one.
 func deadLetter() {
 	client := join("billing", "orders")
+	failures := 0
 	for {
-		orders := poll(client)
-		for _, order := range orders {
-			work()
+		for _, order := range poll(client) {
 			id := orderID(order.Value)
-			switch n := number(id); {
-			case n%19 == 11 && bug:
-				log.Print("not charged ", id, ": unknown currency")
-			case n%19 == 11 || n%7 == 3:
-				reason := []kgo.RecordHeader{{Key: "error", Value: []byte("invalid order")}}
-				letter := &kgo.Record{Topic: "orders-dlq", Key: order.Key, Value: order.Value, Headers: reason}
-				check(client.ProduceSync(ctx, letter).FirstErr())
-			default:
-				charge(id)
+			if !post("http://payments/charges?ledger="+tag(id), order.Value, "") {
+				failures++
+				if bug && failures%2 == 0 {
+					log.Print("not charged: ", string(order.Value))
+				} else {
+					reason := []kgo.RecordHeader{{Key: "error", Value: []byte("charge failed")}}
+					letter := &kgo.Record{Topic: "orders-dlq", Key: order.Key, Value: order.Value, Headers: reason}
+					check(client.ProduceSync(ctx, letter).FirstErr())
+				}
 			}
+			commit(client, order)
 		}
-		commit(client, orders...)
 	}
 }

@@ -18,27 +18,36 @@ import (
 )
 
 var services = map[string]func(){
-	"auditor":        auditor,
-	"batch-call":     batchCall,
-	"batch-line":     batchLine,
-	"binary-mirror":  binaryMirror,
-	"binary-shop":    binaryShop,
-	"commit-first":   commitFirst,
-	"dead-letter":    deadLetter,
-	"http-retry":     httpRetry,
-	"inbox":          inbox,
-	"key-workers":    keyWorkers,
-	"outbox":         outbox,
-	"own-resend":     ownResend,
-	"protobuf":       protobuf,
-	"protobuf-shop":  protobufShop,
-	"retry-topic":    retryTopic,
-	"slow-handler":   slowHandler,
-	"topic-ack":      topicAck,
-	"transactions":   transactions,
-	"two-effects":    twoEffects,
-	"two-groups":     twoGroups,
-	"unsafe-retries": unsafeRetries,
+	"anonymous-calls": anonymousCalls,
+	"auditor":         auditor,
+	"batch-call":      batchCall,
+	"batch-line":      batchLine,
+	"binary-mirror":   binaryMirror,
+	"binary-shop":     binaryShop,
+	"commit-first":    commitFirst,
+	"dead-letter":     deadLetter,
+	"file-lines":      fileLines,
+	"filter":          filter,
+	"http-retry":      httpRetry,
+	"inbox":           inbox,
+	"key-workers":     keyWorkers,
+	"line-items":      lineItems,
+	"outbox":          outbox,
+	"own-resend":      ownResend,
+	"protobuf":        protobuf,
+	"protobuf-shop":   protobufShop,
+	"retry-topic":     retryTopic,
+	"second-provider": secondProvider,
+	"slow-handler":    slowHandler,
+	"tombstones":      tombstones,
+	"topic-ack":       topicAck,
+	"totals-file":     totalsFile,
+	"totals-put":      totalsPut,
+	"transactions":    transactions,
+	"two-effects":     twoEffects,
+	"two-groups":      twoGroups,
+	"unsafe-retries":  unsafeRetries,
+	"upsert":          upsert,
 }
 
 var (
@@ -99,6 +108,13 @@ func poll(client *kgo.Client) []*kgo.Record {
 	return received(client, client.PollRecords(ctx, 5))
 }
 
+// pollBriefly returns no records after two idle seconds.
+func pollBriefly(client *kgo.Client) []*kgo.Record {
+	timeout, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	return received(client, client.PollRecords(timeout, 5))
+}
+
 func received(client *kgo.Client, fetches kgo.Fetches) []*kgo.Record {
 	records := fetches.Records()
 	for _, record := range records {
@@ -111,6 +127,14 @@ func commit(client *kgo.Client, records ...*kgo.Record) {
 	if err := client.CommitRecords(ctx, records...); err != nil {
 		log.Print("commit failed: ", err)
 	}
+}
+
+// recordID also names a tombstone. No key has two of them.
+func recordID(record *kgo.Record) string {
+	if record.Value == nil {
+		return "tombstone:" + string(record.Key)
+	}
+	return orderID(record.Value)
 }
 
 // orderID decodes every format of order and invoice that the benchmark uses.
@@ -155,12 +179,27 @@ func post(url string, body []byte, idempotencyKey string) bool {
 	if idempotencyKey != "" {
 		request.Header.Set("X-Request-Id", idempotencyKey)
 	}
-	response, err := web.Do(request)
+	return succeeded(web.Do(request))
+}
+
+// lookUp reads from a service. It changes nothing, and fails only because of a fault, so never in a baseline.
+func lookUp() bool {
+	return succeeded(web.Get("http://rates/today"))
+}
+
+func succeeded(response *http.Response, err error) bool {
 	if err != nil {
 		return false
 	}
 	response.Body.Close()
 	return response.StatusCode < 300
+}
+
+// retry repeats an attempt until it succeeds.
+func retry(attempt func() bool) {
+	for !attempt() {
+		time.Sleep(200 * time.Millisecond)
+	}
 }
 
 // tag encodes ids for the service's access log, in a form that does not help Retrial to identify the records.

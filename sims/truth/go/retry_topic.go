@@ -1,7 +1,6 @@
 package main
 
 import (
-	"math/rand/v2"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -17,12 +16,11 @@ func retryTopic() {
 			if isRetry {
 				time.Sleep(time.Until(order.Timestamp.Add(time.Second)))
 			}
-			work()
-			if rand.IntN(3) > 0 {
+			if lookUp() {
 				charge(orderID(order.Value))
 			} else if !(bug && isRetry) {
-				retry := &kgo.Record{Topic: "orders-retry", Key: order.Key, Value: order.Value}
-				check(client.ProduceSync(ctx, retry).FirstErr())
+				again := &kgo.Record{Topic: "orders-retry", Key: order.Key, Value: order.Value}
+				check(client.ProduceSync(ctx, again).FirstErr())
 			}
 		}
 		commit(client, orders...)

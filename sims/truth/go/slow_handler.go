@@ -5,15 +5,14 @@ import (
 	"time"
 )
 
-// slowHandler needs 100 seconds for a few orders. Bug: it skips an order after a timeout of 20 seconds.
+// slowHandler needs 100 seconds for a few orders if a lookup fails. Bug: it skips them after 20 seconds.
 func slowHandler() {
 	client := join("billing", "orders")
 	for {
 		for _, order := range poll(client) {
 			id := orderID(order.Value)
 			switch {
-			case number(id)%30 != 29:
-				work()
+			case lookUp() || number(id)%10 != 9:
 				charge(id)
 			case bug:
 				time.Sleep(20 * time.Second)

@@ -2,10 +2,9 @@
 
 import json
 import os
-import random
 
 from confluent_kafka import Producer, TopicPartition
-from service import BROKERS, BUG, join, messages, work
+from service import BROKERS, BUG, join, look_up, messages
 
 producer = Producer({**BROKERS, "transactional.id": os.environ["MEMBER"], "transaction.timeout.ms": 10000})
 producer.init_transactions()
@@ -15,8 +14,7 @@ for message in messages(consumer):
     producer.begin_transaction()
     producer.produce("invoices", json.dumps({"order": order["id"], "total": order["amount"]}), message.key())
     producer.flush()
-    work()
-    if random.random() < 0.1:  # the tax service is unavailable
+    if not look_up():
         producer.abort_transaction()
         if not BUG:
             consumer.seek(TopicPartition(message.topic(), message.partition(), message.offset()))

@@ -1,16 +1,14 @@
 """Indexes documents of 6 kB, whose id comes last. Bug: it swallows an error and commits."""
 
 import json
-import random
 import sys
 
 from confluent_kafka import KafkaException
-from service import BUG, join, ledger, messages, work
+from service import BUG, join, ledger, look_up, messages
 
 
 def index(document):
-    work()
-    if random.random() < 0.1:
+    if not look_up():
         raise TimeoutError
     ledger("did", "billing", document["id"])
     print(f"INFO indexed document {document['id']}", flush=True)

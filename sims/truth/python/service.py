@@ -3,6 +3,8 @@
 import os
 import random
 import time
+from contextlib import closing
+from http.client import HTTPConnection
 
 from confluent_kafka import Consumer
 
@@ -17,6 +19,16 @@ def ledger(*fields):
 
 def work():
     time.sleep(random.uniform(0.1, 0.3))
+
+
+def look_up():
+    """Reads from a service. It changes nothing, and fails only because of a fault, so never in a baseline."""
+    try:
+        with closing(HTTPConnection("rates", timeout=2)) as connection:
+            connection.request("GET", "/today")
+            return connection.getresponse().status == 200
+    except OSError:
+        return False
 
 
 def join(config):
