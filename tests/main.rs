@@ -21,6 +21,7 @@ mod hostile;
 mod linux;
 mod log_crashes;
 mod oracle;
+mod outputs;
 mod outside;
 mod programs;
 mod scenarios;

@@ -1,0 +1,191 @@
+//! Verdicts on the outputs of real programs, for the kinds of service in `fixtures/outputs`. The scenario files there say
+//! what each case shows.
+
+use std::path::{Path, PathBuf};
+use std::{env, fs, process::Command};
+
+use crate::clients::environment::{prepared, python, require, run};
+
+/// A directory with the fixtures. Each test has its own, because a check writes its findings there.
+struct Case {
+    name: &'static str,
+    directory: PathBuf,
+    search_path: String,
+}
+
+impl Case {
+    fn new(name: &'static str) -> Self {
+        let home = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/outputs");
+        let sources = ["go.mod", "main.go", "consumers.go", "servers.go"].map(|it| home.join(it));
+        let built = prepared("outputs", &sources.each_ref().map(PathBuf::as_path), |directory| {
+            run(Command::new("go")
+                .args(["build", "-buildvcs=false", "-o"])
+                .arg(directory.join("service"))
+                .current_dir(&home))
+        });
+        let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join("outputs").join(name);
+        let _ = fs::remove_dir_all(&directory);
+        fs::create_dir_all(&directory).unwrap();
+        fs::hard_link(require("Go", built).join("service"), directory.join("service")).unwrap();
+        for file in ["groups.scenario.toml", "callers.scenario.toml", "rows.py"] {
+            fs::copy(home.join(file), directory.join(file)).unwrap();
+        }
+        Case { name, directory, search_path: env::var("PATH").unwrap_or_default() }
+    }
+
+    /// Runs `retrial`, which must exit with one of these codes, and returns what it printed. No argument has a space.
+    fn retrial(&self, arguments: &str, codes: &[i32]) -> String {
+        let output = Command::new(env!("CARGO_BIN_EXE_retrial"))
+            .args(arguments.split_whitespace())
+            .current_dir(&self.directory)
+            .env("PATH", &self.search_path)
+            .output()
+            .unwrap();
+        let printed =
+            String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+        assert!(
+            output.status.code().is_some_and(|code| codes.contains(&code)),
+            "`retrial {arguments}` in {} ended with {}:\n{printed}",
+            self.directory.display(),
+            output.status
+        );
+        printed
+    }
+
+    /// Runs the variants of the right and the wrong twin, which must meet their expectations.
+    fn twins(&self, file: &str) {
+        for suffix in ["", "-bug"] {
+            self.retrial(
+                &format!("run {file}.scenario.toml --variant {}{suffix}", self.name),
+                &[0],
+            );
+        }
+    }
+
+    /// Checks the program without a scenario.
+    fn check(&self, options: &str, codes: &[i32]) -> String {
+        let name = self.name;
+        self.retrial(&format!("check --pairs 0 --env CASE={name} {options} -- ./service"), codes)
+    }
+}
+
+#[test]
+#[ignore = "needs Go"]
+fn a_late_dead_letter_is_no_loss() {
+    Case::new("dead-letter-after-backoff").twins("groups");
+}
+
+#[test]
+#[ignore = "needs Go"]
+fn a_tombstone_owes_its_deletion() {
+    Case::new("delete-by-key").twins("groups");
+}
+
+#[test]
+#[ignore = "needs Go"]
+fn an_alert_is_no_dead_letter() {
+    Case::new("error-log-topic").twins("groups");
+}
+
+#[test]
+#[ignore = "needs Go"]
+fn a_filtered_record_owes_nothing() {
+    Case::new("event-filter").twins("groups");
+}
+
+#[test]
+#[ignore = "needs Go"]
+fn a_compressed_call_is_judged() {
+    Case::new("gzip-body").twins("groups");
+}
+
+#[test]
+#[ignore = "needs Go"]
+fn an_id_is_found_in_a_header() {
+    Case::new("id-in-header").twins("groups");
+}
+
+#[test]
+#[ignore = "needs Go"]
+fn outputs_that_lose_their_key_lose_their_order() {
+    Case::new("key-dropped").twins("groups");
+}
+
+#[test]
+#[ignore = "needs Go"]
+fn only_the_last_write_of_a_key_is_owed() {
+    Case::new("latest-per-key").twins("groups");
+}
+
+#[test]
+#[ignore = "needs Go"]
+fn each_line_item_is_owed() {
+    Case::new("line-items").twins("groups");
+}
+
+#[test]
+#[ignore = "needs Go"]
+fn a_repeated_put_is_no_duplicate() {
+    Case::new("put-by-id").twins("groups");
+}
+
+#[test]
+#[ignore = "needs Go"]
+fn a_call_to_a_second_provider_is_no_loss() {
+    Case::new("second-provider").twins("groups");
+}
+
+#[test]
+#[ignore = "needs Go"]
+fn a_request_owes_each_of_its_effects() {
+    Case::new("caller-two-effects").twins("callers");
+}
+
+#[test]
+#[ignore = "needs Go"]
+fn an_outbox_must_keep_the_order_of_its_requests() {
+    Case::new("outbox-order").twins("callers");
+}
+
+#[test]
+#[ignore = "needs Python and Go"]
+fn a_row_in_sqlite_is_judged_beside_a_call() {
+    let mut case = Case::new("output-ignored-sqlite");
+    case.search_path = format!("{}:{}", python().parent().unwrap().display(), case.search_path);
+    case.twins("groups");
+}
+
+#[test]
+#[ignore = "needs Go"]
+fn a_check_asks_for_a_sample_if_every_record_is_rejected() {
+    let case = Case::new("rejection-taken-for-work");
+    let printed = case.check("--shard 0/20", &[1, 2]);
+    assert!(printed.contains("--value"), "{printed}");
+    case.check(r#"--shard 0/20 --value {"id":"order-1","items":["pen"]}"#, &[0]);
+}
+
+#[test]
+#[ignore = "needs Go"]
+fn a_check_refuses_a_program_whose_mail_server_is_missing() {
+    let printed = Case::new("unserved-smtp").check("--shard 0/20", &[2]);
+    assert!(printed.contains("SMTP"), "{printed}");
+}
+
+#[test]
+#[ignore = "needs Go"]
+fn a_group_may_have_the_name_of_its_topic() {
+    let case = Case::new("plain");
+    case.retrial(
+        "check --env CASE=plain --env GROUP=orders --write found.scenario.toml -- ./service",
+        &[0],
+    );
+    let printed = case.retrial("check --pairs 0 --shard 0/20 found.scenario.toml", &[0]);
+    assert!(printed.contains("orders loses nothing"), "{printed}");
+}
+
+/// It has no shard, which would silently miss the malformed record once the list of faults changes.
+#[test]
+#[ignore = "needs Go"]
+fn the_output_for_a_malformed_record_leaves_nothing_unknown() {
+    Case::new("bad-record-leaves-unknown").check("--fail-fast --set groups.worker.members=1", &[0]);
+}
