@@ -16,17 +16,23 @@ use crate::{
 pub(crate) const FIRST_VIRTUAL_FD: i32 = 600;
 
 /// Builds the rules of the seccomp filter. A call that is in no list is intercepted, and fails with `ENOSYS` if it has
-/// no handler; see [`policy`]. With `has_disk`, so is every call that changes a file or makes it durable.
-pub(crate) fn filter(has_disk: bool) -> Filter {
+/// no handler; see [`policy`]. With `has_disk`, so is every call that changes a file or makes it durable. With
+/// `has_file_observer`, so is every call that changes one; see [`crate::file_changes`].
+pub(crate) fn filter(has_disk: bool, has_file_observer: bool) -> Filter {
     let mut rules: Vec<_> =
         policy::GUARDS.iter().map(|(call, rule)| (call.id() as u32, *rule)).collect();
     // The other commands concern locks, or need the state of a virtual descriptor.
     rules.push((Sysno::fcntl.id() as u32, Rule::InterceptUnless(1, &[libc::F_GETFD as u32])));
-    if has_disk {
-        rules.extend(ON_THE_DISK.iter().map(|(call, rule)| (call.id() as u32, *rule)));
+    if has_disk || has_file_observer {
+        rules.extend(OTHER_WRITES.iter().map(|(call, rule)| (call.id() as u32, *rule)));
     } else {
         rules
             .extend(WRITES.iter().map(|call| (call.id() as u32, Rule::InterceptVirtualOrStdio(0))));
+    }
+    if has_disk {
+        // sync_file_range(2) is left out, because it makes nothing durable.
+        rules.push((Sysno::msync.id() as u32, Rule::InterceptIfSet(2, libc::MS_SYNC as u32)));
+    } else {
         rules.extend(SYNCS.iter().map(|call| (call.id() as u32, Rule::InterceptVirtual(0))));
     }
     for (calls, rule) in [
@@ -125,14 +131,12 @@ const ON_NAMES: &[Sysno] = &[
     Sysno::symlink,
 ];
 
-/// What else a simulated disk must see, besides [`WRITES`] and [`SYNCS`]. sync_file_range(2) is not among it, because it
-/// makes nothing durable.
-const ON_THE_DISK: &[(Sysno, Rule)] = &[
+/// What changes an open file, besides [`WRITES`].
+const OTHER_WRITES: &[(Sysno, Rule)] = &[
     (Sysno::ftruncate, Rule::Intercept),
     (Sysno::fallocate, Rule::Intercept),
     (Sysno::copy_file_range, Rule::Intercept),
     (Sysno::mmap, Rule::InterceptIfSet(3, libc::MAP_SHARED as u32)),
-    (Sysno::msync, Rule::InterceptIfSet(2, libc::MS_SYNC as u32)),
 ];
 
 /// Intercepted if the first argument is a virtual descriptor or a standard stream.
@@ -186,13 +190,14 @@ pub(crate) fn is_free(number: u32) -> bool {
 }
 
 /// The last two apply only to regular files.
-const WRITES: &[Sysno] = &[Sysno::write, Sysno::writev, Sysno::pwrite64, Sysno::pwritev];
+pub(crate) const WRITES: &[Sysno] = &[Sysno::write, Sysno::writev, Sysno::pwrite64, Sysno::pwritev];
 const SYNCS: &[Sysno] = &[Sysno::fsync, Sysno::fdatasync];
 
-/// Returns what a call does to the file in its first argument; `None` unless it changes or syncs it.
-pub(crate) fn on_disk(number: u32) -> Option<FileCall> {
+/// Returns what a call does to the file in its first argument; `None` unless it is a part of writing one.
+pub(crate) fn on_file(number: u32) -> Option<FileCall> {
     match Sysno::new(number as usize)? {
-        call if SYNCS.contains(&call) => Some(FileCall::Unfinished),
+        call if SYNCS.contains(&call) => Some(FileCall::Syncing),
+        Sysno::ioctl | Sysno::fcntl | Sysno::fchmod | Sysno::fchown => Some(FileCall::Control),
         Sysno::ftruncate | Sysno::fallocate => Some(FileCall::BeforeWrite),
         call => WRITES.contains(&call).then_some(FileCall::BeforeWrite),
     }

@@ -3,6 +3,7 @@
 
 use std::{
     fs,
+    io::Read as _,
     ops::Range,
     os::fd::OwnedFd,
     path::{Path, PathBuf},
@@ -121,6 +122,16 @@ pub(crate) fn threads_of(process: Pid) -> impl Iterator<Item = Pid> {
 pub(crate) fn descriptors_of(process: Pid) -> impl Iterator<Item = (u64, PathBuf)> {
     let entries = fs::read_dir(format!("/proc/{process}/fd")).into_iter().flatten().flatten();
     entries.filter_map(|entry| Some((entry.file_name().to_str()?.parse().ok()?, entry.path())))
+}
+
+/// Returns the file offset and the status flags of a descriptor of a process.
+pub(crate) fn offset_and_flags(process: Pid, descriptor: u64) -> Option<(u64, i32)> {
+    let mut file = fs::File::open(format!("/proc/{process}/fdinfo/{}", descriptor as i32)).ok()?;
+    let mut start = [0; 64];
+    let length = file.read(&mut start).ok()?;
+    // `pos: 12 flags: 0102001`
+    let mut words = std::str::from_utf8(&start[..length]).ok()?.split_ascii_whitespace();
+    Some((words.nth(1)?.parse().ok()?, i32::from_str_radix(words.nth(1)?, 8).ok()?))
 }
 
 /// Duplicates a descriptor of a process into this one (pidfd_getfd(2)). Both share the open file description.

@@ -303,7 +303,8 @@ impl Kernel {
         result
     }
 
-    fn take_file_events(&mut self, wanted: bool) {
+    /// Takes the events of the host, and queues them if they are `wanted`.
+    pub fn take_file_events(&mut self, wanted: bool) {
         self.files.inotify.list.retain(|instance| {
             let Some(instance) = instance.upgrade() else { return false };
             self.needs_retry |= instance.lock().collect(wanted);

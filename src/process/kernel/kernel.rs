@@ -22,6 +22,7 @@ use crate::{
     descriptors::{Descriptors, Objects},
     disk::{Disk, SyncWait},
     errno::Errno,
+    file_changes::FileChanges,
     futex::Futex,
     ipc::Ipc,
     metadata::OwnFiles,
@@ -36,6 +37,7 @@ use crate::{
     strace::Strace,
     time::{LocalClock, SYSCALL_COST},
     timers::Timers,
+    turns::Writers,
     watchdog::Watchdog,
 };
 
@@ -170,6 +172,8 @@ pub(crate) struct Kernel {
     pub hosts: Arc<Hosts>,
     pub observer: Arc<dyn Observer>,
     pub file_observer: Option<Arc<dyn FileObserver>>,
+    pub file_changes: FileChanges,
+    pub writers: Writers,
     pub supervisor: Supervisor,
     /// Started with the first child process. Until then, `PR_SET_PDEATHSIG` is enough to kill the program when this
     /// process dies.
@@ -254,7 +258,8 @@ impl Kernel {
     ) -> io::Result<Kernel> {
         let mut arguments = vec![program.file.clone().into_os_string()];
         arguments.extend(program.arguments.iter().map(Into::into));
-        let filter = calls::filter(program.disk.is_some());
+        let file_observer = observer.file_observer();
+        let filter = calls::filter(program.disk.is_some(), file_observer.is_some());
         program.disk.iter().try_for_each(|disk| disk.boot(program))?;
         let (supervisor, sandbox) = Sandbox::start(program, &names.hosts_file(None), |confined| {
             Supervisor::start(&Launch {
@@ -277,7 +282,9 @@ impl Kernel {
             host: program.host.clone(),
             hosts: names,
             strace: observer.traces().then(Strace::default),
-            file_observer: observer.file_observer(),
+            file_observer,
+            file_changes: FileChanges::default(),
+            writers: Writers::default(),
             observer,
             supervisor,
             reaper: None,
@@ -352,7 +359,7 @@ impl Kernel {
                 return Ok(Poll::Pending);
             }
             self.handle_new_calls();
-            writer.into_iter().for_each(|thread| self.show_write(thread));
+            self.show_write(writer);
             if let Some(excess) = self.printed.excess() {
                 return Err(Stop::Limit(excess));
             }
@@ -402,9 +409,19 @@ impl Kernel {
     fn wait_until_stopped(&mut self) -> Result<bool, Stop> {
         let mut watchdog = Watchdog::default();
         let mut has_run = false;
+        let mut transparent_calls = 0_u64;
         while self.exit.is_none() && self.is_running() {
             has_run = true;
             let notification = self.next_notification()?;
+            if let Some(Notification::Syscall(call)) = &notification
+                && self.pass_transparently(call)?
+            {
+                transparent_calls += 1;
+                if transparent_calls.is_multiple_of(CALLS_BETWEEN_SIZE_CHECKS) {
+                    self.check_running(&mut watchdog)?;
+                }
+                continue;
+            }
             if notification.is_some() {
                 self.charge_noop_calls();
             }
@@ -414,16 +431,7 @@ impl Kernel {
                 }
                 Some(Notification::Syscall(call)) => self.on_syscall(call)?,
                 Some(Notification::Exited(process)) => self.on_process_exit(process)?,
-                None => {
-                    let running =
-                        self.threads.iter().find(|it| matches!(it.state, ThreadState::Running));
-                    let running = running.map(|it| (it.process, it.id));
-                    watchdog.check(running).map_err(Stop::Limit)?;
-                    if running.is_none() {
-                        self.forget_failed_clone();
-                    }
-                    self.check_directory_size()?;
-                }
+                None => self.check_running(&mut watchdog)?,
             }
         }
         self.after_pass_through()?;
@@ -431,6 +439,17 @@ impl Kernel {
             self.read_clocks();
         }
         Ok(has_run)
+    }
+
+    /// Checks the limits on a turn that is taking long.
+    fn check_running(&mut self, watchdog: &mut Watchdog) -> Result<(), Stop> {
+        let running = self.threads.iter().find(|it| matches!(it.state, ThreadState::Running));
+        let running = running.map(|it| (it.process, it.id));
+        watchdog.check(running).map_err(Stop::Limit)?;
+        if running.is_none() {
+            self.forget_failed_clone();
+        }
+        self.check_directory_size()
     }
 
     /// True if this is a free call within the turn's budget, so that its thread continues without rescheduling.

@@ -34,6 +34,7 @@
 //! | `ipc` | System V semaphores, message queues and shared memory |
 //! | `hardware` | open(2), uname(2) and the emulated files in `/proc`, `/sys` and `/etc` |
 //! | `memory`, `errno` | access to the caller's memory; error numbers |
+//! | `file_changes` | notes which files a program changes, and where |
 //! | `turns` | examines the files between turns, also for a [`FileObserver`] |
 //! | `strace` | describes calls and loaded files, for traces |
 //! | `watchdog` | detects a program that spins or blocks outside the simulation |
@@ -58,6 +59,7 @@ cfg_if::cfg_if! {
         mod descriptors;
         mod errno;
         mod fifos;
+        mod file_changes;
         mod files;
         mod locks;
         mod numbers;
@@ -101,7 +103,7 @@ cfg_if::cfg_if! {
 pub use dns::Hosts;
 pub use machine_files::{copy_tree, remove_tree};
 pub use program::{
-    FileCall, FileObserver, FileVersion, Files, MachineFiles, Observer, Output, OutputLimit,
-    Program, Termination, Timer, Writer,
+    FileCall, FileChange, FileObserver, FileWrites, Files, MachineFiles, Observer, Output,
+    OutputLimit, Program, Termination, Timer, Writer,
 };
 pub use reaper::{Reaper, host_command};

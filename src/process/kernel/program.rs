@@ -4,6 +4,7 @@ use std::{
     ffi::OsString,
     fs::File,
     io,
+    ops::Range,
     path::{Path, PathBuf},
     sync::Arc,
     time::Duration,
@@ -113,10 +114,11 @@ pub struct Timer {
     pub is_sleep: bool,
 }
 
-/// The files that a program can write, while it is stopped. Paths are relative to its first working directory.
+/// The files that a program can write, while it is stopped. Paths below its first working directory are relative to that,
+/// and no path depends on the host.
 pub trait Files {
-    /// Returns a value that differs after any change of the file; `None` if there is none, as just after a change.
-    fn version(&self, path: &Path) -> Option<FileVersion>;
+    /// True if the program has this file open for writing.
+    fn is_open(&self, path: &Path) -> bool;
 
     /// Opens a regular file for reading, without following any symbolic link.
     ///
@@ -125,12 +127,39 @@ pub trait Files {
     fn read(&self, path: &Path) -> io::Result<File>;
 }
 
-/// Identifies the content of a file. It depends on the host. The default is that of a missing file.
-#[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
-pub struct FileVersion {
-    pub(crate) inode: u64,
-    pub(crate) length: u64,
-    pub(crate) changed: (i64, i64),
+/// What happens to a file.
+#[derive(Clone, Copy, Debug)]
+pub enum FileChange<'c> {
+    /// It is about to be opened for writing, truncated, renamed, replaced or removed. All of its earlier changes have
+    /// been shown. It need not exist.
+    Imminent,
+    /// It may have been created, written, truncated or removed.
+    Written(&'c FileWrites),
+    /// It has been renamed to this. It may be a directory.
+    Renamed(&'c Path),
+}
+
+/// How a file may have changed since it was last shown.
+#[derive(Clone, Default, Debug)]
+pub struct FileWrites {
+    /// Its other bytes are the same, unless they are beyond its former end.
+    pub ranges: Vec<Range<u64>>,
+    /// True if it was written with `O_APPEND`.
+    pub appends: bool,
+    /// True if it has been mapped for writing, so that it may change at any time without being shown.
+    pub is_mapped: bool,
+}
+
+impl FileWrites {
+    /// Returns the writes that replace a whole file.
+    pub fn whole() -> Self {
+        FileWrites { ranges: std::iter::once(0..u64::MAX).collect(), ..FileWrites::default() }
+    }
+
+    /// True if all of the former content was discarded.
+    pub fn is_whole(&self) -> bool {
+        self.ranges.contains(&(0..u64::MAX))
+    }
 }
 
 /// What a thread is doing to a file. Writes and syncs end a turn only on a simulated disk.
@@ -140,14 +169,21 @@ pub enum FileCall {
     None,
     /// It is about to write to one, or to change its length.
     BeforeWrite,
-    /// It is in a write or a sync that has not returned yet.
-    Unfinished,
+    /// It is in a write that has not returned yet.
+    Writing,
+    /// It is in a sync that has not returned yet.
+    Syncing,
+    /// It is about to read or set the attributes or locks of an open one.
+    Control,
 }
 
 /// Reads a program's files, unnoticed by the program.
 pub trait FileObserver: Send + Sync {
     /// The program has not run yet, and its files have been restored if there was a power loss.
     fn on_start(&self, files: &dyn Files);
+
+    /// Something has happened to a file. The turn may not have ended, so this must not stop the machine.
+    fn on_change(&self, files: &dyn Files, path: &Path, change: FileChange<'_>);
 
     /// The thread with this virtual id has had its turn, or has written. No other has run since the last call.
     fn on_turn(&self, files: &dyn Files, thread: i32, call: FileCall);

@@ -191,6 +191,7 @@ impl Kernel {
         if end.position + bytes.len() as u64 > MAX_FILE_BYTES {
             return Err(Errno(libc::EFBIG));
         }
+        self.note_write(end.number, end.position..end.position + bytes.len() as u64);
         let written = match self.writable_disk_file(end.number)? {
             Some(file) => file.write_at(bytes, end.position)?,
             None => end.file.write_at(bytes, end.position)?,

@@ -1,18 +1,30 @@
 //! Examines the machine's files between the turns of threads: checks their size, and shows them to a [`FileObserver`].
 #![allow(clippy::disallowed_methods, reason = "these are the host's files")]
 
-use std::{fs::File, io, os::unix::fs::MetadataExt as _, path::Path};
+use std::{
+    collections::BTreeMap,
+    fs::{self, File},
+    io,
+    os::unix::fs::MetadataExt as _,
+    path::{Path, PathBuf},
+};
 
-use rustix::time::{ClockId, clock_gettime};
+use retrial_env::Lock;
 
 use crate::{
-    FileCall, FileObserver, FileVersion, Files, calls,
+    FileCall, FileObserver, Files, calls,
     errno::Errno,
     files,
     kernel::{Kernel, MAX_DIRECTORY_BYTES, Stop, ThreadState},
     metadata::link_to,
     sandbox::Sandbox,
 };
+
+/// The limit on [`Writers`].
+const MAX_WRITERS: usize = 1024;
+
+/// For some files, the link in the host's `/proc` through which they were last found open. It saves a search.
+pub(crate) type Writers = Lock<BTreeMap<PathBuf, PathBuf>>;
 
 impl Kernel {
     /// Must be called before the program has run.
@@ -26,20 +38,26 @@ impl Kernel {
         self.file_observer.as_ref()?;
         let (thread, call) = self.threads.get(self.current).map_or((0, FileCall::None), |thread| {
             let call = match &thread.state {
-                ThreadState::Intercepted(call) if self.disk.is_some() => {
-                    calls::on_disk(call.number).filter(|_| self.is_host_fd(call.arguments[0]))
+                ThreadState::Intercepted(call) => {
+                    calls::on_file(call.number).filter(|_| self.is_host_fd(call.arguments[0]))
                 }
                 _ => None,
             };
             (thread.virtual_tid, call.unwrap_or(FileCall::None))
         });
+        self.show_changes();
         self.show_files(|observer, files| observer.on_turn(files, thread, call));
         (call == FileCall::BeforeWrite).then_some(thread)
     }
 
-    /// Must be called when the write of a thread has been handled.
-    pub fn show_write(&mut self, thread: i32) {
-        self.show_files(|observer, files| observer.on_turn(files, thread, FileCall::Unfinished));
+    /// Must be called when the calls after a turn have been handled, with the result of [`Self::show_turn`].
+    pub fn show_write(&mut self, writer: Option<i32>) {
+        if writer.is_some() || !self.file_changes.is_empty() {
+            let current = self.threads.get(self.current).map(|it| it.virtual_tid);
+            let thread = writer.or(current).unwrap_or(0);
+            self.show_changes();
+            self.show_files(|observer, files| observer.on_turn(files, thread, FileCall::Writing));
+        }
     }
 
     /// Stops a program that has written too much.
@@ -50,18 +68,43 @@ impl Kernel {
         }
     }
 
-    fn show_files(&mut self, show: impl FnOnce(&dyn FileObserver, &dyn Files)) {
+    pub fn show_files(&mut self, show: impl FnOnce(&dyn FileObserver, &dyn Files)) {
         if let Some(observer) = self.file_observer.clone().filter(|_| self.observer.is_alive()) {
-            let sandbox = self.sandbox.clone();
-            self.without_file_events(|| show(&*observer, &*sandbox));
+            // The program must not hear of what the observer does.
+            self.take_file_events(true);
+            show(&*observer, self);
+            self.take_file_events(false);
         }
     }
 }
 
 impl Sandbox {
-    /// Opens a file of the machine's own with `O_PATH`.
-    fn open_own(&self, path: &Path) -> io::Result<File> {
-        let path = self.disk_directories().next().unwrap_or(path).join(path);
+    /// Converts a canonical machine path to the one that an observer uses; `None` if the program cannot write there.
+    pub fn to_observed(&self, path: &Path) -> Option<PathBuf> {
+        let directory = self.disk_directories().next().filter(|_| self.is_writable(path))?;
+        Some(match (path.strip_prefix(directory), path.strip_prefix(&self.private)) {
+            (Ok(rest), _) => rest.into(),
+            // These are the paths that `TMPDIR` and `HOME` have in namespaces.
+            (_, Ok(rest)) if !self.has_namespaces() => {
+                Path::new(if rest.starts_with("tmp") { "/" } else { "/retrial" }).join(rest)
+            }
+            _ => path.into(),
+        })
+    }
+
+    /// The inverse of [`Self::to_observed`].
+    fn to_machine(&self, path: &Path) -> PathBuf {
+        match path.strip_prefix("/retrial").or_else(|_| path.strip_prefix("/")) {
+            Ok(rest) if !self.has_namespaces() && !self.is_writable(path) => {
+                self.private.join(rest)
+            }
+            _ => self.disk_directories().next().unwrap_or(path).join(path),
+        }
+    }
+
+    /// Opens a file of the machine's own with `O_PATH`, by the path that an observer uses.
+    pub fn open_own(&self, path: &Path) -> io::Result<File> {
+        let path = self.to_machine(path);
         if path.iter().any(|name| name == "..") || !self.is_writable(&path) {
             return Err(io::Error::other("the program cannot write there"));
         }
@@ -72,24 +115,29 @@ impl Sandbox {
     }
 }
 
-impl Files for Sandbox {
-    fn version(&self, path: &Path) -> Option<FileVersion> {
-        let found = match self.open_own(path).and_then(|file| file.metadata()) {
-            Ok(found) => found,
-            Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                return Some(FileVersion::default());
-            }
-            Err(_) => return None,
+impl Files for Kernel {
+    fn is_open(&self, path: &Path) -> bool {
+        let path = self.sandbox.to_machine(path);
+        // The permissions of such a link show how its file is open.
+        let writes = |link: &PathBuf| {
+            fs::read_link(link).is_ok_and(|it| it == path)
+                && link.symlink_metadata().is_ok_and(|it| it.mode() & libc::S_IWUSR != 0)
         };
-        // File systems take their times from this clock, and some drop the fraction.
-        let now = clock_gettime(ClockId::RealtimeCoarse);
-        let changed = (found.ctime(), found.ctime_nsec());
-        let is_past = changed < (now.tv_sec, if changed.1 == 0 { 0 } else { now.tv_nsec });
-        is_past.then_some(FileVersion { inode: found.ino(), length: found.len(), changed })
+        let mut writers = self.writers.lock();
+        let running = self.processes.iter().filter(|it| !it.is_zombie);
+        let links = running.flat_map(|it| files::descriptors_of(it.id)).map(|(_, link)| link);
+        let Some(link) = writers.remove(&path).into_iter().chain(links).find(writes) else {
+            return false;
+        };
+        if writers.len() == MAX_WRITERS {
+            writers.clear();
+        }
+        writers.insert(path, link);
+        true
     }
 
     fn read(&self, path: &Path) -> io::Result<File> {
-        let handle = self.open_own(path)?;
+        let handle = self.sandbox.open_own(path)?;
         // Opening a FIFO would block.
         if !handle.metadata()?.is_file() {
             return Err(io::Error::other("it is not a regular file"));

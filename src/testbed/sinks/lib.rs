@@ -10,12 +10,16 @@
 //! | `names` | replaces the varying parts of a destination's name |
 //! | `pattern` | the patterns of declared lines and paths |
 //! | `view` | the results of declared queries |
+//! | `local`, `mirror` | data in the files of a program's own machine, and copies of those files |
 //! | `server`, `installed` | the state of a real server, and its executable on the host |
 
 mod content;
 mod context;
+mod file;
 mod http;
 mod installed;
+mod local;
+mod mirror;
 mod names;
 mod pattern;
 mod postgres;

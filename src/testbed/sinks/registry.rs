@@ -1,8 +1,8 @@
 //! The list of all kinds of sink, and the calls whose results have to be combined.
 
-use std::sync::Arc;
+use std::{path::Path, sync::Arc};
 
-use retrial_kernel::{FileCall, FileObserver, Files};
+use retrial_kernel::{FileCall, FileChange, FileObserver, Files};
 use retrial_plan::Plan;
 
 use crate::context::Context;
@@ -24,6 +24,7 @@ impl Prepared {
             crate::redis::prepare(plan)?,
             Box::new(crate::stdout::start),
             Box::new(crate::sqlite::start),
+            crate::file::except(crate::sqlite::claims),
         ]))
     }
 
@@ -77,6 +78,10 @@ struct FileObservers(Vec<Arc<dyn FileObserver>>);
 impl FileObserver for FileObservers {
     fn on_start(&self, files: &dyn Files) {
         self.0.iter().for_each(|it| it.on_start(files));
+    }
+
+    fn on_change(&self, files: &dyn Files, path: &Path, change: FileChange<'_>) {
+        self.0.iter().for_each(|it| it.on_change(files, path, change));
     }
 
     fn on_turn(&self, files: &dyn Files, thread: i32, call: FileCall) {

@@ -38,7 +38,11 @@ impl Kernel {
     pub fn through_disk(&mut self, call: &Syscall, outcome: Outcome) -> Outcome {
         match matches!(outcome, Outcome::PassThrough).then(|| self.before_pass_through(call)) {
             Some(Err(Errno(error))) => Outcome::Return(-i64::from(error)),
-            _ => outcome,
+            Some(Ok(())) => {
+                self.note_pass_through(call);
+                outcome
+            }
+            None => outcome,
         }
     }
 

@@ -164,6 +164,7 @@ impl Kernel {
         if length == 0 {
             return Ok(Outcome::PassThrough);
         }
+        self.note_write(number, position..position + length as u64);
         let mut done = 0;
         while done < length {
             let wanted = (length - done).min(MAX_TRANSFER_BYTES);
@@ -194,6 +195,7 @@ impl Kernel {
         let file = self.writable_disk_file(number)?.filter(|_| length <= MAX_FILE_BYTES);
         let Some(file) = file else { return Ok(Outcome::PassThrough) };
         file.admit(0, 0)?;
+        self.note_write(number, length..u64::MAX);
         file.real.set_len(length)?;
         file.files.volume.set_len(&file.inode, length);
         Ok(Outcome::Return(0))
@@ -218,6 +220,7 @@ impl Kernel {
         if file.admit(start, needed)? < needed {
             return Err(Errno(libc::ENOSPC));
         }
+        self.note_write(number, start..end);
         rustix::fs::fallocate(&file.real, mode, start, length)?;
         let DiskFile { files, real, inode, .. } = &file;
         files.volume.set_len(inode, real.metadata()?.len());

@@ -1,6 +1,6 @@
 //! Modification times.
 //!
-//! Writes are not intercepted, so the host gives files its own time. Such an mtime is recognised by being close to the
+//! The host carries out writes, and gives files its own time. Such an mtime is recognised by being close to the
 //! ctime, and is replaced by the machine's: the file is *stamped*. That happens when the program looks at the file, and
 //! otherwise before the machine's clock has advanced by [`GRANULARITY`], for all files that may have changed.
 #![allow(clippy::disallowed_methods, reason = "these are the host's files")]

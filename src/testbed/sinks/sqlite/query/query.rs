@@ -1,7 +1,6 @@
 //! Runs a read-only query on a private copy of a database, within limits.
-#![allow(clippy::disallowed_methods, reason = "SQLite recovers only real files")]
 
-use std::{fmt, fs, io, path::Path};
+use std::{fmt, path::Path};
 
 use rusqlite::config::DbConfig;
 use rusqlite::hooks::{AuthAction, AuthContext, Authorization};
@@ -9,16 +8,14 @@ use rusqlite::limits::Limit;
 use rusqlite::types::ValueRef;
 use rusqlite::{Connection, Error, ErrorCode, OpenFlags, Statement};
 
-use crate::image::{Image, SUFFIXES};
-
 /// The limit on the size of a result, and of each value.
 const MAX_RESULT_BYTES: usize = 16 << 20;
 
 /// The limit on the instructions of SQLite's virtual machine for one query. Reading a row takes about ten.
 const MAX_STEPS: i32 = 20_000_000;
 
-/// The exclusive mode needs no `-shm` file. The limit on memory is for the whole process.
-const SETTINGS: &str = "pragma locking_mode = exclusive; pragma temp_store = memory; \
+/// The limit on memory is for the whole process.
+const SETTINGS: &str = "pragma temp_store = memory; \
     pragma cell_size_check = on; pragma hard_heap_limit = 2000000000;";
 
 /// The functions whose result depends on the host.
@@ -72,37 +69,38 @@ impl From<Error> for QueryError {
     }
 }
 
-/// A recovered copy of a database.
+/// A copy of a database.
 pub struct Reader(Connection);
 
 impl Reader {
-    /// Copies an image into a directory that no program can reach, and recovers it. The directory can be used again once
-    /// the reader has been dropped.
+    /// Opens a file that has neither a journal nor a write-ahead log.
     ///
     /// # Errors
-    /// Fails if the copy cannot be written, or is no database.
-    pub fn open(image: &Image, directory: &Path) -> Result<Self, QueryError> {
-        let path = |suffix| directory.join(format!("copy{suffix}"));
-        let copied = SUFFIXES.iter().zip(image.files()).try_for_each(|(suffix, content)| {
-            // Some file systems sync a file that is truncated and written again.
-            match fs::remove_file(path(*suffix)) {
-                Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
-                _ if content.is_empty() && !suffix.is_empty() => Ok(()),
-                _ => fs::write(path(*suffix), content),
-            }
-        });
-        copied.map_err(|error| QueryError::Unreadable(format!("it cannot be copied: {error}")))?;
-        let flags = OpenFlags::SQLITE_OPEN_READ_WRITE | OpenFlags::SQLITE_OPEN_NO_MUTEX;
-        let reader = Connection::open_with_flags(path(""), flags).and_then(Reader::confine);
+    /// Fails if it is no database.
+    pub fn open(path: &Path) -> Result<Self, QueryError> {
+        let reader = Reader::connect(path).and_then(Reader::for_queries);
         reader.map_err(|error| QueryError::Unreadable(error.to_string()))
     }
 
+    pub(crate) fn empty() -> Result<Self, Error> {
+        Connection::open_in_memory().and_then(Reader::confine).and_then(Reader::for_queries)
+    }
+
+    pub(crate) fn connect(path: &Path) -> Result<Connection, Error> {
+        let flags = OpenFlags::SQLITE_OPEN_READ_ONLY | OpenFlags::SQLITE_OPEN_NO_MUTEX;
+        Connection::open_with_flags(path, flags).and_then(Reader::confine)
+    }
+
+    fn for_queries(mut connection: Connection) -> Result<Self, Error> {
+        connection.authorizer(Some(authorise))?;
+        Ok(Reader(connection))
+    }
+
     /// Follows <https://www.sqlite.org/security.html>.
-    fn confine(mut connection: Connection) -> Result<Self, Error> {
+    fn confine(mut connection: Connection) -> Result<Connection, Error> {
         for (setting, value) in [
             (DbConfig::SQLITE_DBCONFIG_DEFENSIVE, true),
             (DbConfig::SQLITE_DBCONFIG_TRUSTED_SCHEMA, false),
-            (DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, true),
             // Otherwise a misspelt column in double quotes is a string.
             (DbConfig::SQLITE_DBCONFIG_DQS_DML, false),
         ] {
@@ -112,10 +110,9 @@ impl Reader {
         connection.set_limit(Limit::SQLITE_LIMIT_LENGTH, MAX_RESULT_BYTES as i32)?;
         connection.progress_handler(MAX_STEPS, Some(|| true))?;
         connection.execute_batch(SETTINGS)?;
-        // This reads the schema, and so recovers.
+        // This reads the schema.
         connection.execute_batch("pragma synchronous = off")?;
-        connection.authorizer(Some(authorise))?;
-        Ok(Reader(connection))
+        Ok(connection)
     }
 
     /// Runs a query. Values are written as SQLite casts them to text.
@@ -181,7 +178,7 @@ fn authorise(AuthContext { action, .. }: AuthContext<'_>) -> Authorization {
 /// # Errors
 /// Returns the mistake, such as a syntax error.
 pub fn check(query: &str) -> Result<(), String> {
-    let reader = Connection::open_in_memory().and_then(Reader::confine).map_err(QueryError::from);
+    let reader = Reader::empty().map_err(QueryError::from);
     match reader.and_then(|reader| reader.prepare(query).map(drop)) {
         Ok(()) | Err(QueryError::Missing(_)) => Ok(()),
         Err(error) => Err(error.to_string()),

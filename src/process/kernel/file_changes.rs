@@ -1,0 +1,237 @@
+//! Notes which of the machine's own files a program changes, and where, for its [`FileObserver`](crate::FileObserver).
+//!
+//! Writes are intercepted for that. Without a simulated disk they are *transparent*: they pass through at once, take no
+//! virtual time and do not end the turn. So a run is the same with and without an observer, and a program that writes no
+//! file pays nothing. The results of calls are not visible here, so a change says only what may have changed.
+#![allow(clippy::disallowed_methods, reason = "these are the host's files")]
+
+use std::{collections::BTreeMap, fs, io, ops::Range, path::PathBuf};
+
+use retrial_trap::{Pid, Syscall};
+use syscalls::Sysno;
+
+use crate::{
+    FileChange, FileWrites,
+    calls::{FIRST_VIRTUAL_FD, WRITES},
+    files,
+    kernel::Kernel,
+    metadata::{FileRef, is_unnamed},
+    paths::Place,
+};
+
+/// The limit on the files in [`FileChanges::written`], and on the ranges of each. When it is reached, they are shown.
+const MAX_PENDING: usize = 4096;
+
+const WHOLE: Range<u64> = 0..u64::MAX;
+const NOTHING: Range<u64> = 0..0;
+
+/// A `dirfd` and the address of a path.
+type Named = (u64, u64);
+
+/// The changes that the observer has not been shown yet, by the paths that it uses.
+#[derive(Default)]
+pub(crate) struct FileChanges {
+    written: BTreeMap<PathBuf, FileWrites>,
+    /// The rename that the last call may have made.
+    renaming: Option<(PathBuf, PathBuf)>,
+}
+
+impl FileChanges {
+    pub fn is_empty(&self) -> bool {
+        self.written.is_empty()
+    }
+}
+
+impl Kernel {
+    /// Passes a call through if only the observer needs it intercepted. Returns false for any other call.
+    pub fn pass_transparently(&mut self, call: &Syscall) -> io::Result<bool> {
+        let name = self.file_observer.as_ref().and_then(|_| Sysno::new(call.number as usize));
+        let Some(name) = name.filter(|_| self.disk.is_none()) else { return Ok(false) };
+        let number = call.arguments[0] as i32;
+        let lowest = match name {
+            Sysno::mmap | Sysno::copy_file_range => None,
+            Sysno::ftruncate | Sysno::fallocate => Some(0),
+            _ if WRITES.contains(&name) => Some(libc::STDERR_FILENO + 1),
+            _ => return Ok(false),
+        };
+        // After a clone, the caller need not be the current thread.
+        let caller = self.threads.iter().find(|it| it.id == call.thread).map(|it| it.process);
+        let Some(process) = self.processes.iter().find(|it| Some(it.id) == caller) else {
+            return Ok(false);
+        };
+        if lowest.is_some_and(|lowest| {
+            !(lowest..FIRST_VIRTUAL_FD).contains(&number)
+                || process.descriptors.get(number).is_some()
+        }) {
+            return Ok(false);
+        }
+        self.note_descriptor_call(process.id, name, call);
+        self.supervisor.pass_through(call).map(|()| true)
+    }
+
+    /// Must be called just before a call of the current thread passes through.
+    pub fn note_pass_through(&mut self, call: &Syscall) {
+        let name = self.file_observer.as_ref().and_then(|_| Sysno::new(call.number as usize));
+        let Some(name) = name else { return };
+        self.show_rename();
+        let [first, second, third, fourth, fifth, _] = call.arguments;
+        let here = |path| (libc::AT_FDCWD as u64, path);
+        match name {
+            Sysno::openat => self.note_open((first, second), third as i32),
+            Sysno::truncate => self.note_name(here(first), true, second..u64::MAX),
+            Sysno::unlinkat => self.note_name((first, second), false, WHOLE),
+            Sysno::linkat => self.note_name((third, fourth), false, WHOLE),
+            Sysno::symlinkat => self.note_name((second, third), false, WHOLE),
+            Sysno::renameat2 if fifth as u32 & libc::RENAME_EXCHANGE != 0 => {
+                let both = [(first, second), (third, fourth)].map(|it| self.prepare(it, false));
+                let both = both.into_iter().flatten().map(|path| (path, FileWrites::whole()));
+                self.file_changes.written.extend(both);
+            }
+            Sysno::renameat | Sysno::renameat2 => {
+                self.note_rename((first, second), (third, fourth));
+            }
+            #[cfg(target_arch = "x86_64")]
+            Sysno::open => self.note_open(here(first), second as i32),
+            #[cfg(target_arch = "x86_64")]
+            Sysno::creat => self.note_open(here(first), libc::O_TRUNC),
+            #[cfg(target_arch = "x86_64")]
+            Sysno::unlink => self.note_name(here(first), false, WHOLE),
+            #[cfg(target_arch = "x86_64")]
+            Sysno::link | Sysno::symlink => self.note_name(here(second), false, WHOLE),
+            #[cfg(target_arch = "x86_64")]
+            Sysno::rename => self.note_rename(here(first), here(second)),
+            _ => self.note_descriptor_call(self.process().id, name, call),
+        }
+    }
+
+    /// Must be called just before this process changes a range of a file for the current thread.
+    pub fn note_write(&mut self, number: u64, range: Range<u64>) {
+        if self.file_observer.is_some() {
+            self.note_descriptor(self.process().id, number, |_, _| range);
+        }
+    }
+
+    fn note_descriptor_call(&mut self, process: Pid, name: Sysno, call: &Syscall) {
+        let [first, second, third, fourth, fifth, _] = call.arguments;
+        let mut write = |offset: Option<u64>, length: u64| {
+            self.note_descriptor(process, first, |position, appends| {
+                let start = offset.unwrap_or(position);
+                if appends { NOTHING } else { start..start.saturating_add(length) }
+            });
+        };
+        // Where the length is not an argument, the rest of the file counts as written.
+        let rest = u64::MAX / 2;
+        match name {
+            Sysno::write => write(None, third),
+            Sysno::pwrite64 => write(Some(fourth), third),
+            Sysno::writev | Sysno::sendfile => write(None, rest),
+            Sysno::pwritev | Sysno::pwritev2 => write((fourth as i64 >= 0).then_some(fourth), rest),
+            Sysno::ftruncate => self.note_descriptor(process, first, |_, _| second..u64::MAX),
+            Sysno::fallocate => self.note_descriptor(process, first, |_, _| third..rest),
+            Sysno::copy_file_range => self.note_descriptor(process, third, |position, _| {
+                if fourth == 0 { position..rest } else { 0..rest }
+            }),
+            Sysno::mmap
+                if third as i32 & libc::PROT_WRITE != 0
+                    && fourth as i32 & libc::MAP_ANONYMOUS == 0 =>
+            {
+                if let Some(path) = self.observed_descriptor(process, fifth) {
+                    self.note(path, NOTHING).is_mapped = true;
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn observed_descriptor(&self, process: Pid, number: u64) -> Option<PathBuf> {
+        let path = fs::read_link(format!("/proc/{process}/fd/{}", number as i32)).ok()?;
+        self.sandbox.to_observed(&path).filter(|_| !is_unnamed(&path))
+    }
+
+    /// `range` is given the descriptor's offset, and whether it appends.
+    fn note_descriptor(
+        &mut self,
+        process: Pid,
+        number: u64,
+        range: impl FnOnce(u64, bool) -> Range<u64>,
+    ) {
+        let Some(path) = self.observed_descriptor(process, number) else { return };
+        let Some((position, flags)) = files::offset_and_flags(process, number) else { return };
+        let appends = flags & libc::O_APPEND != 0;
+        self.note(path, range(position, appends)).appends |= appends;
+    }
+
+    fn note_open(&mut self, named: Named, flags: i32) {
+        if flags & libc::O_TRUNC != 0 {
+            self.note_name(named, true, WHOLE);
+        } else if flags & (libc::O_WRONLY | libc::O_RDWR | libc::O_CREAT) != 0 {
+            self.note_name(named, true, NOTHING);
+        }
+    }
+
+    fn note_name(&mut self, named: Named, follows: bool, range: Range<u64>) {
+        if let Some(path) = self.prepare(named, follows) {
+            self.note(path, range);
+        }
+    }
+
+    fn note_rename(&mut self, from: Named, to: Named) {
+        self.show_changes();
+        let paths = self.prepare(from, false).zip(self.prepare(to, false));
+        self.file_changes.renaming = paths.filter(|(from, _)| self.sandbox.open_own(from).is_ok());
+    }
+
+    /// Resolves the name of a file that is about to change, and lets the observer see it first.
+    fn prepare(&mut self, (descriptor, path): Named, follows: bool) -> Option<PathBuf> {
+        let named = self.path(FileRef { descriptor, path, flags: 0 }).ok()?;
+        let path = match self.locate(descriptor, &named, follows).ok()? {
+            Place::Path(path) => self.sandbox.to_observed(&path)?,
+            Place::Descriptor(number) => self.observed_descriptor(self.process().id, number)?,
+        };
+        if !self.file_changes.written.contains_key(&path) {
+            self.show_files(|observer, files| {
+                observer.on_change(files, &path, FileChange::Imminent)
+            });
+        }
+        Some(path)
+    }
+
+    fn note(&mut self, path: PathBuf, range: Range<u64>) -> &mut FileWrites {
+        self.show_rename();
+        let written = &self.file_changes.written;
+        // What is about to be discarded was an output all the same.
+        let is_due = |it: &FileWrites| range == WHOLE || it.ranges.len() >= MAX_PENDING;
+        if written.len() >= MAX_PENDING || written.get(&path).is_some_and(is_due) {
+            self.show_changes();
+        }
+        let writes = self.file_changes.written.entry(path).or_default();
+        match writes.ranges.last_mut() {
+            _ if range.is_empty() => {}
+            Some(last)
+                if (last.start..=last.end).contains(&range.start) && range.end < u64::MAX =>
+            {
+                last.end = last.end.max(range.end);
+            }
+            _ => writes.ranges.push(range),
+        }
+        writes
+    }
+
+    /// Shows all changes. The calls that made them must have returned.
+    pub fn show_changes(&mut self) {
+        self.show_rename();
+        for (path, writes) in std::mem::take(&mut self.file_changes.written) {
+            let change = FileChange::Written(&writes);
+            self.show_files(|observer, files| observer.on_change(files, &path, change));
+        }
+    }
+
+    fn show_rename(&mut self) {
+        if let Some((from, to)) = self.file_changes.renaming.take()
+            && self.sandbox.open_own(&from).is_err()
+        {
+            let change = FileChange::Renamed(&to);
+            self.show_files(|observer, files| observer.on_change(files, &from, change));
+        }
+    }
+}

@@ -1,0 +1,117 @@
+//! Observes the files that real programs write. Each line is an entry, unless the file is one document.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `tree` | the files of a machine: renames, and when a version is complete |
+//! | `entries` | the entries of one file, and how a version changes them |
+//! | `text` | decompression, lines, and the pairing of changed lines |
+//! | `names` | logs, temporary files and the files of runtimes |
+
+mod entries;
+mod names;
+#[cfg(test)]
+mod tests;
+mod text;
+mod tree;
+
+use std::{path::Path, sync::Arc};
+
+use retrial_history::{Change, Field, NodeName};
+use retrial_kernel::{FileCall, FileChange, FileObserver, Files};
+use retrial_types::SortedMap;
+
+use self::{entries::EntryChange, tree::Tree};
+use crate::local::{Local, Outbox, Store};
+use crate::names::generalise;
+use crate::sink::{Factory, Line, Process, Sink};
+
+const REMEDY: &str = "Let the program write text, or make this output best effort in `outputs`";
+
+/// Says whether a file is another sink's.
+type IsClaimed = fn(&dyn Files, &Path) -> bool;
+
+struct FileSink(SortedMap<NodeName, Arc<Local<OfMachine>>>);
+
+struct OfMachine {
+    tree: Tree,
+    is_claimed: IsClaimed,
+}
+
+/// Returns the sink for all files but the claimed ones.
+pub(crate) fn except(is_claimed: IsClaimed) -> Factory {
+    Box::new(move |context| {
+        let machines = context.observed_machines().map(|node| {
+            let local = Local::new(context, &node, OfMachine { tree: Tree::default(), is_claimed });
+            (node, local)
+        });
+        Ok(Arc::new(FileSink(machines.collect())))
+    })
+}
+
+impl Sink for FileSink {
+    fn file_observer(&self, machine: &str) -> Option<Arc<dyn FileObserver>> {
+        Some(Arc::clone(self.0.get(machine)?) as _)
+    }
+
+    fn on_end(&self, of: &Process, _: &[Line]) {
+        if let Some(machine) = self.0.get(&of.machine) {
+            machine.with(|store, outbox| store.on_stop(false, outbox));
+        }
+    }
+}
+
+impl OfMachine {
+    fn report(&mut self, outbox: &mut Outbox) {
+        for EntryChange { path, mut change, text, is_document } in self.tree.changes.list.drain(..)
+        {
+            let anonymous = outbox.anonymous(&path);
+            let general = generalise(&anonymous);
+            // Which file a line is in depends on rotation and batching, which differ between trials.
+            let is_named = is_document && general != anonymous;
+            let mut decoder = outbox.context.decoder();
+            decoder.incidental(!is_named).scalar("path", &anonymous).incidental(false);
+            if let Change::Unknown(why) = &mut change {
+                *why = format!("{why}. {REMEDY}").into();
+            } else if !text.is_empty() {
+                decoder.bytes(Field::VALUE, &text);
+            } else if !is_named {
+                continue;
+            }
+            outbox.push(
+                &format!("file {general}"),
+                names::purpose(&path),
+                change,
+                decoder.finish(),
+            );
+        }
+    }
+}
+
+impl Store for OfMachine {
+    fn on_start(&mut self, files: &dyn Files, outbox: &mut Outbox) {
+        self.tree.on_recovery(files);
+        self.report(outbox);
+    }
+
+    fn on_change(&mut self, files: &dyn Files, path: &Path, change: FileChange<'_>) {
+        if !self.tree.follows(path) && (self.is_claimed)(files, path) {
+            self.tree.forget(path);
+        } else {
+            self.tree.on_change(files, path, change);
+        }
+    }
+
+    fn on_turn(&mut self, files: &dyn Files, thread: i32, call: FileCall, outbox: &mut Outbox) {
+        self.tree.on_turn(files, thread, call);
+        self.report(outbox);
+    }
+
+    fn on_stop(&mut self, _: bool, outbox: &mut Outbox) {
+        self.tree.on_end();
+        self.report(outbox);
+    }
+
+    fn on_wipe(&mut self, _: &mut Outbox) {
+        self.tree = Tree::default();
+    }
+}

@@ -1,0 +1,85 @@
+//! What the name of a file says about it, by the conventions of Unix and of common runtimes.
+
+use std::path::Path;
+
+use retrial_history::Purpose;
+
+/// The directories and extensions of what runtimes and libraries write for themselves.
+const RUNTIME_DIRECTORIES: [&str; 5] =
+    ["__pycache__", "hsperfdata_", "node-compile-cache", "v8-compile-cache", "bootsnap"];
+const RUNTIME_EXTENSIONS: [&str; 8] = ["pid", "lock", "lck", "pyc", "class", "jar", "jsa", "so"];
+
+const TEMPORARY_DIRECTORIES: [&str; 4] = ["/tmp", "/var/tmp", "/dev/shm", "/run"];
+const TEMPORARY_EXTENSIONS: [&str; 7] =
+    ["tmp", "temp", "new", "part", "partial", "inprogress", "swp"];
+const LINE_EXTENSIONS: [&str; 5] = ["jsonl", "ndjson", "csv", "tsv", "log"];
+
+fn name(path: &Path) -> &str {
+    path.file_name().and_then(|it| it.to_str()).unwrap_or_default()
+}
+
+fn directories(path: &Path) -> impl Iterator<Item = &str> {
+    path.ancestors().skip(1).map(name)
+}
+
+/// True if the last extension is one of these. Numbers and `gz` do not count, as in `app.log.1.gz` and `app.log-2026`.
+fn has_extension(path: &Path, wanted: &[&str]) -> bool {
+    let extensions = name(path).split_once('.').unwrap_or_default().1.rsplit('.');
+    let mut words = extensions.filter_map(|it| {
+        let word = it.split(|it: char| !it.is_ascii_alphabetic()).next()?;
+        (wanted.contains(&word) || word == it && word != "gz").then_some(word)
+    });
+    words.next().is_some_and(|it| wanted.contains(&it))
+}
+
+/// True for a file that cannot be a program's work.
+pub(super) fn is_of_runtime(path: &Path) -> bool {
+    let is_runtime = |name: &str| RUNTIME_DIRECTORIES.iter().any(|it| name.starts_with(it));
+    let is_own = |path: &Path| has_extension(path, &RUNTIME_EXTENSIONS);
+    directories(path).any(is_runtime)
+        || is_own(path)
+        || is_temporary(path) && is_own(&path.with_extension(""))
+}
+
+pub(super) fn is_in_temporary_directory(path: &Path) -> bool {
+    TEMPORARY_DIRECTORIES.iter().any(|it| path.starts_with(it))
+}
+
+/// True for a file that is meant to be renamed or removed.
+pub(super) fn is_temporary(path: &Path) -> bool {
+    let name = name(path);
+    // The names of Python's `tempfile`, and of mktemp(1).
+    let stem = name.split('.').next().unwrap_or_default();
+    let is_random =
+        stem.starts_with("tmp") && stem.len() == 11 || stem == "tmp" && name.len() == 14;
+    is_random
+        || name.starts_with(".tmp")
+        || has_extension(path, &TEMPORARY_EXTENSIONS)
+        || is_backup(path)
+}
+
+fn is_backup(path: &Path) -> bool {
+    name(path).ends_with('~') || has_extension(path, &["bak"])
+}
+
+/// True if the file is a list of lines even while it has only one.
+pub(super) fn has_lines(path: &Path) -> bool {
+    has_extension(path, &LINE_EXTENSIONS)
+}
+
+/// True for a rename such as that of `out.csv` to `out.csv.1` or `out-2026.csv`, or of `out.csv.1` to `out.csv.2`.
+pub(super) fn is_rotation(from: &Path, to: &Path) -> bool {
+    let (from, to) = (name(from), name(to));
+    let common = from.bytes().zip(to.bytes()).take_while(|(one, other)| one == other).count();
+    common > 0 && (to.as_bytes()[common..].iter().any(u8::is_ascii_digit) || to.ends_with(".old"))
+}
+
+pub(super) fn purpose(path: &Path) -> Purpose {
+    if has_extension(path, &["log"]) || directories(path).any(|it| matches!(it, "log" | "logs")) {
+        Purpose::Log
+    } else if is_backup(path) || directories(path).any(|it| it == ".cache") {
+        Purpose::Cache
+    } else {
+        Purpose::Work
+    }
+}
