@@ -14,9 +14,9 @@ mod tests;
 mod text;
 mod tree;
 
-use std::{path::Path, sync::Arc};
+use std::{collections::BTreeSet, path::Path, sync::Arc};
 
-use retrial_history::{Change, Field, NodeName};
+use retrial_history::{Change, Field, NodeName, Purpose};
 use retrial_kernel::{FileCall, FileChange, FileObserver, Files};
 use retrial_types::SortedMap;
 
@@ -35,13 +35,19 @@ struct FileSink(SortedMap<NodeName, Arc<Local<OfMachine>>>);
 struct OfMachine {
     tree: Tree,
     is_claimed: IsClaimed,
+    /// The drafts that a stop has left behind. Nothing reads them, so a record in one is not safe.
+    leftovers: BTreeSet<Arc<Path>>,
 }
 
 /// Returns the sink for all files but the claimed ones.
 pub(crate) fn except(is_claimed: IsClaimed) -> Factory {
     Box::new(move |context| {
         let machines = context.observed_machines().map(|node| {
-            let local = Local::new(context, &node, OfMachine { tree: Tree::default(), is_claimed });
+            let local = Local::new(
+                context,
+                &node,
+                OfMachine { tree: Tree::default(), is_claimed, leftovers: BTreeSet::new() },
+            );
             (node, local)
         });
         Ok(Arc::new(FileSink(machines.collect())))
@@ -55,12 +61,22 @@ impl Sink for FileSink {
 
     fn on_end(&self, of: &Process, _: &[Line]) {
         if let Some(machine) = self.0.get(&of.machine) {
-            machine.with(|store, outbox| store.on_stop(false, outbox));
+            // A draft that a running program has not published is its work.
+            machine.with(|store, outbox| {
+                store.tree.on_end();
+                store.report(outbox);
+            });
         }
     }
 }
 
 impl OfMachine {
+    fn report_after_stop(&mut self, outbox: &mut Outbox) {
+        let paths = self.tree.changes.list.iter().map(|it| &it.path);
+        self.leftovers.extend(paths.filter(|it| self.tree.is_draft(it)).cloned());
+        self.report(outbox);
+    }
+
     fn report(&mut self, outbox: &mut Outbox) {
         for EntryChange { path, mut change, text, is_document } in self.tree.changes.list.drain(..)
         {
@@ -77,12 +93,9 @@ impl OfMachine {
             } else if !is_named {
                 continue;
             }
-            outbox.push(
-                &format!("file {general}"),
-                names::purpose(&path),
-                change,
-                decoder.finish(),
-            );
+            let purpose =
+                if self.leftovers.contains(&path) { Purpose::Cache } else { names::purpose(&path) };
+            outbox.push(&format!("file {general}"), purpose, change, decoder.finish());
         }
     }
 }
@@ -90,7 +103,7 @@ impl OfMachine {
 impl Store for OfMachine {
     fn on_start(&mut self, files: &dyn Files, outbox: &mut Outbox) {
         self.tree.on_recovery(files);
-        self.report(outbox);
+        self.report_after_stop(outbox);
     }
 
     fn on_change(&mut self, files: &dyn Files, path: &Path, change: FileChange<'_>) {
@@ -108,7 +121,7 @@ impl Store for OfMachine {
 
     fn on_stop(&mut self, _: bool, outbox: &mut Outbox) {
         self.tree.on_end();
-        self.report(outbox);
+        self.report_after_stop(outbox);
     }
 
     fn on_wipe(&mut self, _: &mut Outbox) {

@@ -1,7 +1,7 @@
 //! Follows the files of one machine, and decides when a version of one is complete.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     io,
     path::{Path, PathBuf},
 };
@@ -39,6 +39,8 @@ pub(super) struct Tree {
     waiting: BTreeMap<PathBuf, (Wait, u32)>,
     /// The turns until each mapped file is compared again.
     mapped: BTreeMap<PathBuf, usize>,
+    /// The names from which files have been published before they had shown.
+    drafts: BTreeSet<PathBuf>,
     pub changes: Changes,
 }
 
@@ -46,6 +48,11 @@ impl Tree {
     /// True if the file is known to have data for this sink.
     pub fn follows(&self, path: &Path) -> bool {
         self.files.get(path).is_some_and(|it| it.has_entries() && it.size() > 0)
+    }
+
+    /// True if the program means to rename or remove a file with this name.
+    pub fn is_draft(&self, path: &Path) -> bool {
+        names::is_temporary(path) || self.drafts.contains(path)
     }
 
     /// Stops following a file that has turned out to be another sink's.
@@ -132,6 +139,9 @@ impl Tree {
             self.waiting.extend(wait.map(|it| (to.into(), it)));
             self.mapped.extend(turns.map(|it| (to.into(), it)));
         } else {
+            if !self.follows(from) {
+                self.drafts.insert(from.into());
+            }
             self.write(files, from, &FileWrites::whole());
             self.write(files, to, &FileWrites::whole());
             if self.waiting.contains_key(to) {
@@ -162,14 +172,14 @@ impl Tree {
                 Wait::Turn => true,
             };
             // A new file may yet be renamed, and a rewritten one may be incomplete.
-            let is_draft = |it: &File| !it.appends && (it.is_rewritten || !it.has_entries());
+            let may_change = |it: &File| !it.appends && (it.is_rewritten || !it.has_entries());
             *turns += 1;
             match call {
                 _ if !may_hold => due.push(path.clone()),
                 FileCall::Syncing => *wait = Wait::Sync(thread),
                 FileCall::Writing => *wait = Wait::Writer(thread),
                 FileCall::BeforeWrite | FileCall::Control
-                    if *turns < MAX_HELD_TURNS && self.files.get(path).is_some_and(is_draft) =>
+                    if *turns < MAX_HELD_TURNS && self.files.get(path).is_some_and(may_change) =>
                 {
                     *wait = Wait::Writer(thread);
                 }
