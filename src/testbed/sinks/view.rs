@@ -69,9 +69,22 @@ impl View {
     /// Records how a result on the machine `store` differs from the last, as writes of the machine `by`. The first result
     /// is no output. `is_lost` is true if the database has recovered since the last.
     pub fn on_rows(&self, table: Table, store: &NodeName, by: &NodeName, is_lost: bool) {
+        self.on_rows_by(table, store, is_lost, |_| by.clone());
+    }
+
+    /// Like [`Self::on_rows`], with a writer for each row.
+    pub fn on_rows_by(
+        &self,
+        table: Table,
+        store: &NodeName,
+        is_lost: bool,
+        mut by: impl FnMut(&Content) -> NodeName,
+    ) {
         let changes = self.results.lock().entry(store.clone()).or_default().update(table, is_lost);
         for (change, row) in changes {
-            self.record(store, by, change, self.content(&row));
+            let content = self.content(&row);
+            let by = if matches!(change, Change::Lost(_)) { store.clone() } else { by(&content) };
+            self.record(store, &by, change, content);
         }
     }
 

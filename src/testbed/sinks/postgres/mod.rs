@@ -4,16 +4,29 @@
 //! looks for committed rows in a session of its own. So a row is in the history before any client can know of its commit,
 //! and a step that it triggers comes before the response.
 //!
+//! Changes are captured by triggers. Logical decoding would show an asynchronous commit only after its flush, and would
+//! miss unlogged tables, unchanged TOAST values, the old rows of tables without a key, and the writer.
+//!
 //! | module | contents |
 //! |---|---|
 //! | `installed` | finds PostgreSQL, and builds its command line |
 //! | `template` | prepares its data directory once |
-//! | `relay` | passes connections on, and observes rows |
+//! | `capture.sql` | the triggers that log each change of a row |
+//! | `relay`, `startup` | passes connections on, and tells the server whose they are |
+//! | `monitor` | reads the new entries of the log, and repeats declared queries |
+//! | `database` | records them as outputs |
+//! | `journal` | gives rows their keys, and finds what a recovery has lost |
+//! | `shape` | the columns of a table, and the decoding of its rows |
 //! | `session` | a client for the simple query protocol |
 
+mod database;
 mod installed;
+mod journal;
+mod monitor;
 mod relay;
 mod session;
+mod shape;
+mod startup;
 mod template;
 
 use std::{
@@ -25,9 +38,10 @@ use retrial_env::{BoxFuture, Env, Lock};
 use retrial_plan::{Command, Plan, ServerKind, StateExpectation};
 use retrial_types::SortedMap;
 
+use self::database::Databases;
 use self::relay::{Relay, Statement};
 use crate::sink::{Factory, Pending, SetupError, Sink};
-use crate::{installed::prepare_each, server::Server, view::View};
+use crate::{installed::prepare_each, server::Server};
 
 /// The Terminate message. It has no response, and node-postgres waits for the server to close the connection.
 const TERMINATE: &[u8] = b"X\0\0\0\x04";
@@ -40,7 +54,7 @@ struct Instance {
     command: Command,
     /// The prepared data directory.
     data: PathBuf,
-    views: Arc<[View]>,
+    databases: Arc<Databases>,
     /// The relay of its latest run.
     relay: Lock<Option<Arc<Relay>>>,
 }
@@ -52,10 +66,12 @@ pub(crate) fn prepare(plan: &Plan) -> Result<Factory, SetupError> {
         Ok((installed::command(&executable, server), data))
     })?;
     Ok(Box::new(|context| {
-        let instances = prepared.into_iter().map(|(name, (command, data))| {
+        let instances = prepared.into_iter().map(|(name, (mut command, data))| {
             let server = Arc::clone(&context.servers[&name]);
-            let views = View::all(context, |database| database == name).into();
-            (name, Instance { server, command, data, views, relay: Lock::default() })
+            // The writer of what no client has written, such as the rows of a subscription.
+            command.extend(["-c".to_owned(), format!("retrial.client={name}")]);
+            let databases = Arc::new(Databases::new(context, &server));
+            (name, Instance { server, command, data, databases, relay: Lock::default() })
         });
         Ok(Arc::new(Postgres(instances.collect())))
     }))
@@ -68,7 +84,7 @@ impl Instance {
     }
 
     fn report_unknown(&self, reason: &str) {
-        self.views.iter().for_each(|view| view.report_unknown(&self.server.name, reason));
+        self.databases.all().iter().for_each(|it| it.report_unknown(reason));
     }
 
     async fn pending(&self) -> Option<Pending> {
@@ -82,14 +98,11 @@ impl Instance {
 
     /// Observes its rows for the last time. Returns the error of a query that has never worked.
     async fn finish(&self) -> Option<String> {
-        if self.views.is_empty() {
-            return None;
-        }
         if let Some(relay) = self.relay()
             && relay.refresh().await
         {
             let remedy = "Correct `rows`, or create the table with `init`";
-            return self.views.iter().find_map(|view| view.setup_error(remedy));
+            return self.databases.main.views.iter().find_map(|view| view.setup_error(remedy));
         }
         let name = &self.server.name;
         self.report_unknown(&format!(
@@ -100,7 +113,7 @@ impl Instance {
 
     async fn query(&self, query: &str) -> Result<String, String> {
         let relay = self.relay().ok_or_else(|| format!("{} did not recover", self.server.name))?;
-        let result = async { relay.session().await?.query(query).await };
+        let result = async { relay.session(self.server.plan.database()).await?.query(query).await };
         match result.await {
             Ok(Ok(table)) => Ok(table.to_lines()),
             Ok(Err(error)) => Err(format!("the query failed: {}", error.message)),
@@ -123,7 +136,7 @@ impl Sink for Postgres {
     fn serve(&self, server: &str, env: &Env) -> Option<BoxFuture<'static, ()>> {
         let instance = self.0.get(server)?;
         let relay =
-            Relay::new(Arc::clone(&instance.server), Arc::clone(&instance.views), env.clone());
+            Relay::new(Arc::clone(&instance.server), Arc::clone(&instance.databases), env.clone());
         *instance.relay.lock() = Some(Arc::clone(&relay));
         Some(Box::pin(relay.serve()))
     }

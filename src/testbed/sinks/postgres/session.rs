@@ -15,22 +15,36 @@ use crate::view::Table;
 const PROTOCOL_3_0: u32 = 3 << 16;
 
 /// The limit on the size of a result.
-const MAX_RESULT_BYTES: usize = 16 << 20;
+pub(super) const MAX_RESULT_BYTES: usize = 64 << 20;
 
 /// The settings of every session. A query must not change the database. Nor may it wait for a lock, whose holder may be
 /// waiting for a response that is held back until the query has ended.
 const OPTIONS: &str = "-c default_transaction_read_only=on -c default_transaction_isolation=repeatable\\ read \
-    -c lock_timeout=1ms -c statement_timeout=10s -c log_min_messages=panic";
+    -c lock_timeout=1ms -c statement_timeout=10s -c log_min_messages=panic -c client_encoding=UTF8";
 
 /// An open connection.
 pub(super) struct Session(BufReader<Stream>);
 
 /// An error response.
-#[derive(Clone, Default)]
+#[derive(Clone, Default, Debug, thiserror::Error)]
+#[error("{message}")]
 pub(super) struct QueryError {
     /// The SQLSTATE, such as `42P01`.
     pub code: String,
     pub message: String,
+}
+
+impl QueryError {
+    /// Returns the response that an error stands for.
+    pub fn of(error: &io::Error) -> Option<&QueryError> {
+        error.get_ref()?.downcast_ref()
+    }
+}
+
+impl From<QueryError> for io::Error {
+    fn from(error: QueryError) -> Self {
+        io::Error::other(error)
+    }
 }
 
 impl Session {
@@ -46,7 +60,7 @@ impl Session {
         }
         body.push(0);
         let mut session = Session(BufReader::new(stream));
-        session.request(None, &body).await?.map_err(|error| io::Error::other(error.message))?;
+        session.request(None, &body).await??;
         Ok(session)
     }
 
@@ -56,6 +70,11 @@ impl Session {
     /// The outer error means that the session is unusable.
     pub async fn query(&mut self, query: &str) -> io::Result<Result<Table, QueryError>> {
         self.request(Some(b'Q'), &[query.as_bytes(), &[0]].concat()).await
+    }
+
+    /// Runs a query that is not expected to fail.
+    pub async fn rows(&mut self, query: &str) -> io::Result<Table> {
+        Ok(self.query(query).await??)
     }
 
     async fn request(
@@ -69,6 +88,7 @@ impl Session {
         self.0.write_all(&request).await?;
         let mut result = Ok(Table::default());
         let mut size = 0;
+        let is_login = tag.is_none();
         loop {
             let tag = self.0.read_u8().await?;
             let length = (self.0.read_u32().await? as usize).saturating_sub(4);
@@ -76,7 +96,7 @@ impl Session {
             if size > MAX_RESULT_BYTES && length > 1 {
                 let mut rest = (&mut self.0).take(length as u64);
                 tokio::io::copy(&mut rest, &mut tokio::io::sink()).await?;
-                let message = "its result is larger than 16 MiB".into();
+                let message = format!("its result is larger than {} MiB", MAX_RESULT_BYTES >> 20);
                 result = Err(QueryError { message, ..QueryError::default() });
                 continue;
             }
@@ -85,6 +105,7 @@ impl Session {
             let body = Bytes::from(body);
             match (tag, &mut result) {
                 (b'Z', _) => return Ok(result),
+                (b'E', _) if is_login => return Ok(Err(error(&body))),
                 (b'E', _) => result = Err(error(&body)),
                 (b'T', Ok(table)) => *table = Table { columns: columns(body)?, rows: Vec::new() },
                 (b'D', Ok(table)) => table.rows.push(row(body)?),

@@ -44,6 +44,9 @@ const SCRIPT: &str = r#"bin=${1%/*} user=$2 database=$3 options=$4
 shift 4
 "$bin/initdb" data --username postgres --auth trust --encoding UTF8 --locale C --wal-segsize 1 --no-sync >/dev/null
 printf 'host %s all all trust\n' all replication >> data/pg_hba.conf
+for each in template0 template1 postgres; do
+    "$bin/postgres" --single -j -F -D data -c exit_on_error=on -c log_checkpoints=off $each <capture.sql >/dev/null
+done
 "$bin/pg_ctl" start -D data -s -l log -o "$options -k /tmp -c listen_addresses= -c fsync=off" || { cat log >&2; exit 1; }
 sql() { "$bin/psql" -h /tmp -X -q -v ON_ERROR_STOP=1 "$@"; }
 [ "$user" = postgres ] || sql -U postgres -c "create role \"$user\" superuser login"
@@ -151,6 +154,7 @@ fn write_scripts(directory: &Path, scripts: &[(String, Vec<u8>)]) -> io::Result<
     let _ = fs::remove_dir_all(directory);
     let work = directory.join("work");
     fs::create_dir_all(work.join("init"))?;
+    fs::write(work.join("capture.sql"), include_str!("capture.sql"))?;
     scripts.iter().try_for_each(|(name, text)| fs::write(work.join("init").join(name), text))?;
     Ok(work)
 }
