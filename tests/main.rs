@@ -27,6 +27,7 @@ mod programs;
 mod scenarios;
 mod serve;
 mod servers;
+mod stores;
 mod tidy;
 mod truth;
 mod worlds;

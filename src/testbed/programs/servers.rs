@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use retrial_env::{Address, Env};
+use retrial_env::{Address, BoxFuture, Env};
 use retrial_history::NodeName;
 use retrial_machines::{Exit, Program};
-use retrial_sinks::{RETRY_INTERVAL, Server, SetupError, Sinks};
+use retrial_sinks::{RETRY_INTERVAL, Server, SetupError};
 
 use crate::{machine::RealProgram, set::Programs};
 
@@ -57,7 +57,7 @@ impl Servers {
 }
 
 /// Runs a server once.
-async fn run(server: Arc<Server>, program: Arc<RealProgram>, env: Env, start: u32) -> Exit {
+async fn run(server: Arc<Server>, program: Arc<RealProgram>, mut env: Env, start: u32) -> Exit {
     let sinks = &program.context.sinks;
     server.on_start(start);
     let directory = program.directory().map_err(|error| format!("it has no folder: {error}"));
@@ -67,10 +67,11 @@ async fn run(server: Arc<Server>, program: Arc<RealProgram>, env: Env, start: u3
         server.fail(why);
         return Exit::Died;
     }
+    let task = sinks.iter().find_map(|sink| sink.serve(&server.name, &mut env));
     let exit = tokio::select! {
         biased;
         exit = Arc::clone(&program).run(env.clone(), start) => exit,
-        exit = serve(&server, sinks, &env) => exit,
+        exit = serve(&server, task, &env) => exit,
     };
     if !server.has_listened() && exit == Exit::Died {
         server.fail("it failed at its start. Check its keys in the scenario".into());
@@ -79,8 +80,7 @@ async fn run(server: Arc<Server>, program: Arc<RealProgram>, env: Env, start: u3
 }
 
 /// Runs the task of the server's sink, or else waits until the server is ready. Never returns.
-async fn serve(server: &Server, sinks: &Sinks, env: &Env) -> Exit {
-    let task = sinks.iter().find_map(|sink| sink.serve(&server.name, env));
+async fn serve(server: &Server, task: Option<BoxFuture<'static, ()>>, env: &Env) -> Exit {
     if let Some(task) = task {
         task.await;
     } else {

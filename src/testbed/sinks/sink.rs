@@ -64,7 +64,8 @@ pub trait Sink: Send + Sync {
 
     /// Returns what runs beside a server until that ends, such as a relay. It must call
     /// [`Server::on_listening`](crate::Server::on_listening). Without one, a server is ready once its port is open.
-    fn serve(&self, server: &str, env: &Env) -> Option<BoxFuture<'static, ()>> {
+    /// The server runs in `env`, whose network the sink may wrap.
+    fn serve(&self, server: &str, env: &mut Env) -> Option<BoxFuture<'static, ()>> {
         None
     }
 

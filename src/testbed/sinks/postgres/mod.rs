@@ -133,7 +133,7 @@ impl Sink for Postgres {
         installed.map_err(|error| format!("its data cannot be copied: {error}"))
     }
 
-    fn serve(&self, server: &str, env: &Env) -> Option<BoxFuture<'static, ()>> {
+    fn serve(&self, server: &str, env: &mut Env) -> Option<BoxFuture<'static, ()>> {
         let instance = self.0.get(server)?;
         let relay =
             Relay::new(Arc::clone(&instance.server), Arc::clone(&instance.databases), env.clone());

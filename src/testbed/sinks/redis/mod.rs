@@ -1,15 +1,45 @@
-//! Redis servers.
+//! Redis servers, and their keys.
+//!
+//! `MONITOR` shows who has executed which command, also within transactions and scripts. Before a reply is passed on, the
+//! keys of those commands are read, and compared with a copy. Unlike keyspace notifications or a replica of Retrial's
+//! own, this changes no setting, and nothing that `WAIT` or Sentinel would count.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `relay` | passes connections on, and decides when to observe |
+//! | `monitor` | collects commands, and reads keys |
+//! | `store` | a primary with its replicas |
+//! | `keyspace` | the copy of their data, whose changes are the outputs |
+//! | `value` | one value, and a model of the common commands |
+//! | `session` | a client for the protocol |
+
+mod keyspace;
+mod monitor;
+mod relay;
+mod session;
+mod store;
+mod value;
 
 use std::sync::Arc;
 
+use retrial_env::{BoxFuture, Env, Lock};
 use retrial_plan::{Command, Plan, ServerKind, ServerPlan};
-use retrial_types::SortedMap;
+use retrial_types::{SortedMap, SortedSet};
 
+use self::{relay::Relay, store::Store};
 use crate::installed::{find_executable, prepare_each};
+use crate::server::Server;
 use crate::sink::{Factory, SetupError, Sink};
 
-struct Redis {
-    commands: SortedMap<String, Command>,
+/// The Redis servers of a trial, by name.
+struct Redis(SortedMap<String, Instance>);
+
+struct Instance {
+    server: Arc<Server>,
+    command: Command,
+    store: Arc<Store>,
+    /// The relay of its latest run.
+    relay: Lock<Option<Arc<Relay>>>,
 }
 
 pub(crate) fn prepare(plan: &Plan) -> Result<Factory, SetupError> {
@@ -17,12 +47,61 @@ pub(crate) fn prepare(plan: &Plan) -> Result<Factory, SetupError> {
         let executable = find_executable("Redis", "redis-server", "redis-server", None)?;
         Ok(command(&executable.display().to_string(), server))
     })?;
-    Ok(Box::new(|_| Ok(Arc::new(Redis { commands }))))
+    Ok(Box::new(|context| {
+        let primaries: SortedSet<_> =
+            commands.keys().map(|it| first_primary(&context.plan, it)).collect();
+        let store = |name: &String| {
+            (name.clone(), Arc::new(Store::new(context, name, primaries.len() > 1)))
+        };
+        let stores: SortedMap<_, _> = primaries.iter().map(store).collect();
+        let instances = commands.into_iter().map(|(name, command)| {
+            let server = Arc::clone(&context.servers[&name]);
+            let store = Arc::clone(&stores[&first_primary(&context.plan, &name)]);
+            (name, Instance { server, command, store, relay: Lock::default() })
+        });
+        Ok(Arc::new(Redis(instances.collect())))
+    }))
+}
+
+/// Follows `replicaof` from a server.
+fn first_primary(plan: &Plan, server: &str) -> String {
+    let chain = std::iter::successors(Some(server), |name| {
+        let config = &plan.servers.get(*name)?.config;
+        let host = config.get("replicaof").or(config.get("slaveof"))?.split(' ').next()?;
+        (plan.servers.get(host)?.kind == Some(ServerKind::Redis)).then_some(host)
+    });
+    chain.take(plan.servers.len()).last().unwrap_or(server).to_owned()
 }
 
 impl Sink for Redis {
     fn command(&self, server: &str) -> Option<Command> {
-        self.commands.get(server).cloned()
+        Some(self.0.get(server)?.command.clone())
+    }
+
+    fn serve(&self, server: &str, env: &mut Env) -> Option<BoxFuture<'static, ()>> {
+        let instance = self.0.get(server)?;
+        let relay = Relay::new(&instance.server, &instance.store, env);
+        *instance.relay.lock() = Some(Arc::clone(&relay));
+        Some(Box::pin(relay.serve()))
+    }
+
+    fn understands(&self, host: &str) -> bool {
+        self.0.contains_key(host)
+    }
+
+    fn finish(&self) -> BoxFuture<'_, Option<SetupError>> {
+        Box::pin(async {
+            for Instance { server, store, relay, .. } in self.0.values() {
+                let relay = relay.lock().clone().filter(|_| server.is_ready());
+                let is_read = if let Some(relay) = relay { relay.finish().await } else { false };
+                if !is_read && *store.primary.lock() == server.name {
+                    let reason =
+                        format!("{} did not recover as a primary. `--logs` shows why", server.name);
+                    store.with(|keyspace| keyspace.report_all(&reason));
+                }
+            }
+            None
+        })
     }
 }
 
