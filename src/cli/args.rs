@@ -6,7 +6,7 @@ use clap::{CommandFactory, Parser, Subcommand};
 use clap_complete::Shell;
 use retrial_explore::Semantics;
 use retrial_hunt::Shard;
-use retrial_plan::{Controllers, Span};
+use retrial_plan::{Controllers, OutputLevel, Span};
 use retrial_report::Moment;
 
 use super::address::{Advertise, Listen, Only};
@@ -130,7 +130,7 @@ pub(super) struct Check {
     #[arg(long, value_name = "NAME")]
     pub topic: Option<String>,
 
-    /// The printed line that shows finished work, such as "charged {record}" [default: its calls and output records]
+    /// The printed line that shows finished work, such as "charged {record}" [default: all outputs of its baseline]
     #[arg(long, value_name = "PATTERN")]
     pub line: Option<String>,
 
@@ -149,6 +149,10 @@ pub(super) struct Check {
     /// Also fail on duplicates (exactly-once), or on reordered keys (ordered)
     #[arg(long, value_name = "SEMANTICS", value_delimiter = ',')]
     pub expect: Vec<Semantics>,
+
+    /// Set what is required of an output: best-effort, at-least-once or exactly-once. In its name, * stands for any text
+    #[arg(long, value_name = "NAME=LEVEL", value_parser = output)]
+    pub output: Vec<(String, OutputLevel)>,
 
     /// Use this value for the record that the program cannot parse, and fail if the program stops at it
     #[arg(long, value_name = "TEXT")]
@@ -635,4 +639,11 @@ impl FromStr for Seeds {
         };
         if range.is_empty() { Err("the range is empty".to_owned()) } else { Ok(Seeds(range)) }
     }
+}
+
+fn output(text: &str) -> Result<(String, OutputLevel), &'static str> {
+    let parsed = text.rsplit_once('=').filter(|it| !it.0.is_empty()).and_then(|(name, level)| {
+        Some((name.to_owned(), serde_json::from_value(level.into()).ok()?))
+    });
+    parsed.ok_or("expected a name and best-effort, at-least-once or exactly-once, as in 'table audit=best-effort'")
 }

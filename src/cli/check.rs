@@ -131,6 +131,7 @@ fn infer_scenario(args: &Check, streams: &mut Streams) -> anyhow::Result<(String
         value,
         topic: args.topic.clone(),
         line: args.line.clone(),
+        outputs: args.output.clone(),
     };
     let mut line = LiveLine::new(streams);
     let found = discover(&program, |what| line.show(streams.err, || what.to_owned()));
@@ -143,6 +144,7 @@ fn search(plan: &Plan, args: &Check, streams: &mut Streams) -> anyhow::Result<(O
     let options = Options {
         required: args.expect.clone(),
         pairs: args.pairs,
+        outputs: args.output.clone(),
         malformed: args.malformed.clone(),
         fails_fast: args.fail_fast,
         shard: args.shard,

@@ -176,14 +176,18 @@ fn guarantees(entries: &[&Explanation], specifications: &Specifications) -> Stri
     let mut text = String::new();
     for one in entries {
         text.push_str(&entry(one, "##"));
-        match specifications.all.iter().find(|it| it.guarantees.contains(&one.name)) {
-            Some(it) => {
-                text.push_str(&format!("\n**Specification** (`{}`): {}\n", it.file, it.text));
-            }
-            None if INVARIANTS.contains(&one.name.as_str()) => {
-                text.push_str("\nChecked by the invariants in `src/testbed/invariants`.\n");
-            }
-            None => panic!("no doc comment begins with `{}`", one.name),
+        let own: Vec<_> =
+            specifications.all.iter().filter(|it| it.guarantees.contains(&one.name)).collect();
+        for it in &own {
+            text.push_str(&format!("\n**Specification** (`{}`): {}\n", it.file, it.text));
+        }
+        if own.is_empty() {
+            assert!(
+                INVARIANTS.contains(&one.name.as_str()),
+                "no doc comment begins with `{}`",
+                one.name
+            );
+            text.push_str("\nChecked by the invariants in `src/testbed/invariants`.\n");
         }
     }
     let (definitions, required) =

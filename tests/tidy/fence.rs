@@ -166,8 +166,9 @@ fn runner_rule(source: &Source) -> Vec<Violation> {
     {
         return Vec::new();
     }
-    let is_feed =
-        ["workload/progress.rs", "nemesis/act.rs"].iter().any(|it| source.path.ends_with(it));
+    let is_feed = ["workload/progress.rs", "nemesis/act.rs", "runner/attribute.rs"]
+        .iter()
+        .any(|it| source.path.ends_with(it));
     let folds = |line: &str| {
         line.contains("event.kind")
             || line.replace("history.events.last()", "").contains("history.events")

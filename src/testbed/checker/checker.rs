@@ -10,7 +10,8 @@ use retrial_types::SortedMap;
 
 use crate::faults::FaultModel;
 use crate::verdict::{
-    DECLARATION_HIDDEN_BY_KILL, HIDDEN_BY_KILL, HIDDEN_IN_CLIENT, Verdict, subject_matter, unknown,
+    DECLARATION_HIDDEN_BY_KILL, HIDDEN_BY_KILL, HIDDEN_IN_CLIENT, ONLY_TOTALS, Verdict,
+    subject_matter, unknown,
 };
 
 /// The name in `of` of a guarantee about the whole cluster.
@@ -42,8 +43,13 @@ impl<'a> Checker<'a> {
 
     /// Checks one guarantee for one group, reader, topic, partition or producer.
     pub fn check(&self, guarantee: Guarantee, of: &str) -> Verdict {
+        self.check_output(guarantee, of, None)
+    }
+
+    /// Like [`Self::check`]. With a name, a guarantee on effects is checked for that output alone.
+    pub fn check_output(&self, guarantee: Guarantee, of: &str, output: Option<&str>) -> Verdict {
         let Checker { model, invariants } = self;
-        let mut described = match retrial_guarantees::check(model, guarantee, of) {
+        let mut described = match retrial_guarantees::check(model, guarantee, of, output) {
             Some(check) => Described {
                 status: check.status(),
                 checked: check.checked,
@@ -58,6 +64,7 @@ impl<'a> Checker<'a> {
             described.status = Status::Violated;
             described.violations.push(with_root_cause(model, invariants, of, early));
         }
+        let is_caller = model.history.setup.callers.contains_key(of);
         let Described { status, checked, excluded, violations } = described;
         assert_eq!(status == Status::Violated, !violations.is_empty(), "each anomaly is described");
         match status {
@@ -66,10 +73,18 @@ impl<'a> Checker<'a> {
                 let violations = violations.into_iter().map(|it| with_caveat(it, kill));
                 Verdict::Violated { violations: violations.collect() }
             }
+            Status::Unknown(Unknown::NothingToCheck) if is_caller => {
+                let reason = match guarantee {
+                    Guarantee::EffectsInKeyOrder => "no request became a record with a key",
+                    Guarantee::EffectAtMostOnce => "no request had its effect",
+                    _ => "no request was accepted",
+                };
+                Verdict::Unknown { reason: reason.into(), is_open: false }
+            }
             Status::Unknown(why) => unknown(guarantee, of, why, &excluded),
             Status::Holds => Verdict::Holds {
                 examined: checked,
-                unit: subject_matter(guarantee).0,
+                unit: if is_caller { "request" } else { subject_matter(guarantee).0 },
                 under: FaultModel::of(model, retrial_guarantees::last_work(model, guarantee, of)),
                 excluded,
                 caveat: self.caveat(guarantee, of),
@@ -94,7 +109,11 @@ impl<'a> Checker<'a> {
             });
             return is_killed.then_some(DECLARATION_HIDDEN_BY_KILL);
         }
-        self.kill_of_printer(guarantee, of).map(|_| HIDDEN_BY_KILL)
+        let has_totals = guarantee.depends_on_processing()
+            && self.model.baseline(of).is_some_and(|it| it.totals(None) > 0);
+        self.kill_of_printer(guarantee, of)
+            .map(|_| HIDDEN_BY_KILL)
+            .or(has_totals.then_some(ONLY_TOTALS))
     }
 
     /// Returns the first kill of a member, if the guarantee rests on its printed lines. SIGTERM kills too,

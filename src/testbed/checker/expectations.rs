@@ -105,10 +105,19 @@ fn subjects_of(plan: &Plan, guarantee: Guarantee) -> Vec<String> {
             let readers = plan.readers.iter().filter(|(_, reader)| {
                 reader.group_id.as_ref().is_none_or(|group| !plan.groups.contains_key(group))
             });
-            plan.groups.keys().chain(readers.map(|(name, _)| name)).cloned().collect()
+            let callers = plan
+                .callers
+                .keys()
+                .chain(plan.inputs.keys())
+                .filter(|_| guarantee.subjects().contains(&Subject::Caller));
+            plan.groups
+                .keys()
+                .chain(readers.map(|(name, _)| name))
+                .chain(callers)
+                .cloned()
+                .collect()
         }
         Subject::Group => plan.groups.keys().cloned().collect(),
-        Subject::Caller => plan.callers.keys().chain(plan.inputs.keys()).cloned().collect(),
         Subject::Topic => plan.topics.keys().cloned().collect(),
         Subject::Producer => plan.producers.keys().cloned().collect(),
         _ => vec![CLUSTER.to_owned()],
@@ -119,9 +128,17 @@ fn expectations(plan: &Plan, checker: &Checker<'_>) -> Vec<ExpectationResult> {
     let all = plan.expectations.iter().enumerate();
     let results = all.map(|(number, expectation)| match expectation {
         Expectation::Guarantee {
-            guarantee, of, verdict, records, count, causes, except, ..
+            guarantee,
+            of,
+            output,
+            verdict,
+            records,
+            count,
+            causes,
+            except,
+            ..
         } => {
-            let seen = checker.check(*guarantee, of);
+            let seen = checker.check_output(*guarantee, of, output.as_deref());
             let met = match (&seen, verdict) {
                 (Verdict::Holds { .. }, ExpectedVerdict::Holds) => true,
                 (Verdict::Violated { violations }, ExpectedVerdict::Holds) => {
@@ -138,7 +155,8 @@ fn expectations(plan: &Plan, checker: &Checker<'_>) -> Vec<ExpectationResult> {
                 }
                 _ => false,
             };
-            let actual = seen.describe();
+            let actual =
+                seen.describe() + &output.as_ref().map(|it| format!(" [{it}]")).unwrap_or_default();
             let verdict = Some(seen);
             ExpectationResult { expectation: number, met, verdict, state_differs: false, actual }
         }

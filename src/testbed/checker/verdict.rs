@@ -48,6 +48,9 @@ pub(crate) const HIDDEN_BY_KILL: &str =
 pub(crate) const DECLARATION_HIDDEN_BY_KILL: &str =
     "items are declared in printed lines, and a kill can hide those still in a buffer";
 
+pub(crate) const ONLY_TOTALS: &str =
+    "some outputs are judged by their number or final value, where later work can hide a loss";
+
 /// The caveat of `writes-accepted` for a real program under faults.
 pub(crate) const HIDDEN_IN_CLIENT: &str =
     "records that the client library drops before sending them cannot be observed";
@@ -135,8 +138,6 @@ pub(crate) fn subject_matter(guarantee: Guarantee) -> (&'static str, &'static st
         ReplicasAgree => ("state", "no follower exposed a record as committed"),
         QuorumAgrees => ("state", "no controller was elected"),
         ClusterHeals => ("partition", "no partition has replicas"),
-        RequestAtLeastOnce => ("request", "no request was accepted"),
-        RequestAtMostOnce => ("request", "no request had its effect"),
         ProtocolConformance => ("operation", "no operation that it examines was observed"),
     }
 }
@@ -150,9 +151,11 @@ pub(crate) fn unknown(
 ) -> Verdict {
     use Exemption::{DeletedBeforeStart, DeletedByPolicy};
     let is_open = match why {
-        Unknown::NothingToCheck | Unknown::NotApplicable | Unknown::NoEffect | Unknown::NoGroup => {
-            false
-        }
+        Unknown::NothingToCheck
+        | Unknown::NotApplicable
+        | Unknown::NoEffect
+        | Unknown::NoGroup
+        | Unknown::OnlyTotals => false,
         Unknown::AllExcluded => {
             [DeletedBeforeStart, DeletedByPolicy].iter().any(|it| excluded.contains_key(it))
         }
@@ -187,6 +190,10 @@ pub(crate) fn unknown(
         Unknown::Leaderless(partition) => format!(
             "{partition} could not be read at the end: no replica may lead it without an unclean election"
         ),
+        Unknown::NotJudged(baseline) => baseline.not_judged(None).unwrap_or_default(),
+        Unknown::NoSuchOutput(setup) => format!("`output` must be one of the judged outputs of {of}: {}", setup.judged_outputs(of).join(", ")),
+        Unknown::OnlyTotals => "some outputs belong to no single record. Use the guarantees on effects".to_owned(),
+        Unknown::NeverReached(effect) => format!("no request has reached {effect}. Compare it with `--logs`. If ids are plain numbers, name their field with `id`"),
         Unknown::HiddenWork(hidden) => describe_hidden(of, hidden),
         Unknown::Uncertain(event) => describe_hidden(of, HiddenWork::Uncertain(event)),
         Unknown::EqualRecords([(one, at), (other, again)]) => format!(
@@ -212,9 +219,10 @@ pub(crate) fn describe_hidden(group: &str, hidden: HiddenWork<'_>) -> String {
     match hidden {
         HiddenWork::NoEffect => {
             format!(
-                "the program of {group} does not show its work. Set `effect` to describe how to observe it"
+                "the program of {group} does not show its work. Expect a guarantee on its effects, or set `effect`"
             )
         }
+        HiddenWork::NoBaseline(why) => why.to_owned(),
         HiddenWork::Uncertain(event) => match event.kind.program() {
             Some(ProgramEvent::Uncertain { reason, .. }) => reason.to_string(),
             _ => unreachable!("the model keeps only such events"),

@@ -3,8 +3,9 @@
 use std::sync::Arc;
 
 use retrial_hunt::{Find, Shard};
-use retrial_plan::Plan;
+use retrial_plan::{OutputLevel, Plan};
 use retrial_report::Notices;
+use retrial_types::SortedMap;
 
 use crate::claims::{Claim, Judgement, Semantics};
 use crate::faults::Injection;
@@ -15,6 +16,8 @@ use crate::points::Point;
 pub struct Options {
     /// What is required in addition to [`Semantics::AtLeastOnce`] and the plan's own expectations.
     pub required: Vec<Semantics>,
+    /// Further entries for the `outputs` of each group.
+    pub outputs: Vec<(String, OutputLevel)>,
     /// The most pairs of faults to try.
     pub pairs: usize,
     /// The value of the malformed record. If it is given, the programs must get past it.
@@ -41,6 +44,7 @@ pub(crate) struct Tried {
     /// Set if the trial ended with a bug in the simulation.
     pub bug: Option<Find>,
     pub notices: Notices,
+    pub remarks: Remarks,
     /// The points for a second fault, each with its rank; the lowest is tried first.
     pub next: Vec<(u8, Point)>,
 }
@@ -52,3 +56,14 @@ impl Tried {
         results.any(|(claim, it)| claim.is_required && matches!(it, Judgement::Violated(_)))
     }
 }
+
+/// Why an output has no verdict. Of several for one output, the last counts.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(crate) enum Remark {
+    BestEffort(&'static str),
+    NotJudged(String),
+    Diverted,
+}
+
+/// By the program's name and the output's.
+pub(crate) type Remarks = SortedMap<(String, String), Remark>;

@@ -1,10 +1,12 @@
 //! The claims that each trial of a check has to meet, and their results.
 
-use std::str::FromStr;
+use std::{cell::LazyCell, str::FromStr};
 
 use retrial_checker::{ExpectationResult, Trial, Verdict, Violation};
+use retrial_history::Setup;
 use retrial_hunt::Find;
-use retrial_plan::{Cause, Expectation, ExpectedVerdict, Guarantee, Plan, StateExpectation};
+use retrial_model::Model;
+use retrial_plan::{Expectation, ExpectedVerdict, Guarantee, OutputLevel, Plan, StateExpectation};
 use retrial_report::advice;
 use serde::Serialize;
 
@@ -98,7 +100,7 @@ pub(crate) fn claims(plan: &Plan, required: &[Semantics], skips_malformed: bool)
         }));
     };
     for (name, group) in &plan.groups {
-        if is_under_test(plan, name) && !(group.is_program() && group.effect.is_empty()) {
+        if is_under_test(plan, name) && !group.is_unobserved() {
             add(name, &[(Loss, EffectAtLeastOnce), (Stall, LagDrains), (Blocked, LagDrains)]);
             add(name, &[(Duplicate, EffectAtMostOnce), (Reorder, EffectsInKeyOrder)]);
         }
@@ -110,16 +112,48 @@ pub(crate) fn claims(plan: &Plan, required: &[Semantics], skips_malformed: bool)
         );
     }
     for name in plan.callers.keys().chain(plan.inputs.keys()) {
-        add(name, &[(Loss, RequestAtLeastOnce), (Duplicate, RequestAtMostOnce)]);
+        add(
+            name,
+            &[
+                (Loss, EffectAtLeastOnce),
+                (Duplicate, EffectAtMostOnce),
+                (Reorder, EffectsInKeyOrder),
+            ],
+        );
     }
     plan.expectations.iter().for_each(|expectation| require(expectation, &mut claims));
     claims
+}
+
+/// Returns each of these claims on effects once more for each judged output. They are required only if `outputs` asks for
+/// more than the claim on all outputs.
+pub(crate) fn for_each_output(claims: &[Claim], plan: &Plan, setup: &Setup) -> Vec<Claim> {
+    let on_effects = claims
+        .iter()
+        .filter(|it| matches!(it.symptom, Symptom::Loss | Symptom::Duplicate | Symptom::Reorder));
+    let all = on_effects.flat_map(|claim| {
+        setup.judged_outputs(&claim.of).into_iter().map(move |name| {
+            let level = plan.groups.get(&claim.of).and_then(|it| it.level_of(name));
+            let is_required = claim.symptom == Symptom::Duplicate
+                && !claim.is_required
+                && level == Some(OutputLevel::ExactlyOnce);
+            let mut own = Claim { is_required, ..claim.clone() };
+            if let Expectation::Guarantee { output, .. } = &mut own.expectation {
+                *output = Some(name.to_owned());
+            }
+            own
+        })
+    });
+    all.collect()
 }
 
 /// Makes an expectation of the scenario a required claim, unless it describes the scenario's own faults.
 fn require(expectation: &Expectation, claims: &mut Vec<Claim>) {
     use Guarantee::*;
     let (of, expectation) = match expectation {
+        Expectation::Guarantee { of, output: Some(_), verdict: ExpectedVerdict::Holds, .. } => {
+            (of, expectation.clone())
+        }
         Expectation::Guarantee { guarantee, of, verdict: ExpectedVerdict::Holds, .. } => {
             let same = match guarantee {
                 EffectExactlyOnce => EffectAtMostOnce,
@@ -147,29 +181,29 @@ pub(crate) fn judge(claims: &[Claim], trial: &Trial) -> Vec<Judgement> {
     let result_of = |symptom, of: &str| {
         results().find(|(claim, _)| claim.symptom == symptom && claim.of == of).map(|it| it.1)
     };
-    // Lag is a stall only if work is left undone. A program may keep its offsets elsewhere, and never commit.
-    let stalls = |of: &str| {
-        let mut stalls = result_of(Symptom::Stall, of).map(violations).unwrap_or_default();
-        let is_done = result_of(Symptom::Loss, of).is_some_and(|result| result.met);
-        stalls.retain(|it| !is_done && it.cause != Cause::NotCommitted);
-        stalls
+    // Missing work is lost if its group has moved past it. Otherwise it still waits, and the group's lag is a stall. Lag alone
+    // is none: a program may keep its offsets elsewhere, and never commit.
+    let model = LazyCell::new(|| Model::of(&trial.history));
+    let waits = |of: &str, missing: &Violation| {
+        result_of(Symptom::Stall, of).is_some_and(|it| !violations(it).is_empty())
+            && !missing.records.iter().any(|it| model.has_passed(of, &it.partition, it.offset))
     };
     let judged = results().map(|(claim, result)| {
-        let stalls = stalls(&claim.of);
         let mut found = violations(result);
-        match claim.symptom {
-            Symptom::Stall if result_of(Symptom::Loss, &claim.of).is_some_and(|it| it.met) => {
-                return Judgement::Holds;
-            }
-            Symptom::Stall => found = stalls,
-            Symptom::Blocked if found.is_empty() => {}
-            Symptom::Blocked => {
-                found.retain(|it| it.cause != Cause::NotCommitted);
-                if found.is_empty() {
+        match (claim.symptom, result_of(Symptom::Loss, &claim.of)) {
+            (Symptom::Stall | Symptom::Blocked, Some(loss)) => {
+                let missing = violations(loss);
+                if loss.met
+                    || (!found.is_empty()
+                        && !missing.is_empty()
+                        && !missing.iter().any(|it| waits(&claim.of, it)))
+                {
                     return Judgement::Holds;
+                } else if !found.is_empty() && missing.is_empty() {
+                    return claim.judgement(trial, loss, missing);
                 }
             }
-            Symptom::Loss => found.retain(|it| stalls.iter().all(|stall| stall.cause != it.cause)),
+            (Symptom::Loss, _) => found.retain(|it| !waits(&claim.of, it)),
             _ => {}
         }
         claim.judgement(trial, result, found)
@@ -185,6 +219,20 @@ fn violations(result: &ExpectationResult) -> Vec<&Violation> {
 }
 
 impl Claim {
+    /// Returns the one output that it is about.
+    pub(crate) fn output(&self) -> Option<&str> {
+        if let Expectation::Guarantee { output, .. } = &self.expectation {
+            output.as_deref()
+        } else {
+            None
+        }
+    }
+
+    /// True if it only gives the verdict on one output. The claim on all of them has its findings.
+    pub(crate) fn is_detail(&self) -> bool {
+        self.output().is_some() && !self.is_required
+    }
+
     /// `found` are the violations in `result` that belong to this claim.
     fn judgement(
         &self,

@@ -97,6 +97,7 @@ impl fmt::Display for Fault {
 pub(crate) fn faults_at(point: &Point) -> &'static [Fault] {
     use {EventName::*, Fault::*};
     match (point.before.as_ref().map(|it| it.name), point.after.kind.name) {
+        _ if point.is_last => &[Kill],
         // The request is on its way.
         (Some(Called), _) => &[Kill, Reset],
         (Some(_), _) => &[Kill],
@@ -111,7 +112,7 @@ pub(crate) fn faults_at(point: &Point) -> &'static [Fault] {
             LeaderCrash,
             Malformed,
         ],
-        (_, Called | Processed | Reached) => &[
+        (_, Called | Processed | Reached | Stored) => &[
             Kill,
             Terminate,
             FailCalls,

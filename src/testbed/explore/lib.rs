@@ -9,6 +9,7 @@
 //! |---|---|
 //! | `discover` | writes a scenario for a command line, from what the program does |
 //! | `claims` | what each trial is checked for |
+//! | `outputs` | the outputs and peers that are not judged, and when they keep a check from passing |
 //! | `points` | the actions of a trial, and the points around them |
 //! | `faults` | the faults for each kind of point, as steps |
 //! | `attempt` | the options, and what is kept of each trial |
@@ -21,6 +22,7 @@ mod claims;
 mod discover;
 mod faults;
 mod outcome;
+mod outputs;
 mod points;
 mod report;
 mod search;

@@ -2,12 +2,14 @@
 
 use std::{cmp::Reverse, sync::Arc};
 
+use retrial_history::BaselineSetup;
 use retrial_hunt::{Anomaly, Find};
 use retrial_plan::Plan;
 use retrial_report::Notices;
+use retrial_types::SortedMap;
 use serde::Serialize;
 
-use crate::attempt::{Options, Tried};
+use crate::attempt::{Options, Remarks, Tried};
 use crate::claims::{Claim, Judgement, Symptom};
 use crate::faults::Fault;
 use crate::points::Point;
@@ -45,6 +47,8 @@ pub(crate) struct Tally {
     pub unchecked: usize,
     /// Why the first of those had nothing.
     pub vacuous: Option<String>,
+    /// The worst result of a claim that has no findings of its own.
+    worst: Status,
 }
 
 /// The trials in which one claim was violated for one cause, or could not be judged.
@@ -80,6 +84,11 @@ pub struct Outcome {
     /// The faults that were injected at least once.
     pub(crate) faults: Vec<Fault>,
     pub(crate) options: Options,
+    /// By group.
+    pub(crate) baselines: SortedMap<String, Arc<BaselineSetup>>,
+    pub(crate) remarks: Remarks,
+    /// Why the check cannot pass whatever its trials show, each with the remedy.
+    pub(crate) doubts: Vec<String>,
     /// What may have made the trials differ from a real run.
     pub notices: Notices,
 }
@@ -110,6 +119,7 @@ impl Outcome {
             held: 0,
             unchecked: 0,
             vacuous: None,
+            worst: Status::NotChecked,
         });
         Outcome {
             tallies: tallies.collect(),
@@ -118,6 +128,9 @@ impl Outcome {
             singles: Coverage { planned: singles, tried: 0 },
             pairs: Coverage::default(),
             missed: 0,
+            baselines: SortedMap::new(),
+            remarks: Remarks::new(),
+            doubts: Vec::new(),
             faults: Vec::new(),
             options: options.clone(),
             notices: Notices::default(),
@@ -140,6 +153,10 @@ impl Outcome {
             self.missed += 1;
         }
         self.notices.merge(std::mem::take(&mut tried.notices));
+        for (output, remark) in std::mem::take(&mut tried.remarks) {
+            let known = self.remarks.entry(output).or_insert_with(|| remark.clone());
+            *known = remark.max(known.clone());
+        }
         if let Some(bug) = tried.bug.take() {
             let advice = "This is a bug in Retrial, not in your program. Report it with this file.";
             self.add_finding(&tried, None, Some(bug), advice.to_owned());
@@ -152,6 +169,14 @@ impl Outcome {
                     self.tallies[index].vacuous.get_or_insert(reason);
                 }
                 Judgement::Skipped => {}
+                other if self.tallies[index].claim.is_detail() => {
+                    let status = if matches!(other, Judgement::Unknown(_)) {
+                        Status::Unknown
+                    } else {
+                        Status::Violated
+                    };
+                    self.tallies[index].worst = status.max(self.tallies[index].worst);
+                }
                 Judgement::Unknown(reason) => self.add_finding(&tried, Some(index), None, reason),
                 Judgement::Violated(finds) => {
                     for (find, advice) in finds {
@@ -203,7 +228,9 @@ impl Outcome {
 
     pub(crate) fn status_of(&self, claim: usize) -> Status {
         let least = if self.tallies[claim].held > 0 { Status::Holds } else { Status::NotChecked };
-        self.findings_of(claim).map(Finding::status).fold(least, Status::max)
+        self.findings_of(claim)
+            .map(Finding::status)
+            .fold(least.max(self.tallies[claim].worst), Status::max)
     }
 
     /// True if the finding makes the check fail.
@@ -229,6 +256,7 @@ impl Outcome {
         let is_complete = required.all(|tally| is_checked(tally.claim.symptom));
         let least =
             if self.singles.tried > 0 && is_complete { Status::Holds } else { Status::NotChecked };
+        let least = if self.doubts.is_empty() { least } else { Status::Unknown };
         let failures = self.findings.iter().filter(|finding| self.is_required(finding));
         failures.map(Finding::status).fold(least, Status::max)
     }

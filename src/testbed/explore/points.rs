@@ -1,7 +1,7 @@
 //! Lists the visible actions of the programs in a trial, and the points around them at which a fault can be injected.
 
 use retrial_checker::{Trial, Verdict};
-use retrial_history::{EventId, EventKind, ProgramEvent};
+use retrial_history::{EventId, EventKind, ProgramEvent, Purpose, Setup, Standing};
 use retrial_model::machine_of;
 use retrial_plan::{
     EventName, Expectation, Guarantee, Observable, Plan, ServiceCall, Span, Trigger,
@@ -48,6 +48,8 @@ pub(crate) struct Point {
     pub before: Option<Kind>,
     /// `billing: after a call to payments`. Equal points of different trials have equal labels.
     pub label: String,
+    /// True if it is at the last action of its kind.
+    pub is_last: bool,
 }
 
 /// Returns the actions of the programs under test, in order.
@@ -84,6 +86,35 @@ pub(crate) fn points(activities: &[Activity]) -> Vec<Point> {
     after.chain(before).collect()
 }
 
+/// Returns the points after the last fetch and the commit that follows it, for each group with a keyed store. An earlier loss
+/// would be overwritten.
+pub(crate) fn last_points(setup: &Setup, activities: &[Activity]) -> Vec<Point> {
+    let groups = setup.groups.iter().filter(|(_, group)| {
+        group
+            .baseline
+            .iter()
+            .flat_map(|it| &it.outputs)
+            .any(|it| matches!(it.standing, Standing::Judged { is_state: true, .. }))
+    });
+    let points = groups.filter_map(|(name, _)| {
+        let at = activities
+            .iter()
+            .rposition(|it| *it.kind.actor == **name && it.kind.name == EventName::Polled)?;
+        let fetch = &activities[at];
+        let commit = activities[at..]
+            .iter()
+            .find(|it| it.machine == fetch.machine && it.kind.name == EventName::OffsetsAccepted);
+        Some([fetch].into_iter().chain(commit))
+    });
+    points
+        .flatten()
+        .map(|it| Point {
+            is_last: true,
+            ..Point::at(it, &format!("after {} at the end of the input", it.kind.text))
+        })
+        .collect()
+}
+
 /// Returns the point after each group's first commit that passes unfinished work, where a crash would lose that work.
 pub(crate) fn early_commits(trial: &Trial, activities: &[Activity]) -> Vec<Point> {
     let results = trial.plan.expectations.iter().zip(&trial.expectation_results);
@@ -108,7 +139,13 @@ pub(crate) fn early_commits(trial: &Trial, activities: &[Activity]) -> Vec<Point
 impl Point {
     fn at(activity: &Activity, when: &str) -> Point {
         let label = format!("{} {when}", activity.kind.actor);
-        Point { after: activity.clone(), wait: Span::default(), before: None, label }
+        Point {
+            after: activity.clone(),
+            wait: Span::default(),
+            before: None,
+            label,
+            is_last: false,
+        }
     }
 }
 
@@ -149,6 +186,18 @@ impl Reader<'_> {
             (_, Some(ProgramEvent::Called { caller, .. })) => {
                 (caller.to_string(), Some(node.to_string()))
             }
+            // A service's is a call, and a group with declared effects has a point at each of those.
+            (_, Some(ProgramEvent::Output(output))) => {
+                self.trial
+                    .history
+                    .setup
+                    .groups
+                    .get(actor_of(&output.by))?
+                    .baseline
+                    .as_ref()
+                    .filter(|_| !plan.services.contains_key(&**node))?;
+                (output.by.to_string(), (*node != output.by).then(|| node.to_string()))
+            }
             (_, Some(ProgramEvent::Accepted { by, .. })) => (by.to_string(), None),
             (_, Some(ProgramEvent::Reached { by, hop, .. })) => {
                 (by.to_string(), database_of_hop(plan, node, *hop))
@@ -167,7 +216,7 @@ impl Reader<'_> {
         if !is_under_test(plan, &actor) || of.as_ref().is_some_and(|of| of.contains('+')) {
             return None;
         }
-        let text = text(plan, occurrence, kind, peer.as_deref())?;
+        let text = text(self.trial, occurrence, kind, peer.as_deref())?;
         let request = match (name, kind.program()) {
             (_, Some(ProgramEvent::Sent { topic, .. })) => {
                 Some((Appended, Some(topic.to_string())))
@@ -190,7 +239,7 @@ fn actor_of(node: &str) -> &str {
 
 /// Returns the phrase for an action; `None` if the event is none.
 fn text(
-    plan: &Plan,
+    trial: &Trial,
     occurrence: &Occurrence,
     kind: &EventKind,
     peer: Option<&str>,
@@ -199,7 +248,20 @@ fn text(
     if let Some(ProgramEvent::Sent { topic, .. }) = kind.program() {
         return Some(format!("a send to {topic}"));
     }
+    let (plan, history) = (&*trial.plan, &trial.history);
+    let has_baseline = |machine: &str| {
+        history.setup.groups.get(actor_of(machine)).is_some_and(|it| it.baseline.is_some())
+    };
+    let cause = history.causes(occurrence.event).next().and_then(|it| it.kind.output());
     Some(match (occurrence.name, peer) {
+        (Stored, _) => format!("a write to {}", kind.output()?.destination),
+        (Called, _) if cause.is_some_and(|it| has_baseline(&it.by)) => {
+            format!("a call to {}", cause?.destination.rsplit(' ').next()?)
+        }
+        // Any other output is an action of its own.
+        (Processed, _) if has_baseline(&occurrence.node) && cause?.purpose != Purpose::Log => {
+            return None;
+        }
         (Called, Some(service)) => format!("a call to {service}"),
         (Processed | Reached, Some(server)) => format!("a row in {server}"),
         // A topic that is not in the plan cannot be named in a trigger.

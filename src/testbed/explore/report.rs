@@ -1,11 +1,13 @@
 //! Renders the result of a check: as text, as JSON, and each finding as a scenario file.
 
+use retrial_history::Standing;
 use retrial_hunt::Anomaly;
 use retrial_plan::{Expectation, Guarantee, Observable, Plan};
 use retrial_report::{count, quoted};
 use retrial_scenario::to_toml;
 use serde_json::{Value, json};
 
+use crate::attempt::Remark;
 use crate::claims::{Claim, Symptom, is_under_test};
 use crate::faults::Fault;
 use crate::outcome::{Finding, Outcome, Status, add_condition};
@@ -31,7 +33,8 @@ pub fn describe(plan: &Plan) -> String {
             [required].into_iter().chain(effects(true)).collect::<Vec<_>>().join(", or else ");
         let work = match (work.is_empty(), group.is_program()) {
             (false, _) => format!(" For each record it {work}."),
-            (true, true) => " It has no `effect`, so its own work is not judged.".to_owned(),
+            (true, true) if group.is_unobserved() => " Its own work is not judged.".to_owned(),
+            (true, true) => " Each record owes what it causes in a serial run.".to_owned(),
             (true, false) => String::new(),
         };
         let topics = plan.topics_of(group).join(" and ");
@@ -66,7 +69,8 @@ impl Claim {
             }
             (Symptom::Unmet, _) => ("ends in a wrong state", "ends in the right state"),
         };
-        (violated.to_owned(), holds.to_owned())
+        let at = self.output().map(|it| format!(" at {it}")).unwrap_or_default();
+        (format!("{violated}{at}"), format!("{holds}{at}"))
     }
 
     /// Returns the claim as a sentence: `billing loses nothing`.
@@ -93,6 +97,24 @@ fn symbol(status: Status, is_required: bool) -> char {
         Status::Violated if !is_required => '!',
         Status::Violated | Status::Crashed => '✗',
     }
+}
+
+/// Aligns rows of two columns.
+fn columns(rows: Vec<(String, String)>) -> String {
+    let width = rows.iter().map(|(head, _)| head.chars().count()).max().unwrap_or_default();
+    rows.iter().map(|(head, rest)| format!("{head:width$}  {rest}\n")).collect()
+}
+
+/// The most masked fields of one output that are listed by name.
+const MAX_MASKED: usize = 20;
+
+/// The verdict on one output.
+#[derive(serde::Serialize)]
+struct OutputReport<'o> {
+    of: &'o str,
+    name: &'o str,
+    verdict: &'static str,
+    notes: Vec<String>,
 }
 
 /// The result of one claim, for a test report.
@@ -148,11 +170,97 @@ impl Outcome {
             }
         }
         text += &format!("\n{}\n", self.coverage());
-        let rows: Vec<(String, String)> =
-            (0..self.tallies.len()).map(|claim| self.row(claim)).collect();
-        let width = rows.iter().map(|(head, _)| head.chars().count()).max().unwrap_or_default();
-        rows.iter().for_each(|(head, rest)| text += &format!("{head:width$}  {rest}\n"));
+        text += &self.outputs_text();
+        text += &columns(self.claims().map(|claim| self.row(claim)).collect());
+        self.doubts.iter().for_each(|doubt| text += &format!("? {doubt}\n"));
         text
+    }
+
+    /// Returns the claims that have a line of their own.
+    fn claims(&self) -> impl Iterator<Item = usize> {
+        (0..self.tallies.len()).filter(|it| !self.tallies[*it].claim.is_detail())
+    }
+
+    /// Returns the verdict on each output, the judged ones first.
+    fn outputs(&self) -> Vec<OutputReport<'_>> {
+        let judged =
+            self.tallies.iter().map(|it| &it.claim).filter(|it| it.symptom == Symptom::Loss);
+        let judged =
+            judged.filter_map(|claim| Some(self.judged_output(&claim.of, claim.output()?)));
+        let others = self.remarks.iter().map(|((of, name), remark)| {
+            let (verdict, note) = match remark {
+                Remark::BestEffort(why) => ("best effort", *why),
+                Remark::NotJudged(why) => ("not judged", &**why),
+                Remark::Diverted => {
+                    ("diverted", "records that go there during a fault count as done")
+                }
+            };
+            OutputReport { of, name, verdict, notes: vec![note.to_owned()] }
+        });
+        judged.chain(others).collect()
+    }
+
+    fn judged_output<'o>(&self, of: &'o str, name: &'o str) -> OutputReport<'o> {
+        let status = |symptom| {
+            let mut claims = self.tallies.iter().map(|it| &it.claim);
+            let own = claims
+                .position(|it| it.symptom == symptom && it.of == of && it.output() == Some(name));
+            own.map_or(Status::NotChecked, |it| self.status_of(it))
+        };
+        let verdict = match (status(Symptom::Loss), status(Symptom::Duplicate)) {
+            (Status::Violated, Status::Violated) => "lost and duplicated",
+            (Status::Violated, _) => "lost",
+            _ if self.singles.tried == 0 || !self.doubts.is_empty() => "unknown",
+            (Status::Holds, Status::Holds) => "exactly once",
+            (Status::Holds, _) => "at least once",
+            _ => "unknown",
+        };
+        let mut notes = Vec::from_iter(
+            (status(Symptom::Reorder) == Status::Violated).then(|| "out of order".to_owned()),
+        );
+        let output = self.baselines.get(of).and_then(|it| it.select(Some(name)).next());
+        if let Some(Standing::Judged { masked, has_totals, is_state, line, .. }) =
+            output.map(|it| &it.standing)
+        {
+            notes
+                .extend(has_totals.then(|| {
+                    if *is_state { "by its final state" } else { "by number" }.to_owned()
+                }));
+            notes.extend(line.as_ref().map(|it| format!("lines like `{it}`")));
+            let more = masked
+                .get(MAX_MASKED..)
+                .filter(|it| !it.is_empty())
+                .map(|it| format!("{} more", it.len()));
+            let masked: Vec<_> = masked.iter().take(MAX_MASKED).cloned().chain(more).collect();
+            notes.extend((!masked.is_empty()).then(|| format!("masked: {}", masked.join(", "))));
+        }
+        OutputReport { of, name, verdict, notes }
+    }
+
+    /// Returns what is surprising about the baselines.
+    fn notes(&self) -> impl Iterator<Item = String> {
+        self.baselines
+            .iter()
+            .flat_map(|(of, it)| it.notes.iter().map(move |note| format!("{of}: {note}")))
+    }
+
+    fn outputs_text(&self) -> String {
+        let mut outputs = self.outputs();
+        outputs.sort_by_key(|it| (it.of.is_empty(), it.of));
+        let mut text = String::new();
+        for all in outputs.chunk_by(|a, b| a.of == b.of) {
+            text += &if all[0].of.is_empty() {
+                "Peers\n".to_owned()
+            } else {
+                format!("Outputs of {}\n", all[0].of)
+            };
+            for OutputReport { name, verdict, notes, .. } in all {
+                let notes = (!notes.is_empty()).then(|| format!(" ({})", notes.join("; ")));
+                text += &format!("    {name}: {verdict}{}\n", notes.unwrap_or_default());
+            }
+        }
+        self.notes().for_each(|note| text += &format!("! {note}\n"));
+        if text.is_empty() { text } else { text + "\n" }
     }
 
     /// Returns the line of a claim in the summary, in two columns.
@@ -246,7 +354,7 @@ impl Outcome {
     /// Returns the result of each claim, and of the simulation itself if it failed. `files` is as in [`Outcome::text`].
     pub fn claim_reports(&self, files: &[String]) -> Vec<ClaimReport> {
         let has_bug = self.status() == Status::Crashed;
-        let claims = (0..self.tallies.len()).map(Some).chain(has_bug.then_some(None));
+        let claims = self.claims().map(Some).chain(has_bug.then_some(None));
         let reports = claims.map(|claim| {
             let own = || self.findings.iter().zip(files).filter(|(it, _)| it.claim == claim);
             let failure =
@@ -263,14 +371,20 @@ impl Outcome {
                 details: own().map(|(finding, file)| self.details(finding, file)).collect(),
             }
         });
-        reports.collect()
+        let doubts = self.doubts.iter().map(|it| ClaimReport {
+            name: "the input is accepted".to_owned(),
+            failure: Some(it.clone()),
+            is_checked: true,
+            details: String::new(),
+        });
+        reports.chain(doubts).collect()
     }
 
     /// Returns the result as a JSON object. `files` is as in [`Outcome::text`].
     pub fn json(&self, files: &[String]) -> Value {
         let claims = self.tallies.iter().enumerate().map(|(index, tally)| {
             let Claim { symptom, of, is_required, .. } = &tally.claim;
-            json!({ "symptom": symptom, "of": of, "required": is_required, "status": self.status_of(index), "held": tally.held })
+            json!({ "symptom": symptom, "of": of, "output": tally.claim.output(), "required": is_required, "status": self.status_of(index), "held": tally.held })
         });
         let findings = self.findings.iter().zip(files).map(|(finding, file)| {
             json!({
@@ -292,6 +406,9 @@ impl Outcome {
             "pairs": self.pairs,
             "claims": claims.collect::<Vec<_>>(),
             "findings": findings.collect::<Vec<_>>(),
+            "outputs": self.outputs(),
+            "notes": self.notes().collect::<Vec<_>>(),
+            "doubts": self.doubts,
             "notices": self.notices,
         })
     }

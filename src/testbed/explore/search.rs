@@ -7,16 +7,20 @@ use std::{ops::ControlFlow, sync::Arc};
 use retrial_checker::{Trial, TrialEnd};
 use retrial_env::Lock;
 use retrial_hunt::Find;
-use retrial_plan::{Expectation, Format, Guarantee, Plan, ProducerPlan, Span, Start, TextTemplate};
+use retrial_plan::{
+    EventName, Expectation, Format, Guarantee, OutputLevel, Plan, ProducerPlan, Span, Start,
+    TextTemplate, matches_pattern,
+};
 use retrial_report::Notices;
-use retrial_trial::{JAVA_TOOL_OPTIONS, run_observed, run_trial, sweep, without_faults};
+use retrial_trial::{JAVA_TOOL_OPTIONS, run_observed, run_trial, setup_of, sweep, without_faults};
 use retrial_types::{SortedMap, SortedSet};
 
-use crate::attempt::{Attempt, Options, Tried};
-use crate::claims::{Claim, Judgement, Symptom, claims, is_under_test, judge};
+use crate::attempt::{Attempt, Options, Remark, Tried};
+use crate::claims::{Claim, Judgement, Symptom, claims, for_each_output, is_under_test, judge};
 use crate::faults::{Fault, Injection, Injector, MALFORMED, RESTART, faults_at};
 use crate::outcome::Outcome;
-use crate::points::{Point, activities, early_commits, points};
+use crate::outputs::{rejection, remarks, silent_peers};
+use crate::points::{Activity, Point, activities, early_commits, last_points, points};
 
 /// The restart delay of a program in a crash loop. A shorter one would only cost more starts.
 const CRASH_LOOP_RESTART: Span = Span::from_millis(30_000);
@@ -40,20 +44,39 @@ pub fn check(
     options: &Options,
     progress: impl FnMut(usize, usize) -> ControlFlow<()> + Send,
 ) -> Result<Outcome, String> {
-    let claims = claims(plan, &options.required, options.malformed.is_some());
+    let plan = &with_outputs(plan, options)?;
+    let mut claims = claims(plan, &options.required, options.malformed.is_some());
+    let setup = setup_of(&base_plan(plan, &claims));
+    claims.extend(for_each_output(&claims, plan, &setup));
     let base = Arc::new(base_plan(plan, &claims));
     let (trial, observations) = run_observed(&base, base.run.seed);
     let actions = activities(&trial);
-    let points = [early_commits(&trial, &actions), points(&actions)].concat();
+    let points =
+        [early_commits(&trial, &actions), points(&actions), last_points(&setup, &actions)].concat();
     let known = points.iter().map(|point| point.label.clone()).collect();
     let search =
         Search { base: &base, claims: &claims, options, known, progress: Lock::new(progress) };
     let reference = search.keep(Vec::new(), &trial);
-    require_verdicts(&claims, &reference, &trial)?;
+    if matches!(trial.end, TrialEnd::SetupFailed { .. } | TrialEnd::NoProgress { .. }) {
+        return Err(Find::of_end(&trial).expect("the trial did not finish").to_string());
+    }
+    let silent = silent_peers(plan, &observations, options)?;
+    require_verdicts(&claims, &reference)?;
 
     let injector = Injector { plan: &base, observations: &observations };
     let mut singles = singles(&injector, &points);
     let mut outcome = Outcome::new(&claims, &points, singles.len(), options);
+    outcome.remarks.extend(
+        silent
+            .into_iter()
+            .map(|it| ((String::new(), it), Remark::BestEffort("it never responded"))),
+    );
+    for (name, baseline) in
+        setup.groups.iter().filter_map(|(name, it)| Some((name, it.baseline.clone()?)))
+    {
+        outcome.doubts.extend(rejection(plan, name, &baseline));
+        outcome.baselines.insert(name.to_string(), baseline);
+    }
     let is_broken = reference.fails(&claims) || reference.bug.is_some();
     outcome.add(reference);
     if is_broken {
@@ -76,6 +99,35 @@ pub fn check(
     let (second, _) = search.run_all(&pairs, singles.len());
     tried.into_iter().chain(second).for_each(|it| outcome.add(it));
     Ok(outcome)
+}
+
+/// Adds the levels of the command line to the groups that have a baseline. Each goes to those that have such an output or,
+/// if none has, to all of them, which then report it.
+fn with_outputs(plan: &Plan, options: &Options) -> Result<Plan, String> {
+    let mut changed = plan.clone();
+    let mut groups: Vec<_> = changed
+        .groups
+        .iter_mut()
+        .filter(|(_, it)| it.is_program() && it.effect.is_empty())
+        .collect();
+    for (pattern, level) in &options.outputs {
+        if groups.is_empty() && *level != OutputLevel::BestEffort {
+            return Err(format!(
+                "--output {pattern}={level} needs a group of real programs without an `effect`"
+            ));
+        }
+        let setup = (groups.len() > 1).then(|| setup_of(&base_plan(plan, &[])));
+        let has_it = |group: &str| {
+            let baseline = setup.as_ref().and_then(|it| it.groups[group].baseline.as_ref());
+            baseline
+                .is_some_and(|it| it.outputs.iter().any(|it| matches_pattern(pattern, &it.name)))
+        };
+        let is_known = groups.iter().any(|(name, _)| has_it(name));
+        for (_, group) in groups.iter_mut().filter(|(name, _)| !is_known || has_it(name)) {
+            group.outputs.insert(pattern.clone(), *level);
+        }
+    }
+    Ok(changed)
 }
 
 /// Returns the plan without its faults, with a supervisor for each program, and with the claims as its expectations.
@@ -112,10 +164,7 @@ fn is_java(command: Option<&[String]>) -> bool {
 }
 
 /// Fails unless the trial without faults has decided something, and has left no required claim open.
-fn require_verdicts(claims: &[Claim], reference: &Tried, trial: &Trial) -> Result<(), String> {
-    if matches!(trial.end, TrialEnd::SetupFailed { .. } | TrialEnd::NoProgress { .. }) {
-        return Err(Find::of_end(trial).expect("the trial did not finish").to_string());
-    }
+fn require_verdicts(claims: &[Claim], reference: &Tried) -> Result<(), String> {
     let mut is_decided = reference.bug.is_some();
     for (claim, judgement) in claims.iter().zip(&reference.judgements) {
         match judgement {
@@ -131,17 +180,24 @@ fn require_verdicts(claims: &[Claim], reference: &Tried, trial: &Trial) -> Resul
             Judgement::Unknown(_) | Judgement::Vacuous(_) | Judgement::Skipped => {}
         }
     }
-    let nothing = "there is nothing to check: no producer sends a record, and no group shows its work on one. Give the group \
-                   an `effect`, and its topic a producer";
+    let nothing = "there is nothing to check: no producer sends a record, and no group shows its work on one. Give the \
+                   group's topic a producer";
     if is_decided { Ok(()) } else { Err(nothing.to_owned()) }
 }
 
 /// Returns each fault at each of its points, the likeliest faults first.
 fn singles(injector: &Injector, points: &[Point]) -> Vec<Attempt> {
-    let mut all: Vec<Injection> = Vec::new();
+    let (mut all, mut of_peers) = (Vec::<Injection>::new(), SortedSet::new());
     for point in points {
         for injection in faults_at(point).iter().filter_map(|it| injector.inject(*it, point, 1)) {
-            if all.iter().all(|known| known.steps != injection.steps) {
+            // Each output of a peer has its own error handling. The other faults are about the peer or the member.
+            let Activity { kind, peer, .. } = &point.after;
+            let is_new = matches!(
+                injection.fault,
+                Fault::Kill | Fault::Reset | Fault::FailCalls | Fault::Outage
+            ) || !matches!(kind.name, EventName::Called | EventName::Stored)
+                || of_peers.insert((injection.fault, &kind.actor, peer));
+            if is_new && all.iter().all(|known| known.steps != injection.steps) {
                 all.push(injection);
             }
         }
@@ -268,6 +324,7 @@ impl<P: FnMut(usize, usize) -> ControlFlow<()> + Send> Search<'_, P> {
             has_fired: trial.unfired.iter().all(|it| it.step < self.base.steps.len()),
             bug: Find::of_end(trial).filter(|_| is_bug),
             notices: Notices::of(trial),
+            remarks: remarks(trial),
             next: Vec::new(),
             attempt,
         };

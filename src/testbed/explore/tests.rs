@@ -49,6 +49,7 @@ config.heartbeat.interval.ms = 2000
 fn options() -> Options {
     let shard = Shard { index: 0, count: 1 };
     Options {
+        outputs: Vec::new(),
         required: Vec::new(),
         pairs: 4,
         malformed: None,

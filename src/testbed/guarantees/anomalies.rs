@@ -2,7 +2,7 @@
 
 #![allow(missing_docs, reason = "the doc comment of each type describes its fields")]
 
-use retrial_history::{Delivery, Event, EventId, Failure, RecordId};
+use retrial_history::{Delivery, Deviation, Event, EventId, Failure, RecordId};
 use retrial_model::{
     Acked, Commit, Entry, Join, OffsetWrite, Ownership, RecordLock, Request, SeenRecord,
     Transaction,
@@ -89,9 +89,15 @@ anomalies! {
     /// The record at one offset was completed twice, by these two events.
     Repeated { record: SeenRecord<'a>, measure: Measure, done: [EventId; 2] }
     /// An accepted request does not have the caller's effect.
-    RequestLost { request: &'a Request }
+    RequestLost { request: &'a Request, hop: usize }
     /// A request has the caller's effect more than once.
-    RequestRepeated { request: &'a Request }
+    RequestRepeated { request: &'a Request, hop: usize }
+    /// The record of a request follows that of a later request with the same key. Each comes with its `Reached` event.
+    RequestOvertaken { key: &'a str, late: (&'a Request, EventId), overtaking: (&'a Request, EventId) }
+    /// A number or a final value at an output differs from the baseline.
+    Deviated { event: &'a Event, output: &'a str, how: Deviation, what: &'a str }
+    /// The output records of one key are in two partitions. Each comes with its event.
+    OutputsSplit { key: &'a str, outputs: [(&'a TopicPartition, EventId); 2] }
     /// One piece of work was completed from two copies. Each copy comes with the event that completed it.
     CopyRepeated { measure: Measure, copies: [(SeenRecord<'a>, EventId); 2] }
     /// A commit covers these offsets, whose records were not finished.

@@ -1,6 +1,6 @@
 //! The result of checking one guarantee.
 
-use retrial_history::Event;
+use retrial_history::{BaselineSetup, Event, Setup};
 use retrial_model::{HiddenWork, MissingFinalState, Model};
 use retrial_plan::Exemption;
 use retrial_types::{SortedMap, TopicPartition};
@@ -28,6 +28,14 @@ pub enum Unknown<'a> {
     Leaderless(&'a TopicPartition),
     /// The history does not show which records a real program processed.
     HiddenWork(HiddenWork<'a>),
+    /// This baseline has an output that follows the records and cannot be judged.
+    NotJudged(&'a BaselineSetup),
+    /// The expectation names an output that is not among the judged ones of this setup.
+    NoSuchOutput(&'a Setup),
+    /// Some outputs belong to no single record, so the history does not show when a record was finished.
+    OnlyTotals,
+    /// Requests were accepted, and none has had the effect with this name, which may be written wrongly.
+    NeverReached(&'a str),
     /// This `Uncertain` event says what could not be determined from the network traffic.
     Uncertain(&'a Event),
     /// A real program wrote these equal records from different processes, producers or transactions. They may be one

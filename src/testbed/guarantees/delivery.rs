@@ -22,15 +22,6 @@ fn is_program(model: &Model<'_>, group: &str) -> bool {
     model.history.setup.groups.get(group).is_some_and(|group| group.program)
 }
 
-/// `processed-exactly-once`, `effect-exactly-once`: both [`at_least_once`] and [`at_most_once`].
-pub(crate) fn exactly_once<'a>(
-    model: &'a Model<'a>,
-    group: &'a str,
-    measure: Measure,
-) -> Check<'a> {
-    at_least_once(model, group, measure).and(at_most_once(model, group, measure))
-}
-
 /// `processed-at-least-once`, `effect-at-least-once`: by the end of the trial the group has completed every
 /// acknowledged record.
 ///
@@ -39,22 +30,27 @@ pub(crate) fn exactly_once<'a>(
 /// count as processing. If the trial stopped waiting for the group, records that it could still have completed are
 /// unknown. So are the records that a real producer could still have sent.
 ///
+/// A real program without an `effect` owes for each record what that caused in its baseline, unless it diverts the record.
+/// Its outputs without an id must not be fewer than there, and its keyed stores must end with the same values. A value
+/// that a partition's former owner overwrites with an older one violates only `effects-in-key-order`.
+///
 /// *Does not check* that the work was correct, or that it was committed.
 pub(crate) fn at_least_once<'a>(
     model: &'a Model<'a>,
     group: &'a str,
     measure: Measure,
+    output: Option<&str>,
 ) -> Check<'a> {
     if measure == Measure::Effects && sink(model, group) == EffectKind::None {
         return Check::unknown(Unknown::NoEffect);
     }
-    Check::at_end(model, || all_done(model, group, measure, true))
+    Check::at_end(model, || all_done(model, group, measure, true, output))
 }
 
 /// `surviving-records-processed`: like `processed-at-least-once`, but also *excludes* `lost-by-kafka`. It checks only
 /// the consumers, under settings with which Kafka may lose acknowledged records.
 pub(crate) fn surviving_records_processed<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
-    Check::at_end(model, || all_done(model, group, Measure::Processing, false))
+    Check::at_end(model, || all_done(model, group, Measure::Processing, false, None))
 }
 
 fn all_done<'a>(
@@ -62,6 +58,7 @@ fn all_done<'a>(
     group: &'a str,
     measure: Measure,
     requires_lost: bool,
+    output: Option<&str>,
 ) -> Check<'a> {
     let shown_by = if is_program(model, group) { Measure::Effects } else { measure };
     let works = LazyCell::new(|| model.consumption.works(group));
@@ -75,13 +72,17 @@ fn all_done<'a>(
         let Some(record) = check.examine(record) else { continue };
         let acked = record.acked;
         let own = model.consumption.entry(group, acked.partition, acked.offset, Some(acked.record));
-        if own.is_some_and(|it| model.missing_effect(group, shown_by.of(it)).is_none()) {
+        let first_missing = |effects: &[EventId]| {
+            let all = model.missing_effects(group, (acked.partition, Some(acked.record)), effects);
+            all.into_iter().find(|it| model.is_at(group, *it, output))
+        };
+        if own.is_some_and(|it| first_missing(shown_by.of(it)).is_none()) {
             continue;
         }
         let copies =
             works.get(&model.consumption.work_of(group, acked.record)).into_iter().flatten();
         let all: Vec<_> = copies.flat_map(|copy| shown_by.of(copy.entry)).copied().collect();
-        let effect = model.missing_effect(group, &all);
+        let effect = first_missing(&all);
         missing.extend(effect.map(|effect| Unprocessed { record, measure, effect }));
     }
     let (open, gone) = missing.into_iter().partition(|it| it.record.survival == Survival::InLog);
@@ -94,7 +95,8 @@ fn all_done<'a>(
 /// *Examines* every record that the group completed. Processing is repeated if a handler finishes the record at one
 /// offset twice, or finishes two copies that the group itself sent to a retry topic. An effect is repeated if a piece
 /// of work has it twice from any of its copies, or has both an alternative effect and the required ones. A sink that
-/// upserts by offset shows one effect for each offset.
+/// upserts by offset shows one effect for each offset. Against a baseline, no number of outputs and no aggregate may be in
+/// excess; a write to a keyed store that leaves the same value is no repetition.
 ///
 /// *Excludes* `uncommitted-transaction`: a real program's processing is observed only through its effects, and an
 /// aborted output is not an effect.
@@ -105,6 +107,7 @@ pub(crate) fn at_most_once<'a>(
     model: &'a Model<'a>,
     group: &'a str,
     measure: Measure,
+    output: Option<&str>,
 ) -> Check<'a> {
     let sink = sink(model, group);
     if measure == Measure::Effects && sink == EffectKind::None {
@@ -127,6 +130,12 @@ pub(crate) fn at_most_once<'a>(
             }
             Measure::Processing => events.first_chunk().copied(),
             Measure::Effects if sink == EffectKind::Upsert => None,
+            Measure::Effects if output.is_some() => {
+                let there = events
+                    .iter()
+                    .filter(|it| model.is_at(group, model.kind_of_effect(**it), output));
+                model.repeated_effect(group, &there.copied().collect::<Vec<_>>())
+            }
             Measure::Effects => model.repeated_effect(group, events),
         };
         repeated.extend(twice.map(|done| Repeated { record, measure, done }));
@@ -137,7 +146,9 @@ pub(crate) fn at_most_once<'a>(
     let copied = works.iter().flat_map(|copies| {
         (1..copies.len()).filter_map(|later| {
             let mut earlier = copies[..later].iter();
-            earlier.find_map(|earlier| both_done(model, group, measure, [*earlier, copies[later]]))
+            earlier.find_map(|earlier| {
+                both_done(model, group, measure, output, [*earlier, copies[later]])
+            })
         })
     });
     check.with(repeated).with(copied.collect())
@@ -152,6 +163,7 @@ fn both_done<'a>(
     model: &Model<'_>,
     group: &str,
     measure: Measure,
+    output: Option<&str>,
     [one, other]: [SeenRecord<'a>; 2],
 ) -> Option<CopyRepeated<'a>> {
     let [first, second] = [one, other].map(|copy| measure.of(copy.entry));
@@ -159,14 +171,15 @@ fn both_done<'a>(
         .iter()
         .filter_map(|it| it.entry.record.as_ref())
         .any(|id| model.consumption.original(group, id) != id);
-    let mut pairs = first.iter().flat_map(|a| second.iter().map(move |b| [*a, *b]));
+    let pairs = first.iter().flat_map(|a| second.iter().map(move |b| [*a, *b]));
+    let mut pairs = pairs
+        .filter(|pair| pair.iter().all(|it| model.is_at(group, model.kind_of_effect(*it), output)));
     let [a, b] = match measure {
         Measure::Processing => pairs.next().filter(|_| is_forwarded)?,
         Measure::Effects => pairs.find(|[a, b]| {
             model.kind_of_effect(*a) == model.kind_of_effect(*b)
-                || (model.is_alternative(group, *a)
-                    && model.missing_effect(group, second).is_none())
-                || (model.is_alternative(group, *b) && model.missing_effect(group, first).is_none())
+                || (model.is_alternative(group, *a) && model.completes(group, second))
+                || (model.is_alternative(group, *b) && model.completes(group, first))
         })?,
     };
     Some(CopyRepeated { measure, copies: [(one, a), (other, b)] })

@@ -4,10 +4,9 @@ use retrial_history::{EventId, Uncertainty};
 use retrial_model::Model;
 use retrial_plan::Guarantee;
 
-use crate::anomalies::Measure::{Effects, Processing};
 use crate::check::{Check, Unknown};
 use crate::{
-    delivery, logs, ownership, progress, reads, requests, shares, transactions, work_order, writes,
+    delivery, logs, outputs, ownership, progress, reads, shares, transactions, work_order, writes,
 };
 
 /// Checks one guarantee for a group, reader, topic, partition or producer. Returns `None` for the guarantees that are
@@ -15,8 +14,16 @@ use crate::{
 ///
 /// After a setup failure the verdict is unknown. A guarantee cannot hold if a partition of its subject could not be
 /// read back.
-pub fn check<'a>(model: &'a Model<'a>, guarantee: Guarantee, of: &'a str) -> Option<Check<'a>> {
-    let function = function_of(guarantee)?;
+pub fn check<'a>(
+    model: &'a Model<'a>,
+    guarantee: Guarantee,
+    of: &'a str,
+    output: Option<&'a str>,
+) -> Option<Check<'a>> {
+    let function = function_of(guarantee);
+    if function.is_none() && !guarantee.depends_on_processing() {
+        return None;
+    }
     if let Some(unknown) = precondition(model, guarantee, of) {
         return Some(Check::unknown(unknown));
     }
@@ -29,10 +36,10 @@ pub fn check<'a>(model: &'a Model<'a>, guarantee: Guarantee, of: &'a str) -> Opt
         Guarantee::WritesAccepted => model.uncertainty(of, Uncertainty::Drops),
         _ => None,
     };
-    Some(
-        function(model, of)
-            .or_unknown(unread.map(Unknown::Leaderless).or(uncertain.map(Unknown::Uncertain))),
-    )
+    let check = function
+        .map(|it| it(model, of))
+        .or_else(|| outputs::check(model, guarantee, of, output))?;
+    Some(check.or_unknown(unread.map(Unknown::Leaderless).or(uncertain.map(Unknown::Uncertain))))
 }
 
 type Function = for<'a> fn(&'a Model<'a>, &'a str) -> Check<'a>;
@@ -40,15 +47,11 @@ type Function = for<'a> fn(&'a Model<'a>, &'a str) -> Check<'a>;
 fn function_of(guarantee: Guarantee) -> Option<Function> {
     use Guarantee::*;
     Some(match guarantee {
-        ProcessedAtMostOnce => |model, of| delivery::at_most_once(model, of, Processing),
-        ProcessedAtLeastOnce => |model, of| delivery::at_least_once(model, of, Processing),
-        ProcessedExactlyOnce => |model, of| delivery::exactly_once(model, of, Processing),
-        EffectAtMostOnce => |model, of| delivery::at_most_once(model, of, Effects),
-        EffectAtLeastOnce => |model, of| delivery::at_least_once(model, of, Effects),
-        EffectExactlyOnce => |model, of| delivery::exactly_once(model, of, Effects),
+        // `outputs` checks these.
+        ProcessedAtMostOnce | ProcessedAtLeastOnce | ProcessedExactlyOnce | EffectAtMostOnce
+        | EffectAtLeastOnce | EffectExactlyOnce | EffectsInKeyOrder => return None,
         SurvivingRecordsProcessed => delivery::surviving_records_processed,
         NoCommitPassesUnprocessed => delivery::no_commit_passes_unprocessed,
-        EffectsInKeyOrder => work_order::effects_in_key_order,
         ProcessedInOrder => work_order::processed_in_order,
         TopicOrder => work_order::topic_order,
         MonotonicPolls => reads::monotonic_polls,
@@ -76,8 +79,6 @@ fn function_of(guarantee: Guarantee) -> Option<Function> {
         NoWriteCycle => |model, _| transactions::no_write_cycle(model),
         OneLockHolder => shares::one_lock_holder,
         AcknowledgedIsFinal => shares::acknowledged_is_final,
-        RequestAtLeastOnce => requests::at_least_once,
-        RequestAtMostOnce => requests::at_most_once,
         ReplicasAgree | QuorumAgrees | ClusterHeals | ProtocolConformance => return None,
     })
 }
@@ -104,6 +105,17 @@ fn precondition<'a>(model: &'a Model<'a>, guarantee: Guarantee, of: &str) -> Opt
             let mut writers = producers.filter(|producer| model.writes_to(producer, of));
             writers.find_map(|it| model.uncertainty(it, Uncertainty::Sends)).map(Unknown::Uncertain)
         }
+        ProcessedAtMostOnce
+        | ProcessedExactlyOnce
+        | ProcessedInOrder
+        | SurvivingRecordsProcessed
+        | NoCommitPassesUnprocessed
+            if model
+                .baseline(of)
+                .is_some_and(|it| it.totals(None) > 0 || it.not_judged(None).is_some()) =>
+        {
+            Some(Unknown::OnlyTotals)
+        }
         _ if guarantee.depends_on_processing() => model.hidden_work(of).map(Unknown::HiddenWork),
         _ => None,
     }
@@ -121,7 +133,7 @@ pub fn last_work(model: &Model<'_>, guarantee: Guarantee, of: &str) -> Option<Ev
             let mut ends = model.send_ends.iter();
             ends.rfind(|end| model.writes_to(&end.node, of)).map(|end| end.id)
         }
-        RequestAtLeastOnce | RequestAtMostOnce => {
+        _ if model.requests.callers.contains_key(of) => {
             model.requests.of(of).flat_map(|it| it.traces.last()).map(|it| it.event).max()
         }
         _ if guarantee.depends_on_processing() => model.group(of).last_work,

@@ -17,7 +17,7 @@
 //! | `logs` | `acked-records-survive`, `no-duplicate-append`, `partition-order`, `key-order` |
 //! | `writes` | `writes-accepted` |
 //! | `transactions` | `transactions-*`, `read-committed`, `no-hanging-transaction`, `last-stable-offset-advances`, cycles |
-//! | `requests` | `request-at-least-once`, `request-at-most-once` |
+//! | `requests` | `effect-at-least-once`, `effect-at-most-once` |
 //! | `shares` | `one-lock-holder`, `acknowledged-is-final` |
 //!
 //! The four guarantees about the cluster's internal state (`replicas-agree`, `quorum-agrees`, `cluster-heals`,
@@ -28,6 +28,7 @@ mod check;
 mod delivery;
 mod dispatch;
 mod logs;
+mod outputs;
 mod ownership;
 mod progress;
 mod reads;
@@ -42,3 +43,4 @@ pub use anomalies::*;
 pub use check::{Check, Status, Unknown};
 pub use dispatch::{check, last_work};
 pub use logs::lost_records;
+pub use required::required_records;

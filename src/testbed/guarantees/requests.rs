@@ -4,24 +4,36 @@ use retrial_history::Uncertainty;
 use retrial_model::Model;
 use retrial_plan::Exemption;
 
-use crate::anomalies::{RequestLost, RequestRepeated};
+use crate::anomalies::{RequestLost, RequestOvertaken, RequestRepeated};
 use crate::check::{Check, Unknown};
 
-/// Runs a check with the index of the caller's last hop. It is unknown if that hop's effects could not all be seen.
-fn at_last_hop<'a>(
+/// Runs a check for each effect of the caller, or for the one with this name. It is unknown if they could not all be seen.
+fn at_effects<'a>(
     model: &'a Model<'a>,
     caller: &str,
-    check: impl FnOnce(usize) -> Check<'a>,
+    output: Option<&str>,
+    check: impl Fn(usize) -> Check<'a>,
 ) -> Check<'a> {
-    let Some(hops) = model.history.setup.callers.get(caller) else { return Check::default() };
     let uncertain = model.uncertainty(caller, Uncertainty::Effects).map(Unknown::Uncertain);
-    match uncertain.or(model.leaderless("cluster").map(Unknown::Leaderless)) {
-        Some(unknown) => Check::unknown(unknown),
-        None => Check::at_end(model, || check(hops.len() - 1)),
+    if let Some(unknown) = uncertain.or(model.leaderless("cluster").map(Unknown::Leaderless)) {
+        return Check::unknown(unknown);
     }
+    let requests = &model.requests.callers[caller];
+    let checks =
+        requests.effects.clone().filter(|hop| model.is_at(caller, *hop, output)).map(|hop| {
+            match requests.has_no_effect(hop) {
+                true => Check::unknown(Unknown::NeverReached(
+                    &model.history.setup.callers[caller][hop].name,
+                )),
+                false => Check::at_end(model, || check(hop)),
+            }
+        });
+    checks
+        .reduce(|a, b| if a.checked >= b.checked { a.and(b) } else { b.and(a) })
+        .unwrap_or_default()
 }
 
-/// `request-at-least-once`: by the end of the trial, every accepted request has the caller's effect.
+/// `effect-at-least-once`: for a caller or an input, every accepted request has the caller's effect.
 ///
 /// *Examines* each request of which an attempt got a status from 200 to 299, and each declared item of an input.
 /// A row counts if it still exists, and a
@@ -29,15 +41,21 @@ fn at_last_hop<'a>(
 /// unknown.
 ///
 /// *Excludes* `not-accepted`. *Does not check* the hops on the way.
-pub(crate) fn at_least_once<'a>(model: &'a Model<'a>, caller: &'a str) -> Check<'a> {
-    at_last_hop(model, caller, |hop| {
+pub(crate) fn at_least_once<'a>(
+    model: &'a Model<'a>,
+    caller: &'a str,
+    output: Option<&str>,
+) -> Check<'a> {
+    at_effects(model, caller, output, |hop| {
         let mut check = Check::default();
         let mut lost = Vec::new();
         for request in model.requests.of(caller) {
             if check.examine(request.accepted.ok_or(Exemption::NotAccepted)).is_none() {
                 continue;
             }
-            lost.extend(request.effects(hop).next().is_none().then_some(RequestLost { request }));
+            lost.extend(
+                request.effects(hop).next().is_none().then_some(RequestLost { request, hop }),
+            );
         }
         match model.last_cut_off().filter(|_| !lost.is_empty()) {
             Some(cut_off) => check.or_unknown(Some(Unknown::CutOff(cut_off))),
@@ -46,24 +64,66 @@ pub(crate) fn at_least_once<'a>(model: &'a Model<'a>, caller: &'a str) -> Check<
     })
 }
 
-/// `request-at-most-once`: no request has the caller's effect twice.
+/// `effect-at-most-once`: for a caller or an input, no request has the caller's effect twice.
 ///
 /// *Examines* each request that has the effect, accepted or not. All attempts are one request. With `response-id`,
 /// it is unknown if an effect has an id that no response gave. Of an input, it
 /// examines only the items that were declared.
 ///
 /// *Does not check* the hops on the way, at which a request may be repeated.
-pub(crate) fn at_most_once<'a>(model: &'a Model<'a>, caller: &'a str) -> Check<'a> {
-    at_last_hop(model, caller, |hop| {
+pub(crate) fn at_most_once<'a>(
+    model: &'a Model<'a>,
+    caller: &'a str,
+    output: Option<&str>,
+) -> Check<'a> {
+    at_effects(model, caller, output, |hop| {
         let mut check = Check::default();
         let mut repeated = Vec::new();
         for request in model.requests.of(caller) {
             let count = request.effects(hop).count();
             check.checked += u64::from(count > 0);
-            repeated.extend((count > 1).then_some(RequestRepeated { request }));
+            repeated.extend((count > 1).then_some(RequestRepeated { request, hop }));
         }
         check
             .with(repeated)
             .or_unknown(model.uncertainty(caller, Uncertainty::Repeats).map(Unknown::Uncertain))
+    })
+}
+
+/// `effects-in-key-order`: for a caller, the record of a request precedes those of the requests with the same key that were
+/// first sent after it was accepted. For an input, the records are in the order of the declarations.
+///
+/// *Examines* the first committed record of each accepted request, if the effect is a topic and the record has a key.
+///
+/// *Does not check* rows and calls, which have no key, or a key in several partitions (`key-order` does).
+pub(crate) fn in_key_order<'a>(
+    model: &'a Model<'a>,
+    caller: &'a str,
+    output: Option<&str>,
+) -> Check<'a> {
+    at_effects(model, caller, output, |hop| {
+        let firsts = model.requests.of(caller).filter_map(|request| {
+            let records =
+                request.effects(hop).filter_map(|it| Some((it.output.as_ref()?, it.event)));
+            let placed = records.filter_map(|(it, event)| {
+                Some((*model.copies_of(it).first()?, model.key_of(it)?, event))
+            });
+            Some((placed.min()?, request, request.accepted?))
+        });
+        let mut firsts: Vec<_> = firsts.collect();
+        firsts.sort_by_key(|it| it.0);
+        let (mut check, mut latest, mut late) =
+            (Check::default(), std::collections::BTreeMap::new(), Vec::new());
+        for (((partition, _), key, event), request, accepted) in firsts {
+            check.checked += 1;
+            let sent = request.attempts.first().copied().unwrap_or(accepted);
+            let known = latest.entry((partition, key)).or_insert((sent, (request, event)));
+            if accepted < known.0 {
+                late.push(RequestOvertaken { key, late: (request, event), overtaking: known.1 });
+            } else if sent > known.0 {
+                *known = (sent, (request, event));
+            }
+        }
+        check.with(late)
     })
 }

@@ -81,3 +81,11 @@ fn of_logged(model: &Model<'_>, acked: &Acked<'_>) -> Result<Survival, Exemption
         _ => Err(Exemption::UncommittedTransaction),
     }
 }
+
+/// Returns the records that a group must process, by producer and number.
+pub fn required_records<'a>(
+    model: &'a Model<'a>,
+    group: &'a str,
+) -> impl Iterator<Item = (&'a str, u64)> {
+    records(model, group).flatten().map(|it| (&*it.acked.record.producer, it.acked.record.number))
+}

@@ -1,11 +1,11 @@
 //! Guarantees about the order in which a group receives and completes records.
 
-use retrial_history::EventId;
+use retrial_history::{EventId, ProgramEvent};
 use retrial_model::{Model, SeenRecord};
 use retrial_plan::{EffectKind, Exemption};
 use rustc_hash::{FxHashMap as HashMap, FxHashSet as HashSet};
 
-use crate::anomalies::{DeliveredOutOfOrder, DoneOutOfOrder, Logged};
+use crate::anomalies::{DeliveredOutOfOrder, DoneOutOfOrder, Logged, OutputsSplit, Place};
 use crate::check::Check;
 
 /// The first completion of a record. Completions with the same partition and `stream` must be in offset order.
@@ -13,18 +13,26 @@ struct Done<'a> {
     record: SeenRecord<'a>,
     event: EventId,
     stream: (Option<&'a str>, usize),
+    /// Where it is, if it is an output record of a real program. Its readers see the order of that log.
+    output: Option<Place<'a>>,
 }
 
 /// `effects-in-key-order`: the effects of the records of each key happen in offset order.
 ///
 /// *Examines* the first effect of each kind for every piece of work with a key; in a group without effects, its first
-/// processing. Work that went through a retry topic keeps the offset of its original record.
+/// processing. Work that went through a retry topic keeps the offset of its original record. The output records of a real
+/// program must be in one partition for each key, and in order there. An entry of a keyed store must not end with an older
+/// value than it has had.
 ///
 /// *Excludes* `lost-by-kafka`.
 ///
 /// *Does not check* repetitions (`effect-at-most-once` does), alternative effects, a key in several partitions
-/// (`key-order` does), or the order in which output records are appended.
-pub(crate) fn effects_in_key_order<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
+/// (`key-order` does), or outputs without an id.
+pub(crate) fn effects_in_key_order<'a>(
+    model: &'a Model<'a>,
+    group: &'a str,
+    output: Option<&str>,
+) -> Check<'a> {
     let has_effects =
         model.history.setup.groups.get(group).is_some_and(|it| it.effect != EffectKind::None);
     let mut all = Vec::new();
@@ -39,12 +47,19 @@ pub(crate) fn effects_in_key_order<'a>(model: &'a Model<'a>, group: &'a str) -> 
             .filter(|event| !has_effects || !model.is_alternative(group, **event))
             .map(|event| (model.kind_of_effect(*event), *event))
             .collect();
+        events.retain(|(kind, _)| model.is_at(group, *kind, output));
         events.sort_unstable();
         events.dedup_by_key(|(kind, _)| *kind);
         all.extend(events.into_iter().map(|(kind, event)| Done {
             record,
             event,
             stream: (Some(key), kind),
+            output: match model.history.event(event).kind.program() {
+                Some(ProgramEvent::Observed { output: Some(record), .. }) => {
+                    model.copies_of(record).first().copied()
+                }
+                _ => None,
+            },
         }));
     }
     in_order(model, all)
@@ -56,17 +71,23 @@ pub(crate) fn effects_in_key_order<'a>(model: &'a Model<'a>, group: &'a str) -> 
 /// check* repetitions.
 pub(crate) fn processed_in_order<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'a> {
     let all = model.consumption.seen_by(group).filter_map(|record| {
-        Some(Done { record, event: *record.entry.processed.first()?, stream: (None, 0) })
+        Some(Done {
+            record,
+            event: *record.entry.processed.first()?,
+            stream: (None, 0),
+            output: None,
+        })
     });
     in_order(model, all.collect())
 }
 
 fn in_order<'a>(model: &'a Model<'a>, mut all: Vec<Done<'a>>) -> Check<'a> {
-    all.sort_by_key(|done| (done.event, done.record.partition, done.record.offset));
+    all.sort_by_key(|done| (done.output, done.event, done.record.partition, done.record.offset));
     let mut check = Check::default();
     let mut furthest = HashMap::default();
     let mut late = Vec::new();
-    for Done { record, event, stream } in all {
+    let (mut homes, mut split) = (HashMap::default(), Vec::new());
+    for Done { record, event, stream, output } in all {
         let read = record.entry.delivered.first().copied().unwrap_or(event);
         let timeline = model.partitions.at(record.partition, read);
         let log = model.logs.get(record.partition).filter(|_| !timeline.is_deleted());
@@ -75,7 +96,15 @@ fn in_order<'a>(model: &'a Model<'a>, mut all: Vec<Done<'a>>) -> Check<'a> {
             continue;
         }
         check.checked += 1;
-        let stream = (record.partition, timeline.created(), stream);
+        let output = output.map(|(partition, _)| partition);
+        if let Some((key, partition)) = stream.0.zip(output) {
+            let home = *homes.entry((stream, &partition.topic)).or_insert((partition, event));
+            split.extend(
+                (home.0 != partition)
+                    .then_some(OutputsSplit { key, outputs: [home, (partition, event)] }),
+            );
+        }
+        let stream = (record.partition, timeline.created(), stream, output);
         let overtaking: &mut (SeenRecord<'_>, EventId) =
             furthest.entry(stream).or_insert((record, event));
         if overtaking.0.offset > record.offset {
@@ -84,7 +113,7 @@ fn in_order<'a>(model: &'a Model<'a>, mut all: Vec<Done<'a>>) -> Check<'a> {
             *overtaking = (record, event);
         }
     }
-    check.with(late)
+    check.with(late).with(split)
 }
 
 /// `topic-order`: a group receives each producer's records in the order in which they were first sent, across all

@@ -169,6 +169,11 @@ impl EventKind {
         }
     }
 
+    /// Returns what a real program wrote, if the event is that.
+    pub fn output(&self) -> Option<&crate::Output> {
+        if let ProgramEvent::Output(output) = self.program()? { Some(output) } else { None }
+    }
+
     /// True if a machine's process ended.
     pub fn is_stop(&self) -> bool {
         matches!(self.machine(), Some(MachineEvent::Stopped { .. }))

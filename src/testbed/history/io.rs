@@ -117,6 +117,15 @@ pub struct Output {
     pub effects: Vec<EffectMatch>,
 }
 
+impl Output {
+    /// True if a program has changed an entry of a store other than Kafka and its logs.
+    pub fn is_stored(&self) -> bool {
+        matches!(self.change, Change::Set(_) | Change::Delete(_))
+            && matches!(self.purpose, Purpose::Work | Purpose::Cache)
+            && self.record.is_none()
+    }
+}
+
 /// Writes `billing/1 wrote to table invoices: id=7`.
 impl fmt::Display for Output {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -149,6 +158,19 @@ pub enum Purpose {
     View,
 }
 
+impl Purpose {
+    /// Returns why such a destination is best effort by default; `None` if it is judged.
+    pub fn excuse(self) -> Option<&'static str> {
+        match self {
+            Purpose::Work | Purpose::View => None,
+            Purpose::Log => Some("a log"),
+            Purpose::Telemetry => Some("telemetry"),
+            Purpose::Cache => Some("a cache"),
+            Purpose::Lookup => Some("a lookup"),
+        }
+    }
+}
+
 /// What an output does to its destination. A key is unique within the destination on the event's machine.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(rename_all = "kebab-case")]
@@ -165,6 +187,16 @@ pub enum Change {
     Rejected(Arc<str>),
     /// The destination may have changed in a way that cannot be read. The text says why, and ends with the remedy.
     Unknown(Arc<str>),
+}
+
+impl Change {
+    /// Returns the key of the entry that it changes.
+    pub fn key(&self) -> Option<&Arc<str>> {
+        match self {
+            Change::Set(key) | Change::Delete(key) | Change::Lost(key) => Some(key),
+            Change::Append | Change::Rejected(_) | Change::Unknown(_) => None,
+        }
+    }
 }
 
 /// How an output matches a declared effect.

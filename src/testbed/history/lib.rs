@@ -13,12 +13,13 @@
 //! | `io` | the inputs and outputs of real programs, with their content |
 //! | `end`, `transactions` | the final logs and offsets, and the transaction outcomes that follow from them |
 //! | `record` | the ids of records |
-//! | `setup` | the topics, clients and settings that checkers need to know |
+//! | `setup`, `baseline` | the topics, clients, settings and baselines that checkers need to know |
 //! | `recorder` | [`History`], and the [`Recorder`] that writes it and notifies watchers |
 //! | `digest` | the hash by which runs are compared |
 //! | `system` | the system calls and libraries of real programs, for traces |
 //! | `message` | requests and responses on the network, for diagrams |
 
+mod baseline;
 mod digest;
 mod end;
 mod event;
@@ -33,13 +34,14 @@ mod system;
 mod transactions;
 mod trial;
 
+pub use baseline::{BaselineSetup, Deviation, OutputSetup, Standing};
 pub use end::{FinalEvent, TransactionalBatch};
 pub use event::{Event, EventId, EventKind};
 pub use fault::FaultKind;
 pub use io::{Change, Content, EffectMatch, Field, Input, Output, Purpose, Source};
 pub use message::Message;
-pub use program::{Delivery, NO_RESPONSE, PROGRAM_FAILED, ProgramEvent, Uncertainty};
-pub use record::{LoggedRecord, RecordId, key_text};
+pub use program::{NO_RESPONSE, PROGRAM_FAILED, ProgramEvent, Uncertainty};
+pub use record::{Delivery, LoggedRecord, RecordId, key_text};
 pub use recorder::{History, Recorder, Watcher};
 pub use retrial_events::{
     BatchAt, BrokerEvent, ClientEvent, ClusterEvent, CommitKind, DecisionReason, ElectionKind,

@@ -7,22 +7,13 @@ use retrial_types::{Offset, TopicPartition, TransactionResult};
 use serde::Serialize;
 
 use super::RecordId;
-use crate::{Input, Output};
+use crate::{Delivery, Deviation, Input, Output};
 
 /// The name of the error that is recorded when a program exits abnormally.
 pub const PROGRAM_FAILED: &str = "ProgramFailed";
 
 /// The name of the error that is recorded when a program's call to a service gets no response.
 pub const NO_RESPONSE: &str = "NoAnswer";
-
-/// A record as a poll returned it.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize)]
-#[allow(missing_docs)]
-pub struct Delivery {
-    pub partition: TopicPartition,
-    pub offset: Offset,
-    pub record: Option<RecordId>,
-}
 
 /// State of a real program that could not be observed. Verdicts that depend on it are unknown.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize)]
@@ -115,11 +106,11 @@ pub enum ProgramEvent {
     Stuck { how: Arc<str> },
     /// A server accepts connections on its port.
     Listening { port: u16 },
-    /// A row, written as a JSON object, has appeared in the result of an effect's query. The event is the server's.
-    RowAdded { row: Arc<str> },
-    /// Such a row has disappeared. `is_lost` is true if it did so while the server was down or recovering.
-    RowRemoved { row: Arc<str>, is_lost: bool },
-    /// The latest such effect that was observed for the record no longer exists. Its cause is a `RowRemoved`.
+    /// An output for the record is not what it owes: `state is failed instead of paid`. Its cause is the `Output`.
+    Differed { of: Delivery, how: Arc<str> },
+    /// After a fault, the record's content reached a destination that it does not reach in the baseline.
+    Diverted { of: Delivery, to: Arc<str> },
+    /// The latest such effect that was observed for the record no longer exists. Its cause is the `Output` that removed it.
     Retracted { effect: usize, of: Delivery },
     /// A caller sent its request with this number, such as `POST /orders`. Attempts count from 1.
     Requested { request: u64, attempt: u32, line: Arc<str> },
@@ -128,7 +119,7 @@ pub enum ProgramEvent {
     /// The program of the machine `by` had an effect for a request. The event is the caller's, and `hop` indexes its
     /// entry in [`Setup::callers`](crate::Setup::callers). `output` is as in `Observed`.
     Reached { request: u64, hop: usize, by: NodeName, output: Option<RecordId> },
-    /// The latest such effect no longer exists. Its cause is a `RowRemoved`, with the same `is_lost`.
+    /// The latest such effect no longer exists. Its cause is an `Output`, and `is_lost` is true if its store lost it.
     Withdrawn { request: u64, hop: usize, is_lost: bool },
     /// The record that the program is about to send was encoded with a schema. `content` is the beginning of its value as
     /// JSON, after its key if that has a schema.
@@ -140,6 +131,8 @@ pub enum ProgramEvent {
     Input(Arc<Input>),
     /// A real program wrote something.
     Output(Arc<Output>),
+    /// At the end of the trial, a number or a final value at this output of a group differs from its baseline.
+    Deviated { output: Arc<str>, how: Deviation, what: Arc<str> },
 }
 
 impl ProgramEvent {

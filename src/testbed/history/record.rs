@@ -70,3 +70,12 @@ pub struct LoggedRecord {
     pub key: Option<Arc<str>>,
     pub timestamp: Timestamp,
 }
+
+/// A record as a poll returned it.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize)]
+#[allow(missing_docs)]
+pub struct Delivery {
+    pub partition: TopicPartition,
+    pub offset: Offset,
+    pub record: Option<RecordId>,
+}

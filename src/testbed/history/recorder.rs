@@ -23,6 +23,19 @@ impl History {
         &self.events[id.0 as usize]
     }
 
+    /// Adds a conclusion about the finished trial, at the time of its last event, which is also the default cause.
+    pub fn append(&mut self, node: NodeName, cause: Option<EventId>, kind: EventKind) {
+        let last = self.events.last();
+        let (id, at) = last.map_or((0, 0), |it| (it.id.0 + 1, it.at));
+        self.events.push(Event {
+            id: EventId(id),
+            at,
+            node,
+            cause: cause.or(last.map(|it| it.id)),
+            kind,
+        });
+    }
+
     /// Returns the event's causes, nearest first.
     pub fn causes(&self, id: EventId) -> impl Iterator<Item = &Event> {
         let mut next = self.event(id).cause;

@@ -26,7 +26,7 @@ pub struct Setup {
     pub producer_id_expiration: Duration,
     /// The producers that are real programs.
     pub programs: Vec<Arc<str>>,
-    /// The hops of each caller's requests, and of each input's items. The last is its effect.
+    /// The hops of each caller's requests, and of each input's items. Its effects come last.
     pub callers: IndexMap<Arc<str>, Vec<EffectSetup>>,
     /// The inputs that are declared in printed lines, each with the machines that print them.
     pub printed_inputs: IndexMap<Arc<str>, Vec<Arc<str>>>,
@@ -38,6 +38,35 @@ pub struct Setup {
     pub voters: Vec<Arc<str>>,
     /// `min.insync.replicas` of topics that the plan does not name.
     pub min_insync_replicas: u32,
+}
+
+impl Setup {
+    /// Returns the effects of a group, or the hops of a caller or an input.
+    pub fn effects_of(&self, of: &str) -> &[EffectSetup] {
+        self.groups
+            .get(of)
+            .map(|it| &it.effects)
+            .or(self.callers.get(of))
+            .map_or(&[], Vec::as_slice)
+    }
+
+    /// Returns the names of the outputs by which a group, a caller or an input is judged.
+    pub fn judged_outputs(&self, of: &str) -> Vec<&str> {
+        match self.groups.get(of).and_then(|it| it.baseline.as_ref()) {
+            Some(baseline) => {
+                let all = baseline.outputs.iter();
+                all.filter(|it| matches!(it.standing, crate::Standing::Judged { .. }))
+                    .map(|it| &*it.name)
+                    .collect()
+            }
+            None => self
+                .effects_of(of)
+                .iter()
+                .filter(|it| !it.is_via && !it.is_alternative)
+                .map(|it| &*it.name)
+                .collect(),
+        }
+    }
 }
 
 /// A topic of the plan, with the settings that determine which records must be retained.
@@ -82,9 +111,11 @@ pub struct GroupSetup {
     pub effect: EffectKind,
     /// The observable effects of a real program, in scenario order; empty for simulated members.
     pub effects: Vec<EffectSetup>,
+    /// Set if it is judged against its baseline. Each part that a record may owe is then one of `effects`.
+    pub baseline: Option<Arc<crate::BaselineSetup>>,
     /// True if its members are real programs.
     pub program: bool,
-    /// False for a real program without an `effect` in the scenario: the history does not show which records it
+    /// False for a real program with neither an `effect` nor a baseline: the history does not show which records it
     /// processed.
     pub shows_work: bool,
     /// True if it uses `assign()` instead of `subscribe()`.
@@ -106,7 +137,7 @@ pub struct GroupSetup {
 }
 
 /// One of the effects of a real program.
-#[derive(Clone, PartialEq, Debug)]
+#[derive(Clone, PartialEq, Debug, Default)]
 pub struct EffectSetup {
     /// How the scenario describes it: `line "charged {record}"`.
     pub name: Arc<str>,
@@ -114,4 +145,6 @@ pub struct EffectSetup {
     pub is_alternative: bool,
     /// True if it is a printed line, which may be lost in the program's output buffer when it is killed.
     pub is_printed: bool,
+    /// True if it is only on the way of a request, and not required.
+    pub is_via: bool,
 }

@@ -60,11 +60,19 @@ fn focused(shrunk: &Shrunk) -> Plan {
     };
     let promised = plan.expectations.iter().find_map(|expectation| match expectation {
         Expectation::Guarantee {
-            guarantee, of, verdict: ExpectedVerdict::Holds, except, ..
-        } if *guarantee == violated && *of == shrunk.find.of => Some(except.clone()),
+            guarantee,
+            of,
+            verdict: ExpectedVerdict::Holds,
+            except,
+            output,
+            ..
+        } if *guarantee == violated && *of == shrunk.find.of => {
+            Some((except.clone(), output.clone()))
+        }
         _ => None,
     });
     let is_promised = promised.is_some();
+    let (except, output) = promised.unwrap_or_default();
     plan.expectations = vec![Expectation::Guarantee {
         guarantee: violated,
         of: shrunk.find.of.clone(),
@@ -72,7 +80,8 @@ fn focused(shrunk: &Shrunk) -> Plan {
         records: None,
         count: None,
         causes: if is_promised { Vec::new() } else { vec![cause] },
-        except: promised.unwrap_or_default(),
+        except,
+        output,
         over: Tolerance::EverySeed,
         say: None,
     }];

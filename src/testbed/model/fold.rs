@@ -50,6 +50,7 @@ impl<'a> Model<'a> {
             send_ends: Vec::new(),
             acked: Vec::new(),
             targets: Default::default(),
+            copies: HashMap::default(),
             logged: Default::default(),
             equals: HashMap::default(),
             retries: SortedMap::new(),
@@ -349,17 +350,18 @@ impl<'a> Model<'a> {
     /// Adds each output as an effect: once per committed copy in the logs, or once if retention or compaction has
     /// removed it.
     fn count_outputs(&mut self, outputs: &[Output<'a>]) {
-        if outputs.is_empty() && self.requests.callers.is_empty() {
+        let has_baseline = self.history.setup.groups.values().any(|it| it.baseline.is_some());
+        if outputs.is_empty() && self.requests.callers.is_empty() && !has_baseline {
             return;
         }
-        let mut copies: HashMap<&RecordId, usize> = HashMap::default();
+        let mut copies: HashMap<&RecordId, Vec<_>> = HashMap::default();
         for (partition, log) in &self.logs {
             let counted = log
                 .records
                 .iter()
                 .filter(|it| self.transaction_outcomes.is_visible(partition, it.offset));
-            for record in counted.filter_map(|it| it.id.as_ref()) {
-                *copies.entry(record).or_default() += 1;
+            for (record, offset) in counted.filter_map(|it| Some((it.id.as_ref()?, it.offset))) {
+                copies.entry(record).or_default().push((*partition, offset));
             }
         }
         for acked in self.acked.iter().filter(|acked| acked.offset >= Offset(0)) {
@@ -368,14 +370,20 @@ impl<'a> Model<'a> {
                     || (log.at(acked.offset).is_none() && self.is_superseded(acked))
             });
             if is_removed && !self.transactions.may_be_aborted(acked.record) {
-                copies.entry(acked.record).or_insert(1);
+                copies.entry(acked.record).or_insert_with(|| vec![(acked.partition, acked.offset)]);
             }
         }
-        let copies = |record: &RecordId| copies.get(record).copied().unwrap_or(0);
+        let count = |record: &RecordId| copies.get(record).map_or(0, Vec::len);
         for output in outputs {
-            self.timelines.consumption.add_output(output, copies(output.record));
+            // What looked like a dead letter is a retry if the group has read it since.
+            let is_retry = self.consumption.original(output.group, output.record) != output.record
+                && self.is_alternative(output.group, output.event);
+            self.timelines
+                .consumption
+                .add_output(output, if is_retry { 0 } else { count(output.record) });
         }
-        self.timelines.requests.count_outputs(copies);
+        self.timelines.requests.count_outputs(count);
+        self.copies = copies;
     }
 
     /// True if the acknowledgement is for an earlier topic of the same name, which has since been recreated.

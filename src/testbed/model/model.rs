@@ -97,6 +97,8 @@ pub struct Model<'a> {
     pub logs: SortedMap<&'a TopicPartition, FinalLog<'a>>,
     /// Their records. Few checks need the set, so it is filled on first use.
     pub(crate) logged: OnceCell<HashSet<RecordId>>,
+    /// The committed copies of each record in them, if the trial has outputs. A removed record counts once.
+    pub(crate) copies: HashMap<&'a RecordId, Vec<(&'a TopicPartition, Offset)>>,
     /// How transactions ended in these logs.
     pub transaction_outcomes: TransactionOutcomes<'a>,
     /// The final last stable offset of each log with transactions, and the event that reports it.

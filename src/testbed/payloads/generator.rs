@@ -12,7 +12,7 @@ use crate::schemas::{Part, Schemas};
 /// The time at which records are made for validation: 2026-01-01, when simulated worlds begin.
 const VALIDATION_TIME: i64 = 1_767_225_600_000;
 
-const PLACEHOLDERS: &str = "the placeholders are {i}, {i%4}, {uuid}, {now}, {millis}, either with a distance as in {now-5m}, \
+const PLACEHOLDERS: &str = "the placeholders are {i}, {i%4}, {uuid}, {id}, {now}, {millis}, either with a distance as in {now-5m}, \
                             {sample} and {sample.FIELD}";
 
 /// The contents of one record.

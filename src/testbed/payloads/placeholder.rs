@@ -13,6 +13,8 @@ use crate::schema::parse_value;
 pub(crate) enum Placeholder<'t> {
     /// `{uuid}`
     Uuid,
+    /// `{id}`
+    Id,
     /// `{now}` or `{now-5m}`, with its distance from the present in milliseconds.
     Now(i64),
     /// `{millis}` or `{millis+1h}`, likewise.
@@ -28,6 +30,7 @@ impl<'t> Placeholder<'t> {
     pub fn parse(inside: &'t str) -> Option<Self> {
         match inside {
             "uuid" => Some(Placeholder::Uuid),
+            "id" => Some(Placeholder::Id),
             "sample" => Some(Placeholder::Sample),
             _ => (inside.strip_prefix("sample.").map(Placeholder::Field))
                 .or_else(|| distance(inside.strip_prefix("now")?).map(Placeholder::Now))
@@ -85,6 +88,13 @@ impl<'r> Values<'r> {
             Placeholder::Uuid => {
                 let hash = xxh3_128_with_seed(self.producer.as_bytes(), self.number);
                 Ok(uuid::Builder::from_random_bytes(hash.to_be_bytes()).into_uuid().to_string())
+            }
+            // Nine digits fit a 32-bit integer. The stride is coprime to their range, so no two records share one, and an id
+            // plus one is no id.
+            Placeholder::Id => {
+                let start = xxh3_128_with_seed(self.producer.as_bytes(), 0) % 800_000_000;
+                Ok((100_000_000 + (start + u128::from(self.number) * 7_919) % 900_000_000)
+                    .to_string())
             }
             Placeholder::Now(distance) => Timestamp::from_millisecond(self.now + distance)
                 .map(|time| format!("{time:.3}"))

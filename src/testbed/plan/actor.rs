@@ -14,8 +14,8 @@ use super::settings::{
 };
 use super::top_level::is_default;
 use super::{
-    ClientLibrary, Command, ConfigMap, Effects, Environment, EventName, Format, RecordAt, Span,
-    SpanRange, TextTemplate, expect::records, trigger::one,
+    ClientLibrary, Command, ConfigMap, Effects, Environment, EventName, Format, OutputLevel,
+    RecordAt, Span, SpanRange, TextTemplate, expect::records, trigger::one,
 };
 
 /// When a client starts: `"500ms"`, `{ when = "done", of = "shop" }`, or `"by-step"`.
@@ -101,7 +101,8 @@ pub struct ProducerPlan {
     #[serde(default)]
     pub every: SpanRange,
     /// The key of each record. {i} expands to the record's number, {i%4} to that number modulo 4, and {uuid} to an id that
-    /// is unique to the record. {now} is the time on the producer's clock, as 2026-01-01T00:00:01.500Z, and {millis} that
+    /// is unique to the record; {id} is such an id of nine digits.
+    /// {now} is the time on the producer's clock, as 2026-01-01T00:00:01.500Z, and {millis} that
     /// time in milliseconds since 1970; both take a distance, as in {now-5m}. {sample} is the record's line of `samples`,
     /// and {sample.customer.id} a field of that line, if it is JSON.
     pub key: Option<TextTemplate>,
@@ -271,32 +272,32 @@ pub struct GroupPlan {
     /// records are then duplicates. Otherwise a verdict is unknown if they could be either duplicates or separate records.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unique: bool,
-    /// The observable effect which shows that the program has processed a record: a printed line, { line = "charged
-    /// {record}" }; an output record, { topic = "invoices" }; an HTTP call, { call = "POST http://payments/charges" };
-    /// or a row in a database, { rows = "select order_id from invoices", in = "db" }.
+    /// What is required of each output of a program without an `effect`: outputs."table audit" = "best-effort". The names
+    /// are those that `retrial check` lists, and * stands for any text. Logs, telemetry, lookups and expiring cache
+    /// entries are "best-effort" by default, and all else is "at-least-once". With "exactly-once", a check also fails on
+    /// a duplicate of that output.
+    #[serde(default, skip_serializing_if = "IndexMap::is_empty")]
+    pub outputs: IndexMap<String, OutputLevel>,
+    /// Fields of outputs that are not compared with the baseline, besides those that differ between two serial runs:
+    /// ["value.attempt", "retry_*"].
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub mask: Vec<String>,
+    /// Replaces the baseline, by which each record owes what it caused in a serial run without faults. Every record then
+    /// owes this effect once, and no other output is judged. It is a printed line, { line = "charged {record}" }; an
+    /// output record, { topic = "invoices" }; an HTTP call, { call = "POST http://payments/charges" }; or a row in a
+    /// database, { rows = "select order_id from invoices", in = "db" }.
     /// If several effects are listed, a record needs all of them, or any one that has alternative = true. A record
     /// that the program forwards to a topic it also consumes, such as a retry topic, still counts as the same unit of
     /// work.
     ///
-    /// An effect is attributed to the received records whose id it contains. A record's id is its coordinates
-    /// (orders-0@17), its whole value, or a field of its key or value that is unique within the topic. Fields are the
-    /// values of JSON and of data whose schema Retrial knows, the words of other text, and the strings and integers that
-    /// can be decoded from other binary data. An id that mixes letters and digits, such as order-3 or a UUID, matches anywhere. A bare
-    /// number or plain word is ambiguous, so it matches only on its own or under the id's name ({"id": 3}, order_id=3,
-    /// "ids": [3, 4]). If the records have a field named `id` or named after their topic, no other number matches.
-    /// Adjacent ids form a batch: its records count as processed in that order, and an id that a list contains twice
-    /// counts twice.
+    /// An effect belongs to the records whose ids it contains, anywhere. An id is a word of a record's key, value or
+    /// headers that no other record has, and that has letters and digits, like order-3 or {uuid}, or at least eight
+    /// digits, like {id}. A shorter id, such as 3, counts if it is all that the pattern or the query selects, if it is in
+    /// the field that the key `id` names, or if the effect has the record's whole value. A pattern may also give the
+    /// record's coordinates (orders-0@17). A tombstone is known by its key.
     ///
-    /// A second effect of the same kind for a record is a duplicate, even if its timestamp, counter or UUID differs. If
-    /// two effects of one delivery differ in a plain word or in a code taken from the record, they may be separate
-    /// parts of the work, such as line items, and the verdicts are unknown. Parts that differ only in numbers look like
-    /// duplicates. For such a program, choose an effect that occurs once per record.
-    ///
-    /// If an effect matches no record or is ambiguous, the verdicts on the group's processing are unknown. To fix that,
-    /// put {uuid} in both the value and the effect, or name the id field with the key `id`. That key is required if a
-    /// second field always contains the id of a received record too, as in {"id": 7, "source": 8}. The verdicts are
-    /// also unknown if {*} matches words that may indicate a failure, as in "ERROR not charged 4" next to "INFO charged
-    /// 3".
+    /// The verdicts are unknown if an effect has no id or can be read in several ways, if two effects of one delivery
+    /// carry different parts of the record, or if the placeholders of a line match other words than in the first line.
     #[serde(default, skip_serializing_if = "Effects::is_empty")]
     pub effect: Effects,
     /// The topics that the group subscribes to.

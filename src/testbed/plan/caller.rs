@@ -29,7 +29,7 @@ pub struct CallerPlan {
     pub body: Option<TextTemplate>,
     /// The field of a JSON response that has the id which the program has given the request: "id", or "data.id". The
     /// effects are then found by that id, and the requests may all be equal. An attempt whose response breaks off has
-    /// failed. If an effect has an id that no response gave, `request-at-most-once` is unknown, unless it is violated.
+    /// failed. If an effect has an id that no response gave, `effect-at-most-once` is unknown, unless it is violated.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub response_id: Option<String>,
     /// Further headers, whose values are templates: headers.Idempotency-Key = "{uuid}". A body is sent as
@@ -46,7 +46,7 @@ pub struct CallerPlan {
     #[serde(default = "backoff")]
     pub backoff: Span,
     /// What shows that a request has taken effect, at the end of its way: a row, a record in a topic, or a call to a
-    /// service. It is written like a group's effect, and any program may have it.
+    /// service. It is written like a group's effect, and any program may have it. Of a list, a request needs all.
     pub effect: Effects,
     /// The effects that a request has on its way, in order: [{ rows = "select payload from outbox", in = "db" }, { topic
     /// = "orders" }]. They are not required. They let a violation name the hop that lost or repeated the request.
@@ -68,14 +68,6 @@ fn backoff() -> Span {
 }
 
 impl CallerPlan {
-    /// Returns the last segment of the path before any placeholder, such as `orders`. Like the name of a topic, it
-    /// suggests the name of the id.
-    pub fn collection(&self) -> Option<&str> {
-        let path = self.call.0.split('?').next().unwrap_or_default();
-        let segments = path.split('/').skip(3).take_while(|it| !it.contains('{'));
-        segments.filter(|it| !it.is_empty()).last()
-    }
-
     /// Returns the hops of a request: those of `via`, and last its effect.
     pub fn hops(&self) -> impl Iterator<Item = &EffectPlan> {
         self.via.iter().chain(self.effect.iter())

@@ -284,6 +284,16 @@ causes! {
     Redelivered => "Use a consumer group if the order of records matters.";
     /// Several members of a share group processed records of the same partition concurrently.
     SharedPartition => "Use a consumer group if the order of records matters.";
+    /// The program wrote an output for the record, but with other content than in its baseline.
+    OutputDiffers => "Retry the record until it has its usual result. If the field may differ, list it in the group's `mask`.";
+    /// An aggregate, an entry of a keyed store or the number of some outputs differs from the baseline.
+    TotalDiffers => "Commit only after the write. For an aggregate, store the offset with it in one atomic write, and skip older records.";
+    /// An older record overwrote the value of a newer one.
+    StaleValue => "Store the offset or a version with the value, and write only if it is newer.";
+    /// The outputs of one key went to several partitions.
+    KeyNotKept => "If their order matters, send each output with the key of its input.";
+    /// A request was passed on after a later one with the same key.
+    ReorderedBetweenHops => "Hold back the later requests of a key until the earlier one is acknowledged.";
     /// A bug: a leader or a coordinator acknowledged a write before its followers had replicated it.
     AcknowledgedEarly in Broker => REPORT;
     /// A bug: the producer reported the wrong offset to its application, or reported failure for a record that was

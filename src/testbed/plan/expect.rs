@@ -303,6 +303,9 @@ pub enum Expectation {
         guarantee: Guarantee,
         /// What it applies to, such as a topic, partition, producer or group: orders, orders-0, shop, billing.
         of: String,
+        /// For a guarantee on effects, the one output to judge, by the name that `retrial check` lists: "table invoices".
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        output: Option<String>,
         /// The expected verdict.
         verdict: ExpectedVerdict,
         /// The exact set of records for which the guarantee is violated: orders-0@2..4.
@@ -393,6 +396,7 @@ impl Expectation {
             guarantee,
             of: of.to_owned(),
             verdict: ExpectedVerdict::Holds,
+            output: None,
             records: None,
             count: None,
             causes: Vec::new(),

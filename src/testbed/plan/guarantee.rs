@@ -84,14 +84,15 @@ guarantees! {
     ProcessedAtLeastOnce: Group Reader;
     /// Every acknowledged record is processed, and none is processed twice.
     ProcessedExactlyOnce: Group Reader;
-    /// No record has more than one effect in the group's sink.
-    EffectAtMostOnce: Group Reader;
-    /// By the end of the trial, every acknowledged record has an effect in the group's sink.
-    EffectAtLeastOnce: Group Reader;
-    /// Every acknowledged record has exactly one effect in the group's sink.
-    EffectExactlyOnce: Group Reader;
-    /// For each key, the first effects of its records occur in offset order.
-    EffectsInKeyOrder: Group Reader;
+    /// No record, request or declared item has an effect twice.
+    EffectAtMostOnce: Group Reader Caller Input;
+    /// By the end of the trial, every acknowledged record, accepted request and declared item has its effects.
+    EffectAtLeastOnce: Group Reader Caller Input;
+    /// Every acknowledged record, accepted request and declared item has each of its effects exactly once.
+    EffectExactlyOnce: Group Reader Caller Input;
+    /// For each key, the first effects of its records occur in offset order, and those of its requests in the order in
+    /// which they were accepted.
+    EffectsInKeyOrder: Group Reader Caller Input;
     /// By the end of the trial, the group's handlers have finished every acknowledged record that Kafka did not lose.
     /// This checks the consumers in isolation.
     SurvivingRecordsProcessed: Group Reader;
@@ -169,12 +170,6 @@ guarantees! {
     /// configuration: of = "cluster". For example, a write is acknowledged only once it is replicated as requested, and
     /// a poll returns the visible records at the consumer's position.
     ProtocolConformance: Cluster;
-    /// By the end of the trial, every request that was accepted has the caller's effect. The same goes for
-    /// every item of an input that its program declared accepted.
-    RequestAtLeastOnce: Caller Input;
-    /// No request has the caller's effect twice, however often it was sent. The same goes for the declared items of
-    /// an input.
-    RequestAtMostOnce: Caller Input;
 }
 
 named!(Guarantee);

@@ -38,6 +38,7 @@ mod expect;
 mod file_format;
 mod guarantee;
 mod hosts;
+mod output;
 mod payload;
 mod placement;
 mod program;
@@ -71,6 +72,7 @@ pub use expect::{
 };
 pub use guarantee::{Guarantee, Subject};
 pub use hosts::{Alias, host_name};
+pub use output::{OutputLevel, matches_pattern};
 pub use payload::{Format, SchemaPlan, SchemaType, TextTemplate};
 pub use placement::replicas_of_topics;
 pub use program::{Command, Environment, expand_member};

@@ -137,6 +137,8 @@ pub enum EventName {
     Accepted,
     /// A caller's request, or a declared item of an input, had its effect or one of those in `via`.
     Reached,
+    /// A real program changed a row, a key or a file. The event is that of the machine which stores it.
+    Stored,
     /// A broker finished log recovery and is accepting connections, or a server is accepting them.
     Ready,
     /// A log was loaded at startup and contained no partially written batch.

@@ -286,10 +286,14 @@ fn completions(
     if setup.effects.len() < 2 {
         return effects;
     }
-    match (model.repeated_effect(group, &effects), model.missing_effect(group, &effects)) {
-        (Some(twice), _) => twice.to_vec(),
-        (None, None) => effects.last().copied().into_iter().collect(),
-        (None, Some(_)) => Vec::new(),
+    match model.repeated_effect(group, &effects) {
+        Some(twice) => twice.to_vec(),
+        None => effects
+            .last()
+            .copied()
+            .filter(|_| model.completes(group, &effects))
+            .into_iter()
+            .collect(),
     }
 }
 

@@ -6,9 +6,7 @@ use retrial_plan::{Expectation, Guarantee, Plan, RecordAt, Tolerance};
 use retrial_types::SortedSet;
 
 /// The delivery guarantees, which matter most to readers, in report order: losses, then duplicates.
-const DELIVERY: [Guarantee; 10] = [
-    Guarantee::RequestAtLeastOnce,
-    Guarantee::RequestAtMostOnce,
+const DELIVERY: [Guarantee; 8] = [
     Guarantee::ProcessedExactlyOnce,
     Guarantee::EffectExactlyOnce,
     Guarantee::ProcessedAtLeastOnce,

@@ -177,9 +177,9 @@ sentences! {
         Listening { port } "accepts connections on port {port}";
         Input { 0: input } "input: {}", input.content;
         Output { 0: output } "{output}";
-        RowAdded { row } "commits the row {row}";
-        RowRemoved { row, is_lost: true } "has lost the row {row}";
-        RowRemoved { row } "no longer has the row {row}";
+        Differed { of, how } "wrote another output for {}@{} than in the baseline: {how}", of.partition, of.offset;
+        Diverted { of, to } "diverts {}@{} to {to}", of.partition, of.offset;
+        Deviated { output, what } "{output} differs from the baseline: {what}";
         Retracted { effect, of } "effect {} of {}@{} is gone", effect + 1, of.partition, of.offset;
         Uncertain { reason } "uncertain: {reason}";
         SentEqual { record, previous } "{record} has the content of {previous}";

@@ -103,8 +103,8 @@ fn in_words(ReportedVerdict { guarantee, of, .. }: &ReportedVerdict) -> String {
         Guarantee::EffectsInKeyOrder => {
             format!("Records with the same key were processed out of order by {of}.")
         }
-        Guarantee::RequestAtLeastOnce => format!("A request of {of} was accepted and lost."),
-        Guarantee::RequestAtMostOnce => format!("A request of {of} took effect twice."),
+        Guarantee::EffectAtLeastOnce => format!("Work of {of} was lost."),
+        Guarantee::EffectAtMostOnce => format!("Work of {of} took effect twice."),
         Guarantee::TopicOrder => format!("Records reached {of} out of order."),
         Guarantee::WritesAccepted => format!("Not every write of {of} succeeded."),
         Guarantee::ReadCommitted => format!("Uncommitted records reached {of}."),

@@ -12,6 +12,7 @@ pub(crate) fn effects(has_several: bool, is_program: bool) -> Vec<EffectSetup> {
         name: name.into(),
         is_alternative,
         is_printed,
+        is_via: false,
     });
     all.into_iter().take(if has_several { 3 } else { is_program.into() }).collect()
 }
@@ -23,6 +24,7 @@ pub(crate) fn callers<T: FromIterator<(NodeName, Vec<EffectSetup>)>>() -> T {
         name: name.into(),
         is_alternative: false,
         is_printed: false,
+        is_via: name != "the invoices",
     });
     [("customer".into(), hops.into())].into_iter().collect()
 }

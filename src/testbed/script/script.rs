@@ -130,6 +130,7 @@ fn setup(text: &str) -> Setup {
         members,
         effect: serde_json::from_value(effect.into()).unwrap(),
         program: has_flag(text, "is-a-program") || has_flag(text, "hides-its-work"),
+        baseline: None,
         shows_work: !has_flag(text, "hides-its-work"),
         reader: has_flag(text, "is-a-reader"),
         deleted_by: has_flag(text, "is-deleted-by-step-0").then_some(0).into_iter().collect(),

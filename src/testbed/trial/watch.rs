@@ -264,6 +264,7 @@ fn name_of_program(event: &ProgramEvent) -> Option<EventName> {
         ProgramEvent::Called { has_worked: true, .. } => EventName::Called,
         _ if event.accepts() => EventName::Accepted,
         ProgramEvent::Reached { .. } => EventName::Reached,
+        ProgramEvent::Output(output) if output.is_stored() => EventName::Stored,
         ProgramEvent::Listening { .. } => EventName::Ready,
         ProgramEvent::TransactionBegun => EventName::TransactionBegun,
         ProgramEvent::OffsetsSent { outcome: Outcome::Ok, .. } => EventName::OffsetsSent,

@@ -74,6 +74,7 @@ impl ExtraGroup {
             members: Vec::new(),
             effect: EffectKind::None,
             effects: Vec::new(),
+            baseline: None,
             program: true,
             shows_work: false,
             reader: false,

@@ -337,36 +337,36 @@ const CASES: &str = "
     customer deletes-row 0 0
     customer reaches 0 2 billing/1
     log 0
-    = holds customer request-at-least-once request-at-most-once
+    = holds customer effect-at-least-once effect-at-most-once
     * customer reaches 0 2 billing/1 =>
-    = violated customer request-at-least-once
-    = lost-between-hops customer request-at-least-once
+    = violated customer effect-at-least-once
+    = lost-between-hops customer effect-at-least-once
     ! accepted request 0 reached the topic, but never reached the invoices
     * customer reaches 0 2 billing/1 => billing/1 is-cut-off it sleeps
-    = unknown customer request-at-least-once
+    = unknown customer effect-at-least-once
     * customer reaches 0 2 billing/1 =>
     * gets-status 0 202 => gets-status 0 500
-    = excluded customer request-at-least-once
+    = excluded customer effect-at-least-once
     * customer reaches 0 1 shop shop#0; customer deletes-row 0 0; customer reaches 0 2 billing/1 => customer deletes-row 0 0
-    = lost-between-hops customer request-at-least-once
+    = lost-between-hops customer effect-at-least-once
     ! accepted request 0 reached the outbox, but never reached the topic
     * customer reaches 0 1 shop shop#0; customer deletes-row 0 0; customer reaches 0 2 billing/1 => customer loses-row 0 0
-    = lost-by-database customer request-at-least-once
+    = lost-by-database customer effect-at-least-once
     * customer reaches 0 1 shop shop#0; customer deletes-row 0 0; customer reaches 0 2 billing/1 =>
     * customer reaches 0 0 shop =>
-    = accepted-too-early customer request-at-least-once
+    = accepted-too-early customer effect-at-least-once
     * log 0 => customer deletes-row 0 2; log 0
-    = row-deleted customer request-at-least-once
+    = row-deleted customer effect-at-least-once
     * log 0 => customer reaches 0 2 billing/2; log 0
-    = violated customer request-at-most-once
-    = repeated-between-hops customer request-at-most-once
+    = violated customer effect-at-most-once
+    = repeated-between-hops customer effect-at-most-once
     * log 0 => customer requests 0; customer reaches 0 0 shop; shop acks 1; customer reaches 0 1 shop shop#1; customer reaches 0 2 billing/1; log 0..1
-    = request-retried customer request-at-most-once
+    = request-retried customer effect-at-most-once
     * log 0 => customer is-unsure repeats; log 0
-    = holds customer request-at-least-once
-    = unknown customer request-at-most-once
+    = holds customer effect-at-least-once
+    = unknown customer effect-at-most-once
     * log 0 => customer is-unsure effects; log 0
-    = unknown customer request-at-least-once request-at-most-once
+    = unknown customer effect-at-least-once effect-at-most-once
 
     # a request is passed on while the next program is down
     customer requests 0
@@ -379,7 +379,7 @@ const CASES: &str = "
     shop acks 0
     customer reaches 1 1 shop shop#0
     log 0
-    = lost-between-hops customer request-at-least-once
+    = lost-between-hops customer effect-at-least-once
     - billing/1 crashed
     - ...
 

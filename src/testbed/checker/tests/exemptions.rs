@@ -181,10 +181,10 @@ const CASES: &str = "
     customer requests 2
     shop acks 0
     log 0
-    = holds customer request-at-least-once
+    = holds customer effect-at-least-once
     ! holds: 1 request checked without faults; 2 excluded (not-accepted)
     * gets-status 1 500 => gets-status 1 200
-    = violated customer request-at-least-once
+    = violated customer effect-at-least-once
 
     # sends without an acknowledgement
     c makes b1

@@ -47,6 +47,7 @@ fn expect(
     let records =
         records.map(|records| records.iter().map(|record| record.parse().unwrap()).collect());
     let result = result_of(Expectation::Guarantee {
+        output: None,
         except: Vec::new(),
         guarantee: Guarantee::ProcessedAtLeastOnce,
         of: "billing".into(),

@@ -2,7 +2,7 @@
 //! sent, and from its effects.
 
 use retrial_guarantees::{CopyRepeated, DoneOutOfOrder, Place};
-use retrial_history::{Event, EventId, ProgramEvent, RecordId, TransactionOutcome};
+use retrial_history::{Change, Event, EventId, ProgramEvent, RecordId, TransactionOutcome};
 use retrial_invariants::{Evidence, Reason, at};
 use retrial_model::{Commit, END, Entry, ReportedOutcome, Transaction};
 use retrial_plan::{Cause, EffectKind};
@@ -67,21 +67,23 @@ pub(crate) fn why_row_missing(
 ) -> Option<Reason> {
     let [added, removed] = entry.retracted.last()?.map(|it| case.history.event(it));
     let removed = case.history.event(removed.cause?);
-    let Some(ProgramEvent::RowRemoved { row, is_lost }) = removed.kind.program() else {
-        return None;
-    };
+    let (row, change) =
+        (&case.history.event(added.cause?).kind.output()?.content, &removed.kind.output()?.change);
+    let is_lost = matches!(change, Change::Lost(_));
     let server = &removed.node;
     let place = if *server == added.node { String::new() } else { format!(" in {server}") };
-    let mut why =
-        vec![Evidence::new(added.id, format!("{} committed the row {row}{place}", added.node))];
+    let mut why = vec![Evidence::new(added.id, format!("{} stored `{row}`{place}", added.node))];
     why.extend(commit.map(|it| Evidence::new(it, "its group committed past the record")));
-    if *is_lost {
+    if is_lost {
         let stop = case.stop_after(server, added.id).filter(|stop| *stop < removed.id);
         why.extend(stop.map(|stop| evidence_of(case, case.history.event(stop))));
     }
-    let (cause, how) = match is_lost {
-        true => (Cause::LostByDatabase, "recovered without the row"),
-        false => (Cause::RowDeleted, "committed a transaction that removed the row"),
+    let (cause, how) = match change {
+        Change::Lost(_) => (Cause::LostByDatabase, "recovered without it".to_owned()),
+        Change::Set(_) => {
+            (Cause::RowDeleted, format!("replaced it with `{}`", removed.kind.output()?.content))
+        }
+        _ => (Cause::RowDeleted, "removed it".to_owned()),
     };
     why.push(Evidence::new(removed.id, format!("{server} {how}")));
     Some(Reason::new(cause, why))
@@ -171,7 +173,20 @@ pub(crate) fn why_dropped_by_program(
         Some((first, case.stop_after(&first.node, first.id).filter(|stop| *stop < poll.id)?))
     });
     let writes = case.history.setup.groups[group].effect == EffectKind::Produce;
-    let cause = if let Some(copy) = entry.outputs.iter().find_map(|it| case.ack_of(it)) {
+    let differing =
+        case.events_on(node, poll.id..).filter_map(|event| match event.kind.program()? {
+            ProgramEvent::Differed { of, how }
+                if (&of.partition, of.offset) == (partition, offset) =>
+            {
+                Some((event.id, how))
+            }
+            _ => None,
+        });
+    let mut copies = entry.outputs.iter().filter(|it| case.consumption.original(group, it) != *it);
+    let cause = if let Some((event, how)) = differing.last() {
+        why.push(Evidence::new(event, format!("{node} wrote an output for it in which {how}")));
+        Cause::OutputDiffers
+    } else if let Some(copy) = copies.find_map(|it| case.ack_of(it)) {
         let says = format!("{node} forwarded it to {}", at(copy.partition, copy.offset));
         why.push(Evidence::new(copy.event, says));
         Cause::SkippedByProgram

@@ -127,7 +127,12 @@ pub(super) fn unprocessed<'a>(
     let effects = case.history.setup.groups.get(group).map_or(&[][..], |it| &it.effects);
     let named = others.chain(passed).map(|(effect, violation)| match effects {
         [_, _, ..] => {
-            let what = format!("{}: there is no {}", violation.what, effects[effect].name).into();
+            let lacks = if case.baseline(group).is_some() {
+                "an output is missing from"
+            } else {
+                "there is no"
+            };
+            let what = format!("{}: {lacks} {}", violation.what, effects[effect].name).into();
             Violation { what, ..violation }
         }
         _ => violation,

@@ -3,7 +3,7 @@
 use retrial_guarantees::Anomalies;
 use retrial_invariants::{GroupedViolations, Violation};
 
-use super::{delivery, groups, logs, reads, requests, shares, transactions, writes};
+use super::{delivery, groups, logs, outputs, reads, requests, shares, transactions, writes};
 use crate::{case::Case, causes::ShareCase};
 
 pub(crate) fn describe<'a>(
@@ -42,6 +42,9 @@ fn of_one_kind<'a>(case: &Case<'a>, of: &'a str, anomalies: &'a Anomalies<'a>) -
         }
         RequestLost(all) => requests::lost(case, of, all),
         RequestRepeated(all) => requests::repeated(case, of, all),
+        RequestOvertaken(all) => requests::overtaken(all),
+        Deviated(all) => outputs::deviated(case, all),
+        OutputsSplit(all) => outputs::split(of, all),
         DoneOutOfOrder(all) => reads::done_out_of_order(case, of, all),
         DeliveredOutOfOrder(all) => reads::delivered_out_of_order(case, all),
         Rewound(all) => all.iter().map(|it| reads::rewound(case, it)).collect(),

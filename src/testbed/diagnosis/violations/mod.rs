@@ -4,6 +4,7 @@ mod delivery;
 mod dispatch;
 mod groups;
 mod logs;
+mod outputs;
 mod reads;
 mod requests;
 mod shares;

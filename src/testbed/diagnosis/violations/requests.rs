@@ -1,6 +1,6 @@
 //! Describes requests that were lost or repeated, and names the hop at which that happened.
 
-use retrial_guarantees::{RequestLost, RequestRepeated};
+use retrial_guarantees::{RequestLost, RequestOvertaken, RequestRepeated};
 use retrial_history::{EffectSetup, EventId, ProgramEvent};
 use retrial_invariants::{Evidence, Reason, Violation, ranges};
 use retrial_model::{Request, Trace};
@@ -18,14 +18,19 @@ struct Chain<'i, 'a> {
     case: &'i Case<'a>,
     caller: &'i str,
     hops: &'a [EffectSetup],
+    /// The number of hops on the way, and the one of the effects after them that is at fault.
+    via: usize,
+    last: usize,
 }
 
 pub(super) fn lost(case: &Case<'_>, caller: &str, all: &[RequestLost<'_>]) -> Vec<Violation> {
-    let chain = Chain::new(case, caller);
+    let chain = Chain::new(case, caller, all[0].hop);
     let grouped = group(all.iter().map(|it| (it.request, chain.why_lost(it.request))));
     let violations = grouped.map(|(hop, requests, reason)| {
-        let before =
-            hop.checked_sub(1).map(|before| format!(" reached {}, but", chain.hops[before].name));
+        let before = hop
+            .min(chain.via)
+            .checked_sub(1)
+            .map(|before| format!(" reached {}, but", chain.hops[before].name));
         let what = format!(
             "accepted {requests}{} never reached {}",
             before.unwrap_or_default(),
@@ -41,13 +46,26 @@ pub(super) fn repeated(
     caller: &str,
     all: &[RequestRepeated<'_>],
 ) -> Vec<Violation> {
-    let chain = Chain::new(case, caller);
+    let chain = Chain::new(case, caller, all[0].hop);
     let grouped = group(all.iter().map(|it| (it.request, chain.why_repeated(it.request))));
-    let last = &chain.hops[chain.hops.len() - 1].name;
+    let last = &chain.hops[chain.last].name;
     let violations = grouped.map(|(_, requests, reason)| {
         Violation::new("duplicate", format!("{requests} reached {last} twice"), reason)
     });
     violations.collect()
+}
+
+pub(super) fn overtaken(all: &[RequestOvertaken<'_>]) -> Vec<Violation> {
+    let RequestOvertaken { key, late, overtaking } = all[0];
+    let what = format!(
+        "{} took effect after {}, which came later with the same key {key}",
+        names(&[late.0]),
+        names(&[overtaking.0])
+    );
+    let why = [overtaking, late].map(|(it, event)| {
+        Evidence::new(event, format!("the record of {} was sent", names(&[it])))
+    });
+    vec![Violation::new("reordered", what, Reason::new(Cause::ReorderedBetweenHops, why))]
 }
 
 /// Groups requests by hop and cause. Returns each hop with the names of its requests, and the first request's reason.
@@ -74,19 +92,25 @@ fn names(requests: &[&Request]) -> String {
 }
 
 impl<'i, 'a> Chain<'i, 'a> {
-    fn new(case: &'i Case<'a>, caller: &'i str) -> Self {
-        Chain { case, caller, hops: &case.history.setup.callers[caller] }
+    fn new(case: &'i Case<'a>, caller: &'i str, last: usize) -> Self {
+        let via = case.requests.callers[caller].effects.start;
+        Chain { case, caller, hops: &case.history.setup.callers[caller], via, last }
+    }
+
+    /// Returns the hop that follows this one, or the first.
+    fn after(&self, hop: Option<usize>) -> usize {
+        Some(hop.map_or(0, |it| it + 1)).filter(|it| *it < self.via).unwrap_or(self.last)
     }
 
     /// Returns the first hop that a lost request did not pass, and why.
     fn why_lost(&self, request: &Request) -> (usize, Reason) {
         // A row on the way may be deleted once it has been passed on.
         let has_passed = |trace: &&Trace| {
-            trace.hop + 1 < self.hops.len()
+            trace.hop < self.via
                 && (trace.copies > 0 || self.removal(trace) == Some(Cause::RowDeleted))
         };
         let passed = request.traces.iter().filter(has_passed).max_by_key(|trace| trace.hop);
-        let hop = passed.map_or(0, |trace| trace.hop + 1);
+        let hop = self.after(passed.map(|trace| trace.hop));
         let accepted = request.accepted.expect("only an accepted request is owed");
         let mut why = vec![Evidence::new(accepted, format!("{} was accepted", names(&[request])))];
         why.extend(passed.map(|trace| self.describe(request, trace)));
@@ -112,7 +136,7 @@ impl<'i, 'a> Chain<'i, 'a> {
                         Some(trace) => self.case.stop_around(machine, trace.event),
                         None => self.case.stop_after(machine, sent),
                     }));
-                    if hop == 0 { Cause::AcceptedTooEarly } else { Cause::LostBetweenHops }
+                    if passed.is_none() { Cause::AcceptedTooEarly } else { Cause::LostBetweenHops }
                 }
             },
         };
@@ -125,8 +149,8 @@ impl<'i, 'a> Chain<'i, 'a> {
             let traces = request.traces.iter().filter(move |trace| trace.hop == hop);
             traces.map(|trace| trace.copies + usize::from(trace.withdrawn.is_some())).sum::<usize>()
         };
-        let last = self.hops.len() - 1;
-        let hop = (0..last).rfind(|hop| seen(*hop) < 2).map_or(0, |single| single + 1);
+        let last = self.last;
+        let hop = self.after((0..self.via).rfind(|hop| seen(*hop) < 2));
         let shown = [hop, last]
             .into_iter()
             .flat_map(|hop| request.traces.iter().filter(move |trace| trace.hop == hop).take(2));
@@ -136,7 +160,7 @@ impl<'i, 'a> Chain<'i, 'a> {
         let retry = request
             .attempts
             .get(1)
-            .filter(|retry| hop == 0 && why.iter().any(|it| it.event > **retry));
+            .filter(|retry| hop == self.after(None) && why.iter().any(|it| it.event > **retry));
         let cause = match retry {
             Some(retry) => {
                 why.push(Evidence::new(*retry, format!("{} sent it again", self.caller)));

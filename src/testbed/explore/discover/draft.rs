@@ -1,13 +1,14 @@
 //! What is known about a program so far, and the scenario file that follows from it.
 
 use retrial_checker::Trial;
-use retrial_plan::{Command, EffectPlan, Effects, Environment, HTTPS_PORT, host_name};
+use retrial_plan::{Command, Environment, HTTPS_PORT, OutputLevel, host_name};
 use retrial_scenario::toml_key;
 use retrial_trial::{Observations, is_kafka_port};
 use retrial_types::{SortedMap, SortedSet};
 use serde::Serialize;
 
-use super::outputs::{self, RECORDS};
+/// The number of records that a consumer gets.
+const RECORDS: usize = 40;
 
 /// The virtual time in which a program has to join a group, or to send its records and exit.
 pub(super) const START_SECONDS: u64 = 90;
@@ -34,6 +35,8 @@ pub struct Program {
     pub topic: Option<String>,
     /// The pattern of the line that shows its work.
     pub line: Option<String>,
+    /// What is required of its outputs.
+    pub outputs: Vec<(String, OutputLevel)>,
 }
 
 /// What a scenario is for.
@@ -64,7 +67,6 @@ pub(super) struct Draft<'p> {
     /// The template of a record's value.
     pub value: String,
     pub group: Option<Group>,
-    pub effects: Vec<EffectPlan>,
     pub members: usize,
     /// The service that fails for [`Purpose::Failure`].
     pub failing: Option<String>,
@@ -84,7 +86,7 @@ impl<'p> Draft<'p> {
             program,
             value,
             group: None,
-            effects: Vec::new(),
+
             members: 1,
             failing: None,
             brokers: SortedSet::new(),
@@ -120,7 +122,7 @@ impl<'p> Draft<'p> {
         let before = self.text(Purpose::Work);
         let created = &trial.history.setup.topics;
         let topics = asked.unknown_topics.iter().filter(|it| !created.contains_key(it.as_str()));
-        self.topics.extend(topics.filter(|topic| !outputs::is_internal(topic)).cloned());
+        self.topics.extend(topics.filter(|topic| !is_internal(topic)).cloned());
         self.has_tls |= asked.wants_tls;
         for (host, port) in &asked.addresses {
             if self.group.as_ref().is_some_and(|group| group.name == *host) {
@@ -263,7 +265,11 @@ impl<'p> Draft<'p> {
                 ));
                 lines.push(format!("key = \"key-{{i%5}}\"\nvalue = {}", value(&self.value)));
                 lines.push(format!("\n[groups.{name}]\ntopics = {}", value(topics)));
-                let why = if self.members == 1 { "  # with two, the program failed" } else { "" };
+                let why = if self.members == 1 {
+                    "  # with two, the program fails or splits its state"
+                } else {
+                    ""
+                };
                 lines.push(format!("members = {}{why}", self.members));
             }
         }
@@ -279,9 +285,23 @@ impl<'p> Draft<'p> {
             Purpose::Failure => lines.push("app.restart-after = \"10s\"".into()),
             Purpose::Start | Purpose::Work => {}
         }
-        if !self.effects.is_empty() {
-            lines.push("# What shows that a record is done. Verdicts about loss and duplicates count these.".into());
-            lines.push(format!("effect = {}", value(&Effects(self.effects.clone()))));
+        match (&self.group, purpose) {
+            (None, _) => {}
+            (_, Purpose::Check) => {
+                lines.extend(
+                    self.program
+                        .line
+                        .iter()
+                        .map(|it| format!("effect = {{ line = {} }}", value(it))),
+                );
+                lines.extend(
+                    self.program
+                        .outputs
+                        .iter()
+                        .map(|(name, level)| format!("outputs.{} = \"{level}\"", toml_key(name))),
+                );
+            }
+            _ => lines.push("outputs.\"*\" = \"best-effort\"".into()),
         }
     }
 }
@@ -289,4 +309,11 @@ impl<'p> Draft<'p> {
 /// Writes a value as TOML.
 fn value(value: &impl Serialize) -> String {
     toml::Value::try_from(value).expect("strings, lists and tables are representable").to_string()
+}
+
+/// True for the topics of Kafka itself, and for those in which frameworks keep their state.
+pub(super) fn is_internal(topic: &str) -> bool {
+    topic.starts_with("__")
+        || ["-changelog", "-repartition"].iter().any(|suffix| topic.ends_with(suffix))
+        || ["changelog__", "repartition__"].iter().any(|prefix| topic.starts_with(prefix))
 }

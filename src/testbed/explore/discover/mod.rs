@@ -2,24 +2,26 @@
 //!
 //! 1. The program runs without records, until it finds its brokers and topics, and joins a group or sends records.
 //! 2. It gets records, until it finds the services that it calls and the topics that it writes.
-//! 3. Each kind of output is tried as the effect of a record. The checker's own rule decides which ones qualify.
-//! 4. Each of its services fails, and then is down, for a while. A topic that it writes only then is a dead-letter topic.
-//! 5. It runs twice, to see whether it can have several members.
+//! 3. Each of its services fails, and then is down, for a while, until it finds its dead-letter topics and fallbacks.
+//! 4. It runs twice, to see whether it can have several members.
+//!
+//! What counts as its work is not discovered: the baseline shows that.
 
 mod draft;
-mod outputs;
 mod value;
 
+use std::sync::Arc;
+
 use retrial_checker::{Trial, TrialEnd};
-use retrial_history::{ClientEvent, EventKind, PROGRAM_FAILED, ProgramEvent};
+use retrial_history::{ClientEvent, EventKind, PROGRAM_FAILED, ProgramEvent, Standing};
 use retrial_hunt::Find;
-use retrial_plan::{EffectPlan, Observable};
+use retrial_plan::Plan;
 use retrial_scenario::Scenario;
-use retrial_trial::run_observed;
+use retrial_trial::{run_observed, setup_of};
 
 pub use self::draft::Program;
 use self::draft::{Draft, Group, Purpose};
-use self::outputs::RECORDS;
+use crate::search::base_plan;
 
 /// The most trials in which a program may keep asking for something new.
 const MAX_ROUNDS: usize = 12;
@@ -52,34 +54,39 @@ pub fn discover(
             draft.value
         ));
     }
-    progress("looking for the outputs that carry a record's id");
-    draft.effects = effects(&mut draft, &trial)?;
-    let mut known = outputs::topics(&trial);
     // One at a time, because the first failure hides what the program does about a later one.
     for service in draft.service_names() {
         progress("looking for a dead-letter topic");
         draft.failing = Some(service);
-        for topic in outputs::topics(&settle(&mut draft, Purpose::Failure)?) {
-            if !known.contains(&topic) {
-                known.push(topic.clone());
-                draft.effects.push(EffectPlan { is_alternative: true, ..effect(topic) });
-            }
-        }
+        settle(&mut draft, Purpose::Failure)?;
     }
     progress("trying a second member");
     draft.members = 2;
     let trial = run(&draft, Purpose::Work)?.0;
-    if failure(&trial).is_some() || trial.end != TrialEnd::Finished {
+    progress("running its baseline");
+    if failure(&trial).is_some() || trial.end != TrialEnd::Finished || has_local_state(&draft)? {
         draft.members = 1;
     }
     Ok((draft.name(), draft.text(Purpose::Check)))
 }
 
-fn run(draft: &Draft, purpose: Purpose) -> Result<(Trial, retrial_trial::Observations), String> {
+/// True if the program keeps an aggregate on its own disk, which a second member would split.
+fn has_local_state(draft: &Draft) -> Result<bool, String> {
+    let setup = setup_of(&base_plan(&*load(draft, Purpose::Check)?, &[]));
+    let mut outputs = setup.groups.values().flat_map(|it| &it.baseline).flat_map(|it| &it.outputs);
+    Ok(outputs
+        .any(|it| matches!(it.standing, Standing::Judged { is_state: true, is_local: true, .. })))
+}
+
+fn load(draft: &Draft, purpose: Purpose) -> Result<Arc<Plan>, String> {
     let name = draft.name();
     let scenario =
         Scenario::load(&name, &format!("{name}.scenario.toml"), &draft.text(purpose), &[]);
-    let plan = scenario.map_err(|problems| format!("its scenario is not valid\n{problems}"))?.plan;
+    Ok(scenario.map_err(|problems| format!("its scenario is not valid\n{problems}"))?.plan)
+}
+
+fn run(draft: &Draft, purpose: Purpose) -> Result<(Trial, retrial_trial::Observations), String> {
+    let plan = load(draft, purpose)?;
     Ok(run_observed(&plan, plan.run.seed))
 }
 
@@ -120,7 +127,7 @@ fn group_of(trial: &Trial, wanted: Option<&str>) -> Result<Option<Group>, String
             all.len() == 1
                 || !(topic.contains("retry")
                     || topic.ends_with("-dlt")
-                    || outputs::is_internal(topic))
+                    || draft::is_internal(topic))
         }
     };
     let mut inputs: Vec<&str> = all.iter().copied().filter(is_input).collect();
@@ -155,7 +162,7 @@ fn group_of(trial: &Trial, wanted: Option<&str>) -> Result<Option<Group>, String
     let joined = trial.history.events.iter().find(|event| {
         matches!(&event.kind, EventKind::Client(ClientEvent::Joined { partitions, .. }) if !partitions.is_empty())
     });
-    let topics = group.topics.iter().filter(|topic| !outputs::is_internal(topic));
+    let topics = group.topics.iter().filter(|topic| !draft::is_internal(topic));
     Ok(Some(Group {
         name: name.to_string(),
         topics: topics.map(ToString::to_string).collect(),
@@ -180,67 +187,4 @@ fn require_producer(trial: &Trial) -> Result<(), String> {
          elsewhere needs a scenario file with [callers] or [inputs]",
         draft::START_SECONDS
     ))
-}
-
-/// Returns the effects of a record, among the outputs of this trial. Printed lines count only if there is nothing else.
-fn effects(draft: &mut Draft, trial: &Trial) -> Result<Vec<EffectPlan>, String> {
-    if let Some(line) = &draft.program.line {
-        return Ok(vec![effect(Observable::Line(line.clone()))]);
-    }
-    let requests = outputs::calls(trial)
-        .into_iter()
-        .chain(outputs::topics(trial).into_iter().map(|it| vec![it]));
-    let mut always = qualifying(draft, requests.collect())?;
-    if always.is_empty() {
-        always = qualifying(draft, outputs::lines(trial))?;
-        if always.len() > 1 {
-            let lines: Vec<String> = always.iter().map(|it| format!("\n    {it}")).collect();
-            return Err(format!(
-                "the program prints several lines for each record:{}\n  = help: name the one that shows finished work with --line",
-                lines.concat()
-            ));
-        }
-    }
-    if always.is_empty() {
-        return Err(format!(
-            "the program received records like {}, but none of its calls, records or printed lines carries their ids\n  = help: \
-             pass a sample of its input with --value, or the line that shows its work with --line. Rows in a database need a \
-             scenario file",
-            draft.value
-        ));
-    }
-    Ok(always.into_iter().map(effect).collect())
-}
-
-/// Tries each output as the only effect, and returns those that all records have. An output is a list of spellings, of which
-/// the first that identifies records counts.
-///
-/// # Errors
-/// Fails if only some records have a call or an output record. That may be a loss, a filter or a branch, and each guess
-/// would give a wrong verdict on the others.
-fn qualifying(draft: &mut Draft, outputs: Vec<Vec<Observable>>) -> Result<Vec<Observable>, String> {
-    let mut always = Vec::new();
-    for spellings in outputs {
-        for observable in spellings {
-            draft.effects = vec![effect(observable.clone())];
-            match outputs::records_with_effect(&run(draft, Purpose::Work)?.0) {
-                0 => continue,
-                RECORDS => always.push(observable),
-                _ if matches!(observable, Observable::Line(_)) => continue,
-                some => {
-                    return Err(format!(
-                        "without any fault, only {some} of {RECORDS} records have the {observable}. Either the program loses the \
-                         others, or it treats them differently on purpose\n  = help: pass a --value that always takes this path, or \
-                         state the effects in a scenario file"
-                    ));
-                }
-            }
-            break;
-        }
-    }
-    Ok(always)
-}
-
-fn effect(observable: Observable) -> EffectPlan {
-    EffectPlan { observable, id: None, is_alternative: false }
 }

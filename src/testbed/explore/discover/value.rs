@@ -2,16 +2,15 @@
 
 use serde_json::Value;
 
-/// The value of each record if no sample is given.
-const DEFAULT: &str = r#"{"id": "record-{i}"}"#;
+use crate::outputs::INVENTED_VALUE;
 
 /// Returns the template for a sample. One that has `{i}` or `{uuid}` is a template already.
 ///
 /// # Errors
 /// Fails if the sample has neither a placeholder nor a field that is evidently its id.
 pub(super) fn template(sample: Option<&str>) -> Result<String, String> {
-    let sample = sample.unwrap_or(DEFAULT).trim();
-    if sample.contains("{i}") || sample.contains("{uuid}") {
+    let sample = sample.unwrap_or(INVENTED_VALUE).trim();
+    if ["{i}", "{id}", "{uuid}"].iter().any(|it| sample.contains(it)) {
         return Ok(sample.to_owned());
     }
     const HELP: &str = "  = help: put {i} or {uuid} where each record has its own id";
@@ -32,13 +31,16 @@ fn with_unique_id(sample: Value) -> Option<String> {
         [only] => only.clone(),
         _ => return None,
     };
+    let is_short = fields[&name].as_str().is_some_and(|it| {
+        it.len() < 3 || (it.len() < 7 && it.bytes().all(|it| it.is_ascii_hexdigit()))
+    });
     // The id keeps its type and form, because the program may parse it.
     let id = match std::mem::replace(&mut fields[&name], MARK.into()) {
-        Value::Number(_) => "1000{i}".to_owned(),
+        Value::Number(_) => "{id}".to_owned(),
         Value::String(id) if id.len() == 36 && id.matches('-').count() == 4 => {
             "\"{uuid}\"".to_owned()
         }
-        Value::String(id) => Value::from(id + "{i}").to_string(),
+        Value::String(id) => Value::from(id + if is_short { "{id}" } else { "{i}" }).to_string(),
         _ => return None,
     };
     Some(Value::Object(fields).to_string().replace(&Value::from(MARK).to_string(), &id))
@@ -51,7 +53,7 @@ mod tests {
     #[test]
     fn the_id_of_a_sample_becomes_unique_and_keeps_its_type() {
         let of = |sample| template(Some(sample)).ok();
-        assert_eq!(of(r#"{"id": 7}"#).unwrap(), r#"{"id":1000{i}}"#);
+        assert_eq!(of(r#"{"id": 7}"#).unwrap(), r#"{"id":{id}}"#);
         assert_eq!(of(r#"{"orderId": "A-7"}"#).unwrap(), r#"{"orderId":"A-7{i}"}"#);
         assert_eq!(
             of(r#"{"id": "0b9f3c1e-7a55-4c1d-9d59-2f6f8a1b7c10"}"#).unwrap(),

@@ -1,6 +1,9 @@
 //! Queries about a group's work: whether the history shows it, and how often a record was completed.
 
-use retrial_history::{Event, EventId, Outcome, ProgramEvent, Uncertainty};
+use retrial_history::{
+    BaselineSetup, Delivery, Event, EventId, Outcome, ProgramEvent, RecordId, Uncertainty,
+};
+use retrial_types::{Offset, TopicPartition};
 
 use crate::model::Model;
 
@@ -9,6 +12,8 @@ use crate::model::Model;
 pub enum HiddenWork<'a> {
     /// The scenario names no effect.
     NoEffect,
+    /// Its baseline shows nothing, for this reason.
+    NoBaseline(&'a str),
     /// This event says that an effect could not be traced to its record.
     Uncertain(&'a Event),
     /// The program has committed records, and nothing that it did matches its effects.
@@ -29,7 +34,8 @@ impl<'a> Model<'a> {
         let name = self.group_of(of).unwrap_or(of);
         let setup = self.history.setup.groups.get(name)?;
         if !setup.shows_work {
-            return Some(HiddenWork::NoEffect);
+            let problem = self.baseline(name).and_then(|it| it.problem.as_deref());
+            return Some(problem.map_or(HiddenWork::NoEffect, HiddenWork::NoBaseline));
         }
         let log = self.group(name);
         if let Some(event) = self.uncertainty(name, Uncertainty::Effects) {
@@ -50,7 +56,8 @@ impl<'a> Model<'a> {
                     && entry.effects.is_empty()
                     && entry.outputs.is_empty())
             });
-        (setup.program && has_committed && !has_worked).then_some(HiddenWork::NothingMatched)
+        (setup.program && setup.baseline.is_none() && has_committed && !has_worked)
+            .then_some(HiddenWork::NothingMatched)
     }
 
     /// Returns the index of an effect in its group's list of effects; 0 for a simulated member.
@@ -67,20 +74,69 @@ impl<'a> Model<'a> {
         effects.get(self.kind_of_effect(effect)).is_some_and(|it| it.is_alternative)
     }
 
-    /// Returns the first required effect that is not among `effects`. Returns `None` if they complete a record, which
-    /// takes all required effects or any alternative one.
-    pub fn missing_effect(&self, group: &str, effects: &[EventId]) -> Option<usize> {
-        let setups = self.history.setup.groups.get(group).map_or(&[][..], |it| &it.effects);
-        if setups.len() < 2 {
-            return effects.is_empty().then_some(0);
+    /// Returns the baseline of a group that is judged by one.
+    pub fn baseline(&self, group: &str) -> Option<&'a BaselineSetup> {
+        self.history.setup.groups.get(group)?.baseline.as_deref()
+    }
+
+    /// Returns where the committed copies of an output record are in the final logs.
+    pub fn copies_of(&self, record: &RecordId) -> &[(&'a TopicPartition, Offset)] {
+        self.copies.get(record).map_or(&[], Vec::as_slice)
+    }
+
+    /// True if the effect or hop with this index is at the output with this name, or if there is no name.
+    pub fn is_at(&self, of: &str, effect: usize, output: Option<&str>) -> bool {
+        output.is_none_or(|name| *self.history.setup.effects_of(of)[effect].name == *name)
+    }
+
+    /// Returns the effects that a record owes and that are not among `effects`; none if an alternative one is.
+    pub fn missing_effects(
+        &self,
+        group: &str,
+        (partition, record): (&TopicPartition, Option<&RecordId>),
+        effects: &[EventId],
+    ) -> Vec<usize> {
+        let setup = &self.history.setup;
+        let setups = setup.effects_of(group);
+        let mut owed = match self.baseline(group) {
+            None if setups.len() < 2 => {
+                return effects.is_empty().then_some(0).into_iter().collect();
+            }
+            _ if effects.iter().any(|effect| self.is_alternative(group, *effect)) => {
+                return Vec::new();
+            }
+            None => (0..setups.len()).filter(|kind| !setups[*kind].is_alternative).collect(),
+            Some(baseline) => {
+                let own =
+                    record.and_then(|it| baseline.owed.get(&(it.producer.clone(), it.number)));
+                own.or(baseline.owed_by_topic.get(&partition.topic.0)).cloned().unwrap_or_default()
+            }
+        };
+        owed.retain(|kind| effects.iter().all(|it| self.kind_of_effect(*it) != *kind));
+        owed
+    }
+
+    /// True if the group has moved past an offset and will not come back to it: it has committed a later one or, if it never
+    /// commits, has had an effect for one.
+    pub fn has_passed(&self, group: &str, partition: &TopicPartition, offset: Offset) -> bool {
+        if self.commits.keys().any(|(it, _)| *it == group) {
+            return self.last_commit(group, partition) > Some(offset);
         }
-        if effects.iter().any(|effect| self.is_alternative(group, *effect)) {
-            return None;
-        }
-        let mut required = (0..setups.len()).filter(|kind| !setups[*kind].is_alternative);
-        let missing =
-            required.find(|kind| effects.iter().all(|it| self.kind_of_effect(*it) != *kind));
-        missing.or(effects.is_empty().then_some(0))
+        self.consumption.seen_by(group).any(|it| {
+            it.partition == partition && it.offset > offset && !it.entry.effects.is_empty()
+        })
+    }
+
+    /// True if these effects of one record complete it, which takes at least one.
+    pub fn completes(&self, group: &str, effects: &[EventId]) -> bool {
+        effects.first().is_some_and(|first| match self.history.event(*first).kind.program() {
+            Some(ProgramEvent::Observed { of, .. }) => {
+                let Delivery { partition, record, .. } =
+                    self.consumption.original_delivery(group, of);
+                self.missing_effects(group, (partition, record.as_ref()), effects).is_empty()
+            }
+            _ => true,
+        })
     }
 
     /// Returns two of the ordered `effects` that complete a record twice: two of the same kind, or an alternative
@@ -94,7 +150,7 @@ impl<'a> Model<'a> {
         same.or_else(|| {
             let alternative = *effects.iter().find(|it| self.is_alternative(group, **it))?;
             let others: Vec<_> = effects.iter().copied().filter(|it| *it != alternative).collect();
-            let other = *others.last().filter(|_| self.missing_effect(group, &others).is_none())?;
+            let other = *others.last().filter(|_| self.completes(group, &others))?;
             Some([alternative.min(other), alternative.max(other)])
         })
     }

@@ -58,8 +58,8 @@ pub struct Caller {
     pub first_sent: Option<Instant>,
     /// When a request last got a response, or reached a hop for the first time.
     pub last_progress: Instant,
-    /// The hop that is its effect.
-    last_hop: usize,
+    /// The hops that are its effects.
+    pub effects: std::ops::Range<usize>,
     requests: SortedMap<u64, Request>,
 }
 
@@ -67,12 +67,17 @@ impl Caller {
     /// Returns the number of the first accepted request that has never had the effect.
     pub fn owed(&self) -> Option<u64> {
         let mut all = self.requests.values();
-        Some(all.find(|it| it.accepted.is_some() && !it.has_reached(self.last_hop))?.number)
+        Some(
+            all.find(|it| {
+                it.accepted.is_some() && !self.effects.clone().all(|hop| it.has_reached(hop))
+            })?
+            .number,
+        )
     }
 
-    /// True if a request has been accepted, and none has ever had the effect.
-    pub fn has_no_effect(&self) -> bool {
-        self.owed().is_some() && !self.requests.values().any(|it| it.has_reached(self.last_hop))
+    /// True if a request has been accepted, and none has ever had this effect.
+    pub fn has_no_effect(&self, hop: usize) -> bool {
+        self.owed().is_some() && !self.requests.values().any(|it| it.has_reached(hop))
     }
 
     fn apply(&mut self, event: &Event, act: &ProgramEvent) {
@@ -129,7 +134,13 @@ pub struct Requests {
 impl Requests {
     pub(super) fn new(setup: &Setup) -> Self {
         let callers = setup.callers.iter().map(|(name, hops)| {
-            (name.clone(), Caller { last_hop: hops.len() - 1, ..Caller::default() })
+            (
+                name.clone(),
+                Caller {
+                    effects: hops.partition_point(|it| it.is_via)..hops.len(),
+                    ..Caller::default()
+                },
+            )
         });
         Requests { callers: callers.collect() }
     }

@@ -12,7 +12,7 @@ use std::{
 use retrial_env::Instant;
 use retrial_history::{
     ClientEvent, Delivery, Event, EventKind, MachineEvent, NO_RESPONSE, NodeName, Outcome,
-    PROGRAM_FAILED, ProgramEvent, Setup,
+    PROGRAM_FAILED, ProgramEvent, Purpose, Setup,
 };
 use retrial_types::{Offset, TopicPartition};
 
@@ -31,6 +31,10 @@ pub struct Work {
     pub groups: BTreeMap<Arc<str>, GroupWork>,
     /// When one of these programs last made progress.
     pub last_progress: Instant,
+    /// When one of them last got an input.
+    pub last_input: Instant,
+    /// When any program last wrote something other than a log.
+    pub last_output: Instant,
     /// The last lines of each machine, from both output streams.
     output: BTreeMap<NodeName, VecDeque<Arc<str>>>,
 }
@@ -137,6 +141,13 @@ impl Work {
         }
         if self.programs.is_empty() {
             return;
+        }
+        match event.kind.program() {
+            Some(ProgramEvent::Input(_)) => self.last_input = Instant::from_nanos(event.at),
+            Some(ProgramEvent::Output(it)) if it.purpose != Purpose::Log => {
+                self.last_output = Instant::from_nanos(event.at)
+            }
+            _ => {}
         }
         let client = match event.kind.program() {
             Some(ProgramEvent::Called { caller, .. }) => caller,

@@ -8,9 +8,9 @@ use std::sync::Arc;
 
 use retrial_checker::{Trial, TrialEnd};
 use retrial_history::{
-    BrokerEvent, ClientEvent, CommitKind, DecisionReason, Event, EventId, EventKind, GroupChange,
-    LogChange, Loss, MachineEvent, NodeName, Outcome, Phase, PositionReason, ProgramEvent,
-    TransactionChange, TransactionResult, TrialEvent, Uncertainty,
+    BrokerEvent, Change, ClientEvent, CommitKind, DecisionReason, Event, EventId, EventKind,
+    GroupChange, LogChange, Loss, MachineEvent, NodeName, Outcome, Phase, PositionReason,
+    ProgramEvent, Purpose, TransactionChange, TransactionResult, TrialEvent, Uncertainty,
 };
 use retrial_model::Timelines;
 use retrial_plan::{Action, Span};
@@ -480,9 +480,17 @@ impl<'a> TimelineWriter<'a> {
             EventKind::Program(ProgramEvent::Listening { port }) => {
                 Some(line(event, "ready", format!("on port {port}")))
             }
-            EventKind::Program(ProgramEvent::RowRemoved { row, is_lost }) => {
-                let verb = if *is_lost { "✗ row lost" } else { "row gone" };
-                Some(line(event, verb, row).tone(Tone::Warning))
+            EventKind::Program(ProgramEvent::Output(output))
+                if matches!(output.change, Change::Lost(_)) && output.purpose == Purpose::Work =>
+            {
+                Some(
+                    line(
+                        event,
+                        "✗ write lost",
+                        format!("{}: {}", output.destination, output.content),
+                    )
+                    .tone(Tone::Warning),
+                )
             }
             EventKind::Program(ProgramEvent::ConsumerClosed) => {
                 self.left.insert(event.node.clone(), event.id);

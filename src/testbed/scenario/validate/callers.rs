@@ -96,10 +96,8 @@ fn hops(
     at: Cursor<'_>,
     found: &mut Findings,
 ) {
-    if effect.len() != 1 {
-        found
-            .add(at.value("effect"), format!("{} has exactly one effect", owner.noun()))
-            .help("list the effects on the way to it in `via`");
+    if effect.is_empty() {
+        found.add(at.value("effect"), format!("{} needs an effect", owner.noun()));
     }
     for (key, effects) in [("via", via), ("effect", effect)] {
         for (index, effect) in effects.iter().enumerate() {
@@ -155,6 +153,6 @@ fn template(template: &TextTemplate, place: Place, found: &mut Findings) {
     if let Some(unknown) = retrial_payloads::unknown_placeholder(template) {
         found
             .add(place, format!("unknown placeholder `{{{unknown}}}`"))
-            .help("a request can have {i}, {i%4}, {uuid}, {now} and {millis}");
+            .help("a request can have {i}, {i%4}, {uuid}, {id}, {now} and {millis}");
     }
 }

@@ -1,8 +1,8 @@
 //! Checks clients that are real programs.
 
 use retrial_plan::{
-    Command, EffectPlan, GroupPlan, Observable, Plan, ProducerPlan, ServerKind, ServiceCall,
-    Subject,
+    Command, EffectPlan, GroupPlan, Observable, OutputLevel, Plan, ProducerPlan, ServerKind,
+    ServiceCall, Subject,
 };
 
 use super::{cursor::Cursor, references::References};
@@ -11,8 +11,19 @@ use crate::problem::{Findings, Place};
 /// The keys that apply to a real program. All others configure a simulated client.
 pub(crate) const OF_PRODUCERS: [&str; 7] =
     ["program", "env", "grace-period", "unique", "topic", "start", "app"];
-pub(crate) const OF_GROUPS: [&str; 9] =
-    ["program", "env", "grace-period", "unique", "effect", "topics", "members", "start", "app"];
+pub(crate) const OF_GROUPS: [&str; 11] = [
+    "program",
+    "env",
+    "grace-period",
+    "unique",
+    "effect",
+    "outputs",
+    "mask",
+    "topics",
+    "members",
+    "start",
+    "app",
+];
 
 /// The only `app` key that applies to a real program, because a supervisor can restart any program.
 pub(crate) const OF_APP: [&str; 1] = ["restart-after"];
@@ -42,11 +53,20 @@ pub(super) fn group(
         without_effect("env", at, found);
         without_effect("unique", at, found);
         without_effect("grace-period", at, found);
-        without_effect("effect", at, found);
+        for key in ["effect", "outputs", "mask"] {
+            without_effect(key, at, found);
+        }
         return false;
     };
     command(program, at, found);
     only(&OF_GROUPS, at, found);
+    let is_judged = plan.outputs.values().any(|it| *it != OutputLevel::BestEffort);
+    if !plan.effect.is_empty() && (is_judged || !plan.mask.is_empty()) {
+        let key = if is_judged { "outputs" } else { "mask" };
+        found
+            .add(at.entry(key), format!("`{key}` is about the baseline, which `effect` replaces"))
+            .help("remove one of the two");
+    }
     for (index, effect) in plan.effect.iter().enumerate() {
         let place = at.item("effect", index);
         self::effect(effect, place, whole, references, found);

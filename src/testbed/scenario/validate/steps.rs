@@ -345,6 +345,7 @@ fn reporters(event: EventName) -> &'static [Subject] {
     };
     match event {
         Accepted | Reached => &[Caller, Input],
+        Stored => &[Server, Group, Member, Producer],
         Ready => &[Broker, Controller, Server],
         Sent => &[Producer, Group, Member, Server, Topic],
         Appended | Truncated | Elected | Leads | Replicated | Diverged | IsrChangeRequested

@@ -22,13 +22,14 @@ use retrial_types::{Offset, TopicPartition};
 use retrial_wire::Written;
 
 use super::{
+    attribute::Attributor,
     links::link_options,
     setup::{broker_config, longest_session},
 };
 use crate::nemesis::Nemesis;
 use crate::workload::{
-    Actors, Auditor, FinalState, IDLE_TIMEOUT_KEY, Progress, add_clients, audit_program,
-    is_harmless,
+    Actors, Auditor, FinalState, IDLE_TIMEOUT_KEY, Pacer, Progress, Schedule, add_clients,
+    audit_program, is_harmless,
 };
 
 /// How often the driver checks whether the trial is quiescent. It affects only when the trial ends.
@@ -98,6 +99,7 @@ struct Driver {
     sinks: Sinks,
     servers: Servers,
     programs: Programs,
+    attributor: Option<Arc<Attributor>>,
     trial: NodeName,
     /// Present if the nodes are those of Apache Kafka.
     apache: Option<Arc<Apache>>,
@@ -109,8 +111,12 @@ pub(super) async fn drive(
     seed: u64,
     sinks: Result<Prepared, SetupError>,
     recorder: Recorder,
+    schedule: Option<Schedule>,
+    attributor: Option<Arc<Attributor>>,
 ) -> Driven {
-    let drive = sinks.and_then(|it| Driver::set_up(world, plan, seed, it, recorder.clone()));
+    let drive = sinks.and_then(|it| {
+        Driver::set_up(world, plan, seed, it, recorder.clone(), schedule, attributor)
+    });
     let drive = match drive {
         Ok(drive) => drive,
         Err((client, what)) => {
@@ -155,6 +161,8 @@ impl Driver {
         seed: u64,
         sinks: Prepared,
         recorder: Recorder,
+        schedule: Option<Schedule>,
+        attributor: Option<Arc<Attributor>>,
     ) -> Result<Driver, SetupError> {
         let trial: NodeName = "trial".into();
         let of_trial = |what| (trial.clone(), what);
@@ -202,8 +210,17 @@ impl Driver {
             }
         };
         let auditor = Auditor::new(Arc::clone(&plan), addresses.clone(), written, apache.clone());
-        add_clients(&plan, &machines, &actors, &addresses, auditor.written(), &context.schemas)
-            .expect("the plan's client settings are checked");
+        let pacer = schedule.map(|it| Arc::new(Pacer::new(&plan, it, &progress)));
+        add_clients(
+            &plan,
+            &machines,
+            &actors,
+            &addresses,
+            auditor.written(),
+            &context.schemas,
+            pacer,
+        )
+        .expect("the plan's client settings are checked");
         let audit = audit_program(Arc::clone(&auditor), operations, &machines, &trial);
         machines.add(trial.clone(), audit);
         Ok(Driver {
@@ -220,6 +237,7 @@ impl Driver {
             sinks,
             servers,
             programs,
+            attributor,
             trial,
             apache,
         })
@@ -525,7 +543,8 @@ impl Driver {
             match pending {
                 None => {
                     let window = notice_window(&self.plan, self.auditor.written());
-                    let lingers = self.progress.lingers(&self.machines) && now < limit;
+                    let lingers = (self.progress.lingers(&self.machines) || self.awaits_totals())
+                        && now < limit;
                     if *settled_since.get_or_insert(now) + window <= now && !lingers {
                         return Ok(PhaseEnd::Quiescent);
                     }
@@ -540,6 +559,15 @@ impl Driver {
             }
             self.world.sleep(POLL_INTERVAL).await;
         }
+    }
+
+    /// True while a total is short of its baseline, and the idle timeout has not passed since the last input.
+    fn awaits_totals(&self) -> bool {
+        self.attributor.as_ref().is_some_and(|attributor| {
+            let (input, output) =
+                self.progress.with_timelines(|it| (it.work.last_progress, it.work.last_output));
+            self.world.now() < input + self.plan.idle_timeout() && attributor.is_short(output)
+        })
     }
 
     /// Describes what in the cluster has not healed yet; `None` after the deadline.

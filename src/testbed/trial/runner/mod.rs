@@ -1,5 +1,7 @@
 //! Runs one trial from a plan and a seed to its verdicts, or many trials in parallel.
 
+mod attribute;
+mod baseline;
 mod chaos;
 mod drive;
 mod links;
@@ -13,6 +15,7 @@ mod sweep;
 mod tests;
 
 pub use run::{
-    run_fork, run_observed, run_traced, run_trial, run_trial_with_messages, without_faults,
+    run_fork, run_observed, run_traced, run_trial, run_trial_with_messages, setup_of,
+    without_faults,
 };
 pub use sweep::{Job, sweep};

@@ -3,7 +3,8 @@
 use std::{sync::Arc, thread, time::Duration};
 
 use retrial_checker::{BrokenInvariant, CheckResults, Trial, TrialEnd, check_trial};
-use retrial_history::{FinalEvent, MachineEvent, Message, NodeName, Recorder};
+use retrial_env::WallTime;
+use retrial_history::{FinalEvent, MachineEvent, Message, NodeName, Recorder, Setup};
 use retrial_machines::real_time;
 use retrial_model::{Model, Timelines};
 use retrial_plan::{Action, Expectation, Plan, ServicePlan};
@@ -13,8 +14,15 @@ use retrial_sinks::Prepared;
 use retrial_types::CoveragePoints;
 
 use super::drive::{Driven, drive};
-use super::{chaos::expand, links::link_options, messages::named, setup::setup};
-use crate::workload::is_harmless;
+use super::{
+    attribute::Attributor,
+    baseline::{Baselines, baselines},
+    chaos::expand,
+    links::link_options,
+    messages::named,
+    setup::setup,
+};
+use crate::workload::{Schedule, is_harmless};
 
 /// Enough stack for deeply nested futures, and for histories in a debug build.
 const STACK_BYTES: usize = 16 << 20;
@@ -69,11 +77,52 @@ fn run_on_new_thread(
     options: WorldOptions,
     is_traced: bool,
 ) -> (Trial, Vec<Message>, Observations) {
+    // They are found on this thread, so that the trial's thread is the same whether or not they are cached.
+    let mode = Mode { baselines: baselines(plan, run_serially), schedule: None, is_traced };
+    spawn(plan, variant, seed, options, mode)
+}
+
+fn run_serially(
+    plan: &Arc<Plan>,
+    seed: u64,
+    schedule: Schedule,
+    start_time: Option<WallTime>,
+) -> Trial {
+    let mode = Mode { baselines: Baselines::new(), schedule: Some(schedule), is_traced: false };
+    spawn(plan, None, seed, WorldOptions { start_time, ..WorldOptions::default() }, mode).0
+}
+
+/// Describes a plan as the histories of its trials do. It runs the baselines that the plan needs, unless they are cached.
+pub fn setup_of(plan: &Plan) -> Setup {
+    setup_with(plan, &baselines(plan, run_serially))
+}
+
+fn setup_with(plan: &Plan, baselines: &Baselines) -> Setup {
+    let mut setup = setup(plan);
+    baselines.iter().for_each(|(name, it)| it.describe(&mut setup.groups[name.as_str()]));
+    setup
+}
+
+/// What a trial needs besides its plan and its world.
+struct Mode {
+    baselines: Baselines,
+    /// Set if the trial is itself a run of a baseline.
+    schedule: Option<Schedule>,
+    is_traced: bool,
+}
+
+fn spawn(
+    plan: &Arc<Plan>,
+    variant: Option<&str>,
+    seed: u64,
+    options: WorldOptions,
+    mode: Mode,
+) -> (Trial, Vec<Message>, Observations) {
     thread::scope(|scope| {
         let trial = thread::Builder::new()
             .name(format!("{} seed {seed}", plan.name))
             .stack_size(STACK_BYTES)
-            .spawn_scoped(scope, || run_here(plan, variant, seed, options, is_traced))
+            .spawn_scoped(scope, || run_here(plan, variant, seed, options, mode))
             .expect("a thread can be spawned");
         // The simulator catches the panics of its machines; only the testbed itself can panic here.
         trial.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
@@ -85,20 +134,29 @@ fn run_here(
     variant: Option<&str>,
     seed: u64,
     options: WorldOptions,
-    is_traced: bool,
+    Mode { baselines, schedule, is_traced }: Mode,
 ) -> (Trial, Vec<Message>, Observations) {
     let plan = &expand(plan, seed, options.fork);
-    let recorder = Recorder::new(setup(plan));
+    let recorder = Recorder::new(setup_with(plan, &baselines));
+    let attributor = Attributor::watch(plan, &baselines, &recorder);
     if is_traced {
         recorder.keep_system_log();
     }
     // A broker rejects timestamps in the future, so its clock must agree with that of real processes.
-    let began = plan.run.real_time.then(real_time::wall_time);
+    let began = plan.run.real_time.then(real_time::wall_time).or(options.start_time);
     let options = WorldOptions { link: link_options(plan), start_time: began, ..options };
     let sinks = Prepared::new(plan);
     let (result, coverage) = CoveragePoints::during(|| {
         World::run(seed, options, |world| {
-            drive(world, Arc::clone(plan), seed, sinks, recorder.clone())
+            drive(
+                world,
+                Arc::clone(plan),
+                seed,
+                sinks,
+                recorder.clone(),
+                schedule,
+                attributor.clone(),
+            )
         })
     });
     let (driven, crash) = match result {
@@ -116,6 +174,7 @@ fn run_here(
     }
     let mut history = recorder.finish();
     driven.written.describe(&mut history.setup);
+    attributor.inspect(|it| it.finish(&mut history));
     let timelines = driven.timelines.unwrap_or_else(|| Timelines::new(&history.setup));
     let model = Model::with(&history, timelines);
     let CheckResults { expectation_results: judgements, broken, hangs, reached } =

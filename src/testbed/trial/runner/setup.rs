@@ -30,9 +30,9 @@ pub(super) fn setup(plan: &Plan) -> Setup {
     });
     let programs = plan.producers.iter().filter(|(_, producer)| producer.is_program());
     let callers = plan.callers.iter();
-    let callers = callers.map(|(name, it)| (name.as_str().into(), it.hops().map(of_hop).collect()));
+    let callers = callers.map(|(name, it)| (name.as_str().into(), of_hops(&it.via, &it.effect)));
     let inputs = plan.inputs.iter();
-    let inputs = inputs.map(|(name, it)| (name.as_str().into(), it.hops().map(of_hop).collect()));
+    let inputs = inputs.map(|(name, it)| (name.as_str().into(), of_hops(&it.via, &it.effect)));
     Setup {
         topics: topics.collect(),
         producers: producers.chain(plan.groups.values().flat_map(of_members)).collect(),
@@ -189,6 +189,7 @@ fn of_group(name: &str, plan: &GroupPlan, whole: &Plan, shares: ShareGroupConfig
         members: plan.members.iter().map(|member| member.as_str().into()).collect(),
         effect: effect(plan),
         effects: plan.effect.iter().map(of_effect).collect(),
+        baseline: None,
         program: plan.is_program(),
         shows_work: !plan.is_program() || !plan.effect.is_empty(),
         reader: false,
@@ -232,8 +233,16 @@ fn of_effect(plan: &EffectPlan) -> EffectSetup {
     EffectSetup {
         name: plan.observable.to_string().into(),
         is_alternative: plan.is_alternative,
+        is_via: false,
         is_printed: matches!(plan.observable, Observable::Line(_)),
     }
+}
+
+fn of_hops(via: &[EffectPlan], effects: &[EffectPlan]) -> Vec<EffectSetup> {
+    via.iter()
+        .map(|it| EffectSetup { is_via: true, ..of_hop(it) })
+        .chain(effects.iter().map(of_hop))
+        .collect()
 }
 
 /// Names a hop as a place that a request reaches.
@@ -254,6 +263,7 @@ fn of_reader(name: &str, plan: &ReaderPlan) -> GroupSetup {
         members: vec![name.into()],
         effect: plan.app.effect,
         effects: Vec::new(),
+        baseline: None,
         program: false,
         shows_work: true,
         reader: true,

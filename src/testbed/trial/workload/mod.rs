@@ -19,6 +19,7 @@ mod programs;
 mod progress;
 mod remainder;
 mod sending;
+mod serial;
 mod stall;
 
 pub(crate) use actors::Actors;
@@ -26,3 +27,4 @@ pub(crate) use audit::{Auditor, FinalState, audit_program};
 pub(crate) use control::Control;
 pub(crate) use programs::add_clients;
 pub(crate) use progress::{IDLE_TIMEOUT_KEY, Progress, is_harmless};
+pub(crate) use serial::{Pacer, Schedule};

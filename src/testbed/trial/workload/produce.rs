@@ -33,6 +33,8 @@ pub(super) struct ProducerApp {
     pub bootstrap: Vec<Address>,
     pub recorder: ClientRecorder,
     pub control: Arc<Control>,
+    /// Set in a baseline.
+    pub pacer: Option<Arc<super::Pacer>>,
     /// The number of the next record. It survives a crash, as the position of a durable input would, so a send with an
     /// unknown outcome is not repeated.
     pub next: AtomicU64,
@@ -129,6 +131,16 @@ impl Run {
 
     async fn send_all(&mut self) -> Result<(), ClientError> {
         let app = Arc::clone(&self.app);
+        if let Some(pacer) = &app.pacer {
+            let clock = Arc::clone(&self.env.clock);
+            while let Some(number) = pacer.begin_turn(&app.name, &*clock).await {
+                let sent = clock.now();
+                self.send(number, 1).await?;
+                self.await_outcomes().await?;
+                pacer.end_turn(&app.plan.topic, sent, &*clock).await;
+            }
+            return Ok(());
+        }
         let mut due = self.env.clock.now();
         while !self.has_stopped && !app.control.is_stopping() {
             let number = app.next.load(Ordering::Relaxed);

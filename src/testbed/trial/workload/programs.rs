@@ -24,6 +24,7 @@ pub(crate) fn add_clients(
     bootstrap: &[Address],
     written: &Arc<Written>,
     schemas: &SharedSchemas,
+    pacer: Option<Arc<super::Pacer>>,
 ) -> Result<(), Vec<ConfigError>> {
     let policy = plan.historical_bugs.producer;
     for (name, producer) in plan.producers.iter().filter(|(_, plan)| !plan.is_program()) {
@@ -37,6 +38,7 @@ pub(crate) fn add_clients(
             bootstrap: bootstrap.to_vec(),
             recorder: ClientRecorder::new(machines.clone(), name.as_str().into()),
             control: actors.control(name),
+            pacer: pacer.clone(),
             next: AtomicU64::new(0),
         };
         add(machines, name, produce::program(Arc::new(app)), producer.app.restart_after);

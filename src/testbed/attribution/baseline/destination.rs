@@ -1,0 +1,395 @@
+//! What two serial runs agree on about one destination.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use retrial_history::{Change, Field, Purpose};
+use retrial_plan::matches_pattern;
+
+use super::run::{Class, SerialRun};
+use crate::{
+    ids::{Work, has_digit},
+    items::{Fields, Item, differences, fields, similarity, values, without_position},
+    ledger::Write,
+};
+
+const DISAGREES: &str = "two serial runs wrote a different number of outputs for the same record";
+const HAS_NO_ID: &str = "its outputs have no id of a record, and their number depends on timing. Put {uuid} or {id} into a \
+                         field of the records that reaches it";
+const IS_NOT_GENERATED: &str =
+    "its input comes from a real program, and not every record causes the same outputs with its id";
+const DEPENDS_ON_ORDER: &str = "records with different keys overwrite one entry, so no final value is the right one. Let the \
+                                key of the records select the entry";
+
+/// One output that a record owes.
+#[derive(Debug)]
+pub(crate) struct Part {
+    /// Its compared fields; `None` if it was seen only together with other records.
+    pub fields: Option<Fields>,
+    /// The values without digits. They are all that can be compared if a batch cannot be split.
+    pub words: BTreeSet<String>,
+    /// How often it has the record's ids.
+    pub ids: usize,
+}
+
+/// An entry of a keyed store that several records write.
+#[derive(Debug)]
+pub(crate) struct Entry {
+    /// Its value after each write, with the record in hand. `None` stands for a removal.
+    pub versions: Vec<(Option<Class>, Option<Fields>)>,
+}
+
+/// The specification of one destination.
+#[derive(Default, Debug)]
+pub(crate) struct Destination {
+    pub name: Arc<str>,
+    /// The index of its first part among the group's effects.
+    pub first_effect: usize,
+    pub parts: BTreeMap<Class, Vec<Part>>,
+    /// The outputs without an id, each with the record that caused it, where that is known. Content that occurs once is a
+    /// part of its record too.
+    pub anonymous: BTreeMap<Fields, Vec<Option<Class>>>,
+    /// If there are any, it is judged only by its final state.
+    pub entries: Vec<Entry>,
+    /// What the program writes when it starts, which a restart may repeat.
+    pub ambient: BTreeSet<Fields>,
+    /// True if it gets outputs without an id that no record causes.
+    pub has_background: bool,
+    pub is_log: bool,
+    pub is_topic: bool,
+    /// True if it is on the member's own disk.
+    pub is_local: bool,
+    pub masked: BTreeSet<String>,
+    compared: BTreeSet<String>,
+}
+
+/// The items of each record in each run.
+type Observed = BTreeMap<Class, Vec<Vec<Item>>>;
+
+impl Destination {
+    /// Learns it from two runs. `ignored` has the patterns of further fields to mask.
+    ///
+    /// # Errors
+    /// Says why it cannot be judged.
+    pub fn learn(
+        name: &Arc<str>,
+        runs: &[SerialRun; 2],
+        ignored: &[String],
+    ) -> Result<Self, String> {
+        let mut this = Destination { name: name.clone(), ..Destination::default() };
+        for (run, write) in
+            runs.iter().flat_map(|run| run.ledger.writes_to(name).map(move |it| (run, it)))
+        {
+            let output = &write.output;
+            match &output.change {
+                Change::Unknown(why) if write.during.is_some() => return Err(why.to_string()),
+                Change::Rejected(error) if write.during.is_some() => {
+                    return Err(format!("{error}, even without faults"));
+                }
+                _ if output.content.is_truncated => {
+                    return Err("an output is too large to be read whole".into());
+                }
+                _ => {}
+            }
+            this.is_log |= output.purpose == Purpose::Log;
+            this.is_topic |= output.record.is_some();
+            this.is_local |= write.store == output.by && output.record.is_none();
+            this.compared.extend(
+                write.items(&run.ledger.ids, true).into_iter().flat_map(|it| it.fields.into_keys()),
+            );
+        }
+        let is_ignored =
+            |name: &&String| ignored.iter().any(|it| matches_pattern(it, without_position(name)));
+        this.masked = this.compared.iter().filter(is_ignored).cloned().collect();
+        match runs.iter().all(|run| has_shared_entry(run, name)) {
+            true => this.learn_entries(runs)?,
+            false => this.learn_items(runs)?,
+        }
+        Ok(this)
+    }
+
+    /// Returns the fields that are compared.
+    pub fn project(&self, fields: &Fields) -> Fields {
+        let kept = fields
+            .iter()
+            .filter(|(it, _)| self.compared.contains(*it) && !self.masked.contains(*it));
+        kept.map(|(name, values)| (name.clone(), values.clone())).collect()
+    }
+
+    /// Returns the one record that caused an output with this content and without an id.
+    pub fn owner(&self, fields: &Fields) -> Option<&Class> {
+        if let [only] = &self.anonymous.get(fields)?[..] { only.as_ref() } else { None }
+    }
+
+    /// True if some of it is judged only at the end.
+    pub fn has_totals(&self) -> bool {
+        !self.entries.is_empty() || self.anonymous.keys().any(|it| self.owner(it).is_none())
+    }
+
+    /// Returns why the outputs without an id cannot be counted, if a run with a backlog has other ones.
+    pub fn depends_on_batches(&self, backlog: &SerialRun) -> Option<&'static str> {
+        let mut left: BTreeMap<_, _> =
+            self.anonymous.iter().map(|(it, all)| (it, all.len())).collect();
+        for (_, item) in final_items(backlog, &self.name).iter().filter(|it| it.1.named.is_empty())
+        {
+            if let Some(count) = left.get_mut(&self.project(&item.fields)) {
+                *count = count.saturating_sub(1);
+            }
+        }
+        left.values().any(|count| *count > 0).then_some(HAS_NO_ID)
+    }
+
+    /// Pairs each content with the most similar of the other run, and masks what differs.
+    fn mask<'f>(&mut self, one: impl IntoIterator<Item = &'f Fields>, mut other: Vec<&'f Fields>) {
+        for fields in one {
+            let Some(best) = (0..other.len()).rev().max_by_key(|it| similarity(fields, other[*it]))
+            else {
+                return;
+            };
+            self.masked.extend(differences(fields, other.remove(best)).into_iter().cloned());
+        }
+    }
+
+    fn mask_items(&mut self, observed: &Observed) {
+        fn alone(items: &[Item]) -> Vec<&Fields> {
+            items.iter().filter(|it| it.named.len() < 2).map(|it| &it.fields).collect()
+        }
+        for all in observed.values() {
+            all[1..].iter().for_each(|other| self.mask(alone(&all[0]), alone(other)));
+        }
+    }
+
+    fn learn_items(&mut self, runs: &[SerialRun; 2]) -> Result<(), &'static str> {
+        let name = self.name.clone();
+        let all = runs.each_ref().map(|run| final_items(run, &name));
+        let named = by_class(runs, &all, |_, item| item.named.iter().map(|it| it.0).collect());
+        if !agrees(&named) {
+            return Err(if is_generated(runs) { DISAGREES } else { IS_NOT_GENERATED });
+        }
+        self.mask_items(&named);
+        let has_ids = named.values().any(|it| !it[0].is_empty());
+        self.learn_anonymous(
+            runs,
+            all.map(|it| it.into_iter().filter(|it| it.1.named.is_empty()).collect()),
+            has_ids,
+        )?;
+
+        let words = |fields: &Fields| -> BTreeSet<String> {
+            values(fields).into_iter().filter(|it| !has_digit(it)).map(str::to_owned).collect()
+        };
+        let common =
+            named.values().flatten().flatten().map(|it| words(&it.fields)).reduce(|a, b| &a & &b);
+        for (class, all) in &named {
+            let is_alone = all.iter().flatten().all(|it| it.named.len() == 1);
+            for item in &all[0] {
+                let fields = is_alone.then(|| self.project(&item.fields));
+                let words =
+                    fields.as_ref().map(words).or_else(|| common.clone()).unwrap_or_default();
+                let ids = item.named.iter().map(|it| it.1).max().unwrap_or(1);
+                self.parts.entry(class.clone()).or_default().push(Part { fields, words, ids });
+            }
+        }
+        Ok(())
+    }
+
+    fn learn_anonymous(
+        &mut self,
+        runs: &[SerialRun; 2],
+        all: [Vec<(&Write, Item)>; 2],
+        has_ids: bool,
+    ) -> Result<(), &'static str> {
+        let is_periodic = |run: &SerialRun| {
+            run.is_periodic(
+                run.ledger
+                    .writes_to(&self.name)
+                    .filter(|it| run.ledger.named_in(&it.output.content).is_empty()),
+            )
+        };
+        // A call that only the first record causes, whichever that is, is lazy initialisation, such as a login.
+        let is_lazy = runs[0].classes.len() > 1
+            && all
+                .iter()
+                .flatten()
+                .all(|(it, _)| it.during <= Some(0) && it.output.change == Change::Append)
+            && (runs[0].classes.first() != runs[1].classes.first() || !is_generated(runs));
+        if runs.iter().any(is_periodic) || is_lazy || (self.is_log && has_ids) {
+            self.has_background = true;
+            return Ok(());
+        }
+        let during = |is_during: bool| {
+            all.each_ref().map(|all| {
+                all.iter()
+                    .filter(|it| it.0.during.is_some() == is_during)
+                    .map(|it| &it.1.fields)
+                    .collect::<Vec<_>>()
+            })
+        };
+        let ([early, other_early], [one, other]) = (during(false), during(true));
+        let observed = by_class(runs, &all, |write, _| write.during.into_iter().collect());
+        let has_causes = agrees(&observed);
+        match (one.len() == other.len(), is_generated(runs) || one.is_empty()) {
+            (_, false) => return Err(IS_NOT_GENERATED),
+            (false, _) => return Err(HAS_NO_ID),
+            _ if has_causes => self.mask_items(&observed),
+            _ => self.mask(one, other),
+        }
+        self.mask(early, other_early);
+        for (write, item) in &all[0] {
+            let fields = self.project(&item.fields);
+            match write.during {
+                Some(work) => self
+                    .anonymous
+                    .entry(fields)
+                    .or_default()
+                    .push(has_causes.then(|| runs[0].classes[work].clone())),
+                None => _ = self.ambient.insert(fields),
+            }
+        }
+        for fields in self.anonymous.keys() {
+            if let Some(class) = self.owner(fields).cloned() {
+                let part = Part { fields: Some(fields.clone()), words: BTreeSet::new(), ids: 0 };
+                self.parts.entry(class).or_default().push(part);
+            }
+        }
+        Ok(())
+    }
+
+    fn learn_entries(&mut self, runs: &[SerialRun; 2]) -> Result<(), &'static str> {
+        let name = self.name.clone();
+        let [one, other] = runs.each_ref().map(|run| {
+            let entries = run.ledger.entries(&name).into_iter().map(|writes| {
+                let versions = writes.iter().map(|it| {
+                    (
+                        it.during.map(|it| run.classes[it].clone()),
+                        it.items(&run.ledger.ids, true).pop().map(|it| it.fields),
+                    )
+                });
+                (Entry { versions: versions.collect() }, writes)
+            });
+            entries.collect::<Vec<_>>()
+        });
+        let existing = |all: &[(Entry, _)]| all.iter().filter(|it| it.0.last().is_some()).count();
+        if existing(&one) != existing(&other) {
+            return Err("two serial runs left a different number of entries");
+        }
+        // Keys may be generated, so entries are paired by the records that wrote them, and by their values.
+        let mut rest: Vec<_> = other
+            .iter()
+            .filter_map(|(it, _)| Some((it.last().is_some(), it.writers(), it.last_value()?)))
+            .collect();
+        for (entry, _) in &one {
+            let (writers, Some(value)) = (entry.writers(), entry.last_value()) else { continue };
+            let alike = (0..rest.len()).filter(|it| rest[*it].0 == entry.last().is_some());
+            if let Some(best) =
+                alike.max_by_key(|it| (rest[*it].1 == writers, similarity(value, rest[*it].2)))
+            {
+                self.mask([value], vec![rest.swap_remove(best).2]);
+            }
+        }
+        for (entry, writes) in one {
+            let versions = entry
+                .versions
+                .iter()
+                .map(|(by, it)| (by.clone(), it.as_ref().map(|it| self.project(it))));
+            let projected = Entry { versions: versions.collect() };
+            let is_constant = projected.versions.iter().all(|it| it.1.as_ref() == projected.last());
+            if is_constant && self.hides_input(&runs[0], &entry, &writes) {
+                return Err(DEPENDS_ON_ORDER);
+            } else if entry.writers().is_empty() || (is_constant && writes[0].during.is_none()) {
+                self.ambient.extend(projected.last().cloned());
+            } else if is_generated(runs) {
+                self.entries.push(projected);
+            } else {
+                return Err(IS_NOT_GENERATED);
+            }
+        }
+        Ok(())
+    }
+
+    /// True if several records write an entry, and a masked field of it always has a value of the record in hand.
+    fn hides_input(&self, run: &SerialRun, entry: &Entry, writes: &[&Write]) -> bool {
+        let versions = entry.versions.iter().zip(writes).filter_map(|((_, value), write)| {
+            Some((value.as_ref()?, fields(run.ledger.inputs[write.during?].content.fields.iter())))
+        });
+        let versions: Vec<_> = versions.collect();
+        entry.writers().len() > 1
+            && self.masked.iter().any(|name| {
+                versions.iter().all(|(value, given)| {
+                    value.get(name).is_some_and(|it| values(given).contains(&*it[0]))
+                })
+            })
+    }
+}
+
+impl Entry {
+    /// Returns its final value; `None` if it was removed.
+    pub fn last(&self) -> Option<&Fields> {
+        self.versions.last()?.1.as_ref()
+    }
+
+    /// Returns the last value that it had.
+    pub fn last_value(&self) -> Option<&Fields> {
+        self.versions.iter().rev().find_map(|it| it.1.as_ref())
+    }
+
+    pub fn writers(&self) -> BTreeSet<&Class> {
+        self.versions.iter().filter_map(|it| it.0.as_ref()).collect()
+    }
+}
+
+fn is_generated(runs: &[SerialRun; 2]) -> bool {
+    runs.iter().flat_map(|it| &it.classes).all(|it| matches!(it, Class::Generated(..)))
+}
+
+/// True if the final value of some entry is the work of more than one record. Whether a write to a topic counts is known
+/// only at the end, so a compacted topic is always judged by its state.
+fn has_shared_entry(run: &SerialRun, name: &str) -> bool {
+    let key = |work: Work| {
+        run.ledger.inputs[work].content.fields.iter().find(|it| it.name.starts_with(Field::KEY))
+    };
+    run.ledger.entries(name).iter().filter(|it| it[0].output.change.key().is_some()).any(|writes| {
+        let first = run.causes(writes[0]);
+        let is_by_other = |write: &&Write| match (&write.output.change, write.during) {
+            // The relay of an outbox removes a row while any record is in hand, whereas a tombstone has the same key.
+            (Change::Delete(_), Some(work)) => {
+                !first.contains(&work) && first.iter().all(|it| key(*it) == key(work))
+            }
+            _ => run.causes(write) != first,
+        };
+        writes[0].output.record.is_some() || writes[1..].iter().any(is_by_other)
+    })
+}
+
+/// Returns the items that exist at the end of a run.
+fn final_items<'r>(run: &'r SerialRun, name: &'r str) -> Vec<(&'r Write, Item)> {
+    let last = run.ledger.writes_to(name).filter(|it| it.next.is_none());
+    last.flat_map(|write| {
+        write.items(&run.ledger.ids, false).into_iter().map(move |it| (write, it))
+    })
+    .collect()
+}
+
+fn by_class(
+    runs: &[SerialRun; 2],
+    all: &[Vec<(&Write, Item)>; 2],
+    owners: fn(&Write, &Item) -> Vec<Work>,
+) -> Observed {
+    let mut observed = Observed::new();
+    for (run, all) in runs.iter().zip(all) {
+        let mut by_work = vec![Vec::new(); run.classes.len()];
+        for (write, item) in all {
+            owners(write, item).into_iter().for_each(|work| by_work[work].push(item.clone()));
+        }
+        run.classes
+            .iter()
+            .zip(by_work)
+            .for_each(|(class, items)| observed.entry(class.clone()).or_default().push(items));
+    }
+    observed
+}
+
+fn agrees(observed: &Observed) -> bool {
+    observed.values().all(|all| all.iter().all(|it| it.len() == all[0].len()))
+}

@@ -1,0 +1,100 @@
+//! What one group received and wrote in one serial run.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use retrial_history::{Change, History, ProgramEvent, Purpose, Source};
+use retrial_plan::Plan;
+
+use crate::{
+    ids::Work,
+    ledger::{Given, Ledger, Origin, Write},
+};
+
+/// The inputs that owe the same.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(crate) enum Class {
+    /// The record of a simulated producer with this number, which is the same in every trial.
+    Generated(Arc<str>, u64),
+    /// Any other record of this topic. Those differ between trials, so they owe only what all of them cause.
+    Other(Arc<str>),
+}
+
+impl Class {
+    pub fn of(input: &Given, plan: &Plan) -> Class {
+        match &input.origin {
+            Origin::Numbered(name, number)
+                if plan.producers.get(&**name).is_some_and(|it| !it.is_program()) =>
+            {
+                Class::Generated(name.clone(), *number)
+            }
+            _ => Class::Other(input.topic().cloned().unwrap_or_default()),
+        }
+    }
+}
+
+/// The inputs and writes of a group in a trial without faults.
+pub struct SerialRun {
+    pub(crate) ledger: Ledger,
+    /// The class of each input.
+    pub(crate) classes: Vec<Class>,
+    /// The topics that any consumer in the program subscribes to.
+    pub(crate) reads: BTreeSet<Arc<str>>,
+    /// The virtual times of the last input and of the end, in nanoseconds.
+    idle: [u64; 2],
+}
+
+impl SerialRun {
+    /// Reads the run of a group from a history.
+    ///
+    /// # Panics
+    /// If the history has no such group.
+    pub fn of(history: &History, plan: &Plan, group: &str) -> Self {
+        let setup = &history.setup.groups[group];
+        let (mut ledger, mut last_input) = (Ledger::default(), 0);
+        for event in &history.events {
+            match event.kind.program() {
+                Some(ProgramEvent::Input(input)) if setup.members.contains(&event.node) => {
+                    if let Source::Record(delivery) = &input.source
+                        && setup.topics.contains(&delivery.partition.topic.0)
+                        && !delivery.record.as_ref().is_some_and(|it| ledger.sent.contains_key(it))
+                    {
+                        let work = ledger.add_input(Origin::of(delivery), &input.content);
+                        ledger.add_receipt(work, &event.node, delivery);
+                        last_input = event.at;
+                    }
+                }
+                Some(ProgramEvent::Output(output)) if output.purpose != Purpose::View => {
+                    let is_of_store =
+                        matches!(output.change, Change::Unknown(_)) && plan.has_sink_at(&output.by);
+                    if is_of_store || setup.members.contains(&output.by) {
+                        ledger.add_write(event, output);
+                    }
+                }
+                _ => {}
+            }
+        }
+        let is_own =
+            |client: &Arc<str>| setup.members.iter().any(|it| client.split('+').next() == Some(it));
+        let groups = history.setup.groups.values().filter(|it| it.members.iter().any(is_own));
+        SerialRun {
+            classes: ledger.inputs.iter().map(|it| Class::of(it, plan)).collect(),
+            reads: groups.flat_map(|it| it.topics.clone()).collect(),
+            idle: [last_input, history.events.last().map_or(0, |it| it.at)],
+            ledger,
+        }
+    }
+
+    /// True if these writes go on while there is no input: a timer causes them, and no record. A delayed flush comes once.
+    pub(crate) fn is_periodic<'w>(&self, writes: impl Iterator<Item = &'w Write>) -> bool {
+        let [from, to] = self.idle;
+        let thirds =
+            writes.filter(|it| it.at > from).map(|it| 3 * (it.at - from) / (to - from + 1));
+        thirds.filter(|third| *third > 0).collect::<BTreeSet<_>>().len() == 2
+    }
+
+    /// Returns the inputs that a write is for: those that it names, or else the one in hand.
+    pub(crate) fn causes(&self, write: &Write) -> BTreeSet<Work> {
+        let named = self.ledger.named_in(&write.output.content);
+        if named.is_empty() { write.during.into_iter().collect() } else { named }
+    }
+}

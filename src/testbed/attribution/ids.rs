@@ -1,0 +1,100 @@
+//! Which words of an input are its ids, and where they occur in an output.
+//!
+//! A program can only have copied an id from the one input that has it, so a match needs no field name and no context.
+
+use std::collections::BTreeSet;
+
+use retrial_history::Content;
+use rustc_hash::FxHashMap as HashMap;
+
+/// The index of an input in its ledger. Redeliveries, resends and copies in retry topics share it.
+pub(crate) type Work = usize;
+
+/// The shortest id with letters and digits. Programs write `v1` or `s3` by themselves.
+const MIN_LENGTH: usize = 4;
+/// The shortest id that could also be a part of a number, a hash or a UUID.
+const MIN_HEX_LENGTH: usize = 8;
+/// An id of this length is unmistakable even inside a longer word.
+const LONG: usize = 32;
+const MAX_LENGTH: usize = 128;
+
+/// The ids of all inputs so far, in lower case.
+#[derive(Default)]
+pub(crate) struct Ids {
+    /// `None` for a word that several inputs have.
+    owners: HashMap<String, Option<Work>>,
+    lengths: BTreeSet<usize>,
+}
+
+impl Ids {
+    /// Adds a word of this input, or with `None` one that several inputs are known to have.
+    pub fn add(&mut self, word: String, work: Option<Work>) {
+        self.lengths.insert(word.len());
+        let owner = self.owners.entry(word).or_insert(work);
+        *owner = owner.filter(|_| *owner == work);
+    }
+
+    /// Returns the words that several inputs have.
+    pub fn shared(&self) -> impl Iterator<Item = &String> {
+        self.owners.iter().filter(|(_, owner)| owner.is_none()).map(|(word, _)| word)
+    }
+
+    /// Returns the input of each id in the text, from left to right. Of ids that overlap, the longest counts.
+    pub fn find(&self, text: &str) -> Vec<Work> {
+        let text = text.to_ascii_lowercase();
+        // `order-1` is not in `order-12`, nor in `reorder-1`.
+        let is_edge = |at: usize| match text.as_bytes().get(at.wrapping_sub(1)..=at) {
+            Some(pair @ [_, _]) => {
+                !pair.iter().all(u8::is_ascii_digit) && !pair.iter().all(u8::is_ascii_alphabetic)
+            }
+            _ => true,
+        };
+        let (mut found, mut at) = (Vec::new(), 0);
+        while at < text.len() {
+            let lengths = self.lengths.iter().rev();
+            let mut lengths =
+                lengths.filter(|it| **it >= LONG || (is_edge(at) && is_edge(at + **it)));
+            let id =
+                lengths.find_map(|it| Some((*it, (*self.owners.get(text.get(at..at + it)?)?)?)));
+            found.extend(id.map(|(_, work)| work));
+            at += id.map_or(1, |(length, _)| length);
+        }
+        found
+    }
+}
+
+/// Splits a text into words: `order-3`, `17`, a UUID.
+pub(crate) fn words(text: &str) -> impl Iterator<Item = &str> {
+    let words = text.split(|it: char| !(it.is_alphanumeric() || "-_".contains(it)));
+    words.map(|word| word.trim_matches(['-', '_'])).filter(|word| !word.is_empty())
+}
+
+/// Returns the words of an input that are ids, unless another input has them too.
+pub(crate) fn candidates(content: &Content) -> BTreeSet<String> {
+    let all = content.fields.iter().flat_map(|field| words(&field.value));
+    let all = all.filter(|word| is_unmistakable(word)).map(str::to_ascii_lowercase);
+    // A UUID is often stored without its hyphens.
+    let spellings = all.flat_map(|it| [(it.len() > LONG).then(|| it.replace('-', "")), Some(it)]);
+    spellings.flatten().collect()
+}
+
+pub(crate) fn has_digit(text: &str) -> bool {
+    text.bytes().any(|it| it.is_ascii_digit())
+}
+
+fn is_unmistakable(word: &str) -> bool {
+    let is_hex = word.bytes().all(|it| it.is_ascii_hexdigit());
+    let shortest = if is_hex { MIN_HEX_LENGTH } else { MIN_LENGTH };
+    has_digit(word) && (shortest..=MAX_LENGTH).contains(&word.len()) && !is_time(word)
+}
+
+/// True for a part of an RFC 3339 time, and for a Unix time from 2023 to 2033. A program may read the same time from its
+/// own clock, while it works on another input.
+fn is_time(word: &str) -> bool {
+    let is_number = |text: &str| text.bytes().all(|it| it.is_ascii_digit());
+    let is_unix =
+        is_number(word) && [10, 13, 16, 19].contains(&word.len()) && ("17".."20").contains(&word);
+    let is_date = matches!(word.as_bytes(), [_, _, _, _, b'-', _, _, b'-', ..])
+        && word.split(['-', 'T']).all(is_number);
+    is_unix || is_date || word.strip_suffix('Z').is_some_and(is_number)
+}

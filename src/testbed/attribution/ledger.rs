@@ -1,0 +1,263 @@
+//! The inputs and the writes of one group, caller or input, and which write has paid for what.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use retrial_history::{Change, Content, Delivery, Event, EventId, NodeName, Output, RecordId};
+use retrial_types::{Offset, TopicPartition};
+use rustc_hash::FxHashMap as HashMap;
+
+use crate::{
+    ids::{Ids, Work, candidates},
+    items::{Item, items, payload, without_indices},
+};
+
+/// The field that marks the removal of an entry which is older than the trial.
+pub(crate) const DELETED: &str = "(deleted)";
+
+/// Identifies an input together with its resent and redelivered copies.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
+pub(crate) enum Origin {
+    /// The producer, caller or input, and its number there.
+    Numbered(Arc<str>, u64),
+    Placed(TopicPartition, Offset),
+}
+
+impl Origin {
+    pub fn of(delivery: &Delivery) -> Self {
+        match &delivery.record {
+            Some(record) => Origin::Numbered(record.producer.clone(), record.number),
+            None => Origin::Placed(delivery.partition.clone(), delivery.offset),
+        }
+    }
+}
+
+/// A record, a request or a declared item.
+pub(crate) struct Given {
+    pub origin: Origin,
+    pub content: Content,
+    /// The deliveries of a record and of its copies, in order.
+    pub receipts: Vec<Receipt>,
+    /// How often each effect exists.
+    pub counts: BTreeMap<usize, usize>,
+    /// The first destination to which it was diverted.
+    pub diverted_to: Option<Arc<str>>,
+}
+
+impl Given {
+    pub fn count(&self, effect: usize) -> usize {
+        self.counts.get(&effect).copied().unwrap_or(0)
+    }
+
+    /// Returns the topic of a record.
+    pub fn topic(&self) -> Option<&Arc<str>> {
+        Some(&self.receipts.first()?.delivery.partition.topic.0)
+    }
+
+    /// Returns the receipt to which the machine's next such effect belongs: the earliest that still lacks it, or else the
+    /// latest. A machine may also finish what another has stored.
+    pub fn receipt(&self, machine: &str, effect: Option<usize>) -> Option<usize> {
+        let own = || self.receipts.iter().enumerate().filter(|(_, it)| *it.machine == *machine);
+        let open =
+            own().find(|(_, it)| it.is_open && effect.is_none_or(|e| !it.effects.contains(&e)));
+        let found = open.or_else(|| own().next_back()).map(|(at, _)| at);
+        found.or(self.receipts.len().checked_sub(1))
+    }
+}
+
+/// One delivery of a record to a machine.
+pub(crate) struct Receipt {
+    pub machine: NodeName,
+    pub delivery: Delivery,
+    pub effects: BTreeSet<usize>,
+    /// False once the machine has restarted, has received it again, or has sent it to a retry topic.
+    pub is_open: bool,
+}
+
+/// An effect that a write is for an input.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) struct Credit {
+    pub work: Work,
+    pub effect: usize,
+    /// An index into the input's receipts; `None` unless it is a record.
+    pub receipt: Option<usize>,
+}
+
+pub(crate) struct Write {
+    pub event: EventId,
+    pub at: u64,
+    /// The machine that holds the data.
+    pub store: NodeName,
+    pub output: Arc<Output>,
+    /// The newest input at that time. In a serial run, that is its cause.
+    pub during: Option<Work>,
+    /// The writes to the same entry before and after it.
+    pub previous: Option<usize>,
+    pub next: Option<usize>,
+    /// True if it or an earlier write has set the entry.
+    has_been_set: bool,
+    pub credits: Vec<Credit>,
+    /// Its items that have paid for nothing.
+    pub strays: Vec<Item>,
+}
+
+impl Write {
+    /// Returns what exists because of it.
+    pub fn items(&self, ids: &Ids, is_whole: bool) -> Vec<Item> {
+        match self.output.change {
+            Change::Append | Change::Set(_) => items(&self.output, ids, is_whole),
+            // No earlier write shows that the entry existed, so the removal itself is what remains.
+            Change::Delete(_) if !self.has_been_set => {
+                let mut items = items(&self.output, ids, true);
+                items[0].fields.insert(DELETED.to_owned(), vec![true.to_string()]);
+                items
+            }
+            _ => Vec::new(),
+        }
+    }
+}
+
+/// The machine, the destination and the key of an entry. A topic is on no machine.
+type EntryKey = (Option<NodeName>, Arc<str>, Arc<str>);
+
+#[derive(Default)]
+pub(crate) struct Ledger {
+    pub inputs: Vec<Given>,
+    pub works: HashMap<Origin, Work>,
+    pub ids: Ids,
+    /// The input that has each value in each field; `None` if several do.
+    pub columns: BTreeMap<String, HashMap<Arc<str>, Option<Work>>>,
+    pub writes: Vec<Write>,
+    /// The write of each record that was sent.
+    pub sent: HashMap<RecordId, usize>,
+    /// The last write of each entry.
+    entries: HashMap<EntryKey, usize>,
+}
+
+impl Ledger {
+    /// Adds an input, unless it is known.
+    pub fn add_input(&mut self, origin: Origin, content: &Content) -> Work {
+        let new = self.inputs.len();
+        let work = *self.works.entry(origin.clone()).or_insert(new);
+        if work == new {
+            let ids = candidates(content);
+            tracing::debug!(
+                work,
+                ?origin,
+                ?ids,
+                "a new input; these words are ids unless others have them"
+            );
+            ids.into_iter().for_each(|id| self.ids.add(id, Some(work)));
+            for field in &content.fields {
+                let column = self.columns.entry(without_indices(&field.name)).or_default();
+                let owner = column.entry(field.value.clone()).or_insert(Some(work));
+                *owner = owner.filter(|it| *it == work);
+            }
+            let (content, counts) = (content.clone(), BTreeMap::new());
+            self.inputs.push(Given {
+                origin,
+                content,
+                receipts: Vec::new(),
+                counts,
+                diverted_to: None,
+            });
+        }
+        work
+    }
+
+    pub fn add_receipt(&mut self, work: Work, machine: &NodeName, delivery: &Delivery) {
+        let receipts = &mut self.inputs[work].receipts;
+        for earlier in &mut *receipts {
+            earlier.is_open &= earlier.machine != *machine || earlier.delivery != *delivery;
+        }
+        let (machine, delivery) = (machine.clone(), delivery.clone());
+        receipts.push(Receipt { machine, delivery, effects: BTreeSet::new(), is_open: true });
+    }
+
+    pub fn on_restart(&mut self, machine: &NodeName) {
+        let all = self.inputs.iter_mut().flat_map(|it| &mut it.receipts);
+        all.for_each(|it| it.is_open &= it.machine != *machine);
+    }
+
+    /// True if the store itself changes an entry that is in the ledger, because it has recovered.
+    pub fn is_recovery(&self, event: &Event, output: &Output) -> bool {
+        let last = entry_key(event, output).and_then(|key| self.entries.get(&key));
+        let is_lost = |output: &Output| matches!(output.change, Change::Lost(_));
+        last.is_some_and(|it| {
+            is_lost(output) || output.by == event.node && is_lost(&self.writes[*it].output)
+        })
+    }
+
+    /// Adds a write, and returns its index.
+    pub fn add_write(&mut self, event: &Event, output: &Arc<Output>) -> usize {
+        let index = self.writes.len();
+        let previous = entry_key(event, output).and_then(|key| self.entries.insert(key, index));
+        let mut has_been_set = matches!(output.change, Change::Set(_));
+        if let Some(previous) = previous {
+            self.writes[previous].next = Some(index);
+            has_been_set |= self.writes[previous].has_been_set;
+        }
+        self.sent.extend(output.record.clone().map(|record| (record, index)));
+        self.writes.push(Write {
+            event: event.id,
+            at: event.at,
+            store: event.node.clone(),
+            output: Arc::clone(output),
+            during: self.inputs.len().checked_sub(1),
+            previous,
+            next: None,
+            has_been_set,
+            credits: Vec::new(),
+            strays: Vec::new(),
+        });
+        index
+    }
+
+    /// Returns the writes to a destination.
+    pub fn writes_to<'l>(&'l self, destination: &'l str) -> impl Iterator<Item = &'l Write> {
+        self.writes.iter().filter(move |it| *it.output.destination == *destination)
+    }
+
+    /// Returns the writes of each entry of a destination, in order. An append is an entry of its own.
+    pub fn entries<'l>(&'l self, destination: &'l str) -> Vec<Vec<&'l Write>> {
+        let firsts = self.writes_to(destination).filter(|it| it.previous.is_none());
+        let next = |write: &&Write| Some(&self.writes[write.next?]);
+        firsts.map(|first| std::iter::successors(Some(first), next).collect()).collect()
+    }
+
+    /// Returns the inputs whose ids are in the content.
+    pub fn named_in(&self, content: &Content) -> BTreeSet<Work> {
+        content.fields.iter().flat_map(|it| self.ids.find(&it.value)).collect()
+    }
+
+    /// Returns the one input whose whole payload is in the content, field by field. Such a copy needs no id.
+    pub fn copied_in(&self, content: &Content) -> Option<Work> {
+        let has: BTreeSet<_> =
+            content.fields.iter().map(|it| (last_name(&it.name), &it.value)).collect();
+        let owners = has
+            .iter()
+            .flat_map(|(_, value)| self.columns.values().filter_map(|it| *it.get(*value)?));
+        let mut copied = owners.collect::<BTreeSet<_>>().into_iter().filter(|work| {
+            payload(&self.inputs[*work].content)
+                .all(|it| has.contains(&(last_name(&it.name), &it.value)))
+        });
+        copied.next().filter(|_| copied.next().is_none())
+    }
+}
+
+fn entry_key(event: &Event, output: &Output) -> Option<EntryKey> {
+    let store = output.record.is_none().then(|| event.node.clone());
+    Some((store, output.destination.clone(), output.change.key()?.clone()))
+}
+
+/// Returns `orderid` for `value.orderId` and for `order_id`.
+pub(crate) fn last_name(path: &str) -> String {
+    without_indices(path)
+        .rsplit('.')
+        .next()
+        .unwrap_or_default()
+        .replace(['_', '-'], "")
+        .to_lowercase()
+}

@@ -1,0 +1,50 @@
+//! Describes totals that differ from the baseline, and outputs that do not keep their key.
+
+use retrial_guarantees::{Deviated, OutputsSplit};
+use retrial_history::Deviation;
+use retrial_invariants::{Evidence, Reason, Violation};
+use retrial_plan::Cause;
+
+use crate::case::Case;
+
+/// The differences of one output share a violation. No record is known to be behind them, so the evidence has only facts:
+/// the first step, and the last write.
+pub(super) fn deviated(case: &Case<'_>, all: &[Deviated<'_>]) -> Vec<Violation> {
+    let violations = all.chunk_by(|a, b| a.output == b.output).map(|same| {
+        let Deviated { event, output, how, what } = same[0];
+        let (anomaly, cause) = match how {
+            Deviation::Shortfall => ("unseen", Cause::TotalDiffers),
+            Deviation::Excess => ("duplicate", Cause::TotalDiffers),
+            Deviation::Stale => ("reordered", Cause::StaleValue),
+        };
+        let more = Some(same.len() - 1).filter(|it| *it > 0).map(|it| format!(", and {it} more"));
+        let what =
+            format!("{output} differs from the baseline: {what}{}", more.unwrap_or_default());
+        let fault = case
+            .injected
+            .first()
+            .map(|(it, _)| crate::causes::evidence_of(case, case.history.event(*it)));
+        let write = event.cause.and_then(|it| {
+            Some(Evidence::new(it, case.history.event(it).kind.output()?.to_string()))
+        });
+        let end = Evidence::new(event.id, format!("the trial ended, and {output} was compared"));
+        Violation::new(
+            anomaly,
+            what,
+            Reason::new(cause, fault.into_iter().chain(write).chain([end])),
+        )
+    });
+    violations.collect()
+}
+
+pub(super) fn split(group: &str, all: &[OutputsSplit<'_>]) -> Vec<Violation> {
+    let OutputsSplit { key, outputs } = all[0];
+    let [(one, _), (other, _)] = outputs;
+    let what = format!(
+        "{group} sent the outputs of the key {key} to {one} and to {other}, so they have no order"
+    );
+    let why = outputs.map(|(partition, event)| {
+        Evidence::new(event, format!("an output of {key} went to {partition}"))
+    });
+    vec![Violation::new("reordered", what, Reason::new(Cause::KeyNotKept, why))]
+}

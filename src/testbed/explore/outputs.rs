@@ -1,0 +1,143 @@
+//! What a check says about each output and each peer, and when those keep it from passing.
+
+use retrial_checker::Trial;
+use retrial_history::{BaselineSetup, Change, ProgramEvent, Purpose, Standing};
+use retrial_plan::{OutputLevel, Plan, matches_pattern};
+use retrial_trial::Observations;
+
+use crate::attempt::{Options, Remark, Remarks};
+
+/// The value of each record if no sample is given. The second field tells a copy of it from a mention of its id.
+pub(crate) const INVENTED_VALUE: &str = r#"{"id": "record-{i}", "origin": "retrial"}"#;
+
+/// The most outputs of one trial that are listed beside the judged ones.
+const MAX_REMARKS: usize = 50;
+
+/// The usual ports of protocols that a simulated service does not speak.
+const PROTOCOLS: [(&str, &[u16]); 4] = [
+    ("SMTP", &[25, 465, 587, 1025, 2525]),
+    ("gRPC", &[4317, 50051]),
+    ("AMQP", &[5672]),
+    ("Memcached", &[11211]),
+];
+
+/// The marks of a rejection, in the name of a destination or in a printed line. They can only keep a check from passing.
+const REJECTIONS: [&str; 14] = [
+    "dlq",
+    "dlt",
+    "dead",
+    "deadletter",
+    "poison",
+    "rejected",
+    "invalid",
+    "skipped",
+    "skipping",
+    "failed",
+    "error",
+    "errors",
+    "warn",
+    "warning",
+];
+
+/// Returns a remark on each output of a trial that is not judged.
+pub(crate) fn remarks(trial: &Trial) -> Remarks {
+    let (plan, setup) = (&*trial.plan, &trial.history.setup);
+    let actor = |machine: &str| {
+        plan.group_of(machine).map_or(machine.to_owned(), |(name, _)| name.to_string())
+    };
+    let mut all = Remarks::new();
+    for event in &trial.history.events {
+        if let Some(ProgramEvent::Diverted { to, .. }) = event.kind.program() {
+            all.insert((actor(&event.node), to.to_string()), Remark::Diverted);
+        }
+        let Some(output) = event
+            .kind
+            .output()
+            .filter(|it| it.purpose != Purpose::View && !plan.has_sink_at(&it.by))
+        else {
+            continue;
+        };
+        let (of, name) = (actor(&output.by), &*output.destination);
+        let baseline = setup.groups.get(&*of).and_then(|it| it.baseline.as_ref());
+        let standing = baseline.and_then(|it| it.select(Some(name)).next()).map(|it| &it.standing);
+        let is_judged = output.effects.iter().any(|it| !it.is_partial)
+            || (output.record.is_some() && plan.producers.contains_key(&of));
+        let remark = match (standing, output.purpose.excuse()) {
+            (Some(Standing::BestEffort(why)), _) => Remark::BestEffort(why),
+            (Some(Standing::NotJudged(why)), _) => Remark::NotJudged(why.clone()),
+            _ if is_judged
+                || standing.is_some()
+                || matches!(output.change, Change::Rejected(_)) =>
+            {
+                continue;
+            }
+            (_, Some(why)) => Remark::BestEffort(why),
+            _ if baseline.is_some() => {
+                Remark::NotJudged("the baseline does not write to it".into())
+            }
+            _ => Remark::NotJudged("only declared effects are".into()),
+        };
+        if all.len() < MAX_REMARKS {
+            all.entry((of, name.to_owned())).or_insert(remark);
+        }
+    }
+    all
+}
+
+/// Returns the names of the peers that never responded and are best effort.
+///
+/// # Errors
+/// Fails for any other, because the program may have skipped the work that needs it.
+pub(crate) fn silent_peers(
+    plan: &Plan,
+    observations: &Observations,
+    options: &Options,
+) -> Result<Vec<String>, String> {
+    let peers = &observations.peers;
+    // A name may fail to resolve before a port of that host responds.
+    let silent = peers.iter().filter(|((host, port), _)| {
+        !peers.iter().any(|((other, its), has_responded)| {
+            *has_responded && other == host && (port.is_none() || its == port)
+        })
+    });
+    let names = silent.map(|((host, port), _)| {
+        let name = format!("peer {host}{}", port.map(|it| format!(":{it}")).unwrap_or_default());
+        let given = options.outputs.iter().map(|(pattern, level)| (pattern, level));
+        let mut levels = plan.groups.values().flat_map(|it| &it.outputs).chain(given);
+        if levels.any(|(it, level)| *level == OutputLevel::BestEffort && matches_pattern(it, &name)) {
+            return Ok(name);
+        }
+        let protocol = PROTOCOLS.iter().find(|(_, ports)| port.is_some_and(|it| ports.contains(&it)));
+        Err(format!(
+            "the {name}{} never completed an exchange, even without faults, so the work that needs it was not done\n  = help: \
+             supply it in a scenario (`retrial explain servers`), or pass --output '{name}=best-effort' if it does not matter",
+            protocol.map(|(it, _)| format!(", which probably speaks {it},")).unwrap_or_default()
+        ))
+    });
+    names.collect()
+}
+
+/// Returns why a baseline may show nothing but the rejection of its input, with the remedy. A baseline cannot tell that by
+/// itself, so an output that the user has named is taken to be work.
+pub(crate) fn rejection(plan: &Plan, group: &str, baseline: &BaselineSetup) -> Option<String> {
+    let is_invented = plan.producers.values().any(|it| it.value.0 == INVENTED_VALUE);
+    let mut names = Vec::new();
+    for output in &baseline.outputs {
+        let Standing::Judged { is_copy, line, .. } = &output.standing else { continue };
+        let text = line.as_deref().unwrap_or(&output.name).to_lowercase();
+        let is_marked =
+            text.split(|it: char| !it.is_alphanumeric()).any(|word| REJECTIONS.contains(&word));
+        if plan.groups[group].level_of(&output.name).is_some()
+            || !(is_marked || (*is_copy && is_invented))
+        {
+            return None;
+        }
+        names.push(&*output.name);
+    }
+    Some(format!(
+        "{group} may have rejected every record, because all that they cause is at {}. Give it records that it accepts \
+         (--value, or `value`). If that is its work, pass --output '{}=at-least-once'",
+        names.join(" and "),
+        names.first()?
+    ))
+}

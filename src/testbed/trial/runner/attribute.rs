@@ -1,0 +1,108 @@
+//! Feeds the events of a trial to `retrial_attribution`, and records what follows from them.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use retrial_attribution::{Attribution, Derived, FinalLogs};
+use retrial_env::{Instant, Lock};
+use retrial_history::{Event, History, RecordId, Recorder, Watcher};
+use retrial_model::Model;
+use retrial_plan::Plan;
+
+use super::baseline::Baselines;
+
+pub(super) struct Attributor {
+    attribution: Lock<Attribution>,
+    /// The events that are still to be recorded.
+    derived: Lock<Vec<Derived>>,
+    /// The last answer of [`Self::is_short`], with its argument.
+    last: Lock<Option<(Instant, bool)>>,
+    recorder: Recorder,
+}
+
+impl Attributor {
+    /// Begins to watch the history; `None` if the plan has nothing to attribute. It must be the first watcher, so that a
+    /// step which an output triggers finds the work done.
+    pub fn watch(
+        plan: &Arc<Plan>,
+        baselines: &Baselines,
+        recorder: &Recorder,
+    ) -> Option<Arc<Self>> {
+        let attribution =
+            Lock::new(Some(Attribution::new(plan, baselines)).filter(|it| !it.is_empty())?);
+        let this = Arc::new(Attributor {
+            attribution,
+            derived: Lock::default(),
+            last: Lock::default(),
+            recorder: recorder.clone(),
+        });
+        recorder.watch(Arc::clone(&this) as _);
+        Some(this)
+    }
+
+    /// True if a total is still short of its baseline. `last_output` is the time at which that may last have changed.
+    pub fn is_short(&self, last_output: Instant) -> bool {
+        let mut last = self.last.lock();
+        last.take_if(|it| it.0 != last_output);
+        last.get_or_insert_with(|| (last_output, self.attribution.lock().is_short(&Unread))).1
+    }
+
+    /// Adds what can be derived only from the finished history.
+    pub fn finish(&self, history: &mut History) {
+        let groups = history.setup.groups.iter().filter(|(_, it)| it.baseline.is_some());
+        let derived = if groups.clone().next().is_some() {
+            let model = &Model::of(history);
+            let required = groups.flat_map(|(name, _)| {
+                retrial_guarantees::required_records(model, name).map(|it| (&**name, it))
+            });
+            self.attribution.lock().finish(&Logs { model, required: required.collect() })
+        } else {
+            self.attribution.lock().finish(&Unread)
+        };
+        derived.into_iter().for_each(|it| history.append(it.node, it.cause, it.event.into()));
+    }
+}
+
+impl Watcher for Attributor {
+    fn observe(&self, event: &Event) {
+        self.derived.lock().extend(self.attribution.lock().apply(event));
+    }
+
+    fn wants(&self, _: &Event) -> bool {
+        !self.derived.lock().is_empty()
+    }
+
+    fn on_event(&self, event: &Event) {
+        let derived = std::mem::take(&mut *self.derived.lock());
+        derived
+            .into_iter()
+            .for_each(|it| _ = self.recorder.record(event.at, &it.node, it.cause, it.event));
+    }
+}
+
+/// Before the logs are read, each record is taken to be in them.
+struct Unread;
+
+impl FinalLogs for Unread {
+    fn copies(&self, _: &RecordId) -> usize {
+        1
+    }
+
+    fn is_required(&self, _: &str, _: &str, _: u64) -> bool {
+        true
+    }
+}
+
+struct Logs<'l> {
+    model: &'l Model<'l>,
+    required: BTreeSet<(&'l str, (&'l str, u64))>,
+}
+
+impl FinalLogs for Logs<'_> {
+    fn copies(&self, record: &RecordId) -> usize {
+        self.model.copies_of(record).len()
+    }
+
+    fn is_required(&self, group: &str, producer: &str, number: u64) -> bool {
+        self.required.contains(&(group, (producer, number)))
+    }
+}

@@ -1,0 +1,199 @@
+//! Runs the serial trials from which the baselines of a plan's groups are learnt, once for all its seeds and faults.
+
+use std::{
+    cell::LazyCell,
+    cmp::Reverse,
+    collections::BTreeMap,
+    sync::{Arc, LazyLock, OnceLock},
+    time::Duration,
+};
+
+use retrial_attribution::{Baseline, SerialRun};
+use retrial_checker::{Trial, TrialEnd};
+use retrial_env::{Lock, WallTime};
+use retrial_history::{ClientEvent, PROGRAM_FAILED};
+use retrial_model::Model;
+use retrial_payloads::{Generator, Schemas};
+use retrial_plan::{
+    Action, ConfigMap, Plan, ProducerPlan, RunPlan, ServicePlan, Span, Start, Trigger,
+};
+
+use crate::workload::Schedule;
+
+/// By group.
+pub(super) type Baselines = BTreeMap<String, Arc<Baseline>>;
+
+/// Runs a plan with a seed, a schedule and the wall time of its start.
+pub(super) type Runner = fn(&Arc<Plan>, u64, Schedule, Option<WallTime>) -> Trial;
+
+/// The silence between two records and the time after the last, in seconds. The second pace is for programs that work or
+/// flush too slowly for the first.
+const PACES: [(u64, u64); 2] = [(1, 65), (12, 200)];
+/// The second run begins at 01:07:13.250 instead of midnight, so that all times differ but not the date, for which a
+/// database may have a partition.
+const LATER: WallTime = WallTime(1_767_229_633_250);
+/// A serial run takes at least a virtual second for each record.
+const MAX_RECORDS: u64 = 2_000;
+/// The most plans whose baselines are kept.
+const MAX_CACHED: usize = 16;
+
+type Cached = ((Plan, Vec<String>), Arc<OnceLock<Baselines>>);
+static CACHE: LazyLock<Lock<Vec<Cached>>> = LazyLock::new(Lock::default);
+
+/// Returns the baselines that a plan needs. They depend on neither its seed nor its faults.
+pub(super) fn baselines(plan: &Plan, run: Runner) -> Baselines {
+    let groups =
+        plan.groups.iter().filter(|(name, it)| it.is_program() && plan.needs_baseline(name));
+    let groups: Vec<String> = groups.map(|(name, _)| name.clone()).collect();
+    if groups.is_empty() {
+        return Baselines::new();
+    }
+    let key = (serial_plan(plan), groups);
+    let mut cache = CACHE.lock();
+    let known =
+        cache.iter().position(|it| it.0 == key).map(|at| cache.remove(at).1).unwrap_or_default();
+    cache.insert(0, (key.clone(), Arc::clone(&known)));
+    cache.truncate(MAX_CACHED);
+    drop(cache);
+    known.get_or_init(|| learn(&key.0, &key.1, run)).clone()
+}
+
+/// Returns the plan without all that a baseline does not depend on.
+fn serial_plan(plan: &Plan) -> Plan {
+    let mut plan = Plan {
+        name: "baseline".into(),
+        title: String::new(),
+        run: RunPlan { idle_timeout: plan.run.idle_timeout, ..RunPlan::default() },
+        historical_bugs: Default::default(),
+        chaos: None,
+        expectations: Vec::new(),
+        ..plan.clone()
+    };
+    plan.network.loss = 0.0;
+    plan.services.values_mut().for_each(ServicePlan::remove_faults);
+    plan.steps.retain(|step| matches!(step.action, Action::CreateTopic { .. }));
+    plan.steps.iter_mut().for_each(|step| step.trigger = Trigger::At(Span::default()));
+    plan.producers.retain(|_, it| !it.is_unacknowledged());
+    for producer in plan.producers.values_mut().filter(|it| !it.is_program()) {
+        (producer.config, producer.app) = (ConfigMap::default(), Default::default());
+    }
+    for group in plan.groups.values_mut() {
+        (group.start, group.app.restart_after) = (Start::default(), Some(Span::from_millis(1_000)));
+    }
+    plan
+}
+
+fn learn(plan: &Plan, groups: &[String], run: Runner) -> Baselines {
+    let records: u64 =
+        plan.producers.values().filter(|it| !it.is_program()).map(|it| it.records).sum();
+    if records > MAX_RECORDS {
+        let why = format!(
+            "a baseline has at most {MAX_RECORDS} records, not {records}. Send fewer, or declare an `effect`"
+        );
+        return groups
+            .iter()
+            .map(|it| (it.clone(), Arc::new(Baseline::failed(why.clone()))))
+            .collect();
+    }
+    let mut all = Baselines::new();
+    for (silence, tail) in PACES {
+        let (silence, tail) = (Duration::from_secs(silence), Duration::from_secs(tail));
+        let trial = |is_second: bool, silence| {
+            let schedule = Schedule { order: order(plan, is_second), silence, tail };
+            let plan = Arc::new(with_one_member(plan, is_second, &schedule));
+            run(&plan, 1 + u64::from(is_second), schedule, is_second.then_some(LATER))
+        };
+        let first = trial(false, silence);
+        let second = LazyCell::new(|| trial(true, silence.mul_f64(1.3)));
+        let backlog = LazyCell::new(|| trial(false, Duration::ZERO));
+        for group in groups {
+            let read = |trial: &Trial| SerialRun::of(&trial.history, plan, group);
+            let baseline = match failure(&first, group).or_else(|| failure(&second, group)) {
+                Some(why) => {
+                    Baseline::failed(format!("its serial run without faults failed: {why}"))
+                }
+                None => {
+                    Baseline::learn(plan, group, &[read(&first), read(&second)], || read(&backlog))
+                }
+            };
+            all.insert(group.clone(), Arc::new(baseline));
+        }
+        if records == 0 || !all.values().any(|it| it.is_inconclusive()) {
+            break;
+        }
+    }
+    all
+}
+
+/// Returns the plan of one run. The second has each group's last member, so that a field with its name is masked.
+fn with_one_member(plan: &Plan, is_second: bool, schedule: &Schedule) -> Plan {
+    let mut plan = plan.clone();
+    plan.run.idle_timeout = Some(Span(plan.idle_timeout().max(2 * schedule.tail)));
+    plan.run.limit = Some(Span(plan.limit().0 + schedule.longest()));
+    for group in plan.groups.values_mut().filter(|it| it.is_program()) {
+        let index = if is_second { group.members.len() - 1 } else { 0 };
+        group.members = vec![group.members.remove(index)];
+        group.env.values_mut().for_each(|it| *it = it.replace("{i}", &(index + 1).to_string()));
+    }
+    for producer in
+        plan.producers.values_mut().filter(|it| !it.is_program() || it.start == Start::ByStep)
+    {
+        producer.start = Start::default();
+    }
+    plan
+}
+
+/// Returns the records in the order of their planned times. With `is_shuffled`, those of each producer keep only the order
+/// that Kafka promises, and the key that came last comes first.
+fn order(plan: &Plan, is_shuffled: bool) -> Vec<(String, u64)> {
+    let mut schemas = Schemas::new(plan).expect("the plan's schemas are checked");
+    let mut timed = Vec::new();
+    for (index, (name, producer)) in
+        plan.producers.iter().filter(|(_, it)| !it.is_program()).enumerate()
+    {
+        let ProducerPlan { records, every, start, topic, .. } = producer;
+        let mut numbers: Vec<u64> = (0..*records).collect();
+        if is_shuffled {
+            let generator = Generator::new(name, producer, &mut schemas)
+                .expect("the plan's producers are checked");
+            let is_spread = plan.topics.get(topic).is_some_and(|it| it.partitions > 1);
+            let stream = |number: u64| {
+                let key = generator.generate(number, LATER.0).ok().and_then(|it| it.key);
+                key.ok_or(is_spread.then_some(number))
+            };
+            let last: BTreeMap<_, _> = numbers.iter().map(|it| (stream(*it), *it)).collect();
+            numbers.sort_by_cached_key(|it| Reverse(last[&stream(*it)]));
+        }
+        for (slot, number) in (0..).zip(numbers) {
+            // A producer that waits for an event or a step comes after the others.
+            let time = match start {
+                Start::At(at) => Ok(at.0 + (every.min.0 + every.max.0) / 2 * slot),
+                _ => Err(index),
+            };
+            timed.push((time, (name.clone(), number)));
+        }
+    }
+    timed.sort_by_key(|it| it.0);
+    timed.into_iter().map(|it| it.1).collect()
+}
+
+/// Returns why a run is no specification: it did not finish, or the program failed while it had records.
+fn failure(trial: &Trial, group: &str) -> Option<String> {
+    match &trial.end {
+        TrialEnd::Finished | TrialEnd::Broken(_) => {}
+        TrialEnd::NoProgress { what } => return Some(what.clone()),
+        TrialEnd::Crashed { node: client, message: what }
+        | TrialEnd::SetupFailed { client, what, .. } => {
+            return Some(format!("{client}: {what}"));
+        }
+    }
+    let model = Model::of(&trial.history);
+    let first =
+        model.consumption.seen_by(group).filter_map(|it| it.entry.delivered.first()).min()?;
+    model.events_of_members(group, *first..).find_map(|it| match it.kind.client()? {
+        ClientEvent::Error { name, message } if **name == *PROGRAM_FAILED => {
+            Some(format!("{message}. Give it records that it accepts, or declare its `effect`"))
+        }
+        _ => None,
+    })
+}
