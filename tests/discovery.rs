@@ -43,3 +43,13 @@ fn what_cannot_be_known_is_asked_for() {
         assert!(error.contains(part), "{part}\n{error}");
     }
 }
+
+#[test]
+#[ignore = "needs Python"]
+fn a_group_may_have_the_name_of_its_topic_and_of_a_host_that_it_calls() {
+    let arguments = ["--env=MODE=calls", "--env=GROUP=paid", "--env=HOST=paid", "--value", SAMPLE];
+    let scenario = discover(&arguments).unwrap();
+    for part in ["[topics.paid]", "[groups.paid]", "[services.paid]"] {
+        assert!(scenario.contains(part), "{part}\n{scenario}");
+    }
+}

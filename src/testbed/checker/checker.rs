@@ -5,7 +5,7 @@ use retrial_guarantees::{Status, Unknown};
 use retrial_history::{EventId, EventKind, FaultKind, History, Loss, MachineEvent, ProgramEvent};
 use retrial_invariants::{Invariant, Invariants, Violation, above_high_watermark};
 use retrial_model::{METADATA_TOPIC, Model};
-use retrial_plan::{Exemption, Guarantee};
+use retrial_plan::{Exemption, Guarantee, Reference, Subject};
 use retrial_types::SortedMap;
 
 use crate::faults::FaultModel;
@@ -140,9 +140,8 @@ impl<'a> Checker<'a> {
         use Invariant::*;
         let Checker { model, invariants } = self;
         let select = |wanted: &[Invariant], of: &str| {
-            invariants
-                .replicas
-                .select(wanted, |it| of == CLUSTER || Model::matches_partition(it, of))
+            let is_all = Reference::parse(of).as_kind(Subject::Cluster) == Some(CLUSTER);
+            invariants.replicas.select(wanted, |it| is_all || Model::matches_partition(it, of))
         };
         let mut excluded = SortedMap::new();
         let mut open = model.leaderless(of).map(Unknown::Leaderless);

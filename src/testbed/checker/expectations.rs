@@ -82,6 +82,7 @@ pub fn check_all_guarantees(plan: &Plan, history: &History) -> Vec<GuaranteeResu
             continue;
         }
         for of in subjects_of(plan, guarantee) {
+            let of = plan.subject(guarantee, &of, &guarantee.subjects()[..1]);
             let verdict = checker.check(guarantee, &of);
             if !matches!(verdict, Verdict::Unknown { is_open: false, .. }) {
                 let actual = verdict.describe();

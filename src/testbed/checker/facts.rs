@@ -5,7 +5,7 @@ use retrial_history::{
     TrialEvent,
 };
 use retrial_model::{Assignment, END, Model, PartitionTimeline};
-use retrial_plan::{FactKind, Plan, Span};
+use retrial_plan::{FactKind, Plan, Reference, Span, Subject};
 use retrial_types::{Offset, SortedSet, TopicPartition, node_id};
 
 use crate::verdict::describe_hidden;
@@ -36,7 +36,7 @@ struct Moment<'a> {
 pub(super) fn measure(
     model: &Model<'_>,
     fact: FactKind,
-    of: &str,
+    subject: &str,
     name: Option<&str>,
     upto: Option<EventId>,
 ) -> Result<i64, String> {
@@ -46,6 +46,7 @@ pub(super) fn measure(
         at: upto.unwrap_or(END),
         is_read_back: upto.is_none() && !model.logs.is_empty(),
     };
+    let of = Reference::parse(subject).name;
     let (actor, partition) = of.split_once(' ').map_or((of, None), |(actor, it)| (actor, Some(it)));
     if let (Processed | LongestStall, Some(hidden)) = (fact, model.hidden_work(actor)) {
         return Err(describe_hidden(model.group_of(actor).unwrap_or(actor), hidden));
@@ -59,16 +60,19 @@ pub(super) fn measure(
         Unowned | Overlap | Moves => moment.ownership_changes(fact, actor, partition),
         Generation | IdleMembers | Owner | Owned => moment.of_assignment(fact, actor, partition),
         Records if moment.is_read_back => {
-            let logs =
-                model.logs.iter().filter(|(partition, _)| Model::matches_partition(partition, of));
+            let logs = model
+                .logs
+                .iter()
+                .filter(|(partition, _)| Model::matches_partition(partition, subject));
             Ok(logs.map(|(_, log)| log.records.len() as i64).sum())
         }
         Records | Rebalances | Error | Acked | Delivered | Processed | Batches | Deduplicated
         | Retries | SentToFollower => {
-            let all: u64 = model.classify(moment.at, |event| counted(event, fact, of, name)).sum();
+            let all: u64 =
+                model.classify(moment.at, |event| counted(event, fact, subject, name)).sum();
             Ok(i64::try_from(all).unwrap_or(i64::MAX))
         }
-        Elections => Ok(moment.elections(of)),
+        Elections => Ok(moment.elections(subject)),
         Leader | Epoch | Isr | Hw => moment.of_partition(fact, &partition_of(Some(of))?),
         Leads => {
             Ok(moment.count_partitions(|it| it.leader_at(moment.at).is_some_and(|it| **it == *of)))
@@ -262,7 +266,7 @@ fn counted(event: &Event, fact: FactKind, of: &str, name: Option<&str>) -> u64 {
         (
             FactKind::Rebalances,
             Group { group, change: GroupChange::Generation { members, .. } },
-        ) => &**group == of && !members.is_empty(),
+        ) => **group == *Reference::parse(of).name && !members.is_empty(),
         (FactKind::Error, _) => of_node && is_error(event, name),
         (FactKind::Acked, Program(ProgramEvent::SendEnded { outcome: Outcome::Ok, .. }))
         | (FactKind::Processed, Program(ProgramEvent::Processed { .. }))
@@ -296,7 +300,9 @@ fn longest_stall(moment: &Moment<'_>, actor: &str, only: Option<&str>) -> Result
 
 /// True if the machine is that actor, or a member of that group.
 fn is_actor(node: &str, of: &str) -> bool {
-    node == of || node.strip_prefix(of).is_some_and(|rest| rest.starts_with('/'))
+    let of = Reference::parse(of);
+    of.as_machine() == Some(node)
+        || node.split_once('/').is_some_and(|(group, _)| of.as_kind(Subject::Group) == Some(group))
 }
 
 /// True if the event is an error with this Java exception name, or a send that ended with it.

@@ -6,7 +6,9 @@ use retrial_checker::{ExpectationResult, Trial, Verdict, Violation};
 use retrial_history::Setup;
 use retrial_hunt::Find;
 use retrial_model::Model;
-use retrial_plan::{Expectation, ExpectedVerdict, Guarantee, OutputLevel, Plan, StateExpectation};
+use retrial_plan::{
+    Expectation, ExpectedVerdict, Guarantee, OutputLevel, Plan, StateExpectation, Subject,
+};
 use retrial_report::advice;
 use serde::Serialize;
 
@@ -90,7 +92,10 @@ pub(crate) fn claims(plan: &Plan, required: &[Semantics], skips_malformed: bool)
         claims.extend(all.iter().map(|&(symptom, guarantee)| Claim {
             symptom,
             of: of.clone(),
-            expectation: Expectation::holds(guarantee, of),
+            expectation: Expectation::holds(
+                guarantee,
+                &plan.subject(guarantee, of, Subject::CLIENTS),
+            ),
             is_required: match symptom {
                 Duplicate => required.contains(&Semantics::ExactlyOnce),
                 Reorder => required.contains(&Semantics::Ordered),
@@ -245,9 +250,8 @@ impl Claim {
         let reason = || result.actual.trim_start_matches("unknown: ").to_owned();
         match (&self.expectation, &result.verdict) {
             _ if result.met => Judgement::Holds,
-            (Expectation::Guarantee { guarantee, .. }, _) if !found.is_empty() => {
-                let find =
-                    |it| (Find::of_violation(trial, *guarantee, &self.of, it), advice(trial, it));
+            (Expectation::Guarantee { guarantee, of, .. }, _) if !found.is_empty() => {
+                let find = |it| (Find::of_violation(trial, *guarantee, of, it), advice(trial, it));
                 Judgement::Violated(found.into_iter().map(find).collect())
             }
             (_, Some(Verdict::Violated { .. })) => {

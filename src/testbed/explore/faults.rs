@@ -3,8 +3,8 @@
 use std::fmt;
 
 use retrial_plan::{
-    Action, ChaosFault, ElectionType, EventName, Link, Links, NodeRef, Plan, Span, Step, Trigger,
-    Victim,
+    Action, ChaosFault, ElectionType, EventName, Link, Links, NodeRef, Plan, Span, Step, Subject,
+    Trigger, Victim,
 };
 use retrial_trial::Observations;
 use retrial_types::TopicPartition;
@@ -290,7 +290,7 @@ impl Injector<'_> {
             | Fault::LeaderIsolated => return None,
             Fault::CoordinatorStop => basic(Basic::Stop, coordinator(point), OUTAGE),
             Fault::CoordinatorCrash => basic(Basic::Crash, coordinator(point), OUTAGE),
-            Fault::Malformed => vec![send_malformed(&group.and(partition)?, id)],
+            Fault::Malformed => vec![send_malformed(plan, &group.and(partition)?, id)],
         })
     }
 
@@ -338,8 +338,8 @@ impl Injector<'_> {
 }
 
 /// Returns the step that sends the malformed record to this partition's topic. It comes early, so that others follow it.
-fn send_malformed(partition: &TopicPartition, id: String) -> Step {
-    let of = Some(partition.topic.to_string());
+fn send_malformed(plan: &Plan, partition: &TopicPartition, id: String) -> Step {
+    let of = Some(plan.reference(partition.topic.as_str(), &[Subject::Topic]));
     let trigger =
         Trigger::When { event: EventName::Appended, of, record: None, count: 1, after: None };
     Step { id: Some(id), trigger, action: Action::Start { actor: MALFORMED.to_owned() }, say: None }

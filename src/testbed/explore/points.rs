@@ -4,7 +4,7 @@ use retrial_checker::{Trial, Verdict};
 use retrial_history::{EventId, EventKind, ProgramEvent, Purpose, Setup, Standing};
 use retrial_model::machine_of;
 use retrial_plan::{
-    EventName, Expectation, Guarantee, Observable, Plan, ServiceCall, Span, Trigger,
+    EventName, Expectation, Guarantee, Observable, Plan, ServiceCall, Span, Subject, Trigger,
 };
 use retrial_trial::{Occurrence, occurrences};
 use retrial_types::{SortedMap, TopicPartition};
@@ -163,11 +163,14 @@ impl Reader<'_> {
         use EventName::*;
         let Occurrence { name, event, at, node, .. } = occurrence;
         let (plan, kind) = (&*self.trial.plan, &self.trial.history.event(*event).kind);
+        let of_topic = |topic: &str| Some(plan.reference(topic, &[Subject::Topic]));
+        let of_group = |group: &str| Some(plan.reference(group, &[Subject::Group]));
         let of = match (name, kind) {
-            (Appended, _) => Some(occurrence.topic.as_ref()?.to_string()),
-            (OffsetsAccepted, EventKind::Group { group, .. }) => Some(group.to_string()),
+            (Appended, _) => of_topic(occurrence.topic.as_ref()?.as_str()),
+            (OffsetsAccepted, EventKind::Group { group, .. }) => of_group(group),
             (TransactionDecided, _) => None,
-            _ => Some(actor_of(node).to_owned()),
+            _ if actor_of(node) != &**node => of_group(actor_of(node)),
+            _ => Some(plan.reference(node, Subject::MACHINES)),
         };
         let key = (*name, of.clone());
         let count = self.counts.entry(key.clone()).or_default();
@@ -218,10 +221,8 @@ impl Reader<'_> {
         }
         let text = text(self.trial, occurrence, kind, peer.as_deref())?;
         let request = match (name, kind.program()) {
-            (_, Some(ProgramEvent::Sent { topic, .. })) => {
-                Some((Appended, Some(topic.to_string())))
-            }
-            (Committing, _) => Some((OffsetsAccepted, Some(actor.clone()))),
+            (_, Some(ProgramEvent::Sent { topic, .. })) => Some((Appended, of_topic(topic))),
+            (Committing, _) => Some((OffsetsAccepted, of_group(&actor))),
             (TransactionEnding, _) => Some((TransactionDecided, None)),
             _ => None,
         };

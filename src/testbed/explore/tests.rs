@@ -238,3 +238,29 @@ fn only_a_jvm_without_options_of_its_own_gets_those_for_a_cheap_start() {
     assert_eq!(options("java", Some("")), Some(String::new()));
     assert_eq!(options("python3", None), None);
 }
+
+#[test]
+fn a_check_finds_the_same_if_clients_have_the_names_of_topics() {
+    let early = COMMITS_LAST.replace(r#""process", "commit""#, r#""commit", "process""#);
+    for client in ["billing", "shop"] {
+        let plan = load(&to_toml(&plan(&early)).replace("orders", client));
+        let outcome = checked(&plan, &Options { fails_fast: true, ..options() });
+        let finding = outcome.findings.iter().find(|it| outcome.is_required(it)).unwrap();
+        assert_eq!(outcome.title(finding), "billing loses work (committed-before-processing)");
+        let written = load(&outcome.to_file(finding));
+        assert!(!run_trial(&written, None, written.run.seed).passed());
+    }
+}
+
+#[test]
+fn generated_triggers_say_which_namesake_they_mean() {
+    let text = to_toml(&plan(TRANSACTIONAL));
+    let plan = load(&text.replace("orders", "billing").replace("invoices", "shop"));
+    let (trial, observations) = run_observed(&plan, 1);
+    let injector = Injector { plan: &plan, observations: &observations };
+    for point in points(&activities(&trial)) {
+        let steps = injector.inject(Fault::Kill, &point, 1).unwrap().steps;
+        let faulty = Plan { steps, ..Plan::clone(&plan) };
+        assert_eq!(load(&to_toml(&faulty)).steps, faulty.steps);
+    }
+}

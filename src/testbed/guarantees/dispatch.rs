@@ -27,7 +27,11 @@ pub fn check<'a>(
     if let Some(unknown) = precondition(model, guarantee, of) {
         return Some(Check::unknown(unknown));
     }
-    let unread = model.leaderless(of).filter(|_| guarantee != Guarantee::WritesAccepted);
+    let unread = match guarantee {
+        Guarantee::WritesAccepted => None,
+        _ if guarantee.applies_to_topics() => model.leaderless(of),
+        _ => model.leaderless_of_client(of),
+    };
     // For these guarantees an uncertainty cannot produce a false anomaly, but it can hide a real one.
     let uncertain = match guarantee {
         Guarantee::MonotonicPolls | Guarantee::NoSkip | Guarantee::PositionsFollowCommits => {

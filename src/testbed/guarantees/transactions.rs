@@ -5,7 +5,7 @@
 
 use retrial_history::{EventId, RecordId, TransactionOutcome};
 use retrial_model::{Model, ReportedOutcome, Transaction, is_part_of};
-use retrial_plan::Exemption;
+use retrial_plan::{Exemption, Reference, Subject};
 use retrial_types::{Offset, SortedMap, SortedSet};
 use rustc_hash::{FxHashMap as HashMap, FxHashSet as HashSet};
 
@@ -68,8 +68,9 @@ pub(crate) fn transactions_atomic<'a>(model: &'a Model<'a>, of: &'a str) -> Chec
 
 fn concerns(model: &Model<'_>, transaction: &Transaction<'_>, of: &str) -> bool {
     let mut places = transaction.sent.iter().flat_map(|record| model.transactions.places(record));
+    let group = Reference::parse(of).as_kind(Subject::Group);
     is_part_of(transaction.node, of)
-        || model.works_for(transaction.node, of)
+        || group.is_some_and(|group| model.works_for(transaction.node, group))
         || places.any(|(partition, _)| Model::matches_partition(partition, of))
 }
 

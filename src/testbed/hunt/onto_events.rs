@@ -35,7 +35,7 @@ pub(crate) fn onto_event(trial: &Trial, rng: &mut ChaCha8Rng) -> Option<Plan> {
         let suited = events.iter().filter(|it| only_on.is_none_or(|name| **name == *it.node));
         let Some(occurrence) = choose(suited, rng) else { continue };
         let mut plan = Plan::clone(&trial.plan);
-        plan.steps[step].trigger = occurrence.trigger();
+        plan.steps[step].trigger = occurrence.trigger(&trial.plan);
         if rng.random_bool(AIMED) {
             aim(&mut plan, step, &occurrence.node);
         }

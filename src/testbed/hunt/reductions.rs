@@ -99,16 +99,19 @@ fn without_steps(plan: &Plan, left_out: &[usize]) -> Plan {
 
 fn fewer_actors(trial: &Trial) -> Vec<Plan> {
     let plan = &*trial.plan;
-    let actors = plan.groups.keys().chain(plan.readers.keys()).chain(plan.producers.keys());
+    let actors = plan.readers.keys().chain(plan.producers.keys());
     let mut plans = Vec::new();
     // Without the registry, producers would write their values in another format.
     let registry = plan.schema_registry().map(|(name, _)| name);
     let has_schema = plan.producers.values().any(ProducerPlan::has_schema);
     let services = plan.services.keys().filter(|name| !has_schema || Some(*name) != registry);
     let sources = plan.callers.keys().chain(plan.inputs.keys());
+    // A group may have the name of a service or a server, which is tried on its own.
+    for name in plan.groups.keys() {
+        plans.push(changed(plan, |plan| _ = plan.groups.shift_remove(name)));
+    }
     for name in actors.chain(services).chain(plan.servers.keys()).chain(sources) {
         plans.push(changed(plan, |plan| {
-            plan.groups.shift_remove(name);
             plan.readers.shift_remove(name);
             plan.producers.shift_remove(name);
             plan.services.shift_remove(name);
@@ -272,8 +275,9 @@ pub(crate) fn onto_events(trial: &Trial) -> Vec<Plan> {
         for before in occurrences.iter().rev().filter(|it| it.at < event.at) {
             if names.len() < EVENTS_TRIED && !names.contains(&before.name) {
                 names.push(before.name);
-                plans
-                    .push(changed(&trial.plan, |plan| plan.steps[step].trigger = before.trigger()));
+                plans.push(changed(&trial.plan, |plan| {
+                    plan.steps[step].trigger = before.trigger(&trial.plan)
+                }));
             }
         }
     }

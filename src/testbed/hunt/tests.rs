@@ -223,7 +223,7 @@ fn a_moved_fault_is_injected_at_its_event() {
             matches!(event.kind.trial(), Some(TrialEvent::Step { step, .. }) if *step == moved)
         });
         let mut events = occurrences(&trial.history).into_iter();
-        let event = events.find(|it| it.trigger() == trial.plan.steps[moved].trigger);
+        let event = events.find(|it| it.trigger(&trial.plan) == trial.plan.steps[moved].trigger);
         assert_eq!(step.map(|it| it.at), event.map(|it| it.at));
         fired += usize::from(step.is_some());
     }

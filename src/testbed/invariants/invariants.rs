@@ -4,7 +4,7 @@ use std::{cell::OnceCell, sync::Arc};
 
 use retrial_history::TrialEvent;
 use retrial_model::Model;
-use retrial_plan::Exemption;
+use retrial_plan::{Exemption, Reference, Subject};
 use retrial_types::SortedMap;
 
 use crate::exemptions::{self, Losses};
@@ -111,6 +111,7 @@ impl<'a> Invariants<'a> {
         of: &str,
         violation: &Violation,
     ) -> bool {
+        let of = Reference::parse(of).as_kind(Subject::Group).unwrap_or(of);
         let group = model.history.setup.groups.contains_key(of).then_some(of);
         if Losses::of(model, &self.replicas).covering(group, violation).any(|it| it == exemption) {
             return true;

@@ -40,7 +40,7 @@ impl Network for HostNetwork {
         if endpoints.is_empty() {
             return self.inner.connect(address);
         }
-        if self.plan.groups.contains_key(&address.host) {
+        if self.plan.is_host_of_group(&address.host) {
             endpoints.retain(|it| self.machines.is_up(it) && !self.machines.is_shutting_down(it));
         }
         match endpoints.choose(&mut *self.rng.lock()) {

@@ -1,5 +1,7 @@
 //! Client names. An additional producer or group in the process of a real program is named `MACHINE+NAME`.
 
+use retrial_plan::Reference;
+
 /// Returns the machine of a client.
 pub fn machine_of(client: &str) -> &str {
     client.split_once('+').map_or(client, |(machine, _)| machine)
@@ -12,5 +14,5 @@ pub fn extra_name(client: &str) -> Option<&str> {
 
 /// True if `of` names the client or its machine.
 pub fn is_part_of(client: &str, of: &str) -> bool {
-    client == of || machine_of(client) == of
+    Reference::parse(of).as_machine().is_some_and(|of| client == of || machine_of(client) == of)
 }

@@ -11,7 +11,7 @@ use crate::named;
 
 use super::file_format::{FileValue, file_value};
 use super::settings::{consumer_settings, settings, topic_settings};
-use super::{Command, ConfigMap, Environment, SeekTo, Span, Step};
+use super::{Command, ConfigMap, Environment, Reference, SeekTo, Span, Step};
 
 /// A machine, identified by name (`b1`, `c1`, `shop`, `billing/2`) or by the role it has when the step fires.
 ///
@@ -94,6 +94,7 @@ impl FromStr for NodeRef {
             "isr" => NodeRef::Isr(partition(of)?),
             "coordinator" => NodeRef::Coordinator(of.to_owned()),
             "step" => NodeRef::Step(of.to_owned()),
+            _ if Reference::parse(text).kind.is_some() => NodeRef::Name(text.to_owned()),
             _ => {
                 return Err(format!("unknown role `{role}`: expected one of {}", ROLES.join(", ")));
             }

@@ -5,7 +5,7 @@ use std::fmt;
 use retrial_config::MIN_SEGMENT_BYTES;
 use retrial_historical_bugs::HistoricalBugs;
 
-use crate::{EventName, GroupPlan, Plan, Start, Trigger};
+use crate::{EventName, GroupPlan, Plan, Reference, Start, Subject, Trigger};
 
 /// Segment size settings for which Kafka 4 enforces a minimum (KIP-1030), with that minimum in bytes. For ordinary
 /// topics the minimum can be bypassed.
@@ -86,7 +86,8 @@ impl Plan {
     /// writes, syncs or sends. This is the complete list of unobservable events.
     fn why_unobservable(&self, event: EventName, of: Option<&str>) -> Option<String> {
         use EventName::*;
-        let named = of.and_then(|of| self.groups.get(of));
+        let named =
+            of.and_then(|of| self.groups.get(Reference::parse(of).as_kind(Subject::Group)?));
         let mut groups =
             named.map_or_else(|| self.groups.values().collect(), |it| vec![it]).into_iter();
         let which = match event {

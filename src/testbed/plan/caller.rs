@@ -4,7 +4,7 @@ use indexmap::IndexMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{EffectPlan, Effects, Span, SpanRange, Start, TextTemplate};
+use super::{EffectPlan, Effects, Span, SpanRange, Start, Subject, TextTemplate};
 
 /// A simulated HTTP client that sends requests to a real program. A request is accepted if it gets a status from 200 to
 /// 299, and must then take effect.
@@ -94,6 +94,9 @@ pub struct InputPlan {
 }
 
 impl InputPlan {
+    /// The kinds that can read an input.
+    pub const SUBJECTS: &[Subject] = &[Subject::Producer, Subject::Group, Subject::Server];
+
     /// Returns the hops of an item: those of `via`, and last its effect.
     pub fn hops(&self) -> impl Iterator<Item = &EffectPlan> {
         self.via.iter().chain(self.effect.iter())

@@ -9,7 +9,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 use crate::named;
 
 use super::file_format::{FileValue, file_value, read};
-use super::{Cause, Command, Exemption, Guarantee, Plan, Span, top_level::is_default};
+use super::{Cause, Command, Exemption, Guarantee, Plan, Span, Subject, top_level::is_default};
 
 /// The coordinates of a record: `orders-0@2`.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
@@ -287,6 +287,37 @@ pub enum FactKind {
     Replicas,
 }
 
+impl FactKind {
+    /// Returns the kinds of subject that it applies to. It is empty if the fact needs a group and a partition.
+    pub fn subjects(self) -> &'static [Subject] {
+        use FactKind::*;
+        use Subject::{Broker, Group, Member, Partition, Producer, Reader, Topic};
+        match self {
+            Partitions => &[Topic],
+            LogStart | LogEnd => &[Partition],
+            Committed | Lag | Owner => &[],
+            Owned => &[Member],
+            Generation | Rebalances | IdleMembers => &[Group],
+            Error => &[Producer, Group, Member, Reader],
+            Records => &[Topic, Partition],
+            Acked | Retries => &[Producer, Group, Member],
+            Delivered | Processed | SentToFollower => &[Group, Member, Reader],
+            LongestStall => &[Group, Member, Reader],
+            Unowned | Overlap | Moves => &[Group],
+            Batches | Deduplicated => &[Topic, Partition],
+            Leader | Epoch | Isr | Hw => &[Partition],
+            Elections => &[Topic, Partition],
+            Leads | Replicas => &[Broker],
+        }
+    }
+
+    /// True if it applies to a group and a partition: `billing orders-0`.
+    pub fn applies_to_pairs(self) -> bool {
+        use FactKind::*;
+        matches!(self, Committed | Lag | Owner | LongestStall | Unowned | Overlap | Moves)
+    }
+}
+
 fn one_or_several(generator: &mut SchemaGenerator) -> Schema {
     let cause = generator.subschema_for::<Cause>();
     json_schema!({ "anyOf": [cause, { "type": "array", "items": cause }] })
@@ -387,6 +418,20 @@ pub struct StateExpectation {
     pub over: Tolerance,
     /// Text that the report prints if the expectation is met.
     pub say: Option<String>,
+}
+
+impl StateExpectation {
+    /// Returns the kinds of subject whose state can be read in this way.
+    pub fn subjects(&self) -> &'static [Subject] {
+        match (&self.query, &self.command) {
+            (Some(_), _) if self.file.is_some() => {
+                &[Subject::Member, Subject::Producer, Subject::Server]
+            }
+            (Some(_), _) => &[Subject::Server],
+            (None, Some(_)) => &[Subject::Server, Subject::Topic],
+            (None, None) => &[Subject::Topic],
+        }
+    }
 }
 
 impl Expectation {

@@ -31,6 +31,62 @@ pub enum Subject {
 }
 
 impl Subject {
+    /// Every kind.
+    pub const ALL: &[Subject] = &[
+        Subject::Broker,
+        Subject::Controller,
+        Subject::Producer,
+        Subject::Group,
+        Subject::Member,
+        Subject::Reader,
+        Subject::Service,
+        Subject::Server,
+        Subject::Caller,
+        Subject::Input,
+        Subject::Topic,
+        Subject::Cluster,
+        Subject::Partition,
+    ];
+
+    /// The kinds that run as a process of their own. No two of them share a name.
+    pub const MACHINES: &[Subject] = &[
+        Subject::Broker,
+        Subject::Controller,
+        Subject::Producer,
+        Subject::Member,
+        Subject::Reader,
+        Subject::Caller,
+        Subject::Service,
+        Subject::Server,
+    ];
+
+    /// The kinds that a step can start. No two of them share a name.
+    pub const CLIENTS: &[Subject] =
+        &[Subject::Producer, Subject::Group, Subject::Member, Subject::Reader, Subject::Caller];
+
+    /// Returns a name with this kind stated: `topic:parcels`.
+    pub fn qualify(self, name: &str) -> String {
+        format!("{}:{name}", self.word())
+    }
+
+    pub(crate) fn word(self) -> &'static str {
+        match self {
+            Subject::Broker => "broker",
+            Subject::Controller => "controller",
+            Subject::Producer => "producer",
+            Subject::Group => "group",
+            Subject::Member => "member",
+            Subject::Reader => "reader",
+            Subject::Service => "service",
+            Subject::Server => "server",
+            Subject::Caller => "caller",
+            Subject::Input => "input",
+            Subject::Topic => "topic",
+            Subject::Cluster => "cluster",
+            Subject::Partition => "partition",
+        }
+    }
+
     /// Returns a noun phrase for messages: `a broker`.
     pub fn noun(self) -> &'static str {
         match self {
@@ -175,6 +231,11 @@ guarantees! {
 named!(Guarantee);
 
 impl Guarantee {
+    /// True if its subject can be a topic.
+    pub fn applies_to_topics(self) -> bool {
+        self.subjects().contains(&Subject::Topic)
+    }
+
     /// True if checking it requires knowing which records a group processed. A real program reveals that only through
     /// its effects.
     pub fn depends_on_processing(self) -> bool {

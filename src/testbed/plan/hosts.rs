@@ -1,6 +1,6 @@
 //! The names and addresses by which real programs reach the machines of a trial.
 
-use crate::{HTTPS_PORT, Plan, RealServer};
+use crate::{HTTPS_PORT, Plan, RealServer, Reference, Subject};
 
 /// Returns the host name of a machine. That of the member `billing/1` is `billing-1`, as in a Kubernetes StatefulSet.
 pub fn host_name(machine: &str) -> String {
@@ -19,11 +19,22 @@ pub struct Alias<'p> {
 }
 
 impl Plan {
-    /// Returns the real programs behind a host name: one machine, or all members of a group. It is empty for any other
-    /// name.
+    /// True if a connection to this host goes to a member of the group of that name. A service or a server keeps its
+    /// host name for itself, so that a group can call its namesake.
+    pub fn is_host_of_group(&self, host: &str) -> bool {
+        self.groups.get(host).is_some_and(|group| group.is_program())
+            && !self.services.contains_key(host)
+            && !self.servers.contains_key(host)
+    }
+
+    /// Returns the real programs behind a host name or a qualified name: one machine, or all members of a group. It is
+    /// empty for any other name.
     pub fn programs_at(&self, host: &str) -> Vec<&str> {
-        if let Some(group) = self.groups.get(host).filter(|group| group.is_program()) {
-            return group.members.iter().map(String::as_str).collect();
+        let Reference { kind, name: host } = Reference::parse(host);
+        let is_group = kind == Some(Subject::Group) || self.is_host_of_group(host);
+        if let Some(group) = self.groups.get(host).filter(|_| is_group) {
+            let members = group.members.iter().filter(|_| group.is_program());
+            return members.map(String::as_str).collect();
         }
         let members = self.groups.values().flat_map(|group| &group.members);
         let machines = self.producers.keys().chain(self.servers.keys()).chain(members);

@@ -14,6 +14,7 @@
 //! | `actor`, `clients` | producers, groups and readers; their typed client configurations |
 //! | `caller` | simulated HTTP clients, and input that programs declare |
 //! | `hosts`, `security` | host names and further addresses; TLS and SASL |
+//! | `names` | references to things that share a name |
 //! | `payload` | the templates, formats and schemas of keys and values |
 //! | `program`, `effect`, `service`, `server` | real programs, their observable effects, and the services and servers they use |
 //! | `trigger`, `action`, `chaos` | when a step fires, what it does, and random faults |
@@ -38,6 +39,7 @@ mod expect;
 mod file_format;
 mod guarantee;
 mod hosts;
+mod names;
 mod output;
 mod payload;
 mod placement;
@@ -72,6 +74,7 @@ pub use expect::{
 };
 pub use guarantee::{Guarantee, Subject};
 pub use hosts::{Alias, host_name};
+pub use names::Reference;
 pub use output::{OutputLevel, matches_pattern};
 pub use payload::{Format, SchemaPlan, SchemaType, TextTemplate};
 pub use placement::replicas_of_topics;

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::named;
 
-use super::{RecordAt, Span};
+use super::{RecordAt, Span, Subject};
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
@@ -209,3 +209,46 @@ pub enum EventName {
 }
 
 named!(EventName);
+
+impl EventName {
+    /// Returns the kinds of subject at which it can occur. A step that waits for it elsewhere would never fire.
+    pub fn subjects(self) -> &'static [Subject] {
+        use EventName::*;
+        use Subject::{
+            Broker, Caller, Controller, Group, Input, Member, Partition, Producer, Reader, Server,
+            Service, Topic,
+        };
+        match self {
+            Accepted | Reached => &[Caller, Input],
+            Stored => &[Server, Group, Member, Producer],
+            Ready => &[Broker, Controller, Server],
+            Sent => &[Producer, Group, Member, Server, Topic],
+            Appended | Truncated | Elected | Leads | Replicated | Diverged | IsrChangeRequested
+            | IsrShrunk | IsrExpanded | Recovered | Synced | Deduplicated | AppendRejected
+            | LogStartMoved | Compacted | Follows | HighWatermarkMoved | IsrChangeCompleted => {
+                &[Partition, Topic, Broker]
+            }
+            Created | Leaderless | Reassigned => &[Partition, Topic],
+            TopicDeleted => &[Topic],
+            ControllerElected | Voted | MetadataAppended | MetadataApplied => &[Broker, Controller],
+            Fenced | Unfenced | Registered => &[Broker],
+            Retried | EpochBumped | Failed => &[Producer, Group, Member],
+            Acked => &[Producer, Group, Member, Server, Partition, Topic],
+            Done => &[Producer],
+            Polled | Committing | Committed | CommitFailed => &[Group, Member, Reader],
+            Processing | Processed | Positioned => &[Group, Member, Reader, Partition, Topic],
+            Joined | Left | Revoked | Acknowledged => &[Group, Member],
+            Rebalanced | GroupLoaded | MemberAdded | MemberRemoved | RebalanceStarted
+            | Rebalancing | OffsetsAccepted | OffsetsRejected | OffsetsRemoved | Acquired
+            | Settled => &[Group, Broker],
+            Started => {
+                &[Broker, Controller, Producer, Group, Member, Reader, Caller, Service, Server]
+            }
+            Error | TransactionBegun | TransactionEnding | TransactionCommitted
+            | TransactionAborted => &[Group, Member, Reader, Producer, Server],
+            OffsetsSent => &[Group, Member],
+            TransactionDecided | MarkerRejected => &[Broker],
+            Called => &[Service],
+        }
+    }
+}

@@ -158,7 +158,7 @@ impl RealProgram {
         let mut names = machines.names();
         // A command's machine is not one of the plan's.
         names.extend(machines.status(&self.node).is_none().then(|| self.node.clone()));
-        let groups = plan.groups.iter().filter(|(_, it)| it.is_program()).map(|(name, _)| name);
+        let groups = plan.groups.keys().filter(|name| plan.is_host_of_group(name));
         let mut hosts = Hosts::new(names.iter().map(|it| host_name(it)).chain(groups.cloned()));
         for (alias, of) in aliases(plan, brokers) {
             hosts.add_alias(alias, of);

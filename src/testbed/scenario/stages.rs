@@ -29,7 +29,8 @@ pub(super) fn plan(
     let cluster = validate::cluster_settings(&root, found);
     let mut about = shorthand::expand(&mut root, cluster.1.as_ref(), found);
     let about: Option<About> = read(&mut about, Place::default(), found);
-    let plan: Plan = read(&mut root, Place::default(), found)?;
+    let mut plan: Plan = read(&mut root, Place::default(), found)?;
+    plan.resolve_names();
     validate::plan(&plan, &root, &names, &cluster, found);
     validate::payloads(&plan, &root, &sample_lines, found);
     if let Some(Prediction { options, answer, .. }) = about.as_ref()?.predict.as_ref()

@@ -5,7 +5,7 @@ use retrial_history::{
     LogChange, MachineEvent, NodeName, Outcome, PartitionChange, Phase, ProgramEvent,
     ReplicaChange, TransactionChange, TransactionResult, TrialEvent,
 };
-use retrial_plan::{EventName, RecordAt, Trigger};
+use retrial_plan::{EventName, Plan, RecordAt, Reference, Subject, Trigger};
 use retrial_types::{SortedMap, TopicName, TopicPartition};
 
 /// A condition on events: it is true at the `count`-th match.
@@ -68,13 +68,15 @@ pub struct Occurrence {
     /// The topic, if the event concerns a partition.
     pub topic: Option<TopicName>,
     of: String,
+    /// What `of` can be.
+    kinds: &'static [Subject],
     count: u64,
 }
 
 impl Occurrence {
-    /// Returns the trigger that fires at this event.
-    pub fn trigger(&self) -> Trigger {
-        let of = Some(self.of.clone());
+    /// Returns the trigger that fires at this event of a trial of the plan.
+    pub fn trigger(&self, plan: &Plan) -> Trigger {
+        let of = Some(plan.reference(&self.of, self.kinds));
         Trigger::When { event: self.name, of, record: None, count: self.count, after: None }
     }
 }
@@ -88,10 +90,12 @@ pub fn occurrences(history: &History) -> Vec<Occurrence> {
     let mut all = Vec::new();
     for event in load {
         let Some(name) = name_of(&event.kind) else { continue };
-        let of = match &event.kind {
-            EventKind::Partition { partition, .. } => partition.to_string(),
-            EventKind::Cluster(change) => subject_of(change).to_owned(),
-            _ => event.node.to_string(),
+        let (of, kinds) = match &event.kind {
+            EventKind::Partition { partition, .. } => {
+                (partition.to_string(), &[Subject::Partition][..])
+            }
+            EventKind::Cluster(change) => (subject_of(change).to_owned(), name.subjects()),
+            _ => (event.node.to_string(), Subject::MACHINES),
         };
         let count = counts.entry((name, of.clone())).or_default();
         *count += 1;
@@ -103,6 +107,7 @@ pub fn occurrences(history: &History) -> Vec<Occurrence> {
             node: event.node.clone(),
             topic,
             of,
+            kinds,
             count: *count,
         });
     }
@@ -279,17 +284,26 @@ fn name_of_program(event: &ProgramEvent) -> Option<EventName> {
 
 /// True if the event happened to that machine, actor, group, topic or partition.
 fn concerns(event: &Event, of: &str) -> bool {
-    let partition = event.kind.partition();
-    let is_there = partition.is_some_and(|it| it.topic.as_str() == of || it.to_string() == of);
+    let of = Reference::parse(of);
+    let is = |kind, name: &str| of.as_kind(kind) == Some(name);
+    let is_there = event.kind.partition().is_some_and(|it| {
+        is(Subject::Topic, it.topic.as_str()) || is(Subject::Partition, &it.to_string())
+    });
     let node = &*event.node;
-    let is_on = node == of || node.strip_prefix(of).is_some_and(|rest| rest.starts_with('/'));
+    let is_on = of.as_machine() == Some(node)
+        || is(Subject::Input, node)
+        || node.split_once('/').is_some_and(|(group, _)| is(Subject::Group, group));
     is_there
         || match &event.kind {
             // Any broker may report a metadata change, so the reporting broker is irrelevant.
-            EventKind::Partition { change, .. } => brokers_of(change).any(|broker| **broker == *of),
-            EventKind::Cluster(change) => subject_of(change) == of,
-            EventKind::Group { group, .. } => is_on || **group == *of,
-            EventKind::Program(ProgramEvent::Sent { topic, .. }) => is_on || **topic == *of,
+            EventKind::Partition { change, .. } => {
+                brokers_of(change).any(|it| is(Subject::Broker, it))
+            }
+            EventKind::Cluster(change) => subject_of(change) == of.name,
+            EventKind::Group { group, .. } => is_on || is(Subject::Group, group),
+            EventKind::Program(ProgramEvent::Sent { topic, .. }) => {
+                is_on || is(Subject::Topic, topic)
+            }
             _ => is_on,
         }
 }

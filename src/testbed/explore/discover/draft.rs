@@ -125,20 +125,15 @@ impl<'p> Draft<'p> {
         self.topics.extend(topics.filter(|topic| !is_internal(topic)).cloned());
         self.has_tls |= asked.wants_tls;
         for (host, port) in &asked.addresses {
-            if self.group.as_ref().is_some_and(|group| group.name == *host) {
-                return Err(format!(
-                    "the program's group and a host that it calls are both named `{host}`, and a scenario needs distinct \
-                     names\n  = help: give it another group.id for the check, for example with --env"
-                ));
-            }
             let plan = &trial.plan;
             let is_broker = plan.cluster.broker_names().any(|broker| *host == broker);
             let is_served = plan.services.get(host).is_some_and(|it| Some(it.port) == *port);
-            if !is_broker
-                && !is_served
-                && !host.starts_with(&host_name(&format!("{}/", self.name())))
-                && *host != self.name()
-            {
+            // Outside of a trial a group is no host, so the program means a service of that name.
+            let is_own = match plan.groups.get(&self.name()) {
+                Some(group) => group.members.iter().any(|member| host_name(member) == *host),
+                None => *host == self.name(),
+            };
+            if !is_broker && !is_served && !is_own {
                 self.add_address(host, *port)?;
             }
         }
@@ -165,7 +160,8 @@ impl<'p> Draft<'p> {
                 host == "localhost" || host.contains(':') || !host.contains(char::is_alphabetic);
             let name =
                 if is_anonymous { format!("service-{port}") } else { host.replace('.', "-") };
-            self.services.insert(self.unused(&name), address);
+            let name = if self.services.contains_key(&name) { self.unused(&name) } else { name };
+            self.services.insert(name, address);
         }
         Ok(())
     }

@@ -153,12 +153,6 @@ fn group_of(trial: &Trial, wanted: Option<&str>) -> Result<Option<Group>, String
         .iter()
         .find(|(_, it)| it.topics.iter().any(|it| **it == *input))
         .expect("a group reads it");
-    if trial.plan.topics.contains_key(&**name) {
-        return Err(format!(
-            "the program's group and one of its topics are both named `{name}`, and a scenario needs distinct names\n  = help: \
-             give it another group.id for the check, for example with --env"
-        ));
-    }
     let joined = trial.history.events.iter().find(|event| {
         matches!(&event.kind, EventKind::Client(ClientEvent::Joined { partitions, .. }) if !partitions.is_empty())
     });

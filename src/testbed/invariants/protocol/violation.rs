@@ -2,7 +2,7 @@
 
 use retrial_history::EventId;
 use retrial_model::Model;
-use retrial_plan::{Cause, Exemption};
+use retrial_plan::{Cause, Exemption, Reference, Subject};
 use retrial_types::TopicPartition;
 
 use crate::violation::Violation;
@@ -104,17 +104,18 @@ impl ProtocolViolation {
             ),
             Some(_) => false,
         };
+        let of = Reference::parse(of).as_kind(Subject::Group).unwrap_or(of);
+        let is_group = model.history.setup.groups.contains_key(of);
         let is_there = match (self.partition(), &violation.records[..]) {
             (Some(partition), []) => {
-                Model::matches_partition(partition, of)
+                (!is_group && Model::matches_partition(partition, of))
                     || model.topics_of(of).contains(&partition.topic.0)
             }
             (Some(partition), records) => records.iter().any(|it| it.partition == *partition),
             (None, _) => self.group.is_some(),
         };
         // A guarantee of a topic may report the same anomaly of a group.
-        let is_same = violation.anomaly == self.violation.anomaly
-            && !model.history.setup.groups.contains_key(of);
+        let is_same = violation.anomaly == self.violation.anomaly && !is_group;
         // The evidence of a record that was never processed ends with its acknowledgement, before its transaction does.
         let is_later = violation.why.last().is_none_or(|last| last.event >= self.at)
             || self.violation.cause == WrongOutcome

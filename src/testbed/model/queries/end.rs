@@ -3,6 +3,7 @@
 use retrial_history::{
     Event, EventId, EventKind, FaultKind, MachineEvent, Phase, TrialEvent, cut_off_reason,
 };
+use retrial_plan::{Reference, Subject};
 use retrial_types::TopicPartition;
 
 use crate::clients::machine_of;
@@ -143,13 +144,17 @@ impl<'a> Model<'a> {
 
     /// Returns a partition of this topic, producer or group that had no leader at the end.
     pub fn leaderless(&self, of: &str) -> Option<&'a TopicPartition> {
-        let setup = &self.history.setup;
-        let topic = setup.producers.get(of).map(|producer| &producer.topic);
-        let topics = topic.into_iter().chain(self.topics_of(of));
-        let mut all = topics.map(|topic| &**topic).chain([of]);
-        all.find_map(|of| {
-            self.leaderless.iter().copied().find(|partition| Self::matches_partition(partition, of))
-        })
+        let mut all = self.leaderless.iter().copied();
+        self.leaderless_of_client(of).or_else(|| all.find(|it| Self::matches_partition(it, of)))
+    }
+
+    /// Returns a partition of this producer or group that had no leader at the end.
+    pub fn leaderless_of_client(&self, of: &str) -> Option<&'a TopicPartition> {
+        let of = Reference::parse(of);
+        let producer = of.as_machine().and_then(|it| self.history.setup.producers.get(it));
+        let read = of.as_kind(Subject::Group).into_iter().flat_map(|it| self.topics_of(it));
+        let mut topics = producer.map(|it| &it.topic).into_iter().chain(read);
+        topics.find_map(|topic| self.leaderless.iter().copied().find(|it| it.topic.0 == *topic))
     }
 
     /// True if the partition had no leader at the end.

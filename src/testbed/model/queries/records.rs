@@ -3,6 +3,7 @@
 use retrial_history::{
     ClientEvent, Event, EventId, EventKind, NodeName, Outcome, ProgramEvent, RecordId,
 };
+use retrial_plan::{Reference, Subject};
 use retrial_types::{Offset, TopicPartition};
 use rustc_hash::FxHashSet as HashSet;
 
@@ -137,9 +138,13 @@ impl<'a> Model<'a> {
 
     /// True if `of` names the partition or its topic. It does not allocate, because it is called for every record.
     pub fn matches_partition(partition: &TopicPartition, of: &str) -> bool {
-        let Some(rest) = of.strip_prefix(partition.topic.as_str()) else { return false };
-        rest.is_empty()
-            || rest.strip_prefix('-').is_some_and(|it| it.parse() == Ok(partition.partition))
+        let of = Reference::parse(of);
+        let Some(rest) = of.name.strip_prefix(partition.topic.as_str()) else { return false };
+        if rest.is_empty() {
+            return of.as_kind(Subject::Topic).is_some();
+        }
+        of.as_kind(Subject::Partition).is_some()
+            && rest.strip_prefix('-').is_some_and(|it| it.parse() == Ok(partition.partition))
     }
 
     /// Returns the event at which the program first sent the record. For a transactional record this is the given

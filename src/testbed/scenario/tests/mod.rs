@@ -5,6 +5,7 @@ mod glossary;
 mod good;
 mod keys;
 mod mutated;
+mod names;
 mod payloads;
 mod programs;
 mod renamed;

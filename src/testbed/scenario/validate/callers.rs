@@ -58,8 +58,7 @@ pub(super) fn input(
     found: &mut Findings,
 ) {
     let InputPlan { of, accepted, effect, via } = input;
-    let kinds = [Subject::Producer, Subject::Group, Subject::Server];
-    if references.check(of, at.value("of"), &kinds, found).is_some()
+    if references.resolve(of, at.value("of"), InputPlan::SUBJECTS, found).is_some()
         && plan.programs_at(of).is_empty()
     {
         found.add(at.value("of"), format!("`{of}` is simulated, so it reads no input"));
@@ -133,7 +132,12 @@ fn target(
     {
         found.add(place, "an address cannot contain white space").help("write a space as %20");
     }
-    if plan.programs_at(&host).is_empty() {
+    if plan.services.contains_key(&host)
+        && let Some(member) = plan.groups.get(&host).and_then(|it| it.members.first())
+    {
+        let message = format!("the host `{host}` is the service, not the group of that name");
+        found.add(place, message).help(format!("call a member, such as {}", host_name(member)));
+    } else if plan.programs_at(&host).is_empty() {
         let kinds = [Subject::Server, Subject::Producer, Subject::Group];
         if references.names.members().any(|member| host_name(member) == host)
             || references.check(&host, place, &kinds, found).is_some()

@@ -91,19 +91,18 @@ impl Clients<'_> {
             let message = format!("`{name}` is not a valid {what} name");
             found.add(place, message).help("use letters, digits, `.`, `_` and `-`");
         }
-        let names = self.references.names;
-        let taken = names.brokers().any(|broker| broker == name)
-            || (kind != Subject::Service && names.topics.contains_key(name))
-            || matches!(name, "controller" | "trial" | "operator")
-            || (kind != Subject::Producer && names.producers.contains_key(name))
-            || (kind == Subject::Reader && names.groups.contains_key(name))
-            || (matches!(
-                kind,
-                Subject::Service | Subject::Server | Subject::Caller | Subject::Input
-            ) && names.subject(name) != Some(kind));
+        // Events carry only the name of their machine or group. A server without a kind may be a Kafka client, whose
+        // events could then pass for those of the group.
+        let is_passive = kind == Subject::Service
+            || (kind == Subject::Server && self.plan.servers[name].kind.is_some());
+        let mut earlier =
+            self.references.names.kinds(name).into_iter().take_while(|it| *it != kind);
+        let taken = matches!(name, "controller" | "trial" | "operator")
+            || earlier.any(|other| other != Subject::Group || !is_passive);
         if taken {
             let message = format!("the name `{name}` is already in use");
-            found.add(place, message).help("machines, clients and topics need distinct names");
+            let help = "only a topic can share a name, or a group with a service or a server that has a `kind`";
+            found.add(place, message).help(help);
         }
     }
 

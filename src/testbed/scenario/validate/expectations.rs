@@ -1,41 +1,12 @@
 //! Checks the expectations of a plan.
 
-use retrial_plan::{Expectation, ExpectedVerdict, FactKind, Plan, StateExpectation, Subject};
+use retrial_plan::{
+    Expectation, ExpectedVerdict, FactKind, Plan, Reference, StateExpectation, Subject,
+};
 
 use super::{cursor::Cursor, programs, references::References};
 use crate::glossary::{ERRORS, PROGRAM_ERRORS, did_you_mean};
 use crate::problem::{Findings, Place};
-
-/// The subjects that a fact accepts.
-enum Known {
-    Of(&'static [Subject]),
-    /// A group and a partition: `billing orders-0`.
-    GroupInPartition,
-    /// One of these, or a group and a partition.
-    OfOrInPartition(&'static [Subject]),
-}
-
-fn known(fact: FactKind) -> Known {
-    use FactKind::*;
-    use Subject::{Broker, Group, Member, Partition, Producer, Reader, Topic};
-    match fact {
-        Partitions => Known::Of(&[Topic]),
-        LogStart | LogEnd => Known::Of(&[Partition]),
-        Committed | Lag | Owner => Known::GroupInPartition,
-        Owned => Known::Of(&[Member]),
-        Generation | Rebalances | IdleMembers => Known::Of(&[Group]),
-        Error => Known::Of(&[Producer, Group, Member, Reader]),
-        Records => Known::Of(&[Topic, Partition]),
-        Acked | Retries => Known::Of(&[Producer, Group, Member]),
-        Delivered | Processed | SentToFollower => Known::Of(&[Group, Member, Reader]),
-        LongestStall => Known::OfOrInPartition(&[Group, Member, Reader]),
-        Unowned | Overlap | Moves => Known::OfOrInPartition(&[Group]),
-        Batches | Deduplicated => Known::Of(&[Topic, Partition]),
-        Leader | Epoch | Isr | Hw => Known::Of(&[Partition]),
-        Elections => Known::Of(&[Topic, Partition]),
-        Leads | Replicas => Known::Of(&[Broker]),
-    }
-}
 
 pub(super) struct Expectations<'n> {
     pub references: References<'n>,
@@ -52,7 +23,7 @@ impl Expectations<'_> {
     fn one(&self, expectation: &Expectation, at: Cursor<'_>, found: &mut Findings) {
         match expectation {
             Expectation::Guarantee { guarantee, of, verdict, records, .. } => {
-                self.references.check(of, at.value("of"), guarantee.subjects(), found);
+                self.references.resolve(of, at.value("of"), guarantee.subjects(), found);
                 if *verdict == ExpectedVerdict::Holds {
                     only_of_violations(at, found);
                 } else if at.is_explicit("except") {
@@ -65,19 +36,14 @@ impl Expectations<'_> {
                 self.references.records(records, at.value("records"), found);
             }
             Expectation::Fact { fact, of, name, after, .. } => {
-                match known(*fact) {
-                    Known::OfOrInPartition(_) if of.contains(' ') => {
-                        self.pair(of, at.value("of"), found)
-                    }
-                    Known::Of(allowed) | Known::OfOrInPartition(allowed) => {
-                        self.references.check(of, at.value("of"), allowed, found);
-                    }
-                    Known::GroupInPartition => self.pair(of, at.value("of"), found),
-                }
-                let names = self.references.names;
-                if matches!(fact, FactKind::Acked | FactKind::Retries)
-                    && matches!(names.subject(of), Some(Subject::Group | Subject::Member))
-                    && !names.produces(of)
+                if fact.applies_to_pairs() && (of.contains(' ') || fact.subjects().is_empty()) {
+                    self.pair(of, at.value("of"), found);
+                } else if self
+                    .references
+                    .resolve(of, at.value("of"), fact.subjects(), found)
+                    .is_some()
+                    && matches!(fact, FactKind::Acked | FactKind::Retries)
+                    && !self.references.names.produces(Reference::parse(of).name)
                 {
                     let message = format!("`{fact}` counts sends, but `{of}` has no producer");
                     found.add(at.value("of"), message);
@@ -113,15 +79,15 @@ impl Expectations<'_> {
             (Some(_), None) => programs::database(of, self.plan, self.references, place, found),
             (None, Some(command)) => {
                 programs::command_at("command", command, at, found);
-                self.references.check(of, place, &[Subject::Server, Subject::Topic], found);
+                self.references.resolve(of, place, state.subjects(), found);
                 if self.plan.run.real_time {
                     found.add(at.entry("command"), "a `command` runs only in virtual time");
                 }
             }
-            (None, None) if self.plan.servers.contains_key(of) => {
+            (None, None) if self.references.names.kinds(of) == [Subject::Server] => {
                 found.add(at.header, "the state of a server needs a `query` or a `command`");
             }
-            (None, None) => _ = self.references.check(of, place, &[Subject::Topic], found),
+            (None, None) => _ = self.references.check(of, place, state.subjects(), found),
         }
         if result.is_some() == *same_as_without_faults {
             let message = "a final state needs either `result` or `same-as-without-faults = true`";
@@ -137,9 +103,8 @@ impl Expectations<'_> {
     /// Checks the final state of an SQLite file.
     fn file(&self, state: &StateExpectation, query: &str, at: Cursor<'_>, found: &mut Findings) {
         let StateExpectation { of, file, .. } = state;
-        let machines = [Subject::Member, Subject::Producer, Subject::Server];
         let has_kind = self.plan.servers.get(of).is_some_and(|it| it.kind.is_some());
-        if self.references.check(of, at.value("of"), &machines, found).is_some()
+        if self.references.check(of, at.value("of"), state.subjects(), found).is_some()
             && (has_kind || !self.plan.runs_program(of))
         {
             found.add(at.entry("in"), format!("`{of}` has no `program`, and so no SQLite file"));

@@ -1,6 +1,6 @@
 //! Collects the names that a file defines before validation starts, so that references work in any order.
 
-use retrial_plan::{Controllers, Subject};
+use retrial_plan::{Controllers, Reference, Subject};
 use retrial_types::{SortedMap, SortedSet, TopicPartition};
 
 use crate::tree::{Entry, Table, Value};
@@ -93,40 +93,24 @@ impl Names {
             Some("add-broker") => self.added.extend(step.text("node").map(str::to_owned)),
             Some("start") => {
                 let actor = step.text("actor").or_else(|| step.text("node"));
-                self.started.extend(actor.map(str::to_owned));
+                self.started.extend(actor.map(|it| Reference::parse(it).name.to_owned()));
             }
             _ => {}
         }
     }
 
-    /// Returns the kind of entity with this name, or `None` if there is none.
-    pub(crate) fn subject(&self, name: &str) -> Option<Subject> {
-        if self.brokers().any(|broker| broker == name) {
-            Some(Subject::Broker)
-        } else if self.controllers().any(|controller| controller == name) {
-            Some(Subject::Controller)
-        } else if self.producers.contains_key(name) {
-            Some(Subject::Producer)
-        } else if self.groups.contains_key(name) {
-            Some(Subject::Group)
-        } else if self.members().any(|member| member == name) {
-            Some(Subject::Member)
-        } else if self.readers.contains(name) {
-            Some(Subject::Reader)
-        } else if self.services.contains(name) {
-            Some(Subject::Service)
-        } else if self.servers.contains(name) {
-            Some(Subject::Server)
-        } else if self.callers.contains(name) {
-            Some(Subject::Caller)
-        } else if self.inputs.contains(name) {
-            Some(Subject::Input)
-        } else if self.topics.contains_key(name) {
-            Some(Subject::Topic)
-        } else if name == CLUSTER {
-            Some(Subject::Cluster)
-        } else {
-            self.has_partition(&partition(name)?).then_some(Subject::Partition)
+    /// Returns the kinds of all entities that a plain or qualified name can mean.
+    pub(crate) fn kinds(&self, text: &str) -> Vec<Subject> {
+        let reference = Reference::parse(text);
+        let all = Subject::ALL.iter().copied();
+        all.filter(|kind| reference.as_kind(*kind).is_some_and(|name| self.has(*kind, name)))
+            .collect()
+    }
+
+    fn has(&self, kind: Subject, name: &str) -> bool {
+        match kind {
+            Subject::Partition => partition(name).is_some_and(|it| self.has_partition(&it)),
+            _ => self.all(&[kind]).iter().any(|it| it == name),
         }
     }
 

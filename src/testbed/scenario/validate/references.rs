@@ -1,23 +1,11 @@
 //! Checks references to other parts of the file: clients, machines, links, partitions, records and steps.
 
-use retrial_plan::{Link, NodeRef, RecordAt, Subject};
+use retrial_plan::{Link, NodeRef, RecordAt, Reference, Subject};
 use retrial_types::TopicPartition;
 
 use super::names::{Names, partition};
 use crate::glossary::did_you_mean;
 use crate::problem::{Findings, Place};
-
-/// The kinds of entity that run as a process of their own.
-const MACHINES: &[Subject] = &[
-    Subject::Broker,
-    Subject::Controller,
-    Subject::Producer,
-    Subject::Member,
-    Subject::Reader,
-    Subject::Caller,
-    Subject::Service,
-    Subject::Server,
-];
 
 /// Resolves references against the names that the file defines.
 #[derive(Clone, Copy)]
@@ -26,7 +14,7 @@ pub(super) struct References<'n> {
 }
 
 impl References<'_> {
-    /// Returns the kind of the named entity if it is one of `allowed`, and otherwise reports a problem.
+    /// Like [`Self::resolve`], where the plan must have a plain name.
     pub(super) fn check(
         &self,
         name: &str,
@@ -34,12 +22,46 @@ impl References<'_> {
         allowed: &[Subject],
         found: &mut Findings,
     ) -> Option<Subject> {
-        match self.names.subject(name) {
-            Some(subject) if allowed.contains(&subject) => Some(subject),
-            Some(subject) => {
-                let message = format!("`{name}` is {}", subject.noun());
-                let members =
-                    self.names.groups.get(name).filter(|_| allowed.contains(&Subject::Member));
+        let subject = self.resolve(name, place, allowed, found)?;
+        let Reference { kind: Some(_), name: plain } = Reference::parse(name) else {
+            return Some(subject);
+        };
+        found.add(place, "this key takes a name without its kind").help(format!("write `{plain}`"));
+        None
+    }
+
+    /// Returns the kind of the only entity among `allowed` that the name can mean, and otherwise reports a problem.
+    pub(super) fn resolve(
+        &self,
+        name: &str,
+        place: Place,
+        allowed: &[Subject],
+        found: &mut Findings,
+    ) -> Option<Subject> {
+        let kinds = self.names.kinds(name);
+        let mut fitting: Vec<_> = kinds.iter().copied().filter(|it| allowed.contains(it)).collect();
+        // A topic without `partitions` is taken to have any partition, which must not make `shop-2` ambiguous.
+        if fitting.len() > 1 && !self.names.all(&[Subject::Partition]).iter().any(|it| it == name) {
+            fitting.retain(|it| *it != Subject::Partition);
+        }
+        match fitting[..] {
+            [subject] => Some(subject),
+            // Two clients of one name are reported where they are defined.
+            [_, _, ..] if fitting.iter().all(|it| Subject::CLIENTS.contains(it)) => None,
+            [_, _, ..] => {
+                let spellings: Vec<_> =
+                    fitting.iter().map(|it| format!("`{}`", it.qualify(name))).collect();
+                let message = format!("`{name}` is ambiguous: it can be {}", nouns(&fitting));
+                found.add(place, message).help(format!("write {}", spellings.join(" or ")));
+                None
+            }
+            [] if !kinds.is_empty() => {
+                let message = format!("`{name}` is {}", nouns(&kinds));
+                let members = self
+                    .names
+                    .groups
+                    .get(Reference::parse(name).name)
+                    .filter(|_| allowed.contains(&Subject::Member));
                 let help = match members {
                     Some(members) if !members.is_empty() => {
                         format!("name a member: {}", members.join(", "))
@@ -49,7 +71,7 @@ impl References<'_> {
                 found.add(place, message).help(help);
                 None
             }
-            None => {
+            [] => {
                 self.unknown(name, place, allowed, found);
                 None
             }
@@ -88,7 +110,7 @@ impl References<'_> {
     pub(super) fn node(&self, node: &NodeRef, place: Place, found: &mut Findings) {
         match node {
             NodeRef::Name(name) => {
-                self.check(name, place, MACHINES, found);
+                self.check(name, place, Subject::MACHINES, found);
             }
             NodeRef::Leader(partition)
             | NodeRef::Follower(partition)

@@ -2,17 +2,14 @@
 
 use retrial_config::Side;
 use retrial_plan::{
-    Action, ChaosFault, Command, ConfigMap, End, EventName, Links, NodeRef, Plan, RecordAt, SeekTo,
-    Span, Step, Subject, Target, Trigger,
+    Action, ChaosFault, Command, ConfigMap, End, EventName, Links, NodeRef, Plan, RecordAt,
+    Reference, SeekTo, Span, Step, Subject, Target, Trigger,
 };
 use retrial_types::{SortedMap, SortedSet};
 
 use super::cluster::{MAX_BROKERS, MAX_PARTITIONS, check_probability, placed};
 use super::{cursor::Cursor, programs, references::References, settings, top_level::within};
 use crate::problem::{Findings, Place};
-
-const CLIENTS: &[Subject] =
-    &[Subject::Producer, Subject::Group, Subject::Member, Subject::Reader, Subject::Caller];
 
 pub(super) struct Steps<'n> {
     pub references: References<'n>,
@@ -96,7 +93,7 @@ impl Steps<'_> {
                 self.references.check(&who.to_string(), node, &[Subject::Reader], found);
             }
             Action::Start { actor } => {
-                self.references.check(actor, at.value("node"), CLIENTS, found);
+                self.references.check(actor, at.value("node"), Subject::CLIENTS, found);
             }
             Action::PowerLoss { node: who } => {
                 self.target(action, at, found);
@@ -209,9 +206,11 @@ impl Steps<'_> {
 
     /// Checks the target of `stop`: a machine, or a group with all of its members.
     fn stop(&self, who: &NodeRef, place: Place, found: &mut Findings) {
+        let allowed = [Subject::MACHINES, &[Subject::Group]].concat();
         if let NodeRef::Name(name) = who
-            && self.references.names.groups.contains_key(name)
+            && self.references.names.kinds(name).iter().any(|it| allowed.contains(it))
         {
+            self.references.resolve(name, place, &allowed, found);
             return;
         }
         self.references.node(who, place, found);
@@ -232,7 +231,7 @@ impl Steps<'_> {
         self.references.node(who, place, found);
         if let NodeRef::Name(name) = who
             && !matches!(
-                self.references.names.subject(name),
+                self.references.names.kinds(name).first(),
                 None | Some(Subject::Broker | Subject::Controller)
             )
         {
@@ -336,46 +335,6 @@ fn report_wait_cycles(steps: &[Step], ids: &SortedMap<String, Place>, found: &mu
     }
 }
 
-/// Returns the kinds of subject at which an event can occur. A step that waits for it elsewhere would never fire.
-fn reporters(event: EventName) -> &'static [Subject] {
-    use EventName::*;
-    use Subject::{
-        Broker, Caller, Controller, Group, Input, Member, Partition, Producer, Reader, Server,
-        Service, Topic,
-    };
-    match event {
-        Accepted | Reached => &[Caller, Input],
-        Stored => &[Server, Group, Member, Producer],
-        Ready => &[Broker, Controller, Server],
-        Sent => &[Producer, Group, Member, Server, Topic],
-        Appended | Truncated | Elected | Leads | Replicated | Diverged | IsrChangeRequested
-        | IsrShrunk | IsrExpanded | Recovered | Synced | Deduplicated | AppendRejected
-        | LogStartMoved | Compacted | Follows | HighWatermarkMoved | IsrChangeCompleted => {
-            &[Partition, Topic, Broker]
-        }
-        Created | Leaderless | Reassigned => &[Partition, Topic],
-        TopicDeleted => &[Topic],
-        ControllerElected | Voted | MetadataAppended | MetadataApplied => &[Broker, Controller],
-        Fenced | Unfenced | Registered => &[Broker],
-        Retried | EpochBumped | Failed => &[Producer, Group, Member],
-        Acked => &[Producer, Group, Member, Server, Partition, Topic],
-        Done => &[Producer],
-        Polled | Committing | Committed | CommitFailed => &[Group, Member, Reader],
-        Processing | Processed | Positioned => &[Group, Member, Reader, Partition, Topic],
-        Joined | Left | Revoked | Acknowledged => &[Group, Member],
-        Rebalanced | GroupLoaded | MemberAdded | MemberRemoved | RebalanceStarted | Rebalancing
-        | OffsetsAccepted | OffsetsRejected | OffsetsRemoved | Acquired | Settled => {
-            &[Group, Broker]
-        }
-        Started => &[Broker, Controller, Producer, Group, Member, Reader, Caller, Service, Server],
-        Error | TransactionBegun | TransactionEnding | TransactionCommitted
-        | TransactionAborted => &[Group, Member, Reader, Producer, Server],
-        OffsetsSent => &[Group, Member],
-        TransactionDecided | MarkerRejected => &[Broker],
-        Called => &[Service],
-    }
-}
-
 /// True for producer events, which also occur at group members that have a producer.
 fn is_of_producers(event: EventName) -> bool {
     use EventName::*;
@@ -424,23 +383,26 @@ pub(super) fn awaited(
         found.add(at.value("count"), "`count` cannot be 0: events are counted from 1");
     }
     if let Some(name) = of
-        && let Some(subject) = references.check(name, at.value("of"), ALL_SUBJECTS, found)
+        && let Some(subject) = subject_of(event, name, references, at.value("of"), found)
     {
+        let name = Reference::parse(name).name;
         let lacks_producer = matches!(subject, Subject::Group | Subject::Member)
             && is_of_producers(event)
             && !references.names.produces(name);
-        if !reporters(event).contains(&subject) || lacks_producer {
+        if !event.subjects().contains(&subject) || lacks_producer {
             let kind = subject.noun();
             let message =
                 format!("`{event}` never occurs at `{name}`, which is {kind}: this can never fire");
-            let kinds: Vec<_> = reporters(event).iter().map(|kind| kind.noun()).collect();
+            let kinds: Vec<_> = event.subjects().iter().map(|kind| kind.noun()).collect();
             let help = match lacks_producer {
                 true => "give the group a producer: [groups.NAME.producer]".to_owned(),
                 false => format!("it occurs at {}", kinds.join(", ")),
             };
             found.add(at.value("of"), message).help(help);
         }
-        let records = references.names.producers.get(name).copied().flatten();
+        let producer =
+            references.names.producers.get(name).filter(|_| subject == Subject::Producer);
+        let records = producer.copied().flatten();
         let sent = records.and_then(|records| u64::try_from(records).ok());
         if let Some(records) = sent.filter(|records| *records < count && event == EventName::Acked)
         {
@@ -457,6 +419,21 @@ pub(super) fn awaited(
         }
         references.record(record, at.value("record"), found);
     }
+}
+
+/// Returns the kind that a trigger's `of` means: one at which the event occurs, if there is one.
+fn subject_of(
+    event: EventName,
+    name: &str,
+    references: References<'_>,
+    place: Place,
+    found: &mut Findings,
+) -> Option<Subject> {
+    let kinds = references.names.kinds(name);
+    if kinds.iter().any(|kind| event.subjects().contains(kind)) {
+        return references.resolve(name, place, event.subjects(), found);
+    }
+    kinds.first().copied().or_else(|| references.resolve(name, place, ALL_SUBJECTS, found))
 }
 
 const ALL_SUBJECTS: &[Subject] = &[

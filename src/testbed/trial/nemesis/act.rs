@@ -6,7 +6,7 @@ use retrial_checker::UnfiredStep;
 use retrial_env::{Instant, Lock};
 use retrial_history::{Event, EventId, FaultKind, Loss, NodeName, TrialEvent, Watcher};
 use retrial_machines::{Deployment, Failing, Machines, Placement};
-use retrial_plan::{Action, NodeRef, Plan};
+use retrial_plan::{Action, NodeRef, Plan, Reference};
 use retrial_sim::LinkOptions;
 use retrial_types::{Offset, SortedMap};
 use tokio::sync::Notify;
@@ -245,7 +245,11 @@ impl Nemesis {
             }
             Action::Stop { node } => self.on_each(node, |node| {
                 machines.shut_down(node, cause);
-                for client in self.actors.machines(node) {
+                // A group that has the name of a service or a server is always qualified here.
+                if machines.status(node).is_some() && !self.actors.has(node) {
+                    return;
+                }
+                for client in self.actors.machines(Reference::parse(node).name) {
                     machines.shut_down(&client, cause);
                     self.actors.control(&client).stop();
                 }

@@ -3,7 +3,7 @@
 use retrial_history::NodeName;
 use retrial_machines::Placement;
 use retrial_model::{TRANSACTIONS_TOPIC, Timelines};
-use retrial_plan::NodeRef;
+use retrial_plan::{NodeRef, Reference};
 use retrial_types::{TopicPartition, partition_of_key};
 
 /// Returns the machines that have a role. There may be none, for example before a group's first member joins. Machines
@@ -15,7 +15,7 @@ pub(super) fn resolve(
 ) -> Vec<NodeName> {
     let roles = Roles { placement, timelines };
     match node {
-        NodeRef::Name(name) => vec![name.as_str().into()],
+        NodeRef::Name(name) => vec![Reference::parse(name).as_machine().unwrap_or(name).into()],
         NodeRef::Leader(partition) => roles.leader(partition).into_iter().collect(),
         NodeRef::Follower(partition) => roles.followers(partition).take(1).collect(),
         NodeRef::Followers(partition) => roles.followers(partition).collect(),

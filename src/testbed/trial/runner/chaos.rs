@@ -5,7 +5,9 @@ use std::sync::Arc;
 use rand::{SeedableRng, seq::IndexedRandom};
 use rand_chacha::ChaCha8Rng;
 use retrial_machines::sample;
-use retrial_plan::{Action, ChaosFault, ChaosPlan, Plan, Span, Step, Trigger, Victim};
+use retrial_plan::{
+    Action, ChaosFault, ChaosPlan, NodeRef, Plan, Span, Step, Subject, Trigger, Victim,
+};
 use retrial_sim::Fork;
 
 /// A separate random stream, independent of the seed's other uses.
@@ -60,6 +62,12 @@ fn steps(plan: &Plan, chaos: &ChaosPlan, seed: u64, mut fork: Option<Fork>) -> V
             lasts,
         ));
         at += lasts.0;
+    }
+    // Only `stop` also applies to a group, which may have the machine's name.
+    for step in &mut steps {
+        if let Action::Stop { node: NodeRef::Name(name) } = &mut step.action {
+            *name = plan.reference(name, Subject::MACHINES);
+        }
     }
     steps
 }
