@@ -167,6 +167,51 @@ fn committed_rows_in_sqlite_are_effects() {
 
 #[test]
 #[ignore = "needs Python"]
+fn rows_and_files_are_outputs_before_the_program_can_act_on_them() {
+    let (path, directory) = (with_python(), tempfile::tempdir().unwrap());
+    let trace = directory.path().join("trace");
+    let files = ["rewritten", "replaced", "rotated", "packed.gz", "order-*.json"];
+    let mut readable = files.map(|it| format!("file {it}")).to_vec();
+    readable.push("table orders in orders.db".into());
+    for variant in ["base", "simulated-disk", "power-loss", "wipe"] {
+        let arguments = ["--variant", variant, "--twice", "--trace", trace.to_str().unwrap()];
+        assert_ends(0, "", run("files", &arguments, &path));
+        let text = fs::read_to_string(&trace).unwrap();
+        let events: Vec<serde_json::Value> =
+            text.lines().map(|it| serde_json::from_str(it).unwrap()).collect();
+        let steps = |destination: &str| -> String {
+            let steps = events.iter().filter_map(|it| match it["change"].as_object() {
+                Some(change) if it["destination"] == destination => change.keys().next().cloned(),
+                _ => (it["event"] == "offsets-committed").then(|| "commit".into()),
+            });
+            steps.map(|it| it + " ").collect()
+        };
+        let mut lost = 0;
+        for destination in &readable {
+            let steps = steps(destination);
+            assert!(
+                steps.starts_with(&"set commit ".repeat(4)),
+                "{variant}, {destination}: {steps}"
+            );
+            lost += steps.matches("lost").count();
+        }
+        match variant {
+            "power-loss" => assert!(lost > 0),
+            "wipe" => assert_eq!(lost, 4 * readable.len()),
+            _ => assert_eq!(lost, 0),
+        }
+        assert!(steps("file counter").contains(&"unknown commit ".repeat(4)), "{variant}");
+        let mut work =
+            events.iter().filter(|it| it["purpose"] == "work").map(|it| &it["destination"]);
+        assert_eq!(
+            work.find(|it| *it != "file counter" && readable.iter().all(|name| *it != name)),
+            None
+        );
+    }
+}
+
+#[test]
+#[ignore = "needs Python"]
 fn a_wrong_sqlite_file_or_query_is_a_set_up_error() {
     let path = with_python();
     let rows = |query: &str, file: &str| {

@@ -205,8 +205,8 @@ impl File {
         if done.1 > MAX_ENTRIES {
             return Err("it has more than a million lines");
         }
-        // A file that stays open after a complete line is going to get more.
-        self.has_lines |= self.appends || state == State::Open && !self.has_entries() && done.0 > 0;
+        // A file that stays open after its first line is going to get more.
+        self.has_lines |= self.appends || state == State::Open && !self.has_entries() && done.1 == 1;
         let is_marker = exists && state == State::Closed && !self.has_lines && !self.has_entries();
         let is_whole = match content {
             [] => is_marker,
