@@ -167,7 +167,7 @@ pub(super) fn sqlite(path: &str, query: &str, plan: &Plan, at: [Place; 2], found
             .add(at[0], format!("`{path}` is not a file of the program"))
             .help("write a path like \"data/billing.db\", without `..`");
     }
-    if let Err(problem) = retrial_sqlite::check(query) {
+    if let Err(problem) = retrial_sqlite_query::check(query) {
         found.add(at[1], format!("SQLite rejects the query: {problem}"));
     }
 }

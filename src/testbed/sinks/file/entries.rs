@@ -206,7 +206,8 @@ impl File {
             return Err("it has more than a million lines");
         }
         // A file that stays open after its first line is going to get more.
-        self.has_lines |= self.appends || state == State::Open && !self.has_entries() && done.1 == 1;
+        self.has_lines |=
+            self.appends || state == State::Open && !self.has_entries() && done.1 == 1;
         let is_marker = exists && state == State::Closed && !self.has_lines && !self.has_entries();
         let is_whole = match content {
             [] => is_marker,

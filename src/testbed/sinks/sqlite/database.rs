@@ -9,7 +9,7 @@ use std::{
 
 use retrial_history::{Change, Content, Purpose};
 use retrial_kernel::Files;
-use retrial_sqlite::QueryError;
+use retrial_sqlite_query::{Column, QueryError};
 
 use super::files::DatabaseFiles;
 use super::rows::{RowChange, Rows, Value};
@@ -142,7 +142,7 @@ impl Database {
     fn report_row(&self, row: &RowChange, is_lost: bool, outbox: &mut Outbox) {
         let mut decoder = outbox.context.decoder();
         for (column, value) in row.table.columns.iter().zip(&row.values) {
-            decoder.incidental(column.is_rowid || column.refers_to_rowid);
+            decoder.incidental(is_serial(column));
             match value {
                 Value::Null => decoder.scalar(&column.name, "null"),
                 Value::Number(number) => decoder.scalar(&column.name, number),
@@ -259,6 +259,11 @@ fn fingerprint(row: &RowChange) -> Fingerprint {
 
 /// True for the inner structure of a full-text or spatial index, which depends on how writes were batched. The tables
 /// with these endings have one row for each of the program's.
-fn is_search_index(table: &retrial_sqlite::Table) -> bool {
+fn is_search_index(table: &retrial_sqlite_query::Table) -> bool {
     table.is_shadow && !["_content", "_docsize", "_rowid"].iter().any(|it| table.name.ends_with(it))
+}
+
+/// True if SQLite may have chosen the value, which then depends on the order of the inserts.
+fn is_serial(column: &Column) -> bool {
+    column.is_rowid || column.refers_to_rowid
 }

@@ -6,7 +6,7 @@
 //! | `files` | when its files hold a new commit |
 //! | `image` | its committed pages, after the journal and the write-ahead log |
 //! | `btree`, `rows` | the rows in the pages that have changed |
-//! | `query` | SQLite itself, for schemas and declared queries. It is a crate, because scenario validation needs it too |
+//! | `sqlite_query` | SQLite itself, for schemas and declared queries. It is a crate, because scenario validation needs it too |
 
 mod btree;
 mod database;

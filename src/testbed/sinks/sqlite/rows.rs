@@ -10,7 +10,7 @@ use std::{
     sync::Arc,
 };
 
-use retrial_sqlite::{QueryError, Reader, Table};
+use retrial_sqlite_query::{QueryError, Reader, Table};
 
 use super::btree::{Cell, Patch, Snapshot, varint};
 use super::image::{Image, Pages, WRITE_VERSION, word};
@@ -117,7 +117,7 @@ impl Rows {
         let tables = if wanted && schema.iter().all(Vec::is_empty) {
             self.tables.clone()
         } else {
-            let tables = self.copy.update(pages).and_then(retrial_sqlite::tables);
+            let tables = self.copy.update(pages).and_then(retrial_sqlite_query::tables);
             let tables = tables.map_err(|error| error.to_string())?.into_iter();
             tables.map(|table| (table.name.clone(), Arc::new(table))).collect()
         };

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, fs, path::PathBuf};
 
 use proptest::{collection::vec, prelude::*, sample::select};
 use retrial_kernel::FileWrites;
-use retrial_sqlite::{QueryError, check};
+use retrial_sqlite_query::{QueryError, check};
 use rusqlite::{Connection, types::ValueRef};
 
 use super::image::{Image, JOURNAL_MAGIC, Part};
