@@ -251,13 +251,19 @@ impl Keyspace {
         format!("redis {}{}", generalise(text.unwrap_or("*")), self.suffix).into()
     }
 
-    pub fn report_key(&mut self, key: &Key, reason: &str) {
+    fn report_key(&mut self, key: &Key, reason: &str) {
         self.report(self.destination(key), reason);
     }
 
     /// Reports that nothing that has been written can be known. The reason ends with the remedy.
     pub fn report_all(&mut self, reason: &str) {
         self.destinations.clone().into_keys().for_each(|it| self.report(it, reason));
+    }
+
+    /// Reports that later writes, to whichever keys, cannot be known either.
+    pub fn report_unreadable(&mut self, reason: &str) {
+        self.report_all(reason);
+        self.report(format!("server {}", self.store).into(), reason);
     }
 
     fn report(&mut self, destination: Arc<str>, reason: &str) {

@@ -32,7 +32,11 @@ use crate::server::Server;
 use crate::sink::{Factory, SetupError, Sink};
 
 /// The Redis servers of a trial, by name.
-struct Redis(SortedMap<String, Instance>);
+struct Redis {
+    instances: SortedMap<String, Instance>,
+    /// They hold no data, so nothing that is sent to them is an output.
+    sentinels: SortedSet<String>,
+}
 
 struct Instance {
     server: Arc<Server>,
@@ -59,8 +63,16 @@ pub(crate) fn prepare(plan: &Plan) -> Result<Factory, SetupError> {
             let store = Arc::clone(&stores[&first_primary(&context.plan, &name)]);
             (name, Instance { server, command, store, relay: Lock::default() })
         });
-        Ok(Arc::new(Redis(instances.collect())))
+        let sentinels = context.plan.servers.iter().filter(|(_, server)| is_sentinel(server));
+        let sentinels = sentinels.map(|(name, _)| name.clone()).collect();
+        Ok(Arc::new(Redis { instances: instances.collect(), sentinels }))
     }))
+}
+
+fn is_sentinel(server: &ServerPlan) -> bool {
+    let Some([file, arguments @ ..]) = server.program.as_deref() else { return false };
+    file.ends_with("redis-sentinel")
+        || (file.ends_with("redis-server") && arguments.iter().any(|it| it == "--sentinel"))
 }
 
 /// Follows `replicaof` from a server.
@@ -75,23 +87,23 @@ fn first_primary(plan: &Plan, server: &str) -> String {
 
 impl Sink for Redis {
     fn command(&self, server: &str) -> Option<Command> {
-        Some(self.0.get(server)?.command.clone())
+        Some(self.instances.get(server)?.command.clone())
     }
 
     fn serve(&self, server: &str, env: &mut Env) -> Option<BoxFuture<'static, ()>> {
-        let instance = self.0.get(server)?;
+        let instance = self.instances.get(server)?;
         let relay = Relay::new(&instance.server, &instance.store, env);
         *instance.relay.lock() = Some(Arc::clone(&relay));
         Some(Box::pin(relay.serve()))
     }
 
     fn understands(&self, host: &str) -> bool {
-        self.0.contains_key(host)
+        self.instances.contains_key(host) || self.sentinels.contains(host)
     }
 
     fn finish(&self) -> BoxFuture<'_, Option<SetupError>> {
         Box::pin(async {
-            for Instance { server, store, relay, .. } in self.0.values() {
+            for Instance { server, store, relay, .. } in self.instances.values() {
                 let relay = relay.lock().clone().filter(|_| server.is_ready());
                 let is_read = if let Some(relay) = relay { relay.finish().await } else { false };
                 if !is_read && *store.primary.lock() == server.name {

@@ -104,7 +104,8 @@ impl Relay {
     async fn before_request(&self, machine: &NodeName) {
         let state = &mut *self.state.lock().await;
         let follows_another = self.store.sender.lock().as_ref().is_some_and(|it| it != machine);
-        if state.monitor.is_none() || (follows_another && self.is_primary()) {
+        // A server that succeeds the primary has to be compared before it is written to.
+        if state.monitor.is_none() || follows_another || !self.is_primary() {
             self.observe(state).await;
         }
         if self.is_primary() {
@@ -145,10 +146,7 @@ impl Relay {
                 (state.is_unreadable, state.monitor) = (true, None);
                 let remedy = "Keep values small, and let the default user run all commands with the password in `config.requirepass`";
                 let reason = format!("{}. {remedy}", why.trim_end_matches(['.', ' ']));
-                self.store.with(|keyspace| {
-                    keyspace.report_all(&reason);
-                    keyspace.report_key(&(0, "*".into()), &reason);
-                });
+                self.store.with(|keyspace| keyspace.report_unreadable(&reason));
             }
         }
         true
@@ -170,8 +168,12 @@ impl Relay {
     async fn report(&self, state: &mut State, monitor: &mut Monitor) -> Result<(), Error> {
         let Relay { store, clients, server, .. } = self;
         let is_replica = !monitor.catch_up(clients).await?;
-        if std::mem::replace(&mut state.was_replica, is_replica) && !is_replica {
+        let was_replica = std::mem::replace(&mut state.was_replica, is_replica);
+        if !is_replica && (was_replica || *store.is_demoted.lock()) {
             *store.primary.lock() = server.name.clone();
+        }
+        if self.is_primary() {
+            *store.is_demoted.lock() = is_replica;
         }
         if is_replica || !self.is_primary() {
             (state.is_compared, monitor.rewriter) = (false, None);

@@ -11,6 +11,8 @@ pub(super) struct Store {
     pub name: NodeName,
     /// The server that was promoted last.
     pub primary: Lock<NodeName>,
+    /// True if that has become a replica since. Any server that is not one then succeeds it.
+    pub is_demoted: Lock<bool>,
     /// The machine that has sent something to the primary since the last observation.
     pub sender: Lock<Option<NodeName>>,
     keyspace: Lock<Keyspace>,
@@ -24,6 +26,7 @@ impl Store {
         Store {
             name: name.into(),
             primary: Lock::new(name.into()),
+            is_demoted: Lock::default(),
             sender: Lock::default(),
             keyspace: Lock::new(Keyspace::new(name.into(), suffix, context.decoder())),
             context: context.clone(),
