@@ -176,6 +176,10 @@ impl Outcome {
         text
     }
 
+    fn has_failed_fast(&self) -> bool {
+ self.options.fails_fast && self.status() == Status::Violated
+}
+
     /// Returns the claims that have a line of their own.
     fn claims(&self) -> impl Iterator<Item = usize> {
         (0..self.tallies.len()).filter(|it| !self.tallies[*it].claim.is_detail())
@@ -210,7 +214,8 @@ impl Outcome {
         let verdict = match (status(Symptom::Loss), status(Symptom::Duplicate)) {
             (Status::Violated, Status::Violated) => "lost and duplicated",
             (Status::Violated, _) => "lost",
-            _ if self.singles.tried == 0 || !self.doubts.is_empty() => "unknown",
+            // The faults that were not tried may be the ones that matter for this output.
+_ if self.singles.tried == 0 || self.has_failed_fast() || !self.doubts.is_empty() => "unknown",
             (Status::Holds, Status::Holds) => "exactly once",
             (Status::Holds, _) => "at least once",
             _ => "unknown",
@@ -341,7 +346,7 @@ impl Outcome {
             (self.missed > 0, missed.as_str()),
             (options.shard.count > 1, "the faults of other shards"),
             (
-                options.fails_fast && self.status() == Status::Violated,
+                self.has_failed_fast(),
                 "anything after the first failure",
             ),
             (pairs.planned > options.pairs, "further pairs (--pairs)"),

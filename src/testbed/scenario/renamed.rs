@@ -105,6 +105,8 @@ pub const RENAMED: &[Renamed] = renamed! {
         "protocol-kept" => "protocol-conformance",
         "losers-cannot-commit" => "zombies-cannot-commit",
         "one-holder" => "one-lock-holder",
+        "request-at-least-once" => "effect-at-least-once",
+        "request-at-most-once" => "effect-at-most-once",
         "monotone-polls" => "monotonic-polls",
     }
     NameKind::Cause => {

@@ -327,7 +327,8 @@ impl<'i, 'a> Describer<'i, 'a> {
             records.iter().filter(|record| record.partition == *partition).filter(|record| {
                 let id = record.record.as_ref();
                 let entry = self.case.consumption.entry(self.group, partition, record.offset, id);
-                entry.is_some_and(|entry| self.measure.of(entry).iter().any(|id| *id < stop))
+                let events = entry.map_or(&[][..], |entry| self.measure.of(entry));
+self.case.completes(self.group, &events[..events.partition_point(|id| *id < stop)])
             });
         let done = ranges(done.map(|record| record.offset.0));
         match &*done {
