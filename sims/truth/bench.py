@@ -12,6 +12,7 @@ import tempfile
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
+from itertools import groupby
 from pathlib import Path
 
 sys.dont_write_bytecode = True
@@ -35,8 +36,11 @@ class Trial:
     errors: list = field(default_factory=list)
     unknowns: list = field(default_factory=list)
 
+    def file(self):
+        return f"{self.shape.name}-{self.seed}.scenario.toml"
+
     def arguments(self):
-        return ["run", f"{self.shape.name}.scenario.toml", "--variant", self.variant, "--seed", str(self.seed)]
+        return ["run", self.file(), "--variant", self.variant]
 
 
 def install(work):
@@ -51,17 +55,33 @@ def install(work):
     subprocess.run(["npm", "install", "--silent", "--no-audit", "--no-fund"], cwd=work / "node", check=True)
 
 
-def run(trial, retrial, work):
+def run(trials, retrial, work):
+    """Runs the trials of one shape in one process, which then needs the baseline of each twin only once."""
+    files = dict.fromkeys(trial.file() for trial in trials)
     with tempfile.TemporaryDirectory() as folder:
         trace = Path(folder, "trace")
-        process = subprocess.run([retrial, *trial.arguments(), "--json", "--trace", trace],
+        process = subprocess.run([retrial, "run", *files, "--jobs", "1", "--json", "--trace", trace],
                                  cwd=work, capture_output=True, text=True)
         if process.returncode not in (0, 1):
-            trial.errors.append(f"exit code {process.returncode}: {(process.stderr or process.stdout)[-1000:].strip()}")
+            trials[0].errors.append(f"exit code {process.returncode}: {(process.stderr or process.stdout)[-1000:].strip()}")
             return
-        ledger = Ledger(trace.read_text().splitlines())
-    lines = map(json.loads, process.stdout.splitlines())
-    compare(trial, ledger, {(line["subject"], line["of"]): line for line in lines if line["type"] == "expectation"})
+        traces = by_trial(trace.read_text(), '{"retrial-trace"')
+    results = by_trial(process.stdout, '"type":"run-started"')
+    for trial in trials:
+        lines = map(json.loads, results[trial.variant, trial.seed])
+        verdicts = {(line["subject"], line["of"]): line for line in lines if line["type"] == "expectation"}
+        compare(trial, Ledger(traces[trial.variant, trial.seed]), verdicts)
+
+
+def by_trial(text, heading):
+    """Splits JSON lines at those with this heading, and returns the parts by variant and seed."""
+    parts, part = {}, []
+    for line in text.splitlines():
+        if heading in line[:40]:
+            head = json.loads(line)
+            part = parts[head["variant"] or "base", head["seed"]] = []
+        part.append(line)
+    return parts
 
 
 def compare(trial, ledger, verdicts):
@@ -152,12 +172,14 @@ def main():
     trials = []
     for shape in SHAPES:
         if shape.name in options.shapes or not options.shapes:
-            (work / f"{shape.name}.scenario.toml").write_text(scenario(shape))
             seeds = range(options.first_seed, options.first_seed + (1 if options.sample else SEEDS[shape.language]))
             trials += [Trial(shape, variant, seed) for seed in seeds for variant in ["base", "bug"]]
+    for trial in trials:
+        (work / trial.file()).write_text(scenario(trial.shape, trial.seed))
     before = cpu_seconds()
     with ThreadPoolExecutor(options.jobs) as pool:
-        list(pool.map(lambda trial: run(trial, retrial, work), trials))
+        shapes = [list(same) for _, same in groupby(trials, lambda trial: trial.shape.name)]
+        list(pool.map(lambda same: run(same, retrial, work), reversed(shapes)))
     failures = report(trials, retrial, work, options.sample)
     print(f"\n{len(trials)} trials in {cpu_seconds() - before:.0f} CPU-seconds")
     if failures:

@@ -202,10 +202,11 @@ def bug(shape):
     return "[[variant]]", {"id": "bug", f"set.{buggy}.env.BUG": "yes"}
 
 
-def scenario(shape):
+def scenario(shape, seed):
     """Returns the text of a scenario file. Its base is the correct twin, and its variant `bug` has the bug."""
     audited = ["orders"] + output_topics(shape)
     tables = system(shape)
+    dict(tables)["[run]"]["seed"] = seed
     tables.insert([header for header, _ in tables].index("[producers.shop]") + 1,
                   ("[groups.auditor]", {"topics": audited, "program": go("auditor") + audited, 'outputs."*"': "best-effort"}))
     claims = [{"guarantee": name, "of": subject, "verdict": "holds"} for name, subject in shape.claims()]
