@@ -146,11 +146,13 @@ def judge_store(orders, writes):
             if not right.startswith("tombstone:"):
                 lost.append(key)
         elif history[-1].value != right:
-            stale.append(key)
+            # If the right value never arrived, it is lost, and nothing has overtaken it.
+            was_right = any(write.value == right for write in history)
+            stale += [key] * was_right
             # No consumer can keep a zombie from undoing finished work; only the store could.
-            if not (history[-1].by_zombie and any(write.value == right for write in history)):
+            if not (history[-1].by_zombie and was_right):
                 lost.append(key)
-    return {LOST: lost, DUPLICATED: [], REORDERED: stale + overtaken(orders, [write.value for write in writes])}
+    return {LOST: lost, DUPLICATED: [], REORDERED: stale}
 
 
 def judge_numbers(owed, actual):

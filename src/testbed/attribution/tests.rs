@@ -5,7 +5,8 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use proptest::prelude::*;
 use retrial_history::{
-    Change, Content, Delivery, EffectMatch, History, Input, Output, ProgramEvent, Purpose, RecordId, Source, Standing, TrialEvent,
+    Change, Content, Delivery, EffectMatch, History, Input, Output, ProgramEvent, Purpose,
+    RecordId, Source, Standing, TrialEvent,
 };
 use retrial_plan::Plan;
 use retrial_scenario::Scenario;
@@ -41,9 +42,20 @@ fn history(plan: &Plan, steps: &str) -> History {
             history.append("trial".into(), None, TrialEvent::Step { step: 0, say: None }.into());
         } else if let Ok(number) = head.parse::<u64>() {
             let record = Some(RecordId { producer: "shop".into(), number, attempt: 1 });
-            let source = Source::Record(Delivery { partition: TopicPartition::new("orders", 0), offset: Offset(number as i64), record });
-            let content = content(&format!("key=key-{} value.id=order-{number} value.n={number} value.sku=lamp", number % 2));
-            history.append(by.clone(), None, ProgramEvent::Input(Input { source, content }.into()).into());
+            let source = Source::Record(Delivery {
+                partition: TopicPartition::new("orders", 0),
+                offset: Offset(number as i64),
+                record,
+            });
+            let content = content(&format!(
+                "key=key-{} value.id=order-{number} value.n={number} value.sku=lamp",
+                number % 2
+            ));
+            history.append(
+                by.clone(),
+                None,
+                ProgramEvent::Input(Input { source, content }.into()).into(),
+            );
         } else {
             let (name, change) = match head.split_once('/') {
                 Some((name, key)) if rest.is_empty() => (name, Change::Delete(key.into())),
@@ -58,7 +70,15 @@ fn history(plan: &Plan, steps: &str) -> History {
             });
             let purpose = if name == "log" { Purpose::Log } else { Purpose::Work };
             let (destination, by, effects) = (name.into(), by.clone(), effects.collect());
-            let output = Output { destination, purpose, by, change, content: content(rest), record: None, effects };
+            let output = Output {
+                destination,
+                purpose,
+                by,
+                change,
+                content: content(rest),
+                record: None,
+                effects,
+            };
             history.append("store".into(), None, ProgramEvent::Output(output.into()).into());
         }
     }
@@ -73,8 +93,12 @@ fn steps(program: Program, order: &[u64], clock: u64) -> String {
 }
 
 fn baseline(plan: &Plan, program: Program) -> Baseline {
-    let run = |order: &[u64], clock| SerialRun::of(&history(plan, &steps(program, order, clock)), plan, "billing");
-    Baseline::learn(plan, "billing", &[run(&[0, 1, 2, 3], 100), run(&[1, 3, 0, 2], 200)], || run(&[0, 1, 2, 3], 300))
+    let run = |order: &[u64], clock| {
+        SerialRun::of(&history(plan, &steps(program, order, clock)), plan, "billing")
+    };
+    Baseline::learn(plan, "billing", &[run(&[0, 1, 2, 3], 100), run(&[1, 3, 0, 2], 200)], || {
+        run(&[0, 1, 2, 3], 300)
+    })
 }
 
 struct Complete;
@@ -90,8 +114,12 @@ impl FinalLogs for Complete {
 }
 
 fn fold(plan: &Arc<Plan>, baseline: Option<&Arc<Baseline>>, steps: &str) -> Vec<ProgramEvent> {
-    let mut attribution = Attribution::new(plan, &baseline.map(|it| ("billing".into(), Arc::clone(it))).into_iter().collect());
-    let derived: Vec<_> = history(plan, steps).events.iter().flat_map(|it| attribution.apply(it)).collect();
+    let mut attribution = Attribution::new(
+        plan,
+        &baseline.map(|it| ("billing".into(), Arc::clone(it))).into_iter().collect(),
+    );
+    let derived: Vec<_> =
+        history(plan, steps).events.iter().flat_map(|it| attribution.apply(it)).collect();
     derived.into_iter().chain(attribution.finish(&Complete)).map(|it| it.event).collect()
 }
 
@@ -103,8 +131,12 @@ fn judge(program: Program, done: &[u64], rest: &str) -> String {
     let (mut counts, mut found) = (BTreeMap::<_, i32>::new(), Vec::new());
     for event in fold(&plan, Some(&baseline), &(steps(program, done, 400) + rest)) {
         match event {
-            ProgramEvent::Observed { effect, of, .. } => *counts.entry((of.offset.0 as u64, effect)).or_default() += 1,
-            ProgramEvent::Retracted { effect, of } => *counts.entry((of.offset.0 as u64, effect)).or_default() -= 1,
+            ProgramEvent::Observed { effect, of, .. } => {
+                *counts.entry((of.offset.0 as u64, effect)).or_default() += 1
+            }
+            ProgramEvent::Retracted { effect, of } => {
+                *counts.entry((of.offset.0 as u64, effect)).or_default() -= 1
+            }
             ProgramEvent::Deviated { how, .. } => found.push(format!("{how:?}")),
             ProgramEvent::Diverted { to, .. } => found.push(format!("to {to}")),
             ProgramEvent::Uncertain { .. } => found.push("unknown".into()),
@@ -125,19 +157,36 @@ const CHARGE: Program = |i, now| format!("POST value.id=order-{i} value.state=pa
 #[test]
 fn an_id_is_matched_whole_and_only_while_one_input_has_it() {
     let mut ids = Ids::default();
-    let inputs = ["a=order-1 b=customer-7 c=v1 d=2026-01-01T00:00:01.500Z e=1767225601500", "a=order-12 b=customer-7 c=123456789"];
+    let inputs = [
+        "a=order-1 b=customer-7 c=v1 d=2026-01-01T00:00:01.500Z e=1767225601500",
+        "a=order-12 b=customer-7 c=123456789",
+    ];
     for (work, text) in inputs.iter().enumerate() {
         candidates(&content(text)).into_iter().for_each(|it| ids.add(it, Some(work)));
     }
     assert_eq!(ids.find("ORDER-12/invoice-order-1.pdf INV123456789"), [1, 0, 1]);
-    assert!(ids.find("order-123 reorder-1 customer-7 v1 2026-01-01T00:00:01.500Z 1767225601500 é1234567890").is_empty());
+    assert!(
+        ids.find(
+            "order-123 reorder-1 customer-7 v1 2026-01-01T00:00:01.500Z 1767225601500 é1234567890"
+        )
+        .is_empty()
+    );
 }
 
 #[test]
 fn a_record_owes_what_it_caused() {
-    let items: Program = |i, _| if i < 3 { String::new() } else { format!("POST id=order-{i} sku=lamp; POST id=order-{i} sku=desk") };
+    let items: Program = |i, _| {
+        if i < 3 {
+            String::new()
+        } else {
+            format!("POST id=order-{i} sku=lamp; POST id=order-{i} sku=desk")
+        }
+    };
     assert_eq!(judge(items, &[0, 1, 2, 3], ""), "");
-    assert_eq!(judge(items, &[], "3; POST id=order-3 sku=lamp; 3; POST id=order-3 sku=lamp"), "lost 3, twice 3");
+    assert_eq!(
+        judge(items, &[], "3; POST id=order-3 sku=lamp; 3; POST id=order-3 sku=lamp"),
+        "lost 3, twice 3"
+    );
     assert!(baseline(&plan(""), items).setup.notes[0].contains("3 of the 4 records"));
 }
 
@@ -147,13 +196,16 @@ fn other_content_pays_for_nothing_unless_it_is_masked() {
     assert_eq!(judge(CHARGE, &[0, 1, 2], failed), "lost 3");
     assert_eq!(judge(CHARGE, &[0, 1, 2, 3], failed), "Excess");
     let standing = baseline(&plan("mask = ['*.state']"), CHARGE).setup.outputs[0].standing.clone();
-    assert!(matches!(standing, Standing::Judged { masked, .. } if masked == ["value.at", "value.state"]));
+    assert!(
+        matches!(standing, Standing::Judged { masked, .. } if masked == ["value.at", "value.state"])
+    );
 }
 
 #[test]
 fn a_batch_equals_its_elements() {
     let list: Program = |i, _| format!("POST count=1 rows[0].id=order-{i} rows[0].ok=true");
-    let batch = "2; 3; POST count=2 rows[0].id=order-2 rows[0].ok=true rows[1].id=order-3 rows[1].ok=";
+    let batch =
+        "2; 3; POST count=2 rows[0].id=order-2 rows[0].ok=true rows[1].id=order-3 rows[1].ok=";
     assert_eq!(judge(list, &[0, 1], &format!("{batch}true")), "");
     assert_eq!(judge(list, &[0, 1], &format!("{batch}false")), "lost 3");
     let line: Program = |i, now| format!("log line={now}~stored~order-{i}");
@@ -163,9 +215,14 @@ fn a_batch_equals_its_elements() {
 
 #[test]
 fn a_row_counts_as_it_is_at_the_end() {
-    let row: Program = |i, _| format!("table/{i} id=order-{i} state=new seen=1; table/{i} id=order-{i} state=paid seen=1");
+    let row: Program = |i, _| {
+        format!("table/{i} id=order-{i} state=new seen=1; table/{i} id=order-{i} state=paid seen=1")
+    };
     assert_eq!(judge(row, &[0, 1, 2, 3, 3], ""), "");
-    assert_eq!(judge(row, &[0, 1, 2, 3], "table/3 id=order-3 state=new seen=1; table/2"), "lost 2, lost 3");
+    assert_eq!(
+        judge(row, &[0, 1, 2, 3], "table/3 id=order-3 state=new seen=1; table/2"),
+        "lost 2, lost 3"
+    );
     assert_eq!(judge(row, &[0, 1, 2, 3], "table/3 id=order-3 state=paid seen=2"), "twice 3");
 }
 
@@ -178,7 +235,8 @@ fn a_shared_entry_is_judged_by_its_final_value() {
     assert_eq!(judge(upsert, &[0, 1, 2, 3], "@2; 1; table/1 key=key-1 last=order-1"), "Stale");
     let sum: Program = |i, _| format!("table/{0} key=key-{0} sum={1}", i % 2, 25 * (i / 2 + 1));
     assert_eq!(judge(sum, &[0, 1, 2], "3; table/0 key=key-0 sum=75"), "Excess, Shortfall");
-    let erase: Program = |i, _| if i == 3 { "table/1".into() } else { format!("table/{} last=order-{i}", i % 2) };
+    let erase: Program =
+        |i, _| if i == 3 { "table/1".into() } else { format!("table/{} last=order-{i}", i % 2) };
     assert_eq!(judge(erase, &[2, 3], ""), "");
     assert_eq!(judge(erase, &[0, 1, 2], ""), "Shortfall");
 }
@@ -189,7 +247,10 @@ fn outputs_without_an_id_are_counted() {
     assert_eq!(judge(ping, &[0, 1, 2], ""), "Shortfall");
     assert_eq!(judge(ping, &[0, 1, 2, 3, 3], ""), "Excess");
     assert_eq!(judge(ping, &[0, 1, 2], "3; fault; dlq id=order-3 n=3 sku=lamp"), "to dlq");
-    assert_eq!(judge(|i, _| format!("POST square={}", i * i), &[0, 1, 1, 3], "2"), "twice 1, lost 2");
+    assert_eq!(
+        judge(|i, _| format!("POST square={}", i * i), &[0, 1, 1, 3], "2"),
+        "twice 1, lost 2"
+    );
 }
 
 #[test]
@@ -204,7 +265,8 @@ fn only_content_at_a_new_durable_destination_after_a_fault_diverts() {
     ] {
         assert_eq!(judge(CHARGE, &[0, 1, 2], &format!("3; {rest}")), expected, "{rest}");
     }
-    let inbox: Program = |i, _| format!("inbox/{i} id=order-{i} n={i} sku=lamp; POST id=order-{i}; inbox/{i}");
+    let inbox: Program =
+        |i, _| format!("inbox/{i} id=order-{i} n={i} sku=lamp; POST id=order-{i}; inbox/{i}");
     assert_eq!(judge(inbox, &[0, 1, 2], "fault; 3; inbox/3 id=order-3 n=3 sku=lamp"), "lost 3");
 }
 
@@ -223,7 +285,10 @@ fn what_cannot_be_judged_is_said() {
         let why = setup.problem.clone().or(setup.not_judged(None)).unwrap_or_default();
         assert!(why.contains(expected), "{expected}: {why}");
     }
-    assert_eq!(baseline(&plan("outputs.opaque = 'best-effort'"), cases[2].0).setup.not_judged(None), None);
+    assert_eq!(
+        baseline(&plan("outputs.opaque = 'best-effort'"), cases[2].0).setup.not_judged(None),
+        None
+    );
     assert!(baseline(&plan("outputs.typo = 'exactly-once'"), CHARGE).setup.problem.is_some());
 }
 
@@ -245,11 +310,14 @@ fn a_declared_effect_is_attributed_or_unknown() {
         ("", "w/1 id=order-1; w/1 id=order-1", "1"),
     ] {
         let plan = plan(&format!("effect = {{ line = '{{record}}'{id} }}"));
-        let found = fold(&plan, None, &format!("0;1;2;3;{steps}")).into_iter().filter_map(|event| match event {
-            ProgramEvent::Observed { of, .. } => Some(of.offset.to_string()),
-            ProgramEvent::Uncertain { .. } => Some("?".into()),
-            _ => None,
-        });
+        let found =
+            fold(&plan, None, &format!("0;1;2;3;{steps}")).into_iter().filter_map(|event| {
+                match event {
+                    ProgramEvent::Observed { of, .. } => Some(of.offset.to_string()),
+                    ProgramEvent::Uncertain { .. } => Some("?".into()),
+                    _ => None,
+                }
+            });
         assert_eq!(found.collect::<Vec<_>>().join(" "), expected, "{steps}");
     }
 }

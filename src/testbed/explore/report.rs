@@ -177,8 +177,8 @@ impl Outcome {
     }
 
     fn has_failed_fast(&self) -> bool {
- self.options.fails_fast && self.status() == Status::Violated
-}
+        self.options.fails_fast && self.status() == Status::Violated
+    }
 
     /// Returns the claims that have a line of their own.
     fn claims(&self) -> impl Iterator<Item = usize> {
@@ -215,7 +215,9 @@ impl Outcome {
             (Status::Violated, Status::Violated) => "lost and duplicated",
             (Status::Violated, _) => "lost",
             // The faults that were not tried may be the ones that matter for this output.
-_ if self.singles.tried == 0 || self.has_failed_fast() || !self.doubts.is_empty() => "unknown",
+            _ if self.singles.tried == 0 || self.has_failed_fast() || !self.doubts.is_empty() => {
+                "unknown"
+            }
             (Status::Holds, Status::Holds) => "exactly once",
             (Status::Holds, _) => "at least once",
             _ => "unknown",
@@ -345,10 +347,7 @@ _ if self.singles.tried == 0 || self.has_failed_fast() || !self.doubts.is_empty(
         let missing = [
             (self.missed > 0, missed.as_str()),
             (options.shard.count > 1, "the faults of other shards"),
-            (
-                self.has_failed_fast(),
-                "anything after the first failure",
-            ),
+            (self.has_failed_fast(), "anything after the first failure"),
             (pairs.planned > options.pairs, "further pairs (--pairs)"),
             (true, "other timings (--seed), power losses of programs and brokers"),
         ];

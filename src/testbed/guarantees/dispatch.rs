@@ -114,6 +114,7 @@ fn precondition<'a>(model: &'a Model<'a>, guarantee: Guarantee, of: &str) -> Opt
         | ProcessedInOrder
         | SurvivingRecordsProcessed
         | NoCommitPassesUnprocessed
+        | MonotonicPolls
             if model
                 .baseline(of)
                 .is_some_and(|it| it.totals(None) > 0 || it.not_judged(None).is_some()) =>

@@ -15,7 +15,8 @@ fn at_effects<'a>(
     check: impl Fn(usize) -> Check<'a>,
 ) -> Check<'a> {
     let uncertain = model.uncertainty(caller, Uncertainty::Effects).map(Unknown::Uncertain);
-    if let Some(unknown) = uncertain.or(model.leaderless("cluster").map(Unknown::Leaderless)) {
+    if let Some(unknown) = uncertain.or(model.leaderless.first().copied().map(Unknown::Leaderless))
+    {
         return Check::unknown(unknown);
     }
     let requests = &model.requests.callers[caller];

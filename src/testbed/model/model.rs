@@ -110,7 +110,7 @@ pub struct Model<'a> {
     /// The states that expectations are about, by the expectation's index and whether it is the state without faults.
     pub(crate) inspected: SortedMap<(usize, bool), Result<&'a str, &'a str>>,
     /// Partitions without a leader at the end, whose logs could not be read.
-    pub(crate) leaderless: Vec<&'a TopicPartition>,
+    pub leaderless: Vec<&'a TopicPartition>,
     /// The event at which reading back the logs began. In a stalled trial, programs are still active at that point.
     pub read_back: EventId,
     /// The limit or bug that ended the trial early.

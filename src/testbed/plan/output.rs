@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::{EventName, Expectation, GroupPlan, Plan, ProducerPlan, Trigger, named};
+use crate::{EventName, Expectation, GroupPlan, Plan, ProducerPlan, Reference, Trigger, named};
 
 /// What is required of one output.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
@@ -58,9 +58,14 @@ impl Plan {
         let is_expected = self.expectations.iter().any(|it| {
             matches!(it, Expectation::Guarantee { guarantee, of, .. } if of == name && guarantee.depends_on_processing())
         });
+        // The trigger may also name a topic or a partition, which any group may read.
+        let is_about_it = |of: &str| {
+            let actor = of.split('/').next().unwrap_or(of);
+            actor == name || !(self.groups.contains_key(actor) || self.readers.contains_key(actor))
+        };
         let is_awaited = self.steps.iter().any(|step| {
             matches!(&step.trigger, Trigger::When { event: EventName::Processing | EventName::Processed, of, .. }
-                if of.as_ref().is_none_or(|it| it.contains(name)))
+                if of.as_ref().is_none_or(|it| is_about_it(Reference::parse(it).name)))
         });
         self.groups.get(name).is_some_and(|group| {
             group.is_program()

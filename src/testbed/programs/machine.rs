@@ -342,6 +342,7 @@ impl Watcher for ProgramObservers {
             | ProgramEvent::Forwarded { of: Delivery { partition, offset, .. }, .. },
         ) = event.kind.program()
             && let Some(watch) = self.of(&event.node)
+            && !watch.has_totals()
         {
             watch.streams().wire.on_processed(partition, *offset);
         }
@@ -373,6 +374,14 @@ struct Call {
 }
 
 impl ProgramObserver {
+    /// True if its group is judged by totals. A record then counts as processed before its share of those is written.
+    fn has_totals(&self) -> bool {
+        let Role::Member(group) = &self.real.role else { return false };
+        self.real.context.trial.machines.recorder.with(|it| {
+            it.setup.groups[group].baseline.as_ref().is_some_and(|it| it.totals(None) > 0)
+        })
+    }
+
     fn streams(&self) -> MutexGuard<'_, Streams> {
         self.streams.lock()
     }

@@ -209,6 +209,7 @@ impl Destination {
         };
         // A call that only the first record causes, whichever that is, is lazy initialisation, such as a login.
         let is_lazy = runs[0].classes.len() > 1
+            && !all[0].is_empty()
             && all
                 .iter()
                 .flatten()

@@ -122,7 +122,11 @@ impl Baseline {
             }
         };
         if it.parts.is_empty() && !it.has_totals() {
-            let why = "no record leaves anything there";
+            let why = if it.has_background {
+                "written at the start or by a timer"
+            } else {
+                "no record leaves anything there"
+            };
             return if is_requested {
                 Standing::NotJudged(why.into())
             } else {

@@ -39,8 +39,8 @@ pub struct SerialRun {
     pub(crate) classes: Vec<Class>,
     /// The topics that any consumer in the program subscribes to.
     pub(crate) reads: BTreeSet<Arc<str>>,
-    /// The virtual times of the last input and of the end, in nanoseconds.
-    idle: [u64; 2],
+    /// The virtual times of the first input, of the last, and of the end, in nanoseconds.
+    times: [u64; 3],
 }
 
 impl SerialRun {
@@ -50,7 +50,7 @@ impl SerialRun {
     /// If the history has no such group.
     pub fn of(history: &History, plan: &Plan, group: &str) -> Self {
         let setup = &history.setup.groups[group];
-        let (mut ledger, mut last_input) = (Ledger::default(), 0);
+        let (mut ledger, mut first_input, mut last_input) = (Ledger::default(), None, 0);
         for event in &history.events {
             match event.kind.program() {
                 Some(ProgramEvent::Input(input)) if setup.members.contains(&event.node) => {
@@ -60,6 +60,7 @@ impl SerialRun {
                     {
                         let work = ledger.add_input(Origin::of(delivery), &input.content);
                         ledger.add_receipt(work, &event.node, delivery);
+                        first_input.get_or_insert(event.at);
                         last_input = event.at;
                     }
                 }
@@ -79,17 +80,26 @@ impl SerialRun {
         SerialRun {
             classes: ledger.inputs.iter().map(|it| Class::of(it, plan)).collect(),
             reads: groups.flat_map(|it| it.topics.clone()).collect(),
-            idle: [last_input, history.events.last().map_or(0, |it| it.at)],
+            times: [
+                first_input.unwrap_or(0),
+                last_input,
+                history.events.last().map_or(0, |it| it.at),
+            ],
             ledger,
         }
     }
 
-    /// True if these writes go on while there is no input: a timer causes them, and no record. A delayed flush comes once.
+    /// True if a timer causes these writes, and no record: they go on without input, at about the same rate.
     pub(crate) fn is_periodic<'w>(&self, writes: impl Iterator<Item = &'w Write>) -> bool {
-        let [from, to] = self.idle;
-        let thirds =
-            writes.filter(|it| it.at > from).map(|it| 3 * (it.at - from) / (to - from + 1));
-        thirds.filter(|third| *third > 0).collect::<BTreeSet<_>>().len() == 2
+        let [first, last, end] = self.times;
+        let times: Vec<u64> = writes.map(|it| it.at).collect();
+        let count =
+            |from: u64, to: u64| times.iter().filter(|it| (from..to).contains(it)).count() as u64;
+        // The first third of the idle time may still have work, and a delayed flush is in only one of the others.
+        let third = (end - last) / 3;
+        let idle = [count(last + third, end - third), count(end - third, end)];
+        !idle.contains(&0)
+            && count(first, last) <= (idle[0].max(idle[1]) + 1) * (last - first) / third + idle[0]
     }
 
     /// Returns the inputs that a write is for: those that it names, or else the one in hand.

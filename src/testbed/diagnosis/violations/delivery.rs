@@ -328,7 +328,7 @@ impl<'i, 'a> Describer<'i, 'a> {
                 let id = record.record.as_ref();
                 let entry = self.case.consumption.entry(self.group, partition, record.offset, id);
                 let events = entry.map_or(&[][..], |entry| self.measure.of(entry));
-self.case.completes(self.group, &events[..events.partition_point(|id| *id < stop)])
+                self.case.completes(self.group, &events[..events.partition_point(|id| *id < stop)])
             });
         let done = ranges(done.map(|record| record.offset.0));
         match &*done {

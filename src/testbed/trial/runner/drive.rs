@@ -99,6 +99,8 @@ struct Driver {
     sinks: Sinks,
     servers: Servers,
     programs: Programs,
+    /// In a baseline, how long the trial goes on after the last input.
+    tail: Duration,
     attributor: Option<Arc<Attributor>>,
     trial: NodeName,
     /// Present if the nodes are those of Apache Kafka.
@@ -210,6 +212,7 @@ impl Driver {
             }
         };
         let auditor = Auditor::new(Arc::clone(&plan), addresses.clone(), written, apache.clone());
+        let tail = schedule.as_ref().map_or(Duration::ZERO, |it| it.tail);
         let pacer = schedule.map(|it| Arc::new(Pacer::new(&plan, it, &progress)));
         add_clients(
             &plan,
@@ -237,6 +240,7 @@ impl Driver {
             sinks,
             servers,
             programs,
+            tail,
             attributor,
             trial,
             apache,
@@ -543,7 +547,7 @@ impl Driver {
             match pending {
                 None => {
                     let window = notice_window(&self.plan, self.auditor.written());
-                    let lingers = (self.progress.lingers(&self.machines) || self.awaits_totals())
+                    let lingers = (self.progress.lingers(&self.machines) || self.awaits_outputs())
                         && now < limit;
                     if *settled_since.get_or_insert(now) + window <= now && !lingers {
                         return Ok(PhaseEnd::Quiescent);
@@ -561,13 +565,16 @@ impl Driver {
         }
     }
 
-    /// True while a total is short of its baseline, and the idle timeout has not passed since the last input.
-    fn awaits_totals(&self) -> bool {
-        self.attributor.as_ref().is_some_and(|attributor| {
-            let (input, output) =
-                self.progress.with_timelines(|it| (it.work.last_progress, it.work.last_output));
-            self.world.now() < input + self.plan.idle_timeout() && attributor.is_short(output)
-        })
+    /// True while outputs may come that no record is known to wait for: at the end of a baseline, and until the idle timeout
+    /// if a total is short.
+    fn awaits_outputs(&self) -> bool {
+        let now = self.world.now();
+        let [input, progress, output] = self
+            .progress
+            .with_timelines(|it| [it.work.last_input, it.work.last_progress, it.work.last_output]);
+        let is_short =
+            |it: &Arc<Attributor>| now < progress + self.plan.idle_timeout() && it.is_short(output);
+        now < input + self.tail || self.attributor.as_ref().is_some_and(is_short)
     }
 
     /// Describes what in the cluster has not healed yet; `None` after the deadline.

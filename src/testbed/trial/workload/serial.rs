@@ -78,7 +78,7 @@ impl Pacer {
 
     /// Waits until the programs are done with the record that was sent to this topic at this time.
     pub(super) async fn end_turn(&self, topic: &String, sent: Instant, clock: &dyn Clock) {
-        let Schedule { order, silence, tail } = &self.schedule;
+        let Schedule { silence, .. } = &self.schedule;
         let is_read =
             self.plan.groups.values().any(|it| it.is_program() && it.topics.contains(topic));
         if is_read && !silence.is_zero() {
@@ -88,9 +88,6 @@ impl Pacer {
             self.wait(clock, MAX_SILENCES * *silence, is_silent).await;
         }
         *self.done.lock() += 1;
-        if *self.done.lock() == order.len() {
-            clock.sleep_until(clock.now() + *tail).await;
-        }
     }
 
     async fn wait(

@@ -1,0 +1,180 @@
+//! Adds records, their copies in retry topics, requests and declared items to the ledger.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use retrial_history::{
+    Change, Content, Delivery, Event, Input, NodeName, Output, ProgramEvent, Purpose, Source,
+};
+
+use super::subject::{Derived, Role, Subject, processed};
+use crate::{
+    baseline::Class,
+    declared::is_removal,
+    ledger::{Credit, Origin},
+};
+
+impl Subject {
+    pub(super) fn on_input(&mut self, event: &Event, Input { source, content }: &Input) {
+        // Callers with a common hop see each other's requests there.
+        let shares_hop = self.plan.callers.get(&*event.node).is_some_and(|caller| {
+            caller
+                .hops()
+                .any(|hop| self.declared.iter().any(|it| *it.name == hop.observable.to_string()))
+        });
+        match (source, &self.role) {
+            (Source::Record(delivery), Role::Group(topics))
+                if self.machines.contains(&event.node) =>
+            {
+                let is_input = topics.contains(&delivery.partition.topic.0);
+                if !self.on_copy(&event.node, delivery) && is_input {
+                    self.on_record(event, delivery, content);
+                }
+            }
+            (Source::Request(number), Role::Caller) if shares_hop => {
+                self.ledger.add_input(Origin::Numbered(event.node.clone(), *number), content);
+            }
+            (Source::Response(number), Role::Answered(field)) if shares_hop => {
+                let (field, id) = (field.clone(), &content.fields[0].value);
+                if !self.declare(Origin::Numbered(event.node.clone(), *number), &field, id) {
+                    self.doubt(&format!(
+                        "the response to request {number} of {} has the id {id}, like an earlier one. Either the service has \
+                         forgotten that request, or `response-id` is wrong",
+                        event.node
+                    ));
+                }
+            }
+            _ => {}
+        }
+    }
+
+    pub(super) fn on_record(&mut self, event: &Event, delivery: &Delivery, content: &Content) {
+        let work = self.ledger.add_input(Origin::of(delivery), content);
+        self.ledger.add_receipt(work, &event.node, delivery);
+        let is_new = self.reader().is_some_and(|it| {
+            matches!(it.class(work), class @ Class::Other(_) if !it.baseline.reached.contains_key(&class))
+        });
+        if is_new {
+            let topic = &delivery.partition.topic;
+            self.doubt(&format!("the baseline had no such record in {topic}, so what it owes is unknown. Declare the `effect`"));
+        }
+        if self.owed(work).is_empty() {
+            let receipt = Some(self.ledger.inputs[work].receipts.len() - 1);
+            self.emit_about(Credit { work, effect: 0, receipt }, event.id, processed);
+        }
+    }
+
+    /// Handles the receipt of a record that the group has sent itself. Returns false if it continues no known work.
+    pub(super) fn on_copy(&mut self, machine: &NodeName, delivery: &Delivery) -> bool {
+        let Some((record, index)) =
+            delivery.record.as_ref().and_then(|it| Some((it, *self.ledger.sent.get(it)?)))
+        else {
+            return false;
+        };
+        self.forward(index);
+        let (originals, is_copy) = match self.copies.get(record) {
+            Some(originals) => (originals.clone(), originals.len() == 1),
+            None => (self.ledger.writes[index].credits.clone(), false),
+        };
+        self.reads.extend(is_copy.then(|| delivery.partition.topic.0.clone()));
+        for Credit { work, receipt, .. } in &originals {
+            let original = receipt
+                .filter(|_| !is_copy)
+                .map(|it| &self.ledger.inputs[*work].receipts[it].delivery);
+            self.ledger.add_receipt(*work, machine, &original.unwrap_or(delivery).clone());
+        }
+        !originals.is_empty()
+    }
+
+    /// Notes that the work on some records continues with the one that this write has sent, as in a retry topic.
+    pub(super) fn forward(&mut self, index: usize) {
+        let write = &self.ledger.writes[index];
+        let (event, output) = (write.event, Arc::clone(&write.output));
+        let is_final = self.declared.iter().any(|it| it.matched(&output, false).is_some())
+            || output.change != Change::Append;
+        let Some(copy) =
+            output.record.as_ref().filter(|it| !is_final && !self.copies.contains_key(it))
+        else {
+            return;
+        };
+        let mut works = self.ledger.named_in(&output.content);
+        works.extend(works.is_empty().then(|| self.ledger.copied_in(&output.content)).flatten());
+        // A program with one topic may be producing its own input.
+        if works.is_empty() && self.baseline.is_none() && self.reads.len() > 1 {
+            self.doubt(&format!(
+                "`{}`, which it sent to {} and reads itself, has no id of a record. Put {{uuid}} or {{id}} into the records",
+                output.content, output.destination
+            ));
+        }
+        let originals: Vec<_> =
+            works.into_iter().map(|work| self.in_hand(work, &output.by)).collect();
+        for original in &originals {
+            tracing::debug!(work = original.work, "forwarded: the group reads this topic");
+            self.emit_about(*original, event, |of| ProgramEvent::Forwarded {
+                of,
+                copy: copy.clone(),
+            });
+            original
+                .receipt
+                .inspect(|it| self.ledger.inputs[original.work].receipts[*it].is_open = false);
+        }
+        self.copies.insert(copy.clone(), originals);
+    }
+
+    /// Adds an input that is known only by its id, and attributes the earlier writes that have it. Returns false if the id
+    /// is not new.
+    pub(super) fn declare(&mut self, origin: Origin, field: &str, id: &str) -> bool {
+        if self.ledger.columns.values().any(|it| it.contains_key(id)) {
+            return false;
+        }
+        let work = self.ledger.add_input(origin, &Content::of([(field, id)]));
+        let start = crate::ids::words(id)
+            .flat_map(|it| it.split('-'))
+            .max_by_key(|it| (crate::ids::has_digit(it), it.len()));
+        let start = start.unwrap_or(id).to_ascii_lowercase();
+        let mut due = BTreeSet::new();
+        for index in 0..self.ledger.writes.len() {
+            let write = &self.ledger.writes[index];
+            let has_it = write
+                .output
+                .content
+                .fields
+                .iter()
+                .flat_map(|it| [&it.name, &it.value])
+                .any(|it| it.to_ascii_lowercase().contains(&start));
+            if due.remove(&index) || has_it {
+                due.extend(write.next);
+                let mut effects = self.read_declared(index);
+                effects.retain(|it| it.0 == work);
+                self.settle(index, effects, |it| it.work == work);
+            }
+        }
+        true
+    }
+
+    pub(super) fn on_declaration(&mut self, event: &Event, output: &Arc<Output>) {
+        let Role::Input(accepted, all) = &mut self.role else { return };
+        if !self.machines.contains(&output.by) && output.purpose != Purpose::View {
+            return;
+        }
+        if accepted.matched(output, true).is_some() {
+            self.near_misses.insert(accepted.name.clone(), Arc::clone(output));
+        }
+        let ids = match &output.change {
+            _ if accepted.matched(output, false).is_none() || is_removal(output) => return,
+            Change::Rejected(_) => return,
+            Change::Unknown(why) => Err(why.to_string()),
+            _ => accepted.declarations(output),
+        };
+        all.push(Arc::clone(output));
+        for id in ids.inspect_err(|why| self.doubt(why)).unwrap_or_default() {
+            let (request, at) = (self.ledger.inputs.len() as u64, self.derived.len());
+            if self.declare(Origin::Numbered(self.name.clone(), request), "id", &id) {
+                let accepted = ProgramEvent::Accepted { request, id, by: output.by.clone() };
+                self.derived.insert(
+                    at,
+                    Derived { node: self.name.clone(), cause: Some(event.id), event: accepted },
+                );
+            }
+        }
+    }
+}

@@ -1,0 +1,10 @@
+//! Applies the rule to each event of a history, and returns the events that follow from it.
+
+mod inputs;
+mod outputs;
+mod review;
+mod subject;
+mod trial;
+
+pub use subject::Derived;
+pub use trial::Attribution;

@@ -1,0 +1,160 @@
+//! Reads an output, against the baseline or the declared effects.
+
+use std::sync::Arc;
+
+use retrial_history::{Change, Delivery, Event, Output, ProgramEvent, Purpose};
+
+use super::subject::Subject;
+use crate::{
+    declared::{Problem, is_removal},
+    ids::Work,
+    ledger::Origin,
+};
+
+impl Subject {
+    pub(super) fn on_output(
+        &mut self,
+        event: &Event,
+        output: &Arc<Output>,
+        topic: Option<&Arc<str>>,
+        has_faults: bool,
+    ) {
+        self.on_declaration(event, output);
+        let is_member = self.is_group() && self.machines.contains(&output.by);
+        let is_shared_view =
+            output.purpose == Purpose::View && self.plan.servers.contains_key(&*event.node);
+        let is_visible = is_member || is_shared_view || !self.is_group();
+        for effect in
+            self.declared.iter().filter(|it| is_visible && it.matched(output, true).is_some())
+        {
+            self.near_misses.entry(effect.name.clone()).or_insert_with(|| Arc::clone(output));
+        }
+        let matched =
+            self.declared.iter().rposition(|it| is_visible && it.matched(output, false).is_some());
+        let is_own = match &self.baseline {
+            Some(_) => {
+                output.purpose != Purpose::View
+                    && (is_member || self.ledger.is_recovery(event, output))
+            }
+            None => matched.is_some() || (is_member && output.record.is_some()),
+        };
+        match &output.change {
+            Change::Unknown(why) => {
+                let is_judged = (is_own || self.plan.has_sink_at(&output.by))
+                    && self.reader().is_some_and(|it| it.may_hide_work(output));
+                if is_judged || matched.is_some_and(|it| it >= self.via) {
+                    self.doubt(&if is_judged { output.to_string() } else { why.to_string() });
+                }
+            }
+            Change::Rejected(error) if is_own => self.on_rejection(event, output, matched, error),
+            _ if is_own => {
+                let index = self.ledger.add_write(event, output);
+                let is_read = topic.is_some_and(|it| self.reads.contains(it));
+                let effects = match self.baseline {
+                    Some(_) => self.read_against_baseline(index, has_faults, is_read),
+                    None => self.read_declared(index),
+                };
+                self.settle(index, effects, |_| true);
+                if is_read {
+                    self.forward(index);
+                }
+            }
+            _ => tracing::debug!(
+                "not attributed: it is another program's, or matches no declared effect"
+            ),
+        }
+    }
+
+    pub(super) fn on_rejection(
+        &mut self,
+        event: &Event,
+        output: &Output,
+        matched: Option<usize>,
+        error: &Arc<str>,
+    ) {
+        let declared = matched.and_then(|it| self.declared[it].inputs(&self.ledger, output).ok());
+        for work in declared.or_else(|| Some(self.reader()?.failed(output))).unwrap_or_default() {
+            self.emit_about(
+                self.in_hand(work, &output.by),
+                event.id,
+                |Delivery { partition, offset, .. }| ProgramEvent::ProcessingFailed {
+                    partition,
+                    offset,
+                    error: error.clone(),
+                },
+            );
+        }
+    }
+
+    pub(super) fn read_declared(&mut self, index: usize) -> Vec<(Work, usize)> {
+        let output = Arc::clone(&self.ledger.writes[index].output);
+        let mut effects = Vec::new();
+        for effect in 0..self.declared.len() {
+            let declared = &self.declared[effect];
+            if declared.matched(&output, false).is_none() || is_removal(&output) {
+                continue;
+            }
+            match declared.inputs(&self.ledger, &output) {
+                Ok(works) => effects.extend(works.into_iter().map(|work| (work, effect))),
+                Err(problem)
+                    if effect < self.via
+                        || (problem == Problem::NoId && self.has_late_ids())
+                        || self.may_be_unowed(&output, problem) =>
+                {
+                    tracing::debug!(?problem, "not attributed");
+                }
+                Err(problem) => self.doubt(&declared.explain(&output, problem)),
+            }
+        }
+        effects
+    }
+
+    /// True if an output without an id can be that of a record which is not owed, such as a malformed one.
+    pub(super) fn may_be_unowed(&self, output: &Output, problem: Problem) -> bool {
+        let unowed = self.ledger.inputs.iter().filter(|input| {
+            matches!(&input.origin, Origin::Numbered(name, _) if self.plan.producers.get(&**name).is_some_and(|it| it.is_unacknowledged()))
+        });
+        let unexplained = self
+            .ledger
+            .writes_to(&output.destination)
+            .filter(|it| it.credits.is_empty() && it.next.is_none());
+        problem == Problem::NoId && unexplained.count() <= unowed.map(|it| it.receipts.len()).sum()
+    }
+
+    pub(super) fn read_against_baseline(
+        &mut self,
+        index: usize,
+        has_faults: bool,
+        is_read: bool,
+    ) -> Vec<(Work, usize)> {
+        let (reader, write) =
+            (self.reader().expect("it has a baseline"), &self.ledger.writes[index]);
+        let (event, output) = (write.event, Arc::clone(&write.output));
+        let reading = reader.read(write, has_faults && !is_read);
+        if output.content.is_truncated && reader.may_hide_work(&output) {
+            self.doubt(&format!(
+                "an output to {} is too large to be read whole. Send smaller records",
+                output.destination
+            ));
+        }
+        for (work, how) in reading.differing {
+            tracing::debug!(work, how, "not what the record owes");
+            self.emit_about(self.in_hand(work, &output.by), event, |of| ProgramEvent::Differed {
+                of,
+                how: how.into(),
+            });
+        }
+        for work in reading.diverted {
+            let to = output.destination.clone();
+            self.ledger.inputs[work].diverted_to.get_or_insert_with(|| to.clone());
+            self.emit_about(self.in_hand(work, &output.by), event, |of| ProgramEvent::Diverted {
+                of,
+                to,
+            });
+        }
+        // A fault may send any record to a retry topic.
+        self.ledger.writes[index].strays =
+            reading.strays.into_iter().filter(|it| !is_read || it.named.is_empty()).collect();
+        reading.effects
+    }
+}

@@ -1,0 +1,241 @@
+//! The state of one group, caller or input, and the events by which it reports a change.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use retrial_history::{
+    Change, Delivery, EventId, NodeName, Output, ProgramEvent, Purpose, RecordId, Uncertainty,
+};
+use retrial_plan::{EffectPlan, Plan};
+use rustc_hash::FxHashMap as HashMap;
+
+use crate::{
+    baseline::Baseline,
+    declared::Declared,
+    ids::Work,
+    ledger::{Credit, Ledger, Origin},
+    parts::Reader,
+};
+
+/// An event that follows from the inputs and outputs so far.
+#[derive(Debug)]
+#[allow(missing_docs)]
+pub struct Derived {
+    /// A member, a caller or an input.
+    pub node: NodeName,
+    pub cause: Option<EventId>,
+    pub event: ProgramEvent,
+}
+
+/// A group, a caller or an input.
+pub(super) struct Subject {
+    pub plan: Arc<Plan>,
+    pub name: NodeName,
+    /// The members of a group, or the machines that declare the items of an input.
+    pub machines: Vec<NodeName>,
+    pub role: Role,
+    /// Empty if there is a baseline. For a caller or an input, its hops.
+    pub declared: Vec<Declared>,
+    /// The number of those that are only on the way, and cannot make a verdict unknown.
+    pub via: usize,
+    pub baseline: Option<Arc<Baseline>>,
+    pub ledger: Ledger,
+    /// The topics that a group reads, including its retry topics.
+    pub reads: BTreeSet<Arc<str>>,
+    /// The inputs of each record that the group has sent to one of those.
+    pub copies: HashMap<RecordId, Vec<Credit>>,
+    /// The first output that matched each declared effect only in part.
+    pub near_misses: BTreeMap<Arc<str>, Arc<Output>>,
+    pub is_uncertain: bool,
+    pub derived: Vec<Derived>,
+}
+
+pub(super) enum Role {
+    /// With the topics whose records are its inputs.
+    Group(BTreeSet<Arc<str>>),
+    Caller,
+    /// A caller whose responses have the ids, in the field with this name.
+    Answered(String),
+    /// With the way in which its items are declared, and the declarations so far.
+    Input(Declared, Vec<Arc<Output>>),
+}
+
+impl Subject {
+    pub(super) fn new(
+        plan: &Arc<Plan>,
+        name: &str,
+        role: Role,
+        via: &[EffectPlan],
+        effects: &[EffectPlan],
+    ) -> Self {
+        let has_own_ids = matches!(role, Role::Answered(_) | Role::Input(..));
+        Subject {
+            plan: Arc::clone(plan),
+            name: name.into(),
+            machines: Vec::new(),
+            role,
+            declared: via.iter().chain(effects).map(|it| Declared::new(it, has_own_ids)).collect(),
+            via: via.len(),
+            baseline: None,
+            ledger: Ledger::default(),
+            reads: BTreeSet::new(),
+            copies: HashMap::default(),
+            near_misses: BTreeMap::new(),
+            is_uncertain: false,
+            derived: Vec::new(),
+        }
+    }
+
+    pub(super) fn is_group(&self) -> bool {
+        matches!(self.role, Role::Group(_))
+    }
+
+    /// True if an id may become known only after its effects.
+    pub(super) fn has_late_ids(&self) -> bool {
+        matches!(self.role, Role::Answered(_) | Role::Input(..))
+    }
+
+    pub(super) fn reader(&self) -> Option<Reader<'_>> {
+        let (plan, baseline) = (&*self.plan, self.baseline.as_deref()?);
+        Some(Reader { plan, group: &plan.groups[&*self.name], baseline, ledger: &self.ledger })
+    }
+
+    pub(super) fn emit(
+        &mut self,
+        member: Option<NodeName>,
+        cause: Option<EventId>,
+        event: ProgramEvent,
+    ) {
+        let first = self.machines.first().filter(|_| self.is_group());
+        let node = member.unwrap_or_else(|| first.unwrap_or(&self.name).clone());
+        self.derived.push(Derived { node, cause, event });
+    }
+
+    /// Makes the verdicts unknown, for the first reason that is given.
+    pub(super) fn doubt(&mut self, reason: &str) {
+        tracing::debug!(reason, "uncertain");
+        if !std::mem::replace(&mut self.is_uncertain, true) {
+            self.emit(
+                None,
+                None,
+                ProgramEvent::Uncertain { about: Uncertainty::Effects, reason: reason.into() },
+            );
+        }
+    }
+
+    /// Emits an event about a record on the machine that has received it; nothing for other inputs.
+    pub(super) fn emit_about(
+        &mut self,
+        credit: Credit,
+        cause: EventId,
+        event: impl FnOnce(Delivery) -> ProgramEvent,
+    ) {
+        if let Some(receipt) =
+            credit.receipt.map(|it| &self.ledger.inputs[credit.work].receipts[it])
+        {
+            self.emit(Some(receipt.machine.clone()), Some(cause), event(receipt.delivery.clone()));
+        }
+    }
+
+    /// Returns the delivery of an input that a machine is working on.
+    pub(super) fn in_hand(&self, work: Work, machine: &str) -> Credit {
+        Credit { work, effect: 0, receipt: self.ledger.inputs[work].receipt(machine, None) }
+    }
+
+    /// Makes a write these effects. Those that its entry had already are no repetition, and those that it no longer has are
+    /// retracted, as far as they are `wanted`.
+    pub(super) fn settle(
+        &mut self,
+        index: usize,
+        mut effects: Vec<(Work, usize)>,
+        wanted: impl Fn(&Credit) -> bool,
+    ) {
+        let write = &self.ledger.writes[index];
+        // A declared call has happened, whatever overwrites it.
+        let is_state = self.baseline.is_some() || write.output.purpose == Purpose::View;
+        if let Some(previous) = write.previous.filter(|_| write.output.record.is_none()) {
+            let held: Vec<_> =
+                self.ledger.writes[previous].credits.extract_if(.., |it| wanted(it)).collect();
+            for credit in held {
+                match effects.iter().position(|it| *it == (credit.work, credit.effect)) {
+                    Some(at) => {
+                        tracing::debug!(
+                            work = credit.work,
+                            "no new effect: the entry had it already"
+                        );
+                        effects.remove(at);
+                        self.ledger.writes[index].credits.push(credit);
+                    }
+                    None if is_state => self.retract(index, credit),
+                    None => self.ledger.writes[previous].credits.push(credit),
+                }
+            }
+        }
+        effects.into_iter().for_each(|(work, effect)| self.credit(index, work, effect));
+    }
+
+    /// Returns the effects that complete a record.
+    pub(super) fn owed(&self, work: Work) -> Vec<usize> {
+        match self.reader() {
+            Some(reader) => reader.baseline.owed(&reader.class(work)),
+            None => {
+                (0..self.declared.len()).filter(|it| !self.declared[*it].is_alternative).collect()
+            }
+        }
+    }
+
+    /// Returns the number of an input if it is a request of this caller, or an item.
+    pub(super) fn request(&self, work: Work) -> Option<u64> {
+        let Origin::Numbered(of, number) = &self.ledger.inputs[work].origin else { return None };
+        (*of == self.name && !self.is_group()).then_some(*number)
+    }
+
+    pub(super) fn credit(&mut self, index: usize, work: Work, effect: usize) {
+        let owed = self.owed(work);
+        let (write, input) = (&mut self.ledger.writes[index], &mut self.ledger.inputs[work]);
+        let (cause, by, output) =
+            (write.event, write.output.by.clone(), write.output.record.clone());
+        let credit = Credit { work, effect, receipt: input.receipt(&by, Some(effect)) };
+        tracing::debug!(work, input = ?input.origin, effect, "attributed");
+        write.credits.push(credit);
+        credit.receipt.inspect(|it| _ = input.receipts[*it].effects.insert(effect));
+        *input.counts.entry(effect).or_default() += 1;
+        let completes = !owed.contains(&effect)
+            || owed.iter().all(|it| input.count(*it) >= input.count(effect));
+        if let Some(request) = self.request(work) {
+            return self.emit(
+                None,
+                Some(cause),
+                ProgramEvent::Reached { request, hop: effect, by, output },
+            );
+        }
+        self.emit_about(credit, cause, |Delivery { partition, offset, record }| {
+            ProgramEvent::Processing { partition, offset, record }
+        });
+        self.emit_about(credit, cause, |of| ProgramEvent::Observed { effect, of, output });
+        if completes && !owed.is_empty() {
+            self.emit_about(credit, cause, processed);
+        }
+    }
+
+    pub(super) fn retract(&mut self, index: usize, credit @ Credit { work, effect, .. }: Credit) {
+        let write = &self.ledger.writes[index];
+        let (cause, is_lost) = (write.event, matches!(write.output.change, Change::Lost(_)));
+        tracing::debug!(work, effect, "retracted: the entry no longer has it");
+        *self.ledger.inputs[work].counts.get_mut(&effect).expect("it was credited") -= 1;
+        match self.request(work) {
+            Some(request) => self.emit(
+                None,
+                Some(cause),
+                ProgramEvent::Withdrawn { request, hop: effect, is_lost },
+            ),
+            None => self.emit_about(credit, cause, |of| ProgramEvent::Retracted { effect, of }),
+        }
+    }
+}
+
+pub(super) fn processed(Delivery { partition, offset, record }: Delivery) -> ProgramEvent {
+    ProgramEvent::Processed { partition, offset, record }
+}
