@@ -4,7 +4,7 @@ use std::{num::NonZeroUsize, ops::RangeInclusive, path::PathBuf, str::FromStr};
 
 use clap::{CommandFactory, Parser, Subcommand};
 use clap_complete::Shell;
-use retrial_explore::Semantics;
+use retrial_check::Semantics;
 use retrial_hunt::Shard;
 use retrial_plan::{Controllers, OutputLevel, Span};
 use retrial_report::Moment;

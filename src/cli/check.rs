@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, anyhow, bail};
-use retrial_explore::{FINDING_HEADER, Options, Outcome, Program, Status, describe, discover};
+use retrial_check::{FINDING_HEADER, Options, Outcome, Program, Status, describe, discover};
 use retrial_plan::Plan;
 use retrial_report::{Origin, fit, quoted};
 use retrial_scenario::Scenario;
@@ -155,7 +155,7 @@ fn search(plan: &Plan, args: &Check, streams: &mut Streams) -> anyhow::Result<(O
         Destination::Buffers => Interrupt::default(),
     };
     let mut line = LiveLine::new(streams);
-    let outcome = retrial_explore::check(plan, &options, |done, planned| {
+    let outcome = retrial_check::check(plan, &options, |done, planned| {
         line.show(streams.err, || format!("{done} of {planned} trials"));
         if interrupt.is_pressed() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     });

@@ -7,7 +7,7 @@
 use std::{ops::RangeInclusive, path::Path, time::Duration};
 
 use anyhow::Context;
-use retrial_explore::ClaimReport;
+use retrial_check::ClaimReport;
 use retrial_report::{
     BASE, Layout, Origin, Report, Tally, as_expected, failure_details, failure_message, sweep_line,
     trial_page,
