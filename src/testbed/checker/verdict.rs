@@ -193,7 +193,6 @@ pub(crate) fn unknown(
         Unknown::NotJudged(baseline) => baseline.not_judged(None).unwrap_or_default(),
         Unknown::NoSuchOutput(setup) => format!("`output` must be one of the judged outputs of {of}: {}", setup.judged_outputs(of).join(", ")),
         Unknown::OnlyTotals => "some outputs belong to no single record. Use the guarantees on effects".to_owned(),
-        Unknown::NeverReached(effect) => format!("no request has reached {effect}. Compare it with `--logs`. If ids are plain numbers, name their field with `id`"),
         Unknown::HiddenWork(hidden) => describe_hidden(of, hidden),
         Unknown::Uncertain(event) => describe_hidden(of, HiddenWork::Uncertain(event)),
         Unknown::EqualRecords([(one, at), (other, again)]) => format!(

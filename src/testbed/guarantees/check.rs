@@ -34,8 +34,6 @@ pub enum Unknown<'a> {
     NoSuchOutput(&'a Setup),
     /// Some outputs belong to no single record, so the history does not show when a record was finished.
     OnlyTotals,
-    /// Requests were accepted, and none has had the effect with this name, which may be written wrongly.
-    NeverReached(&'a str),
     /// This `Uncertain` event says what could not be determined from the network traffic.
     Uncertain(&'a Event),
     /// A real program wrote these equal records from different processes, producers or transactions. They may be one

@@ -19,16 +19,11 @@ fn at_effects<'a>(
     {
         return Check::unknown(unknown);
     }
-    let requests = &model.requests.callers[caller];
-    let checks =
-        requests.effects.clone().filter(|hop| model.is_at(caller, *hop, output)).map(|hop| {
-            match requests.has_no_effect(hop) {
-                true => Check::unknown(Unknown::NeverReached(
-                    &model.history.setup.callers[caller][hop].name,
-                )),
-                false => Check::at_end(model, || check(hop)),
-            }
-        });
+    let hops = model.requests.callers[caller]
+        .effects
+        .clone()
+        .filter(|hop| model.is_at(caller, *hop, output));
+    let checks = hops.map(|hop| Check::at_end(model, || check(hop)));
     checks
         .reduce(|a, b| if a.checked >= b.checked { a.and(b) } else { b.and(a) })
         .unwrap_or_default()

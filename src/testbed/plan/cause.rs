@@ -285,9 +285,9 @@ causes! {
     /// Several members of a share group processed records of the same partition concurrently.
     SharedPartition => "Use a consumer group if the order of records matters.";
     /// The program wrote an output for the record, but with other content than in its baseline.
-    OutputDiffers => "Retry the record until it has its usual result. If the field may differ, list it in the group's `mask`.";
+    OutputDiffers => "Retry the record until it has its usual result, or list a field that may differ in the group's `mask`.";
     /// An aggregate, an entry of a keyed store or the number of some outputs differs from the baseline.
-    TotalDiffers => "Commit only after the write. For an aggregate, store the offset with it in one atomic write, and skip older records.";
+    TotalDiffers => "Commit only after the write has succeeded, and store an id or the offset with it so that a repetition changes nothing.";
     /// An older record overwrote the value of a newer one.
     StaleValue => "Store the offset or a version with the value, and write only if it is newer.";
     /// The outputs of one key went to several partitions.

@@ -12,7 +12,7 @@ use super::run::{Class, SerialRun};
 use crate::{
     ids::{Work, has_digit},
     items::{Fields, Item, differences, fields, similarity, values, without_position},
-    ledger::Write,
+    ledger::{DELETED, Write},
 };
 
 const DISAGREES: &str = "two serial runs wrote a different number of outputs for the same record";
@@ -100,6 +100,7 @@ impl Destination {
                 write.items(&run.ledger.ids, true).into_iter().flat_map(|it| it.fields.into_keys()),
             );
         }
+        this.compared.insert(DELETED.to_owned());
         let is_ignored =
             |name: &&String| ignored.iter().any(|it| matches_pattern(it, without_position(name)));
         this.masked = this.compared.iter().filter(is_ignored).cloned().collect();

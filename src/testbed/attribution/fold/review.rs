@@ -20,6 +20,20 @@ impl Subject {
         all.collect()
     }
 
+    /// Describes an effect that may be written wrongly, because requests were accepted and none has ever had it.
+    fn never_reached(&self) -> Option<String> {
+        let own = || {
+            self.ledger.inputs.iter().enumerate().filter(|(work, _)| self.request(*work).is_some())
+        };
+        let effect = (self.via..self.declared.len()).find(|it| {
+            self.has_accepted && own().all(|(_, input)| !input.counts.contains_key(it))
+        })?;
+        Some(format!(
+            "no request has had the effect {}. Compare it with `--logs`. If ids are plain numbers, name their field with `id`",
+            self.declared[effect].name
+        ))
+    }
+
     /// Reports what is in doubt about the declared effects at the end.
     pub(super) fn review(&mut self) {
         let (ledger, finals) = (&self.ledger, &self.declared[self.via..]);
@@ -62,7 +76,7 @@ impl Subject {
             Role::Answered(_) => self.declared.iter().find_map(|it| it.reused_id(ledger)),
             Role::Group(_) | Role::Caller => None,
         };
-        if let Some(reason) = of_ids.or(of_effects) {
+        if let Some(reason) = of_ids.or(of_effects).or_else(|| self.never_reached()) {
             self.doubt(&reason);
         } else if let (Some(output), Role::Answered(_)) = (undeclared, &self.role) {
             let reason = format!(

@@ -48,6 +48,8 @@ pub(super) struct Subject {
     pub copies: HashMap<RecordId, Vec<Credit>>,
     /// The first output that matched each declared effect only in part.
     pub near_misses: BTreeMap<Arc<str>, Arc<Output>>,
+    /// True once a request or an item has been accepted.
+    pub has_accepted: bool,
     pub is_uncertain: bool,
     pub derived: Vec<Derived>,
 }
@@ -83,6 +85,7 @@ impl Subject {
             reads: BTreeSet::new(),
             copies: HashMap::default(),
             near_misses: BTreeMap::new(),
+            has_accepted: false,
             is_uncertain: false,
             derived: Vec::new(),
         }

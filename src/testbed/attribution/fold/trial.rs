@@ -83,6 +83,9 @@ impl Attribution {
                     subject.on_output(event, output, topic, self.has_faults);
                 }
             }
+            EventKind::Program(act) if act.accepts() => {
+                self.subjects.iter_mut().for_each(|it| it.has_accepted |= it.name == event.node)
+            }
             EventKind::Machine(MachineEvent::Started { .. }) => {
                 self.subjects.iter_mut().for_each(|it| it.ledger.on_restart(&event.node));
             }

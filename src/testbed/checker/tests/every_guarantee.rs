@@ -368,6 +368,20 @@ const CASES: &str = "
     * log 0 => customer is-unsure effects; log 0
     = unknown customer effect-at-least-once effect-at-most-once
 
+    # the records of a key are in the order of their requests
+    has-keys
+    customer requests 0
+    customer gets-status 0 202
+    customer requests 1
+    customer gets-status 1 202
+    shop acks 0..2
+    customer reaches 0 2 shop shop#0
+    customer reaches 1 2 shop shop#2
+    log 0..2
+    = holds customer effects-in-key-order
+    * log 0..2 => log 0=shop#2 1 2=shop#0
+    = reordered-between-hops customer effects-in-key-order
+
     # a request is passed on while the next program is down
     customer requests 0
     customer gets-status 0 202

@@ -75,11 +75,6 @@ impl Caller {
         )
     }
 
-    /// True if a request has been accepted, and none has ever had this effect.
-    pub fn has_no_effect(&self, hop: usize) -> bool {
-        self.owed().is_some() && !self.requests.values().any(|it| it.has_reached(hop))
-    }
-
     fn apply(&mut self, event: &Event, act: &ProgramEvent) {
         let now = Instant::from_nanos(event.at);
         match act {
@@ -174,19 +169,19 @@ mod tests {
     #[test]
     fn an_accepted_request_is_owed_until_it_first_reaches_the_last_hop() {
         let mut script = String::new();
-        for (line, owed, has_no_effect) in [
-            ("requests 0", None, false),
-            ("gets-status 0 503", None, false),
-            ("gets-status 0 202", Some(0), true),
-            ("gets-status 1 202", Some(0), true),
-            ("reaches 0 1 shop", Some(0), true),
-            ("reaches 0 2 billing/1", Some(1), false),
-            ("loses-row 0 2", Some(1), false),
+        for (line, owed) in [
+            ("requests 0", None),
+            ("gets-status 0 503", None),
+            ("gets-status 0 202", Some(0)),
+            ("gets-status 1 202", Some(0)),
+            ("reaches 0 1 shop", Some(0)),
+            ("reaches 0 2 billing/1", Some(1)),
+            ("loses-row 0 2", Some(1)),
         ] {
             script += &format!("customer {line}\n");
             let timelines = Timelines::of(&history_of(&script));
             let caller = &timelines.requests.callers["customer"];
-            assert_eq!((caller.owed(), caller.has_no_effect()), (owed, has_no_effect), "{line}");
+            assert_eq!(caller.owed(), owed, "{line}");
         }
     }
 }

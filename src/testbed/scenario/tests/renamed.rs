@@ -67,6 +67,16 @@ verdict = "violated"
 cause = ["<answered-early|acknowledged-early>", "<wrong-answer|wrong-send-result>", "<taken-for-duplicate|false-duplicate>"]
 
 [[variant.expect]]
+guarantee = "<request-at-least-once|effect-at-least-once>"
+of = "billing"
+verdict = "holds"
+
+[[variant.expect]]
+guarantee = "<request-at-most-once|effect-at-most-once>"
+of = "billing"
+verdict = "holds"
+
+[[variant.expect]]
 guarantee = "<monotone-polls|monotonic-polls>"
 of = "billing"
 verdict = "violated"
