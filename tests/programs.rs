@@ -221,7 +221,8 @@ fn a_real_server_is_reached_only_if_the_file_names_it() {
 fn endless_output_ends_a_program_in_both_kinds_of_time() {
     for time in ["run.real-time=false", "run.real-time=true"] {
         let trial = run(&[time, "producers.shop.program=['yes']"], 1);
-        assert!(trial.history.events.len() < 300_000);
+        // Each line is an event, and so is its output.
+        assert!(trial.history.events.len() < 2 * 300_000);
         assert!(outputs(&trial).last().unwrap().starts_with("it printed more than"));
     }
 }

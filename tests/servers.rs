@@ -99,11 +99,7 @@ fn a_response_can_give_the_id_of_its_request() {
         variant("two-callers-get-one-id"),
     );
     let no_id = ["--variant", "base", "--set", "callers.customer.response-id='seats'"];
-    assert_ends(
-        1,
-        "has the id 2, like that to request 0 of customer",
-        run("tickets", &no_id, &with_python()),
-    );
+    assert_ends(1, "has the id 2, like an earlier one", run("tickets", &no_id, &with_python()));
 }
 
 /// Each variant also counts the rows with a query of its own, or expects exactly the records that are affected.

@@ -13,7 +13,7 @@ use retrial_plan::EffectPlan;
 
 use crate::{
     ids::{Work, candidates, words},
-    items::without_indices,
+    items::{payload, without_indices},
     ledger::{Ledger, Write, last_name},
 };
 
@@ -80,8 +80,8 @@ impl Declared {
         format!("`{}` in the effect {} {}", output.content, self.name, problem.text())
     }
 
-    /// Returns the fields in which the id is, and whether they are known to have nothing but ids.
-    fn scope(&self, output: &Output) -> (Content, bool) {
+    /// Returns the fields in which the id is.
+    fn scope(&self, output: &Output) -> Content {
         let captured = self.matched(output, false).and_then(|it| it.captured.as_ref());
         let all = captured.into_iter().flat_map(|it| &it.fields);
         let mut fields: Vec<_> =
@@ -93,11 +93,7 @@ impl Declared {
         if fields.iter().any(is_id) {
             fields.retain(is_id);
         }
-        let names: BTreeSet<_> = fields.iter().map(|it| without_indices(&it.name)).collect();
-        (
-            Content { fields: fields.into_iter().cloned().collect(), is_truncated: false },
-            names.len() == 1,
-        )
+        Content { fields: fields.into_iter().cloned().collect(), is_truncated: false }
     }
 
     /// Returns the inputs of a matching output, in order, each as often as the output is its effect.
@@ -105,7 +101,18 @@ impl Declared {
         if output.content.is_truncated {
             return Err(Problem::Truncated);
         }
-        let (scope, has_only_ids) = self.scope(output);
+        let scope = self.scope(output);
+        // `id` names a field of the output, or else of the input.
+        let mut names = scope
+            .fields
+            .iter()
+            .map(|it| &*it.name)
+            .chain(ledger.columns.keys().map(String::as_str));
+        if self.id.as_ref().is_some_and(|id| !names.any(|it| last_name(it) == *id))
+            && !is_empty_batch(&scope)
+        {
+            return Err(Problem::NoId);
+        }
         if let Some(works) = self.by_place(ledger, output, &scope) {
             let agrees = ledger.named_in(&scope).iter().all(|it| works.contains(it));
             return agrees.then_some(works).ok_or(Problem::Ambiguous);
@@ -115,7 +122,7 @@ impl Declared {
         }
         // A row has a serial key of its own, which equals a small id by chance.
         let may_be_copy = self.has_own_ids || output.purpose != Purpose::View;
-        let short = has_only_ids.then(|| self.by_short_ids(ledger, &scope)).flatten();
+        let short = only_column(&scope).and_then(|it| self.by_short_ids(ledger, &it));
         let one =
             || ledger.copied_in(&scope).filter(|_| may_be_copy).or_else(|| by_key(ledger, &scope));
         let no_batch = || is_empty_batch(&scope).then(Vec::new);
@@ -153,14 +160,14 @@ impl Declared {
     }
 
     /// Finds inputs by values such as `3`, each of which must be in a field that differs between all inputs.
-    fn by_short_ids(&self, ledger: &Ledger, scope: &Content) -> Option<Vec<Work>> {
+    fn by_short_ids(&self, ledger: &Ledger, ids: &[&Field]) -> Option<Vec<Work>> {
         let mut columns: Vec<_> =
             ledger.columns.iter().filter(|(_, it)| it.values().all(Option::is_some)).collect();
-        let name = last_name(&scope.fields[0].name);
+        let name = last_name(&ids[0].name);
         if ledger.columns.keys().any(|it| last_name(it) == name) {
             columns.retain(|(it, _)| last_name(it) == name);
         }
-        let found = scope.fields.iter().map(|field| {
+        let found = ids.iter().map(|field| {
             let mut works: BTreeSet<_> =
                 columns.iter().filter_map(|(_, it)| *it.get(&field.value)?).collect();
             works.pop_first().filter(|_| works.is_empty())
@@ -183,7 +190,7 @@ impl Declared {
             let inputs = credits.iter().flat_map(|it| &ledger.inputs[it.work].content.fields);
             let given: BTreeSet<_> =
                 inputs.flat_map(|it| words(&it.name).chain(words(&it.value))).collect();
-            let (scope, _) = self.scope(output);
+            let scope = self.scope(output);
             let copied =
                 scope.fields.iter().filter(|it| !it.is_incidental).flat_map(|it| words(&it.value));
             let copied = copied.filter(|it| given.contains(it) && it.contains(char::is_alphabetic));
@@ -206,13 +213,13 @@ impl Declared {
             return Some(self.explain(output, problem));
         }
         // Customer numbers must not be taken for the orders with those numbers.
-        let scopes: Vec<_> = all.iter().map(|it| self.scope(&it.output).0).collect();
-        let values = || scopes.iter().flat_map(|it| &it.fields);
+        let scopes: Vec<_> = all.iter().map(|it| self.scope(&it.output)).collect();
+        let values = || scopes.iter().filter_map(only_column).flatten();
         let is_rival = |column: &rustc_hash::FxHashMap<_, _>| {
             values().all(|it| column.get(&it.value) == Some(&None))
         };
         let is_short =
-            values().next().is_some() && scopes.iter().all(|it| candidates(it).is_empty());
+            values().next().is_some() && scopes.iter().all(|it| ledger.named_in(it).is_empty());
         (self.id.is_none() && is_short && ledger.columns.values().any(is_rival))
             .then(|| self.explain(&all[0].output, Problem::SharedId))
     }
@@ -234,20 +241,11 @@ impl Declared {
     /// # Errors
     /// Fails unless each is one word. A guess could merge two items, and the effect of one would hide the loss of the other.
     pub fn declarations(&self, output: &Output) -> Result<Vec<Arc<str>>, String> {
-        let (mut scope, has_only_ids) = self.scope(output);
-        if !has_only_ids {
-            scope.fields = crate::items::payload(&scope).cloned().collect();
-        }
-        let is_id = |it: &Field| {
-            words(&it.value).count() == 1
-                && without_indices(&it.name) == without_indices(&scope.fields[0].name)
-        };
-        match scope.fields.iter().all(is_id) {
-            true => {
-                Ok(scope.fields.iter().flat_map(|it| words(&it.value)).map(Into::into).collect())
-            }
-            false if is_empty_batch(&scope) => Ok(Vec::new()),
-            false => Err(format!(
+        let scope = self.scope(output);
+        match only_column(&scope).filter(|all| all.iter().all(|it| words(&it.value).count() == 1)) {
+            Some(ids) => Ok(ids.iter().flat_map(|it| words(&it.value)).map(Into::into).collect()),
+            None if is_empty_batch(&scope) => Ok(Vec::new()),
+            None => Err(format!(
                 "the declaration `{}` is neither one id nor a list of ids. Single out the id with the pattern, or with \
                  the key `id`",
                 output.content
@@ -339,8 +337,16 @@ fn by_key(ledger: &Ledger, scope: &Content) -> Option<Work> {
     found.next().filter(|_| found.next().is_none()).map(|(work, _)| work)
 }
 
+/// Returns the payload if it is one value or a list of values, which can then only be ids.
+fn only_column(scope: &Content) -> Option<Vec<&Field>> {
+    let fields: Vec<_> =
+        payload(scope).filter(|it| !it.is_incidental || scope.fields.len() == 1).collect();
+    let name = without_indices(&fields.first()?.name);
+    fields.iter().all(|it| without_indices(&it.name) == name).then_some(fields)
+}
+
 fn is_empty_batch(scope: &Content) -> bool {
-    crate::items::payload(scope).all(|it| *it.value == *"[]")
+    payload(scope).all(|it| *it.value == *"[]")
 }
 
 /// True if a row has left the result of a declared query.

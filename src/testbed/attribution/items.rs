@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use retrial_history::{Content, Field, Output, Purpose};
+use retrial_history::{Content, Field, Output};
 
 use crate::ids::{Ids, Work, has_digit};
 
@@ -36,10 +36,10 @@ pub(crate) fn items(output: &Output, ids: &Ids, is_whole: bool) -> Vec<Item> {
     }
     let all: Vec<_> = all.iter().collect();
     let mut items = if is_whole { vec![item(&all, &[])] } else { split(&all, &[], 0) };
-    // The numbers in a log line are durations, offsets and process ids, which faults change.
-    for item in items.iter_mut().filter(|it| output.purpose == Purpose::Log && !it.named.is_empty())
-    {
-        item.fields.retain(|_, values| !values.iter().any(|it| has_digit(it)));
+    // If all elements are of one input, so is the envelope, apart from their number.
+    if items.iter().flat_map(|it| &it.named).all(|it| it.0 == items[0].named[0].0) {
+        let count = [items.len().to_string()];
+        items.iter_mut().for_each(|it| it.of_batch.retain(|name| it.fields[name] == count));
     }
     items
 }

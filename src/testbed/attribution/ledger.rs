@@ -5,7 +5,9 @@ use std::{
     sync::Arc,
 };
 
-use retrial_history::{Change, Content, Delivery, Event, EventId, NodeName, Output, RecordId};
+use retrial_history::{
+    Change, Content, Delivery, Event, EventId, Field, NodeName, Output, RecordId,
+};
 use retrial_types::{Offset, TopicPartition};
 use rustc_hash::FxHashMap as HashMap;
 
@@ -150,10 +152,16 @@ impl Ledger {
                 "a new input; these words are ids unless others have them"
             );
             ids.into_iter().for_each(|id| self.ids.add(id, Some(work)));
-            for field in &content.fields {
-                let column = self.columns.entry(without_indices(&field.name)).or_default();
-                let owner = column.entry(field.value.clone()).or_insert(Some(work));
-                *owner = owner.filter(|it| *it == work);
+            for Field { name, value, .. } in &content.fields {
+                // Each segment of a path is a column too.
+                let segments =
+                    value.strip_prefix('/').into_iter().flat_map(|it| it.split('/')).enumerate();
+                let segments = segments.map(|(at, it)| (format!("{name}/{at}"), it.into()));
+                for (name, value) in segments.chain([(without_indices(name), value.clone())]) {
+                    let owner =
+                        self.columns.entry(name).or_default().entry(value).or_insert(Some(work));
+                    *owner = owner.filter(|it| *it == work);
+                }
             }
             let (content, counts) = (content.clone(), BTreeMap::new());
             self.inputs.push(Given {

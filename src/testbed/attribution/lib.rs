@@ -19,12 +19,14 @@
 //! | `ledger` | the inputs and the writes of one group, caller or input |
 //! | `declared` | finds the inputs of a declared effect, and reads the ids that programs declare |
 //! | `baseline` | learns what each record owes from serial runs |
-//! | `parts` | finds the part that an output pays for, or the record that it diverts |
+//! | `parts` | finds the part that an output pays for |
+//! | `diversion` | recognises a dead letter or a second provider |
 //! | `totals` | compares what is left with the baseline |
 //! | `fold` | applies those to each event, and returns the events that follow |
 
 mod baseline;
 mod declared;
+mod diversion;
 mod fold;
 mod ids;
 mod items;

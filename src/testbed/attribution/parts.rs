@@ -1,14 +1,13 @@
 //! Finds the part that an output pays for, or else the record that it diverts.
 
-use std::collections::BTreeSet;
-
-use retrial_history::{Change, Field, Output, Purpose};
+use retrial_history::{Output, Purpose};
 use retrial_plan::{GroupPlan, OutputLevel, Plan};
 
 use crate::{
     baseline::{Baseline, Class, Destination, Part},
+    diversion,
     ids::Work,
-    items::{Fields, Item, contrast, differences, fields, payload, similarity, values},
+    items::{Fields, Item, contrast, differences, similarity, values},
     ledger::{Ledger, Origin, Write},
 };
 
@@ -134,62 +133,19 @@ impl Reader<'_> {
         let copied = || self.ledger.copied_in(&output.content);
         let mut works: Vec<_> = item.named.iter().map(|it| it.0).collect();
         works.extend(works.is_empty().then(copied).flatten());
-        let whole = fields(output.content.fields.iter());
-        let has = values(&whole);
+        works.retain(|it| !reading.diverted.contains(it));
         for work in works {
-            let (input, class) = (&self.ledger.inputs[work], self.class(work));
-            let is_usual =
-                self.baseline.reached.get(&class).is_none_or(|it| it.contains(&output.destination));
-            if is_usual
-                || reading.diverted.contains(&work)
-                || matches!(output.change, Change::Delete(_))
-            {
-                continue;
-            }
-            let given = fields(payload(&input.content));
-            let mut given = values(&given);
-            given.retain(|it| !["", "null"].contains(it));
-            // An alert has an id too, so that alone is the record's content only if it is a copy, field by field.
-            let is_whole = given.is_subset(&has) && (given.len() > 1 || copied() == Some(work));
-            let is_first = input.diverted_to.as_ref().is_none_or(|it| *it == output.destination);
-            let all = (is_whole && is_first).then(|| self.baseline.diversion());
-            let one = self.substituted(work, &class, &given, item);
-            // A second provider replaces one call, and does not excuse the record's other outputs.
-            let is_call = output.record.is_none() && output.change == Change::Append;
-            if let Some(effect) = if is_call { one.or(all) } else { all.or(one) } {
+            if let Some(effect) = diversion::effect(
+                self.baseline,
+                self.ledger,
+                (work, &self.class(work)),
+                output,
+                item,
+            ) {
                 reading.effects.push((work, effect));
                 reading.diverted.push(work);
             }
         }
-    }
-
-    /// Returns a part of which the item has all that comes from the record, if that is more than an id, or the same payload.
-    fn substituted(
-        &self,
-        work: Work,
-        class: &Class,
-        given: &BTreeSet<&str>,
-        item: &Item,
-    ) -> Option<usize> {
-        let body = |fields: &Fields| -> Fields {
-            fields.clone().into_iter().filter(|(it, _)| it.starts_with(Field::VALUE)).collect()
-        };
-        let all =
-            self.baseline.destinations.values().filter(|it| !it.is_log).flat_map(|destination| {
-                let parts = (destination.first_effect..)
-                    .zip(destination.parts.get(class).into_iter().flatten());
-                parts.filter_map(|(effect, part)| {
-                    let expected = part.fields.as_ref()?;
-                    let copied = &values(expected) & given;
-                    let mut actual = body(&item.fields);
-                    actual.retain(|name, _| !destination.masked.contains(name));
-                    let is_same = !actual.is_empty() && actual == body(expected);
-                    (is_same || (copied.len() > 1 && copied.is_subset(&values(&item.fields))))
-                        .then_some((effect, is_same))
-                })
-            });
-        all.min_by_key(|(effect, is_same)| (!is_same, self.ledger.inputs[work].count(*effect)))
-            .map(|it| it.0)
     }
 
     /// Returns the inputs whose output a destination has rejected.

@@ -195,7 +195,17 @@ fn other_content_pays_for_nothing_unless_it_is_masked() {
     let failed = "3; POST value.id=order-3 value.state=failed";
     assert_eq!(judge(CHARGE, &[0, 1, 2], failed), "lost 3");
     assert_eq!(judge(CHARGE, &[0, 1, 2, 3], failed), "Excess");
-    let standing = baseline(&plan("mask = ['*.state']"), CHARGE).setup.outputs[0].standing.clone();
+    assert_eq!(
+        judge(CHARGE, &[0, 1, 2], "3; POST value.id=order-3 value.state=paid value.error=yes"),
+        "lost 3"
+    );
+    assert_eq!(
+        judge(CHARGE, &[0, 1, 2], "3; POST value.id=order-3 value.state=paid headers.retry=1"),
+        ""
+    );
+    let invoice: Program = |i, _| format!("POST total=25 lines[0].id=order-{i}");
+    assert_eq!(judge(invoice, &[0, 1, 2], "3; POST total=0 lines[0].id=order-3"), "lost 3");
+    let standing = baseline(&plan("mask = ['state']"), CHARGE).setup.outputs[0].standing.clone();
     assert!(
         matches!(standing, Standing::Judged { masked, .. } if masked == ["value.at", "value.state"])
     );
@@ -235,6 +245,11 @@ fn a_shared_entry_is_judged_by_its_final_value() {
     assert_eq!(judge(upsert, &[0, 1, 2, 3], "@2; 1; table/1 key=key-1 last=order-1"), "Stale");
     let sum: Program = |i, _| format!("table/{0} key=key-{0} sum={1}", i % 2, 25 * (i / 2 + 1));
     assert_eq!(judge(sum, &[0, 1, 2], "3; table/0 key=key-0 sum=75"), "Excess, Shortfall");
+    let named: Program = |_, now| {
+        format!("table/a name=sum value={}; table/b name=time value={now}", now % 100 + 10)
+    };
+    assert_eq!(judge(named, &[0, 1, 2, 3], ""), "");
+    assert_eq!(judge(named, &[0, 1, 2], ""), "Shortfall");
     let erase: Program =
         |i, _| if i == 3 { "table/1".into() } else { format!("table/{} last=order-{i}", i % 2) };
     assert_eq!(judge(erase, &[2, 3], ""), "");
@@ -260,6 +275,8 @@ fn only_content_at_a_new_durable_destination_after_a_fault_diverts() {
         ("fault; spare value.id=order-3 value.state=paid value.at=1", "to spare"),
         ("dlq id=order-3 n=3 sku=lamp", "lost 3"),
         ("fault; alerts why=timeout id=order-3", "lost 3"),
+        ("fault; chat text=could~not~charge~order-3~(3~lamp)", "lost 3"),
+        ("fault; file/1 line=12:00,timeout,order-3,3,lamp", "to file"),
         ("fault; log id=order-3 n=3 sku=lamp", "lost 3"),
         ("fault; spool/1 id=order-3 n=3 sku=lamp; spool/1", "to spool, lost 3"),
     ] {
@@ -272,13 +289,14 @@ fn only_content_at_a_new_durable_destination_after_a_fault_diverts() {
 
 #[test]
 fn what_cannot_be_judged_is_said() {
-    let cases: [(Program, &str); 6] = [
+    let cases: [(Program, &str); 7] = [
         (|_, _| String::new(), "may have rejected"),
         (|i, _| format!("log line=got~order-{i}; log line=did~order-{i}"), "--line"),
         (|i, _| format!("POST id=order-{i}; opaque"), "it is binary"),
         (|i, now| format!("POST id=order-{i};").repeat(now as usize % 2), "a different number"),
-        (|_, now| "POST flush=yes;".repeat(usize::from(now <= 300)), "depends on timing"),
+        (|_, now| "POST flush=yes;".repeat(usize::from(now <= 300)), "depend on timing"),
         (|i, _| format!("table/0 last=order-{i}"), "overwrite one entry"),
+        (|i, _| format!("orders-dlq id=order-{i}"), "may have rejected"),
     ];
     for (program, expected) in cases {
         let setup = baseline(&plan(""), program).setup;

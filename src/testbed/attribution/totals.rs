@@ -203,13 +203,27 @@ impl Totals<'_> {
         findings
     }
 
+    /// True if a field of an entry always has a value of the record that wrote it, so that it is no aggregate.
+    fn is_copied(&self, entry: &Entry, name: &str) -> bool {
+        let versions = entry.versions.iter().filter_map(|(by, it)| {
+            Some((self.reader.work(by.as_ref()?)?, number(it.as_ref()?, name)?))
+        });
+        versions.into_iter().all(|(work, value)| {
+            self.reader.ledger.inputs[work]
+                .content
+                .fields
+                .iter()
+                .any(|it| it.value.parse() == Ok(value))
+        })
+    }
+
     /// Says how the final value of an entry is wrong.
     fn deviations(&self, entry: &Entry, found: &Versions<'_>) -> Vec<Deviation> {
         let Some((write, value)) = found.last() else { return vec![Deviation::Shortfall] };
         if let Some((actual, expected)) = value.as_ref().zip(entry.last())
-            && differences(actual, expected)
-                .iter()
-                .all(|name| is_beyond(entry, found, name) == Some(true))
+            && differences(actual, expected).iter().all(|name| {
+                is_beyond(entry, found, name, self.is_copied(entry, name)) == Some(true)
+            })
         {
             return vec![Deviation::Excess];
         }
@@ -279,8 +293,8 @@ fn pair<'e, 'w>(
 }
 
 /// True if a field has gone further than in the baseline: a list has more elements, or a number has passed its final value.
-/// A number that moves both ways has if it was written more often and is none that the baseline has.
-fn is_beyond(entry: &Entry, found: &Versions<'_>, name: &str) -> Option<bool> {
+/// A number that moves both ways has if it was written more often and is not copied from the records.
+fn is_beyond(entry: &Entry, found: &Versions<'_>, name: &str, is_copied: bool) -> Option<bool> {
     let (actual, expected) = (last(found)?, entry.last()?);
     let Some((value, goal)) = number(actual, name).zip(number(expected, name)) else {
         let (has, needs) = (actual.get(name)?, expected.get(name)?);
@@ -291,6 +305,6 @@ fn is_beyond(entry: &Entry, found: &Versions<'_>, name: &str) -> Option<bool> {
     Some(match (course.is_sorted(), course.iter().rev().is_sorted()) {
         (true, false) => value > goal,
         (false, true) => value < goal,
-        _ => found.len() > entry.versions.len() && !course.contains(&value),
+        _ => found.len() > entry.versions.len() && !is_copied,
     })
 }

@@ -21,24 +21,6 @@ const PROTOCOLS: [(&str, &[u16]); 4] = [
     ("Memcached", &[11211]),
 ];
 
-/// The marks of a rejection, in the name of a destination or in a printed line. They can only keep a check from passing.
-const REJECTIONS: [&str; 14] = [
-    "dlq",
-    "dlt",
-    "dead",
-    "deadletter",
-    "poison",
-    "rejected",
-    "invalid",
-    "skipped",
-    "skipping",
-    "failed",
-    "error",
-    "errors",
-    "warn",
-    "warning",
-];
-
 /// Returns a remark on each output of a trial that is not judged.
 pub(crate) fn remarks(trial: &Trial) -> Remarks {
     let (plan, setup) = (&*trial.plan, &trial.history.setup);
@@ -117,27 +99,8 @@ pub(crate) fn silent_peers(
     names.collect()
 }
 
-/// Returns why a baseline may show nothing but the rejection of its input, with the remedy. A baseline cannot tell that by
-/// itself, so an output that the user has named is taken to be work.
+/// Returns why a group may only have rejected the records that Retrial made up, with the remedy.
 pub(crate) fn rejection(plan: &Plan, group: &str, baseline: &BaselineSetup) -> Option<String> {
     let is_invented = plan.producers.values().any(|it| it.value.0 == INVENTED_VALUE);
-    let mut names = Vec::new();
-    for output in &baseline.outputs {
-        let Standing::Judged { is_copy, line, .. } = &output.standing else { continue };
-        let text = line.as_deref().unwrap_or(&output.name).to_lowercase();
-        let is_marked =
-            text.split(|it: char| !it.is_alphanumeric()).any(|word| REJECTIONS.contains(&word));
-        if plan.groups[group].level_of(&output.name).is_some()
-            || !(is_marked || (*is_copy && is_invented))
-        {
-            return None;
-        }
-        names.push(&*output.name);
-    }
-    Some(format!(
-        "{group} may have rejected every record, because all that they cause is at {}. Give it records that it accepts \
-         (--value, or `value`). If that is its work, pass --output '{}=at-least-once'",
-        names.join(" and "),
-        names.first()?
-    ))
+    Some(format!("{group}: {}", baseline.rejection(is_invented)?))
 }

@@ -1,6 +1,5 @@
 //! Renders the result of a check: as text, as JSON, and each finding as a scenario file.
 
-use retrial_history::Standing;
 use retrial_hunt::Anomaly;
 use retrial_plan::{Expectation, Guarantee, Observable, Plan};
 use retrial_report::{count, quoted};
@@ -104,9 +103,6 @@ fn columns(rows: Vec<(String, String)>) -> String {
     let width = rows.iter().map(|(head, _)| head.chars().count()).max().unwrap_or_default();
     rows.iter().map(|(head, rest)| format!("{head:width$}  {rest}\n")).collect()
 }
-
-/// The most masked fields of one output that are listed by name.
-const MAX_MASKED: usize = 20;
 
 /// The verdict on one output.
 #[derive(serde::Serialize)]
@@ -226,21 +222,7 @@ impl Outcome {
             (status(Symptom::Reorder) == Status::Violated).then(|| "out of order".to_owned()),
         );
         let output = self.baselines.get(of).and_then(|it| it.select(Some(name)).next());
-        if let Some(Standing::Judged { masked, has_totals, is_state, line, .. }) =
-            output.map(|it| &it.standing)
-        {
-            notes
-                .extend(has_totals.then(|| {
-                    if *is_state { "by its final state" } else { "by number" }.to_owned()
-                }));
-            notes.extend(line.as_ref().map(|it| format!("lines like `{it}`")));
-            let more = masked
-                .get(MAX_MASKED..)
-                .filter(|it| !it.is_empty())
-                .map(|it| format!("{} more", it.len()));
-            let masked: Vec<_> = masked.iter().take(MAX_MASKED).cloned().chain(more).collect();
-            notes.extend((!masked.is_empty()).then(|| format!("masked: {}", masked.join(", "))));
-        }
+        notes.extend(output.into_iter().flat_map(|it| it.standing.notes()));
         OutputReport { of, name, verdict, notes }
     }
 

@@ -181,7 +181,7 @@ fn require_verdicts(claims: &[Claim], reference: &Tried) -> Result<(), String> {
         }
     }
     let nothing = "there is nothing to check: no producer sends a record, and no group shows its work on one. Give the \
-                   group's topic a producer";
+                   group's topic a producer, and do not make all outputs best effort";
     if is_decided { Ok(()) } else { Err(nothing.to_owned()) }
 }
 

@@ -4,6 +4,27 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use serde::Serialize;
 
+/// The marks of a rejection, in the name of a destination or in a printed line. They can only make a verdict unknown.
+const REJECTIONS: [&str; 14] = [
+    "dlq",
+    "dlt",
+    "dead",
+    "deadletter",
+    "poison",
+    "rejected",
+    "invalid",
+    "skipped",
+    "skipping",
+    "failed",
+    "error",
+    "errors",
+    "warn",
+    "warning",
+];
+
+/// The most masked fields of one output that are listed by name.
+const MAX_MASKED: usize = 20;
+
 /// What the serial runs of a real program have shown.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct BaselineSetup {
@@ -43,6 +64,8 @@ pub enum Standing {
         is_local: bool,
         /// True if it is a topic that only gets copies of the records.
         is_copy: bool,
+        /// True if `outputs` names it.
+        is_requested: bool,
         /// For a log, its first line with the id of a record.
         line: Option<String>,
     },
@@ -50,6 +73,31 @@ pub enum Standing {
     BestEffort(&'static str),
     /// It follows the records and cannot be judged, for this reason. No guarantee about all outputs holds then.
     NotJudged(String),
+}
+
+impl Standing {
+    /// Returns what a reader must know about it, as phrases.
+    pub fn notes(&self) -> Vec<String> {
+        match self {
+            Standing::BestEffort(why) => vec![(*why).to_owned()],
+            Standing::NotJudged(why) => vec![why.clone()],
+            Standing::Judged { masked, has_totals, is_state, line, .. } => {
+                let more = masked
+                    .get(MAX_MASKED..)
+                    .filter(|it| !it.is_empty())
+                    .map(|it| format!("{} more", it.len()));
+                let masked: Vec<_> = masked.iter().take(MAX_MASKED).cloned().chain(more).collect();
+                let notes = [
+                    has_totals.then(|| {
+                        if *is_state { "by its final state" } else { "by number" }.to_owned()
+                    }),
+                    line.as_ref().map(|it| format!("lines like `{it}`")),
+                    (!masked.is_empty()).then(|| format!("masked: {}", masked.join(", "))),
+                ];
+                notes.into_iter().flatten().collect()
+            }
+        }
+    }
 }
 
 impl BaselineSetup {
@@ -63,6 +111,30 @@ impl BaselineSetup {
         self.select(name)
             .filter(|it| matches!(it.standing, Standing::Judged { has_totals: true, .. }))
             .count()
+    }
+
+    /// Says why it may show nothing but the rejection of its input, with the remedy. A baseline cannot tell that by itself.
+    /// If the input `is_invented`, passing it on unchanged is just what a dead-letter handler would do.
+    pub fn rejection(&self, is_invented: bool) -> Option<String> {
+        let mut names = Vec::new();
+        for output in &self.outputs {
+            let Standing::Judged { is_copy, is_requested, line, .. } = &output.standing else {
+                continue;
+            };
+            let text = line.as_deref().unwrap_or(&output.name).to_lowercase();
+            let is_marked =
+                text.split(|it: char| !it.is_alphanumeric()).any(|word| REJECTIONS.contains(&word));
+            if *is_requested || !(is_marked || (*is_copy && is_invented)) {
+                return None;
+            }
+            names.push(&*output.name);
+        }
+        Some(format!(
+            "it may have rejected every record, because all that they cause is at {}. Give it records that it accepts \
+             (--value, or `value`). If that is its work, pass --output '{}=at-least-once' or set it in `outputs`",
+            names.join(" and "),
+            names.first()?
+        ))
     }
 
     /// Says which of those cannot be judged and why, with the remedy.

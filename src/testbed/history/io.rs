@@ -26,6 +26,8 @@ impl Field {
     pub const KEY: &'static str = "key";
     /// The root of a record's value, and of the body of a request.
     pub const VALUE: &'static str = "value";
+    /// The root of the headers of a record or a request.
+    pub const HEADERS: &'static str = "headers";
     /// In an [`EffectMatch`], the text of `{record}`, `{key}` or `{value}`. That of `{records}` is a list: `{record}[0]`.
     pub const CAPTURED: &'static str = "{record}";
     /// In an [`EffectMatch`], the text of a `{*}` in a line.

@@ -279,7 +279,7 @@ pub struct GroupPlan {
     #[serde(default, skip_serializing_if = "IndexMap::is_empty")]
     pub outputs: IndexMap<String, OutputLevel>,
     /// Fields of outputs that are not compared with the baseline, besides those that differ between two serial runs:
-    /// ["value.attempt", "retry_*"].
+    /// ["value.attempt", "retry_*"]. The end of a field's path is enough.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub mask: Vec<String>,
     /// Replaces the baseline, by which each record owes what it caused in a serial run without faults. Every record then
@@ -292,7 +292,7 @@ pub struct GroupPlan {
     ///
     /// An effect belongs to the records whose ids it contains, anywhere. An id is a word of a record's key, value or
     /// headers that no other record has, and that has letters and digits, like order-3 or {uuid}, or at least eight
-    /// digits, like {id}. A shorter id, such as 3, counts if it is all that the pattern or the query selects, if it is in
+    /// digits, like {id}. A shorter id, such as 3, counts if it is all that the pattern, the query or the body has, if it is in
     /// the field that the key `id` names, or if the effect has the record's whole value. A pattern may also give the
     /// record's coordinates (orders-0@17). A tombstone is known by its key.
     ///

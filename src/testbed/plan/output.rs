@@ -7,7 +7,7 @@ use crate::{EventName, Expectation, GroupPlan, Plan, ProducerPlan, Reference, Tr
 
 /// What is required of one output.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "kebab-case")]
+#[serde(rename = "Level", rename_all = "kebab-case")]
 pub enum OutputLevel {
     /// It is listed, and not judged.
     BestEffort,

@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use retrial_checker::Trial;
+use retrial_history::{OutputSetup, ProgramEvent, Standing};
 use retrial_plan::Tolerance;
+use retrial_types::SortedSet;
 
 use super::Notices;
 use super::layout::{Tone, wrap};
@@ -28,7 +30,49 @@ pub fn trial_page(
     out.push_str(&timeline(report, layout));
     out.push('\n');
     out.push_str(&log_tables(report, layout));
+    out.push_str(&layout.finish(baselines(&report.trial, layout)));
     out.push_str(&verdicts::verdicts(report, layout));
+    out
+}
+
+/// Lists the outputs of each group that has a baseline, since its verdicts cover only the judged ones.
+fn baselines(trial: &Trial, layout: &Layout) -> String {
+    let mut out = String::new();
+    for (group, setup) in &trial.history.setup.groups {
+        let Some(baseline) = setup.baseline.as_ref().filter(|it| !it.outputs.is_empty()) else {
+            continue;
+        };
+        let outputs = baseline.outputs.iter().map(|OutputSetup { name, standing }| {
+            let how = match standing {
+                Standing::Judged { .. } => "judged",
+                Standing::BestEffort(_) => "best effort",
+                Standing::NotJudged(_) => "not judged",
+            };
+            let notes = Some(standing.notes()).filter(|it| !it.is_empty());
+            format!(
+                "{name}: {how}{}",
+                notes.map(|it| format!(" ({})", it.join("; "))).unwrap_or_default()
+            )
+        });
+        let diversions =
+            trial.history.events.iter().filter_map(|event| match event.kind.program()? {
+                ProgramEvent::Diverted { to, .. } if setup.members.contains(&event.node) => {
+                    Some(format!("{to}: records were diverted there"))
+                }
+                _ => None,
+            });
+        out.push_str(&format!("    Outputs of {group}\n"));
+        for text in outputs
+            .chain(diversions.collect::<SortedSet<_>>())
+            .chain(baseline.notes.iter().map(|it| format!("! {it}")))
+        {
+            out.push_str(&format!(
+                "        {}\n",
+                wrap(&text, layout.width.saturating_sub(12)).join("\n            ")
+            ));
+        }
+        out.push('\n');
+    }
     out
 }
 

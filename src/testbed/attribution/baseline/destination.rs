@@ -16,7 +16,7 @@ use crate::{
 };
 
 const DISAGREES: &str = "two serial runs wrote a different number of outputs for the same record";
-const HAS_NO_ID: &str = "its outputs have no id of a record, and their number depends on timing. Put {uuid} or {id} into a \
+const HAS_NO_ID: &str = "its outputs have no id of a record, and depend on timing. Put {uuid} or {id} into a \
                          field of the records that reaches it";
 const IS_NOT_GENERATED: &str =
     "its input comes from a real program, and not every record causes the same outputs with its id";
@@ -62,7 +62,13 @@ pub(crate) struct Destination {
     /// True if it is on the member's own disk.
     pub is_local: bool,
     pub masked: BTreeSet<String>,
-    compared: BTreeSet<String>,
+    /// The fields that the runs wrote.
+    seen: BTreeSet<String>,
+    /// The patterns of the key `mask`.
+    ignored: Vec<String>,
+    /// Masked fields that are compared all the same, each in the entry that has these other fields.
+    unmasked: Vec<(String, Fields)>,
+    is_state: bool,
 }
 
 /// The items of each record in each run.
@@ -96,15 +102,15 @@ impl Destination {
             this.is_log |= output.purpose == Purpose::Log;
             this.is_topic |= output.record.is_some();
             this.is_local |= write.store == output.by && output.record.is_none();
-            this.compared.extend(
+            this.seen.extend(
                 write.items(&run.ledger.ids, true).into_iter().flat_map(|it| it.fields.into_keys()),
             );
         }
-        this.compared.insert(DELETED.to_owned());
-        let is_ignored =
-            |name: &&String| ignored.iter().any(|it| matches_pattern(it, without_position(name)));
-        this.masked = this.compared.iter().filter(is_ignored).cloned().collect();
-        match runs.iter().all(|run| has_shared_entry(run, name)) {
+        this.seen.insert(DELETED.to_owned());
+        this.ignored = ignored.to_vec();
+        this.masked = this.seen.iter().filter(|it| this.is_ignored(it)).cloned().collect();
+        this.is_state = runs.iter().all(|run| has_shared_entry(run, name));
+        match this.is_state {
             true => this.learn_entries(runs)?,
             false => this.learn_items(runs)?,
         }
@@ -113,10 +119,32 @@ impl Destination {
 
     /// Returns the fields that are compared.
     pub fn project(&self, fields: &Fields) -> Fields {
-        let kept = fields
-            .iter()
-            .filter(|(it, _)| self.compared.contains(*it) && !self.masked.contains(*it));
+        let kept = fields.iter().filter(|(name, _)| match self.seen.contains(*name) {
+            true if self.masked.contains(*name) => self
+                .unmasked
+                .iter()
+                .any(|(it, anchor)| it == *name && similarity(anchor, fields) == anchor.len()),
+            true => true,
+            false => self.is_unexpected(name),
+        });
         kept.map(|(name, values)| (name.clone(), values.clone())).collect()
+    }
+
+    /// True if `mask` has the path of a field, or the end of its path.
+    fn is_ignored(&self, name: &str) -> bool {
+        let name = format!(".{}", without_position(name));
+        self.ignored.iter().any(|it| matches_pattern(&format!("*.{it}"), &name))
+    }
+
+    /// True if a field that no serial run wrote makes an output differ, as `error` does. A retry may add a header, a store
+    /// may count failures beside the work, and a name with digits is itself generated.
+    fn is_unexpected(&self, name: &str) -> bool {
+        let whole = without_position(name);
+        !(self.is_state
+            || whole.starts_with(Field::HEADERS)
+            || has_digit(whole)
+            || self.is_ignored(name)
+            || self.masked.iter().any(|it| without_position(it) == whole))
     }
 
     /// Returns the one record that caused an output with this content and without an id.
@@ -279,17 +307,21 @@ impl Destination {
         // Keys may be generated, so entries are paired by the records that wrote them, and by their values.
         let mut rest: Vec<_> = other
             .iter()
-            .filter_map(|(it, _)| Some((it.last().is_some(), it.writers(), it.last_value()?)))
+            .filter_map(|(it, _)| Some((it.last().is_some(), it.writers(), it.last_value()?, it)))
             .collect();
+        let mut pairs = Vec::new();
         for (entry, _) in &one {
             let (writers, Some(value)) = (entry.writers(), entry.last_value()) else { continue };
             let alike = (0..rest.len()).filter(|it| rest[*it].0 == entry.last().is_some());
             if let Some(best) =
                 alike.max_by_key(|it| (rest[*it].1 == writers, similarity(value, rest[*it].2)))
             {
-                self.mask([value], vec![rest.swap_remove(best).2]);
+                let (.., other_value, other) = rest.swap_remove(best);
+                self.mask([value], vec![other_value]);
+                pairs.push([entry, other]);
             }
         }
+        pairs.into_iter().for_each(|it| self.unmask(it));
         for (entry, writes) in one {
             let versions = entry
                 .versions
@@ -308,6 +340,23 @@ impl Destination {
             }
         }
         Ok(())
+    }
+
+    /// In a table of names and values, one entry may hold a time and another a sum. So a masked field is still compared in
+    /// an entry in which it changes, and takes the same course in both runs.
+    fn unmask(&mut self, [one, other]: [&Entry; 2]) {
+        let is_constant = |name: &str| one.course(name).windows(2).all(|it| it[0] == it[1]);
+        let mut anchor = one.last_value().cloned().unwrap_or_default();
+        anchor.retain(|name, _| !self.masked.contains(name) && is_constant(name));
+        for name in &self.masked {
+            if !anchor.is_empty()
+                && !self.is_ignored(name)
+                && !is_constant(name)
+                && one.course(name) == other.course(name)
+            {
+                self.unmasked.push((name.clone(), anchor.clone()));
+            }
+        }
     }
 
     /// True if several records write an entry, and a masked field of it always has a value of the record in hand.
@@ -334,6 +383,11 @@ impl Entry {
     /// Returns the last value that it had.
     pub fn last_value(&self) -> Option<&Fields> {
         self.versions.iter().rev().find_map(|it| it.1.as_ref())
+    }
+
+    /// Returns the values that a field had, in order.
+    fn course(&self, name: &str) -> Vec<&Vec<String>> {
+        self.versions.iter().filter_map(|it| it.1.as_ref()?.get(name)).collect()
     }
 
     pub fn writers(&self) -> BTreeSet<&Class> {

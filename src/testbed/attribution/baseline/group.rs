@@ -147,6 +147,7 @@ impl Baseline {
             has_totals: it.has_totals(),
             is_state: !it.entries.is_empty(),
             is_local: it.is_local,
+            is_requested,
             is_copy: writes().all(|write| {
                 let written = fields(write.output.content.fields.iter());
                 let is_copied = |work: &usize| {
@@ -235,7 +236,7 @@ impl Baseline {
             return Some(format!("it has no output `{pattern}`. It writes to {list}"));
         }
         if !self.destinations.is_empty() {
-            return None;
+            return setup.rejection(false);
         }
         let lines = run
             .ledger

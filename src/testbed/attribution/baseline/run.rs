@@ -7,6 +7,7 @@ use retrial_plan::Plan;
 
 use crate::{
     ids::Work,
+    items::{Fields, fields},
     ledger::{Given, Ledger, Origin, Write},
 };
 
@@ -89,16 +90,28 @@ impl SerialRun {
         }
     }
 
-    /// True if a timer causes these writes, and no record: they go on without input, at about the same rate.
+    /// True if a timer causes these writes, and no record: they go on without input, at about the same rate, and
+    /// what is constant in them then is the same while there is input.
     pub(crate) fn is_periodic<'w>(&self, writes: impl Iterator<Item = &'w Write>) -> bool {
         let [first, last, end] = self.times;
-        let times: Vec<u64> = writes.map(|it| it.at).collect();
+        let (times, contents): (Vec<u64>, Vec<_>) =
+            writes.map(|it| (it.at, fields(it.output.content.fields.iter()))).unzip();
         let count =
             |from: u64, to: u64| times.iter().filter(|it| (from..to).contains(it)).count() as u64;
         // The first third of the idle time may still have work, and a delayed flush is in only one of the others.
         let third = (end - last) / 3;
         let idle = [count(last + third, end - third), count(end - third, end)];
-        !idle.contains(&0)
+        let [busy, quiet] =
+            [first, last + third].map(|from| &contents[times.partition_point(|it| *it < from)..]);
+        let is_constant =
+            |all: &[Fields], name| all.iter().all(|it| it.get(name) == all[0].get(name));
+        // An empty batch lacks the fields of a full one.
+        let follows_input = busy
+            .iter()
+            .flat_map(Fields::keys)
+            .any(|it| is_constant(quiet, it) && !is_constant(busy, it));
+        !follows_input
+            && !idle.contains(&0)
             && count(first, last) <= (idle[0].max(idle[1]) + 1) * (last - first) / third + idle[0]
     }
 

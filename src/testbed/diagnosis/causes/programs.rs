@@ -89,6 +89,38 @@ pub(crate) fn why_row_missing(
     Some(Reason::new(cause, why))
 }
 
+/// Returns why a record lacks this effect although the group wrote to its destination: the content is not the baseline's.
+/// If the member stopped before it had moved on, that may only have been an intermediate state.
+pub(crate) fn why_output_differs(
+    case: &Case<'_>,
+    group: &str,
+    place: Place<'_>,
+    effect: usize,
+) -> Option<Reason> {
+    case.baseline(group)?;
+    let differing = case.events_of_members(group, ..).filter_map(|event| {
+        let ProgramEvent::Differed { of, how } = event.kind.program()? else { return None };
+        let (of, output) = (
+            case.consumption.original_delivery(group, of),
+            case.history.event(event.cause?).kind.output()?,
+        );
+        ((&of.partition, of.offset) == place
+            && case.is_at(group, effect, Some(&output.destination)))
+        .then_some((event, output, how))
+    });
+    let (event, output, how) = differing.max_by_key(|it| it.0.id)?;
+    let is_last_word =
+        output.change == Change::Append || case.stop_after(&event.node, event.id).is_none();
+    let says = format!(
+        "{} wrote {} to {}, but {how}",
+        event.node,
+        at(place.0, place.1),
+        output.destination
+    );
+    (is_last_word && case.has_passed(group, place.0, place.1))
+        .then(|| Reason::new(Cause::OutputDiffers, [Evidence::new(event.id, says)]))
+}
+
 /// True if the output is in a log and visible to `read_committed` consumers.
 fn is_visible(case: &Case<'_>, output: &RecordId) -> bool {
     let mut places = case.transactions.places(output).iter();
@@ -173,20 +205,8 @@ pub(crate) fn why_dropped_by_program(
         Some((first, case.stop_after(&first.node, first.id).filter(|stop| *stop < poll.id)?))
     });
     let writes = case.history.setup.groups[group].effect == EffectKind::Produce;
-    let differing =
-        case.events_on(node, poll.id..).filter_map(|event| match event.kind.program()? {
-            ProgramEvent::Differed { of, how }
-                if (&of.partition, of.offset) == (partition, offset) =>
-            {
-                Some((event.id, how))
-            }
-            _ => None,
-        });
     let mut copies = entry.outputs.iter().filter(|it| case.consumption.original(group, it) != *it);
-    let cause = if let Some((event, how)) = differing.last() {
-        why.push(Evidence::new(event, format!("{node} wrote an output for it in which {how}")));
-        Cause::OutputDiffers
-    } else if let Some(copy) = copies.find_map(|it| case.ack_of(it)) {
+    let cause = if let Some(copy) = copies.find_map(|it| case.ack_of(it)) {
         let says = format!("{node} forwarded it to {}", at(copy.partition, copy.offset));
         why.push(Evidence::new(copy.event, says));
         Cause::SkippedByProgram

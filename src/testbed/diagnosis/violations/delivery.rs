@@ -13,8 +13,8 @@ use crate::case::Case;
 use crate::causes::{
     Completion, Missed, Repetition, RepetitionCause, describe_end, describe_event,
     describe_stopped, evidence_of, why_committed, why_copies_done, why_dropped_by_program,
-    why_lost_first, why_output_missing, why_repeated_work, why_row_missing, why_stalled,
-    why_unprocessed,
+    why_lost_first, why_output_differs, why_output_missing, why_repeated_work, why_row_missing,
+    why_stalled, why_unprocessed,
 };
 
 pub(super) fn verb(measure: Measure) -> &'static str {
@@ -104,6 +104,7 @@ pub(super) fn unprocessed<'a>(
             .and_then(|entry| why_row_missing(case, entry, missed.passed))
             .or_else(|| why_lost_first(case, record, &missed))
             .or_else(|| why_output_missing(case, group, entry?, missed.passed))
+            .or_else(|| why_output_differs(case, group, (partition, offset), effect))
             .or_else(|| why_dropped_by_program(case, group, (partition, offset), entry?, &missed));
         let offsets = match own {
             Some(reason) => {

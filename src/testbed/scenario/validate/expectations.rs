@@ -1,7 +1,7 @@
 //! Checks the expectations of a plan.
 
 use retrial_plan::{
-    Expectation, ExpectedVerdict, FactKind, Plan, Reference, StateExpectation, Subject,
+    Expectation, ExpectedVerdict, FactKind, Guarantee, Plan, Reference, StateExpectation, Subject,
 };
 
 use super::{cursor::Cursor, programs, references::References};
@@ -24,6 +24,25 @@ impl Expectations<'_> {
         match expectation {
             Expectation::Guarantee { guarantee, of, verdict, records, .. } => {
                 self.references.resolve(of, at.value("of"), guarantee.subjects(), found);
+                use Guarantee::{
+                    EffectAtLeastOnce, EffectAtMostOnce, EffectExactlyOnce, EffectsInKeyOrder,
+                };
+                if at.is_explicit("output")
+                    && !matches!(
+                        guarantee,
+                        EffectAtLeastOnce
+                            | EffectAtMostOnce
+                            | EffectExactlyOnce
+                            | EffectsInKeyOrder
+                    )
+                {
+                    found
+                        .add(
+                            at.entry("output"),
+                            format!("`{guarantee}` is not about single outputs"),
+                        )
+                        .help("use a guarantee on effects, such as `effect-at-least-once`");
+                }
                 if *verdict == ExpectedVerdict::Holds {
                     only_of_violations(at, found);
                 } else if at.is_explicit("except") {

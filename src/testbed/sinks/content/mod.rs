@@ -135,7 +135,7 @@ impl Decoder {
 
     /// Adds a header of a record or a request.
     pub fn header(&mut self, name: &str, value: &[u8]) -> &mut Self {
-        self.bytes(&json::member("headers", name), value)
+        self.bytes(&json::member(Field::HEADERS, name), value)
     }
 
     /// Adds the path, the query and the body of a request. The headers only say how the body is encoded.

@@ -56,7 +56,10 @@ impl Calls {
             _ => (method, Change::Append),
         };
         let is_registry = context.plan.services[service].kind == ServiceKind::SchemaRegistry;
-        let purpose = if is_registry || matches!(method, "GET" | "HEAD" | "OPTIONS") {
+        // A request for an access token (RFC 6749, section 3.2).
+        let is_login =
+            request.body.windows(10).any(|it| it == b"grant_type") && path.ends_with("token");
+        let purpose = if is_registry || is_login || matches!(method, "GET" | "HEAD" | "OPTIONS") {
             Purpose::Lookup
         } else if is_telemetry(path) {
             Purpose::Telemetry
