@@ -214,7 +214,13 @@ impl Declared {
         }
         // Customer numbers must not be taken for the orders with those numbers.
         let scopes: Vec<_> = all.iter().map(|it| self.scope(&it.output)).collect();
-        let values = || scopes.iter().filter_map(only_column).flatten();
+        let values = || {
+            scopes
+                .iter()
+                .filter(|it| by_key(ledger, it).is_none())
+                .filter_map(only_column)
+                .flatten()
+        };
         let is_rival = |column: &rustc_hash::FxHashMap<_, _>| {
             values().all(|it| column.get(&it.value) == Some(&None))
         };

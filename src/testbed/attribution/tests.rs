@@ -47,10 +47,11 @@ fn history(plan: &Plan, steps: &str) -> History {
                 offset: Offset(number as i64),
                 record,
             });
-            let content = content(&format!(
+            let mut content = content(&format!(
                 "key=key-{} value.id=order-{number} value.n={number} value.sku=lamp",
                 number % 2
             ));
+            content.fields.truncate(if rest == "tombstone" { 1 } else { usize::MAX });
             history.append(
                 by.clone(),
                 None,
@@ -318,6 +319,7 @@ fn a_declared_effect_is_attributed_or_unknown() {
         ("", "w {record}=3", "3"),
         ("", "w {offset}=-0@2", "2"),
         ("", "w ids=[]", ""),
+        ("", "5 tombstone; w {record}=key-1", "5"),
         (", id = 'order_no'", "w cents=1 orderNo=3", "3"),
         ("", "w cents=1 orderNo=3", "?"),
         ("", "w customer=key-1", "?"),
