@@ -90,6 +90,13 @@ impl Kernel {
             }
             found => found?,
         };
+        let is_own = matches!(&place, Place::Path(path) if self.sandbox.is_writable(path));
+        if flags as i32 & libc::O_TRUNC != 0
+            && !matches!(flags as i32 & libc::O_ACCMODE, libc::O_WRONLY | libc::O_RDWR)
+            && !is_own
+        {
+            self.check_truncation(target.descriptor, target.path)?;
+        }
         let path = match place {
             Place::Path(path) => path,
             Place::Descriptor(number) if self.is_host_fd(number) => {

@@ -146,6 +146,10 @@ impl Filter {
             load(NUMBER),
         ];
         program.extend(allow_with(libc::SYS_sendmsg, 2, REPORT_FLAGS));
+        // Before Linux 6.2, Landlock does not cover `O_TRUNC`, so no mark lets it pass.
+        let truncates = self.body(Rule::InterceptIfSet(2, libc::O_TRUNC as u32));
+        program.push(jump(IS_EQUAL, libc::SYS_openat as u32, 0, truncates.len() as u8));
+        program.extend(truncates);
         program
             .extend(ON_FILES.iter().chain(ON_FAULTS).flat_map(|call| allow_with(*call, 5, MARK)));
         for (number, rule) in &self.rules {

@@ -41,6 +41,20 @@ impl Kernel {
         self.file_to_change(target).map(|_| Outcome::PassThrough)
     }
 
+    /// Fails with `EACCES` if the path leads to a regular file that is not the machine's own. Before Linux 6.2, Landlock lets
+    /// a program truncate any file that it does not open for writing.
+    pub fn check_truncation(&self, descriptor: u64, path: u64) -> Result<(), Errno> {
+        let target = FileRef { descriptor, path, flags: 0 };
+        match self.find(target, &self.path(target)?)? {
+            Found::File(file)
+                if file.handle.metadata()?.is_file() && !self.sandbox.is_own(&file.path) =>
+            {
+                Err(Errno(libc::EACCES))
+            }
+            _ => Ok(()),
+        }
+    }
+
     pub fn chmod(&mut self, target: FileRef, mode: u64) -> Result<Outcome, Errno> {
         if let Some(number) = self.object_to_change(target)? {
             let object = self.object(number)?;

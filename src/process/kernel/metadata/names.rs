@@ -76,6 +76,7 @@ impl Kernel {
                 }
             }
             Some(Change::Truncate(named)) => {
+                self.check_truncation(named.0, named.1)?;
                 if let Some((path, Some(file))) = self.own_entry(named, true)? {
                     self.take_over(&path, &file.metadata()?);
                     self.track_change(&path);

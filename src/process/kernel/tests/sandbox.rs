@@ -238,3 +238,15 @@ fn system_v_objects_behave_as_on_linux() {
         assert_eq!(ran, run());
     }
 }
+
+/// A read-only mount would give `EROFS`, so `EACCES` shows that the call did not reach the host.
+#[test]
+#[ignore = "needs Perl"]
+fn only_own_files_can_be_truncated() {
+    let machine = Machine::new("scenario", 0o644);
+    let script = r#"ln -s ../lib/shared link; exec 7<../lib/shared
+        perl -e 'for (@ARGV) { print truncate($_, 0) ? 0 : $! + 0, ","; for $flags (512, 515) { print sysopen(F, $_, $flags) ? 0 : $! + 0, "," } }' \
+            ../lib/shared link /proc/self/fd/7 logs/old"#;
+    assert_eq!(machine.run(script), "13,".repeat(9) + "0,0,0,");
+    assert_eq!(fs::read_to_string(machine.source.join("../lib/shared")).unwrap(), "shared\n");
+}
