@@ -189,16 +189,9 @@ impl Reader<'_> {
             (_, Some(ProgramEvent::Called { caller, .. })) => {
                 (caller.to_string(), Some(node.to_string()))
             }
-            // A service's is a call, and a group with declared effects has a point at each of those.
+            // A write to a service is a call.
+            (Stored, _) if plan.services.contains_key(&**node) => return None,
             (_, Some(ProgramEvent::Output(output))) => {
-                self.trial
-                    .history
-                    .setup
-                    .groups
-                    .get(actor_of(&output.by))?
-                    .baseline
-                    .as_ref()
-                    .filter(|_| !plan.services.contains_key(&**node))?;
                 (output.by.to_string(), (*node != output.by).then(|| node.to_string()))
             }
             (_, Some(ProgramEvent::Accepted { by, .. })) => (by.to_string(), None),

@@ -195,8 +195,10 @@ fn singles(injector: &Injector, points: &[Point]) -> Vec<Attempt> {
             let is_new = matches!(
                 injection.fault,
                 Fault::Kill | Fault::Reset | Fault::FailCalls | Fault::Outage
-            ) || !matches!(kind.name, EventName::Called | EventName::Stored)
-                || of_peers.insert((injection.fault, &kind.actor, peer));
+            ) || !matches!(
+                kind.name,
+                EventName::Called | EventName::Stored | EventName::Processed
+            ) || of_peers.insert((injection.fault, &kind.actor, peer));
             if is_new && all.iter().all(|known| known.steps != injection.steps) {
                 all.push(injection);
             }

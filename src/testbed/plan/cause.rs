@@ -72,7 +72,7 @@ causes! {
     SkippedAfterError => "Retry the failed record, or write it to a dead-letter topic before you commit past it.";
     /// The program received the record and committed past it, but never produced its effect, although it kept running.
     SkippedByProgram =>
-        "Find the branch that drops such a record or the buffer that keeps it, or name that outcome as an alternative effect.";
+        "Find the branch that drops such a record or the buffer that keeps it, or if that is intended remove `effect`, so that the baseline allows it.";
     /// A process stopped while handling the record. The next process received it again and discarded it as already
     /// processed.
     SkippedAsDuplicate => "Mark a record as done in the same transaction as its work, and not before.";

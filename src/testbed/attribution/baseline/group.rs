@@ -101,6 +101,12 @@ impl Baseline {
             };
         }
         setup.notes = this.uneven_samples(plan);
+        let unused = plan.topics_of(group).into_iter().filter(|topic| {
+            !runs[0].ledger.inputs.iter().any(|it| it.topic().is_some_and(|it| **it == **topic))
+        });
+        setup.notes.extend(unused.map(|it| {
+            format!("{it} got no records as input, so the work on those is not checked")
+        }));
         setup.problem =
             unreceived(plan, group, runs).or_else(|| this.problem(group, &setup, &runs[0]));
         Baseline { setup: Arc::new(setup), ..this }
