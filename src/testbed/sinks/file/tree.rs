@@ -155,9 +155,12 @@ impl Tree {
         if self.waiting.is_empty() && self.mapped.is_empty() {
             return;
         }
-        let is_due =
-            |_: &PathBuf, turns: &mut usize| std::mem::replace(turns, turns.saturating_sub(1)) == 0;
-        for (path, _) in self.mapped.extract_if(.., is_due).collect::<Vec<_>>() {
+        let mut unread = Vec::new();
+        self.mapped.retain(|path, turns| {
+            unread.extend((*turns == 0).then(|| path.clone()));
+            std::mem::replace(turns, turns.saturating_sub(1)) > 0
+        });
+        for path in unread {
             self.write(files, &path, &FileWrites::whole());
         }
         let has_written = self.waiting.values().any(|(wait, _)| *wait == Wait::Turn);

@@ -214,7 +214,8 @@ impl Database {
             let change = Change::Unknown(why.as_str().into());
             outbox.push(&destination(name, &path), Purpose::Work, change, Content::default());
         }
-        for view in self.views.iter().cloned() {
+        for view in &self.views {
+            let view = Arc::clone(view);
             let reason = format!(
                 "the rows of {} on {} cannot be read: {why}",
                 self.path.display(),
