@@ -7,7 +7,11 @@ use retrial_history::Purpose;
 /// The directories and extensions of what runtimes and libraries write for themselves.
 const RUNTIME_DIRECTORIES: [&str; 5] =
     ["__pycache__", "hsperfdata_", "node-compile-cache", "v8-compile-cache", "bootsnap"];
-const RUNTIME_EXTENSIONS: [&str; 8] = ["pid", "lock", "lck", "pyc", "class", "jar", "jsa", "so"];
+const RUNTIME_EXTENSIONS: [&str; 9] =
+    ["dbtmp", "pid", "lock", "lck", "pyc", "class", "jar", "jsa", "so"];
+/// The bookkeeping of RocksDB and LevelDB, without numbers. It has facts about the host, and ids from `rdrand`.
+const STORE_FILES: [&str; 7] =
+    ["LOG", "LOG.old", "LOCK", "IDENTITY", "CURRENT", "MANIFEST-", "OPTIONS-"];
 
 const TEMPORARY_DIRECTORIES: [&str; 4] = ["/tmp", "/var/tmp", "/dev/shm", "/run"];
 const TEMPORARY_EXTENSIONS: [&str; 7] =
@@ -38,6 +42,8 @@ pub(super) fn is_of_runtime(path: &Path) -> bool {
     let is_own = |path: &Path| has_extension(path, &RUNTIME_EXTENSIONS);
     directories(path).any(is_runtime)
         || is_own(path)
+        || STORE_FILES
+            .contains(&name(path).trim_end_matches(|it: char| it.is_ascii_digit() || it == '.'))
         || is_temporary(path) && is_own(&path.with_extension(""))
 }
 
@@ -75,7 +81,15 @@ pub(super) fn is_rotation(from: &Path, to: &Path) -> bool {
 }
 
 pub(super) fn purpose(path: &Path) -> Purpose {
-    if has_extension(path, &["log"]) || directories(path).any(|it| matches!(it, "log" | "logs")) {
+    // The write-ahead log of a store, such as `000004.log`, has the data.
+    if name(path)
+        .strip_suffix(".log")
+        .is_some_and(|it| it.starts_with('0') && it.parse::<u64>().is_ok())
+    {
+        Purpose::Work
+    } else if has_extension(path, &["log"])
+        || directories(path).any(|it| matches!(it, "log" | "logs"))
+    {
         Purpose::Log
     } else if is_backup(path) || directories(path).any(|it| it == ".cache") {
         Purpose::Cache

@@ -166,3 +166,15 @@ fn names_tell_logs_and_the_files_of_runtimes_from_work() {
         assert_eq!(names::purpose(path), Purpose::Work, "{name}");
     }
 }
+
+#[test]
+fn only_the_data_of_rocksdb_is_an_output() {
+    for name in ["db/LOG", "db/LOG.old.17", "db/IDENTITY", "db/MANIFEST-000005", "db/000001.dbtmp"]
+    {
+        assert!(names::is_of_runtime(name.as_ref()), "{name}");
+    }
+    for name in ["db/000004.log", "db/000007.sst"] {
+        assert!(!names::is_of_runtime(name.as_ref()), "{name}");
+        assert_eq!(names::purpose(name.as_ref()), retrial_history::Purpose::Work);
+    }
+}
