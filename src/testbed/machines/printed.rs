@@ -12,7 +12,7 @@ use crate::jvm_options::is_echo_of_options;
 /// The most characters of a line that the history and messages keep. Effects are read from the whole line.
 const MAX_LINE_CHARS: usize = 2_000;
 
-/// Truncates a line to [`MAX_LINE_CHARS`] characters.
+/// Truncates a line to `MAX_LINE_CHARS` characters.
 pub fn shortened(line: &str) -> &str {
     retrial_plan::truncated(line, MAX_LINE_CHARS)
 }
