@@ -44,7 +44,7 @@ pub use harness::run_client;
 pub use machine::MachineOptions;
 #[cfg(test)]
 pub(crate) use machine::Termination;
-pub use network::{LinkControl, LinkOptions, Message};
+pub use network::{Endpoint, KeepAlive, LinkControl, LinkOptions, Message, TcpTimeouts};
 pub use probability::{Latency, Probability};
 pub use trace::Digest;
 pub use world::{World, WorldOptions};

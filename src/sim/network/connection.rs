@@ -14,7 +14,7 @@
 
 use std::collections::VecDeque;
 use std::io::{self, ErrorKind, IoSlice};
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 use std::task::{Context, Poll, Wake, Waker};
 
 use retrial_env::{Address, Lock};
@@ -23,6 +23,7 @@ use tokio::io::ReadBuf;
 use super::fabric::{Fabric, KernelWork};
 use super::link::Link;
 use super::messages::{Message, head_of};
+use super::timeouts::{Expiry, Liveness, TcpTimeouts};
 use crate::machine::Process;
 use crate::trace::{Event, fingerprint};
 
@@ -149,12 +150,16 @@ impl Direction {
     }
 }
 
+type WriteObserver = Box<dyn Fn(&[u8]) + Send + Sync>;
+
 pub(super) struct Connection {
     pub id: u64,
     /// The addresses of the connecting side and of the accepting side.
     pub addresses: [Address; 2],
     /// `links[side]` is the link from that side to the other.
     pub links: [Arc<Link>; 2],
+    /// `observers[side]` is shown what that side writes.
+    pub observers: [OnceLock<WriteObserver>; 2],
     fabric: Arc<Fabric>,
     /// For work deferred to the kernel task.
     this: Weak<Connection>,
@@ -170,6 +175,20 @@ struct Ends {
     owners: [Option<Arc<Process>>; 2],
     /// `directions[side]` has the bytes that this side sends.
     directions: [Direction; 2],
+    liveness: [Liveness; 2],
+    /// The side of another connection to which the timeouts of each side apply.
+    delegates: [Option<(Weak<Connection>, usize)>; 2],
+}
+
+/// The waker for the timeouts of one side. It may be hours away, so it does not keep the connection.
+struct Timeout(Weak<Connection>, usize);
+
+impl Wake for Timeout {
+    fn wake(self: Arc<Self>) {
+        if let Some(connection) = self.0.upgrade() {
+            connection.defer(|connection| KernelWork::Timeouts(connection, self.1));
+        }
+    }
 }
 
 /// The waker for the timers of one direction.
@@ -213,6 +232,7 @@ impl Connection {
             id,
             addresses,
             links,
+            observers: Default::default(),
             fabric,
             this: this.clone(),
             state,
@@ -261,6 +281,9 @@ impl Connection {
         if direction.stalled > 0 || state.blackholed || self.links[side].is_blocked() {
             if direction.stalled == 0 {
                 direction.stalled_since = due;
+                if state.liveness[side].timeouts.is_some() {
+                    self.defer(|connection| KernelWork::Timeouts(connection, side));
+                }
             }
             direction.stalled += 1;
             self.fabric.trace.record(due, Event::Stalled, self.id, side as u64, 0);
@@ -278,6 +301,14 @@ impl Connection {
         self.fabric.trace.record(time, Event::Delivered, self.id, side as u64, payload.code());
         if let (Some(message), Payload::Data(_)) = (segment.message, payload) {
             self.fabric.messages.on_arrival(message, time.max(direction.last_retransmission));
+        }
+        if payload != Payload::Lost {
+            let now = time.max(direction.last_retransmission);
+            state.liveness[1 - side].on_heard(now);
+            // The sender hears the acknowledgement.
+            if !self.links[1 - side].is_blocked() {
+                state.liveness[side].on_heard(now);
+            }
         }
         match payload {
             Payload::Syn => self.defer(KernelWork::Connect),
@@ -346,6 +377,10 @@ impl Connection {
             return;
         }
         let mut waiting = std::mem::take(&mut state.directions[side].stalled);
+        if waiting > 0 && state.liveness[side].timeouts.is_some() {
+            // Keep-alive resumes.
+            self.defer(|connection| KernelWork::Timeouts(connection, side));
+        }
         while waiting > 0 {
             let due = state.directions[side].in_flight[0].due;
             self.deliver(state, side, due);
@@ -576,6 +611,67 @@ impl Connection {
         let state = &mut *self.state.lock();
         state.directions[1 - side].receiver = Receiver::Silent;
         self.transmit(&mut state.directions[side], side, Payload::Reset, arrivals);
+    }
+
+    pub(crate) fn set_timeouts(self: &Arc<Self>, side: usize, timeouts: TcpTimeouts) {
+        let delegate = self.state.lock().delegates[side].clone();
+        if let Some((outer, side)) = delegate {
+            if let Some(outer) = outer.upgrade() {
+                outer.set_timeouts(side, timeouts);
+            }
+        } else {
+            self.state.lock().liveness[side].timeouts = Some(timeouts);
+            self.run_timeouts(side);
+        }
+    }
+
+    pub(crate) fn delegate_timeouts(self: &Arc<Self>, side: usize, to: (Weak<Connection>, usize)) {
+        self.state.lock().delegates[side] = Some(to);
+        let timeouts = self.state.lock().liveness[side].timeouts.take();
+        if let Some(timeouts) = timeouts {
+            self.set_timeouts(side, timeouts);
+        }
+    }
+
+    /// Probes or gives up at `side` if that is due, and sets its next timer.
+    pub(crate) fn run_timeouts(self: &Arc<Self>, side: usize) {
+        let state = &mut *self.state.lock();
+        let now = self.fabric.timers.now();
+        while state.directions[1 - side].receiver == Receiver::Open {
+            let (outbound, liveness) = (&state.directions[side], &mut state.liveness[side]);
+            let is_cut = state.blackholed || self.links.iter().any(|link| link.is_blocked());
+            match liveness.next((outbound.stalled > 0).then_some(outbound.stalled_since)) {
+                None => return,
+                Some((due, _)) if due > now => {
+                    if liveness.timer.is_none_or(|timer| timer <= now || due < timer) {
+                        liveness.timer = Some(due);
+                        let waker = Waker::from(Arc::new(Timeout(self.this.clone(), side)));
+                        self.fabric.timers.wake_at(due, &waker);
+                    }
+                    return;
+                }
+                Some((_, Expiry::GiveUp)) => self.give_up(state, side),
+                Some((_, Expiry::Probe)) if is_cut => liveness.on_unanswered_probe(now),
+                Some((_, Expiry::Probe)) => match outbound.receiver {
+                    Receiver::Open | Receiver::Closed => liveness.on_heard(now),
+                    Receiver::Unknown | Receiver::Silent => Self::apply_reset(state, 1 - side),
+                },
+            }
+        }
+    }
+
+    /// Fails the socket at `side` with `ETIMEDOUT`. Nothing is retransmitted any more, not even its RST.
+    fn give_up(self: &Arc<Self>, state: &mut Ends, side: usize) {
+        let [outbound, inbound] = ends(&mut state.directions, side);
+        inbound.read_error = Some(ErrorKind::TimedOut);
+        inbound.receiver = Receiver::Unknown;
+        inbound.wake_reader();
+        outbound.write_error = Some(ErrorKind::TimedOut);
+        outbound.lose_from(0);
+        outbound.wake_writer();
+        if !self.links[side].is_blocked() {
+            self.transmit(outbound, side, Payload::Reset, &self.arrivals(side));
+        }
     }
 
     /// Blackholes the connection from now on. Neither end is notified.

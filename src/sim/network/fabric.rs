@@ -70,6 +70,8 @@ pub(super) enum KernelWork {
     Connect(Arc<Connection>),
     /// Data arrived at a side that has closed this connection or has no state for it.
     Reset(Arc<Connection>, usize),
+    /// A timeout of this side may have expired, or begun.
+    Timeouts(Arc<Connection>, usize),
 }
 
 #[derive(Default)]
@@ -153,6 +155,7 @@ impl Fabric {
         loop {
             match self.kernel.next().await {
                 KernelWork::Connect(connection) => self.accept(&connection),
+                KernelWork::Timeouts(connection, side) => connection.run_timeouts(side),
                 KernelWork::Reset(connection, side) => {
                     connection.send_reset(side, &connection.arrivals(side));
                 }

@@ -13,7 +13,7 @@ use crate::machine::Process;
 /// killed process; after a power loss, connections stay half-open.
 pub(super) struct SimStream {
     connection: Arc<Connection>,
-    side: usize,
+    pub side: usize,
     /// Wakes the connection when a packet from this side arrives.
     arrivals: Waker,
     process: Arc<Process>,
@@ -50,7 +50,7 @@ impl AsyncWrite for SimStream {
         context: &mut Context<'_>,
         buf: &[u8],
     ) -> Poll<io::Result<usize>> {
-        self.connection.poll_write(self.side, context, &[IoSlice::new(buf)], &self.arrivals)
+        self.poll_write_vectored(context, &[IoSlice::new(buf)])
     }
 
     fn poll_write_vectored(
@@ -58,7 +58,15 @@ impl AsyncWrite for SimStream {
         context: &mut Context<'_>,
         bufs: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        self.connection.poll_write(self.side, context, bufs, &self.arrivals)
+        let result = self.connection.poll_write(self.side, context, bufs, &self.arrivals);
+        if let Some(observer) = self.connection.observers[self.side].get()
+            && let Poll::Ready(Ok(written @ 1..)) = result
+        {
+            observer(
+                &bufs.iter().flat_map(|it| it.iter().copied()).take(written).collect::<Vec<_>>(),
+            );
+        }
+        result
     }
 
     fn is_write_vectored(&self) -> bool {

@@ -1,10 +1,11 @@
 //! getsockopt(2) and setsockopt(2).
 //!
-//! Every option of a socket's protocols keeps its value. Those that tune the network, such as `TCP_NODELAY` or
-//! keep-alive, have no further effect.
+//! Every option of a socket's protocols keeps its value. Those that tune the network, such as `TCP_NODELAY`, have no
+//! further effect, except for keep-alive and `TCP_USER_TIMEOUT`.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Duration};
 
+use retrial_sim::{KeepAlive, TcpTimeouts};
 use retrial_trap::Syscall;
 
 use super::{
@@ -128,6 +129,18 @@ impl Socket {
         })
     }
 
+    pub(super) fn tcp_timeouts(&self) -> TcpTimeouts {
+        use libc::*;
+        let option = |name| self.int_option(IPPROTO_TCP, name).unsigned_abs();
+        let keep_alive = self.options.is_set(SOL_SOCKET, SO_KEEPALIVE).then(|| KeepAlive {
+            idle: Duration::from_secs(option(TCP_KEEPIDLE).into()),
+            interval: Duration::from_secs(option(TCP_KEEPINTVL).into()),
+            probes: option(TCP_KEEPCNT),
+        });
+        let user_timeout = Duration::from_millis(option(TCP_USER_TIMEOUT).into());
+        TcpTimeouts { keep_alive, user_timeout: Some(user_timeout).filter(|it| !it.is_zero()) }
+    }
+
     /// Returns `SO_SNDBUF` or `SO_RCVBUF`.
     pub(super) fn buffer_bytes(&self, name: i32) -> usize {
         self.int_option(libc::SOL_SOCKET, name) as usize
@@ -196,9 +209,11 @@ impl Socket {
                 int @ 0..=255 => Some(int),
                 _ => return Err(Errno(EINVAL)),
             },
-            (IPPROTO_TCP, TCP_KEEPIDLE | TCP_KEEPINTVL | TCP_KEEPCNT) if int? < 1 => {
+            (IPPROTO_TCP, TCP_KEEPIDLE | TCP_KEEPINTVL) if !(1..=32_767).contains(&int?) => {
                 return Err(Errno(EINVAL));
             }
+            (IPPROTO_TCP, TCP_KEEPCNT) if !(1..=127).contains(&int?) => return Err(Errno(EINVAL)),
+            (IPPROTO_TCP, TCP_USER_TIMEOUT) if int? < 0 => return Err(Errno(EINVAL)),
             _ if is_flag(level, name) => Some((int? != 0).into()),
             (SOL_SOCKET | IPPROTO_TCP, _) => Some(int?),
             _ => int.ok().filter(|_| value.len() <= size_of::<i32>()),
@@ -226,6 +241,7 @@ impl Kernel {
         let length = usize::try_from(length as i32).map_err(|_| Errno(libc::EINVAL))?;
         let value = self.read_bytes(address, length.min(MAX_VALUE_BYTES))?;
         self.sockets[id].set_option(level as i32, name as i32, value)?;
+        self.sockets[id].apply_timeouts();
         Ok(Outcome::Return(0))
     }
 

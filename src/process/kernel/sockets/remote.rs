@@ -9,6 +9,7 @@ use std::{
 };
 
 use retrial_env::{Address, Stream};
+use retrial_sim::Endpoint;
 use tokio::io::{AsyncRead as _, AsyncWrite as _, ReadBuf};
 
 use super::{Kind, Socket, SocketId, State, address::Name, inbox::Envelope};
@@ -23,6 +24,7 @@ const READ_BYTES: usize = 16 << 10;
 /// A connection to another machine. The stream is its send buffer, so what was written is sent even after a close.
 pub(super) struct Remote {
     stream: Stream,
+    endpoint: Option<Endpoint>,
     /// True from a short write until the stream has room again.
     pub is_full: bool,
     /// True once the peer's FIN has arrived.
@@ -30,8 +32,8 @@ pub(super) struct Remote {
 }
 
 impl Remote {
-    fn new(stream: Stream) -> Remote {
-        Remote { stream, is_full: false, has_ended: false }
+    fn new(endpoint: Option<Endpoint>, stream: Stream) -> Remote {
+        Remote { stream, endpoint, is_full: false, has_ended: false }
     }
 
     /// Returns the number of bytes that the stream took; `None` if it is full.
@@ -53,6 +55,13 @@ impl Remote {
 }
 
 impl Socket {
+    /// Passes its options for detecting a dead peer on to the network.
+    pub(super) fn apply_timeouts(&self) {
+        if let State::Remote(Remote { endpoint: Some(endpoint), .. }) = &self.state {
+            endpoint.set_timeouts(self.tcp_timeouts());
+        }
+    }
+
     /// Reads what has arrived from another machine, and notices room for writing.
     fn exchange(&mut self, waker: &Waker) -> Result<(), Errno> {
         let State::Remote(remote) = &mut self.state else { return Ok(()) };
@@ -102,10 +111,12 @@ impl Kernel {
                 socket.edge += 1;
                 match result {
                     Ok(mut stream) => {
+                        let endpoint = Endpoint::of(&mut stream);
                         if let Some(connection) = socket.observed {
                             stream = self.observer.interpose(connection, stream);
                         }
-                        socket.state = State::Remote(Remote::new(stream));
+                        socket.state = State::Remote(Remote::new(endpoint, stream));
+                        socket.apply_timeouts();
                     }
                     Err(error) => socket.fail(error.into()),
                 }
@@ -150,15 +161,16 @@ impl Kernel {
             let polled = listener.accept().as_mut().poll(&mut Context::from_waker(waker));
             let Poll::Ready(accepted) = polled else { return };
             // An error affects only that connection.
-            let Ok((stream, origin)) = accepted else { continue };
+            let Ok((mut stream, origin)) = accepted else { continue };
             let ip = self.hosts.address_of(&origin.host).unwrap_or(Ipv4Addr::LOCALHOST);
             let from = SocketAddr::new(ip.into(), origin.port);
             let to = SocketAddr::new(self.own_ip().into(), port);
             if let Some(listener) = self.sockets.receiver(Kind::Stream, from, to) {
-                let state = State::Remote(Remote::new(stream));
+                let state = State::Remote(Remote::new(Endpoint::of(&mut stream), stream));
                 let mut socket =
                     self.sockets[listener].offspring(state, Some(Name::Inet(to)), Name::Inet(from));
                 socket.origin = Some(origin);
+                socket.apply_timeouts();
                 // At the limit on sockets, the connection is closed.
                 let _ = self.sockets.enqueue(listener, socket);
                 self.needs_retry = true;
