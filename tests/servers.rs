@@ -47,6 +47,35 @@ fn any_program_can_be_a_server() {
     assert_ends(2, "Bad directive", with("servers.cache.config.colour='red'"));
 }
 
+/// Runs variants of `peers`, whose program has the assertions.
+fn assert_peers(variants: &[&str]) {
+    for variant in variants {
+        assert_ends(
+            0,
+            "shop as expected",
+            run("peers", &["--variant", variant, "--logs"], &with_python()),
+        );
+    }
+}
+
+#[test]
+#[ignore = "needs Python, PostgreSQL and Redis"]
+fn a_step_hits_the_request_or_response_that_triggers_it() {
+    assert_peers(&["statuses", "responses"]);
+}
+
+#[test]
+#[ignore = "needs Python, PostgreSQL and Redis"]
+fn databases_reject_writes_and_delay_commits() {
+    assert_peers(&["deadlocks", "loading", "commits"]);
+}
+
+#[test]
+#[ignore = "needs Python, PostgreSQL and Redis"]
+fn clients_and_servers_detect_a_dead_peer() {
+    assert_peers(&["keepalive", "locks"]);
+}
+
 #[test]
 #[ignore = "needs Python"]
 fn an_accepted_request_is_owed() {

@@ -64,6 +64,7 @@ kinds! {
     ServerPowerLoss "server power loss" "server power losses"
     FailingService "failing service" "failing services"
     Dns "DNS failure" "DNS failures"
+    DelayedCommit "delayed commit" "delayed commits"
 }
 
 /// The start of the text of a network partition: as reports show it, and as the history records it. Digests hash the

@@ -133,6 +133,11 @@ pub enum ProgramEvent {
     Output(Arc<Output>),
     /// At the end of the trial, a number or a final value at this output of a group differs from its baseline.
     Deviated { output: Arc<str>, how: Deviation, what: Arc<str> },
+    /// A real program wrote a request to a machine that is no broker. `what` is its kind, which is the same for all records,
+    /// members and trials: `POST payments/charges`, `INSERT outbox`, `SET seen:*`, or `request` in an unknown protocol.
+    PeerRequested { peer: NodeName, what: Arc<str> },
+    /// The peer wrote its response, which has not arrived yet. The event is the program's.
+    PeerResponded { peer: NodeName, what: Arc<str> },
 }
 
 impl ProgramEvent {

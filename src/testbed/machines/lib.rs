@@ -8,12 +8,14 @@
 //! | `command`, `printed` | runs a short command; splits output into lines |
 //! | `java`, `jvm_options` | builds Java code, and passes options to a JVM |
 //! | `real_time` | ordinary processes or containers, in real time |
+//! | `failures` | failing calls and lookups, and delayed commits |
 //! | `spans` | samples durations |
 
 mod brokers;
 mod command;
 mod contents;
 mod directories;
+mod failures;
 pub mod java;
 mod jvm_options;
 mod machines;
@@ -30,8 +32,9 @@ pub use contents::{
     transactions,
 };
 pub use directories::TrialDirectories;
+pub use failures::Failures;
 pub use jvm_options::{JAVA_TOOL_OPTIONS, add_jvm_option};
-pub use machines::{Deployment, Exit, Failing, Machines, Program, Status};
+pub use machines::{Deployment, Exit, Machines, Program, Status};
 pub use network::with_host_names;
 pub use printed::{Lines, StderrTail, Writers, failure, shortened};
 pub use spans::sample;

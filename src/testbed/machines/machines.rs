@@ -10,7 +10,7 @@ use retrial_sim::{MachineOptions, World};
 use retrial_types::SortedMap;
 use tokio::sync::Notify;
 
-use crate::real_time::Handle;
+use crate::{failures::Failures, real_time::Handle};
 
 /// How a program ended by itself.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -57,15 +57,6 @@ pub struct Deployment {
     pub env: Environment,
 }
 
-/// What a step can make fail for a while.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Failing {
-    /// The calls to a simulated service.
-    Calls,
-    /// The DNS lookups of a real program.
-    Lookups,
-}
-
 struct Machine {
     program: Program,
     status: Status,
@@ -81,8 +72,7 @@ struct Machine {
     /// The time after which a real program that was asked to shut down is killed.
     grace_period: Option<Duration>,
     deployment: Deployment,
-    /// What fails on it, and until when.
-    fails_until: SortedMap<Failing, Instant>,
+    failures: Failures,
     /// Ties its real files to its simulated disk; `None` if it has none, or no fault is aimed at them.
     disk: Option<MachineDisk>,
     /// The program's operating system process, in real-time mode.
@@ -132,7 +122,7 @@ impl Machines {
             restart_after: None,
             grace_period: None,
             deployment: Deployment::default(),
-            fails_until: SortedMap::new(),
+            failures: Failures::default(),
             disk: None,
             process: None,
             log_directory: None,
@@ -168,25 +158,23 @@ impl Machines {
         self.by_name.lock().get(node).map(|it| it.deployment.clone()).unwrap_or_default()
     }
 
-    /// Makes the machine's calls or lookups fail before this time, or for as long as an earlier fault lasts.
-    pub fn fail_until(&self, node: &str, what: Failing, until: Instant) {
-        self.change(node, |machine| {
-            let end = machine.fails_until.entry(what).or_default();
-            *end = until.max(*end);
-        });
-    }
-
-    /// True if the machine's calls or lookups have to fail now.
-    pub fn fails(&self, node: &str, what: Failing) -> bool {
-        let until = self.by_name.lock().get(node).and_then(|it| it.fails_until.get(&what).copied());
-        until.is_some_and(|until| self.world.now() < until)
+    /// Calls `access` with the machine's failures and the time. It must not record.
+    pub fn with_failures<T: Default>(
+        &self,
+        node: &str,
+        access: impl FnOnce(&mut Failures, Instant) -> T,
+    ) -> T {
+        let now = self.world.now();
+        self.by_name
+            .lock()
+            .get_mut(node)
+            .map(|it| access(&mut it.failures, now))
+            .unwrap_or_default()
     }
 
     /// Makes the machine's calls and lookups work again. True if any were failing.
     pub fn end_failures(&self, node: &str) -> bool {
-        let mut ends = SortedMap::new();
-        self.change(node, |machine| ends = std::mem::take(&mut machine.fails_until));
-        ends.values().any(|until| self.world.now() < *until)
+        self.with_failures(node, Failures::end)
     }
 
     /// Records that the machine's logs also exist as real files.

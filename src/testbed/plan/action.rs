@@ -256,12 +256,6 @@ pub enum Action {
     },
     /// Makes a member's handler throw on its current record. `app.on-error` determines how the poll loop reacts.
     Throw { node: NodeRef },
-    /// Makes a simulated service respond to every call with status 500, without executing it, for the time in `for`.
-    FailCalls {
-        node: NodeRef,
-        #[serde(rename = "for")]
-        lasts: Span,
-    },
     /// Makes a real program's DNS lookups of other machines fail with SERVFAIL, for the time in `for`. Open connections
     /// and the program's own cache are not affected, so it usually takes a `reset` as well.
     FailLookups {
@@ -273,7 +267,7 @@ pub enum Action {
     Seek {
         node: NodeRef,
         /// The new position or committed offset: "beginning", "end", an offset, or a time since the start of the trial,
-        /// such as "90s".
+        /// such as "90s". For `fail-calls`, the kind of call that fails: "POST payments/charges".
         to: SeekTo,
     },
     /// Starts the producer, group, member or reader that `node` names.
@@ -329,7 +323,7 @@ pub enum Action {
     Delay {
         #[serde(alias = "node")]
         links: Links,
-        /// The additional latency.
+        /// The additional latency. For `delay-commit`, the machine or group whose commit is delayed.
         by: Span,
         #[serde(rename = "for")]
         lasts: Option<Span>,
@@ -363,7 +357,37 @@ pub enum Action {
         #[serde(alias = "node")]
         links: Links,
     },
-    /// Repairs all faults on the links. Connections lost to `forget-connections` are not restored.
+    /// Makes a simulated service or a server reject calls without executing them, for the time in `for` or until a `heal` of
+    /// its node. A service responds with `status`. PostgreSQL fails each write with a deadlock (40P01), which aborts its
+    /// transaction. Redis fails each command on a key with LOADING. With `to`, only the calls of that kind fail, where *
+    /// stands for any text: "POST payments/charges", "INSERT outbox", "SET seen:*".
+    FailCalls {
+        node: NodeRef,
+        #[serde(rename = "for")]
+        lasts: Span,
+        /// The HTTP status of a failed call, from 400 to 599. The default is 500. 429 and 503 come with Retry-After: 1.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        status: Option<u16>,
+        /// The number of calls that fail. The default is all.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        calls: Option<u64>,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        to: Option<String>,
+        /// If true, a failed call to a service fails again whenever the same method, path and body are sent, beyond `calls`.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        repeats: bool,
+    },
+    /// Holds the next PostgreSQL transaction that has written for the time in `for`, just before it commits. Other
+    /// connections go on, so a later transaction can commit first. With `by`, it must be one of that machine or group.
+    DelayCommit {
+        node: NodeRef,
+        #[serde(rename = "for")]
+        lasts: Span,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        by: Option<String>,
+    },
+    /// Repairs all faults on the links. Connections lost to `forget-connections` are not restored. With `node`, it also ends
+    /// that machine's `fail-calls` and `fail-lookups`, and a `delay-commit` that still waits for a commit.
     Heal {
         #[serde(alias = "node")]
         links: Links,
@@ -522,6 +546,7 @@ impl Action {
             | Action::Stall { node, .. }
             | Action::Throw { node }
             | Action::FailCalls { node, .. }
+            | Action::DelayCommit { node, .. }
             | Action::FailLookups { node, .. }
             | Action::Seek { node, .. }
             | Action::Stop { node }
@@ -577,7 +602,13 @@ impl fmt::Display for Action {
             Action::Resume { node } => write!(f, "resume {node}"),
             Action::Stall { node, lasts } => write!(f, "stall the handler of {node} for {lasts}"),
             Action::Throw { node } => write!(f, "the handler of {node} fails"),
-            Action::FailCalls { node, lasts } => write!(f, "fail the calls to {node} for {lasts}"),
+            Action::FailCalls { node, lasts, .. } => {
+                let details = self.call_failure().map(|it| it.details()).unwrap_or_default();
+                write!(f, "fail the calls to {node} for {lasts}{details}")
+            }
+            Action::DelayCommit { node, lasts, .. } => {
+                write!(f, "delay a commit at {node} for {lasts}")
+            }
             Action::FailLookups { node, lasts } => {
                 write!(f, "fail the DNS lookups of {node} for {lasts}")
             }

@@ -141,7 +141,7 @@ impl ChaosFault {
             }
             ChaosFault::Hold => (Action::Hold { links: links(), lasts: Some(lasts) }, None),
             ChaosFault::Reset => (Action::Reset { links: links() }, None),
-            ChaosFault::FailCalls => (Action::FailCalls { node: node(), lasts }, None),
+            ChaosFault::FailCalls => (Action::fail_calls(node(), lasts), None),
             ChaosFault::FailLookups => {
                 let reset = (Span::default(), Action::Reset { links: links() });
                 (Action::FailLookups { node: node(), lasts }, Some(reset))

@@ -28,6 +28,7 @@ mod action;
 mod actor;
 mod apache;
 mod caller;
+mod calls;
 mod cause;
 mod chaos;
 mod clients;
@@ -63,6 +64,7 @@ pub use actor::{
 };
 pub use apache::{Obstacle, Part};
 pub use caller::{CallerPlan, InputPlan};
+pub use calls::CallFailure;
 pub use cause::{BugIn, Cause};
 pub use chaos::{ChaosFault, ChaosPlan, Victim};
 pub use cluster::{ClusterPlan, Controllers, TopicPlan};

@@ -71,6 +71,7 @@ impl Plan {
         let faults = self.steps.iter().map(|step| match step.action {
             Action::Stall { lasts, .. }
             | Action::FailCalls { lasts, .. }
+            | Action::DelayCommit { lasts, .. }
             | Action::FailLookups { lasts, .. } => Some(lasts.0),
             Action::Stop { .. } | Action::Deploy { .. } => grace_period,
             _ => step.action.end().map(|(lasts, _)| lasts.0),

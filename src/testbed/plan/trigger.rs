@@ -206,6 +206,11 @@ pub enum EventName {
     Retried,
     /// A producer bumped its own epoch.
     EpochBumped,
+    /// A real program wrote a request to a service, a server or another program, and it has not arrived yet.
+    Requested,
+    /// A service, a server or another program wrote its response to a real program, and it has not arrived yet. The event is that
+    /// of the program which waits for it.
+    Responded,
 }
 
 named!(EventName);
@@ -220,7 +225,7 @@ impl EventName {
         };
         match self {
             Accepted | Reached => &[Caller, Input],
-            Stored => &[Server, Group, Member, Producer],
+            Stored | Requested | Responded => &[Server, Group, Member, Producer],
             Ready => &[Broker, Controller, Server],
             Sent => &[Producer, Group, Member, Server, Topic],
             Appended | Truncated | Elected | Leads | Replicated | Diverged | IsrChangeRequested

@@ -8,6 +8,7 @@
 //! | `set`, `servers` | install the plan's clients and servers |
 //! | `machine` | runs and observes one program |
 //! | `disk`, `own_files` | decide which disk and which files it gets |
+//! | `exchanges` | its requests to peers other than brokers, and their responses |
 //! | `probe` | what it waits for, and whom it fails to reach |
 //! | `security`, `trust` | TLS and SASL on its connections |
 //! | `caller` | simulated HTTP clients that call it |
@@ -15,6 +16,7 @@
 
 mod caller;
 mod disk;
+mod exchanges;
 mod machine;
 mod own_files;
 mod probe;

@@ -8,14 +8,14 @@ use std::{
     time::Duration,
 };
 
-use retrial_env::{Address, Env, Instant, Lock};
+use retrial_env::{Address, Env, Instant, Lock, Stream};
 use retrial_history::{
     Change, ClientEvent, Content, Delivery, Event, EventId, EventKind, Input, NO_RESPONSE,
     NodeName, PROGRAM_FAILED, ProgramEvent, Purpose, Source, Watcher,
 };
 use retrial_kernel::{FileObserver, Hosts, MachineFiles, Observer, Output, Termination, Writer};
 use retrial_machines::{
-    Deployment, Exit, Failing, StderrTail, TrialDirectories, Writers, add_jvm_option, failure,
+    Deployment, Exit, StderrTail, TrialDirectories, Writers, add_jvm_option, failure,
     java::switch_threads, real_time, shortened, with_host_names,
 };
 use retrial_plan::{Alias, Command, Environment, Plan, RealServer, Span, expand_member, host_name};
@@ -23,6 +23,7 @@ use retrial_sinks::{Context, Line, Process, SentRecord, Sinks};
 use retrial_types::SortedMap;
 use retrial_wire::{Seen, Wire};
 
+use crate::exchanges::{Budget, Exchanges};
 use crate::{own_files::own_files, probe::Probes, security::Security, trust::trust};
 
 /// A program that fails this many times in a row without connecting is in a crash loop. Its restart delay then doubles
@@ -44,6 +45,7 @@ pub(super) struct Shared {
     pub brokers: Vec<Address>,
     pub watches: ProgramObservers,
     pub probes: Probes,
+    pub exchanges: Arc<Lock<Budget>>,
     pub security: Arc<Security>,
 }
 
@@ -371,6 +373,8 @@ struct Call {
     service: NodeName,
     /// The time of the last byte of a request, until the first byte of its response.
     waits_since: Option<Instant>,
+    /// `None` until it is established, and if its exchanges are not recorded.
+    exchanges: Option<Arc<Exchanges>>,
 }
 
 impl ProgramObserver {
@@ -496,11 +500,29 @@ impl Observer for ProgramObserver {
         *self.real.failures.lock() = 0;
         let plan = &self.real.context.trial.plan;
         if plan.is_callable(&to.host) {
-            let call = Call { service: to.host.as_str().into(), waits_since: None };
+            let call =
+                Call { service: to.host.as_str().into(), waits_since: None, exchanges: None };
             self.streams().calls.insert(connection, call);
         } else {
             self.streams().wire.on_connect(connection, to);
         }
+    }
+
+    fn interpose(&self, connection: u64, mut stream: Stream) -> Stream {
+        let Shared { trial, sinks, exchanges, .. } = &*self.real.context;
+        if let Some(call) = self.streams().calls.get_mut(&connection)
+            && trial.is_observed(&self.real.node)
+        {
+            let dialogue = sinks.dialogue(&call.service);
+            call.exchanges = Exchanges::observe(
+                &mut stream,
+                dialogue,
+                self.process(),
+                &trial.machines,
+                exchanges,
+            );
+        }
+        stream
     }
 
     fn on_send(&self, connection: u64, bytes: &[u8]) {
@@ -510,10 +532,14 @@ impl Observer for ProgramObserver {
                 return;
             }
             let now = self.real.context.trial.machines.world.now();
-            if call.waits_since.replace(now).is_none_or(|last| last + REQUEST_GAP <= now) {
-                let host = call.service.clone();
-                drop(streams);
+            let is_new = call.waits_since.replace(now).is_none_or(|last| last + REQUEST_GAP <= now);
+            let (host, exchanges) = (call.service.clone(), call.exchanges.clone());
+            drop(streams);
+            if is_new {
                 self.on_request(&host);
+            }
+            if let Some(exchanges) = exchanges.filter(|_| !bytes.is_empty()) {
+                exchanges.on_send(bytes);
             }
             return;
         }
@@ -557,7 +583,11 @@ impl Observer for ProgramObserver {
     }
 
     fn fails_lookups(&self) -> bool {
-        self.real.context.trial.machines.fails(&self.real.node, Failing::Lookups)
+        self.real
+            .context
+            .trial
+            .machines
+            .with_failures(&self.real.node, |it, now| it.fails_lookup(now))
     }
 
     fn on_unsupported(&self, call: &str) {

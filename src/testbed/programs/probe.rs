@@ -246,6 +246,7 @@ impl Observer for Probing {
     }
 
     fn interpose(&self, connection: u64, stream: Stream) -> Stream {
+        let stream = self.inner.interpose(connection, stream);
         self.probes.with(&self.node, |probe| {
             let Some(open) = probe.connections.get_mut(&connection) else { return stream };
             let (stream, tap) = self.security.terminate(&open.to, stream);

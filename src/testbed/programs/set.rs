@@ -37,6 +37,7 @@ impl Programs {
             brokers: bootstrap(plan),
             watches: ProgramObservers::default(),
             probes: probes.clone(),
+            exchanges: Arc::default(),
             security: Arc::new(Security::new(plan)?),
         });
         if plan.has_programs() {

@@ -174,6 +174,8 @@ sentences! {
         Accepted { request, id, by } "{by} accepts {id} as request {request}";
         Reached { request, hop, by } "request {request} reaches hop {} through {by}", hop + 1;
         Withdrawn { request, hop } "the effect of request {request} at hop {} is gone", hop + 1;
+        PeerRequested { peer, what } "sends {what} to {peer}";
+        PeerResponded { peer, what } "{peer} responds to {what}";
         Listening { port } "accepts connections on port {port}";
         Input { 0: input } "input: {}", input.content;
         Output { 0: output } "{output}";

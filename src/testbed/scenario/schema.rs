@@ -88,6 +88,12 @@ fn flatten_steps(definitions: &mut Value) {
             objects.entry(name.clone()).or_insert_with(|| field.clone());
         }
     }
+    // These are names in `fail-calls` and `delay-commit`.
+    for key in ["to", "by"] {
+        let first = objects[key].clone();
+        objects[key] =
+            json!({ "anyOf": [first, { "type": "string" }], "description": first["description"] });
+    }
     let sides = [Side::Topic, Side::Consumer]
         .map(|side| json!({ "$ref": format!("#/$defs/{side} settings") }));
     objects["config"] = json!({ "anyOf": sides, "description": objects["config"]["description"] });

@@ -7,6 +7,7 @@
 //! |---|---|
 //! | `context` | what a sink may use of its trial, and the declared effects |
 //! | `content`, `schemas` | decompresses and decodes data into fields |
+//! | `dialogue` | names the requests on a connection |
 //! | `names` | replaces the varying parts of a destination's name |
 //! | `pattern` | the patterns of declared lines and paths |
 //! | `view` | the results of declared queries |
@@ -15,6 +16,7 @@
 
 mod content;
 mod context;
+mod dialogue;
 mod file;
 mod http;
 mod installed;
@@ -34,6 +36,7 @@ mod topic;
 mod view;
 
 pub use context::Context;
+pub use dialogue::Dialogue;
 pub use http::{MAX_HEADERS, chunked};
 pub use registry::{Prepared, Sinks};
 pub use schemas::SharedSchemas;

@@ -6,6 +6,7 @@ use retrial_kernel::{FileCall, FileChange, FileObserver, Files};
 use retrial_plan::Plan;
 
 use crate::context::Context;
+use crate::dialogue::{Dialogue, Turns};
 use crate::sink::{Factory, Pending, SetupError, Sink};
 
 /// The sinks of a trial that has not begun.
@@ -51,6 +52,13 @@ impl Sinks {
     pub fn file_observer(&self, machine: &str) -> Option<Arc<dyn FileObserver>> {
         let all: Vec<_> = self.iter().filter_map(|sink| sink.file_observer(machine)).collect();
         (!all.is_empty()).then(|| Arc::new(FileObservers(all)) as _)
+    }
+
+    /// Returns what follows a new connection to this host.
+    pub fn dialogue(&self, host: &str) -> Box<dyn Dialogue> {
+        self.iter()
+            .find_map(|sink| sink.dialogue(host))
+            .unwrap_or_else(|| Box::new(Turns::default()))
     }
 
     /// Returns some pending work. A wait that may last forever comes last.

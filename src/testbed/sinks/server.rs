@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use retrial_env::Lock;
-use retrial_history::{NodeName, ProgramEvent};
+use retrial_history::{FaultKind, MachineEvent, NodeName, ProgramEvent};
 use retrial_machines::Machines;
-use retrial_plan::{Plan, ServerPlan};
+use retrial_plan::{Plan, ServerPlan, Span};
 
 /// How often a server that is not ready is tried again.
 pub const RETRY_INTERVAL: Duration = Duration::from_millis(50);
@@ -59,6 +59,23 @@ impl Server {
     /// True if it accepts connections now.
     pub fn is_ready(&self) -> bool {
         self.state.lock().listened.is_some_and(|start| self.machines.runs(&self.name, start))
+    }
+
+    /// Counts a call of this kind. True if a step makes it fail.
+    pub(crate) fn fails_call(&self, what: &str) -> bool {
+        self.machines.with_failures(&self.name, |it, now| it.on_call(what, None, now)).is_some()
+    }
+
+    /// Returns for how long a step delays the commit that this machine is about to make, and records the fault.
+    pub(crate) fn commit_delay(&self, client: &str) -> Option<Duration> {
+        let delay = self.machines.with_failures(&self.name, |it, _| it.on_commit(client))?;
+        let what = format!("a commit of {client} is delayed for {}", Span(delay)).into();
+        self.machines.record(
+            &self.name,
+            None,
+            MachineEvent::Fault { fault: FaultKind::DelayedCommit, what },
+        );
+        Some(delay)
     }
 
     /// Ends the trial with a set-up error.

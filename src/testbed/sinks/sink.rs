@@ -8,7 +8,7 @@ use retrial_kernel::FileObserver;
 use retrial_plan::{Command, StateExpectation};
 use retrial_wire::Payload;
 
-use crate::context::Context;
+use crate::{context::Context, dialogue::Dialogue};
 
 /// A machine's name, and what is wrong with its set-up.
 pub type SetupError = (NodeName, String);
@@ -72,6 +72,11 @@ pub trait Sink: Send + Sync {
     /// True if it records what programs write to this host. Requests to other hosts are recorded as unknown changes.
     fn understands(&self, host: &str) -> bool {
         false
+    }
+
+    /// Returns what follows a new connection to this host, if it knows the protocol.
+    fn dialogue(&self, host: &str) -> Option<Box<dyn Dialogue>> {
+        None
     }
 
     /// True if one write of a client is a message of its protocol that has no response.

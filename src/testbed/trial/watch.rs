@@ -268,6 +268,8 @@ fn name_of_program(event: &ProgramEvent) -> Option<EventName> {
         ProgramEvent::ProcessingFailed { .. } => EventName::Error,
         ProgramEvent::Called { has_worked: true, .. } => EventName::Called,
         _ if event.accepts() => EventName::Accepted,
+        ProgramEvent::PeerRequested { .. } => EventName::Requested,
+        ProgramEvent::PeerResponded { .. } => EventName::Responded,
         ProgramEvent::Reached { .. } => EventName::Reached,
         ProgramEvent::Output(output) if output.is_stored() => EventName::Stored,
         ProgramEvent::Listening { .. } => EventName::Ready,

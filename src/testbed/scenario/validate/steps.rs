@@ -76,9 +76,8 @@ impl Steps<'_> {
             Action::Stall { node: who, .. } | Action::Throw { node: who } => {
                 self.handler(&who.to_string(), node, found);
             }
-            Action::FailCalls { node: who, .. } => {
-                self.simulated_service(&who.to_string(), node, found)
-            }
+            Action::FailCalls { .. } => self.fail_calls(action, at, found),
+            Action::DelayCommit { node, by, .. } => self.delay_commit(node, by.as_ref(), at, found),
             Action::FailLookups { node: who, .. } => {
                 self.target(action, at, found);
                 if !ChaosFault::FailLookups.applies_to(who, self.plan) {
@@ -178,13 +177,44 @@ impl Steps<'_> {
         }
     }
 
-    /// Checks the target of `fail-calls`.
-    fn simulated_service(&self, who: &str, node: Place, found: &mut Findings) {
-        self.references.check(who, node, &[Subject::Service], found);
-        if self.plan.services.get(who).is_some_and(|service| service.real.is_some()) {
+    fn fail_calls(&self, action: &Action, at: Cursor<'_>, found: &mut Findings) {
+        let Action::FailCalls { node, status, calls, repeats, .. } = action else { return };
+        let (who, node) = (&node.to_string(), at.value("node"));
+        self.references.check(who, node, &[Subject::Service, Subject::Server], found);
+        let is_server = self.plan.servers.contains_key(who);
+        if (is_server || self.plan.services.contains_key(who)) && !self.plan.can_fail_calls(who) {
             let message =
                 format!("`{who}` is a real server, so its responses cannot be controlled");
             found.add(node, message).help("use `crash` or `reset`");
+        }
+        for (key, is_set) in [("status", status.is_some()), ("repeats", *repeats)] {
+            if is_server && is_set {
+                let message = format!("`{key}` has no effect: `{who}` is not a simulated service");
+                found.add(at.entry(key), message).help("remove it");
+            }
+        }
+        if let Some(status) = status {
+            within("status", i64::from(*status), 400..=599, at, found);
+        }
+        if let Some(calls) = calls {
+            within("calls", i64::try_from(*calls).unwrap_or(i64::MAX), 1..=i64::MAX, at, found);
+        }
+    }
+
+    fn delay_commit(
+        &self,
+        node: &NodeRef,
+        by: Option<&String>,
+        at: Cursor<'_>,
+        found: &mut Findings,
+    ) {
+        let (who, node) = (&node.to_string(), at.value("node"));
+        self.references.check(who, node, &[Subject::Server], found);
+        if self.plan.servers.contains_key(who) && !self.plan.can_delay_commit(who) {
+            found.add(node, format!("`{who}` is not a PostgreSQL server")).help("use `hold`");
+        }
+        if let Some(by) = by {
+            self.references.check(by, at.value("by"), EventName::Requested.subjects(), found);
         }
     }
 

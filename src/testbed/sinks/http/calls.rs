@@ -1,5 +1,7 @@
 //! Describes a call as an output, by the semantics of its method (RFC 9110, section 9).
 
+use std::sync::Arc;
+
 use percent_encoding::percent_decode_str;
 use retrial_history::{Change, Output, Purpose};
 use retrial_plan::{Observable, ServiceCall, ServiceKind};
@@ -18,6 +20,26 @@ pub(super) struct Request {
     pub key: Option<String>,
     /// False if the client sent `Connection: close`.
     pub keep_alive: bool,
+}
+
+impl Request {
+    /// Returns the method, the target, and the path within that.
+    fn parts(&self) -> (&str, &str, &str) {
+        let (method, target) = self.line.split_once(' ').unwrap_or_default();
+        (
+            method,
+            target,
+            target.split_once('?').map_or(target, |(path, _)| path).trim_end_matches('/'),
+        )
+    }
+
+    /// Returns the destination of its output: `POST payments/charges`.
+    pub fn destination(&self, service: &str) -> Arc<str> {
+        let (method, _, path) = self.parts();
+        let kind = if matches!(method, "PUT" | "DELETE") { "resource" } else { method };
+        let name = generalise(&percent_decode_str(path).decode_utf8_lossy());
+        format!("{kind} {service}{name}").into()
+    }
 }
 
 /// Describes the calls to one service.
@@ -48,12 +70,11 @@ impl Calls {
         if !context.is_observed(by) {
             return None;
         }
-        let (method, target) = request.line.split_once(' ')?;
-        let path = target.split_once('?').map_or(target, |(path, _)| path).trim_end_matches('/');
-        let (kind, change) = match method {
-            "PUT" => ("resource", Change::Set(target.into())),
-            "DELETE" => ("resource", Change::Delete(target.into())),
-            _ => (method, Change::Append),
+        let (method, target, path) = request.parts();
+        let change = match method {
+            "PUT" => Change::Set(target.into()),
+            "DELETE" => Change::Delete(target.into()),
+            _ => Change::Append,
         };
         let is_registry = context.plan.services[service].kind == ServiceKind::SchemaRegistry;
         // A request for an access token (RFC 6749, section 3.2).
@@ -76,9 +97,8 @@ impl Calls {
         let patterns = declared.iter().filter(|(own, _)| own == method);
         let effects =
             patterns.filter_map(|(_, it)| it.capture(path).or_else(|| it.find_part(path)));
-        let name = generalise(&percent_decode_str(path).decode_utf8_lossy());
         Some(Output {
-            destination: format!("{kind} {service}{name}").into(),
+            destination: request.destination(service),
             purpose,
             by: by.into(),
             change,

@@ -4,6 +4,7 @@
 //! whose responses come from `retrial_payloads`.
 
 mod calls;
+mod dialogue;
 mod relay;
 mod server;
 
@@ -11,7 +12,9 @@ use std::sync::Arc;
 
 use retrial_plan::Plan;
 
+use self::dialogue::HttpDialogue;
 pub use self::server::{MAX_HEADERS, chunked};
+use crate::dialogue::Dialogue;
 use crate::{context::Context, sink::Sink};
 
 struct Services(Arc<Plan>);
@@ -22,6 +25,10 @@ pub(crate) fn start(context: &Context) -> Result<Arc<dyn Sink>, String> {
 }
 
 impl Sink for Services {
+    fn dialogue(&self, host: &str) -> Option<Box<dyn Dialogue>> {
+        self.understands(host).then(|| Box::new(HttpDialogue::new(host)) as _)
+    }
+
     fn understands(&self, host: &str) -> bool {
         self.0.services.get(host).is_some_and(|it| it.real.is_none())
     }

@@ -5,18 +5,19 @@ use std::{collections::BTreeSet, io, sync::Arc, time::Duration};
 use rand_chacha::ChaCha8Rng;
 use retrial_env::{Address, Env, Lock, Stream};
 use retrial_history::{Change, NodeName, Output, ProgramEvent};
-use retrial_machines::{Exit, Failing, Program, sample};
+use retrial_machines::{Exit, Program, sample};
 use retrial_payloads::Response;
 use retrial_plan::{RealServer, RoutePlan, ServiceKind, ServicePlan};
 use retrial_sim::Probability;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 use super::calls::{Calls, Request};
 use super::relay::{connect, relay};
 use crate::context::Context;
 
 /// The largest request that a service accepts, in bytes.
-const MAX_REQUEST_BYTES: usize = 1 << 20;
+pub(super) const MAX_REQUEST_BYTES: usize = 1 << 20;
 
 /// The most headers of a request or a response.
 pub const MAX_HEADERS: usize = 100;
@@ -105,11 +106,12 @@ impl Service {
             let (index, route) = self.plan.route(&request.line).unzip();
             let ServicePlan { fails, loses_responses, latency, .. } = &self.plan;
             let route = route.unwrap_or_else(|| self.default_route());
-            let fails = Probability::of(route.fails.unwrap_or(*fails)).sample(&mut rng)
-                || self.context.machines.fails(&self.name, Failing::Calls);
+            let is_unlucky = Probability::of(route.fails.unwrap_or(*fails)).sample(&mut rng);
+            let failure = self.injected_status(&request).or(is_unlucky.then_some(500));
+            let fails = failure.is_some();
             let is_lost =
                 Probability::of(route.loses_responses.unwrap_or(*loses_responses)).sample(&mut rng);
-            let response = self.execute(&request, &route, fails);
+            let response = self.execute(&request, &route, failure);
             let status = response.status;
             let is_registry = self.plan.kind == ServiceKind::SchemaRegistry;
             // To a registry's clients, "not found" is an answer like any other.
@@ -129,6 +131,8 @@ impl Service {
             let media_type = if is_registry { Response::CONTENT_TYPE } else { "application/json" };
             let headers = route.headers.iter().filter(|_| !fails);
             let headers = headers.map(|(name, value)| (name.as_str(), value.as_str()));
+            let headers =
+                headers.chain(matches!(failure, Some(429 | 503)).then_some(("Retry-After", "1")));
             let message = encode(&request, &response, media_type, headers.collect());
             stream.write_all(message.as_bytes()).await?;
             if !request.keep_alive {
@@ -143,17 +147,30 @@ impl Service {
         RoutePlan { status: self.plan.status, body: self.plan.body.clone(), ..RoutePlan::default() }
     }
 
-    /// Returns the response to a call. One that `fails` changes nothing.
-    fn execute(&self, request: &Request, route: &RoutePlan, fails: bool) -> Response {
-        match (self.plan.kind, fails) {
-            (ServiceKind::Http, false) => {
+    /// Counts a call, and returns its status if a step makes it fail.
+    fn injected_status(&self, request: &Request) -> Option<u16> {
+        let what = request.destination(&self.name);
+        let hash = xxh3_64_with_seed(&request.body, xxh3_64(request.line.as_bytes()));
+        self.context
+            .machines
+            .with_failures(&self.name, |it, now| it.on_call(&what, Some(hash), now))
+    }
+
+    /// Returns the response to a call. One with the status of a `failure` changes nothing.
+    fn execute(&self, request: &Request, route: &RoutePlan, failure: Option<u16>) -> Response {
+        match (self.plan.kind, failure) {
+            (ServiceKind::Http, None) => {
                 Response { status: route.status, body: route.body.clone() }
             }
-            (ServiceKind::Http, true) => Response { status: 500, body: String::new() },
-            (ServiceKind::SchemaRegistry, false) => {
+            (ServiceKind::Http, Some(status)) => Response { status, body: String::new() },
+            (ServiceKind::SchemaRegistry, None) => {
                 self.context.schemas.respond(&request.line, &request.body)
             }
-            (ServiceKind::SchemaRegistry, true) => Response::store_error(),
+            (ServiceKind::SchemaRegistry, Some(500)) => Response::store_error(),
+            (ServiceKind::SchemaRegistry, Some(status)) => {
+                let body = format!(r#"{{"error_code":{status},"message":"HTTP {status}"}}"#);
+                Response { status, body }
+            }
         }
     }
 
@@ -231,7 +248,7 @@ fn header(request: &httparse::Request<'_, '_>, name: &str) -> Option<String> {
 
 /// Parses a request and returns it with its length; `None` if it is incomplete. `key` is the name of the idempotency
 /// header.
-fn parse(bytes: &[u8], key: Option<&str>) -> io::Result<Option<(Request, usize)>> {
+pub(super) fn parse(bytes: &[u8], key: Option<&str>) -> io::Result<Option<(Request, usize)>> {
     let mut headers = [httparse::EMPTY_HEADER; MAX_HEADERS];
     let mut request = httparse::Request::new(&mut headers);
     let httparse::Status::Complete(head) = request.parse(bytes).map_err(io::Error::other)? else {

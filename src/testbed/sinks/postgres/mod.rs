@@ -13,6 +13,8 @@
 //! | `template` | prepares its data directory once |
 //! | `capture.sql` | the triggers that log each change of a row |
 //! | `relay`, `startup` | passes connections on, and tells the server whose they are |
+//! | `dialogue`, `sql` | follows the messages of a client, and names its statements |
+//! | `faults` | fails writes and delays commits |
 //! | `monitor` | reads the new entries of the log, and repeats declared queries |
 //! | `database` | records them as outputs |
 //! | `journal` | gives rows their keys, and finds what a recovery has lost |
@@ -20,12 +22,15 @@
 //! | `session` | a client for the simple query protocol |
 
 mod database;
+mod dialogue;
+mod faults;
 mod installed;
 mod journal;
 mod monitor;
 mod relay;
 mod session;
 mod shape;
+mod sql;
 mod startup;
 mod template;
 
@@ -39,7 +44,9 @@ use retrial_plan::{Command, Plan, ServerKind, StateExpectation};
 use retrial_types::SortedMap;
 
 use self::database::Databases;
+use self::dialogue::PostgresDialogue;
 use self::relay::{Relay, Statement};
+use crate::dialogue::Dialogue;
 use crate::sink::{Factory, Pending, SetupError, Sink};
 use crate::{installed::prepare_each, server::Server};
 
@@ -139,6 +146,10 @@ impl Sink for Postgres {
             Relay::new(Arc::clone(&instance.server), Arc::clone(&instance.databases), env.clone());
         *instance.relay.lock() = Some(Arc::clone(&relay));
         Some(Box::pin(relay.serve()))
+    }
+
+    fn dialogue(&self, host: &str) -> Option<Box<dyn Dialogue>> {
+        self.understands(host).then(|| Box::new(PostgresDialogue::default()) as _)
     }
 
     fn understands(&self, host: &str) -> bool {

@@ -5,14 +5,16 @@ use std::{
     sync::{Arc, Weak},
 };
 
-use retrial_env::{Address, Env, Lock, Stream};
+use bytes::BytesMut;
+use retrial_env::{Address, Env, Instant, Lock, Stream};
+use retrial_sim::Endpoint;
 use retrial_types::SortedMap;
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, split};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, ReadHalf, WriteHalf, split};
 
 use super::database::{Database, Databases};
 use super::installed::internal_port;
 use super::session::{QueryError, Session};
-use super::{monitor::Monitor, startup};
+use super::{dialogue::take_message, faults::Faults, monitor::Monitor, startup};
 use crate::server::{RETRY_INTERVAL, Server};
 
 /// The SQLSTATEs of a database that does not exist, and of one that allows no connections.
@@ -43,6 +45,8 @@ pub(super) struct Relay {
     main: Arc<Watch>,
     /// Another database has a monitor only while it has clients, since a session would prevent `DROP DATABASE`.
     others: Lock<SortedMap<String, Weak<Watch>>>,
+    /// When the last delayed commit is passed on.
+    holds_until: Lock<Instant>,
 }
 
 struct Watch {
@@ -60,7 +64,14 @@ impl Watch {
 impl Relay {
     pub fn new(server: Arc<Server>, databases: Arc<Databases>, env: Env) -> Arc<Self> {
         let main = Watch::new(Arc::clone(&databases.main));
-        Arc::new(Relay { server, databases, env, main, others: Lock::default() })
+        Arc::new(Relay {
+            server,
+            databases,
+            env,
+            main,
+            others: Lock::default(),
+            holds_until: Lock::default(),
+        })
     }
 
     /// Waits until PostgreSQL has recovered, and then accepts connections. Never returns.
@@ -100,17 +111,23 @@ impl Relay {
     async fn forward(&self, mut client: Stream, machine: &str) -> io::Result<()> {
         let (message, database) = startup::read(&mut client, machine).await?;
         let watch = self.watch(database.as_deref().unwrap_or(self.server.plan.database()));
+        let mut server = self.connect().await?;
+        if let Some((inner, outer)) = Endpoint::of(&mut server).zip(Endpoint::of(&mut client)) {
+            inner.peer().delegate_timeouts(&outer);
+        }
+        let faults = Lock::new(Faults::new(&self.server, machine));
         let (mut from_client, mut to_client) = split(client);
-        let (mut from_server, mut to_server) = split(self.connect().await?);
+        let (mut from_server, mut to_server) = split(server);
         to_server.write_all(&message).await?;
         // PostgreSQL executes the requests that it has received, even if their client is gone.
         let requests = async {
-            let _ = tokio::io::copy(&mut from_client, &mut to_server).await;
+            let _ = self.pass_requests(&mut from_client, &mut to_server, &faults).await;
             let _ = to_server.shutdown().await;
             std::future::pending().await
         };
         let responses = async {
             let mut buffer = vec![0; 64 << 10];
+            let mut unparsed = BytesMut::new();
             loop {
                 let read = from_server.read(&mut buffer).await?;
                 if read == 0 {
@@ -121,7 +138,12 @@ impl Relay {
                     b'E' => drop(self.try_observe(&watch).await),
                     _ => self.observe(&watch).await,
                 }
-                to_client.write_all(&buffer[..read]).await?;
+                unparsed.extend_from_slice(&buffer[..read]);
+                let mut bytes = Vec::new();
+                while let Some(message) = take_message(&mut unparsed, true) {
+                    faults.lock().on_response(&message, &mut bytes);
+                }
+                to_client.write_all(&bytes).await?;
             }
         };
         tokio::select! {
@@ -129,6 +151,32 @@ impl Relay {
             result = requests => result,
             result = responses => result,
         }
+    }
+
+    async fn pass_requests(
+        &self,
+        client: &mut ReadHalf<Stream>,
+        server: &mut WriteHalf<Stream>,
+        faults: &Lock<Faults<'_>>,
+    ) -> io::Result<()> {
+        let (mut buffer, mut unparsed) = (vec![0; 8 << 10], BytesMut::new());
+        while let read @ 1.. = client.read(&mut buffer).await? {
+            unparsed.extend_from_slice(&buffer[..read]);
+            let mut bytes = Vec::new();
+            while let Some(message) = take_message(&mut unparsed, true) {
+                let (message, delay) = faults.lock().on_request(&message);
+                if let Some(delay) = delay {
+                    server.write_all(&std::mem::take(&mut bytes)).await?;
+                    let until = self.env.clock.now() + delay;
+                    let latest = until.max(*self.holds_until.lock());
+                    *self.holds_until.lock() = latest;
+                    self.env.clock.sleep_until(until).await;
+                }
+                bytes.extend(message);
+            }
+            server.write_all(&bytes).await?;
+        }
+        Ok(())
     }
 
     /// Records the changes of rows since the last observation. Waits while PostgreSQL accepts no session.
@@ -171,6 +219,9 @@ impl Relay {
 
     /// Returns a statement that PostgreSQL is executing for a client, which may have given up on it.
     pub async fn running_statement(&self) -> Option<Statement> {
+        if self.env.clock.now() <= *self.holds_until.lock() {
+            return Some(Statement::Running("COMMIT".into()));
+        }
         let running = async {
             if !self.refresh().await {
                 return Err("it accepts no session".to_owned());

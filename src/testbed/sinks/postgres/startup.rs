@@ -11,7 +11,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 const MAX_LENGTH: u32 = 10_000;
 
 /// `SSLRequest` and `GSSENCRequest`.
-const ENCRYPTION_REQUESTS: [&[u8]; 2] = [b"\x04\xd2\x16\x2f", b"\x04\xd2\x16\x30"];
+pub(super) const ENCRYPTION_REQUESTS: [&[u8]; 2] = [b"\x04\xd2\x16\x2f", b"\x04\xd2\x16\x30"];
 
 /// Returns the message for the server, and the database that it names. Declines encryption.
 pub(super) async fn read(

@@ -247,8 +247,7 @@ impl Keyspace {
     }
 
     fn destination(&self, (_, key): &Key) -> Arc<str> {
-        let text = str::from_utf8(key).ok().filter(|it| !it.contains(char::is_control));
-        format!("redis {}{}", generalise(text.unwrap_or("*")), self.suffix).into()
+        format!("redis {}{}", key_pattern(key), self.suffix).into()
     }
 
     fn report_key(&mut self, key: &Key, reason: &str) {
@@ -353,4 +352,9 @@ fn content(decoder: &mut Decoder, value: &Value, edit: &Edit) -> Content {
         }
         _ => decoder.finish(),
     }
+}
+
+/// Returns a key without its varying parts: `seen:*`.
+pub(super) fn key_pattern(key: &[u8]) -> String {
+    generalise(str::from_utf8(key).ok().filter(|it| !it.contains(char::is_control)).unwrap_or("*"))
 }

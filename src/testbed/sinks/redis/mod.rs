@@ -7,12 +7,15 @@
 //! | module | contents |
 //! |---|---|
 //! | `relay` | passes connections on, and decides when to observe |
+//! | `dialogue`, `faults` | names the commands of a client, and makes them fail |
 //! | `monitor` | collects commands, and reads keys |
 //! | `store` | a primary with its replicas |
 //! | `keyspace` | the copy of their data, whose changes are the outputs |
 //! | `value` | one value, and a model of the common commands |
 //! | `session` | a client for the protocol |
 
+mod dialogue;
+mod faults;
 mod keyspace;
 mod monitor;
 mod relay;
@@ -26,7 +29,9 @@ use retrial_env::{BoxFuture, Env, Lock};
 use retrial_plan::{Command, Plan, ServerKind, ServerPlan};
 use retrial_types::{SortedMap, SortedSet};
 
+use self::dialogue::RedisDialogue;
 use self::{relay::Relay, store::Store};
+use crate::dialogue::Dialogue;
 use crate::installed::{find_executable, prepare_each};
 use crate::server::Server;
 use crate::sink::{Factory, SetupError, Sink};
@@ -95,6 +100,10 @@ impl Sink for Redis {
         let relay = Relay::new(&instance.server, &instance.store, env);
         *instance.relay.lock() = Some(Arc::clone(&relay));
         Some(Box::pin(relay.serve()))
+    }
+
+    fn dialogue(&self, host: &str) -> Option<Box<dyn Dialogue>> {
+        self.understands(host).then(|| Box::new(RedisDialogue::default()) as _)
     }
 
     fn understands(&self, host: &str) -> bool {

@@ -6,11 +6,12 @@ use std::{io, sync::Arc};
 
 use retrial_env::{Address, BoxFuture, Env, Listener, Lock, Network, Stream};
 use retrial_history::NodeName;
+use retrial_sim::Endpoint;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, DuplexStream, duplex, split};
 
 use super::monitor::{Clients, FIRST_PORT, Monitor};
 use super::session::{Error, Session};
-use super::store::Store;
+use super::{dialogue::Frames, faults, store::Store};
 use crate::server::{RETRY_INTERVAL, Server};
 
 /// What Redis reads at once, so it has executed this much of a pipeline before it sees a later command of the monitor.
@@ -71,9 +72,15 @@ impl Relay {
         let (mut from_server, mut to_server) = split(server);
         let requests = async {
             let mut buffer = vec![0; CHUNK_BYTES];
+            let mut frames = Frames::default();
             while let Ok(read @ 1..) = from_client.read(&mut buffer).await {
-                self.before_request(machine).await;
-                let _ = to_server.write_all(&buffer[..read]).await;
+                let commands = frames.add(&buffer[..read]);
+                let commands: Vec<_> =
+                    commands.iter().map(|it| faults::on_command(&self.server, it)).collect();
+                for chunk in commands.concat().chunks(CHUNK_BYTES) {
+                    self.before_request(machine).await;
+                    let _ = to_server.write_all(chunk).await;
+                }
             }
             let _ = to_server.shutdown().await;
             std::future::pending().await
@@ -88,7 +95,7 @@ impl Relay {
                 }
                 self.clients.lock().on_reply(port);
                 // Redis executes the requests that have arrived, even if their client is gone.
-                let _ = to_client.write_all(&buffer[..read]).await;
+                let _ = to_client.write_all(&faults::on_replies(&buffer[..read])).await;
             }
         };
         tokio::select! {
@@ -236,7 +243,7 @@ struct RelayListener {
 impl Listener for RelayListener {
     fn accept(&mut self) -> BoxFuture<'_, io::Result<(Stream, Address)>> {
         Box::pin(async move {
-            let (client, Address { host, .. }) = self.inner.accept().await?;
+            let (mut client, Address { host, .. }) = self.inner.accept().await?;
             if *host == *self.relay.server.name {
                 return Ok((client, Address::new(host, FIRST_PORT - 1)));
             }
@@ -244,9 +251,13 @@ impl Listener for RelayListener {
             let port =
                 relay.clients.lock().open(&machine).ok_or(io::ErrorKind::AddrNotAvailable)?;
             let (near, far) = duplex(CHUNK_BYTES);
+            let far: Stream = match Endpoint::of(&mut client) {
+                Some(endpoint) => endpoint.attach_to(Box::new(far)),
+                None => Box::new(far),
+            };
             let forward = async move { relay.forward(client, near, &machine, port).await };
             self.relay.env.tasks.spawn("relay", Box::pin(forward));
-            Ok((Box::new(far) as Stream, Address::new(host, port)))
+            Ok((far, Address::new(host, port)))
         })
     }
 

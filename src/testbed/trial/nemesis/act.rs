@@ -5,8 +5,8 @@ use std::{sync::Arc, time::Duration};
 use retrial_checker::UnfiredStep;
 use retrial_env::{Instant, Lock};
 use retrial_history::{Event, EventId, FaultKind, Loss, NodeName, TrialEvent, Watcher};
-use retrial_machines::{Deployment, Failing, Machines, Placement};
-use retrial_plan::{Action, NodeRef, Plan, Reference};
+use retrial_machines::{Deployment, Machines, Placement};
+use retrial_plan::{Action, Links, NodeRef, Plan, Reference};
 use retrial_sim::LinkOptions;
 use retrial_types::{Offset, SortedMap};
 use tokio::sync::Notify;
@@ -137,6 +137,10 @@ impl Nemesis {
             self.agenda.lock().acted_on.insert(id.clone(), acted_on);
         }
         for action in actions {
+            // Only a step does this. The heal at the end of a link fault leaves other faults alone.
+            if let Action::Heal { links: Links::Of(node) } = &action {
+                self.on_each(node, |node| _ = self.machines.end_failures(node));
+            }
             self.execute(&action, Some(event));
             if let Some((lasts, end)) = action.end() {
                 self.agenda.lock().heals.entry(now + lasts.0).or_default().push((end, event));
@@ -225,16 +229,14 @@ impl Nemesis {
                 injection.record(node, FaultKind::Stall, format!("handler stalled for {lasts}"));
             }),
             Action::Throw { node } => self.on_each(node, |node| self.actors.control(node).throw()),
-            Action::FailCalls { node, lasts } => self.on_each(node, |node| {
-                machines.fail_until(node, Failing::Calls, machines.world.now() + lasts.0);
-                injection.record(
-                    node,
-                    FaultKind::FailingService,
-                    format!("calls fail for {lasts}"),
-                );
-            }),
+            Action::FailCalls { node, lasts, .. } => {
+                self.on_each(node, |node| injection.fail_calls(node, *lasts))
+            }
+            Action::DelayCommit { node, lasts, by } => {
+                self.on_each(node, |node| injection.delay_commit(node, by.as_ref(), *lasts))
+            }
             Action::FailLookups { node, lasts } => self.on_each(node, |node| {
-                machines.fail_until(node, Failing::Lookups, machines.world.now() + lasts.0);
+                machines.with_failures(node, |it, now| it.fail_lookups(now + lasts.0));
                 injection.record(node, FaultKind::Dns, format!("DNS lookups fail for {lasts}"));
             }),
             Action::Seek { node, to } => {

@@ -120,6 +120,18 @@ impl Injection<'_> {
         self.nemesis.machines.record(node, self.cause, MachineEvent::Healed { what: what.into() });
     }
 
+    pub(crate) fn fail_calls(&self, node: &NodeName, lasts: Span) {
+        let Some(how) = self.action.call_failure() else { return };
+        let what = format!("calls fail for {lasts}{}", how.details());
+        self.nemesis.machines.with_failures(node, |it, now| it.fail_calls(how, now + lasts.0));
+        self.record(node, FaultKind::FailingService, what);
+    }
+
+    /// The server records the fault once a commit has it.
+    pub(crate) fn delay_commit(&self, node: &NodeName, by: Option<&String>, lasts: Span) {
+        self.nemesis.machines.with_failures(node, |it, _| it.delay_commit(by.cloned(), lasts.0));
+    }
+
     /// Applies the fault to each directed link, and records it on the link's source machine.
     pub(crate) fn on_links(&self, links: &Links, fault: LinkFault) {
         let mut one = self.action.clone();
