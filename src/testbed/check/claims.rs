@@ -251,7 +251,12 @@ impl Claim {
         match (&self.expectation, &result.verdict) {
             _ if result.met => Judgement::Holds,
             (Expectation::Guarantee { guarantee, of, .. }, _) if !found.is_empty() => {
-                let find = |it| (Find::of_violation(trial, *guarantee, of, it), advice(trial, it));
+                let find = |it| {
+                    (
+                        Find::of_violation(trial, *guarantee, of, it),
+                        advice(trial, it).unwrap_or_default(),
+                    )
+                };
                 Judgement::Violated(found.into_iter().map(find).collect())
             }
             (_, Some(Verdict::Violated { .. })) => {

@@ -144,7 +144,8 @@ impl Outcome {
     /// Returns the scenario file of a finding, which fails until its cause is fixed.
     pub fn to_file(&self, finding: &Finding) -> String {
         let plan = Plan { title: self.title(finding), ..Plan::clone(&finding.plan) };
-        let origin = format!("{}\n→ {}", trigger(finding), finding.advice);
+        let arrow = if finding.advice.is_empty() { "" } else { "\n→ " };
+        let origin = format!("{}{arrow}{}", trigger(finding), finding.advice);
         let rest = match &finding.find {
             Some(find) => find.to_file(&origin, &plan),
             None => {
@@ -301,7 +302,9 @@ impl Outcome {
             lines.push(format!("    result  {}", find.what));
             lines.extend(find.timeline.iter().map(|line| format!("           {line}")));
         }
-        lines.push(format!("    →  {}", finding.advice));
+        if !finding.advice.is_empty() {
+            lines.push(format!("    →  {}", finding.advice));
+        }
         lines.push(format!("    retrial run {}\n", quoted(file)));
         lines.join("\n")
     }

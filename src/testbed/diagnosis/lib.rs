@@ -9,10 +9,15 @@
 //! | `case` | the input: the model and the invariants of one history |
 //! | `causes` | finds the first thing that went wrong |
 //! | `violations` | groups anomalies with a common cause, and describes each group with its evidence |
+//! | `faults`, `context` | the faults that preceded a violation of a real program, and the errors that it printed |
+//! | `advice` | adapts a remedy to what a real program does already |
 
+mod advice;
 mod case;
 mod causes;
+mod context;
 mod explain;
+mod faults;
 mod violations;
 
 pub use explain::{explain, with_root_cause};

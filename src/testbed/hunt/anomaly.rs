@@ -4,7 +4,7 @@ use std::{fmt, time::Duration};
 
 use retrial_checker::{Evidence, Trial, TrialEnd, Verdict, Violation, check_all_guarantees};
 use retrial_plan::{Cause, Expectation, Guarantee, Plan};
-use retrial_report::{Charset, Layout, as_expected, difference, expectations};
+use retrial_report::{Charset, Layout, as_expected, difference, evidence, expectations};
 use retrial_scenario::to_toml;
 use serde::{Deserialize, Serialize};
 
@@ -94,7 +94,10 @@ impl Find {
         violation: &Violation,
     ) -> Find {
         let anomaly = Anomaly::Violated(guarantee, violation.cause);
-        Find { of: of.to_owned(), ..Find::new(trial, anomaly, &violation.what, &violation.why) }
+        Find {
+            of: of.to_owned(),
+            ..Find::new(trial, anomaly, &violation.what, &evidence(trial, violation))
+        }
     }
 
     /// Returns the find for a final state of `of` that is wrong. `actual` describes the state.

@@ -29,4 +29,4 @@ pub use exemptions::{may_forget_producer, stale_commit, unassigned};
 pub use invariants::{BrokenInvariant, Invariants};
 pub use protocol::{above_high_watermark, deleted_too_early, rejected_marker};
 pub use replicas::{Invariant, InvariantViolation, LostByElection, Replicas};
-pub use violation::{Evidence, GroupedViolations, Reason, Violation, at, ranges};
+pub use violation::{Advice, Evidence, GroupedViolations, Reason, Violation, at, ranges};

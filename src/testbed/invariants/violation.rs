@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use retrial_history::EventId;
-use retrial_plan::{Cause, RecordAt};
+use retrial_plan::{BugIn, Cause, RecordAt};
 use retrial_types::{Offset, SortedMap, TopicPartition};
 
 /// One violation of a guarantee or an invariant.
@@ -18,6 +18,26 @@ pub struct Violation {
     pub cause: Cause,
     /// The shortest chain of events that shows it, oldest first.
     pub why: Vec<Evidence>,
+    /// For a real program: the faults that preceded it, and the errors that were printed. Exemptions do not rest on it.
+    pub context: Vec<Evidence>,
+    /// For a real program: what replaces the usual advice for the cause.
+    pub own_advice: Option<Advice>,
+}
+
+/// What to do about a violation.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Advice {
+    /// The component that is known to have a bug.
+    pub bug: Option<BugIn>,
+    /// One sentence on what to change; `None` if that is not known.
+    pub remedy: Option<&'static str>,
+}
+
+impl Advice {
+    /// Returns the usual advice for a cause.
+    pub fn of(cause: Cause) -> Self {
+        Advice { bug: cause.bug(), remedy: (cause != Cause::Unexplained).then(|| cause.remedy()) }
+    }
 }
 
 /// A link of the chain: an event and its meaning here.
@@ -41,7 +61,27 @@ impl Violation {
     /// Returns a violation without records.
     pub fn new(anomaly: &str, what: impl Into<Arc<str>>, reason: impl Into<Reason>) -> Self {
         let Reason { cause, why } = reason.into();
-        Violation { anomaly: anomaly.into(), what: what.into(), records: Vec::new(), cause, why }
+        Violation {
+            anomaly: anomaly.into(),
+            what: what.into(),
+            records: Vec::new(),
+            cause,
+            why,
+            context: Vec::new(),
+            own_advice: None,
+        }
+    }
+
+    /// Returns what to do about it.
+    pub fn advice(&self) -> Advice {
+        self.own_advice.unwrap_or_else(|| Advice::of(self.cause))
+    }
+
+    /// Returns the chain with its context, oldest first.
+    pub fn evidence(&self) -> Vec<Evidence> {
+        let mut all = [&self.why[..], &self.context].concat();
+        all.sort_by_key(|evidence| evidence.event);
+        all
     }
 
     /// Adds records that it concerns.

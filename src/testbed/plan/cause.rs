@@ -87,20 +87,20 @@ causes! {
     AcceptedTooEarly => "Accept a request only after it is stored durably: in a committed row, or in an acknowledged record.";
     /// A request had one of the effects on its way, and never the next.
     LostBetweenHops =>
-        "Retry each hop from durable state: write an outbox row in the same transaction, or commit an offset after the work.";
+        "Keep a request pending in durable state, such as an outbox row or an uncommitted offset, until the next hop has confirmed it.";
     /// The caller sent a request again, and the program treated it as a new one.
     RequestRetried => "Store the request's id or idempotency key with its result, and respond to a repetition from there.";
     /// A program passed a request on twice, and no later one recognised the repetition.
     RepeatedBetweenHops => "Make the last hop idempotent, because every hop that retries can repeat a request.";
     /// A consumer re-read records that it had finished, without a rebalance or an offset reset. Either the program
     /// called seek(), or its client library has a bug.
-    Rewound => "Seek only to unfinished records; if the program never seeks, upgrade its client library.";
+    Rewound => "If the program seeks, seek only to unfinished records.";
     /// A member processed several records concurrently and finished a later one first.
     ParallelWorkers => "Work on the records of one key one at a time, in the order of their offsets.";
     /// The record went through a retry topic, and later records were finished in the meantime.
     RetryTopic => "Retry in place where order matters, or send the later records of that key the same way.";
-    /// A bug: a running member stopped sending heartbeats, was removed from its group, and never rejoined.
-    HeartbeatsStopped => "Look for a handler or callback that blocks, and otherwise upgrade the client library.";
+    /// A running member stopped sending heartbeats, was removed from its group, and never rejoined.
+    HeartbeatsStopped => "Look for a handler or callback that blocks, and exit the process when the consumer ends.";
     /// A program left its group, kept running, and never rejoined. Client libraries do that when the application has
     /// not polled for max.poll.interval.ms.
     StoppedPolling => "Look for a call that blocks or a task that has died, and exit the process when the poll loop ends.";
@@ -154,6 +154,13 @@ causes! {
     LyingDisk => "Use disks that honour fsync, or acks=all with replicas that do not share their power.";
     /// The program exited before its client had sent the record or committed the record's transaction.
     NeverSent => "Wait for the acknowledgement, or for the transaction's commit, before you report success or exit.";
+    /// A real program sent the record with acks=0, so it never learnt that the record did not reach the log.
+    AcksZero => "Set acks=all, so that a send that is lost fails.";
+    /// A real program committed an offset or reported success, although the record that it had to send was never
+    /// acknowledged: the send failed, expired, or did not leave the process.
+    DeliveryNotChecked => "Check the result of each send, and commit the offset or report success only if it was acknowledged.";
+    /// A fault on the connection between a real program and a broker left a send without a response.
+    ConnectionLost => "Retry a send whose connection fails.";
     /// A batch was appended but the response was lost, and the leader appended the retry as well.
     RetryDuplicate => "Set enable.idempotence=true.";
     /// The retry of a batch was appended after a later batch.

@@ -1,21 +1,32 @@
 //! Attributes a violation to a piece of software, if it is a bug, and suggests a fix.
 
-use retrial_checker::{Trial, Violation};
-use retrial_plan::{BugIn, Cause, Plan};
+use retrial_checker::{Evidence, Trial, Violation};
+use retrial_history::TrialEvent;
+use retrial_plan::{BugIn, Plan};
 
-/// Returns the sentences that follow the evidence of a violation.
-pub fn advice(trial: &Trial, violation: &Violation) -> String {
-    let remedy = violation.cause.remedy();
-    let is_retry = matches!(violation.cause, Cause::RetryDuplicate | Cause::RetryReorder);
-    if is_retry && involves_program(trial, violation) {
-        return format!("{remedy} If it is set already, this is a bug in your client library.");
+/// Returns the evidence of a violation with its context. Only the plan knows what a step does.
+pub fn evidence(trial: &Trial, violation: &Violation) -> Vec<Evidence> {
+    let mut all = violation.evidence();
+    for link in all.iter_mut().filter(|it| violation.context.contains(it)) {
+        if let Some(TrialEvent::Step { step, .. }) = trial.history.event(link.event).kind.trial()
+            && let Some(step) = trial.plan.steps.get(*step)
+        {
+            link.says = format!("{}: {}", link.says, step.action).into();
+        }
     }
-    bug(trial, violation).map_or_else(|| remedy.to_owned(), |bug| format!("{bug} {remedy}"))
+    all
+}
+
+/// Returns the sentences that follow the evidence of a violation, or `None` if it is not known what would help.
+pub fn advice(trial: &Trial, violation: &Violation) -> Option<String> {
+    let sentences: Vec<_> =
+        bug(trial, violation).into_iter().chain(violation.advice().remedy).collect();
+    (!sentences.is_empty()).then(|| sentences.join(" "))
 }
 
 /// Returns a sentence that names the faulty software, or `None` if Kafka and its clients worked as designed.
 pub(super) fn bug(trial: &Trial, violation: &Violation) -> Option<&'static str> {
-    let component = violation.cause.bug()?;
+    let component = violation.advice().bug?;
     let setup = &trial.history.setup;
     Some(match (component, involves_program(trial, violation)) {
         (BugIn::Client, true) => "This is a bug in your client library.",

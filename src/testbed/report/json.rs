@@ -13,7 +13,11 @@ use schemars::{JsonSchema, schema_for};
 use serde::Serialize;
 
 use super::selection::{Report, ReportedVerdict};
-use super::{Notices, Origin, advice::bug, as_expected, engine, printed, summarise, text};
+use super::{
+    Notices, Origin,
+    advice::{bug, evidence},
+    as_expected, engine, printed, summarise, text,
+};
 
 /// Version of the format.
 const VERSION: u32 = 1;
@@ -152,8 +156,8 @@ struct ViolationLine<'a> {
     why: Vec<WhyLine<'a>>,
     /// If the cause is a bug: a sentence that names the faulty software.
     bug: Option<&'static str>,
-    /// One sentence on what to change.
-    remedy: &'static str,
+    /// One sentence on what to change, if that is known.
+    remedy: Option<&'static str>,
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -161,7 +165,7 @@ struct WhyLine<'a> {
     event: u32,
     at: u64,
     node: &'a str,
-    says: &'a str,
+    says: String,
 }
 
 /// Returns the JSON Schema of a line.
@@ -307,9 +311,9 @@ fn result<'a>(trial: &'a Trial, verdict: &'a Verdict) -> ResultLine<'a> {
 }
 
 fn violation_line<'a>(trial: &'a Trial, violation: &'a Violation) -> ViolationLine<'a> {
-    let why = violation.why.iter().map(|link| {
+    let why = evidence(trial, violation).into_iter().map(|link| {
         let event = trial.history.event(link.event);
-        WhyLine { event: event.id.0, at: event.at, node: &event.node, says: &link.says }
+        WhyLine { event: event.id.0, at: event.at, node: &event.node, says: link.says.to_string() }
     });
     ViolationLine {
         anomaly: &violation.anomaly,
@@ -318,6 +322,6 @@ fn violation_line<'a>(trial: &'a Trial, violation: &'a Violation) -> ViolationLi
         records: violation.records.iter().map(ToString::to_string).collect(),
         why: why.collect(),
         bug: bug(trial, violation),
-        remedy: violation.cause.remedy(),
+        remedy: violation.advice().remedy,
     }
 }

@@ -46,7 +46,7 @@ mod timeline;
 mod trace;
 mod verdicts;
 
-pub use advice::advice;
+pub use advice::{advice, evidence};
 pub use comparison::{Disagreement, Scope, disagreements};
 pub use diff::diff_trials;
 pub use json::{finished_line, lines_schema, printed_lines, run_lines};

@@ -116,7 +116,7 @@ impl Reasons {
             let seen =
                 self.insert((Severity::Violated, name.clone()), trial.seed, name, says.to_owned());
             if seen.seed() == trial.seed {
-                seen.advice = Some(advice(trial, same[0]));
+                seen.advice = advice(trial, same[0]);
             }
         }
     }

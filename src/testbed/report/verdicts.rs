@@ -9,10 +9,14 @@ use retrial_plan::{Cause, Expectation, ExpectedVerdict, Tolerance};
 
 use super::layout::{Tone, pad, width_of, wrap};
 use super::selection::{Report, ReportedVerdict, entries, names, unmet};
-use super::{Layout, advice::advice, summarise, text};
+use super::{
+    Layout,
+    advice::{advice, evidence},
+    summarise, text,
+};
 
 /// The maximum number of events shown from one chain of evidence.
-const LINKS: usize = 12;
+const LINKS: usize = 18;
 
 /// True if a trial finished, fired every step, and met all expectations that apply to every seed.
 pub fn as_expected(trial: &Trial) -> bool {
@@ -177,15 +181,15 @@ impl<'a> List<'a> {
             let what = format!("{}: {}", violation.anomaly, violation.what);
             out.push_str(&format!("         {}\n", hanging(&what, 9, layout)));
         }
-        chain(&violation.why, &trial.history, layout, out);
+        chain(&evidence(trial, violation), &trial.history, layout, out);
         if same.len() > 1 {
             out.push_str(&format!(
                 "         and {} more like it\n",
                 text::thousands(same.len() - 1)
             ));
         }
-        if is_new {
-            let advice = hanging(&advice(trial, violation), 10, layout);
+        if is_new && let Some(advice) = advice(trial, violation) {
+            let advice = hanging(&advice, 10, layout);
             out.push_str(&format!("        {} {advice}\n", Tone::Accent.paint("→")));
         }
     }

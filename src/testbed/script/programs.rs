@@ -1,6 +1,8 @@
 //! Lines about real programs: their effects, their retry topics, and what could not be observed.
 
-use retrial_history::{EffectSetup, NodeName, ProgramEvent, TrialEvent};
+use retrial_history::{
+    Change, Content, EffectSetup, NodeName, Output, ProgramEvent, Purpose, TrialEvent,
+};
 
 use crate::script::Script;
 
@@ -40,6 +42,23 @@ impl Script {
                     let effect = words[0].parse().unwrap();
                     self.event(node, ProgramEvent::Observed { effect, of, output });
                 }
+            }
+            "prints" => self.event(node, ProgramEvent::Printed { line: words.join(" ").into() }),
+            // `calls-for 3 k`: the effect of this record is a call with that idempotency key.
+            "calls-for" => {
+                let call = Output {
+                    destination: "POST payments/charges".into(),
+                    purpose: Purpose::Work,
+                    by: node.into(),
+                    change: Change::Append,
+                    content: Content::of([("headers.idempotency-key", words[1])]),
+                    record: None,
+                    effects: Vec::new(),
+                };
+                self.event("payments", ProgramEvent::Output(call.into()));
+                let of = self.all_of(&words[..1]).remove(0);
+                let observed = ProgramEvent::Observed { effect: 0, of, output: None };
+                self.caused(node, self.find(|it| it.output().is_some()), observed);
             }
             // `forwards 3 billing/1#0`
             "forwards" => {

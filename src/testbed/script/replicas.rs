@@ -1,5 +1,6 @@
-//! Parses lines about replicas. They refer to orders-0 unless a letter follows the verb: `M` for the metadata log, `P`
-//! for orders-1, `O` for `__consumer_offsets`, and `T` and `U` for partitions 0 and 1 of `__transaction_state`.
+//! Parses lines about replicas. They refer to orders-0 unless a letter follows the verb: `R` for refunds-0, `M` for the
+//! metadata log, `P` for orders-1, `O` for `__consumer_offsets`, and `T` and `U` for partitions 0 and 1 of
+//! `__transaction_state`.
 //!
 //! ```text
 //! c makes b1,b2,b3            the controller: replicas, all in sync, led by the first in epoch 0
@@ -68,6 +69,7 @@ impl Script {
             Some((&"O", rest)) => (TopicPartition::new("__consumer_offsets", 0), rest),
             Some((&"T", rest)) => (TopicPartition::new("__transaction_state", 0), rest),
             Some((&"U", rest)) => (TopicPartition::new("__transaction_state", 1), rest),
+            Some((&"R", rest)) => (TopicPartition::new("refunds", 0), rest),
             Some((&"P", rest)) => (TopicPartition::new("orders", 1), rest),
             _ => (TopicPartition::new("orders", 0), words),
         };

@@ -31,7 +31,7 @@ use retrial_types::{Offset, Timestamp, TopicPartition};
 /// By default `orders` has two partitions, `shop` and `till` produce to it, and the group `billing` consumes it with
 /// the members `billing/1` and `billing/2` and appends its effects. Lines of a single word change this setup:
 ///
-/// - producers: `acks-1`, `has-keys` (even and odd), `shop-is-a-program`;
+/// - producers: `acks-1`, `acks-0` (of billing/1), `lacks-idempotence`, `has-keys` (even and odd), `shop-is-a-program`;
 /// - topics: `compacts-orders`, `keeps-a-minute` (`retention.ms`), `deletes-before-1` (an operator),
 ///   `syncs-each-append`;
 /// - effects: `upserts`, `produces` (to `refunds`), `is-a-program`, `has-effects`, `hides-its-work`;
@@ -97,11 +97,13 @@ fn setup(text: &str) -> Setup {
     };
     let producer = ProducerSetup {
         topic: "orders".into(),
-        idempotent: true,
+        idempotent: !has_flag(text, "lacks-idempotence"),
         acks: if has_flag(text, "acks-1") { "1" } else { "all" }.into(),
         tombstones: false,
     };
     let eraser = ProducerSetup { tombstones: true, ..producer.clone() };
+    let careless = ProducerSetup { acks: "0".into(), idempotent: false, ..producer.clone() };
+    let member = has_flag(text, "acks-0").then_some(("billing/1", careless));
     let producers = [("shop", producer.clone()), ("till", producer), ("eraser", eraser)];
     let orders = TopicSetup {
         partitions: 2,
@@ -142,7 +144,11 @@ fn setup(text: &str) -> Setup {
     };
     Setup {
         topics: [("orders".into(), orders), ("refunds".into(), refunds)].into(),
-        producers: producers.map(|(name, setup)| (name.into(), setup)).into(),
+        producers: producers
+            .into_iter()
+            .chain(member)
+            .map(|(name, setup)| (name.into(), setup))
+            .collect(),
         groups: [("billing".into(), billing)].into(),
         callers: crate::programs::callers(),
         voters: vec!["b1".into(), "b2".into(), "b3".into()],

@@ -22,6 +22,272 @@ fn records_that_never_return_are_lost() {
     check_cases(LOST);
 }
 
+#[test]
+fn the_evidence_of_a_real_program_has_the_fault_and_its_error() {
+    check_cases(CONTEXT);
+}
+
+#[test]
+fn a_loss_downstream_has_the_cause_of_its_lost_output() {
+    check_cases(OUTPUTS);
+}
+
+#[test]
+fn no_remedy_advises_what_the_program_does() {
+    check_cases(REMEDIES);
+}
+
+const CONTEXT: &str = "
+    # a record is lost under the second of three faults, each of which provokes an error
+    is-a-program
+    shop acks 0..1
+    billing/1 prints Bestellung order-0 um 10:00
+    billing/1 polls 0..1
+    billing/1 suffers reset billing/1 -> cache
+    billing/1 prints Verbindung 1 verloren
+    wait 5000
+    billing/1 processes 0
+    billing/1 suffers reset billing/1 -> db
+    billing/1 prints Bestellung order-1 um 10:05
+    billing/1 prints Verbindung 2 verloren
+    billing/1 prints Verbindung 3 verloren
+    billing/2 prints anderswo
+    billing/1 commits 2
+    b1 crashes
+    billing/1 prints danach
+    log 0..1
+    = skipped-by-program billing effect-at-least-once 0@1
+    + reset billing/1 -> db
+    + billing/1 printed: Verbindung 2 verloren
+    Of many lines, the new ones and the last count.
+    * billing/2 prints anderswo => billing/1 prints a; billing/1 prints b; billing/1 prints c; billing/1 prints d
+    = skipped-by-program billing effect-at-least-once 0@1
+    + reset billing/1 -> db
+    + billing/1 printed: a
+    + billing/1 printed: b
+    + billing/1 printed: d
+
+    # a duplicate follows an exit, which is no fault
+    is-a-program
+    shop acks 0
+    billing/1 starts 0 committed
+    billing/1 polls 0
+    billing/1 processes 0
+    step 0 b1 ends
+    billing/1 prints no coordinator
+    billing/1 prints CommitError
+    billing/1 fails-with CommitError
+    billing/2 starts 0 committed
+    billing/2 polls 0
+    billing/2 processes 0
+    log 0
+    = reprocessed-after-restart billing effect-at-most-once 0@0
+    + b1 ended
+    + billing/1 printed: no coordinator
+
+    # a stall without a known cause has facts and no advice
+    is-a-program
+    billing/1 boots
+    b1 admits m-1 billing/1
+    billing/1 joins 1 orders-0
+    b2 suffers reset b2 -> b3
+    wait 5000
+    shop acks 0..1
+    billing/1 polls 0
+    billing/1 processes 0
+    billing/1 commits 1
+    billing/1 suffers reset billing/1 -> b1
+    billing/1 prints the worker has died
+    wait 5000
+    b3 crashes
+    log 0..1
+    = unexplained billing lag-drains 0@1
+    + reset billing/1 -> b1
+    + billing/1 printed: the worker has died
+    > nothing";
+
+const OUTPUTS: &str = "
+    # an output is sent, and the offset committed
+    is-a-program
+    produces
+    shop acks 0
+    billing/1 polls 0
+    billing/1 doubts refunds-0@billing/1#0
+    billing/1 outputs 0 0 billing/1#0
+    billing/1 finishes 0
+    billing/1 commits 1
+    log 0 refunds-0@
+    = delivery-not-checked billing effect-at-least-once 0@0
+    * billing/1 doubts refunds-0@billing/1#0 => acks-0; billing/1 acks refunds-0@-1=billing/1#0
+    = acks-zero billing effect-at-least-once 0@0
+    * billing/1 commits 1 => billing/1 crashes; billing/2 polls 0; billing/2 commits 1
+    = skipped-as-duplicate billing effect-at-least-once 0@0
+
+    # an output never leaves the process
+    is-a-program
+    produces
+    shop acks 0..1
+    billing/1 polls 0..1
+    billing/1 acks refunds-0@0=billing/1#0
+    billing/1 outputs 0 0 billing/1#0
+    billing/1 finishes 0
+    b2 crashes
+    billing/1 commits 2
+    log 0..1 refunds-0@0
+    = delivery-not-checked billing effect-at-least-once 0@1
+    - ...
+    - b2 crashed
+    * b2 crashes => db crashes
+    = skipped-by-program billing effect-at-least-once 0@1
+    The record was only fetched before a transaction, and is no part of it.
+    * billing/1 polls 0..1 => billing/1 initialises app; billing/1 polls 0..1; billing/1 opens
+    * b2 crashes; billing/1 commits 2 => billing/1 ends commit; billing/1 fails-with KeyError
+    = program-failed billing effect-at-least-once 0@1
+
+    # an output has the sequence number of an earlier batch
+    is-a-program
+    produces
+    shop acks 0
+    billing/1 polls 0
+    b1 appends refunds-0@0
+    billing/1 sends billing/1#1
+    billing/1 outputs 0 0 billing/1#1
+    b1 recognises R 0
+    billing/1 is-acked refunds-0@0=billing/1#1
+    billing/1 finishes 0
+    billing/1 commits 1
+    log 0 refunds-0@0=billing/1#0
+    = false-duplicate billing effect-at-least-once 0@0
+    * b1 appends refunds-0@0 =>
+    = unexplained billing effect-at-least-once 0@0
+    > nothing
+
+    # a connection fails while the partition has its leader
+    shop-is-a-program
+    lacks-idempotence
+    shop sends shop#0
+    shop suffers reset shop -> b1
+    shop is-rejected orders-0@shop#0 NetworkException
+    log orders-0@
+    = connection-lost shop writes-accepted
+    > Retry a send
+    * shop is-rejected => shop retries orders-0; shop is-rejected
+    = connection-lost shop writes-accepted
+    > nothing
+    * shop suffers reset shop -> b1 => b1 crashes
+    = no-leader shop writes-accepted";
+
+const REMEDIES: &str = "
+    # a repeated send may be the library's or the application's
+    shop-is-a-program
+    lacks-idempotence
+    shop sends shop#0
+    b1 crashes
+    shop prints postponed row 0
+    shop acks 0=shop#1
+    shop retries orders-0 -1
+    shop is-acked 1=shop#0
+    log 0..1
+    = retry-reorder orders partition-order 0@1
+    + b1 crashed
+    + shop printed: postponed row 0
+    > Set enable.idempotence=true, and if the program itself
+    * lacks-idempotence =>
+    = retry-reorder orders partition-order 0@1
+    > nothing
+
+    # the producer has acks=all
+    shop-is-a-program
+    shop acks 0
+    b1 loses-power
+    b1 recovers 0
+    log orders-0@
+    = unflushed-power-loss orders acked-records-survive 0@0
+    > Give the topic three replicas
+    * shop acks 0 => acks-1; shop acks 0
+    = unflushed-power-loss orders acked-records-survive 0@0
+    > Use acks=all
+
+    # the program retries
+    is-a-program
+    shop acks 0
+    billing/1 polls 0
+    billing/1 fails-on 0
+    billing/1 commits 1
+    shop acks 1
+    billing/1 polls 1
+    billing/1 processes 1
+    log 0..1
+    = skipped-after-error billing effect-at-least-once 0@0
+    > Retry the failed record
+    * billing/1 fails-on 0 => billing/1 fails-on 0; billing/1 fails-on 0
+    = skipped-after-error billing effect-at-least-once 0@0
+    > When the retries run out
+
+    # the calls have an idempotency key
+    is-a-program
+    shop acks 0
+    billing/1 starts 0 committed
+    billing/1 polls 0
+    billing/1 calls-for 0 first
+    billing/1 errs NoAnswer
+    billing/1 calls-for 0 second
+    log 0
+    = response-lost billing effect-at-most-once 0@0
+    > Derive the idempotency key
+    * second => first
+    = response-lost billing effect-at-most-once 0@0
+    > Both calls had the same
+
+    # the member commits after its work
+    is-a-program
+    shop acks 0
+    billing/1 starts 0 committed
+    billing/1 polls 0
+    billing/1 processes 0
+    billing/1 leaves poll-timeout
+    billing/2 starts 0 committed
+    billing/2 polls 0
+    billing/2 processes 0
+    log 0
+    = reprocessed-after-rebalance billing effect-at-most-once 0@0
+    > Commit when partitions are revoked
+    * billing/1 leaves => billing/1 tries-to-commit 1; billing/1 leaves
+    = reprocessed-after-rebalance billing effect-at-most-once 0@0
+    > Make the work idempotent, because
+
+    # the member's commits fail
+    is-a-program
+    billing/1 boots
+    b1 admits m-1 billing/1
+    billing/1 joins 1 orders-0
+    shop acks 0
+    billing/1 polls 0
+    billing/1 processes 0
+    log 0
+    = not-committed billing lag-drains 0@0
+    > Commit after processing
+    * log 0 => billing/1 tries-to-commit 1; log 0
+    = not-committed billing lag-drains 0@0
+    > Retry a commit
+    * log 0 => billing/1 tries-to-commit 1; billing/1 tries-to-commit 1; log 0
+    = not-committed billing lag-drains 0@0
+    > nothing
+
+    # a supervisor restarts the program
+    is-a-program
+    b1 admits m-1 billing/1
+    billing/1 joins 1 orders-0
+    b1 generation 1 billing/1=orders-0
+    shop acks 0
+    billing/1 fails-with KeyError
+    log 0
+    = program-failed billing lag-drains 0@0
+    > Handle the error that ended the program, or have a supervisor
+    * log 0 => billing/1 boots; billing/1 fails-with KeyError; log 0
+    = program-failed billing lag-drains 0@0
+    > Handle the error that ends the program, because";
+
 const REPEATED: &str = "
     # a member that is too slow loses its partition, then its commit fails, and then its program dies
     billing/1 joins 1 orders-0

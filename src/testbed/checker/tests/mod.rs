@@ -37,6 +37,8 @@ fn verdict(guarantee: Guarantee, of: &str, lines: &str) -> Verdict {
 /// = handed-off billing no-skip 0@1 0@2   one violation with this cause, or this anomaly, and these records of orders
 /// ! billing/1 skipped orders-0@1..2      its description, or the whole text of another verdict
 /// - the log holds orders-0@1..2          its evidence; `...` stands for any
+/// + b1 crashed                           its whole context
+/// > Set acks=all                         the start of its remedy, or `nothing`
 /// * log 0..1 => log 0; log orders-1@     changes the history for the verdicts below, until the next changes
 /// ```
 fn check_cases(cases: &str) {
@@ -63,7 +65,8 @@ fn check_cases(cases: &str) {
             } else if let Some(verdict) = line.strip_prefix("= ") {
                 is_checked = true;
                 let mut expected = Vec::new();
-                while let Some(line) = lines.next_if(|line| line.starts_with(['!', '-'])) {
+                while let Some(line) = lines.next_if(|line| line.starts_with(['!', '-', '+', '>']))
+                {
                     expected.push(line);
                 }
                 if std::panic::catch_unwind(|| check_line(verdict, &expected, &changed)).is_err() {
@@ -111,10 +114,15 @@ fn check_line(line: &str, description: &[&str], history: &str) {
     }
 }
 
-/// Asserts a violation's description and evidence, given as the `!` and `-` lines of a case.
+/// Asserts a violation's description, evidence and remedy, given as the lines after its verdict.
 fn assert_description(violation: &Violation, expected: &[&str]) {
     let of_kind = |marker| expected.iter().filter_map(move |line| line.strip_prefix(marker));
     assert!(of_kind("! ").all(|what| *violation.what == *what), "{violation:?}");
+    let remedy = violation.advice().remedy.unwrap_or("nothing");
+    assert!(of_kind("> ").all(|start| remedy.starts_with(start)), "{remedy}");
+    let context = violation.evidence().into_iter().filter(|it| violation.context.contains(it));
+    let context: Vec<String> = context.map(|it| it.says.to_string()).collect();
+    assert!(of_kind("+ ").count() == 0 || of_kind("+ ").eq(&context), "{context:#?}");
     let chain: Vec<&str> = of_kind("- ").collect();
     let said: Vec<&str> = violation.why.iter().map(|evidence| &*evidence.says).collect();
     match chain.iter().position(|line| *line == "...") {

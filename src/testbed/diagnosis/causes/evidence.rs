@@ -3,7 +3,7 @@
 use retrial_history::{
     BrokerEvent, ClientEvent, ClusterEvent, Event, EventKind, FaultKind, GroupChange, LogChange,
     Loss, MachineEvent, OUT_OF_RANGE, PROGRAM_FAILED, PartitionChange, PositionReason,
-    ProgramEvent, ReplicaChange, TransactionChange,
+    ProgramEvent, ReplicaChange, TransactionChange, TrialEvent,
 };
 use retrial_invariants::{Evidence, Reason, ranges};
 use retrial_model::{EffectiveOwnership, is_stopped_by_damage, withdrawal};
@@ -111,6 +111,7 @@ pub(crate) fn describe_event(case: &Case<'_>, event: &Event) -> String {
         }
         EventKind::Machine(MachineEvent::Fault { fault, what }) => fault.describe(what),
         EventKind::Machine(MachineEvent::Paused) => format!("{node} was paused"),
+        EventKind::Trial(TrialEvent::Step { step, .. }) => format!("step {} fired", step + 1),
         _ => format!("{node}: {:?}", event.kind),
     }
 }

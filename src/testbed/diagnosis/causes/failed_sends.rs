@@ -85,7 +85,9 @@ pub(crate) fn why_send_failed(case: &Case<'_>, record: &FailedSend<'_>) -> Reaso
         (None | Some(Cause::NoLeader), Some(deleted)) => {
             Some((Cause::TopicDeleted, Evidence::new(deleted, "its topic was deleted")))
         }
-        (Some(Cause::NoLeader), None) => record.delay(case),
+        (Some(Cause::NoLeader), None) => {
+            record.delay(case).or_else(|| record.lost_connection(case))
+        }
         (None | Some(Cause::Fenced), _) => {
             why_outdated(case, node, then).or_else(|| loss_of_identity(case, node, then))
         }
@@ -148,6 +150,21 @@ impl FailedSend<'_> {
         is_first.then_some((Cause::Paused, pause))
     }
 
+    /// Returns the fault on a real program's connection, if that hit the send before any fault of a broker did.
+    fn lost_connection(&self, case: &Case<'_>) -> Option<(Cause, Evidence)> {
+        let node = Some(&self.event.node).filter(|it| case.is_real(it))?;
+        let faults = case.all_faults().iter();
+        let mut faults =
+            faults.filter(|it| it.overlaps(self.sent, self.event.id) && it.hinders_sends_of(node));
+        let began = faults.clone().next()?.began;
+        let fault = faults.find(|it| it.began == began && it.is_on_link_of(node))?;
+        let is_answered = matches!(
+            &*self.error.name,
+            "NotLeaderOrFollowerException" | "LeaderNotAvailableException"
+        );
+        (!is_answered).then(|| (Cause::ConnectionLost, evidence_of(case, fault.event)))
+    }
+
     /// Returns why the producer's previous transaction lacks a marker.
     fn missing_marker(&self, case: &Case<'_>) -> Option<(Cause, Evidence)> {
         let (rejected, error) = rejected_marker(case, &self.event.node, self.event.id)?;
@@ -187,12 +204,7 @@ impl FailedSend<'_> {
 }
 
 /// Returns the last fault on the machine's links that had not ended when the record was sent.
-pub(super) fn link_fault<'a>(
-    case: &Case<'a>,
-    node: &str,
-    sent: EventId,
-    ended: EventId,
-) -> Option<&'a Event> {
+fn link_fault<'a>(case: &Case<'a>, node: &str, sent: EventId, ended: EventId) -> Option<&'a Event> {
     let fault = case.faults.iter().copied().rfind(|event| {
         event.id < ended
             && matches!(event.kind.machine(), Some(MachineEvent::Fault { .. }))

@@ -2,13 +2,16 @@
 //! sent, and from its effects.
 
 use retrial_guarantees::{CopyRepeated, DoneOutOfOrder, Place};
-use retrial_history::{Change, Event, EventId, ProgramEvent, RecordId, TransactionOutcome};
+use retrial_history::{
+    Change, Event, EventId, LogChange, ProgramEvent, RecordId, TransactionOutcome,
+};
 use retrial_invariants::{Evidence, Reason, at};
-use retrial_model::{Commit, END, Entry, ReportedOutcome, Transaction};
+use retrial_model::{Acked, Commit, END, Entry, ReportedOutcome, Transaction, machine_of};
 use retrial_plan::{Cause, EffectKind};
+use retrial_types::TopicPartition;
 
 use super::evidence::{describe_stopped, evidence_of};
-use super::failed_sends::{failed_sends, link_fault, why_never_sent, why_send_failed};
+use super::failed_sends::{failed_sends, why_never_sent, why_send_failed};
 use super::repeated::{Completion, Repetition, why_repeated_work};
 use super::{
     lost::why_lost,
@@ -33,8 +36,14 @@ pub(crate) fn why_output_missing(
         (Some(reason), _) => reason,
         // Without a commit the record would be redelivered, so the cause is that the group stalled.
         _ if !case.runs_programs(group) || commit.is_none() => return None,
-        (_, Some(transaction)) => why_aborted(case, group, transaction, commit?),
-        (_, None) => why_unaccepted(case, output, sent)?,
+        (_, Some(transaction))
+            if case.ack_of(output).is_some()
+                || case.is_logged(output)
+                || transaction.reported_outcome() != ReportedOutcome::Committed =>
+        {
+            why_aborted(case, group, transaction, commit?)
+        }
+        _ => why_passed_unaccepted(case, entry, output, sent, commit?),
     };
     reason.why.push(Evidence::new(sent.id, format!("{} sent its output, {output}", sent.node)));
     reason
@@ -43,20 +52,62 @@ pub(crate) fn why_output_missing(
     Some(Reason::new(reason.cause, reason.why))
 }
 
-/// Returns how Kafka lost a record that it had acknowledged, if it did.
-fn why_acked_in_vain(case: &Case<'_>, output: &RecordId) -> Option<Reason> {
-    let acked = case.ack_of(output).filter(|acked| acked.offset.0 >= 0 && !case.is_in_log(acked));
-    let acked = acked.filter(|_| !case.transactions.may_be_aborted(output))?;
+/// Returns how a record was lost that its client considered delivered, if it was.
+pub(crate) fn why_acked_in_vain(case: &Case<'_>, output: &RecordId) -> Option<Reason> {
+    let acked = case.ack_of(output).filter(|acked| !case.is_in_log(acked))?;
+    if acked.offset.0 < 0 {
+        let setup = case.history.setup.producers.get(&output.producer)?;
+        let says =
+            format!("{output} went to {} with acks=0, and is not in the log", acked.partition);
+        return (&*setup.acks == "0" && case.is_real(&output.producer) && !case.is_logged(output))
+            .then(|| Reason::new(Cause::AcksZero, [Evidence::new(acked.event, says)]));
+    }
+    if case.transactions.may_be_aborted(output) {
+        return None;
+    }
     let mut reason = why_lost(case, acked.partition, acked.offset, acked.event).reason;
+    if reason.cause == Cause::Unexplained {
+        reason = reused_sequence(case, &acked).unwrap_or(reason);
+    }
     let says = format!("{output} was acked at {}", at(acked.partition, acked.offset));
     reason.why.push(Evidence::new(acked.event, says));
     Some(reason)
 }
 
+/// Checks whether the leader dropped the record because another batch had had its sequence number.
+fn reused_sequence(case: &Case<'_>, acked: &Acked<'_>) -> Option<Reason> {
+    let Acked { record, partition, offset, event } = *acked;
+    let sent = case.sent(record)?;
+    let there = case.logs.get(partition).and_then(|log| log.at(offset)?.id.as_ref());
+    case.events_of_partition(partition, sent..event).rev().find_map(|retry| {
+        let LogChange::Deduplicated { base_offset, base_sequence } = *retry.kind.log()?.1 else {
+            return None;
+        };
+        let first = case.appends(partition, ..retry.id).rfind(|it| {
+            it.batch.base == base_offset && it.base_sequence == base_sequence && it.has(offset)
+        })?;
+        let place = at(partition, base_offset);
+        let why = [
+            Evidence::new(
+                first.event,
+                format!("{place} was appended with sequence number {base_sequence}"),
+            ),
+            Evidence::new(
+                retry.id,
+                format!(
+                    "{} dropped {record} as a retry: its batch had that number too",
+                    retry.node
+                ),
+            ),
+        ];
+        (first.event < sent || there.is_some()).then(|| Reason::new(Cause::FalseDuplicate, why))
+    })
+}
+
 /// Returns why a record that a program sent is in no log; `None` if it is in one.
 pub(crate) fn why_not_logged(case: &Case<'_>, output: &RecordId) -> Option<Reason> {
     let sent = case.history.event(case.sent(output).filter(|_| !case.is_logged(output))?);
-    why_acked_in_vain(case, output).or_else(|| why_unaccepted(case, output, sent))
+    why_acked_in_vain(case, output).or_else(|| Some(why_unaccepted(case, output, sent)))
 }
 
 /// Returns why a record is not completed although the group committed a row for it: the row is gone.
@@ -151,19 +202,55 @@ fn why_aborted(
     Reason::new(cause, [Evidence::new(transaction.last_event, says)])
 }
 
-/// Returns why a record that the program sent is in no log.
-fn why_unaccepted(case: &Case<'_>, output: &RecordId, sent: &Event) -> Option<Reason> {
-    let found = failed_sends(case, &output.producer).rfind(|it| it.record == output).map(|send| {
-        let mut reason = why_send_failed(case, &send);
-        let failed = format!("the send of {output} failed with {}", send.error);
-        reason.why.extend(send.describe_obstacle(case, reason.cause));
-        reason.why.push(Evidence::new(send.event.id, failed));
-        reason
-    });
-    let fault = || link_fault(case, &sent.node, sent.id, sent.id).map(|it| evidence_of(case, it));
-    found
-        .or_else(|| Some(Reason::new(Cause::NoLeader, [fault()?])))
-        .or_else(|| Some(why_never_sent(case.history.event(case.stop_after(&sent.node, sent.id)?))))
+/// Returns why work is lost whose record was sent and is in no log. Any send can fail, however often it is retried, so
+/// a transient failure is only evidence: the cause is that the program went on.
+fn why_unaccepted(case: &Case<'_>, output: &RecordId, sent: &Event) -> Reason {
+    if case.ack_of(output).is_some() {
+        return Cause::Unexplained.into();
+    }
+    let Some(send) = failed_sends(case, &output.producer).rfind(|it| it.record == output) else {
+        let stop = case.stop_after(machine_of(&sent.node), sent.id);
+        return stop
+            .map_or(Cause::DeliveryNotChecked.into(), |it| why_never_sent(case.history.event(it)));
+    };
+    let Reason { cause, mut why } = why_send_failed(case, &send);
+    why.extend(send.describe_obstacle(case, cause));
+    why.push(Evidence::new(
+        send.event.id,
+        format!("the send of {output} failed with {}", send.error),
+    ));
+    match cause {
+        Cause::RecordTooLarge | Cause::InvalidRecord | Cause::NeverSent => Reason::new(cause, why),
+        _ => Reason::new(Cause::DeliveryNotChecked, why),
+    }
+}
+
+/// Returns why a commit passed a record whose output was never accepted.
+fn why_passed_unaccepted(
+    case: &Case<'_>,
+    entry: &Entry,
+    output: &RecordId,
+    sent: &Event,
+    commit: EventId,
+) -> Reason {
+    let mut reason = why_unaccepted(case, output, sent);
+    // The program was right not to commit at first, and had a second chance.
+    if let Some(again) = entry.delivered.iter().rfind(|it| (sent.id..commit).contains(it)) {
+        let says = format!(
+            "{} received the record again, and sent nothing",
+            case.history.event(*again).node
+        );
+        reason.why.push(Evidence::new(*again, says));
+        let node = &case.history.event(*again).node;
+        let mut faults = case.all_faults().iter();
+        if !faults.any(|it| it.overlaps(*again, commit) && it.hinders_sends_of(node)) {
+            reason.cause = Cause::SkippedAsDuplicate;
+        }
+    }
+    if reason.cause == Cause::NeverSent {
+        reason.cause = Cause::DeliveryNotChecked;
+    }
+    reason
 }
 
 /// Returns why a real program committed past a record that it had received but not completed. Returns `None` if it
@@ -204,7 +291,6 @@ pub(crate) fn why_dropped_by_program(
     let interrupted = earlier.find_map(|first| {
         Some((first, case.stop_after(&first.node, first.id).filter(|stop| *stop < poll.id)?))
     });
-    let writes = case.history.setup.groups[group].effect == EffectKind::Produce;
     let mut copies = entry.outputs.iter().filter(|it| case.consumption.original(group, it) != *it);
     let cause = if let Some(copy) = copies.find_map(|it| case.ack_of(it)) {
         let says = format!("{node} forwarded it to {}", at(copy.partition, copy.offset));
@@ -222,14 +308,35 @@ pub(crate) fn why_dropped_by_program(
         why.push(Evidence::new(first.id, format!("{} received {place}", first.node)));
         why.push(Evidence::new(stop, describe_stopped(case, case.history.event(stop))));
         Cause::SkippedAsDuplicate
-    } else if let Some(fault) = link_fault(case, node, poll.id, commit).filter(|_| writes) {
+    } else if let Some(fault) = fault_on_output(case, group, partition, entry, poll, commit) {
         why.push(evidence_of(case, fault));
         why[1].says = format!("{node} committed past {place}, whose output never left it").into();
-        Cause::NeverSent
+        Cause::DeliveryNotChecked
     } else {
         Cause::SkippedByProgram
     };
     Some(Reason::new(cause, why))
+}
+
+/// Returns a fault that kept the member from sending while it had the record, if only records are missing of its work.
+fn fault_on_output<'a>(
+    case: &Case<'a>,
+    group: &str,
+    partition: &TopicPartition,
+    entry: &Entry,
+    poll: &Event,
+    commit: EventId,
+) -> Option<&'a Event> {
+    let setup = &case.history.setup.groups[group];
+    let missing = case.missing_effects(group, (partition, entry.record.as_ref()), &entry.effects);
+    let is_record = |effect: &usize| match &setup.effects[..] {
+        [_] if setup.effect == EffectKind::Produce => true,
+        all => all.get(*effect).is_some_and(|it| it.name.starts_with("topic")),
+    };
+    let mut faults = case.all_faults().iter();
+    let fault =
+        faults.rfind(|it| it.overlaps(poll.id, commit) && it.hinders_sends_of(&poll.node))?;
+    (!missing.is_empty() && missing.iter().all(is_record)).then_some(fault.event)
 }
 
 /// Returns a call that a service accepted without doing the work, made while this record was being processed: after the

@@ -107,7 +107,9 @@ fn why_not_completed(
 ) -> Option<(Cause, Option<EventId>)> {
     let passed = commit.map(|commit| commit.event);
     let without_effect = why_without_effect(case, place, delivered, passed);
+    // A real client fetches ahead, so the record need not be part of the transaction that followed its poll.
     without_effect
+        .filter(|(cause, _)| *cause != Cause::Unexplained || !case.runs_programs(group))
         .map(|(cause, event)| (cause, Some(event)))
         .or_else(|| why_dropped(case, group, place, delivered, commit))
 }

@@ -43,7 +43,7 @@ fn of_one_kind<'a>(case: &Case<'a>, of: &'a str, anomalies: &'a Anomalies<'a>) -
         RequestLost(all) => requests::lost(case, of, all),
         RequestRepeated(all) => requests::repeated(case, of, all),
         RequestOvertaken(all) => requests::overtaken(all),
-        Deviated(all) => outputs::deviated(case, all),
+        Deviated(all) => outputs::deviated(case, of, all),
         OutputsSplit(all) => outputs::split(of, all),
         DoneOutOfOrder(all) => reads::done_out_of_order(case, of, all),
         DeliveredOutOfOrder(all) => reads::delivered_out_of_order(case, all),

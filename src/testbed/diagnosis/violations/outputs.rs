@@ -5,11 +5,11 @@ use retrial_history::Deviation;
 use retrial_invariants::{Evidence, Reason, Violation};
 use retrial_plan::Cause;
 
-use crate::case::Case;
+use crate::{case::Case, causes::why_acked_in_vain};
 
-/// The differences of one output share a violation. No record is known to be behind them, so the evidence has only facts:
-/// the first step, and the last write.
-pub(super) fn deviated(case: &Case<'_>, all: &[Deviated<'_>]) -> Vec<Violation> {
+/// The differences of one output share a violation. No record is known to be behind them, so the evidence has only the
+/// last write, unless Kafka lost a record of that output.
+pub(super) fn deviated(case: &Case<'_>, group: &str, all: &[Deviated<'_>]) -> Vec<Violation> {
     let violations = all.chunk_by(|a, b| a.output == b.output).map(|same| {
         let Deviated { event, output, how, what } = same[0];
         let (anomaly, cause) = match how {
@@ -20,19 +20,18 @@ pub(super) fn deviated(case: &Case<'_>, all: &[Deviated<'_>]) -> Vec<Violation> 
         let more = Some(same.len() - 1).filter(|it| *it > 0).map(|it| format!(", and {it} more"));
         let what =
             format!("{output} differs from the baseline: {what}{}", more.unwrap_or_default());
-        let fault = case
-            .injected
-            .first()
-            .map(|(it, _)| crate::causes::evidence_of(case, case.history.event(*it)));
+        let writes = case.events_of_members(group, ..).filter_map(|it| it.kind.output());
+        let mut lost = writes
+            .filter(|it| how == Deviation::Shortfall && *it.destination == *output)
+            .filter_map(|it| why_acked_in_vain(case, it.record.as_ref()?));
+        if let Some(Reason { cause, why }) = lost.find(|it| it.cause != Cause::Unexplained) {
+            return Violation::new(anomaly, what, Reason::new(cause, why));
+        }
         let write = event.cause.and_then(|it| {
             Some(Evidence::new(it, case.history.event(it).kind.output()?.to_string()))
         });
         let end = Evidence::new(event.id, format!("the trial ended, and {output} was compared"));
-        Violation::new(
-            anomaly,
-            what,
-            Reason::new(cause, fault.into_iter().chain(write).chain([end])),
-        )
+        Violation::new(anomaly, what, Reason::new(cause, write.into_iter().chain([end])))
     });
     violations.collect()
 }

@@ -128,7 +128,11 @@ impl<'i, 'a> Chain<'i, 'a> {
             _ => match tried.and_then(|trace| why_not_logged(self.case, trace.output.as_ref()?)) {
                 Some(reason) => {
                     why.extend(reason.why);
-                    reason.cause
+                    match reason.cause {
+                        // The request was stored, and it is not known whether the program has given it up.
+                        Cause::DeliveryNotChecked if passed.is_some() => Cause::LostBetweenHops,
+                        cause => cause,
+                    }
                 }
                 None => {
                     let sent = request.attempts.first().copied().unwrap_or(accepted);

@@ -124,7 +124,8 @@ impl Partition<'_> {
             (first.0..=last.0).map(|offset| at(self.id, Offset(offset))).collect()
         });
         let anomaly = invariant.anomaly().into();
-        let violation = Violation { anomaly, what, records, cause, why };
+        let violation =
+            Violation { anomaly, what, records, cause, why, context: Vec::new(), own_advice: None };
         InvariantViolation { invariant, partition: self.id.clone(), violation, exemption }
     }
 }

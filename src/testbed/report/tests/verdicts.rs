@@ -166,18 +166,20 @@ fn a_bug_is_blamed_on_the_software_that_ran() {
         panic!()
     };
     let mut violation = violations[0].clone();
-    assert_eq!(advice(&trial, &violation), Cause::CommittedBeforeProcessing.remedy());
+    assert_eq!(advice(&trial, &violation).unwrap(), Cause::CommittedBeforeProcessing.remedy());
     violation.cause = Cause::FalseDuplicate;
     // The evidence shows billing alone.
     let program = serde_json::from_str::<Command>(r#"["node", "app.js"]"#).ok();
     Arc::make_mut(&mut trial.plan).producers["shop"].program.clone_from(&program);
-    assert!(advice(&trial, &violation).starts_with("This is a bug in Retrial"));
+    assert!(advice(&trial, &violation).unwrap().starts_with("This is a bug in Retrial"));
     Arc::make_mut(&mut trial.plan).groups["billing"].program = program;
-    assert!(advice(&trial, &violation).starts_with("This is a bug in your client library. "));
+    assert!(
+        advice(&trial, &violation).unwrap().starts_with("This is a bug in your client library. ")
+    );
     violation.cause = Cause::AcknowledgedEarly;
-    assert!(advice(&trial, &violation).starts_with("This is a bug in Retrial"));
+    assert!(advice(&trial, &violation).unwrap().starts_with("This is a bug in Retrial"));
     trial.history.setup.apache_kafka = true;
-    assert!(advice(&trial, &violation).starts_with("This is a bug in Apache Kafka. "));
+    assert!(advice(&trial, &violation).unwrap().starts_with("This is a bug in Apache Kafka. "));
 }
 
 #[test]

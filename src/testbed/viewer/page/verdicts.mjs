@@ -25,7 +25,7 @@ const Cause = ({ violations: [violation, ...rest], isFolded, event, go }) => htm
     )}
   </ol>
   ${rest.length > 0 && html`<p class="dim">${t("and {} more of this kind", rest.length)}</p>`}
-  <p class="remedy">→ ${violation.bug} ${violation.remedy}</p>
+  ${violation.remedy && html`<p class="remedy">→ ${violation.bug} ${violation.remedy}</p>`}
 </details>`;
 
 /** The tone of a result. A violation is never green, even if the scenario expects it. */
