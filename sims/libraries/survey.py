@@ -18,6 +18,7 @@ ROLES = {
     "producer": "producer",
     "idempotent": "producer",
     "pipeline": "pipeline",
+    "aborting": "pipeline",
 }
 
 
@@ -42,17 +43,24 @@ def main():
     parser.add_argument("libraries", nargs="*", help="the libraries to check [default: all]")
     parser.add_argument("--role", choices=ROLES, action="append", help="the roles to check [default: all]")
     parser.add_argument("--jobs", default="1", help="the number of trials that run in parallel")
+    parser.add_argument("--pairs", help="the number of pairs of faults in each check")
+    parser.add_argument("--fail-fast", action="store_true", help="end each check at its first failure")
     parser.add_argument("--retrial", type=Path, default=ROOT / "target/debug/retrial", help="the binary, which must be built")
     parser.add_argument("--work", type=Path, default=ROOT / "target/survey", help="the directory for programs and findings")
     parser.add_argument("--no-install", action="store_true", help="the dependencies are in that directory already")
     arguments = parser.parse_args()
+    options = ["--jobs", arguments.jobs]
+    if arguments.pairs:
+        options += ["--pairs", arguments.pairs]
+    if arguments.fail_fast:
+        options.append("--fail-fast")
     manifests = {file.parent: tomllib.loads(file.read_text()) for file in sorted(HOME.glob("*/libraries.toml"))}
     names = [program["name"] for manifest in manifests.values() for program in manifest["library"]]
     if not set(arguments.libraries) <= set(names):
         parser.error(f"the libraries are {', '.join(names)}")
     for source, manifest in manifests.items():
         programs = [it for it in manifest["library"] if it["name"] in (arguments.libraries or names)]
-        if not programs:
+        if not any(role in it["roles"] for it in programs for role in arguments.role or ROLES):
             continue
         directory = arguments.work.resolve() / source.name
         shutil.copytree(source, directory, dirs_exist_ok=True)
@@ -60,7 +68,7 @@ def main():
             subprocess.run(manifest["install"], shell=True, cwd=directory, check=True)
         for program in programs:
             for role in (it for it in program["roles"] if it in (arguments.role or ROLES)):
-                result, seconds = check(arguments.retrial.resolve(), directory, program, role, ["--jobs", arguments.jobs])
+                result, seconds = check(arguments.retrial.resolve(), directory, program, role, options)
                 trials = 1 + result["faults"]["tried"] + result["pairs"]["tried"]
                 print(f"{program['name']} as {role}: {trials} trials, {seconds:.0f} CPU-s", flush=True)
                 for finding in result["findings"]:

@@ -54,6 +54,14 @@ func franzPipeline(ctx context.Context) {
 			continue
 		}
 		check(session.Begin())
+		if shouldAbort() {
+			fetches.EachRecord(func(order *kgo.Record) {
+				session.Produce(context.Background(), &kgo.Record{Topic: "invoices", Key: order.Key, Value: order.Value}, nil)
+			})
+			waitBeforeAbort()
+			must(session.End(context.Background(), kgo.TryAbort))
+			continue
+		}
 		first := kgo.AbortingFirstErrPromise(session.Client())
 		fetches.EachRecord(func(order *kgo.Record) {
 			work()

@@ -20,10 +20,12 @@ var programs = map[string]func(context.Context){
 	"franz-go consumer":          franzConsumer,
 	"franz-go producer":          franzProducer,
 	"franz-go pipeline":          franzPipeline,
+	"franz-go aborting":          franzPipeline,
 	"sarama consumer":            saramaConsumer,
 	"sarama producer":            saramaProducer,
 	"sarama idempotent":          saramaIdempotent,
 	"sarama pipeline":            saramaPipeline,
+	"sarama aborting":            saramaPipeline,
 	"kafka-go consumer":          kafkaGoConsumer,
 	"kafka-go producer":          kafkaGoProducer,
 	"kafka-go-explicit consumer": kafkaGoExplicitConsumer,
@@ -44,6 +46,15 @@ func main() {
 
 func work() {
 	time.Sleep(100 * time.Millisecond)
+}
+
+func shouldAbort() bool {
+	return os.Args[2] == "aborting" && rand.N(2) == 0
+}
+
+// waitBeforeAbort leaves a record queued, in flight or acknowledged.
+func waitBeforeAbort() {
+	time.Sleep(time.Millisecond + rand.N(59*time.Millisecond))
 }
 
 func charge(value []byte) {

@@ -99,6 +99,17 @@ func saramaPipeline(ctx context.Context) {
 		work()
 		transaction.Lock()
 		defer transaction.Unlock()
+		if shouldAbort() {
+			check(producer.BeginTxn())
+			var send sync.WaitGroup
+			send.Go(func() {
+				// The result does not matter, because the transaction is aborted.
+				producer.SendMessage(&sarama.ProducerMessage{Topic: "invoices", Key: sarama.ByteEncoder(order.Key), Value: sarama.ByteEncoder(order.Value)})
+			})
+			waitBeforeAbort()
+			check(producer.AbortTxn())
+			send.Wait()
+		}
 		check(producer.BeginTxn())
 		invoice := &sarama.ProducerMessage{Topic: "invoices", Key: sarama.ByteEncoder(order.Key), Value: sarama.ByteEncoder(order.Value)}
 		_, _, err := producer.SendMessage(invoice)

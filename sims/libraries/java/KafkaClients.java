@@ -28,7 +28,8 @@ public class KafkaClients {
             switch (args[args.length - 1]) {
                 case "consumer" -> consume();
                 case "producer" -> produce();
-                case "pipeline" -> pipeline();
+                case "pipeline" -> pipeline(false);
+                case "aborting" -> pipeline(true);
                 default -> throw new IllegalArgumentException("unknown role");
             }
         } finally {
@@ -68,7 +69,8 @@ public class KafkaClients {
     }
 
     /** An error ends the process with 1, and its successor's initTransactions() aborts the transaction. */
-    private static void pipeline() throws Exception {
+    private static void pipeline(boolean aborts) throws Exception {
+        var random = new Random();
         try (var producer = producer(Map.of("transactional.id", System.getenv("MEMBER")));
              var consumer = consumer(Map.of("enable.auto.commit", false, "isolation.level", "read_committed"))) {
             producer.initTransactions();
@@ -76,6 +78,12 @@ public class KafkaClients {
                 var orders = consumer.poll(POLL);
                 if (orders.isEmpty()) {
                     continue;
+                }
+                if (aborts && random.nextBoolean()) {
+                    producer.beginTransaction();
+                    orders.forEach(order -> producer.send(new ProducerRecord<>("invoices", order.key(), order.value())));
+                    Thread.sleep(1 + random.nextInt(60));
+                    producer.abortTransaction();
                 }
                 producer.beginTransaction();
                 for (var order : orders) {

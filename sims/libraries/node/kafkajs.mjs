@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Kafka } from 'kafkajs'
-import { sendOrders } from './orders.mjs'
+import { sendOrders, sometimesAbort } from './orders.mjs'
 
 const kafka = new Kafka({ clientId: 'survey', brokers: process.env.KAFKA_BOOTSTRAP_SERVERS.split(',') })
 const idempotence = { idempotent: true, maxInFlightRequests: 1 }
@@ -40,6 +40,7 @@ async function invoice({ topic, partition, message: { key, value, offset } }) {
     producers[partition] = kafka.producer({ ...idempotence, transactionalId: `billing-${topic}-${partition}` })
     await producers[partition].connect()
   }
+  await sometimesAbort(() => producers[partition].transaction(), { topic: 'invoices', messages: [{ key, value }] })
   const transaction = await producers[partition].transaction()
   await sleep(100)
   await transaction.send({ topic: 'invoices', messages: [{ key, value }] })
@@ -48,9 +49,12 @@ async function invoice({ topic, partition, message: { key, value, offset } }) {
   await transaction.commit()
 }
 
+const pipeline = () => consume({ autoCommit: false, eachMessage: (record) => invoice(record).catch(fail) })
+
 await {
   consumer: () => consume({ eachMessage: charge }),
   producer: () => produce({}),
   idempotent: () => produce(idempotence),
-  pipeline: () => consume({ autoCommit: false, eachMessage: (record) => invoice(record).catch(fail) }),
+  pipeline,
+  aborting: pipeline,
 }[process.argv.at(-1)]()

@@ -16,3 +16,13 @@ export async function sendOrders(send) {
   }
   await Promise.all(results)
 }
+
+/** In the role `aborting`, half of the calls begin a transaction and abort it without awaiting its send. */
+export async function sometimesAbort(begin, request) {
+  if (process.argv.at(-1) !== 'aborting' || Math.random() < 0.5) return
+  const transaction = await begin()
+  const sent = transaction.send(request).catch((error) => console.error(`an aborted send failed: ${error.message}`))
+  await sleep(1 + Math.random() * 59)
+  await transaction.abort()
+  await sent
+}

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Consumer, Producer, stringDeserializers, stringSerializers } from '@platformatic/kafka'
-import { sendOrders } from './orders.mjs'
+import { sendOrders, sometimesAbort } from './orders.mjs'
 
 const client = { clientId: 'survey', bootstrapBrokers: process.env.KAFKA_BOOTSTRAP_SERVERS.split(',') }
 
@@ -29,6 +29,7 @@ async function pipeline() {
   const transactional = { idempotent: true, transactionalId: process.env.MEMBER, producerId: -1n, producerEpoch: -1 }
   const producer = new Producer({ ...client, serializers: stringSerializers, ...transactional })
   await consume({ autocommit: false }, async (message, consumer) => {
+    await sometimesAbort(() => producer.beginTransaction(), { messages: [{ topic: 'invoices', key: message.key, value: message.value }] })
     const transaction = await producer.beginTransaction()
     await transaction.addConsumer(consumer)
     await sleep(100)
@@ -45,4 +46,5 @@ await {
   producer: () => produce({}),
   idempotent: () => produce({ idempotent: true }),
   pipeline,
+  aborting: pipeline,
 }[process.argv.at(-1)]()

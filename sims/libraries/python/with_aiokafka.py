@@ -2,6 +2,7 @@
 
 import asyncio
 import os
+import random
 import signal
 import sys
 from functools import partial
@@ -59,7 +60,7 @@ class WaitForTransaction(ConsumerRebalanceListener):
         pass
 
 
-async def pipeline():
+async def pipeline(aborts=False):
     """Any error ends the process, and its successor starts at the committed offsets."""
     producer = AIOKafkaProducer(bootstrap_servers=BROKERS, transactional_id=os.environ["MEMBER"])
     consumer = AIOKafkaConsumer(**GROUP, enable_auto_commit=False, isolation_level="read_committed")
@@ -69,6 +70,11 @@ async def pipeline():
         while not stopping.is_set():
             async with listener.lock:
                 for partition, [record] in (await consumer.getmany(timeout_ms=1000, max_records=1)).items():
+                    if aborts and random.random() < 0.5:
+                        await producer.begin_transaction()
+                        await producer.send("invoices", record.value, record.key)
+                        await asyncio.sleep(random.uniform(0.001, 0.06))
+                        await producer.abort_transaction()
                     async with producer.transaction():
                         await asyncio.sleep(0.1)
                         await producer.send("invoices", record.value, record.key)
@@ -77,7 +83,8 @@ async def pipeline():
 
 async def main():
     asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, stopping.set)
-    roles = {"consumer": consume, "producer": produce, "idempotent": partial(produce, enable_idempotence=True), "pipeline": pipeline}
+    roles = {"consumer": consume, "producer": produce, "idempotent": partial(produce, enable_idempotence=True),
+             "pipeline": pipeline, "aborting": partial(pipeline, aborts=True)}
     await roles[sys.argv[-1]]()
 
 

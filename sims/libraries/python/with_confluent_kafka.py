@@ -1,6 +1,7 @@
 """confluent-kafka in each role of the survey."""
 
 import os
+import random
 import signal
 import sys
 import time
@@ -63,12 +64,19 @@ def produce(config):
     producer.flush()
 
 
-def pipeline():
+def pipeline(aborts=False):
     """Any error ends the process, and its successor starts at the committed offsets."""
     producer = Producer({**BROKERS, "transactional.id": os.environ["MEMBER"]})
     producer.init_transactions()
     consumer = join({"enable.auto.commit": False, "isolation.level": "read_committed"})
     for record in records(consumer):
+        if aborts and random.random() < 0.5:
+            producer.begin_transaction()
+            # An abort within milliseconds of the last commit can end the producer with INVALID_TXN_STATE.
+            time.sleep(0.1)
+            producer.produce("invoices", record.value(), record.key())
+            time.sleep(random.uniform(0.001, 0.06))
+            producer.abort_transaction()
         producer.begin_transaction()
         time.sleep(0.1)
         producer.produce("invoices", record.value(), record.key())
@@ -88,3 +96,5 @@ match sys.argv[-1]:
         produce({"enable.idempotence": True})
     case "pipeline":
         pipeline()
+    case "aborting":
+        pipeline(aborts=True)

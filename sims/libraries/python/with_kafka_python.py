@@ -1,6 +1,7 @@
 """kafka-python in each role of the survey."""
 
 import os
+import random
 import signal
 import sys
 import time
@@ -50,12 +51,17 @@ def produce():
     producer.close()
 
 
-def pipeline():
+def pipeline(aborts=False):
     """Any error ends the process, and its successor starts at the committed offsets."""
     producer = KafkaProducer(bootstrap_servers=BROKERS, transactional_id=os.environ["MEMBER"])
     producer.init_transactions()
     with join(enable_auto_commit=False, isolation_level="read_committed") as consumer:
         for record in records(consumer):
+            if aborts and random.random() < 0.5:
+                producer.begin_transaction()
+                producer.send("invoices", record.value, record.key)
+                time.sleep(random.uniform(0.001, 0.06))
+                producer.abort_transaction()
             producer.begin_transaction()
             time.sleep(0.1)
             producer.send("invoices", record.value, record.key)
@@ -66,4 +72,4 @@ def pipeline():
 
 
 signal.signal(signal.SIGTERM, stop)
-{"consumer": consume, "producer": produce, "pipeline": pipeline}[sys.argv[-1]]()
+{"consumer": consume, "producer": produce, "pipeline": pipeline, "aborting": lambda: pipeline(aborts=True)}[sys.argv[-1]]()
