@@ -33,6 +33,7 @@ use crate::{
     processes::{Ending, FIRST_PID, PendingClone},
     sandbox::Sandbox,
     signals::{Mask, Signals},
+    slack::Ticks,
     sockets::Sockets,
     strace::Strace,
     time::{LocalClock, SYSCALL_COST},
@@ -139,6 +140,7 @@ pub(crate) struct Thread {
     pub previous_wait: Option<Wait>,
     /// The `pollfd` array of its last poll(2), cached while it is blocked.
     pub polled: Vec<u8>,
+    pub ticks: Ticks,
 }
 
 impl Thread {
@@ -220,6 +222,8 @@ pub(crate) struct Kernel {
     pub strace: Option<Strace>,
     printed: OutputLimit,
     calls: u64,
+    /// [`Program::timer_slack`], in nanoseconds.
+    timer_slack: Option<u64>,
 }
 
 /// Why a program cannot continue.
@@ -318,6 +322,7 @@ impl Kernel {
             reported: Reported::default(),
             printed: OutputLimit::default(),
             calls: 0,
+            timer_slack: program.timer_slack.map(|it| it.as_nanos().try_into().unwrap_or(u64::MAX)),
         })
     }
 
@@ -557,6 +562,9 @@ impl Kernel {
             ?state,
         );
         self.threads[index].state = state;
+        if let Some(slack) = self.timer_slack {
+            self.threads[index].apply_slack(&call, self.clock.now, slack);
+        }
     }
 
     /// Times out expired waits, and retries blocked calls that may now complete.

@@ -22,6 +22,7 @@
 //! | `signals`, `timers` | sending, routing and delivering signals; setitimer(2) and timer_create(2) |
 //! | `priorities` | nice values and scheduling policies |
 //! | `futex`, `time` | futex(2); clocks and sleeps |
+//! | `slack` | wakes an event loop that ticks without work less often |
 //! | `noop` | calls without side effects, which a process handles on its fast path |
 //! | `descriptors` | the descriptor table: dup(2), close(2), fcntl(2) |
 //! | `numbers` | the numbers of virtual descriptors, and `RLIMIT_NOFILE` |
@@ -78,6 +79,7 @@ cfg_if::cfg_if! {
         mod noop;
         mod run;
         mod signals;
+        mod slack;
         mod sockets;
         mod splice;
         mod metadata;

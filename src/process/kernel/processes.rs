@@ -81,6 +81,7 @@ impl Thread {
             started_at: 0,
             previous_wait: None,
             polled: Vec::new(),
+            ticks: Default::default(),
         }
     }
 }

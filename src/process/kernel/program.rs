@@ -69,6 +69,8 @@ pub struct Program {
     pub host: String,
     /// The simulated disk behind its files. Without one, writes and syncs are not intercepted, and never fail.
     pub disk: Option<MachineDisk>,
+    /// How late an event loop that ticks without work may be woken.
+    pub timer_slack: Option<Duration>,
 }
 
 /// How a program ended.

@@ -19,6 +19,7 @@ mod fuzz;
 mod policy;
 mod sandbox;
 mod signals;
+mod slack;
 mod sockets;
 mod tsc;
 
@@ -94,6 +95,10 @@ fn run_program(seed: u64, file: &str, arguments: &[&str]) -> Ran {
 }
 
 fn run_with_disk(seed: u64, file: &str, arguments: &[&str], has_disk: bool) -> Ran {
+    with_program(file, arguments, |program| run_on_machine(seed, program, has_disk))
+}
+
+fn with_program(file: &str, arguments: &[&str], run: impl FnOnce(Program) -> Ran) -> Ran {
     let directory = tempfile::tempdir().unwrap();
     let private = tempfile::tempdir().unwrap();
     let program = Program {
@@ -104,8 +109,9 @@ fn run_with_disk(seed: u64, file: &str, arguments: &[&str], has_disk: bool) -> R
         files: crate::MachineFiles::new(private.path().to_owned()),
         host: "client".into(),
         disk: None,
+        timer_slack: None,
     };
-    run_on_machine(seed, program, has_disk)
+    run(program)
 }
 
 #[allow(clippy::disallowed_methods, reason = "each world needs a thread of its own")]

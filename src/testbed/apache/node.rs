@@ -143,6 +143,7 @@ impl Node {
             files,
             host: self.name.to_string(),
             disk: self.machines.mounted_disk(&self.name),
+            timer_slack: None,
         };
         let names = self.machines.names().into_iter().map(|name| name.to_string());
         let names = Arc::new(Hosts::new(names));

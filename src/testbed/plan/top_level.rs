@@ -141,6 +141,11 @@ pub struct RunPlan {
     /// system calls. It has no effect in real time.
     #[serde(skip_serializing_if = "is_default")]
     pub thread_switches: f64,
+    /// How late a real program may be woken while its event loop ticks every millisecond without work, as that of KafkaJS
+    /// does. This makes such a program far cheaper to run. I/O still wakes it at once, and with "100ms" its longer
+    /// timers take at most twice as long. It has no effect on other programs, or in real time.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub timer_slack: Option<Span>,
 }
 
 impl Default for RunPlan {
@@ -154,6 +159,7 @@ impl Default for RunPlan {
             real_time: false,
             apache_kafka: None,
             thread_switches: 0.0,
+            timer_slack: None,
         }
     }
 }

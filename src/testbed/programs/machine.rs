@@ -187,6 +187,7 @@ impl RealProgram {
             files,
             host: host_name(&self.node),
             disk: self.context.trial.machines.mounted_disk(&self.node),
+            timer_slack: self.context.trial.plan.run.timer_slack.map(|Span(it)| it),
         };
         if let Some(authority) = self.context.security.authority() {
             trust(authority, &mut program).map_err(no_folder)?;

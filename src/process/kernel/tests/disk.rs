@@ -50,6 +50,7 @@ impl Machine {
             files: MachineFiles { source: Some(self.host.path().join("source")), ..files },
             host: NAME.into(),
             disk: Some(self.disk.clone()),
+            timer_slack: None,
         };
         let printed = Arc::new(Printed::default());
         let observer = Arc::clone(&printed);

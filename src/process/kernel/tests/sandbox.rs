@@ -54,6 +54,7 @@ impl Machine {
             },
             host: "client".into(),
             disk: None,
+            timer_slack: None,
         }
     }
 

@@ -108,6 +108,7 @@ pub(super) fn prepare(
             files: MachineFiles::new(private.clone()).inheriting(),
             host: "setup".into(),
             disk: None,
+            timer_slack: None,
         });
         let _ = fs::remove_dir_all(if ran.is_ok() { &private } else { &directory });
         if let Err(why) = ran {

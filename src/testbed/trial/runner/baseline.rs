@@ -63,7 +63,11 @@ fn serial_plan(plan: &Plan) -> Plan {
     let mut plan = Plan {
         name: "baseline".into(),
         title: String::new(),
-        run: RunPlan { idle_timeout: plan.run.idle_timeout, ..RunPlan::default() },
+        run: RunPlan {
+            idle_timeout: plan.run.idle_timeout,
+            timer_slack: plan.run.timer_slack,
+            ..RunPlan::default()
+        },
         historical_bugs: Default::default(),
         chaos: None,
         expectations: Vec::new(),
