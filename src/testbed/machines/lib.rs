@@ -32,7 +32,6 @@ pub use contents::{
     transactions,
 };
 pub use directories::TrialDirectories;
-pub use failures::Failures;
 pub use jvm_options::{JAVA_TOOL_OPTIONS, add_jvm_option};
 pub use machines::{Deployment, Exit, Machines, Program, Status};
 pub use network::with_host_names;
