@@ -218,6 +218,12 @@ pub trait Observer: Send + Sync {
     /// The program sent these bytes.
     fn on_send(&self, connection: u64, bytes: &[u8]);
 
+    /// True if a program that reads a large message piece by piece is to receive, for this observer, all that has arrived. It
+    /// may act on the first piece, which can be decoded only together with the rest.
+    fn looks_ahead(&self, _connection: u64) -> bool {
+        false
+    }
+
     /// The program received these bytes.
     fn on_receive(&self, connection: u64, bytes: &[u8]);
 

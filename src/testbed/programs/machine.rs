@@ -549,6 +549,11 @@ impl Observer for ProgramObserver {
         self.record_all(kinds);
     }
 
+    // kafka-go returns the first records of a Fetch response before it has read the last.
+    fn looks_ahead(&self, connection: u64) -> bool {
+        !self.streams().calls.contains_key(&connection)
+    }
+
     fn on_receive(&self, connection: u64, bytes: &[u8]) {
         let mut streams = self.streams();
         if let Some(call) = streams.calls.get_mut(&connection) {

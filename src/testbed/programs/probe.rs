@@ -271,6 +271,10 @@ impl Observer for Probing {
         self.inner.on_send(connection, bytes);
     }
 
+    fn looks_ahead(&self, connection: u64) -> bool {
+        self.inner.looks_ahead(connection)
+    }
+
     fn on_receive(&self, connection: u64, bytes: &[u8]) {
         // A write that would block may still have sent the request to which this is the response.
         let sent = self.probes.with(&self.node, |probe| {

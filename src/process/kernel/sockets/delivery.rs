@@ -306,7 +306,7 @@ impl Kernel {
         };
         if !peeks {
             if let Some(connection) = socket.observed {
-                self.observer.on_receive(connection, &received.bytes);
+                self.report_receipt(id, connection, &received.bytes);
             }
             if let Some(peer) = blocked_peer {
                 self.sockets[peer].edge += 1;

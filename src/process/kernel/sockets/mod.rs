@@ -123,6 +123,10 @@ pub(crate) struct Socket {
     /// `SO_ERROR`.
     error: Option<Errno>,
     options: Options,
+    /// See [`Observer::looks_ahead`](crate::Observer::looks_ahead).
+    looks_ahead: bool,
+    /// The unread bytes that the observer has been given.
+    reported: usize,
     /// `SO_PEERCRED`. For a listener, those of the process that called listen(2).
     peer_credentials: Option<Credentials>,
     /// The machine that a connection came from, for the observer to hear of when it is accepted.
@@ -151,6 +155,8 @@ impl Socket {
             is_connecting: false,
             error: None,
             options: Options::default(),
+            looks_ahead: false,
+            reported: 0,
             peer_credentials: None,
             origin: None,
             observed: None,

@@ -122,7 +122,8 @@ impl Socket {
             | (IPPROTO_IPV6, IPV6_MULTICAST_HOPS | IPV6_MULTICAST_LOOP) => 1,
             (IPPROTO_IP, IP_TTL) | (IPPROTO_IPV6, IPV6_UNICAST_HOPS) => DEFAULT_HOP_LIMIT,
             (IPPROTO_TCP, TCP_MAXSEG) => 1460,
-            (IPPROTO_TCP, TCP_KEEPIDLE) => 7200,
+            // net.ipv4.tcp_keepalive_time, as cloud providers advise. No trial waits for the default of two hours.
+            (IPPROTO_TCP, TCP_KEEPIDLE) => 60,
             (IPPROTO_TCP, TCP_KEEPINTVL) => 75,
             (IPPROTO_TCP, TCP_KEEPCNT) => 9,
             _ => 0,

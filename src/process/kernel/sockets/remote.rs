@@ -18,6 +18,12 @@ use crate::{errno::Errno, kernel::Kernel};
 /// How many bytes a socket reads ahead of the program.
 const READ_AHEAD_BYTES: usize = 64 << 10;
 
+/// Replaces [`READ_AHEAD_BYTES`] if the observer looks ahead: the largest buffer that `net.ipv4.tcp_rmem` allows.
+const LOOK_AHEAD_BYTES: usize = 6 << 20;
+
+/// A read of this size is a piece of a message, and not just its header.
+const PIECE_BYTES: usize = 1 << 10;
+
 /// The most bytes per read from the stream.
 const READ_BYTES: usize = 16 << 10;
 
@@ -67,7 +73,8 @@ impl Socket {
         let State::Remote(remote) = &mut self.state else { return Ok(()) };
         let context = &mut Context::from_waker(waker);
         let mut buffer = [MaybeUninit::uninit(); READ_BYTES];
-        while !remote.has_ended && self.inbox.bytes() < READ_AHEAD_BYTES {
+        let limit = if self.looks_ahead { LOOK_AHEAD_BYTES } else { READ_AHEAD_BYTES };
+        while !remote.has_ended && self.inbox.bytes() < limit {
             let mut read = ReadBuf::uninit(&mut buffer);
             let Poll::Ready(result) = Pin::new(&mut remote.stream).poll_read(context, &mut read)
             else {
@@ -90,6 +97,23 @@ impl Socket {
 }
 
 impl Kernel {
+    /// Tells the observer of a read, so that it gets each byte once.
+    pub(super) fn report_receipt(&mut self, id: SocketId, connection: u64, read: &[u8]) {
+        let socket = &mut self.sockets[id];
+        let known = socket.reported.min(read.len());
+        socket.reported -= known;
+        let mut bytes = read[known..].to_vec();
+        if socket.looks_ahead && read.len() >= PIECE_BYTES && socket.inbox.bytes() > socket.reported
+        {
+            let unread =
+                socket.inbox.read_stream(usize::MAX, true, false).unwrap_or_default().bytes;
+            bytes.extend(&unread[std::mem::replace(&mut socket.reported, unread.len())..]);
+        }
+        if !bytes.is_empty() || read.is_empty() {
+            self.observer.on_receive(connection, &bytes);
+        }
+    }
+
     /// Does what a real kernel does in the background for this socket: accepts connections, completes a connect, or
     /// receives data. Registers the kernel's waker for more.
     pub(super) fn make_progress(&mut self, id: SocketId) {
@@ -115,6 +139,8 @@ impl Kernel {
                         if let Some(connection) = socket.observed {
                             stream = self.observer.interpose(connection, stream);
                         }
+                        socket.looks_ahead =
+                            socket.observed.is_some_and(|it| self.observer.looks_ahead(it));
                         socket.state = State::Remote(Remote::new(endpoint, stream));
                         socket.apply_timeouts();
                     }
