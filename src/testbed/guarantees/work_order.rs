@@ -48,18 +48,20 @@ pub(crate) fn effects_in_key_order<'a>(
             .map(|event| (model.kind_of_effect(*event), *event))
             .collect();
         events.retain(|(kind, _)| model.is_at(group, *kind, output));
-        events.sort_unstable();
+        let place = |event| match model.history.event(event).kind.program() {
+            Some(ProgramEvent::Observed { output: Some(record), .. }) => {
+                model.copies_of(record).first().copied()
+            }
+            _ => None,
+        };
+        // The output that was sent first may be delayed, and be appended after its repetition.
+        events.sort_unstable_by_key(|&(kind, event)| (kind, place(event).map(|it| it.1), event));
         events.dedup_by_key(|(kind, _)| *kind);
         all.extend(events.into_iter().map(|(kind, event)| Done {
             record,
             event,
             stream: (Some(key), kind),
-            output: match model.history.event(event).kind.program() {
-                Some(ProgramEvent::Observed { output: Some(record), .. }) => {
-                    model.copies_of(record).first().copied()
-                }
-                _ => None,
-            },
+            output: place(event),
         }));
     }
     in_order(model, all)
