@@ -4,7 +4,7 @@ use std::{num::NonZeroUsize, ops::RangeInclusive, path::PathBuf, str::FromStr};
 
 use clap::{CommandFactory, Parser, Subcommand};
 use clap_complete::Shell;
-use retrial_check::Semantics;
+use retrial_check::{Fault, Semantics};
 use retrial_hunt::Shard;
 use retrial_plan::{Controllers, OutputLevel, Span};
 use retrial_report::Moment;
@@ -48,7 +48,7 @@ pub(super) enum Subcommands {
     /// A program after `--` needs no scenario: its group, topics, services and effects are discovered. Of a scenario file,
     /// the faults are ignored, and the guarantees and final states that it expects are required too.
     #[command(after_help = sections("check"))]
-    Check(Check),
+    Check(Box<Check>),
     /// Run scenarios and check their expectations
     ///
     /// One file with one seed prints the full report: timeline, logs, verdicts and evidence. Several files, or --seeds,
@@ -126,7 +126,7 @@ pub(super) struct Check {
     #[arg(long, value_name = "NAME=VALUE", value_parser = variable)]
     pub env: Vec<(String, String)>,
 
-    /// The topic that gets the records, if the program reads several
+    /// Send records only to this topic [default: all that the program reads, except retry topics]
     #[arg(long, value_name = "NAME")]
     pub topic: Option<String>,
 
@@ -154,9 +154,21 @@ pub(super) struct Check {
     #[arg(long, value_name = "NAME=LEVEL", value_parser = output)]
     pub output: Vec<(String, OutputLevel)>,
 
-    /// Use this value for the record that the program cannot parse, and fail if the program stops at it
+    /// Use this value for the record that the program cannot parse, and fail if the program stops at it or at a null key or value
     #[arg(long, value_name = "TEXT")]
     pub malformed: Option<String>,
+
+    /// Inject only these faults, by their names in the report: kill,reset
+    #[arg(long, value_name = "FAULTS", value_delimiter = ',')]
+    pub only: Vec<Fault>,
+
+    /// Leave out these faults, because they cannot happen to this program
+    #[arg(long, value_name = "FAULTS", value_delimiter = ',')]
+    pub skip: Vec<Fault>,
+
+    /// Go on with further seeds and combinations until the search has taken this wall-clock time, such as 10m
+    #[arg(long = "for", value_name = "TIME")]
+    pub time: Option<Span>,
 
     /// The most pairs of faults to try
     #[arg(long, value_name = "N", default_value_t = 12)]

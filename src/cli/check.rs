@@ -6,7 +6,9 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, anyhow, bail};
-use retrial_check::{FINDING_HEADER, Options, Outcome, Program, Status, describe, discover};
+use retrial_check::{
+    FINDING_HEADER, Options, Outcome, Program, Progress, Status, describe, discover,
+};
 use retrial_plan::Plan;
 use retrial_report::{Origin, fit, quoted};
 use retrial_scenario::Scenario;
@@ -140,9 +142,12 @@ fn infer_scenario(args: &Check, streams: &mut Streams) -> anyhow::Result<(String
 }
 
 /// Returns the result, and whether Ctrl-C cut the search short.
+#[allow(clippy::disallowed_methods, reason = "wall-clock time, only for --for")]
 fn search(plan: &Plan, args: &Check, streams: &mut Streams) -> anyhow::Result<(Outcome, bool)> {
     let options = Options {
         required: args.expect.clone(),
+        only: args.only.clone(),
+        skip: args.skip.clone(),
         pairs: args.pairs,
         outputs: args.output.clone(),
         malformed: args.malformed.clone(),
@@ -155,8 +160,18 @@ fn search(plan: &Plan, args: &Check, streams: &mut Streams) -> anyhow::Result<(O
         Destination::Buffers => Interrupt::default(),
     };
     let mut line = LiveLine::new(streams);
-    let outcome = retrial_check::check(plan, &options, |done, planned| {
-        line.show(streams.err, || format!("{done} of {planned} trials"));
+    let began = Instant::now();
+    let outcome = retrial_check::check(plan, &options, |progress| {
+        if matches!(progress, Progress::Random(_))
+            && began.elapsed() >= args.time.unwrap_or_default().0
+        {
+            return ControlFlow::Break(());
+        }
+        line.show(streams.err, || match progress {
+            Progress::Planned(done, planned) => format!("{done} of {planned} rounds"),
+            Progress::Random(done) => format!("{done} random rounds"),
+            Progress::Reducing(done, all) => format!("reducing finding {done} of {all}"),
+        });
         if interrupt.is_pressed() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     });
     line.finish();
@@ -218,7 +233,8 @@ fn write_page(
     let runs = outcome.findings.iter().zip(files).map(|(finding, file)| {
         let title = outcome.title(finding);
         let origin = Origin { file: file.clone(), ..Origin::default() };
-        (run_one(&finding.plan, None, finding.plan.run.seed), origin, title)
+        let plan = Arc::new(finding.plan());
+        (run_one(&plan, None, plan.run.seed), origin, title)
     });
     let runs: Vec<_> = runs.collect();
     let summary = describe(plan);

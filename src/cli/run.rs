@@ -126,8 +126,11 @@ pub(super) fn select(
 ) -> anyhow::Result<Vec<Case>> {
     let mut cases = Vec::new();
     for one in loaded {
-        let own = seed.unwrap_or(one.scenario.plan.run.seed);
-        let seeds = seeds.map_or(own..=own, |Seeds(range)| range.clone());
+        let run = &one.scenario.plan.run;
+        let own = seed.unwrap_or(run.seed);
+        let more = run.trials.filter(|_| seed.is_none()).map_or(0, |it| it.saturating_sub(1));
+        let seeds =
+            seeds.map_or(own..=own.saturating_add(more.into()), |Seeds(range)| range.clone());
         let variants = one.scenario.variants.iter();
         let variants = variants.map(|changed| (Some(changed.id.as_str()), &changed.plan));
         for (id, plan) in [(None, &one.scenario.plan)].into_iter().chain(variants) {
@@ -170,11 +173,21 @@ fn report_in_full(
     let mut junit = Junit::new(layout);
     let mut notices = Notices::default();
     for case in cases {
-        let seed = *case.seeds.start();
         let variant = case.variant.as_deref();
         let started = Instant::now();
         let run = if args.twice || args.trace.is_some() { run_traced } else { run_one };
-        let (report, sent) = run(&case.plan, variant, seed);
+        let mut trials = case.seeds.clone().map(|seed| run(&case.plan, variant, seed));
+        let is_shown = |(it, _): &RecordedRun| {
+            it.trial.seed == *case.seeds.end() || Exit::of_trial(&it.trial) != Exit::AsExpected
+        };
+        let (report, sent) = trials.find(is_shown).expect("a case has a seed");
+        if report.trial.seed > *case.seeds.start() {
+            streams.print(&format!(
+                "Seeds {} to {} passed.\n",
+                case.seeds.start(),
+                report.trial.seed - 1
+            ))?;
+        }
         let mut tally = Tally::new(Arc::clone(&case.plan), case.variant.clone());
         tally.wall = started.elapsed();
         if args.logs {

@@ -97,6 +97,7 @@ fn the_reference_is_current() {
     let mut pages = vec![
         ("commands", commands()),
         ("exit-codes", exit_codes()),
+        ("faults", faults()),
         ("old-spellings", old_spellings()),
     ];
     for chapter in &CHAPTERS {
@@ -117,6 +118,12 @@ fn the_reference_is_current() {
     });
     let stale: Vec<String> = stale.collect();
     assert!(stale.is_empty(), "\n{}", stale.join("\n"));
+}
+
+fn faults() -> String {
+    let introduction = "What [`retrial check`](../guides/check.md) lets a program's environment do. The names are those of its \
+                        report, of `--only` and of `--skip`. Every check also sends a trickle and a burst without a fault.";
+    format!("# Faults of a check\n\n{introduction}\n{}", retrial_check::Fault::reference())
 }
 
 fn chapter_of(entry: &Explanation) -> &'static str {

@@ -134,6 +134,8 @@ pub(crate) struct Ledger {
     pub writes: Vec<Write>,
     /// The write of each record that was sent.
     pub sent: HashMap<RecordId, usize>,
+    /// The inputs for which nothing is owed, as in [`ProgramEvent::Waived`](retrial_history::ProgramEvent::Waived).
+    pub waived: HashMap<Origin, Option<retrial_plan::Irregularity>>,
     /// The last write of each entry.
     entries: HashMap<EntryKey, usize>,
 }
@@ -173,6 +175,10 @@ impl Ledger {
             });
         }
         work
+    }
+
+    pub fn is_waived(&self, work: Work) -> bool {
+        self.waived.contains_key(&self.inputs[work].origin)
     }
 
     pub fn add_receipt(&mut self, work: Work, machine: &NodeName, delivery: &Delivery) {

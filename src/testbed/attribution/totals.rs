@@ -5,6 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use retrial_history::{Deviation, EventId, RecordId};
+use rustc_hash::FxHashMap as HashMap;
 
 use crate::{
     baseline::{Class, Destination, Entry},
@@ -20,6 +21,9 @@ pub trait FinalLogs {
     /// True if the group had to process this record of a simulated producer.
     fn is_required(&self, group: &str, producer: &str, number: u64) -> bool;
 }
+
+/// The topic of each record that has been sent.
+pub(crate) type Sent = HashMap<RecordId, std::sync::Arc<str>>;
 
 /// A difference from the baseline.
 pub(crate) struct Finding {
@@ -39,11 +43,42 @@ pub(crate) struct Totals<'t> {
     pub name: &'t str,
     pub destination: &'t Destination,
     pub logs: &'t dyn FinalLogs,
+    pub sent: &'t Sent,
 }
 
 impl Totals<'_> {
     pub fn compare(&self) -> Vec<Finding> {
-        if self.destination.entries.is_empty() { self.count() } else { self.compare_entries() }
+        use retrial_plan::Irregularity::{Malformed, Tombstone};
+        let Totals { reader: reader @ Reader { ledger, baseline, .. }, destination, .. } = *self;
+        let mut extras =
+            (0..ledger.inputs.len()).filter(|it| matches!(reader.class(*it), Class::Extra(..)));
+        let has_extras = extras.clone().next().is_some();
+        let may_count = |it: usize| {
+            !matches!(
+                ledger.waived.get(&ledger.inputs[it].origin),
+                Some(Some(Malformed | Tombstone))
+            )
+        };
+        let is_partial =
+            destination.needs_whole_input && baseline.reached.keys().any(|it| self.is_unsent(it));
+        if destination.has_totals() && (is_partial || extras.any(may_count)) {
+            let what = "its total is known only for the producers' `records`. Let the `send` steps send exactly those".into();
+            return vec![Finding { deviation: None, what, write: None }];
+        }
+        let mut findings =
+            if destination.entries.is_empty() { self.count() } else { self.compare_entries() };
+        // The baseline does not say what an extra record or a rejection may add.
+        findings.retain(|it| {
+            it.deviation != Some(Deviation::Excess) || (!has_extras && ledger.waived.is_empty())
+        });
+        findings
+    }
+
+    /// True for a record of the baseline that no step has asked for yet. Paced producers send a prefix of their records, so
+    /// the first serial run has passed through the totals that the trial must have.
+    fn is_unsent(&self, class: &Class) -> bool {
+        matches!(class, Class::Generated(producer, number) if self.reader.plan.run.paced
+            && !self.sent.contains_key(&RecordId { producer: producer.clone(), number: *number, attempt: 1 }))
     }
 
     fn copies(&self, write: &Write) -> usize {
@@ -60,7 +95,7 @@ impl Totals<'_> {
     fn excused(&self) -> BTreeSet<&Class> {
         let (paid, baseline) = (self.paid(), self.reader.baseline);
         let excused = baseline.reached.keys().filter(|class| {
-            let is_diverted = self.reader.work(class).is_some_and(|it| paid.contains(&(it, baseline.diversion())));
+            let is_diverted = self.reader.work(class).is_some_and(|it| paid.contains(&(it, baseline.diversion())) || self.reader.ledger.is_waived(it));
             is_diverted || matches!(class, Class::Generated(producer, number) if !self.logs.is_required(self.name, producer, *number))
         });
         excused.collect()
@@ -106,7 +141,8 @@ impl Totals<'_> {
         let expected = destination.anonymous.keys().filter(|it| destination.owner(it).is_none());
         for fields in expected.chain(found.keys()).collect::<BTreeSet<_>>() {
             let writes = found.get(fields).map_or(&[][..], Vec::as_slice);
-            let causes = destination.anonymous.get(fields).map_or(&[][..], Vec::as_slice);
+            let mut causes = destination.anonymous.get(fields).cloned().unwrap_or_default();
+            causes.retain(|it| !it.as_ref().is_some_and(|it| self.is_unsent(it)));
             let optional = causes
                 .iter()
                 .filter(|it| it.as_ref().is_some_and(|it| excused.contains(it)))
@@ -157,7 +193,15 @@ impl Totals<'_> {
         let mut actual: Vec<Versions<'_>> =
             entries.filter(|it: &Versions<'_>| !it.is_empty()).collect();
         let stores: BTreeSet<_> = actual.iter().map(|it| &it[0].0.store).collect();
-        let mut unmatched: Vec<&Entry> = destination.entries.iter().collect();
+        let expected = destination.entries.iter().map(|entry| {
+            let sent = entry
+                .versions
+                .iter()
+                .take_while(|it| !it.0.as_ref().is_some_and(|it| self.is_unsent(it)));
+            Entry { versions: sent.cloned().collect() }
+        });
+        let expected: Vec<Entry> = expected.filter(|it| !it.versions.is_empty()).collect();
+        let mut unmatched: Vec<&Entry> = expected.iter().collect();
         unmatched.retain(|entry| {
             let equal =
                 actual.iter().position(|it| entry.last().is_some() && last(it) == entry.last());

@@ -1,69 +1,215 @@
-//! The options of a check, and what it keeps of each trial.
+//! Runs a trial, and divides its results among its rounds.
 
-use std::sync::Arc;
+use std::{ops::Range, sync::Arc};
 
-use retrial_hunt::{Find, Shard};
-use retrial_plan::{OutputLevel, Plan};
+use retrial_checker::{Trial, TrialEnd, Verdict, Violation};
+use retrial_history::{EventId, Loss, MachineEvent, Phase, ProgramEvent, TrialEvent};
+use retrial_hunt::{Anomaly, Find};
+use retrial_plan::{Expectation, Guarantee};
 use retrial_report::Notices;
-use retrial_types::SortedMap;
+use retrial_trial::{ActKind, run_trial};
+use retrial_types::SortedSet;
 
-use crate::claims::{Claim, Judgement, Semantics};
-use crate::faults::Injection;
-use crate::points::Point;
+use crate::claims::{Judge, Judgement, Symptom};
+use crate::outputs::{Remarks, remarks};
+use crate::points::{Point, activities, points, successions};
+use crate::rounds::{END, Round, fault_id, plan_of, round_id};
+use crate::space::{Fault, Load};
+use crate::stage::Stage;
 
-/// What a check requires, and how much it tries.
+/// What repeats a trial.
 #[derive(Clone, Debug)]
-pub struct Options {
-    /// What is required in addition to [`Semantics::AtLeastOnce`] and the plan's own expectations.
-    pub required: Vec<Semantics>,
-    /// Further entries for the `outputs` of each group.
-    pub outputs: Vec<(String, OutputLevel)>,
-    /// The most pairs of faults to try.
-    pub pairs: usize,
-    /// The value of the malformed record. If it is given, the programs must get past it.
-    pub malformed: Option<String>,
-    /// If true, the search ends with the first finding that fails the check.
-    pub fails_fast: bool,
-    /// This machine's share of the single faults. Its pairs begin with those.
-    pub shard: Shard,
-    /// The number of trials that run in parallel.
-    pub threads: usize,
+pub(crate) struct Attempt {
+    pub stage: Arc<Stage>,
+    /// At least one.
+    pub rounds: Vec<Round>,
+    pub seed: u64,
 }
 
-/// The faults of one trial: none, one or two.
-pub(crate) type Attempt = Vec<Injection>;
-
-/// What is kept of one trial.
+/// What is kept of one round.
 pub(crate) struct Tried {
+    /// Its trial, up to and including it.
     pub attempt: Attempt,
-    pub plan: Arc<Plan>,
+    /// The rounds that followed it in that trial.
+    pub later: Vec<Round>,
     /// One for each claim.
     pub judgements: Vec<Judgement>,
-    /// False if a fault could not be injected, for example because no broker had its role.
+    /// False if the trial did not even get to its first round. The results are then those without a fault.
+    pub has_begun: bool,
+    /// False if a fault could not be injected, because its point did not occur or no machine had its role.
     pub has_fired: bool,
+    /// True if the trial did not become quiescent after it.
+    pub is_unsettled: bool,
     /// Set if the trial ended with a bug in the simulation.
     pub bug: Option<Find>,
     pub notices: Notices,
     pub remarks: Remarks,
-    /// The points for a second fault, each with its rank; the lowest is tried first.
-    pub next: Vec<(u8, Point)>,
+    /// The kinds of action after its first fault.
+    pub points: Vec<Point>,
+    pub successions: SortedSet<[ActKind; 2]>,
+    /// The groups that committed past unfinished work.
+    pub early: Vec<String>,
+    /// The groups that have lost a member, because it exited without an error.
+    pub exited: Vec<String>,
 }
 
 impl Tried {
+    pub fn round(&self) -> &Round {
+        self.attempt.round()
+    }
+
+    /// Returns each required claim that did not hold, with each of its anomalies; with `None` if its verdict is unknown.
+    pub fn failures(&self) -> Vec<(usize, Option<Anomaly>)> {
+        let required = self
+            .judgements
+            .iter()
+            .enumerate()
+            .filter(|it| self.attempt.stage.claims[it.0].is_required);
+        let all = required.flat_map(|(claim, judgement)| match judgement {
+            Judgement::Violated(finds) => {
+                finds.iter().map(|it| (claim, Some(it.0.anomaly.clone()))).collect()
+            }
+            Judgement::Unknown(_) => vec![(claim, None)],
+            _ => Vec::new(),
+        });
+        all.collect()
+    }
+
     /// True if it violated a required claim.
-    pub(crate) fn fails(&self, claims: &[Claim]) -> bool {
-        let mut results = claims.iter().zip(&self.judgements);
-        results.any(|(claim, it)| claim.is_required && matches!(it, Judgement::Violated(_)))
+    pub fn fails(&self) -> bool {
+        self.failures().iter().any(|it| it.1.is_some())
     }
 }
 
-/// Why an output has no verdict. Of several for one output, the last counts.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub(crate) enum Remark {
-    BestEffort(&'static str),
-    NotJudged(String),
-    Diverted,
+impl Attempt {
+    /// Returns its last round.
+    pub fn round(&self) -> &Round {
+        self.rounds.last().expect("an attempt has a round")
+    }
+
+    /// Returns the results of the rounds that the trial got to, and at least one.
+    pub fn run(&self, is_hurried: bool) -> Vec<Tried> {
+        self.divide(&run_trial(
+            &Arc::new(plan_of(&self.stage, &self.rounds, is_hurried)),
+            None,
+            self.seed,
+        ))
+    }
+
+    /// Like [`Self::run`], for a trial that has run.
+    pub fn divide(&self, trial: &Trial) -> Vec<Tried> {
+        let marks: Vec<_> =
+            trial.history.events.iter().filter_map(|it| Some((it.id, it.kind.trial()?))).collect();
+        let fired = |id: &str| {
+            let is_it = |it: &TrialEvent| matches!(it, TrialEvent::Step { step, .. } if trial.plan.steps[*step].id.as_deref() == Some(id));
+            marks.iter().find(|it| is_it(it.1)).map(|it| it.0)
+        };
+        let healed = marks
+            .iter()
+            .find(|it| *it.1 == TrialEvent::Phase { phase: Phase::Heal })
+            .map_or(EventId(u32::MAX), |it| it.0);
+        let mut starts: Vec<_> =
+            (1..=self.rounds.len()).map_while(|it| fired(&round_id(it))).collect();
+        // The warm-up has transactions too.
+        let is_from_start = self.rounds[0].fault() == Some(Fault::Transactions);
+        let has_begun = !starts.is_empty() || is_from_start || !trial.plan.run.paced;
+        starts.resize(starts.len().max(1), EventId(0));
+        // Quiescence separates the rounds, so a violation is complete within the one that has caused it.
+        let round_of = |violation: &Violation| {
+            let last = violation
+                .why
+                .iter()
+                .map(|it| it.event)
+                .filter(|it| *it < healed)
+                .max()
+                .unwrap_or(healed);
+            // The last write to a total may be old, and a total that differs ends the trial.
+            let is_total = violation.why.iter().any(|it| {
+                matches!(
+                    trial.history.event(it.event).kind.program(),
+                    Some(ProgramEvent::Deviated { .. })
+                )
+            });
+            starts.partition_point(|it| is_total || *it <= last).saturating_sub(1)
+        };
+        let (judge, actions) = (Judge::new(&self.stage.claims, trial), activities(trial));
+        let is_bug = matches!(trial.end, TrialEnd::Crashed { .. } | TrialEnd::Broken(_));
+        let each = (0..starts.len()).map(|index| {
+            let is_last = index + 1 == starts.len();
+            let rounds = if has_begun { self.rounds[..=index].to_vec() } else { vec![Round { faults: Vec::new(), load: Load::Trickle }] };
+            let attempt = Attempt { rounds, stage: Arc::clone(&self.stage), seed: self.seed };
+            let span = fired(&fault_id(index + 1, 0)).unwrap_or(starts[index])..*starts.get(index + 1).unwrap_or(&healed);
+            let Range { start, end } = span;
+            let own = &actions[actions.partition_point(|it| it.event < start)..actions.partition_point(|it| it.event < end)];
+            let is_own = |it: &Violation| round_of(it) == index;
+            let tolerated = attempt.tolerated();
+            let has_fired = (is_from_start && index == 0) || has_begun && (0..attempt.round().faults.len()).all(|it| fired(&fault_id(index + 1, it)).is_some());
+            let at = trial.history.events.get(starts[index].0 as usize).map(|it| it.at / 1_000_000_000);
+            tracing::debug!(at, has_fired, faults = ?attempt.round().faults.iter().map(ToString::to_string).collect::<Vec<_>>(), "round");
+            Tried {
+                // Violations after a bug are its consequences.
+                judgements: if is_bug { Vec::new() } else { judge.round(&is_own, is_last, tolerated) },
+                later: self.rounds[index + 1..starts.len()].to_vec(),
+                has_begun,
+                has_fired,
+                is_unsettled: is_last && fired(END).is_none(),
+                bug: (is_bug && is_last).then(|| Find::of_end(trial)).flatten(),
+                notices: if is_last { Notices::of(trial) } else { Notices::default() },
+                remarks: if is_last { remarks(trial) } else { Remarks::new() },
+                points: points(own),
+                successions: successions(own),
+                exited: if is_last { exited(trial) } else { Vec::new() },
+                early: early_commits(trial, &is_own),
+                attempt,
+            }
+        });
+        let all = each.collect();
+        tracing::debug!(seed = self.seed, time = ?trial.virtual_time, events = trial.history.events.len(), is_settled = fired(END).is_some(), "trial");
+        all
+    }
+
+    /// Returns the symptom that a program may show on purpose in the last round.
+    fn tolerated(&self) -> Option<Symptom> {
+        let first = self.round().faults.first()?;
+        match first.fault {
+            Fault::Malformed => Some(Symptom::Blocked),
+            // Tombstones are what a compacted topic is for.
+            Fault::Tombstone if self.stage.is_compacted(&first.point.kind.what) => None,
+            Fault::Tombstone | Fault::MissingKey => Some(Symptom::BlockedByNull),
+            Fault::Reject => Some(Symptom::BlockedByRejection),
+            Fault::Duplicate => Some(Symptom::RepeatedInput),
+            _ => None,
+        }
+    }
 }
 
-/// By the program's name and the output's.
-pub(crate) type Remarks = SortedMap<(String, String), Remark>;
+fn early_commits(trial: &Trial, is_own: &dyn Fn(&Violation) -> bool) -> Vec<String> {
+    let results = trial.plan.expectations.iter().zip(&trial.expectation_results);
+    let groups = results.filter_map(|(expectation, result)| match (expectation, &result.verdict) {
+        (
+            Expectation::Guarantee { guarantee: Guarantee::NoCommitPassesUnprocessed, of, .. },
+            Some(Verdict::Violated { violations }),
+        ) => violations.iter().any(is_own).then(|| of.clone()),
+        _ => None,
+    });
+    groups.collect()
+}
+
+fn exited(trial: &Trial) -> Vec<String> {
+    let has_exited = |member: &String| {
+        let mut own = trial
+            .history
+            .events
+            .iter()
+            .filter(|it| *it.node == **member)
+            .filter_map(|it| it.kind.machine());
+        own.rfind(|it| matches!(it, MachineEvent::Started { .. } | MachineEvent::Stopped { .. }))
+            == Some(&MachineEvent::Stopped { loss: Loss::Nothing })
+    };
+    let groups = trial
+        .plan
+        .groups
+        .iter()
+        .filter(|(_, it)| it.is_program() && it.members.iter().any(has_exited));
+    groups.map(|it| it.0.clone()).collect()
+}

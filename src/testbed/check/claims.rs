@@ -1,8 +1,8 @@
 //! The claims that each trial of a check has to meet, and their results.
 
-use std::{cell::LazyCell, str::FromStr};
+use std::{cell::OnceCell, str::FromStr};
 
-use retrial_checker::{ExpectationResult, Trial, Verdict, Violation};
+use retrial_checker::{ExpectationResult, Trial, TrialEnd, Verdict, Violation};
 use retrial_history::Setup;
 use retrial_hunt::Find;
 use retrial_model::Model;
@@ -44,7 +44,17 @@ pub(crate) enum Symptom {
     Stall,
     /// A stall on a malformed record.
     Blocked,
+    /// A stall on a record without a key or without a value.
+    BlockedByNull,
+    /// A stall on a request that a service rejects for good.
+    BlockedByRejection,
+    /// A program stops working, although no work waits for it.
+    Hang,
+    /// The work is done, and its offsets are not committed.
+    Uncommitted,
     Duplicate,
+    /// A record that was sent twice has its effects twice. Kafka's exactly-once semantics allow that.
+    RepeatedInput,
     Reorder,
     /// Another expectation of the scenario is not met.
     Unmet,
@@ -64,7 +74,7 @@ pub(crate) struct Claim {
 pub(crate) enum Judgement {
     Holds,
     /// One find for each cause, with its remedy.
-    Violated(Vec<(Find, String)>),
+    Violated(Vec<(Find, Option<String>)>),
     /// It could not be decided, for this reason.
     Unknown(String),
     /// There was nothing to check, for this reason.
@@ -99,8 +109,9 @@ pub(crate) fn claims(plan: &Plan, required: &[Semantics], skips_malformed: bool)
             is_required: match symptom {
                 Duplicate => required.contains(&Semantics::ExactlyOnce),
                 Reorder => required.contains(&Semantics::Ordered),
-                Blocked => skips_malformed,
-                Loss | Stall | Unmet => true,
+                Blocked | BlockedByNull => skips_malformed,
+                Loss | Stall | Hang | Unmet => true,
+                BlockedByRejection | Uncommitted | RepeatedInput => false,
             },
         }));
     };
@@ -108,6 +119,13 @@ pub(crate) fn claims(plan: &Plan, required: &[Semantics], skips_malformed: bool)
         if is_under_test(plan, name) && !group.is_unobserved() {
             add(name, &[(Loss, EffectAtLeastOnce), (Stall, LagDrains), (Blocked, LagDrains)]);
             add(name, &[(Duplicate, EffectAtMostOnce), (Reorder, EffectsInKeyOrder)]);
+            add(name, &[(BlockedByNull, LagDrains), (Uncommitted, LagDrains)]);
+            if required.contains(&Semantics::ExactlyOnce) {
+                add(name, &[(RepeatedInput, EffectAtMostOnce)]);
+            }
+        }
+        if group.is_program() {
+            add(name, &[(Hang, KeepsWorking), (BlockedByRejection, KeepsWorking)]);
         }
     }
     for name in plan.producers.keys().filter(|name| is_under_test(plan, name)) {
@@ -115,6 +133,14 @@ pub(crate) fn claims(plan: &Plan, required: &[Semantics], skips_malformed: bool)
             name,
             &[(Loss, AckedRecordsSurvive), (Duplicate, NoDuplicateAppend), (Reorder, KeyOrder)],
         );
+        if plan.has_programs() {
+            add(name, &[(Hang, KeepsWorking)]);
+        }
+    }
+    for name in
+        plan.servers.keys().filter(|it| !plan.has_sink_at(it) && !plan.groups.contains_key(*it))
+    {
+        add(name, &[(Hang, KeepsWorking)]);
     }
     for name in plan.callers.keys().chain(plan.inputs.keys()) {
         add(
@@ -180,40 +206,117 @@ fn require(expectation: &Expectation, claims: &mut Vec<Claim>) {
     claims.push(Claim { symptom: Symptom::Unmet, of: of.clone(), expectation, is_required: true });
 }
 
-/// Returns the result of each claim. The first expectations of the trial's plan must be those of the claims.
-pub(crate) fn judge(claims: &[Claim], trial: &Trial) -> Vec<Judgement> {
-    let results = || claims.iter().zip(&trial.expectation_results);
-    let result_of = |symptom, of: &str| {
-        results().find(|(claim, _)| claim.symptom == symptom && claim.of == of).map(|it| it.1)
-    };
-    // Missing work is lost if its group has moved past it. Otherwise it still waits, and the group's lag is a stall. Lag alone
-    // is none: a program may keep its offsets elsewhere, and never commit.
-    let model = LazyCell::new(|| Model::of(&trial.history));
-    let waits = |of: &str, missing: &Violation| {
-        result_of(Symptom::Stall, of).is_some_and(|it| !violations(it).is_empty())
-            && !missing.records.iter().any(|it| model.has_passed(of, &it.partition, it.offset))
-    };
-    let judged = results().map(|(claim, result)| {
-        let mut found = violations(result);
-        match (claim.symptom, result_of(Symptom::Loss, &claim.of)) {
-            (Symptom::Stall | Symptom::Blocked, Some(loss)) => {
-                let missing = violations(loss);
-                if loss.met
-                    || (!found.is_empty()
-                        && !missing.is_empty()
-                        && !missing.iter().any(|it| waits(&claim.of, it)))
-                {
-                    return Judgement::Holds;
-                } else if !found.is_empty() && missing.is_empty() {
-                    return claim.judgement(trial, loss, missing);
+/// Judges the claims in one trial, whose first expectations must be theirs.
+pub(crate) struct Judge<'t> {
+    claims: &'t [Claim],
+    trial: &'t Trial,
+    model: OnceCell<Model<'t>>,
+}
+
+impl<'t> Judge<'t> {
+    pub fn new(claims: &'t [Claim], trial: &'t Trial) -> Self {
+        Judge { claims, trial, model: OnceCell::new() }
+    }
+
+    fn results(&self) -> impl Iterator<Item = (&'t Claim, &'t ExpectationResult)> {
+        self.claims.iter().zip(&self.trial.expectation_results)
+    }
+
+    fn result(&self, symptom: Symptom, of: &str) -> Option<&'t ExpectationResult> {
+        let mut all = self.results().filter(|(it, _)| it.is_required || symptom != Symptom::Hang);
+        all.find(|(it, _)| it.symptom == symptom && it.of == of).map(|it| it.1)
+    }
+
+    fn found(&self, symptom: Symptom, of: &str) -> Vec<&'t Violation> {
+        self.result(symptom, of).map(violations).unwrap_or_default()
+    }
+
+    /// Missing work is lost if its group has moved past it. Otherwise it still waits.
+    fn waits(&self, of: &str, missing: &Violation) -> bool {
+        let model = || self.model.get_or_init(|| Model::of(&self.trial.history));
+        !self.found(Symptom::Stall, of).is_empty()
+            && !missing.records.iter().any(|it| model().has_passed(of, &it.partition, it.offset))
+    }
+
+    /// Lag alone is no stall: a program may keep its offsets elsewhere, and never commit.
+    fn is_stalled(&self, of: &str) -> bool {
+        let missing = self.found(Symptom::Loss, of);
+        missing.iter().any(|it| self.waits(of, it))
+            || (missing.is_empty()
+                && [Symptom::Stall, Symptom::Hang].iter().all(|it| !self.found(*it, of).is_empty()))
+    }
+
+    /// Returns the result of each claim in one round. Only the last can have stopped the programs, because each other one has
+    /// ended quiescent. `tolerated` takes the place of a stall or a duplicate in it.
+    pub fn round(
+        &self,
+        is_own: &dyn Fn(&Violation) -> bool,
+        is_last: bool,
+        tolerated: Option<Symptom>,
+    ) -> Vec<Judgement> {
+        use Symptom::*;
+        let blocked = tolerated.filter(|it| *it != RepeatedInput);
+        let plan = &self.trial.plan;
+        let judged = self.results().map(|(claim, result)| {
+            let (of, symptom) = (&*claim.of, claim.symptom);
+            let applies = match symptom {
+                Stall | Blocked | BlockedByNull | BlockedByRejection => {
+                    symptom == blocked.unwrap_or(Stall)
                 }
+                RepeatedInput => tolerated == Some(symptom),
+                Hang => claim.is_required && blocked.is_none(),
+                // Only further input makes a program repeat a commit that a fault has made fail.
+                Uncommitted => {
+                    blocked.is_none()
+                        && (plan.run.paced || plan.steps.iter().all(|it| it.is_narration()))
+                }
+                // Any group may be a hop of a caller's requests, which then wait behind the record.
+                Loss => {
+                    blocked.is_none()
+                        || plan.groups.contains_key(of)
+                        || !plan.groups.keys().any(|it| self.is_stalled(it))
+                }
+                Unmet => tolerated.is_none(),
+                Duplicate if tolerated == Some(RepeatedInput) => false,
+                // A crash loop repeats the work before the record.
+                Duplicate | Reorder => {
+                    blocked.is_none()
+                        || !is_last
+                        || plan
+                            .groups
+                            .keys()
+                            .all(|it| !self.is_stalled(it) && self.found(Hang, it).is_empty())
+                }
+            };
+            let loss = self.result(Loss, of);
+            let mut found = violations(result);
+            found.retain(|it| match symptom {
+                Stall | Blocked | BlockedByNull => is_last && self.is_stalled(of),
+                BlockedByRejection => is_last,
+                Hang => is_last && !self.is_stalled(of) && self.found(Loss, of).is_empty(),
+                Uncommitted => is_last && loss.is_some_and(|it| it.met) && !self.is_stalled(of),
+                Loss => is_own(it) && !self.waits(of, it),
+                Duplicate | RepeatedInput | Reorder | Unmet => is_own(it),
+            });
+            match (&self.trial.end, claim.judgement(self.trial, result, found)) {
+                _ if !applies => Judgement::Skipped,
+                (TrialEnd::SetupFailed { client, what, .. }, _) if is_last && claim.is_required => {
+                    Judgement::Unknown(format!("{client}: {what}"))
+                }
+                (_, Judgement::Unknown(_) | Judgement::Vacuous(_))
+                    if matches!(symptom, Stall | Blocked) && loss.is_some_and(|it| it.met) =>
+                {
+                    Judgement::Holds
+                }
+                (_, Judgement::Unknown(_)) if claim.is_rare() || !is_last => Judgement::Skipped,
+                (_, Judgement::Holds) if is_last && symptom == Loss && self.is_stalled(of) => {
+                    Judgement::Skipped
+                }
+                (_, judgement) => judgement,
             }
-            (Symptom::Loss, _) => found.retain(|it| !waits(&claim.of, it)),
-            _ => {}
-        }
-        claim.judgement(trial, result, found)
-    });
-    judged.collect()
+        });
+        judged.collect()
+    }
 }
 
 fn violations(result: &ExpectationResult) -> Vec<&Violation> {
@@ -238,6 +341,15 @@ impl Claim {
         self.output().is_some() && !self.is_required
     }
 
+    /// True if it gets a line in the summary only when it is violated.
+    pub(crate) fn is_rare(&self) -> bool {
+        use Symptom::*;
+        matches!(
+            self.symptom,
+            BlockedByNull | BlockedByRejection | Hang | Uncommitted | RepeatedInput
+        )
+    }
+
     /// `found` are the violations in `result` that belong to this claim.
     fn judgement(
         &self,
@@ -251,21 +363,14 @@ impl Claim {
         match (&self.expectation, &result.verdict) {
             _ if result.met => Judgement::Holds,
             (Expectation::Guarantee { guarantee, of, .. }, _) if !found.is_empty() => {
-                let find = |it| {
-                    (
-                        Find::of_violation(trial, *guarantee, of, it),
-                        advice(trial, it).unwrap_or_default(),
-                    )
-                };
+                let find = |it| (Find::of_violation(trial, *guarantee, of, it), advice(trial, it));
                 Judgement::Violated(found.into_iter().map(find).collect())
             }
-            (_, Some(Verdict::Violated { .. })) => {
-                Judgement::Vacuous("another claim has the violation".into())
-            }
+            (_, Some(Verdict::Violated { .. })) => Judgement::Holds,
             (_, Some(Verdict::Unknown { is_open: false, .. })) => Judgement::Vacuous(reason()),
             _ if result.state_differs => {
                 let find = Find::of_state(trial, &self.of, &result.actual);
-                Judgement::Violated(vec![(find, STATE_REMEDY.to_owned())])
+                Judgement::Violated(vec![(find, Some(STATE_REMEDY.to_owned()))])
             }
             _ => Judgement::Unknown(reason()),
         }

@@ -1,363 +1,487 @@
-//! The faults that a check injects, the points at which each is worth a trial, and their steps.
+//! Turns a fault at a point into steps. They name roles and kinds of action, and never a member or a position in the history.
 
 use std::fmt;
 
 use retrial_plan::{
-    Action, ChaosFault, ElectionType, EventName, Link, Links, NodeRef, Plan, Span, Step, Subject,
-    Trigger, Victim,
+    Action, ChaosFault as Basic, End, EventName, GIVES_UP_WITHIN, Irregularity, Link, Links,
+    NodeRef, Party, Span, Step, Trigger, Victim,
 };
-use retrial_trial::Observations;
-use retrial_types::TopicPartition;
+use retrial_trial::keys_and_partitions;
 
-use crate::claims::is_under_test;
 use crate::points::Point;
+use crate::space::{Aim, Dimension, Fault, Length};
+use crate::stage::{RESTART, Stage};
 
-/// The time after which a supervisor restarts a program.
-pub(crate) const RESTART: Span = Span::from_millis(1_000);
-
-/// The length of an outage. It outlasts a broker's session (9 s) and most retries with a backoff.
-const OUTAGE: Span = Span::from_millis(12_000);
-
-/// The delay of a slow response. It outlasts `request.timeout.ms` (30 s), the usual timeouts of HTTP clients, and a
-/// JVM's DNS cache.
-const SLOW: Span = Span::from_millis(35_000);
-
-/// It outlasts `delivery.timeout.ms` of the Java producer (120 s) and of librdkafka (300 s).
-const LONG_OUTAGE: Span = Span::from_millis(310_000);
-
-/// The time that brokers need to learn of a reassignment.
-const PROPAGATION: Span = Span::from_millis(100);
-
-/// The name of the producer that sends a malformed record.
-pub(crate) const MALFORMED: &str = "malformed";
-
-/// Something that happens to a service in production. The likeliest come first.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub(crate) enum Fault {
-    Kill,
-    Terminate,
-    FailCalls,
-    Reset,
-    SlowResponse,
-    Outage,
-    RollingDeploy,
-    Rebalance,
-    Pause,
-    IdleReset,
-    Dns,
-    RebalanceInOutage,
-    LeaderMove,
-    LeaderStop,
-    LeaderCrash,
-    CoordinatorStop,
-    CoordinatorCrash,
-    LeaderIsolated,
-    FollowersPaused,
-    FollowersStop,
-    DatabasePowerLoss,
-    SlowHandler,
-    LongPause,
-    BrokersUnreachable,
-    Malformed,
-}
-
-impl fmt::Display for Fault {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Fault::Kill => "SIGKILL",
-            Fault::Terminate => "SIGTERM",
-            Fault::FailCalls => "a failing service",
-            Fault::Reset => "a connection reset",
-            Fault::SlowResponse => "a slow response",
-            Fault::Outage => "an outage of a dependency",
-            Fault::RollingDeploy => "a rolling deployment",
-            Fault::Rebalance => "a member that leaves and joins",
-            Fault::Pause => "a pause past the session timeout",
-            Fault::IdleReset => "a connection reset while idle",
-            Fault::Dns => "a DNS failure",
-            Fault::RebalanceInOutage => "a rebalance during an outage",
-            Fault::SlowHandler => "a response later than the poll interval",
-            Fault::LongPause => "a pause past the poll interval",
-            Fault::CoordinatorStop => "a coordinator shutdown",
-            Fault::LeaderMove => "a leader that moves",
-            Fault::LeaderStop => "a leader shutdown",
-            Fault::LeaderCrash => "a leader crash",
-            Fault::CoordinatorCrash => "a coordinator crash",
-            Fault::LeaderIsolated => "a leader crash before replication",
-            Fault::FollowersPaused => "stalled followers",
-            Fault::FollowersStop => "too few in-sync replicas",
-            Fault::DatabasePowerLoss => "a power loss of the database",
-            Fault::BrokersUnreachable => "unreachable brokers",
-            Fault::Malformed => "a malformed record",
-        })
-    }
-}
-
-/// Returns the faults to try at a point. Some of them may not apply to the plan.
-pub(crate) fn faults_at(point: &Point) -> &'static [Fault] {
-    use {EventName::*, Fault::*};
-    match (point.before.as_ref().map(|it| it.name), point.after.kind.name) {
-        _ if point.is_last => &[Kill],
-        // The request is on its way.
-        (Some(Called), _) => &[Kill, Reset],
-        (Some(_), _) => &[Kill],
-        (_, Polled) => &[
-            Kill,
-            Terminate,
-            Reset,
-            Rebalance,
-            Pause,
-            IdleReset,
-            LeaderStop,
-            LeaderCrash,
-            Malformed,
-        ],
-        (_, Called | Processed | Reached | Stored) => &[
-            Kill,
-            Terminate,
-            FailCalls,
-            Reset,
-            SlowResponse,
-            Outage,
-            RollingDeploy,
-            Rebalance,
-            Pause,
-            Dns,
-            RebalanceInOutage,
-            DatabasePowerLoss,
-            SlowHandler,
-            LongPause,
-        ],
-        (_, Sent) => &[Kill, Terminate, Reset, RollingDeploy, Pause, Dns, BrokersUnreachable],
-        (_, Appended) => &[
-            Kill,
-            Reset,
-            SlowResponse,
-            LeaderMove,
-            LeaderStop,
-            LeaderCrash,
-            LeaderIsolated,
-            FollowersPaused,
-            FollowersStop,
-        ],
-        (_, Committing | TransactionEnding) => {
-            &[Kill, Reset, Pause, CoordinatorStop, CoordinatorCrash]
-        }
-        (_, OffsetsAccepted | TransactionDecided) => &[Kill, Reset, SlowResponse],
-        (_, OffsetsSent) => &[Kill, Pause],
-        (_, Joined) => &[Kill, CoordinatorCrash],
-        (_, Accepted) => &[Kill, Terminate],
-        _ => &[Kill],
-    }
-}
+/// The time from the start of an outage to a second fault. It outlasts the usual interval of auto-commit.
+const INTO_OUTAGE: Span = Span::from_millis(7_000);
+/// It outlasts `log.cleaner.backoff.ms`.
+const COMPACTION: Span = Span::from_millis(25_000);
 
 /// One fault at one point.
-#[derive(Clone, Debug)]
+#[derive(Clone, PartialEq, Debug)]
 pub(crate) struct Injection {
     pub fault: Fault,
-    /// The label of the point.
-    pub point: String,
-    /// The topic that the point concerns, if any.
-    pub topic: Option<String>,
-    /// The first of these fires at the point's action.
-    pub steps: Vec<Step>,
+    pub length: Length,
+    pub point: Point,
+    /// The occurrence of the point in its round, from 1.
+    pub count: u64,
 }
 
-/// Builds the steps of faults for one plan.
-pub(crate) struct Injector<'p> {
-    pub plan: &'p Plan,
-    /// Those of the trial without faults.
-    pub observations: &'p Observations,
-}
-
-impl Injector<'_> {
-    /// Returns the trial's fault with this number, from 1; `None` if it does not apply to the point or the plan.
-    pub(crate) fn inject(&self, fault: Fault, point: &Point, number: usize) -> Option<Injection> {
-        let mut steps = Vec::new();
-        let mut trigger = point.after.trigger.clone();
-        if point.wait != Span::default() {
-            let id = format!("point-{number}");
-            let delayed = Trigger::After { step: id.clone(), wait: point.wait };
-            let trigger = std::mem::replace(&mut trigger, delayed);
-            steps.push(Step { id: Some(id), trigger, action: Action::Note, say: None });
+/// Writes `SIGKILL (billing after a commit)`.
+impl fmt::Display for Injection {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.fault.entry().dimension {
+            Dimension::Input => write!(f, "{} (in {})", self.fault, self.point.kind.what),
+            _ if self.fault == Fault::Reject => {
+                write!(f, "{} ({})", self.fault, self.point.kind.what)
+            }
+            _ if self.fault == Fault::IdleReset => {
+                write!(f, "{} ({})", self.fault, self.point.kind.actor)
+            }
+            _ => write!(f, "{}{} ({})", self.fault, self.length, self.point),
         }
-        steps.extend(self.steps(fault, point, format!("fault-{number}"), trigger)?);
-        let topic = point.after.partition.as_ref().map(|it| it.topic.to_string());
-        Some(Injection { fault, point: point.label.clone(), topic, steps })
     }
+}
 
-    fn steps(
-        &self,
-        fault: Fault,
-        point: &Point,
-        id: String,
-        trigger: Trigger,
-    ) -> Option<Vec<Step>> {
-        use ChaosFault as Basic;
-        let plan = self.plan;
-        let at = &point.after;
-        let own = name(&at.machine);
-        let brokers = plan.cluster.broker_names();
-        let basic = |kind: Basic, node, lasts| {
-            kind.steps(id.clone(), trigger.clone(), Victim::Node(node), lasts)
+impl Injection {
+    /// Returns its steps, of which the first has this id; `None` if it does not apply to the point or the plan. `after` is the
+    /// step from which its point is counted.
+    pub fn steps(&self, stage: &Stage, id: &str, after: Option<&str>) -> Option<Vec<Step>> {
+        let Injection { fault, length, ref point, count } = *self;
+        let kind = &point.kind;
+        let is_member = stage.plan.groups.contains_key(&kind.actor);
+        let past = |timeout| Span(timeout + 3 * RESTART.0);
+        let lasts = match length {
+            Length::Session if is_member => past(stage.session),
+            Length::Session => Length::Timeouts.time()?,
+            // A framework may have switched the interval off with a huge value.
+            Length::PollInterval
+                if is_member
+                    && (past(stage.session).0..=GIVES_UP_WITHIN).contains(&stage.poll_interval) =>
+            {
+                past(stage.poll_interval)
+            }
+            Length::Patience if stage.plan.run.end == End::Quiescent => Span(GIVES_UP_WITHIN),
+            _ => length.time()?,
         };
-        let on_links = |kind: Basic, links, lasts| {
-            kind.steps(id.clone(), trigger.clone(), Victim::Links(Links::Some(links)), lasts)
+        let is_input = fault.entry().dimension == Dimension::Input;
+        let trigger = match after {
+            Some(step) if is_input || fault == Fault::IdleReset => {
+                Trigger::After { step: step.to_owned(), wait: Span::default() }
+            }
+            _ => Trigger::On {
+                event: if fault == Fault::Reject { EventName::Requested } else { kind.name },
+                of: kind.actor.clone(),
+                what: Some(kind.what.to_string()).filter(|it| !it.is_empty()),
+                count,
+                after: after.map(str::to_owned),
+            },
         };
-        let after = |wait| Trigger::After { step: id.clone(), wait };
-        let then = |kind: Basic, node, wait, lasts| {
-            kind.steps(format!("{id}-then"), after(wait), Victim::Node(node), lasts)
+        let site = Site { stage, point, id, trigger, length, lasts };
+        let steps = match fault.entry().dimension {
+            Dimension::Input => site.input(fault),
+            Dimension::Process => site.process(fault),
+            Dimension::Peers => site.peers(fault),
+            Dimension::Network => site.network(fault),
+            Dimension::Kafka => site.kafka(fault),
+        }?;
+        Some(if length == Length::Patience { until_given_up(steps, id) } else { steps })
+    }
+}
+
+/// Makes a fault of ten minutes end as soon as the program gives up.
+fn until_given_up(mut steps: Vec<Step>, id: &str) -> Vec<Step> {
+    let gave_up = when(EventName::GaveUp, Some(id));
+    for step in &mut steps {
+        if matches!(step.trigger, Trigger::After { wait, .. } if wait.0 >= GIVES_UP_WITHIN) {
+            step.trigger = when(EventName::GaveUp, step.trigger.after());
+        }
+    }
+    let links = match &mut steps[0].action {
+        Action::FailCalls { node, .. } => Some(Links::Of(node.clone())),
+        Action::NetworkPartition { links, lasts } => lasts.take().map(|_| links.clone()),
+        _ => None,
+    };
+    steps.extend(links.map(|links| step(None, gave_up, Action::Heal { links })));
+    steps
+}
+
+pub(crate) fn when(event: EventName, after: Option<&str>) -> Trigger {
+    Trigger::When { event, of: None, record: None, count: 1, after: after.map(str::to_owned) }
+}
+
+pub(crate) fn step(id: Option<&str>, trigger: Trigger, action: Action) -> Step {
+    Step { id: id.map(str::to_owned), trigger, action, say: None }
+}
+
+/// Where and when a fault is injected.
+struct Site<'s> {
+    stage: &'s Stage,
+    point: &'s Point,
+    id: &'s str,
+    trigger: Trigger,
+    length: Length,
+    lasts: Span,
+}
+
+impl Site<'_> {
+    fn input(&self, fault: Fault) -> Option<Vec<Step>> {
+        let (stage, topic) = (self.stage, &*self.point.kind.what);
+        let (plan, name) = (&stage.plan, stage.source_of(topic)?);
+        let partitions = plan.topics.get(topic)?.partitions as i32;
+        let records = keys_and_partitions(plan, name, 2 * partitions)?;
+        let has_keys = plan.producers[name].key.is_some();
+        let repeats_keys = has_keys && records.iter().skip(1).any(|it| it.0 == records[0].0);
+        let among = if plan.run.paced { stage.burst() } else { 2 };
+        let send = |kind| {
+            self.on(
+                kind,
+                Victim::Input { producer: name.clone(), among, value: stage.malformed.clone() },
+                self.lasts,
+            )
         };
-        let peer = at.peer.as_deref();
-        let response = || Some(vec![Link { from: name(peer?), to: own.clone(), both_ways: false }]);
-        let group = plan.groups.get(&at.kind.actor);
-        let other = group.and_then(|group| group.members.iter().find(|it| **it != at.machine));
-        // A role can name only the plan's own topics.
-        let partition = at.partition.clone().filter(|it| self.replication_factor(it).is_some());
-        let is_replicated = partition.as_ref().and_then(|it| self.replication_factor(it)) > Some(1);
+        let group = &plan.groups.get(&self.point.kind.actor)?;
+        let lag = |kind, lasts| -> Vec<Step> {
+            let members = group.members.iter().enumerate();
+            members
+                .flat_map(|(at, it)| self.then(at, kind, named(it), Span::default(), lasts))
+                .collect()
+        };
         Some(match fault {
-            Fault::Kill => basic(Basic::Crash, own, RESTART),
-            Fault::Terminate => basic(Basic::Stop, own, RESTART),
-            Fault::Reset => basic(Basic::Reset, own, RESTART),
-            Fault::Pause => {
-                group?;
-                basic(Basic::Pause, own, Span(self.observations.longest_session + 3 * RESTART.0))
+            Fault::Malformed => send(Basic::Malformed),
+            Fault::Tombstone => send(Basic::Tombstone),
+            Fault::LargeRecord => send(Basic::LargeRecord),
+            Fault::Duplicate if plan.has_programs() => send(Basic::Duplicate),
+            Fault::MissingKey if has_keys && !stage.has_totals() && !stage.is_compacted(topic) => {
+                send(Basic::MissingKey)
             }
-            Fault::Rebalance => basic(Basic::Stop, name(other?), RESTART),
-            Fault::RollingDeploy => {
-                let second = then(Basic::Stop, name(other?), Span(3 * RESTART.0), RESTART);
-                [basic(Basic::Stop, own, RESTART), second].concat()
+            _ if !plan.run.paced => return None,
+            Fault::HotKey if repeats_keys && stage.judges_extras(name) => send(Basic::HotKey),
+            Fault::Backlog if stage.judges_extras(name) => send(Basic::Backlog),
+            // The round's load is the backlog.
+            Fault::Backlog => self.first(Action::Note),
+            // A consumer that keeps up sees no gap within a poll. The trial's producers have the transactions.
+            Fault::Transactions => {
+                [self.first(Action::Note), lag(Basic::Pause, Span::from_millis(2_500))].concat()
             }
-            Fault::FailCalls if plan.is_simulated_service(peer?) => {
-                basic(Basic::FailCalls, name(peer?), OUTAGE)
+            Fault::Compaction if repeats_keys && !stage.has_totals() => [
+                self.on(Basic::Compact, Victim::topic(plan, topic)?, COMPACTION),
+                lag(Basic::Crash, COMPACTION),
+            ]
+            .concat(),
+            Fault::Retention
+                if plan.groups.len() == 1
+                    && plan.callers.is_empty()
+                    && !stage.is_compacted(topic) =>
+            {
+                let (records, with) = (partitions as u64, Some(Irregularity::Expiring));
+                let unread = self.first(Action::Send {
+                    actor: name.clone(),
+                    records,
+                    every: None,
+                    with,
+                    value: None,
+                });
+                let deletion = Basic::DeleteRecords.steps(
+                    format!("{}-delete", self.id),
+                    self.after(RESTART),
+                    Victim::topic(plan, topic)?,
+                    RESTART,
+                );
+                [unread, lag(Basic::Crash, Span::from_millis(2_000 + 1_000 * records)), deletion]
+                    .concat()
             }
-            Fault::Outage => basic(Basic::Crash, name(peer?), OUTAGE),
-            Fault::RebalanceInOutage => {
-                let leave = then(Basic::Stop, name(other?), Span(OUTAGE.0 / 2), RESTART);
-                [basic(Basic::Crash, name(peer?), SLOW), leave].concat()
+            // Joins and local state depend on the number of partitions, so no operator changes it under them.
+            Fault::AddPartitions
+                if records.iter().any(|it| it.1 >= partitions) && !stage.is_partitioned =>
+            {
+                self.on(Basic::AddPartitions, Victim::topic(plan, topic)?, self.lasts)
             }
-            Fault::IdleReset => {
-                let input = name(self.only_input(&partition?)?);
-                let reset = then(Basic::Reset, own, Span(OUTAGE.0 / 2), RESTART);
-                [basic(Basic::Pause, input, OUTAGE), reset].concat()
-            }
-            Fault::DatabasePowerLoss if plan.servers.contains_key(peer?) => {
-                basic(Basic::PowerLoss, name(peer?), RESTART)
-            }
-            Fault::Dns if Basic::FailLookups.applies_to(&own, plan) => {
-                basic(Basic::FailLookups, own, SLOW)
-            }
-            Fault::SlowResponse => on_links(Basic::Hold, response()?, SLOW),
-            Fault::SlowHandler => {
-                on_links(Basic::Hold, response()?, group.and(self.past_poll_interval())?)
-            }
-            // It costs many virtual minutes, so it is only for handlers that wait for no response.
-            Fault::LongPause if peer.is_none() => {
-                basic(Basic::Pause, own, group.and(self.past_poll_interval())?)
-            }
-            Fault::BrokersUnreachable => {
-                on_links(Basic::NetworkPartition, between(&at.machine, brokers), LONG_OUTAGE)
-            }
-            Fault::LeaderMove if is_replicated => self.move_leader(partition?, peer?, id, trigger),
-            Fault::LeaderStop => basic(Basic::Stop, NodeRef::Leader(partition?), OUTAGE),
-            Fault::LeaderCrash => basic(Basic::Crash, NodeRef::Leader(partition?), OUTAGE),
-            Fault::FollowersPaused if is_replicated => {
-                basic(Basic::Pause, NodeRef::Followers(partition?), SLOW)
-            }
-            // One after the other, because they may be the controllers that have to shrink the ISR.
-            Fault::FollowersStop if is_replicated => {
-                let partition = partition?;
-                let others =
-                    then(Basic::Stop, NodeRef::Followers(partition.clone()), RESTART, OUTAGE);
-                [basic(Basic::Stop, NodeRef::Follower(partition), OUTAGE), others].concat()
-            }
-            Fault::LeaderIsolated if is_replicated => {
-                let leader = peer?;
-                let links = between(leader, brokers.filter(|it| it != leader));
-                [
-                    on_links(Basic::NetworkPartition, links, Span(2 * RESTART.0)),
-                    then(Basic::Crash, name(leader), RESTART, OUTAGE),
-                ]
-                .concat()
-            }
-            Fault::FailCalls
-            | Fault::DatabasePowerLoss
-            | Fault::Dns
-            | Fault::LongPause
-            | Fault::LeaderMove
-            | Fault::FollowersPaused
-            | Fault::FollowersStop
-            | Fault::LeaderIsolated => return None,
-            Fault::CoordinatorStop => basic(Basic::Stop, coordinator(point), OUTAGE),
-            Fault::CoordinatorCrash => basic(Basic::Crash, coordinator(point), OUTAGE),
-            Fault::Malformed => vec![send_malformed(plan, &group.and(partition)?, id)],
+            _ => return None,
         })
     }
 
-    /// Returns the steps that make another replica the leader, while the old one keeps running.
-    fn move_leader(
-        &self,
-        partition: TopicPartition,
-        leader: &str,
-        id: String,
-        trigger: Trigger,
-    ) -> Vec<Step> {
-        let factor = self.replication_factor(&partition).expect("the topic is one of the plan's");
-        let others = self.plan.cluster.broker_names().filter(|it| it != leader).take(factor - 1);
-        let replicas = others.chain([leader.to_owned()]).collect();
-        let reassign = Action::Reassign { partition: partition.clone(), replicas };
-        let elect = Action::Elect { partition: Some(partition), election: ElectionType::Preferred };
-        let then = Trigger::After { step: id.clone(), wait: PROPAGATION };
-        vec![
-            Step { id: Some(id), trigger, action: reassign, say: None },
-            Step { id: None, trigger: then, action: elect, say: None },
-        ]
+    fn process(&self, fault: Fault) -> Option<Vec<Step>> {
+        let (plan, own) = (&self.stage.plan, self.party(Party::Actor));
+        let has_other =
+            plan.groups.get(&self.point.kind.actor).is_some_and(|it| it.members.len() > 1);
+        let other = || has_other.then(|| self.party(Party::OtherMember));
+        let in_outage = |kind, node, lasts: Length| {
+            let outage = match self.peer() {
+                Some(peer) => self.at(Basic::Crash, peer, lasts.time()?),
+                None => self.offline(self.output()?, 1, lasts.time()?)?,
+            };
+            Some([outage, self.then(0, kind, node, INTO_OUTAGE, RESTART)].concat())
+        };
+        Some(match fault {
+            Fault::Kill | Fault::FirstKill => {
+                // Otherwise the request would still arrive, as it does at the next point.
+                let reset = step(
+                    None,
+                    self.after(Span::default()),
+                    Action::Reset { links: Links::Of(own.clone()) },
+                );
+                let reset = (self.point.kind.name == EventName::Sent).then_some(reset);
+                self.at(Basic::Crash, own, RESTART).into_iter().chain(reset).collect()
+            }
+            Fault::FullDisk if self.point.is_write => self.at(Basic::FullDisk, own, self.lasts),
+            Fault::Clock if plan.has_programs() => self.at(Basic::Skew, own, self.lasts),
+            Fault::Terminate => self.at(Basic::Stop, own, RESTART),
+            // A member loses unsynced work only once it has committed it.
+            Fault::PowerLoss
+                if self.point.fits(Aim::Work)
+                    && plan.groups.contains_key(&self.point.kind.actor) =>
+            {
+                return None;
+            }
+            Fault::PowerLoss if plan.has_programs() => {
+                // How long a server keeps the locks of a dead client is its operator's choice, and not the program's.
+                let reset = step(
+                    None,
+                    self.after(RESTART),
+                    Action::Reset { links: Links::Of(own.clone()) },
+                );
+                self.at(Basic::PowerLoss, own, Span(2 * RESTART.0))
+                    .into_iter()
+                    .chain([reset])
+                    .collect()
+            }
+            // A delayed response does that to a handler which waits for one, while its heartbeats go on.
+            Fault::Pause if self.length == Length::PollInterval && self.point.peer.is_some() => {
+                return None;
+            }
+            Fault::Pause => self.at(Basic::Pause, own, self.lasts),
+            Fault::Rebalance => self.at(Basic::Stop, other()?, RESTART),
+            Fault::RollingDeploy => [
+                self.at(Basic::Stop, own, RESTART),
+                self.then(0, Basic::Stop, other()?, Span(3 * RESTART.0), RESTART),
+            ]
+            .concat(),
+            Fault::KillInOutage => in_outage(Basic::Crash, own, Length::Seconds)?,
+            Fault::TerminateInOutage => in_outage(Basic::Stop, own, Length::Timeouts)?,
+            Fault::RebalanceInOutage => in_outage(Basic::Stop, other()?, Length::Timeouts)?,
+            _ => return None,
+        })
     }
 
-    /// Returns a time that outlasts the poll interval; `None` if a pause past the session timeout does that already, or
-    /// if a framework has switched the interval off with a huge value.
-    fn past_poll_interval(&self) -> Option<Span> {
-        let Observations { longest_session, longest_poll_interval: interval, .. } =
-            *self.observations;
-        let time = interval + 3 * RESTART.0;
-        (interval > longest_session && time < 2 * LONG_OUTAGE.0).then_some(Span(time))
+    fn peers(&self, fault: Fault) -> Option<Vec<Step>> {
+        use EventName::{Polled, Processed, Sent, Stored};
+        let (plan, kind) = (&self.stage.plan, &self.point.kind);
+        if fault == Fault::Hang {
+            let link = Link {
+                from: self.party(Party::Peer),
+                to: self.party(Party::Actor),
+                both_ways: false,
+            };
+            let awaits_response = !matches!(kind.name, Polled | Processed | Sent | Stored);
+            return awaits_response
+                .then(|| self.on(Basic::Hold, Victim::Links(Links::Some(vec![link])), self.lasts));
+        }
+        let (name, peer) = (self.point.peer.as_deref()?, self.peer()?);
+        let is_http = plan.is_simulated_service(name);
+        let calls = |fault, lasts| {
+            let calls = (self.length == Length::OneRequest).then_some(1);
+            self.on(
+                fault,
+                Victim::Calls { node: peer.clone(), to: kind.what.to_string(), calls },
+                lasts,
+            )
+        };
+        Some(match fault {
+            Fault::Error if plan.can_fail_calls(name) => calls(Basic::FailCalls, self.lasts),
+            Fault::Unavailable if is_http => calls(Basic::Unavailable, self.lasts),
+            // Each sample may have error handling of its own, which an outage does not reach behind a record that is retried.
+            Fault::Flaky if is_http && self.stage.has_varied_input() => {
+                calls(Basic::Flaky, self.lasts)
+            }
+            Fault::Throttle if is_http => calls(Basic::TooManyRequests, self.lasts),
+            // Only a group's record can be excused.
+            Fault::Reject
+                if is_http
+                    && plan.callers.is_empty()
+                    && plan.inputs.is_empty()
+                    && self.stage.judges(&kind.actor, &kind.what) =>
+            {
+                calls(Basic::RejectCall, Span(2 * GIVES_UP_WITHIN))
+            }
+            // The request is never executed. Either a timeout or TCP keep-alive ends the wait.
+            Fault::Freeze => self.at(Basic::Freeze, peer, Length::Timeouts.time()?),
+            Fault::Refuse => self.at(Basic::Crash, peer, self.lasts),
+            Fault::PeerPowerLoss if plan.servers.contains_key(name) => {
+                self.at(Basic::PowerLoss, peer, RESTART)
+            }
+            Fault::Overtake if self.point.is_write && plan.can_delay_commit(name) => {
+                self.first(Action::DelayCommit {
+                    node: peer,
+                    lasts: Span(3 * RESTART.0),
+                    by: Some(kind.actor.clone()),
+                })
+            }
+            _ => return None,
+        })
     }
 
-    /// Returns the producer of the partition's topic, if there is only one and it is not under test.
-    fn only_input(&self, partition: &TopicPartition) -> Option<&str> {
-        let producers = self.plan.producers.iter();
-        let mut inputs = producers.filter(|(_, it)| it.topic == partition.topic.as_str());
-        let (name, _) = inputs.next()?;
-        (inputs.next().is_none() && !is_under_test(self.plan, name)).then_some(name)
+    fn network(&self, fault: Fault) -> Option<Vec<Step>> {
+        let (plan, actor, own) =
+            (&self.stage.plan, &self.point.kind.actor, self.party(Party::Actor));
+        let with = |others: Vec<NodeRef>| {
+            Victim::Links(Links::Some(
+                others
+                    .into_iter()
+                    .map(|to| Link { from: own.clone(), to, both_ways: true })
+                    .collect(),
+            ))
+        };
+        let brokers = || plan.cluster.broker_names().map(NodeRef::Name).collect();
+        let links = || with(self.peer().map_or_else(brokers, |it| vec![it]));
+        Some(match fault {
+            Fault::Reset => self.on(Basic::Reset, links(), self.lasts),
+            Fault::Blackhole => self.on(Basic::ForgetConnections, links(), self.lasts),
+            Fault::IdleReset if plan.run.paced => self.on_all(
+                Basic::Reset,
+                plan.programs_at(actor).into_iter().map(named),
+                self.lasts,
+            ),
+            Fault::Dns if plan.has_programs() => self.at(Basic::FailLookups, own, self.lasts),
+            // A member would lose its partitions, and its commits would fail. An unavailable output tests more.
+            Fault::Unreachable
+                if self.length == Length::Patience && plan.groups.contains_key(actor) =>
+            {
+                return None;
+            }
+            Fault::Unreachable => self.on(Basic::NetworkPartition, with(brokers()), self.lasts),
+            _ => return None,
+        })
     }
 
-    /// Returns `None` if the plan does not declare the partition's topic.
-    fn replication_factor(&self, partition: &TopicPartition) -> Option<usize> {
-        Some(self.plan.topics.get(partition.topic.as_str())?.replication_factor as usize)
+    fn kafka(&self, fault: Fault) -> Option<Vec<Step>> {
+        let (plan, topic, lasts) = (&self.stage.plan, &*self.point.kind.what, self.lasts);
+        let (leader, others) = (self.party(Party::Peer), self.party(Party::OtherBrokers));
+        let is_replicated =
+            plan.topics.get(topic).map_or(plan.cluster.brokers > 2, |it| it.replication_factor > 1);
+        let outage = |lasts| {
+            self.on_all(Basic::Crash, plan.cluster.broker_names().map(NodeRef::Name), lasts)
+        };
+        let restart = |kind| {
+            self.then(
+                plan.cluster.brokers as usize,
+                kind,
+                self.party(Party::Actor),
+                RESTART,
+                RESTART,
+            )
+        };
+        Some(match fault {
+            Fault::StartInOutage => [outage(INTO_OUTAGE), restart(Basic::Crash)].concat(),
+            Fault::StartOffline => {
+                [self.offline(Victim::topic(plan, topic)?, 1, lasts)?, restart(Basic::Stop)]
+                    .concat()
+            }
+            Fault::Offline => self.offline(
+                self.output()?,
+                if self.length.is_long() { usize::MAX } else { 1 },
+                lasts,
+            )?,
+            Fault::RejectRecords if plan.has_programs() => {
+                self.on(Basic::RejectRecords, self.output()?, lasts)
+            }
+            Fault::LeaderStop => self.at(Basic::Stop, leader, lasts),
+            Fault::LeaderCrash => self.at(Basic::Crash, leader, lasts),
+            Fault::CoordinatorStop => self.at(Basic::Stop, self.coordinator()?, lasts),
+            Fault::CoordinatorCrash => self.at(Basic::Crash, self.coordinator()?, lasts),
+            Fault::ClusterOutage => outage(lasts),
+            _ if !is_replicated => return None,
+            Fault::BrokerDisk => self.at(Basic::FailingDisk, leader, lasts),
+            Fault::LeaderMove => self.on(Basic::MoveLeaders, Victim::topic(plan, topic)?, lasts),
+            Fault::FollowersPaused => self.at(Basic::Pause, others, lasts),
+            // One after the other, because they may be the controllers that have to shrink the ISR.
+            Fault::FollowersStop => [
+                self.at(Basic::Stop, self.party(Party::OtherBroker), lasts),
+                self.then(0, Basic::Stop, others, RESTART, lasts),
+            ]
+            .concat(),
+            Fault::LeaderIsolated => {
+                let links =
+                    Links::Some(vec![Link { from: leader.clone(), to: others, both_ways: true }]);
+                let isolation =
+                    self.on(Basic::NetworkPartition, Victim::Links(links), Span(2 * RESTART.0));
+                [isolation, self.then(0, Basic::Crash, leader, RESTART, lasts)].concat()
+            }
+            _ => return None,
+        })
+    }
+
+    /// Returns the topic of a send, unless it has input too.
+    fn output(&self) -> Option<Victim> {
+        let topic = &self.point.kind.what;
+        Victim::topic(&self.stage.plan, topic)
+            .filter(|_| !self.stage.plan.has_programs() || self.stage.source_of(topic).is_none())
+    }
+
+    fn offline(&self, mut topic: Victim, partitions: usize, lasts: Span) -> Option<Vec<Step>> {
+        if let Victim::Topic { replicas, .. } = &mut topic {
+            replicas.truncate(partitions);
+        }
+        (self.stage.plan.cluster.brokers > 2)
+            .then(|| self.on(Basic::OfflinePartitions, topic, lasts))
+    }
+
+    /// Returns the coordinator of the transaction that ends at the point, or else that of the group.
+    fn coordinator(&self) -> Option<NodeRef> {
+        let kind = &self.point.kind;
+        match kind.name {
+            EventName::TransactionEnding => Some(self.party(Party::Peer)),
+            _ => self
+                .stage
+                .plan
+                .groups
+                .contains_key(&kind.actor)
+                .then(|| NodeRef::Coordinator(kind.actor.clone())),
+        }
+    }
+
+    fn party(&self, party: Party) -> NodeRef {
+        NodeRef::Party(party, self.id.to_owned())
+    }
+
+    fn peer(&self) -> Option<NodeRef> {
+        self.point.peer.as_deref().map(named)
+    }
+
+    fn after(&self, wait: Span) -> Trigger {
+        Trigger::After { step: self.id.to_owned(), wait }
+    }
+
+    fn first(&self, action: Action) -> Vec<Step> {
+        vec![step(Some(self.id), self.trigger.clone(), action)]
+    }
+
+    fn on(&self, kind: Basic, victim: Victim, lasts: Span) -> Vec<Step> {
+        kind.steps(self.id.to_owned(), self.trigger.clone(), victim, lasts)
+    }
+
+    fn at(&self, kind: Basic, node: NodeRef, lasts: Span) -> Vec<Step> {
+        self.on(kind, Victim::Node(node), lasts)
+    }
+
+    fn on_all(&self, kind: Basic, nodes: impl Iterator<Item = NodeRef>, lasts: Span) -> Vec<Step> {
+        let each = nodes.enumerate().map(|(index, node)| match index {
+            0 => self.at(kind, node, lasts),
+            _ => self.then(index - 1, kind, node, Span::default(), lasts),
+        });
+        each.flatten().collect()
+    }
+
+    fn then(&self, index: usize, kind: Basic, node: NodeRef, wait: Span, lasts: Span) -> Vec<Step> {
+        kind.steps(
+            format!("{}-{}", self.id, index + 2),
+            self.after(wait),
+            Victim::Node(node),
+            lasts,
+        )
     }
 }
 
-/// Returns the step that sends the malformed record to this partition's topic. It comes early, so that others follow it.
-fn send_malformed(plan: &Plan, partition: &TopicPartition, id: String) -> Step {
-    let of = Some(plan.reference(partition.topic.as_str(), &[Subject::Topic]));
-    let trigger =
-        Trigger::When { event: EventName::Appended, of, record: None, count: 1, after: None };
-    Step { id: Some(id), trigger, action: Action::Start { actor: MALFORMED.to_owned() }, say: None }
-}
-
-/// Returns the coordinator of the transaction that ends at the point, or else that of the group.
-fn coordinator(point: &Point) -> NodeRef {
-    let at = &point.after;
-    let is_transaction = at.kind.name == EventName::TransactionEnding;
-    NodeRef::Coordinator(if is_transaction { &at.machine } else { &at.kind.actor }.clone())
-}
-
-fn name(machine: &str) -> NodeRef {
+fn named(machine: &str) -> NodeRef {
     NodeRef::Name(machine.to_owned())
-}
-
-fn between(one: &str, others: impl Iterator<Item = String>) -> Vec<Link> {
-    others
-        .map(|other| Link { from: name(one), to: NodeRef::Name(other), both_ways: true })
-        .collect()
 }

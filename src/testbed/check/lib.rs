@@ -1,37 +1,45 @@
-//! The search behind `retrial check`: finds the delivery semantics of a program by injecting a fault at each kind of its
-//! actions.
+//! The search behind `retrial check`: finds the delivery semantics of a program by doing to it what production does.
 //!
-//! A trial without faults is the *reference*. It has hundreds of actions, but only a few kinds. A *point* is the moment
-//! before or after one action of each kind. Each *attempt* injects one fault at one point. Trials are deterministic, so an
-//! attempt's own history has points too, and a *pair* adds a second fault at one of those.
+//! A trial without faults is the *reference*. It has hundreds of actions, but only a few kinds, and each kind is a *point*.
+//! The *space* lists the faults, with the points at which each matters. A *round* sends some input, injects one fault at one
+//! point, and then sends fresh input. A *pair* adds a second fault at a point that only the first one reaches. One trial runs
+//! many rounds, and only a round that fails is repeated alone.
 //!
 //! | module | contents |
 //! |---|---|
 //! | `discover` | writes a scenario for a command line, from what the program does |
-//! | `claims` | what each trial is checked for |
-//! | `outputs` | the outputs and peers that are not judged, and when they keep a check from passing |
-//! | `points` | the actions of a trial, and the points around them |
-//! | `faults` | the faults for each kind of point, as steps |
-//! | `attempt` | the options, and what is kept of each trial |
-//! | `search` | runs the reference, the single faults and the pairs |
-//! | `outcome` | groups the results by claim and cause |
-//! | `report` | renders them as text and as scenario files |
+//! | `space`, `faults` | the table of faults, and the steps of each |
+//! | `options`, `claims`, `outputs` | what each round is checked for, and what is not judged |
+//! | `stage`, `reference`, `points` | the plan without faults, its trial, and the kinds of action in it |
+//! | `planning`, `rounds` | generates rounds, and packs them into trials |
+//! | `attempt`, `search` | runs one trial and divides its results; runs all of them |
+//! | `reduce` | makes a finding minimal, and measures its failure rate |
+//! | `outcome`, `coverage`, `report` | groups the results, and renders them as text and as scenario files |
 
 mod attempt;
 mod claims;
+mod coverage;
 mod discover;
 mod faults;
+mod options;
 mod outcome;
 mod outputs;
+mod planning;
 mod points;
+mod reduce;
+mod reference;
 mod report;
+mod rounds;
 mod search;
+mod space;
+mod stage;
 #[cfg(test)]
 mod tests;
 
-pub use attempt::Options;
 pub use claims::Semantics;
 pub use discover::{Program, discover};
+pub use options::{Options, Progress};
 pub use outcome::{Outcome, Status};
 pub use report::{ClaimReport, FINDING_HEADER, describe};
 pub use search::check;
+pub use space::Fault;

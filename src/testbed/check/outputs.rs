@@ -4,8 +4,20 @@ use retrial_checker::Trial;
 use retrial_history::{BaselineSetup, Change, ProgramEvent, Purpose, Standing};
 use retrial_plan::{OutputLevel, Plan, matches_pattern};
 use retrial_trial::Observations;
+use retrial_types::SortedMap;
 
-use crate::attempt::{Options, Remark, Remarks};
+use crate::options::Options;
+
+/// Why an output has no verdict. Of several for one output, the last counts.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(crate) enum Remark {
+    BestEffort(&'static str),
+    NotJudged(String),
+    Diverted,
+}
+
+/// By the program's name and the output's.
+pub(crate) type Remarks = SortedMap<(String, String), Remark>;
 
 /// The value of each record if no sample is given. The second field tells a copy of it from a mention of its id.
 pub(crate) const INVENTED_VALUE: &str = r#"{"id": "record-{i}", "origin": "retrial"}"#;
@@ -103,4 +115,11 @@ pub(crate) fn silent_peers(
 pub(crate) fn rejection(plan: &Plan, group: &str, baseline: &BaselineSetup) -> Option<String> {
     let is_invented = plan.producers.values().any(|it| it.value.0 == INVENTED_VALUE);
     Some(format!("{group}: {}", baseline.rejection(is_invented)?))
+}
+
+/// True for the topics of Kafka itself, and for those in which frameworks keep their state.
+pub(crate) fn is_internal(topic: &str) -> bool {
+    topic.starts_with("__")
+        || ["-changelog", "-repartition"].iter().any(|suffix| topic.ends_with(suffix))
+        || ["changelog__", "repartition__"].iter().any(|prefix| topic.starts_with(prefix))
 }

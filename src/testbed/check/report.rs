@@ -6,10 +6,10 @@ use retrial_report::{count, quoted};
 use retrial_scenario::to_toml;
 use serde_json::{Value, json};
 
-use crate::attempt::Remark;
 use crate::claims::{Claim, Symptom, is_under_test};
-use crate::faults::Fault;
 use crate::outcome::{Finding, Outcome, Status, add_condition};
+use crate::outputs::Remark;
+use crate::space::Fault;
 
 /// The first line of a finding's scenario file.
 pub const FINDING_HEADER: &str = "# Written by `retrial check`, which may overwrite it.";
@@ -61,6 +61,17 @@ impl Claim {
             (Symptom::Loss, _) => ("loses work", "loses nothing"),
             (Symptom::Stall, _) => ("stalls", "does not stall"),
             (Symptom::Blocked, _) => ("stops at a bad record", "gets past a bad record"),
+            (Symptom::BlockedByNull, _) => {
+                ("stops at a null key or value", "gets past a null key or value")
+            }
+            (Symptom::BlockedByRejection, _) => {
+                ("stops at a rejected request", "gets past a rejected request")
+            }
+            (Symptom::Hang, _) => ("stalls in one process", "keeps every process working"),
+            (Symptom::Uncommitted, _) => ("never commits some offsets", "commits its offsets"),
+            (Symptom::RepeatedInput, _) => {
+                ("repeats a duplicate record", "ignores a duplicate record")
+            }
             (Symptom::Duplicate, _) => ("duplicates work", "duplicates nothing"),
             (Symptom::Reorder, _) => ("reorders a key", "keeps each key in order"),
             (Symptom::Unmet, Expectation::Guarantee { guarantee, .. }) => {
@@ -143,9 +154,9 @@ impl Outcome {
 
     /// Returns the scenario file of a finding, which fails until its cause is fixed.
     pub fn to_file(&self, finding: &Finding) -> String {
-        let plan = Plan { title: self.title(finding), ..Plan::clone(&finding.plan) };
-        let arrow = if finding.advice.is_empty() { "" } else { "\n→ " };
-        let origin = format!("{}{arrow}{}", trigger(finding), finding.advice);
+        let plan = Plan { title: self.title(finding), ..finding.plan() };
+        let advice = finding.advice.as_ref().map(|it| format!("\n→ {it}")).unwrap_or_default();
+        let origin = format!("{}{advice}", trigger(finding));
         let rest = match &finding.find {
             Some(find) => find.to_file(&origin, &plan),
             None => {
@@ -179,7 +190,10 @@ impl Outcome {
 
     /// Returns the claims that have a line of their own.
     fn claims(&self) -> impl Iterator<Item = usize> {
-        (0..self.tallies.len()).filter(|it| !self.tallies[*it].claim.is_detail())
+        (0..self.tallies.len()).filter(|index| {
+            let claim = &self.tallies[*index].claim;
+            !claim.is_detail() && (!claim.is_rare() || self.status_of(*index) > Status::Holds)
+        })
     }
 
     /// Returns the verdict on each output, the judged ones first.
@@ -212,7 +226,10 @@ impl Outcome {
             (Status::Violated, Status::Violated) => "lost and duplicated",
             (Status::Violated, _) => "lost",
             // The faults that were not tried may be the ones that matter for this output.
-            _ if self.singles.tried == 0 || self.has_failed_fast() || !self.doubts.is_empty() => {
+            _ if self.coverage.singles().tried == 0
+                || self.has_failed_fast()
+                || !self.doubts.is_empty() =>
+            {
                 "unknown"
             }
             (Status::Holds, Status::Holds) => "exactly once",
@@ -227,11 +244,16 @@ impl Outcome {
         OutputReport { of, name, verdict, notes }
     }
 
-    /// Returns what is surprising about the baselines.
+    /// Returns what is surprising, and violates no claim.
     fn notes(&self) -> impl Iterator<Item = String> {
+        let exits = self.exits.iter().map(|(of, faults)| {
+            let under: Vec<_> = faults.iter().map(|it| vec![*it]).collect();
+            format!("{of}: a member exits with code 0 under {}, and only a supervisor that always restarts brings it back", conditions(&under))
+        });
         self.baselines
             .iter()
             .flat_map(|(of, it)| it.notes.iter().map(move |note| format!("{of}: {note}")))
+            .chain(exits)
     }
 
     fn outputs_text(&self) -> String {
@@ -268,17 +290,17 @@ impl Outcome {
                 holds,
                 format!(
                     "not checked: {}",
-                    tally.vacuous.as_deref().unwrap_or("no trial tested it")
+                    tally.vacuous.as_deref().unwrap_or("no round tested it")
                 ),
             ),
             Status::Holds => {
                 let others = tally.unchecked;
                 let others = (others > 0).then(|| format!("; {others} more had nothing to check"));
-                (holds, format!("in {}{}", count(tally.held, "trial"), others.unwrap_or_default()))
+                (holds, format!("in {}{}", count(tally.held, "round"), others.unwrap_or_default()))
             }
             Status::Unknown => (
                 holds,
-                format!("in {}; unknown under {}", count(tally.held, "trial"), conditions(&under)),
+                format!("in {}; unknown under {}", count(tally.held, "round"), conditions(&under)),
             ),
             Status::Violated | Status::Crashed => {
                 (violated, format!("under {}", conditions(&under)))
@@ -294,7 +316,7 @@ impl Outcome {
             format!(
                 "    under   {}; in {}",
                 conditions(&finding.under),
-                count(finding.trials, "trial")
+                count(finding.rounds, "round")
             ),
             format!("    first   {}", trigger(finding)),
         ];
@@ -302,42 +324,18 @@ impl Outcome {
             lines.push(format!("    result  {}", find.what));
             lines.extend(find.timeline.iter().map(|line| format!("           {line}")));
         }
-        if !finding.advice.is_empty() {
-            lines.push(format!("    →  {}", finding.advice));
-        }
+        lines.extend(finding.advice.iter().map(|it| format!("    →  {it}")));
         lines.push(format!("    retrial run {}\n", quoted(file)));
         lines.join("\n")
     }
 
     /// Says what was tried and what was not.
     fn coverage(&self) -> String {
-        let Outcome { singles, pairs, options, .. } = self;
-        let mut text = format!(
-            "Tried {} of {} at {}, and {} of {}.\n",
-            singles.tried,
-            count(singles.planned, "fault"),
-            count(self.points.len(), "point"),
-            pairs.tried,
-            count(pairs.planned, "pair")
-        );
-        if singles.tried == 0 && self.status() > Status::Holds {
-            return text + "The check fails even without faults, so none was injected.\n";
-        }
+        let mut text = self.coverage.text(&self.options);
         if self.status() == Status::NotChecked {
             text += "The check fails, because a required claim was never checked.\n";
         }
-        let faults: Vec<String> = self.faults.iter().map(Fault::to_string).collect();
-        text += &format!("Injected:   {}\n", faults.join(", "));
-        let missed = format!("{} whose step did not fire", count(self.missed, "trial"));
-        let missing = [
-            (self.missed > 0, missed.as_str()),
-            (options.shard.count > 1, "the faults of other shards"),
-            (self.has_failed_fast(), "anything after the first failure"),
-            (pairs.planned > options.pairs, "further pairs (--pairs)"),
-            (true, "other timings (--seed), power losses of programs and brokers"),
-        ];
-        let missing: Vec<&str> = missing.iter().filter(|it| it.0).map(|it| it.1).collect();
-        text + &format!("Not tried:  {}\n", missing.join(", "))
+        text
     }
 
     /// Returns the result of each claim, and of the simulation itself if it failed. `files` is as in [`Outcome::text`].
@@ -380,7 +378,8 @@ impl Outcome {
                 "title": self.title(finding),
                 "claim": finding.claim,
                 "status": finding.status(),
-                "trials": finding.trials,
+                "rounds": finding.rounds,
+                "rate": finding.rate,
                 "under": finding.under.iter().map(|faults| condition(faults)).collect::<Vec<_>>(),
                 "first": trigger(finding),
                 "find": finding.find,
@@ -390,9 +389,10 @@ impl Outcome {
         });
         json!({
             "status": self.status(),
-            "points": self.points,
-            "faults": self.singles,
-            "pairs": self.pairs,
+            "points": self.coverage.points,
+            "faults": self.coverage.singles(),
+            "pairs": self.coverage.pairs,
+            "coverage": self.coverage.json(&self.options),
             "claims": claims.collect::<Vec<_>>(),
             "findings": findings.collect::<Vec<_>>(),
             "outputs": self.outputs(),
@@ -403,10 +403,12 @@ impl Outcome {
     }
 }
 
-/// Returns the faults of a finding's first trial: `SIGKILL (billing after a commit)`.
-fn trigger(finding: &Finding) -> String {
-    let faults = finding.first.iter().map(|(fault, point)| format!("{fault} ({point})"));
-    Some(faults.collect::<Vec<_>>().join(", and then "))
-        .filter(|it| !it.is_empty())
-        .unwrap_or_else(|| condition(&[]))
+/// Returns the faults of a finding's trial: `SIGKILL (billing after a commit); fails on 3 of 4 seeds`.
+fn trigger(Finding { attempt, rate, .. }: &Finding) -> String {
+    let faults: Vec<_> = attempt.round().faults.iter().map(ToString::to_string).collect();
+    let mut text = if faults.is_empty() { condition(&[]) } else { faults.join(", and then ") };
+    if attempt.rounds.len() > 1 {
+        text += &format!(", after {}", count(attempt.rounds.len() - 1, "other round"));
+    }
+    text + &format!("; fails on {} of {}", rate.failures, count(rate.trials as usize, "seed"))
 }

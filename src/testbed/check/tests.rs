@@ -5,12 +5,14 @@ use std::{ops::ControlFlow, sync::Arc};
 use retrial_hunt::Shard;
 use retrial_plan::Plan;
 use retrial_scenario::{Scenario, to_toml};
-use retrial_trial::{run_observed, run_trial};
+use retrial_trial::run_trial;
 
-use crate::faults::{Fault, Injector, faults_at};
-use crate::points::{activities, points};
-use crate::search::base_plan;
-use crate::{Options, Outcome, Semantics, Status, check};
+use crate::planning::singles;
+use crate::points::Point;
+use crate::reference::Reference;
+use crate::rounds::{packs, plan_of};
+use crate::stage::{Stage, base_plan, paced};
+use crate::{Fault, Options, Outcome, Progress, Semantics, Status, check};
 
 const COMMITS_LAST: &str = r#"app.loop = ["poll", "process", "commit"]
 config.enable.auto.commit = false"#;
@@ -51,6 +53,8 @@ fn options() -> Options {
     Options {
         outputs: Vec::new(),
         required: Vec::new(),
+        only: Vec::new(),
+        skip: Vec::new(),
         pairs: 4,
         malformed: None,
         fails_fast: false,
@@ -59,8 +63,20 @@ fn options() -> Options {
     }
 }
 
+fn only(faults: &[Fault]) -> Options {
+    Options { only: faults.to_vec(), ..options() }
+}
+
+fn planned(progress: Progress) -> ControlFlow<()> {
+    if matches!(progress, Progress::Random(_)) {
+        ControlFlow::Break(())
+    } else {
+        ControlFlow::Continue(())
+    }
+}
+
 fn checked(plan: &Plan, options: &Options) -> Outcome {
-    check(plan, options, |_, _| ControlFlow::Continue(())).unwrap()
+    check(plan, options, planned).unwrap()
 }
 
 fn text(outcome: &Outcome) -> String {
@@ -77,7 +93,7 @@ fn a_loop_that_commits_last_loses_nothing_and_duplicates_after_a_kill() {
         text.contains("! billing duplicates work (reprocessed-after-restart)\n    under   SIGKILL"),
         "{text}"
     );
-    assert_eq!(outcome.singles.tried, outcome.singles.planned, "{text}");
+    assert_eq!(outcome.coverage.singles().tried, outcome.coverage.singles().planned, "{text}");
 }
 
 #[test]
@@ -108,7 +124,7 @@ fn a_transactional_loop_is_exactly_once() {
     let strict = Options { required: vec![Semantics::ExactlyOnce], ..options() };
     let outcome = checked(&plan(TRANSACTIONAL), &strict);
     let loses_or_repeats = outcome.findings.iter().any(|it| it.claim.is_some_and(|it| it < 3));
-    assert!(!loses_or_repeats && outcome.singles.tried > 40, "{}", text(&outcome));
+    assert!(!loses_or_repeats && outcome.coverage.singles().tried > 40, "{}", text(&outcome));
 }
 
 #[test]
@@ -117,11 +133,7 @@ fn a_crash_is_aimed_at_an_early_commit_and_its_file_fails_until_the_loop_is_fixe
     let outcome = checked(&plan(&early), &Options { fails_fast: true, ..options() });
     let finding = outcome.findings.iter().find(|it| outcome.is_required(it)).unwrap();
     assert_eq!(outcome.title(finding), "billing loses work (committed-before-processing)");
-    assert_eq!(
-        finding.first,
-        [(Fault::Kill, "billing after a commit that passes unfinished work".into())]
-    );
-
+    assert!(text(&outcome).contains("; fails on 4 of 4 seeds"), "{}", text(&outcome));
     let mut written = Plan::clone(&load(&outcome.to_file(finding)));
     assert!(!run_trial(&Arc::new(written.clone()), None, written.run.seed).passed());
     written.groups["billing"].app.steps = plan(COMMITS_LAST).groups["billing"].app.steps.clone();
@@ -132,19 +144,71 @@ fn a_crash_is_aimed_at_an_early_commit_and_its_file_fails_until_the_loop_is_fixe
 fn the_result_does_not_depend_on_threads_and_the_shards_add_up() {
     let plan = plan(COMMITS_LAST);
     let shard = |index, threads| {
-        checked(&plan, &Options { shard: Shard { index, count: 2 }, threads, ..options() })
+        checked(
+            &plan,
+            &Options {
+                shard: Shard { index, count: 2 },
+                threads,
+                ..only(&[Fault::Kill, Fault::Reset])
+            },
+        )
     };
     let (first, second) = (shard(0, 1), shard(1, 2));
     assert_eq!(text(&first), text(&shard(0, 5)));
-    assert_eq!(first.singles.tried + second.singles.tried, first.singles.planned);
+    let planned = [Fault::Kill, Fault::Reset].map(|it| first.coverage.faults[&it].planned);
+    assert_eq!(
+        first.coverage.singles().tried + second.coverage.singles().tried,
+        planned[0] + planned[1]
+    );
 }
 
 #[test]
-fn a_violation_without_faults_ends_the_search() {
+fn the_search_goes_on_after_a_violation_without_faults() {
+    let skips =
+        plan(&format!("{COMMITS_LAST}\napp.fails-on = ['orders-1@1']\napp.on-error = 'skip'"));
+    let text = text(&checked(&skips, &only(&[Fault::Kill])));
+    assert!(
+        text.contains("under no fault at all") && text.contains("! billing duplicates work"),
+        "{text}"
+    );
+}
+
+#[test]
+fn random_rounds_go_on_until_they_are_stopped() {
+    let some = |it| {
+        if matches!(it, Progress::Random(..5)) { ControlFlow::Continue(()) } else { planned(it) }
+    };
     let outcome =
-        checked(&plan("app.fails-on = ['orders-1@1']\napp.on-error = 'skip'"), &options());
-    assert_eq!((outcome.status(), outcome.singles.tried), (Status::Violated, 0));
-    assert!(text(&outcome).contains("under no fault at all"), "{}", text(&outcome));
+        check(&plan(COMMITS_LAST), &Options { threads: 1, ..only(&[Fault::Kill]) }, some).unwrap();
+    assert!(
+        (1..=5).contains(&outcome.coverage.random) && outcome.status() == Status::Holds,
+        "{}",
+        text(&outcome)
+    );
+}
+
+#[test]
+fn a_finding_whose_fault_no_longer_fires_does_not_pass() {
+    let outcome = checked(&plan(COMMITS_LAST), &only(&[Fault::Kill]));
+    let mut idle = outcome.findings[0].plan();
+    idle.producers["shop"].records = 1;
+    let trial = run_trial(&Arc::new(idle), None, 1);
+    assert!(trial.expectation_results[0].met && !trial.passed());
+}
+
+#[test]
+fn chaos_has_the_faults_of_topics_and_of_the_input() {
+    let faults = "move-leaders offline-partitions reject-records compact add-partitions freeze skew failing-disk forget-connections \
+                  hot-key duplicate large-record tombstone missing-key malformed";
+    for fault in faults.split(' ') {
+        let expects =
+            "[[expect]]\nguarantee = 'effect-at-least-once'\nof = 'billing'\nverdict = 'holds'";
+        let plan = plan(&format!(
+            "{COMMITS_LAST}\n[chaos]\nfaults = ['{fault}']\nfrom = '6s'\nevery = '1s'\nuntil = '7s'\n{expects}"
+        ));
+        let trial = run_trial(&plan, None, 1);
+        assert!(!trial.plan.steps.is_empty() && trial.passed(), "{fault}: {:?}", trial.end);
+    }
 }
 
 #[test]
@@ -152,35 +216,29 @@ fn a_plan_without_work_is_an_error_and_not_a_pass() {
     let idle = load(
         "scenario = 1\ntitle = 'idle'\n[topics.orders]\n[groups.billing]\ntopics = ['orders']",
     );
-    let error = check(&idle, &options(), |_, _| ControlFlow::Continue(())).unwrap_err();
+    let error = check(&idle, &options(), planned).unwrap_err();
     assert!(error.starts_with("there is nothing to check"), "{error}");
 }
 
 #[test]
-fn every_fault_at_every_point_is_a_valid_scenario() {
-    let plan = plan(TRANSACTIONAL);
-    let (trial, observations) = run_observed(&plan, 1);
-    let injector = Injector { plan: &plan, observations: &observations };
-    let mut faults = Vec::new();
-    for point in points(&activities(&trial)) {
-        for injection in faults_at(&point).iter().filter_map(|it| injector.inject(*it, &point, 1)) {
-            if injection.fault == Fault::Malformed {
-                continue;
-            }
-            let faulty = Plan { steps: injection.steps, ..Plan::clone(&plan) };
+fn every_fault_at_every_point_is_a_valid_scenario_even_among_namesakes() {
+    let text = to_toml(&plan(TRANSACTIONAL));
+    for text in [text.replace("orders", "billing").replace("invoices", "shop"), text] {
+        let Reference { stage, points, .. } = Reference::of(&load(&text), &options()).unwrap();
+        let rounds = singles(&stage, &points);
+        for round in rounds.chunks(1) {
+            let faulty = plan_of(&stage, round, false);
             assert_eq!(load(&to_toml(&faulty)).steps, faulty.steps);
-            faults.push(injection.fault);
         }
-    }
-    for fault in [
-        Fault::LeaderMove,
-        Fault::LeaderIsolated,
-        Fault::CoordinatorStop,
-        Fault::CoordinatorCrash,
-        Fault::RollingDeploy,
-        Fault::SlowResponse,
-    ] {
-        assert!(faults.contains(&fault), "{fault}");
+        for fault in [
+            Fault::LeaderMove,
+            Fault::LeaderIsolated,
+            Fault::CoordinatorStop,
+            Fault::Offline,
+            Fault::Hang,
+        ] {
+            assert!(rounds.iter().any(|it| it.fault() == Some(fault)), "{fault}");
+        }
     }
 }
 
@@ -194,7 +252,7 @@ fn an_order_that_was_never_checked_and_an_empty_shard_do_not_pass() {
         ..options()
     };
     assert_eq!(checked(&keyless, &shard(0)).status(), Status::NotChecked);
-    let error = check(&keyless, &shard(998), |_, _| ControlFlow::Continue(())).unwrap_err();
+    let error = check(&keyless, &shard(998), planned).unwrap_err();
     assert!(error.ends_with("use fewer shards"), "{error}");
 }
 
@@ -206,7 +264,7 @@ fn a_malformed_record_is_sent_verbatim_to_the_topic_that_has_the_work() {
     two.topics["orders"].partitions = 1;
     two.groups["billing"].app.fails_on = vec!["orders-0@20".parse().unwrap()];
     let outcome =
-        checked(&two, &Options { malformed: Some("{oops}".into()), pairs: 0, ..options() });
+        checked(&two, &Options { malformed: Some("{oops}".into()), ..only(&[Fault::Malformed]) });
     assert!(text(&outcome).contains("first   a malformed record"), "{}", text(&outcome));
 }
 
@@ -219,7 +277,7 @@ fn a_group_that_stops_at_a_malformed_record_does_not_hide_the_losses_of_another(
     for group in two.groups.values_mut() {
         group.app.fails_on = vec!["orders-0@20".parse().unwrap()];
     }
-    let text = text(&checked(&two, &Options { pairs: 0, ..options() }));
+    let text = text(&checked(&two, &only(&[Fault::Malformed])));
     assert!(text.contains("! billing stops at a bad record"), "{text}");
     let loss = "audit loses work (skipped-after-error)\n    under   a malformed record";
     assert!(text.contains(loss), "{text}");
@@ -253,14 +311,33 @@ fn a_check_finds_the_same_if_clients_have_the_names_of_topics() {
 }
 
 #[test]
-fn generated_triggers_say_which_namesake_they_mean() {
-    let text = to_toml(&plan(TRANSACTIONAL));
-    let plan = load(&text.replace("orders", "billing").replace("invoices", "shop"));
-    let (trial, observations) = run_observed(&plan, 1);
-    let injector = Injector { plan: &plan, observations: &observations };
-    for point in points(&activities(&trial)) {
-        let steps = injector.inject(Fault::Kill, &point, 1).unwrap().steps;
-        let faulty = Plan { steps, ..Plan::clone(&plan) };
-        assert_eq!(load(&to_toml(&faulty)).steps, faulty.steps);
+fn every_fault_of_the_space_makes_a_valid_scenario_for_a_real_program() {
+    use retrial_plan::EventName::*;
+    let plan = load(
+        r#"scenario = 1
+title = "orders"
+cluster.brokers = 3
+topics = { orders = { partitions = 3, replication-factor = 3 }, invoices.replication-factor = 3 }
+services.api = {}
+servers.db.kind = "postgres"
+producers.shop = { topic = "orders", records = 20, key = "k{i%7}", value = "{uuid} {i%2}" }
+groups.billing = { program = ["true"], topics = ["orders"], members = 2, effect.call = "POST http://api/charges" }"#,
+    );
+    let stage = Stage::new(&paced(&plan).unwrap(), &options());
+    let point = |name, what: &str, peer: Option<&str>| {
+        let kind = retrial_trial::ActKind { actor: "billing".into(), name, what: what.into() };
+        Point { kind, peer: peer.map(Into::into), is_write: true, times: 1 }
+    };
+    let mut points =
+        vec![point(Polled, "orders", None), point(Requested, "INSERT invoices", Some("db"))];
+    points.extend([Requested, Responded].map(|it| point(it, "POST api/charges", Some("api"))));
+    points.extend([Sent, Appended].map(|it| point(it, "invoices", None)));
+    points.extend([Processed, Committing, OffsetsAccepted].map(|it| point(it, "", None)));
+    let rounds = singles(&stage, &points);
+    Fault::all()
+        .for_each(|fault| assert!(rounds.iter().any(|it| it.fault() == Some(fault)), "{fault}"));
+    for pack in packs(&stage, rounds) {
+        let plan = plan_of(&stage, &pack, false);
+        assert_eq!(*load(&to_toml(&plan)), plan);
     }
 }

@@ -126,6 +126,7 @@ pub(crate) fn subject_matter(guarantee: Guarantee) -> (&'static str, &'static st
         OnlyMovedPartitionsStop => ("ownership change", "no member revoked a partition"),
         StaticMembersKeepPartitions => ("restart", "no static member restarted"),
         LagDrains => ("partition", "the logs were not read back"),
+        KeepsWorking => ("round", "no step waited until the trial was quiescent"),
         GroupSettles => ("group", "the group was never formed"),
         WritesAccepted => ("send", "nothing was sent"),
         TransactionsAtomic => ("transaction", "no transaction wrote a record"),

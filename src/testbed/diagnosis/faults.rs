@@ -1,6 +1,6 @@
 //! Lists what a trial did to its machines, and how long each fault lasted.
 
-use retrial_history::{Event, EventId, FaultKind, Loss, MachineEvent, PROGRAM_FAILED};
+use retrial_history::{Event, EventId, FaultKind, Loss, MachineEvent, PROGRAM_FAILED, TrialEvent};
 use retrial_model::{END, Model, machine_of};
 use retrial_types::node_id;
 use rustc_hash::FxHashSet as HashSet;
@@ -62,7 +62,8 @@ pub(crate) fn faults_of<'a>(model: &Model<'a>) -> Vec<Fault<'a>> {
     });
     let known = events.iter().copied().chain(recoveries).chain(model.heals.iter().map(|it| it.0));
     let known: HashSet<EventId> = known.filter_map(step_of).collect();
-    events.extend(model.steps.iter().filter(|it| !known.contains(&it.id)));
+    let is_routine = |event: &Event| matches!(event.kind.trial(), Some(TrialEvent::Step { step, .. }) if history.setup.routine_steps.contains(step));
+    events.extend(model.steps.iter().filter(|it| !known.contains(&it.id) && !is_routine(it)));
     let faults = events.into_iter().map(|event| Fault {
         event,
         began: step_of(event).filter(|_| event.kind.trial().is_none()).unwrap_or(event.id),

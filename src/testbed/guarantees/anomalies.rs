@@ -122,6 +122,8 @@ anomalies! {
     CommitLost { group: &'a str, commit: Place<'a>, accepted: EventId, found: (Option<Offset>, &'a Event) }
     /// The group has only reached `reached`, and has not finished the readable record at `next`.
     Lagging { next: Place<'a>, reached: Offset }
+    /// A real program stopped working.
+    Hung { event: &'a Event, how: &'a str }
     /// The group ended in this state.
     Unsettled { state: &'a str, event: EventId }
     /// A coordinator assigned one partition to two members.

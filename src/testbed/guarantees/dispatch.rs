@@ -65,6 +65,7 @@ fn function_of(guarantee: Guarantee) -> Option<Function> {
         PositionsFollowCommits => progress::positions_follow_commits,
         LagDrains => progress::lag_drains,
         GroupSettles => progress::group_settles,
+        KeepsWorking => progress::keeps_working,
         OneOwner => ownership::one_owner,
         ZombiesCannotCommit => ownership::zombies_cannot_commit,
         OnlyMovedPartitionsStop => ownership::only_moved_partitions_stop,

@@ -180,3 +180,20 @@ pub(crate) fn group_settles<'a>(model: &'a Model<'a>, group: &'a str) -> Check<'
         _ => check.with_unfinished(model, group, vec![Unsettled { state, event }]),
     }
 }
+
+/// `keeps-working`: no real program stops working, even if another takes over.
+///
+/// *Examines* the programs whenever a step waits for `quiescent`. One has stopped working if, after `run.idle-timeout` without
+/// a fault and without progress, it keeps exiting with an error, or runs and is not in its group, or has not gone on with one
+/// of its partitions, or is a producer that has not exited. With `run.paced`, a producer need not exit, and a program
+/// must not refuse all requests of a caller for that long.
+///
+/// *Does not check* a program that has exited without an error, or one with a thread that sleeps for longer than that timeout.
+pub(crate) fn keeps_working<'a>(model: &'a Model<'a>, of: &'a str) -> Check<'a> {
+    let members = model.history.setup.groups.get(of).map_or(&[][..], |it| &it.members);
+    let own = model.hangs.iter().filter(|(it, _)| *it.node == *of || members.contains(&it.node));
+    let hung: Vec<_> = own.map(|&(event, how)| crate::anomalies::Hung { event, how }).collect();
+    let mut check = Check::default();
+    check.checked = model.quiescences + hung.len() as u64;
+    check.with(hung)
+}

@@ -12,7 +12,7 @@ use crate::anomalies::{Required, Survival};
 /// A record remains required if Kafka lost it, or if it was deleted after the group had started reading: the producer
 /// received an acknowledgement, and the group never saw the record.
 ///
-/// *Excludes* `acks-zero`, `outside-assignment`, `copy-in-retry-topic`, `superseded-by-compaction`, `tombstone-expired`
+/// *Excludes* `acks-zero`, `waived`, `outside-assignment`, `copy-in-retry-topic`, `superseded-by-compaction`, `tombstone-expired`
 /// (unless the group has an older value of the key), `uncommitted-transaction`, `deleted-before-start` and
 /// `after-read-back`.
 ///
@@ -42,7 +42,11 @@ fn survival(model: &Model<'_>, group: &str, acked: &Acked<'_>) -> Result<Surviva
     if model.consumption.original(group, record) != record {
         return Err(Exemption::CopyInRetryTopic);
     }
-    if model.is_superseded(acked) {
+    if model.waived.iter().any(|(of, it)| *it == record && of.is_none_or(|of| of == group)) {
+        return Err(Exemption::Waived);
+    }
+    // In rounds, fresh input supersedes nearly every record, so that alone would excuse any loss.
+    if model.is_superseded(acked) && (model.quiescences == 0 || !model.is_in_log(acked)) {
         return Err(Exemption::SupersededByCompaction);
     }
     if model.is_in_log(acked) {

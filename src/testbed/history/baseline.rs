@@ -33,6 +33,10 @@ pub struct BaselineSetup {
     /// The effects that each record of a simulated producer owes, as indices into
     /// [`GroupSetup::effects`](crate::GroupSetup::effects).
     pub owed: BTreeMap<(Arc<str>, u64), Vec<usize>>,
+    /// Those of the records that a simulated producer sends in addition, for each of its samples.
+    pub owed_by_sample: BTreeMap<Arc<str>, Vec<Vec<usize>>>,
+    /// True if a total is known only for the whole input, and not after each record.
+    pub needs_whole_input: bool,
     /// Those of the other records, by topic.
     pub owed_by_topic: BTreeMap<Arc<str>, Vec<usize>>,
     /// What is surprising about it, as clauses.

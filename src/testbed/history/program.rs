@@ -131,6 +131,12 @@ pub enum ProgramEvent {
     Input(Arc<Input>),
     /// A real program wrote something.
     Output(Arc<Output>),
+    /// No work is owed for the record: it is about to be sent with this irregularity or, without one, a service has rejected
+    /// its request for good.
+    Waived { record: RecordId, with: Option<retrial_plan::Irregularity> },
+    /// A real program has not worked for `run.idle-timeout`, although it had work and no fault was active. `how` completes a
+    /// sentence whose subject is the program.
+    Hung { how: Arc<str> },
     /// At the end of the trial, a number or a final value at this output of a group differs from its baseline.
     Deviated { output: Arc<str>, how: Deviation, what: Arc<str> },
     /// A real program wrote a request to a machine that is no broker. `what` is its kind, which is the same for all records,

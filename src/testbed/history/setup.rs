@@ -30,6 +30,8 @@ pub struct Setup {
     pub callers: IndexMap<Arc<str>, Vec<EffectSetup>>,
     /// The inputs that are declared in printed lines, each with the machines that print them.
     pub printed_inputs: IndexMap<Arc<str>, Vec<Arc<str>>>,
+    /// The plan indices of the steps that only send regular input or print a note, and so are no faults.
+    pub routine_steps: Vec<usize>,
     /// The machines that run real servers.
     pub servers: Vec<Arc<str>>,
     /// The names of the historical bugs that are enabled.

@@ -37,6 +37,8 @@ pub enum TrialEvent {
     /// Nothing made progress for `run.idle-timeout` while a real program had `what` pending. The trial then proceeded
     /// to its remaining phases.
     IdleTimeout { what: Arc<str> },
+    /// The trial is in a state that a step waits for.
+    Milestone { name: retrial_plan::EventName },
 }
 
 /// Words a [`TrialEvent::CutOff`] as the reason why something is unknown, with the remedy.

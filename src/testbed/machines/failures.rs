@@ -50,13 +50,13 @@ impl Failures {
         self.calls.retain(|it| now < it.until);
         let is_retry = |it: &&FailingCalls| hash.is_some_and(|hash| it.failed.contains(&hash));
         if let Some(fault) = self.calls.iter().find(is_retry) {
-            return Some(fault.how.status);
+            return fault.how.repeats.then_some(fault.how.status);
         }
         let FailingCalls { how, failed, .. } = self.calls.iter_mut().find(|it| {
             it.how.calls != Some(0) && it.how.to.as_ref().is_none_or(|to| matches_pattern(to, what))
         })?;
         how.calls = how.calls.map(|left| left - 1);
-        if how.repeats && failed.len() < MAX_REMEMBERED {
+        if (how.repeats || how.once) && failed.len() < MAX_REMEMBERED {
             failed.extend(hash);
         }
         Some(how.status)

@@ -33,7 +33,7 @@ pub use contents::{
 };
 pub use directories::TrialDirectories;
 pub use jvm_options::{JAVA_TOOL_OPTIONS, add_jvm_option};
-pub use machines::{Deployment, Exit, Machines, Program, Status};
+pub use machines::{Deployment, Exit, Machines, Order, Program, Status};
 pub use network::with_host_names;
 pub use printed::{Lines, StderrTail, Writers, failure, shortened};
 pub use spans::sample;

@@ -5,7 +5,7 @@ use std::{path::PathBuf, sync::Arc, time::Duration};
 use retrial_env::{BoxFuture, Env, Instant, Lock};
 use retrial_history::{EventId, EventKind, Loss, MachineEvent, NodeName, ProgramEvent, Recorder};
 use retrial_kernel::MachineDisk;
-use retrial_plan::{Command, Environment};
+use retrial_plan::{Command, Environment, Irregularity, SpanRange};
 use retrial_sim::{MachineOptions, World};
 use retrial_types::SortedMap;
 use tokio::sync::Notify;
@@ -57,7 +57,19 @@ pub struct Deployment {
     pub env: Environment,
 }
 
+/// What a `send` step asks of a producer or a caller. The step documents the fields.
+#[allow(missing_docs)]
+pub struct Order {
+    pub records: u64,
+    pub every: Option<SpanRange>,
+    pub with: Option<Irregularity>,
+    pub value: Option<String>,
+    /// The number of partitions that a producer's topic has now; at least 1.
+    pub partitions: u32,
+}
+
 struct Machine {
+    orders: std::collections::VecDeque<Order>,
     program: Program,
     status: Status,
     starts: u32,
@@ -116,6 +128,7 @@ impl Machines {
             program,
             status: Status::Waiting,
             starts: 0,
+            orders: Default::default(),
             shutdown_signal: Arc::default(),
             is_shutting_down: false,
             restarts: false,
@@ -151,6 +164,17 @@ impl Machines {
     /// Changes the machine's real program from its next start.
     pub fn deploy(&self, node: &str, deployment: Deployment) {
         self.change(node, |machine| machine.deployment = deployment);
+    }
+
+    /// Gives an order to the machine's program, and starts it unless it runs.
+    pub fn order(&self, node: &NodeName, order: Order, cause: Option<EventId>) {
+        self.change(node, |machine| machine.orders.push_back(order));
+        self.start(node, cause);
+    }
+
+    /// Removes the machine's oldest order.
+    pub fn take_order(&self, node: &str) -> Option<Order> {
+        self.by_name.lock().get_mut(node)?.orders.pop_front()
     }
 
     /// Returns what the latest `deploy` has changed.
@@ -394,7 +418,18 @@ impl Machines {
         self.change(node, |machine| machine.status = status);
         let stopped = self.record_of_all(node, None, MachineEvent::Stopped { loss });
         let supervised = self.by_name.lock().get(node).and_then(|machine| machine.restart_after);
-        if let (Exit::Failed | Exit::Died, Some(time)) = (exit, supervised) {
+        // An order may arrive while the program closes its client.
+        let has_orders = self
+            .by_name
+            .lock()
+            .get(node)
+            .is_some_and(|it| !it.orders.is_empty() && !it.is_shutting_down);
+        let delay = if exit == Exit::Graceful {
+            has_orders.then_some(MIN_RESTART_DELAY)
+        } else {
+            supervised
+        };
+        if let Some(time) = delay {
             self.by_name.lock().get_mut(node).expect("the machine exists").restarts = true;
             let machines = self.clone();
             let node = node.clone();

@@ -93,6 +93,9 @@ impl<'a> Model<'a> {
             stalled: None,
             cut_offs: Vec::new(),
             setup_failure: None,
+            waived: Vec::new(),
+            hangs: Vec::new(),
+            quiescences: 0,
         }
     }
 
@@ -157,6 +160,9 @@ impl<'a> Model<'a> {
             TrialEvent::Stalled { .. } => self.stalled = Some(event.id),
             TrialEvent::NoProgress { .. } => _ = self.aborted_by.get_or_insert(event),
             TrialEvent::CutOff { .. } => self.cut_offs.push(event),
+            TrialEvent::Milestone { name } => {
+                self.quiescences += u64::from(*name == retrial_plan::EventName::Quiescent)
+            }
             TrialEvent::SetupFailed { .. } => _ = self.setup_failure.get_or_insert(event),
             _ => {}
         }
@@ -252,6 +258,10 @@ impl<'a> Model<'a> {
             }
             EventKind::Program(ProgramEvent::Called { caller, has_worked: false, .. }) => {
                 self.deduplicated_calls.entry(caller).or_default().push(event);
+            }
+            EventKind::Program(ProgramEvent::Hung { how }) => self.hangs.push((event, how)),
+            EventKind::Program(ProgramEvent::Waived { record, .. }) => {
+                self.waived.push((self.group_of.get(&*event.node).map(|it| &***it), record));
             }
             EventKind::Program(Uncertain { .. }) => self.uncertainties.push(event),
             EventKind::Client(ClientEvent::BatchRetried { .. }) => {

@@ -120,6 +120,12 @@ pub struct Model<'a> {
     pub(crate) cut_offs: Vec<&'a Event>,
     /// The first setup failure.
     pub setup_failure: Option<&'a Event>,
+    /// The records for which nothing is owed, by the group that is excused; `None` stands for all groups.
+    pub waived: Vec<(Option<&'a str>, &'a RecordId)>,
+    /// The real programs that stopped working, each with the event and its description.
+    pub hangs: Vec<(&'a Event, &'a str)>,
+    /// How often the trial was found quiescent for a step.
+    pub quiescences: u64,
 }
 
 impl Deref for Model<'_> {

@@ -7,7 +7,7 @@ use schemars::JsonSchema;
 use serde::de::{SeqAccess, value::SeqAccessDeserializer};
 use serde::{Deserialize, Serialize, Serializer};
 
-use crate::named;
+use crate::{Irregularity, Party, SpanRange, named};
 
 use super::file_format::{FileValue, file_value};
 use super::settings::{consumer_settings, settings, topic_settings};
@@ -40,12 +40,21 @@ pub enum NodeRef {
     Voters,
     /// The machines that an earlier step acted on: `step:kill`.
     Step(String),
+    /// A party to the action that has fired this step: `actor:kill`.
+    Party(Party, String),
 }
 
 impl NodeRef {
     /// True if several machines can have the role at once.
     pub fn may_be_many(&self) -> bool {
-        matches!(self, NodeRef::Followers(_) | NodeRef::Isr(_) | NodeRef::Voters | NodeRef::Step(_))
+        matches!(
+            self,
+            NodeRef::Followers(_)
+                | NodeRef::Isr(_)
+                | NodeRef::Voters
+                | NodeRef::Step(_)
+                | NodeRef::Party(Party::OtherBrokers, _)
+        )
     }
 }
 
@@ -61,6 +70,7 @@ impl fmt::Display for NodeRef {
             NodeRef::Controller => f.write_str("controller"),
             NodeRef::Standby => f.write_str("standby"),
             NodeRef::Voters => f.write_str("voters"),
+            NodeRef::Party(party, step) => write!(f, "{}:{step}", party.word()),
             NodeRef::Step(step) => write!(f, "step:{step}"),
         }
     }
@@ -87,6 +97,9 @@ impl FromStr for NodeRef {
         let Some((role, of)) = text.split_once(':') else {
             return Ok(NodeRef::Name(text.to_owned()));
         };
+        if let Some(party) = Party::ALL.into_iter().find(|it| it.word() == role) {
+            return Ok(NodeRef::Party(party, of.to_owned()));
+        }
         Ok(match role {
             "leader" => NodeRef::Leader(partition(of)?),
             "follower" => NodeRef::Follower(partition(of)?),
@@ -96,7 +109,8 @@ impl FromStr for NodeRef {
             "step" => NodeRef::Step(of.to_owned()),
             _ if Reference::parse(text).kind.is_some() => NodeRef::Name(text.to_owned()),
             _ => {
-                return Err(format!("unknown role `{role}`: expected one of {}", ROLES.join(", ")));
+                let all = [&ROLES[..], &Party::ALL.map(Party::word)].concat();
+                return Err(format!("unknown role `{role}`: expected one of {}", all.join(", ")));
             }
         })
     }
@@ -230,7 +244,9 @@ pub enum Action {
     Crash {
         /// The machine or client to act on (b1, billing/2), or a role that is resolved when the step fires:
         /// leader:orders-0, follower:orders-0, followers:orders-0, isr:orders-0, coordinator:billing, controller,
-        /// standby, voters. step:ID selects the machines that an earlier step acted on.
+        /// standby, voters. step:ID selects the machines that an earlier step acted on. If the step ID has `on`, actor:ID is the
+        /// client that acted and peer:ID the machine at the other end; there are also other-member:ID, other-broker:ID and
+        /// other-brokers:ID.
         node: NodeRef,
     },
     /// Cuts the machine's power. Each page that was not synced may survive, be lost, or be torn.
@@ -275,6 +291,19 @@ pub enum Action {
         /// A producer, a group, a member or a reader.
         #[serde(rename = "node", alias = "actor")]
         actor: String,
+    },
+    /// Makes a simulated producer or a caller send its next `records` now. With `run.paced` it sends nothing else.
+    Send {
+        #[serde(rename = "node")]
+        actor: String,
+        /// The number of records or requests to send.
+        records: u64,
+        /// The interval between them. If omitted, that of the producer or caller applies.
+        every: Option<SpanRange>,
+        /// What is unusual about the records.
+        with: Option<Irregularity>,
+        /// The value of a malformed record, without placeholders.
+        value: Option<String>,
     },
     /// Closes a client, or shuts a broker or controller down gracefully. A broker first transfers the leadership of its
     /// partitions (controlled shutdown). A real program gets SIGTERM, and SIGKILL if it still runs after its
@@ -376,6 +405,9 @@ pub enum Action {
         /// If true, a failed call to a service fails again whenever the same method, path and body are sent, beyond `calls`.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         repeats: bool,
+        /// If true, a call to a service fails only the first time that its method, path and body are sent.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        once: bool,
     },
     /// Holds the next PostgreSQL transaction that has written for the time in `for`, just before it commits. Other
     /// connections go on, so a later transaction can commit first. With `by`, it must be one of that machine or group.
@@ -614,6 +646,12 @@ impl fmt::Display for Action {
             }
             Action::Seek { node, to } => write!(f, "{node} seeks to {to}"),
             Action::Start { actor } => write!(f, "start {actor}"),
+            Action::Send { actor, records, with: None, .. } => {
+                write!(f, "{actor} sends {records} more")
+            }
+            Action::Send { actor, records, with: Some(with), .. } => {
+                write!(f, "{actor} sends {records} more ({with})")
+            }
             Action::Stop { node } => write!(f, "stop {node}"),
             Action::Deploy { node, config, program, env } => {
                 write!(f, "deploy {node}{}", deployed(config, program.as_ref(), env))

@@ -1,6 +1,6 @@
 //! Faults in the calls of real programs to services and servers.
 
-use crate::{Action, NodeRef, Plan, ServerKind, Span};
+use crate::{Action, Plan, ServerKind};
 
 const DEFAULT_STATUS: u16 = 500;
 
@@ -12,6 +12,7 @@ pub struct CallFailure {
     pub calls: Option<u64>,
     pub to: Option<String>,
     pub repeats: bool,
+    pub once: bool,
 }
 
 impl CallFailure {
@@ -22,23 +23,19 @@ impl CallFailure {
             self.to.as_ref().map(|to| format!(", only {to}")),
             self.calls.map(|calls| format!(", only the next {calls}")),
             self.repeats.then(|| ", and every retry".to_owned()),
+            self.once.then(|| ", but no retry".to_owned()),
         ];
         parts.into_iter().flatten().collect()
     }
 }
 
 impl Action {
-    /// Returns the `fail-calls` that fails all calls in the default way.
-    pub fn fail_calls(node: NodeRef, lasts: Span) -> Action {
-        Action::FailCalls { node, lasts, status: None, calls: None, to: None, repeats: false }
-    }
-
     /// Returns the options of a `fail-calls`; `None` for any other action.
     pub fn call_failure(&self) -> Option<CallFailure> {
-        let Action::FailCalls { status, calls, to, repeats, .. } = self.clone() else {
+        let Action::FailCalls { status, calls, to, repeats, once, .. } = self.clone() else {
             return None;
         };
-        Some(CallFailure { status: status.unwrap_or(DEFAULT_STATUS), calls, to, repeats })
+        Some(CallFailure { status: status.unwrap_or(DEFAULT_STATUS), calls, to, repeats, once })
     }
 }
 

@@ -54,6 +54,8 @@ exemptions! {
     DeletedBeforeStart { scope: "one record", source: "auto.offset.reset=earliest starts at the log start offset" }
     /// The record was sent with acks=0, so no broker acknowledged it.
     AcksZero { scope: "one record", source: "acks=0 in ProducerConfig" }
+    /// A step made the record one that a program may skip, or made a service reject its request for good.
+    Waived { scope: "one record", source: "RFC 9110, section 15.5; errors.tolerance in KIP-298" }
     /// The record's transaction was not committed, so consumers need not receive it and compaction may remove it.
     UncommittedTransaction { scope: "one record", source: "KIP-98" }
     /// The record was written, or its transaction was still open, while the logs were being read back at the end of the

@@ -188,6 +188,9 @@ guarantees! {
     LagDrains: Group;
     /// Once all faults are repaired, the group becomes stable.
     GroupSettles: Group;
+    /// While a step waits for `quiescent`, no real program stops working: each running member is in its group and goes on
+    /// with its partitions, a producer sends its records and exits, and a program that has accepted requests accepts further ones.
+    KeepsWorking: Group Producer Server;
     /// No two replicas expose different records at the same offset, and their logs are identical at the end of the
     /// trial. The scope `cluster` includes Kafka's internal topics.
     ReplicasAgree: Cluster Topic Partition;

@@ -93,7 +93,9 @@ impl Plan {
 
     fn resolve_action(&self, action: &mut Action) {
         match action {
-            Action::Start { actor } => *actor = self.plain(actor, Subject::CLIENTS),
+            Action::Start { actor } | Action::Send { actor, .. } => {
+                *actor = self.plain(actor, Subject::CLIENTS)
+            }
             Action::Stop { node: NodeRef::Name(name) } => {
                 *name = self.reference(name, &[Subject::MACHINES, &[Subject::Group]].concat());
             }

@@ -25,6 +25,7 @@ impl Plan {
     /// Returns the trial's limit in virtual time: `run.limit`, or by default an hour more than the plan's own schedule.
     pub fn limit(&self) -> Span {
         let spare = TIME_TO_SETTLE.saturating_add(self.run.idle_timeout.unwrap_or_default().0);
+        let spare = spare.saturating_add(times(crate::GIVES_UP_WITHIN, self.milestones() as u64));
         self.run.limit.unwrap_or_else(|| Span(self.schedule_end().saturating_add(spare)))
     }
 
@@ -49,7 +50,7 @@ impl Plan {
             match &step.trigger {
                 Trigger::At(at) => steps = steps.max(at.0),
                 Trigger::After { wait, .. } => waits = waits.saturating_add(wait.0),
-                Trigger::When { .. } => {}
+                Trigger::When { .. } | Trigger::On { .. } => {}
             }
         }
         let moments = producers.chain(groups).chain(readers).chain(callers).chain(chaos);

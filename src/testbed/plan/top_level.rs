@@ -107,6 +107,13 @@ pub struct RunPlan {
     #[serde(with = "crate::seed")]
     #[schemars(with = "u64")]
     pub seed: u64,
+    /// The number of consecutive seeds, from `seed` on, that `retrial run` tries unless it is given one. It reports the first
+    /// trial that fails. A finding of `retrial check` has enough of them to fail again when timings have changed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub trials: Option<u16>,
+    /// If true, simulated producers and callers send only what `send` steps ask for.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub paced: bool,
     /// When the workload and the faults end: at a fixed time, or "quiescent", once nothing is left to do.
     pub end: End,
     /// Whether all faults are repaired and all machines restarted before the trial is checked. If false, the trial ends
@@ -152,6 +159,8 @@ impl Default for RunPlan {
     fn default() -> Self {
         RunPlan {
             seed: 1,
+            trials: None,
+            paced: false,
             end: End::Quiescent,
             heal: true,
             limit: None,

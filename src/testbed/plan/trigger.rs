@@ -30,6 +30,25 @@ pub enum Trigger {
         /// The id of the step that must fire first.
         after: Option<String>,
     },
+    /// Fires at the `count`-th action of one kind by any member, before any other event. It waits only until the next
+    /// `caught-up` or `quiescent`.
+    On {
+        /// The action of a client to wait for, whichever of its members takes it. Unlike `when`, it gives the roles actor:ID
+        /// and peer:ID, and it waits only until the next `caught-up` or `quiescent`.
+        #[serde(rename = "on")]
+        event: EventName,
+        /// The machine, client, topic or partition at which the event must occur.
+        of: String,
+        /// With `on`, the topic, the request or the destination of the action, in which * stands for any text: "POST
+        /// payments/charges", "INSERT orders". For `offsets-accepted`, "early-or-last" selects a commit that passes
+        /// unfinished work, or else the last one.
+        what: Option<String>,
+        /// The number of matching events to wait for.
+        #[serde(default = "one")]
+        count: u64,
+        /// The id of the step that must fire first.
+        after: Option<String>,
+    },
     /// Fires some time after another step.
     After {
         /// The id of the step that must fire first.
@@ -46,7 +65,7 @@ impl Trigger {
     pub fn after(&self) -> Option<&str> {
         match self {
             Trigger::At(_) => None,
-            Trigger::When { after, .. } => after.as_deref(),
+            Trigger::When { after, .. } | Trigger::On { after, .. } => after.as_deref(),
             Trigger::After { step, .. } => Some(step),
         }
     }
@@ -139,6 +158,13 @@ pub enum EventName {
     Reached,
     /// A real program changed a row, a key or a file. The event is that of the machine which stores it.
     Stored,
+    /// During a fault, a real program has exited with an error, or no work is left after a minute, or ten minutes have passed.
+    GaveUp,
+    /// No fault is active, and the clients have done all their work or have made no progress for a minute.
+    CaughtUp,
+    /// No fault is active, every program runs, every member is in its group, and all work is done and committed. If that
+    /// does not happen within `run.idle-timeout`, no further step fires.
+    Quiescent,
     /// A broker finished log recovery and is accepting connections, or a server is accepting them.
     Ready,
     /// A log was loaded at startup and contained no partially written batch.
@@ -224,6 +250,7 @@ impl EventName {
             Service, Topic,
         };
         match self {
+            GaveUp | CaughtUp | Quiescent => &[],
             Accepted | Reached => &[Caller, Input],
             Stored | Requested | Responded => &[Server, Group, Member, Producer],
             Ready => &[Broker, Controller, Server],

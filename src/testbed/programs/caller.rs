@@ -50,7 +50,17 @@ impl Caller {
         let mut shutdown = std::pin::pin!(self.context.machines.shutdown_signal(&self.name));
         let mut open = FuturesUnordered::new();
         let mut due = env.clock.now();
-        while *self.next.lock() < self.plan.requests {
+        let (mut ordered, mut every) = (0, None);
+        loop {
+            if ordered == 0 {
+                let order = self.context.machines.take_order(&self.name);
+                (ordered, every) = order.map_or((0, None), |it| (it.records, it.every));
+            }
+            if ordered == 0
+                && (self.context.plan.run.paced || *self.next.lock() >= self.plan.requests)
+            {
+                break;
+            }
             tokio::select! {
                 biased;
                 () = &mut shutdown => break,
@@ -59,7 +69,8 @@ impl Caller {
                     let mut next = self.next.lock();
                     open.push(self.request(&env, *next));
                     *next += 1;
-                    due = due + sample(&self.plan.every, &mut rng);
+                    ordered = ordered.saturating_sub(1);
+                    due = due + sample(&every.unwrap_or(self.plan.every), &mut rng);
                 }
             }
         }

@@ -35,6 +35,7 @@ sentences! {
         NoProgress { what } "no progress: {what}";
         CutOff { client, what } "stops waiting for {client}: {what}";
         SetupFailed { client, what } "set-up error of {client}: {what}";
+        Milestone { name } "{name}";
         IdleTimeout { what } "stops waiting: {what}";
     }
     EventKind::Machine(event), event: MachineEvent {
@@ -179,6 +180,8 @@ sentences! {
         Listening { port } "accepts connections on port {port}";
         Input { 0: input } "input: {}", input.content;
         Output { 0: output } "{output}";
+        Waived { record } "nothing is owed for {record}";
+        Hung { how } "{how}";
         Differed { of, how } "wrote another output for {}@{} than in the baseline: {how}", of.partition, of.offset;
         Diverted { of, to } "diverts {}@{} to {to}", of.partition, of.offset;
         Deviated { output, what } "{output} differs from the baseline: {what}";

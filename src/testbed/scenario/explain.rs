@@ -444,7 +444,7 @@ mod tests {
 
     #[test]
     fn values_are_explained() {
-        assert!(explain("quiescent").unwrap().starts_with("quiescent: a value of run.end"));
+        assert!(explain("quiescent").unwrap().contains("quiescent: a value of run.end"));
         assert!(explain("quiet").unwrap().ends_with(&explain("quiescent").unwrap()));
         let text = explain("keeps-old-epoch").unwrap();
         assert!(text.starts_with("`keeps-old-epoch` is a value of stale-broker-epoch: "), "{text}");

@@ -112,7 +112,7 @@ fn section(header: &str, mut table: Table, text: &mut String) {
 fn lines(table: Table, text: &mut String) {
     for (key, value) in table {
         match value {
-            Value::Table(config) if key == "config" => {
+            Value::Table(config) if key == "config" && !config.is_empty() => {
                 config.keys().for_each(|name| {
                     text.push_str(&format!("config.{}\n", setting(name, &config)));
                 });

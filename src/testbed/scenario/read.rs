@@ -115,7 +115,7 @@ struct ReadError {
 
 /// The keys of a step that are independent of its action.
 const OF_STEPS: &[&str] =
-    &["id", "at", "when", "of", "record", "count", "after", "wait", "do", "say"];
+    &["id", "at", "when", "on", "of", "what", "record", "count", "after", "wait", "do", "say"];
 
 impl ReadError {
     fn new(what: ErrorKind) -> Self {

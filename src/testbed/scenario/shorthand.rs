@@ -235,11 +235,12 @@ fn seek(reader: &mut Table, header: Place) {
     reader.entries.push(seek);
 }
 
-const TRIGGER_HELP: &str = "a step has one trigger: `at`; `when`, with optional of, record, count and after; or `after`, with optional wait";
+const TRIGGER_HELP: &str = "a step has one trigger: `at`; `when`, with optional of, record, count and after; `on` and `of`, with optional what, count and after; or `after`, with optional wait";
 
 /// The keys of each kind of trigger.
 const AT: &[&str] = &["at"];
 const WHEN: &[&str] = &["when", "of", "record", "count", "after"];
+const ON: &[&str] = &["on", "of", "what", "count", "after"];
 const AFTER: &[&str] = &["after", "wait"];
 
 fn step(step: &mut Table, header: Place, found: &mut Findings) -> Option<()> {
@@ -247,12 +248,15 @@ fn step(step: &mut Table, header: Place, found: &mut Findings) -> Option<()> {
         ("at", AT)
     } else if step.get("when").is_some() {
         ("when", WHEN)
+    } else if step.get("on").is_some() {
+        ("on", ON)
     } else {
         ("after", AFTER)
     };
     let mut is_valid = true;
     let mut conflicting: Vec<&Entry> = step.entries.iter().collect();
-    conflicting.retain(|Entry { key, .. }| WHEN.contains(&&**key) || AFTER.contains(&&**key));
+    conflicting
+        .retain(|Entry { key, .. }| [WHEN, ON, AFTER].iter().any(|keys| keys.contains(&&**key)));
     conflicting.retain(|entry| !keys.contains(&entry.key.as_str()));
     if step.get(kind).is_none() {
         found.add(header, "this step has no trigger").help(TRIGGER_HELP);
@@ -272,7 +276,7 @@ fn step(step: &mut Table, header: Place, found: &mut Findings) -> Option<()> {
         return None;
     };
     let trigger_keys = step.entries.extract_if(.., |entry| {
-        [AT, WHEN, AFTER].iter().any(|keys| keys.contains(&entry.key.as_str()))
+        [AT, WHEN, ON, AFTER].iter().any(|keys| keys.contains(&entry.key.as_str()))
     });
     let trigger_keys = Table { entries: trigger_keys.collect() };
     let objects = step.entries.extract_if(.., |e| !matches!(e.key.as_str(), "id" | "say"));

@@ -99,6 +99,18 @@ impl Script {
             "requests" | "gets-status" | "reaches" | "loses-row" | "deletes-row" => {
                 self.event(node, of_request(verb, words));
             }
+            "is-quiescent" => {
+                self.event(
+                    "trial",
+                    TrialEvent::Milestone { name: retrial_plan::EventName::Quiescent },
+                );
+            }
+            "waives-its-first-record" => {
+                let record =
+                    retrial_history::RecordId { producer: node.into(), number: 0, attempt: 1 };
+                self.event(node, ProgramEvent::Waived { record, with: None });
+            }
+            "hangs" => self.event(node, ProgramEvent::Hung { how: words.join(" ").into() }),
             "is-cut-off" => {
                 let what = words.join(" ").into();
                 let key = "run.idle-timeout".into();

@@ -8,12 +8,15 @@
 //! | `workload` | simulated producers, consumers and admin operations; detects when a trial is quiescent |
 //! | `nemesis` | executes the plan's steps: injects and heals faults |
 //! | `watch` | matches events against the triggers of steps |
+//! | `acts` | reads events as kinds of action, with their actor and peer |
 
+mod acts;
 mod nemesis;
 mod runner;
 mod watch;
 mod workload;
 
+pub use acts::{ActKind, Acts};
 pub use retrial_apache::Release;
 pub use retrial_kernel::allow_unconfined;
 pub use retrial_machines::JAVA_TOOL_OPTIONS;
@@ -24,3 +27,4 @@ pub use runner::{
     without_faults,
 };
 pub use watch::{Occurrence, occurrences};
+pub use workload::keys_and_partitions;

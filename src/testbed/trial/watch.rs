@@ -89,7 +89,7 @@ pub fn occurrences(history: &History) -> Vec<Occurrence> {
     let mut counts: SortedMap<(EventName, String), u64> = SortedMap::new();
     let mut all = Vec::new();
     for event in load {
-        let Some(name) = name_of(&event.kind) else { continue };
+        let Some(name) = name_of(&event.kind).filter(|it| !it.is_milestone()) else { continue };
         let (of, kinds) = match &event.kind {
             EventKind::Partition { partition, .. } => {
                 (partition.to_string(), &[Subject::Partition][..])
@@ -118,6 +118,7 @@ pub fn occurrences(history: &History) -> Vec<Occurrence> {
 pub(crate) fn name_of(kind: &EventKind) -> Option<EventName> {
     match kind {
         EventKind::Machine(MachineEvent::Started { .. }) => Some(EventName::Started),
+        EventKind::Trial(TrialEvent::Milestone { name }) => Some(*name),
         EventKind::Log { partition, change } => name_of_log(partition, change),
         EventKind::Replica { partition, change } => name_of_replica(partition, change),
         EventKind::Partition { change, .. } => name_of_partition_change(change),
@@ -349,4 +350,9 @@ fn touches(kind: &EventKind, record: &RecordAt) -> bool {
         ) => *offset == record.offset,
         _ => false,
     }
+}
+
+/// True if the steps with `on` stop waiting at this event.
+pub(crate) fn ends_round(event: &Event) -> bool {
+    matches!(name_of(&event.kind), Some(EventName::CaughtUp | EventName::Quiescent))
 }

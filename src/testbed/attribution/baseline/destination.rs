@@ -24,7 +24,7 @@ const DEPENDS_ON_ORDER: &str = "records with different keys overwrite one entry,
                                 key of the records select the entry";
 
 /// One output that a record owes.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Part {
     /// Its compared fields; `None` if it was seen only together with other records.
     pub fields: Option<Fields>,
@@ -57,6 +57,8 @@ pub(crate) struct Destination {
     pub ambient: BTreeSet<Fields>,
     /// True if it gets outputs without an id that no record causes.
     pub has_background: bool,
+    /// True if its totals are not known after each record, because it is not written while their records are in hand.
+    pub needs_whole_input: bool,
     pub is_log: bool,
     pub is_topic: bool,
     /// True if it is on the member's own disk.
@@ -115,6 +117,16 @@ impl Destination {
             false => this.learn_items(runs)?,
         }
         Ok(this)
+    }
+
+    /// Gives a class as many parts with an id as each of the others has, with the words that all of those share.
+    pub fn generalise(&mut self, class: &Class, others: &[Class]) {
+        let of = |class| self.parts.get(class).into_iter().flatten().filter(|it| it.ids > 0);
+        let count = others.iter().map(|it| of(it).count()).min().unwrap_or(0);
+        let parts = others.iter().flat_map(of).map(|it| (it.words.clone(), it.ids));
+        if let Some((words, ids)) = parts.reduce(|a, b| (&a.0 & &b.0, a.1.max(b.1))) {
+            self.parts.insert(class.clone(), vec![Part { fields: None, words, ids }; count]);
+        }
     }
 
     /// Returns the fields that are compared.
@@ -259,6 +271,7 @@ impl Destination {
         let ([early, other_early], [one, other]) = (during(false), during(true));
         let observed = by_class(runs, &all, |write, _| write.during.into_iter().collect());
         let has_causes = agrees(&observed);
+        self.needs_whole_input |= !has_causes;
         match (one.len() == other.len(), is_generated(runs) || one.is_empty()) {
             (_, false) => return Err(IS_NOT_GENERATED),
             (false, _) => return Err(HAS_NO_ID),
@@ -318,6 +331,8 @@ impl Destination {
             {
                 let (.., other_value, other) = rest.swap_remove(best);
                 self.mask([value], vec![other_value]);
+                // The runs differ in pace and order, so a timer or a count would have had other records in hand.
+                self.needs_whole_input |= writers != other.writers();
                 pairs.push([entry, other]);
             }
         }

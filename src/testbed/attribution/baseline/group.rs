@@ -92,8 +92,18 @@ impl Baseline {
             is_alternative: true,
             ..EffectSetup::default()
         });
+        this.generalise(plan);
+        setup.needs_whole_input = this.destinations.values().any(|it| it.needs_whole_input);
         for class in this.reached.keys() {
             match class {
+                Class::Extra(producer, _) => {
+                    setup
+                        .owed_by_sample
+                        .entry(producer.clone())
+                        .or_default()
+                        .push(this.owed(class));
+                    None
+                }
                 Class::Generated(producer, number) => {
                     setup.owed.insert((producer.clone(), *number), this.owed(class))
                 }
@@ -107,9 +117,32 @@ impl Baseline {
         setup.notes.extend(unused.map(|it| {
             format!("{it} got no records as input, so the work on those is not checked")
         }));
+        let mut is_effective: BTreeMap<_, bool> = BTreeMap::new();
+        for (input, class) in runs[0].ledger.inputs.iter().zip(&runs[0].classes) {
+            *is_effective.entry(input.topic()).or_default() |=
+                this.reached[class].iter().any(|it| this.destinations.contains_key(it));
+        }
+        setup.notes.extend(is_effective.into_iter().filter(|it| !it.1).filter_map(|(topic, _)| {
+            Some(format!("the records of {} cause no output that is judged, so the work on those is not checked", topic?))
+        }));
         setup.problem =
             unreceived(plan, group, runs).or_else(|| this.problem(group, &setup, &runs[0]));
         Baseline { setup: Arc::new(setup), ..this }
+    }
+
+    /// Lets the extra records of each sample owe what all of its other records have in common.
+    fn generalise(&mut self, plan: &Plan) {
+        let mut alike: BTreeMap<Class, Vec<Class>> = BTreeMap::new();
+        for class in self.reached.keys() {
+            if let Class::Generated(producer, number) = class {
+                alike.entry(Class::like(producer, *number, plan)).or_default().push(class.clone());
+            }
+        }
+        for (extra, classes) in alike {
+            self.destinations.values_mut().for_each(|it| it.generalise(&extra, &classes));
+            let reached = classes.iter().flat_map(|it| self.reached[it].clone()).collect();
+            self.reached.insert(extra, reached);
+        }
     }
 
     fn add(

@@ -16,17 +16,28 @@ use crate::{
 pub(crate) enum Class {
     /// The record of a simulated producer with this number, which is the same in every trial.
     Generated(Arc<str>, u64),
+    /// A record that a simulated producer makes from this sample beyond its `records`. No serial run has it.
+    Extra(Arc<str>, u64),
     /// Any other record of this topic. Those differ between trials, so they owe only what all of them cause.
     Other(Arc<str>),
 }
 
 impl Class {
+    /// Returns the class of the extra records that are made from the same sample as this one.
+    pub fn like(producer: &Arc<str>, number: u64, plan: &Plan) -> Class {
+        let samples = plan.producers[&**producer].samples.len().max(1);
+        Class::Extra(producer.clone(), number % samples as u64)
+    }
+
     pub fn of(input: &Given, plan: &Plan) -> Class {
         match &input.origin {
             Origin::Numbered(name, number)
                 if plan.producers.get(&**name).is_some_and(|it| !it.is_program()) =>
             {
-                Class::Generated(name.clone(), *number)
+                match *number < plan.producers[&**name].records {
+                    true => Class::Generated(name.clone(), *number),
+                    false => Class::like(name, *number, plan),
+                }
             }
             _ => Class::Other(input.topic().cloned().unwrap_or_default()),
         }

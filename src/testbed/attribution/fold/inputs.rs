@@ -50,6 +50,7 @@ impl Subject {
     pub(super) fn on_record(&mut self, event: &Event, delivery: &Delivery, content: &Content) {
         let work = self.ledger.add_input(Origin::of(delivery), content);
         self.ledger.add_receipt(work, &event.node, delivery);
+        self.attribute_early_writes(event, work);
         let is_new = self.reader().is_some_and(|it| {
             matches!(it.class(work), class @ Class::Other(_) if !it.baseline.reached.contains_key(&class))
         });
@@ -57,9 +58,39 @@ impl Subject {
             let topic = &delivery.partition.topic;
             self.doubt(&format!("the baseline had no such record in {topic}, so what it owes is unknown. Declare the `effect`"));
         }
+        let is_foreign = self.reader().is_some_and(|it| matches!(it.class(work), Class::Other(_)));
+        let is_equal =
+            |(at, it): (usize, &crate::ledger::Given)| at != work && it.content == *content;
+        if is_foreign
+            && !self.ledger.is_waived(work)
+            && !self.owed(work).is_empty()
+            && self.ledger.named_in(content).is_empty()
+            && self.ledger.inputs.iter().enumerate().any(is_equal)
+        {
+            self.doubt("it received two equal records, whose outputs cannot be told apart. If one is a resend, set `unique = true` for their producer");
+        }
         if self.owed(work).is_empty() {
             let receipt = Some(self.ledger.inputs[work].receipts.len() - 1);
             self.emit_about(Credit { work, effect: 0, receipt }, event.id, processed);
+        }
+    }
+
+    /// A receipt is recorded once its whole response has arrived, and a program may have worked on the beginning by then.
+    fn attribute_early_writes(&mut self, event: &Event, work: crate::ids::Work) {
+        const MAX_WRITES: usize = 256;
+        if self.baseline.is_none() || self.ledger.inputs[work].receipts.len() > 1 {
+            return;
+        }
+        for index in self.ledger.writes.len().saturating_sub(MAX_WRITES)..self.ledger.writes.len() {
+            let write = &self.ledger.writes[index];
+            if write.output.by == event.node
+                && write.strays.iter().any(|it| it.named.is_empty())
+                && self.ledger.named_in(&write.output.content).contains(&work)
+            {
+                let mut effects = self.read_against_baseline(index, false, false);
+                effects.retain(|it| it.0 == work);
+                self.settle(index, effects, |it| it.work == work);
+            }
         }
     }
 

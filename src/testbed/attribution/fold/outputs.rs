@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use retrial_history::{Change, Delivery, Event, Output, ProgramEvent, Purpose};
+use retrial_plan::Action;
 
 use super::subject::Subject;
 use crate::{
@@ -83,6 +84,28 @@ impl Subject {
                     error: error.clone(),
                 },
             );
+            if self.is_permanent(error) {
+                self.waive(work, event, output);
+            }
+        }
+    }
+
+    /// True if the error has a status with which a step rejects a request for good, and which does not ask for a retry.
+    fn is_permanent(&self, error: &str) -> bool {
+        self.plan.steps.iter().any(|step| {
+            matches!(step.action, Action::FailCalls { status: Some(status @ 400..500), repeats: true, .. }
+                if ![408, 429].contains(&status) && error.ends_with(&format!(" {status}")))
+        })
+    }
+
+    fn waive(&mut self, work: Work, event: &Event, output: &Output) {
+        let input = &self.ledger.inputs[work];
+        if let Some(record) = input.receipts.first().and_then(|it| it.delivery.record.clone())
+            && self.ledger.waived.insert(input.origin.clone(), None).is_none()
+        {
+            let credit = self.in_hand(work, &output.by);
+            self.emit_about(credit, event.id, |_| ProgramEvent::Waived { record, with: None });
+            self.emit_about(credit, event.id, super::subject::processed);
         }
     }
 
@@ -112,7 +135,7 @@ impl Subject {
     /// True if an output without an id can be that of a record which is not owed, such as a malformed one.
     pub(super) fn may_be_unowed(&self, output: &Output, problem: Problem) -> bool {
         let unowed = self.ledger.inputs.iter().filter(|input| {
-            matches!(&input.origin, Origin::Numbered(name, _) if self.plan.producers.get(&**name).is_some_and(|it| it.is_unacknowledged()))
+            self.ledger.waived.contains_key(&input.origin) || matches!(&input.origin, Origin::Numbered(name, _) if self.plan.producers.get(&**name).is_some_and(|it| it.is_unacknowledged()))
         });
         let unexplained = self
             .ledger

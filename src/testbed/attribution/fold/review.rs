@@ -7,14 +7,15 @@ use retrial_history::{Change, ProgramEvent, Uncertainty};
 use super::subject::{Role, Subject};
 use crate::{
     declared::{Declared, is_removal},
+    totals::Sent,
     totals::{FinalLogs, Finding, Totals},
 };
 
 impl Subject {
-    pub(super) fn totals(&self, logs: &dyn FinalLogs) -> Vec<(Arc<str>, Finding)> {
+    pub(super) fn totals(&self, logs: &dyn FinalLogs, sent: &Sent) -> Vec<(Arc<str>, Finding)> {
         let Some(reader) = &self.reader() else { return Vec::new() };
         let all = reader.baseline.destinations.values().flat_map(|destination| {
-            let findings = Totals { reader, name: &self.name, destination, logs }.compare();
+            let findings = Totals { reader, name: &self.name, destination, logs, sent }.compare();
             findings.into_iter().map(|it| (destination.name.clone(), it))
         });
         all.collect()

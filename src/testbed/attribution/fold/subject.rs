@@ -182,6 +182,7 @@ impl Subject {
     /// Returns the effects that complete a record.
     pub(super) fn owed(&self, work: Work) -> Vec<usize> {
         match self.reader() {
+            _ if self.ledger.is_waived(work) => Vec::new(),
             Some(reader) => reader.baseline.owed(&reader.class(work)),
             None => {
                 (0..self.declared.len()).filter(|it| !self.declared[*it].is_alternative).collect()

@@ -16,13 +16,14 @@ use super::subject::{Derived, Role, Subject};
 use crate::{
     baseline::Baseline,
     declared::Declared,
+    ledger::Origin,
     totals::{FinalLogs, Finding},
 };
 
 /// The attribution of one trial.
 pub struct Attribution {
     subjects: Vec<Subject>,
-    /// The topic of each record that a real program is sending.
+    /// The topic of each record that has been sent.
     topics: HashMap<RecordId, Arc<str>>,
     has_faults: bool,
 }
@@ -75,6 +76,14 @@ impl Attribution {
             EventKind::Program(ProgramEvent::Sent { record, topic, .. }) => {
                 self.topics.insert(record.clone(), topic.clone());
             }
+            EventKind::Program(ProgramEvent::Waived { record, with: with @ Some(_) }) => {
+                for subject in &mut self.subjects {
+                    subject
+                        .ledger
+                        .waived
+                        .insert(Origin::Numbered(record.producer.clone(), record.number), *with);
+                }
+            }
             EventKind::Program(ProgramEvent::Output(output)) => {
                 self.has_faults |= matches!(output.change, Change::Rejected(_));
                 let topic = output.record.as_ref().and_then(|it| self.topics.get(it));
@@ -89,23 +98,28 @@ impl Attribution {
             EventKind::Machine(MachineEvent::Started { .. }) => {
                 self.subjects.iter_mut().for_each(|it| it.ledger.on_restart(&event.node));
             }
-            EventKind::Trial(TrialEvent::Step { .. }) => self.has_faults = true,
+            EventKind::Trial(TrialEvent::Step { step, .. }) => {
+                let step = self.subjects.first().and_then(|it| it.plan.steps.get(*step));
+                self.has_faults |= !step.is_some_and(|it| {
+                    matches!(it.action, retrial_plan::Action::Send { with: None, .. })
+                });
+            }
             other => self.has_faults |= other.is_error(NO_RESPONSE),
         }
         self.subjects.iter_mut().flat_map(|it| it.derived.drain(..)).collect()
     }
 
-    /// True if a number or a final value is still short of its baseline, so that the trial should wait.
-    pub fn is_short(&self, logs: &dyn FinalLogs) -> bool {
-        let mut findings = self.subjects.iter().flat_map(|it| it.totals(logs));
-        findings.any(|(_, it)| it.deviation == Some(Deviation::Shortfall))
+    /// Returns how numbers and final values differ from their baselines so far.
+    pub fn deviations(&self, logs: &dyn FinalLogs) -> Vec<Deviation> {
+        let findings = self.subjects.iter().flat_map(|it| it.totals(logs, &self.topics));
+        findings.filter_map(|(_, it)| it.deviation).collect()
     }
 
     /// Returns what follows once all inputs and outputs are known.
     pub fn finish(&mut self, logs: &dyn FinalLogs) -> Vec<Derived> {
         for subject in &mut self.subjects {
             subject.review();
-            for (output, Finding { deviation, what, write }) in subject.totals(logs) {
+            for (output, Finding { deviation, what, write }) in subject.totals(logs, &self.topics) {
                 tracing::debug!(
                     of = &*subject.name,
                     output = &*output,

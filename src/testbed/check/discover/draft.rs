@@ -7,6 +7,8 @@ use retrial_trial::{Observations, is_kafka_port};
 use retrial_types::{SortedMap, SortedSet};
 use serde::Serialize;
 
+use crate::outputs::is_internal;
+
 /// The number of records that a consumer gets.
 const RECORDS: usize = 40;
 
@@ -31,7 +33,7 @@ pub struct Program {
     pub env: Environment,
     /// A sample of a record's value, or a template.
     pub value: Option<String>,
-    /// The topic that gets the records, if it reads several.
+    /// The only topic that gets records, if it reads several.
     pub topic: Option<String>,
     /// The pattern of the line that shows its work.
     pub line: Option<String>,
@@ -56,8 +58,8 @@ pub(super) enum Purpose {
 pub(super) struct Group {
     pub name: String,
     pub topics: Vec<String>,
-    /// The one of `topics` that gets the records.
-    pub input: String,
+    /// Those of `topics` that get records.
+    pub inputs: Vec<String>,
     /// The time of the first record, in seconds.
     pub first_record: u64,
 }
@@ -249,17 +251,24 @@ impl<'p> Draft<'p> {
         let name = toml_key(&self.name());
         match &self.group {
             None => lines.push(format!("\n[producers.{name}]")),
-            Some(Group { topics, input, first_record, .. }) => {
+            Some(Group { topics, inputs, first_record, .. }) => {
                 lines.push("\n# The input. It begins once the group has its partitions, and each value has a unique id.".into());
-                lines.push(format!(
-                    "[producers.{}]\ntopic = {}",
-                    self.unused("input"),
-                    value(input)
-                ));
-                lines.push(format!(
-                    "start = \"{first_record}s\"\nrecords = {RECORDS}\nevery = \"0s..400ms\""
-                ));
-                lines.push(format!("key = \"key-{{i%5}}\"\nvalue = {}", value(&self.value)));
+                for (index, topic) in inputs.iter().enumerate() {
+                    // {i} is unique only within one producer.
+                    let (name, template) = match index {
+                        0 => ("input".to_owned(), self.value.clone()),
+                        _ => (format!("input{}", index + 1), self.value.replace("{i}", "{id}")),
+                    };
+                    lines.push(format!(
+                        "[producers.{}]\ntopic = {}",
+                        self.unused(&name),
+                        value(topic)
+                    ));
+                    lines.push(format!(
+                        "start = \"{first_record}s\"\nrecords = {RECORDS}\nevery = \"0s..400ms\""
+                    ));
+                    lines.push(format!("key = \"key-{{i%5}}\"\nvalue = {}", value(&template)));
+                }
                 lines.push(format!("\n[groups.{name}]\ntopics = {}", value(topics)));
                 let why = if self.members == 1 {
                     "  # with two, the program fails or splits its state"
@@ -277,7 +286,7 @@ impl<'p> Draft<'p> {
                 .map(|(name, it)| format!("env.{} = {}", toml_key(name), value(it))),
         );
         match purpose {
-            Purpose::Check => lines.push("app.restart-after = \"1s\"  # its supervisor".into()),
+            Purpose::Check => lines.push("app.restart-after = \"10s\"  # its supervisor".into()),
             Purpose::Failure => lines.push("app.restart-after = \"10s\"".into()),
             Purpose::Start | Purpose::Work => {}
         }
@@ -305,11 +314,4 @@ impl<'p> Draft<'p> {
 /// Writes a value as TOML.
 fn value(value: &impl Serialize) -> String {
     toml::Value::try_from(value).expect("strings, lists and tables are representable").to_string()
-}
-
-/// True for the topics of Kafka itself, and for those in which frameworks keep their state.
-pub(super) fn is_internal(topic: &str) -> bool {
-    topic.starts_with("__")
-        || ["-changelog", "-repartition"].iter().any(|suffix| topic.ends_with(suffix))
-        || ["changelog__", "repartition__"].iter().any(|prefix| topic.starts_with(prefix))
 }

@@ -21,7 +21,8 @@ use retrial_trial::{run_observed, setup_of};
 
 pub use self::draft::Program;
 use self::draft::{Draft, Group, Purpose};
-use crate::search::base_plan;
+use crate::outputs::is_internal;
+use crate::stage::{base_plan, economise, paced};
 
 /// The most trials in which a program may keep asking for something new.
 const MAX_ROUNDS: usize = 12;
@@ -72,7 +73,9 @@ pub fn discover(
 
 /// True if the program keeps an aggregate on its own disk, which a second member would split.
 fn has_local_state(draft: &Draft) -> Result<bool, String> {
-    let setup = setup_of(&base_plan(&*load(draft, Purpose::Check)?, &[]));
+    let plan = load(draft, Purpose::Check)?;
+    // The check needs this very baseline.
+    let setup = setup_of(&base_plan(paced(&plan).as_ref().unwrap_or(&plan), &[]));
     let mut outputs = setup.groups.values().flat_map(|it| &it.baseline).flat_map(|it| &it.outputs);
     Ok(outputs
         .any(|it| matches!(it.standing, Standing::Judged { is_state: true, is_local: true, .. })))
@@ -86,7 +89,8 @@ fn load(draft: &Draft, purpose: Purpose) -> Result<Arc<Plan>, String> {
 }
 
 fn run(draft: &Draft, purpose: Purpose) -> Result<(Trial, retrial_trial::Observations), String> {
-    let plan = load(draft, purpose)?;
+    let mut plan = load(draft, purpose)?;
+    economise(Arc::make_mut(&mut plan));
     Ok(run_observed(&plan, plan.run.seed))
 }
 
@@ -125,16 +129,14 @@ fn group_of(trial: &Trial, wanted: Option<&str>) -> Result<Option<Group>, String
         Some(wanted) => *topic == wanted,
         None => {
             all.len() == 1
-                || !(topic.contains("retry")
-                    || topic.ends_with("-dlt")
-                    || draft::is_internal(topic))
+                || !(topic.contains("retry") || topic.ends_with("-dlt") || is_internal(topic))
         }
     };
     let mut inputs: Vec<&str> = all.iter().copied().filter(is_input).collect();
     inputs.dedup();
     let input = match inputs[..] {
         _ if all.is_empty() => return Ok(None),
-        [input] => input,
+        [input, ..] => input,
         [] if wanted.is_some() => {
             return Err(format!(
                 "--topic {}: the program reads only {}",
@@ -156,11 +158,16 @@ fn group_of(trial: &Trial, wanted: Option<&str>) -> Result<Option<Group>, String
     let joined = trial.history.events.iter().find(|event| {
         matches!(&event.kind, EventKind::Client(ClientEvent::Joined { partitions, .. }) if !partitions.is_empty())
     });
-    let topics = group.topics.iter().filter(|topic| !draft::is_internal(topic));
+    let topics = group.topics.iter().filter(|topic| !is_internal(topic));
     Ok(Some(Group {
         name: name.to_string(),
         topics: topics.map(ToString::to_string).collect(),
-        input: input.to_owned(),
+        inputs: group
+            .topics
+            .iter()
+            .filter(|it| inputs.contains(&&***it))
+            .map(ToString::to_string)
+            .collect(),
         first_record: joined.map_or(0, |event| event.at.div_ceil(1_000_000_000)) + HEAD_START,
     }))
 }

@@ -89,6 +89,10 @@ const CASES: &str = "
     = violated billing lag-drains
     * Stable => PreparingRebalance
     = violated billing group-settles
+    * billing/1 commits => billing/1 is-quiescent; billing/1 commits
+    = holds billing keeps-working
+    * billing/1 commits => billing/1 hangs has not rejoined; billing/1 commits
+    = violated billing keeps-working
 
     # a member gives a partition to another one, and a static member starts again
     is-static

@@ -45,6 +45,13 @@ const CASES: &str = "
     * b1 expires 2; billing/1 starts 2 reset-to-earliest => billing/1 starts 0 reset-to-earliest; b1 expires 2
     = violated billing processed-at-least-once
 
+    # a record that a program may skip
+    shop waives-its-first-record
+    shop acks 0
+    log 0
+    = unknown billing processed-at-least-once
+    ! unknown: nothing is left to check: 1 excluded (waived)
+
     # no acknowledgement
     shop is-acked -1=shop#7
     log 0

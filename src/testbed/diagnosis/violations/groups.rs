@@ -1,8 +1,8 @@
 //! Describes anomalies of commits, ownership and rebalances.
 
 use retrial_guarantees::{
-    AssignedTwice, CommitLost, ForeignCommit, Lagging, NeedlessRevocation, OwnedTwice, RevokedLate,
-    StaticRebalance, Unsettled, ZombieCommit,
+    AssignedTwice, CommitLost, ForeignCommit, Hung, Lagging, NeedlessRevocation, OwnedTwice,
+    RevokedLate, StaticRebalance, Unsettled, ZombieCommit,
 };
 use retrial_history::{ClientEvent, GroupChange};
 use retrial_invariants::{Evidence, GroupedViolations, Violation, at};
@@ -46,6 +46,11 @@ pub(super) fn lagging(case: &Case<'_>, group: &str, anomaly: &Lagging<'_>) -> Vi
     Violation::new("lag", what, why_stalled(case, group, next))
         .because(log.event, format!("{partition} ends at {}", log.end))
         .of([at(partition, reached)])
+}
+
+pub(super) fn hung(&Hung { event, how }: &Hung<'_>) -> Violation {
+    Violation::new("hang", format!("{} {how}", event.node), Cause::Unexplained)
+        .because(event.id, format!("the trial stopped waiting for {}", event.node))
 }
 
 pub(super) fn unsettled(case: &Case<'_>, group: &str, anomaly: &Unsettled<'_>) -> Violation {

@@ -109,6 +109,10 @@ impl<'a> Model<'a> {
             Some(baseline) => {
                 let own =
                     record.and_then(|it| baseline.owed.get(&(it.producer.clone(), it.number)));
+                let own = own.or_else(|| {
+                    let samples = baseline.owed_by_sample.get(&record?.producer)?;
+                    samples.get(record?.number as usize % samples.len())
+                });
                 own.or(baseline.owed_by_topic.get(&partition.topic.0)).cloned().unwrap_or_default()
             }
         };

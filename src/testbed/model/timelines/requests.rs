@@ -75,6 +75,12 @@ impl Caller {
         )
     }
 
+    /// True if its latest request was not accepted, although an earlier one was.
+    pub fn is_refused(&self) -> bool {
+        let mut all = self.requests.values().rev();
+        all.next().is_some_and(|it| it.accepted.is_none()) && all.any(|it| it.accepted.is_some())
+    }
+
     fn apply(&mut self, event: &Event, act: &ProgramEvent) {
         let now = Instant::from_nanos(event.at);
         match act {

@@ -78,6 +78,8 @@ pub struct Program {
     pub has_sent: bool,
     /// When a process of it first ended with an error.
     pub first_failure: Option<Instant>,
+    /// When one last did.
+    pub last_failure: Option<Instant>,
     /// The longest time for which it held a record and completed none.
     pub longest_silence: Duration,
     /// The next offsets that it received and completed. A failure does not reset them, so a crash loop makes no progress.
@@ -166,6 +168,7 @@ impl Work {
                 match &**name {
                     PROGRAM_FAILED => {
                         program.first_failure.get_or_insert(now);
+                        program.last_failure = Some(now);
                         program.process.failure = Some((now, message.clone()));
                     }
                     NO_RESPONSE => program.process.last_error = Some(now),

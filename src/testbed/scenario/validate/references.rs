@@ -120,7 +120,7 @@ impl References<'_> {
                 let coordinated = &[Subject::Group, Subject::Producer, Subject::Member];
                 self.check(group, place, coordinated, found);
             }
-            NodeRef::Step(step) => self.step(step, place, found),
+            NodeRef::Step(step) | NodeRef::Party(_, step) => self.step(step, place, found),
             NodeRef::Controller | NodeRef::Standby | NodeRef::Voters => {}
         }
     }

@@ -46,6 +46,25 @@ impl Steps<'_> {
                 self.in_time(*time, at.value("at"), found);
                 None
             }
+            Trigger::On { event, of, count, after, .. } => {
+                self.act(*event, of, *count, at.only(), found);
+                after.as_ref()
+            }
+            Trigger::When { event, of, after, .. } if event.is_milestone() => {
+                if of.is_some() {
+                    found
+                        .add(
+                            at.only().entry("of"),
+                            format!("`{event}` is a state of the whole trial"),
+                        )
+                        .help("remove `of`");
+                }
+                if self.plan.run.end != End::Quiescent {
+                    let message = format!("`{event}` does not occur in a trial with a fixed end");
+                    found.add(at.only().value("when"), message).help("remove `run.end`");
+                }
+                after.as_ref()
+            }
             Trigger::When { event, of, record, count, after } => {
                 let of = of.as_deref();
                 let record = record.as_ref();
@@ -56,6 +75,45 @@ impl Steps<'_> {
         };
         if let Some(step) = after {
             self.references.step(step, at.only().value("after"), found);
+        }
+    }
+
+    fn act(&self, event: EventName, of: &str, count: u64, at: Cursor<'_>, found: &mut Findings) {
+        awaited(event, None, None, count, self.references, at, found);
+        // A group may have the name of a server, and the step then waits for both.
+        let actors: &[_] = if self.plan.groups.contains_key(of) {
+            &[Subject::Group]
+        } else {
+            &[Subject::Group, Subject::Producer, Subject::Server]
+        };
+        self.references.check(of, at.value("of"), actors, found);
+        if !EventName::ACTIONS.contains(&event) {
+            let all: Vec<_> = EventName::ACTIONS.iter().map(ToString::to_string).collect();
+            found
+                .add(at.value("on"), format!("`{event}` is not an action of a client"))
+                .help(format!("use `when`, or one of {}", all.join(", ")));
+        }
+    }
+
+    /// Checks a `send`, whose target must be a simulated producer or a caller.
+    fn send(&self, action: &Action, at: Cursor<'_>, found: &mut Findings) {
+        const MAX_RECORDS: i64 = 100_000;
+        let &Action::Send { ref actor, records, with, ref value, .. } = action else { return };
+        if value.is_some() && with != Some(retrial_plan::Irregularity::Malformed) {
+            found
+                .add(at.entry("value"), "`value` is that of a malformed record")
+                .help("add `with = \"malformed\"`");
+        }
+        let senders: &[_] = if with.is_some() {
+            &[Subject::Producer]
+        } else {
+            &[Subject::Producer, Subject::Caller]
+        };
+        self.references.check(actor, at.value("node"), senders, found);
+        within("records", i64::try_from(records).unwrap_or(i64::MAX), 1..=MAX_RECORDS, at, found);
+        if self.plan.runs_program(actor) {
+            let message = format!("`{actor}` is a real program, which decides what it sends");
+            found.add(at.value("node"), message).help("name a simulated producer or a caller");
         }
     }
 
@@ -80,7 +138,9 @@ impl Steps<'_> {
             Action::DelayCommit { node, by, .. } => self.delay_commit(node, by.as_ref(), at, found),
             Action::FailLookups { node: who, .. } => {
                 self.target(action, at, found);
-                if !ChaosFault::FailLookups.applies_to(who, self.plan) {
+                if !matches!(who, NodeRef::Party(..))
+                    && !ChaosFault::FailLookups.applies_to(who, self.plan)
+                {
                     let message =
                         format!("`{who}` is not a real program that runs in virtual time");
                     found
@@ -91,6 +151,7 @@ impl Steps<'_> {
             Action::Seek { node: who, .. } => {
                 self.references.check(&who.to_string(), node, &[Subject::Reader], found);
             }
+            Action::Send { .. } => self.send(action, at, found),
             Action::Start { actor } => {
                 self.references.check(actor, at.value("node"), Subject::CLIENTS, found);
             }
@@ -178,7 +239,7 @@ impl Steps<'_> {
     }
 
     fn fail_calls(&self, action: &Action, at: Cursor<'_>, found: &mut Findings) {
-        let Action::FailCalls { node, status, calls, repeats, .. } = action else { return };
+        let Action::FailCalls { node, status, calls, repeats, once, .. } = action else { return };
         let (who, node) = (&node.to_string(), at.value("node"));
         self.references.check(who, node, &[Subject::Service, Subject::Server], found);
         let is_server = self.plan.servers.contains_key(who);
@@ -187,7 +248,8 @@ impl Steps<'_> {
                 format!("`{who}` is a real server, so its responses cannot be controlled");
             found.add(node, message).help("use `crash` or `reset`");
         }
-        for (key, is_set) in [("status", status.is_some()), ("repeats", *repeats)] {
+        for (key, is_set) in [("status", status.is_some()), ("repeats", *repeats), ("once", *once)]
+        {
             if is_server && is_set {
                 let message = format!("`{key}` has no effect: `{who}` is not a simulated service");
                 found.add(at.entry(key), message).help("remove it");
@@ -346,11 +408,7 @@ fn deploy_program(who: &NodeRef, program: Option<&Command>, at: Cursor<'_>, foun
 fn report_wait_cycles(steps: &[Step], ids: &SortedMap<String, Place>, found: &mut Findings) {
     let mut waits = SortedMap::new();
     for Step { id, trigger, .. } in steps {
-        if let Trigger::After { step: after, .. } | Trigger::When { after: Some(after), .. } =
-            trigger
-        {
-            waits.extend(id.as_deref().map(|id| (id, after.as_str())));
-        }
+        waits.extend(id.as_deref().zip(trigger.after()));
     }
     for (id, place) in ids {
         let mut seen = SortedSet::new();

@@ -5,15 +5,18 @@ use std::{sync::Arc, time::Duration};
 use retrial_checker::UnfiredStep;
 use retrial_env::{Instant, Lock};
 use retrial_history::{Event, EventId, FaultKind, Loss, NodeName, TrialEvent, Watcher};
-use retrial_machines::{Deployment, Machines, Placement};
-use retrial_plan::{Action, Links, NodeRef, Plan, Reference};
+use retrial_machines::{Deployment, Machines, Order, Placement};
+use retrial_plan::{Action, EventName, Links, NodeRef, Party, Plan, Reference};
 use retrial_sim::LinkOptions;
 use retrial_types::{Offset, SortedMap};
 use tokio::sync::Notify;
 
 use super::faults::{DiskFault, Injection, LinkFault};
 use super::{board::Board, roles, targets};
-use crate::workload::{Actors, Progress, is_harmless};
+use crate::{
+    acts::{Act, Acts},
+    workload::{Actors, Progress, is_harmless},
+};
 
 /// The nemesis, shared between the recorder, which passes it events, and the task for timed steps.
 pub(crate) struct Nemesis {
@@ -31,12 +34,18 @@ pub(crate) struct Nemesis {
 }
 
 /// The pending steps and heals.
+#[derive(Default)]
 struct Agenda {
     board: Board,
     /// The actions that heal faults with a duration, by the virtual time at which they are due.
     heals: SortedMap<Duration, Vec<(Action, EventId)>>,
     /// Machines that steps with an id acted on, for steps that refer to them.
     acted_on: SortedMap<String, Vec<NodeName>>,
+    acts: Acts,
+    /// The actions that have fired steps with an id.
+    fired_by: SortedMap<String, Act>,
+    /// When the faults end that need no heal, by machine.
+    ends: SortedMap<NodeRef, Duration>,
 }
 
 impl Nemesis {
@@ -50,7 +59,7 @@ impl Nemesis {
         healthy: LinkOptions,
     ) -> Self {
         let board = Board::new(&plan.steps);
-        let agenda = Agenda { board, heals: SortedMap::new(), acted_on: SortedMap::new() };
+        let agenda = Agenda { board, ..Agenda::default() };
         Nemesis {
             placement,
             machines,
@@ -71,6 +80,23 @@ impl Nemesis {
 
     pub(crate) fn unfired(&self) -> Vec<UnfiredStep> {
         self.agenda.lock().board.unfired(&self.plan.steps)
+    }
+
+    pub(crate) fn has_milestones(&self) -> bool {
+        self.agenda.lock().board.has_milestones(&self.plan.steps)
+    }
+
+    pub(crate) fn awaited_since(&self, name: EventName) -> Option<Instant> {
+        Some(Instant::default() + self.agenda.lock().board.awaited_since(name)?)
+    }
+
+    pub(crate) fn is_armed(&self) -> bool {
+        self.agenda.lock().board.is_armed()
+    }
+
+    /// True if a fault has yet to end, or a timed step to fire.
+    pub(crate) fn is_busy(&self) -> bool {
+        self.next_time().is_some() || self.agenda.lock().ends.values().any(|end| *end > self.now())
     }
 
     fn now(&self) -> Duration {
@@ -142,6 +168,15 @@ impl Nemesis {
                 self.on_each(node, |node| _ = self.machines.end_failures(node));
             }
             self.execute(&action, Some(event));
+            match &action {
+                // A program has to go on while one of its requests is rejected for good.
+                Action::FailCalls { node, lasts, repeats: false, .. }
+                | Action::FailLookups { node, lasts } => {
+                    self.agenda.lock().ends.insert(node.clone(), now + lasts.0);
+                }
+                Action::Heal { links: Links::Of(node) } => _ = self.agenda.lock().ends.remove(node),
+                _ => {}
+            }
             if let Some((lasts, end)) = action.end() {
                 self.agenda.lock().heals.entry(now + lasts.0).or_default().push((end, event));
             }
@@ -184,8 +219,67 @@ impl Nemesis {
             NodeRef::Step(step) => {
                 self.agenda.lock().acted_on.get(step).cloned().unwrap_or_default()
             }
+            NodeRef::Party(party, step) => {
+                let act = self.agenda.lock().fired_by.get(step).cloned();
+                act.map(|act| self.party(*party, act)).unwrap_or_default()
+            }
             role => self.progress.with_timelines(|it| roles::resolve(role, &self.placement, it)),
         }
+    }
+
+    fn party(&self, party: Party, Act { machine, peer, .. }: Act) -> Vec<NodeName> {
+        let brokers = self.placement.brokers().filter(|it| Some(it) != peer.as_ref());
+        match party {
+            Party::Actor => vec![machine],
+            Party::Peer => peer.iter().cloned().collect(),
+            Party::OtherMember => {
+                let members = self.plan.group_of(&machine).into_iter().flat_map(|it| &it.1.members);
+                members
+                    .filter(|it| ***it != *machine)
+                    .take(1)
+                    .map(|it| it.as_str().into())
+                    .collect()
+            }
+            Party::OtherBroker => brokers.take(1).collect(),
+            Party::OtherBrokers => brokers.collect(),
+        }
+    }
+
+    /// Returns the steps with `on` that an event makes due.
+    fn aimed_at(&self, event: &Event) -> Vec<usize> {
+        let mut agenda = self.agenda.lock();
+        if crate::watch::ends_round(event) {
+            agenda.board.expire();
+        }
+        let Some(mut act) = agenda.acts.read(&self.plan, event) else { return Vec::new() };
+        let due = agenda.board.on_act(&act.kind, || {
+            self.progress.is_early_or_last(&act.kind.actor, &act.machine, &self.machines)
+        });
+        for id in due.iter().filter_map(|step| self.plan.steps[*step].id.clone()) {
+            let role = match act.kind.name {
+                EventName::TransactionEnding => Some(NodeRef::Coordinator(act.machine.to_string())),
+                EventName::Committing => Some(NodeRef::Coordinator(act.kind.actor.clone())),
+                _ => act.partition.clone().map(NodeRef::Leader),
+            };
+            act.peer = act.peer.or_else(|| self.resolve(&role?).pop());
+            agenda.fired_by.insert(id, act.clone());
+        }
+        due
+    }
+
+    fn send(&self, action: &Action, cause: Option<EventId>) {
+        let Action::Send { actor, records, every, with, value } = action.clone() else { return };
+        let partitions = self.plan.producers.get(&actor).and_then(|producer| {
+            self.progress.with_timelines(|it| {
+                Some(it.partitions.topics().get(producer.topic.as_str())?.len())
+            })
+        });
+        let partitions = partitions.unwrap_or_default().max(1) as u32;
+        self.machines.order(
+            &actor.into(),
+            Order { records, every, with, value, partitions },
+            cause,
+        );
     }
 
     /// Calls `act` for each machine that currently has the role.
@@ -302,6 +396,7 @@ impl Nemesis {
             | Action::Describe
             | Action::DeleteRecords { .. }
             | Action::Elect { .. }) => self.actors.submit(order.clone()),
+            Action::Send { .. } => self.send(action, cause),
             Action::Note => {}
         }
     }
@@ -316,7 +411,9 @@ impl Watcher for Nemesis {
         for node in self.actors.on_event(event) {
             self.machines.start(&node, Some(event.id));
         }
-        let due = self.agenda.lock().board.on_event(event);
+        let mut due = self.aimed_at(event);
+        due.extend(self.agenda.lock().board.on_event(event));
+        due.sort_unstable();
         due.into_iter().for_each(|step| self.fire(step, Some(event.id)));
     }
 }

@@ -4,16 +4,21 @@ use std::time::Duration;
 
 use retrial_checker::UnfiredStep;
 use retrial_history::Event;
-use retrial_plan::{EventName, Step, Trigger};
+use retrial_plan::{EARLY_OR_LAST, EventName, Step, Trigger, matches_pattern};
 use retrial_types::SortedMap;
 
-use crate::watch::{EventMatcher, name_of};
+use crate::{
+    acts::ActKind,
+    watch::{EventMatcher, name_of},
+};
 
 /// The steps, by the condition that they wait for.
 #[derive(Debug, Default)]
 pub(super) struct Board {
     /// Steps that wait for an event, in file order.
     watching: Vec<Watching>,
+    /// Steps that wait for an action, with the number of those so far. It is `None` until their `after` has fired.
+    aiming: Vec<(usize, Trigger, Option<u64>)>,
     /// Steps that wait for another step, with their delays, by that step's id.
     following: SortedMap<String, Vec<(usize, Duration)>>,
     /// Steps that wait for a virtual time, counted from the trial's beginning.
@@ -32,6 +37,8 @@ struct Watching {
     watch: EventMatcher,
     /// The step that must have fired first.
     after: Option<String>,
+    /// When that step fired.
+    since: Duration,
 }
 
 fn bit(name: EventName) -> u128 {
@@ -47,9 +54,17 @@ impl Board {
                 Trigger::After { step: id, wait } => {
                     board.following.entry(id.clone()).or_default().push((step, wait.0));
                 }
+                Trigger::On { after, .. } => {
+                    board.aiming.push((step, trigger.clone(), after.is_none().then_some(0)))
+                }
                 Trigger::When { event, of, record, count, after } => {
                     let watch = EventMatcher::new(*event, of.clone(), record.clone(), *count);
-                    board.watching.push(Watching { step, watch, after: after.clone() });
+                    board.watching.push(Watching {
+                        step,
+                        watch,
+                        after: after.clone(),
+                        since: Duration::ZERO,
+                    });
                 }
             }
         }
@@ -59,6 +74,9 @@ impl Board {
 
     fn watch_names(&mut self) {
         self.wanted = self.watching.iter().fold(0, |bits, w| bits | bit(w.watch.event));
+        if !self.aiming.is_empty() {
+            self.wanted = EventName::ACTIONS.iter().fold(self.wanted, |bits, it| bits | bit(*it));
+        }
     }
 
     pub(super) fn wants(&self, event: &Event) -> bool {
@@ -91,9 +109,62 @@ impl Board {
         }
         for watching in &mut self.watching {
             if watching.after.as_deref() == Some(id) {
-                watching.after = None;
+                (watching.after, watching.since) = (None, now);
             }
         }
+        for (.., seen) in self.aiming.iter_mut().filter(|it| it.1.after() == Some(id)) {
+            *seen = Some(0);
+        }
+    }
+
+    /// Returns the steps that an action makes due, in file order.
+    pub(super) fn on_act(
+        &mut self,
+        act: &ActKind,
+        is_early_or_last: impl Fn() -> bool,
+    ) -> Vec<usize> {
+        let due = self.aiming.extract_if(.., |(_, trigger, seen)| {
+            let (Trigger::On { event, of, what, count, .. }, Some(seen)) = (trigger, seen) else {
+                return false;
+            };
+            let fits = |what: &str| match what {
+                EARLY_OR_LAST => is_early_or_last(),
+                _ => matches_pattern(what, &act.what),
+            };
+            *seen += u64::from(
+                *event == act.name && *of == act.actor && what.as_deref().is_none_or(fits),
+            );
+            seen == count
+        });
+        due.map(|it| it.0).collect()
+    }
+
+    /// Gives up the steps that wait for an action now, because their round is over.
+    pub(super) fn expire(&mut self) {
+        for (step, _, seen) in self.aiming.extract_if(.., |it| it.2.is_some()) {
+            let seen = seen.unwrap_or_default();
+            self.missed.insert(step, format!("its action occurred {seen} times in its round"));
+        }
+    }
+
+    /// True if a step waits for an action now.
+    pub(super) fn is_armed(&self) -> bool {
+        self.aiming.iter().any(|it| it.2.is_some())
+    }
+
+    /// Returns the time since which a step has waited for this event and nothing else.
+    pub(super) fn awaited_since(&self, name: EventName) -> Option<Duration> {
+        self.watching
+            .iter()
+            .find(|it| it.watch.event == name && it.after.is_none())
+            .map(|it| it.since)
+    }
+
+    /// True if a step may yet fire at a milestone.
+    pub(super) fn has_milestones(&self, steps: &[Step]) -> bool {
+        self.watching
+            .iter()
+            .any(|it| it.watch.event.is_milestone() && !self.is_missed(it.step, steps))
     }
 
     /// Records that a step was due and could not act. Neither it nor the steps that wait for it will fire.
@@ -116,6 +187,7 @@ impl Board {
     }
 
     pub(super) fn close(&mut self) {
+        self.expire();
         self.closed = true;
         self.wanted = 0;
     }
@@ -172,6 +244,7 @@ impl Board {
             {
                 format!("step `{id}` did not fire")
             }
+            Trigger::On { after: Some(id), .. } => format!("step `{id}` did not fire"),
             _ => "the trial ended before its time".into(),
         }
     }

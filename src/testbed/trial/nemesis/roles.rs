@@ -35,7 +35,7 @@ pub(super) fn resolve(
             }
         },
         // The nemesis resolves these itself.
-        NodeRef::Step(_) => Vec::new(),
+        NodeRef::Step(_) | NodeRef::Party(..) => Vec::new(),
     }
 }
 

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use retrial_attribution::{Attribution, Derived, FinalLogs};
 use retrial_env::{Instant, Lock};
-use retrial_history::{Event, History, RecordId, Recorder, Watcher};
+use retrial_history::{Deviation, Event, History, RecordId, Recorder, Watcher};
 use retrial_model::Model;
 use retrial_plan::Plan;
 
@@ -14,8 +14,8 @@ pub(super) struct Attributor {
     attribution: Lock<Attribution>,
     /// The events that are still to be recorded.
     derived: Lock<Vec<Derived>>,
-    /// The last answer of [`Self::is_short`], with its argument.
-    last: Lock<Option<(Instant, bool)>>,
+    /// The last answer of [`Self::deviations`], with its argument.
+    last: Lock<Option<(Instant, Vec<Deviation>)>>,
     recorder: Recorder,
 }
 
@@ -39,11 +39,11 @@ impl Attributor {
         Some(this)
     }
 
-    /// True if a total is still short of its baseline. `last_output` is the time at which that may last have changed.
-    pub fn is_short(&self, last_output: Instant) -> bool {
+    /// Returns how the totals differ from their baselines. `changed` is the time at which that may last have changed.
+    pub fn deviations(&self, changed: Instant) -> Vec<Deviation> {
         let mut last = self.last.lock();
-        last.take_if(|it| it.0 != last_output);
-        last.get_or_insert_with(|| (last_output, self.attribution.lock().is_short(&Unread))).1
+        last.take_if(|it| it.0 != changed);
+        last.get_or_insert_with(|| (changed, self.attribution.lock().deviations(&Unread))).1.clone()
     }
 
     /// Adds what can be derived only from the finished history.

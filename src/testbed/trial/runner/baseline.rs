@@ -34,6 +34,9 @@ const PACES: [(u64, u64); 2] = [(1, 65), (12, 200)];
 const LATER: WallTime = WallTime(1_767_229_633_250);
 /// A serial run takes at least a virtual second for each record.
 const MAX_RECORDS: u64 = 2_000;
+/// Plans whose idle timeouts are at most this share a baseline, which has the default.
+const SHARED_IDLE_TIMEOUT: Duration = Duration::from_secs(720);
+
 /// The most plans whose baselines are kept.
 const MAX_CACHED: usize = 16;
 
@@ -42,6 +45,10 @@ static CACHE: LazyLock<Lock<Vec<Cached>>> = LazyLock::new(Lock::default);
 
 /// Returns the baselines that a plan needs. They depend on neither its seed nor its faults.
 pub(super) fn baselines(plan: &Plan, run: Runner) -> Baselines {
+    // Rounds wait for the work of every group, whatever is expected of it.
+    let in_rounds =
+        (plan.milestones() > 0).then(|| Plan { expectations: Vec::new(), ..plan.clone() });
+    let plan = in_rounds.as_ref().unwrap_or(plan);
     let groups =
         plan.groups.iter().filter(|(name, it)| it.is_program() && plan.needs_baseline(name));
     let groups: Vec<String> = groups.map(|(name, _)| name.clone()).collect();
@@ -64,7 +71,7 @@ fn serial_plan(plan: &Plan) -> Plan {
         name: "baseline".into(),
         title: String::new(),
         run: RunPlan {
-            idle_timeout: plan.run.idle_timeout,
+            idle_timeout: plan.run.idle_timeout.filter(|it| it.0 > SHARED_IDLE_TIMEOUT),
             timer_slack: plan.run.timer_slack,
             ..RunPlan::default()
         },

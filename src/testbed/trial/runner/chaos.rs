@@ -5,9 +5,7 @@ use std::sync::Arc;
 use rand::{SeedableRng, seq::IndexedRandom};
 use rand_chacha::ChaCha8Rng;
 use retrial_machines::sample;
-use retrial_plan::{
-    Action, ChaosFault, ChaosPlan, NodeRef, Plan, Span, Step, Subject, Trigger, Victim,
-};
+use retrial_plan::{Action, ChaosFault, ChaosPlan, NodeRef, Plan, Span, Step, Subject, Trigger};
 use retrial_sim::Fork;
 
 /// A separate random stream, independent of the seed's other uses.
@@ -21,7 +19,11 @@ pub(super) fn expand(plan: &Arc<Plan>, seed: u64, fork: Option<Fork>) -> Arc<Pla
     // A program's disk is simulated only if a step concerns it. That must not depend on which faults the seed picks, or
     // a fork would change the past.
     let nodes = chaos.targets(ChaosFault::PowerLoss, plan).into_iter();
-    let nodes = nodes.filter(|_| chaos.faults.contains(&ChaosFault::PowerLoss));
+    let nodes = nodes.filter(|_| {
+        [ChaosFault::PowerLoss, ChaosFault::FullDisk, ChaosFault::Freeze]
+            .iter()
+            .any(|it| chaos.faults.contains(it))
+    });
     for node in nodes.filter(|node| plan.runs_program(&node.to_string())) {
         let action = Action::HealDisk { node };
         expanded.steps.push(Step {
@@ -58,7 +60,7 @@ fn steps(plan: &Plan, chaos: &ChaosPlan, seed: u64, mut fork: Option<Fork>) -> V
         steps.extend(fault.steps(
             format!("chaos-{number}"),
             Trigger::At(Span(at)),
-            Victim::Node(node),
+            fault.victim(node, plan),
             lasts,
         ));
         at += lasts.0;

@@ -1,13 +1,15 @@
 //! Drives a trial through its phases: set up, load and faults, heal, drain, check.
 
+mod rounds;
+
 use std::{sync::Arc, time::Duration};
 
 use retrial_apache::{Apache, add_apache_kafka};
 use retrial_checker::{TrialEnd, UnfiredStep};
 use retrial_env::{Address, Instant};
 use retrial_history::{
-    EventKind, FinalEvent, LogChange, NodeName, Phase, Recorder, TransactionalBatch, TrialEvent,
-    cut_off_reason,
+    Deviation, EventKind, FinalEvent, LogChange, NodeName, Phase, Recorder, TransactionalBatch,
+    TrialEvent, cut_off_reason,
 };
 use retrial_machines::{
     Machines, Placement, Status, TrialDirectories, add_brokers, bootstrap, contents,
@@ -482,6 +484,9 @@ impl Driver {
             self.world.sleep_until(end).await;
             return Ok(PhaseEnd::End);
         }
+        if let Some(end) = self.rounds(limit).await? {
+            return Ok(end);
+        }
         loop {
             self.check_setup(false)?;
             let now = self.world.now();
@@ -569,12 +574,20 @@ impl Driver {
     /// if a total is short.
     fn awaits_outputs(&self) -> bool {
         let now = self.world.now();
-        let [input, progress, output] = self
-            .progress
-            .with_timelines(|it| [it.work.last_input, it.work.last_progress, it.work.last_output]);
-        let is_short =
-            |it: &Arc<Attributor>| now < progress + self.plan.idle_timeout() && it.is_short(output);
-        now < input + self.tail || self.attributor.as_ref().is_some_and(is_short)
+        let [input, progress] =
+            self.progress.with_timelines(|it| [it.work.last_input, it.work.last_progress]);
+        now < input + self.tail || (now < progress + self.plan.idle_timeout() && self.is_short())
+    }
+
+    fn is_short(&self) -> bool {
+        self.deviations().contains(&Deviation::Shortfall)
+    }
+
+    /// Returns how the totals differ from their baselines so far.
+    fn deviations(&self) -> Vec<Deviation> {
+        let changed =
+            self.progress.with_timelines(|it| it.work.last_input.max(it.work.last_output));
+        self.attributor.as_ref().map(|it| it.deviations(changed)).unwrap_or_default()
     }
 
     /// Describes what in the cluster has not healed yet; `None` after the deadline.
@@ -677,7 +690,9 @@ fn notice_window(plan: &Plan, written: &Written) -> Duration {
     let mut actions = plan.steps.iter().map(|step| &step.action);
     // A real program that is stopped may end without leaving its group.
     let leaves = |action: &Action| matches!(action, Action::Stop { .. }) && !plan.has_programs();
-    if actions.all(|action| is_harmless(action) || leaves(action)) {
+    // Fresh input has shown that every partition has a live owner, or the idle timeout has passed.
+    let is_probed = plan.run.paced && plan.milestones() > 0;
+    if is_probed || actions.all(|action| is_harmless(action) || leaves(action)) {
         return Duration::ZERO;
     }
     longest_session(plan).max(written.longest_session())

@@ -44,6 +44,11 @@ pub(super) fn setup(plan: &Plan) -> Setup {
         producer_id_expiration: broker.producer_id_expiration,
         programs: programs.map(|(name, _)| name.as_str().into()).collect(),
         callers: callers.chain(inputs).collect(),
+        routine_steps: (0..plan.steps.len())
+            .filter(|it| {
+                matches!(plan.steps[*it].action, Action::Note | Action::Send { with: None, .. })
+            })
+            .collect(),
         printed_inputs: printed_inputs(plan),
         servers: plan.servers.keys().map(|name| name.as_str().into()).collect(),
         historical_bugs: plan
@@ -110,6 +115,10 @@ fn of_topic(plan: &Plan, name: &str, defaults: &TopicConfig) -> TopicSetup {
         Action::DeleteRecords { partition, .. } => partition.topic.as_str() == name,
         _ => false,
     });
+    let is_compacted_later = plan.steps.iter().any(|step| {
+        matches!(&step.action, Action::AlterConfig { topic, config, .. }
+            if topic == name && config.get("cleanup.policy").is_some_and(|it| it.contains("compact")))
+    });
     let is_fixed = config.retention_bytes.is_none() && !changes;
     let has_chosen_timestamps =
         plan.producers.values().any(|it| it.topic == name && it.timestamp.is_some());
@@ -122,7 +131,7 @@ fn of_topic(plan: &Plan, name: &str, defaults: &TopicConfig) -> TopicSetup {
     TopicSetup {
         partitions: topic.partitions,
         min_insync_replicas: replicas(&config),
-        compacted: config.cleanup_policy != CleanupPolicy::Delete,
+        compacted: config.cleanup_policy != CleanupPolicy::Delete || is_compacted_later,
         syncs_each_append: config.flush_messages == Some(1) && !changes,
         tombstone_retention: is_fixed
             .then(|| Duration::from_millis(config.delete_retention_ms.unsigned_abs())),

@@ -1,5 +1,7 @@
 //! Runs a simulated producer application, which sends records at the planned rate and records every outcome.
 
+mod orders;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -38,6 +40,11 @@ pub(super) struct ProducerApp {
     /// The number of the next record. It survives a crash, as the position of a durable input would, so a send with an
     /// unknown outcome is not repeated.
     pub next: AtomicU64,
+    /// The number of records that it has made beyond those of its plan.
+    pub extras: AtomicU64,
+    /// True if it sends only what steps ask for.
+    pub is_paced: bool,
+    pub machines: retrial_machines::Machines,
 }
 
 /// One run of the program, from a start of the machine to its end.
@@ -143,21 +150,27 @@ impl Run {
         }
         let mut due = self.env.clock.now();
         while !self.has_stopped && !app.control.is_stopping() {
+            self.send_ordered().await?;
             let number = app.next.load(Ordering::Relaxed);
-            if number >= app.plan.records {
+            if app.is_paced || number >= app.plan.records {
                 break;
             }
             self.wait_until(due).await?;
             app.next.store(number + 1, Ordering::Relaxed);
             self.send(number, 1).await?;
-            self.react().await?;
-            if app.plan.app.await_send == AwaitSend::Each {
-                self.await_outcomes().await?;
-            }
-            if self.uncommitted.len() as u64 >= app.plan.app.records_per_transaction {
-                self.end_transaction().await?;
-            }
+            self.after_send().await?;
             due = due.max(self.env.clock.now()) + sample(&app.plan.every, &mut self.rng);
+        }
+        Ok(())
+    }
+
+    async fn after_send(&mut self) -> Result<(), ClientError> {
+        self.react().await?;
+        if self.app.plan.app.await_send == AwaitSend::Each {
+            self.await_outcomes().await?;
+        }
+        if self.uncommitted.len() as u64 >= self.app.plan.app.records_per_transaction {
+            self.end_transaction().await?;
         }
         Ok(())
     }
@@ -233,6 +246,15 @@ impl Run {
 
     async fn send(&mut self, number: u64, attempt: u32) -> Result<(), ClientError> {
         let record = self.record(number)?;
+        self.send_record(number, attempt, record).await
+    }
+
+    async fn send_record(
+        &mut self,
+        number: u64,
+        attempt: u32,
+        record: ProducerRecord,
+    ) -> Result<(), ClientError> {
         let id = RecordId { producer: Arc::clone(&self.app.name), number, attempt };
         if self.sending.is_transactional() {
             if !self.sending.in_transaction() {
@@ -262,10 +284,7 @@ impl Run {
         let Generated { key, value, headers, timestamp } = generator
             .generate(number, now.0)
             .map_err(|invalid| ClientError::IllegalArgument(invalid.to_string()))?;
-        let headers = headers.into_iter().map(|(name, value)| RecordHeader {
-            key: StrBytes::from_string(name),
-            value: Some(value.into()),
-        });
+        let headers = headers.into_iter().map(|(name, value)| header(name, value));
         Ok(ProducerRecord {
             topic: topic.clone(),
             partition: plan.partition,
@@ -275,4 +294,31 @@ impl Run {
             timestamp: timestamp.map(Timestamp),
         })
     }
+}
+
+fn header(name: String, value: String) -> RecordHeader {
+    RecordHeader { key: StrBytes::from_string(name), value: Some(value.into()) }
+}
+
+/// Returns the key of each record of a simulated producer, and the partition to which a `send` step would send it if the topic
+/// had this many; `None` if a record cannot be made.
+pub fn keys_and_partitions(
+    plan: &retrial_plan::Plan,
+    name: &str,
+    partitions: i32,
+) -> Option<Vec<(Vec<u8>, i32)>> {
+    let producer = plan.producers.get(name)?;
+    let generator =
+        Generator::new(name, producer, &mut retrial_payloads::Schemas::new(plan).ok()?).ok()?;
+    let all = (0..producer.records).map(|number| {
+        let key = generator.generate(number, i64::from(u32::MAX) << 8).ok()?.key;
+        let hashed = key
+            .as_ref()
+            .and_then(|it| retrial_client::partition_for_key(producer.client, it, partitions));
+        Some((
+            key.unwrap_or_default(),
+            producer.partition.or(hashed).unwrap_or(number as i32 % partitions),
+        ))
+    });
+    all.collect()
 }

@@ -40,6 +40,9 @@ pub(crate) fn add_clients(
             control: actors.control(name),
             pacer: pacer.clone(),
             next: AtomicU64::new(0),
+            extras: AtomicU64::new(0),
+            is_paced: plan.run.paced,
+            machines: machines.clone(),
         };
         add(machines, name, produce::program(Arc::new(app)), producer.app.restart_after);
     }

@@ -2,6 +2,7 @@
 
 mod account;
 mod programs;
+mod rounds;
 mod setup_errors;
 
 use std::{sync::Arc, time::Duration};
@@ -166,7 +167,11 @@ impl Progress {
             machines.status(node) == Some(Status::Waiting) && !matches!(start, Start::ByStep)
         };
         let producers = producers.iter().filter(move |(name, producer)| {
-            let works = machines.is_up(name) || machines.is_restarting(name);
+            // With paced input, a real producer is a relay that never exits.
+            let relay = account.work.programs.get(name.as_str()).filter(|_| self.plan.run.paced);
+            let is_sending =
+                machines.is_up(name) && relay.is_none_or(|it| !it.process.sends.is_empty());
+            let works = is_sending || machines.is_restarting(name);
             waits(name, &producer.start) || (works && self.waits_for(account, name, now))
         });
         let producers =
@@ -329,5 +334,13 @@ impl Watcher for Progress {
 /// True if the action neither stops nor disturbs anything.
 pub(crate) fn is_harmless(action: &Action) -> bool {
     use Action::{AlterConfig, CreateTopic, Describe, Note, Start};
-    matches!(action, Note | Describe | Start { .. } | CreateTopic { .. } | AlterConfig { .. })
+    matches!(
+        action,
+        Action::Send { with: None, .. }
+            | Note
+            | Describe
+            | Start { .. }
+            | CreateTopic { .. }
+            | AlterConfig { .. }
+    )
 }

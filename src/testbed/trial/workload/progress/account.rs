@@ -25,6 +25,8 @@ pub(super) struct Account {
     pub healed: Instant,
     /// The nonexistent topics that each real program requested before its first record, to which it evidently subscribes.
     pub awaited_topics: SortedMap<NodeName, Vec<String>>,
+    /// True if the trial runs in rounds, which wait for commits themselves.
+    pub has_rounds: bool,
     plans_transactions: bool,
     /// Caches that the cluster was found healed, until the next event.
     is_healed: bool,
@@ -54,6 +56,7 @@ impl Account {
         Account {
             timelines: Timelines::new(setup),
             subscriptions: subscriptions.collect(),
+            has_rounds: plan.milestones() > 0,
             plans_transactions: plan.has_transactions(),
             first_fault: (plan.network.loss > 0.0).then(Instant::default),
             ..Account::default()

@@ -76,7 +76,8 @@ impl Progress {
                 }
             }
         }
-        let (client, partition) = account.uncommitted_by(group, node, true)?;
+        let (client, partition) =
+            account.uncommitted_by(group, node, true).filter(|_| !account.has_rounds)?;
         Some(format!("{client} has not committed all of {partition}"))
     }
 
@@ -124,7 +125,9 @@ impl Progress {
             || account.uncommitted_by(program.group.as_ref()?, node, false).is_some();
         let least = if is_in_doubt { LINGER_IN_DOUBT } else { LINGER };
         // A program that flushes periodically gets two more periods.
-        let usual = active + least.max(2 * program.longest_silence);
+        // In rounds, the longest silence is that of an outage.
+        let longest = if self.plan.run.paced { LONGEST_SHARED_TIMER } else { Duration::MAX };
+        let usual = active + least.max((2 * program.longest_silence).min(longest));
         let retry = process.last_error.map(|failed| failed + LINGER_IN_DOUBT);
         // A periodic timer counts once: its next wait begins too late.
         let has_timer = self.probes.with(node, |probe| {
@@ -269,7 +272,7 @@ impl Progress {
     }
 
     /// Returns the evidence that an idle program may yet finish its work.
-    fn could_still_act(
+    pub(super) fn could_still_act(
         &self,
         account: &Account,
         node: &NodeName,
@@ -287,7 +290,10 @@ impl Progress {
             let mut requests = probe
                 .open_requests()
                 .filter(|(to, _)| !has_sent_all || self.plan.is_callable(&to.host));
-            if let Some((to, since)) = requests.find(|(_, since)| now >= *since + timeout / 2) {
+            // In rounds the timeout runs only while all peers are healthy, so a response that is missing will not come.
+            if let Some((to, since)) =
+                requests.find(|(_, since)| !account.has_rounds && now >= *since + timeout / 2)
+            {
                 return Some(format!(
                     "it has waited for a response from {} since {since}",
                     to.host
@@ -300,7 +306,8 @@ impl Progress {
             })?;
             Some(format!("one of its threads sleeps until {}", timer.due))
         });
-        if waits.is_some() {
+        // Paced input has gone on after the last fault, so the program is not waiting for more.
+        if waits.is_some() || self.plan.run.paced {
             return waits;
         }
         if account.is_in_transaction(node) && account.open_transaction(machines).is_some() {
@@ -351,7 +358,7 @@ impl Account {
     /// Returns a consumer of the process and a partition of which it has received more records than its group has
     /// committed. `is_member` selects the consumers that have joined their group, or the others, which may never
     /// commit.
-    fn uncommitted_by(
+    pub(super) fn uncommitted_by(
         &self,
         group: &str,
         node: &str,

@@ -1,0 +1,262 @@
+//! Generates rounds from the space: each fault at each of its points, then pairs, and then random ones.
+
+use rand::{RngExt as _, SeedableRng as _, seq::IndexedRandom as _};
+use rand_chacha::ChaCha8Rng;
+use retrial_history::Standing;
+use retrial_plan::Span;
+use retrial_trial::ActKind;
+use retrial_types::SortedSet;
+
+use crate::attempt::{Attempt, Tried};
+use crate::faults::Injection;
+use crate::options::Options;
+use crate::points::{Point, select};
+use crate::rounds::{Round, Setting};
+use crate::space::{Aim, Fault, Length, Load};
+use crate::stage::Stage;
+
+/// The faults that may follow another, the likeliest to matter first.
+const SECOND: [Fault; 9] = {
+    use Fault::*;
+    [
+        Kill,
+        Unavailable,
+        RejectRecords,
+        Reset,
+        Refuse,
+        Offline,
+        CoordinatorCrash,
+        Terminate,
+        LeaderIsolated,
+    ]
+};
+/// How much likelier a round is to be varied if it has led to new behaviour.
+const NOVELTY: u32 = 8;
+/// The most rounds that are kept to be varied.
+const MAX_CORPUS: usize = 2_000;
+
+/// Returns a fault at each of its points at which it applies.
+fn injections(stage: &Stage, fault: Fault, points: &[Point]) -> Vec<Injection> {
+    let mut all = Vec::new();
+    for &(length, aim) in fault.entry().aims {
+        for point in select(aim, points, &stage.plan) {
+            let count = match stage.plan.run.paced {
+                _ if matches!(fault, Fault::FirstKill | Fault::Flaky) || aim == Aim::Topic => 1,
+                // Within the burst, and so early that the point occurs whatever the timing.
+                true => {
+                    if point.fits(Aim::Fetch) || point.fits(Aim::Commit) {
+                        1
+                    } else {
+                        point.times.div_ceil(6).min(3)
+                    }
+                }
+                // At the median, a program is neither starting nor finishing.
+                false => point.times.div_ceil(2),
+            };
+            let injection = Injection { fault, length, point, count };
+            if !all.contains(&injection) && injection.steps(stage, "", None).is_some() {
+                all.push(injection);
+            }
+        }
+    }
+    all
+}
+
+/// Returns a round for each fault at each of its points, the likeliest faults first.
+pub(crate) fn singles(stage: &Stage, points: &[Point]) -> Vec<Round> {
+    let mut all: Vec<_> = Fault::all().flat_map(|it| injections(stage, it, points)).collect();
+    // Without rounds, later input overwrites what an earlier fault has lost.
+    if !stage.plan.run.paced && stage.has_totals() {
+        let last = points.iter().filter(|it| it.fits(Aim::Fetch) || it.fits(Aim::Commit));
+        all.extend(last.map(|it| Injection {
+            fault: Fault::Kill,
+            length: Length::Own,
+            count: it.times,
+            point: it.clone(),
+        }));
+    }
+    let rounds = all.into_iter().map(|it| {
+        let has_extras =
+            || stage.source_of(&it.point.kind.what).is_some_and(|it| stage.judges_extras(it));
+        let load = match it.fault {
+            Fault::Backlog if !has_extras() => Load::Whole,
+            _ if it.point == Point::early_commit(&it.point.kind.actor) => Load::Steady,
+            // A partition takes a moment to go offline, and a burst would be over by then.
+            Fault::KillInOutage | Fault::TerminateInOutage | Fault::RebalanceInOutage
+                if it.point.fits(Aim::Send) =>
+            {
+                Load::Steady
+            }
+            fault => fault.entry().load,
+        };
+        Round { faults: vec![it], load }
+    });
+    let mut rounds: Vec<_> = rounds.collect();
+    // Within a burst, a later record of its key overwrites what a brief fault has lost.
+    let mut outputs = stage.baselines().flat_map(|(_, it)| &it.outputs);
+    if stage.plan.run.paced
+        && outputs.any(|it| matches!(it.standing, Standing::Judged { is_state: true, .. }))
+    {
+        let brief = rounds.iter().map(|it| &it.faults[0]).filter(|it| {
+            matches!(
+                it.fault,
+                Fault::Kill
+                    | Fault::Terminate
+                    | Fault::Error
+                    | Fault::Reset
+                    | Fault::PowerLoss
+                    | Fault::LeaderIsolated
+            )
+        });
+        let alone: Vec<_> = brief
+            .map(|it| Round {
+                faults: vec![Injection { count: 1, ..it.clone() }],
+                load: Load::Single,
+            })
+            .collect();
+        rounds.extend(alone);
+        rounds.sort_by_key(Round::fault);
+    }
+    rounds
+}
+
+/// True if a second fault can follow the round's.
+fn is_first_of_pair(round: &Round) -> bool {
+    round.faults.len() == 1
+        && round.fault() != Some(Fault::FirstKill)
+        && round.setting() == Setting::Regular
+}
+
+fn seconds(stage: &Stage, point: &Point, options: &Options) -> Vec<Injection> {
+    let all = SECOND
+        .into_iter()
+        .filter(|it| options.allows(*it))
+        .filter_map(|it| injections(stage, it, std::slice::from_ref(point)).into_iter().next());
+    all.map(|it| Injection { count: 1, ..it }).collect()
+}
+
+fn followed_by(round: &Round, second: Injection) -> Round {
+    Round { faults: vec![round.faults[0].clone(), second], load: round.load }
+}
+
+/// Returns the pairs whose second fault is in code that only the first reaches, the likeliest first.
+pub(crate) fn pairs(
+    stage: &Stage,
+    known: &[Point],
+    singles: &[Tried],
+    options: &Options,
+) -> Vec<Round> {
+    let mut seen: SortedSet<&ActKind> = known.iter().map(|it| &it.kind).collect();
+    let mut firsts: Vec<_> = singles
+        .iter()
+        .filter(|it| {
+            it.has_fired && !it.is_unsettled && !it.fails() && is_first_of_pair(it.round())
+        })
+        .collect();
+    // A graceful restart is the cheapest way to a program's start, and a failing peer diverts more than one record.
+    firsts.sort_by_key(|it| {
+        let round = it.round();
+        (round.is_long(), !matches!(round.fault(), Some(Fault::Terminate | Fault::Unavailable)))
+    });
+    let mut ranked = Vec::new();
+    for tried in firsts {
+        for point in tried.points.iter().filter(|it| seen.insert(&it.kind)) {
+            // The program's own error handling is less tested than that of its client library.
+            let (stride, most) = if point.fits(Aim::Recovery) { (3, 2) } else { (1, SECOND.len()) };
+            let all = (1..=most).zip(seconds(stage, point, options));
+            ranked.extend(
+                all.map(|(rank, second)| (rank * stride, followed_by(tried.round(), second))),
+            );
+        }
+    }
+    ranked.sort_by_key(|it| it.0);
+    ranked.into_iter().map(|it| it.1).collect()
+}
+
+/// Returns a trial with a crash at each group's first early commit. It has the same past, so that commit occurs again.
+pub(crate) fn early_commits(tried: &[Tried]) -> Vec<Attempt> {
+    let (mut seen, mut all) = (SortedSet::new(), Vec::new());
+    for tried in tried
+        .iter()
+        .filter(|it| it.has_fired && !it.fails() && !it.is_unsettled && it.round().faults.len() < 2)
+    {
+        // A crash that was aimed there has done no harm.
+        let is_spent = tried
+            .round()
+            .faults
+            .iter()
+            .any(|it| it.fault == Fault::Kill && it.point.fits(Aim::Commit));
+        for group in tried.early.iter().filter(|it| {
+            !is_spent
+                && seen.insert((*it, tried.round().fault().map(|it| it.entry().dimension as u8)))
+        }) {
+            let mut attempt = tried.attempt.clone();
+            let kill = Injection {
+                fault: Fault::Kill,
+                length: Length::Own,
+                point: Point::early_commit(group),
+                count: 1,
+            };
+            attempt.rounds.last_mut().expect("an attempt has a round").faults.push(kill);
+            all.push(attempt);
+        }
+    }
+    all
+}
+
+/// The rounds that random ones are variations of.
+pub(crate) struct Corpus {
+    /// Each with the points that followed its fault, and its weight.
+    rounds: Vec<(Round, Vec<Point>, u32)>,
+    seen: SortedSet<[ActKind; 2]>,
+    rng: ChaCha8Rng,
+}
+
+impl Corpus {
+    pub fn new(seed: u64) -> Self {
+        Corpus { rounds: Vec::new(), seen: SortedSet::new(), rng: ChaCha8Rng::seed_from_u64(seed) }
+    }
+
+    /// Keeps a round if it `is_planned`, or if it has led to new behaviour.
+    pub fn add(&mut self, tried: &Tried, is_planned: bool) {
+        let is_new =
+            tried.successions.iter().filter(|it| self.seen.insert((*it).clone())).count() > 0;
+        let is_useful = tried.has_fired && !tried.round().faults.is_empty() && !tried.fails();
+        if is_useful && (is_new || is_planned) && self.rounds.len() < MAX_CORPUS {
+            self.rounds.push((
+                tried.round().clone(),
+                tried.points.clone(),
+                if is_new { NOVELTY } else { 1 },
+            ));
+        }
+    }
+
+    /// Returns one of them with another load, occurrence, duration or second fault; `None` if there is none.
+    pub fn vary(&mut self, stage: &Stage, options: &Options) -> Option<Round> {
+        let rng = &mut self.rng;
+        let (mut round, points, _) = self.rounds.choose_weighted(rng, |it| it.2).ok()?.clone();
+        if round.setting() == Setting::Regular {
+            round.load = *[Load::Burst, Load::Trickle, Load::Steady].choose(rng)?;
+        }
+        if is_first_of_pair(&round)
+            && rng.random_bool(0.6)
+            && let Some(point) = points.choose(rng)
+        {
+            round.faults.extend(seconds(stage, point, options).choose(rng).cloned());
+        }
+        for fault in round.faults.iter_mut().filter(|it| it.fault != Fault::FirstKill) {
+            let most = if stage.plan.run.paced {
+                fault.point.times.div_ceil(2).min(stage.burst())
+            } else {
+                fault.point.times
+            };
+            fault.count = rng.random_range(1..=most);
+            if matches!(fault.length, Length::Seconds | Length::Timeouts | Length::Of(_)) {
+                fault.length = Length::Of(Span::from_millis(
+                    rng.random_range(10..20) << rng.random_range(0..13),
+                ));
+            }
+        }
+        Some(round)
+    }
+}

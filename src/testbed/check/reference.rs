@@ -1,0 +1,146 @@
+//! Runs the programs without faults, which shows their points and whether their input can be sent in rounds.
+
+use std::sync::Arc;
+
+use retrial_checker::TrialEnd;
+use retrial_history::ProgramEvent;
+use retrial_hunt::Find;
+use retrial_plan::{EventName, OutputLevel, Plan, matches_pattern};
+use retrial_trial::{run_observed, setup_of};
+
+use crate::attempt::{Attempt, Tried};
+use crate::claims::{Claim, Judgement, Symptom};
+use crate::options::Options;
+use crate::outputs::silent_peers;
+use crate::points::Point;
+use crate::rounds::{Round, plan_of};
+use crate::space::Load;
+use crate::stage::{Stage, base_plan, paced};
+
+/// The trial without faults.
+pub(crate) struct Reference {
+    pub stage: Arc<Stage>,
+    pub tried: Vec<Tried>,
+    pub points: Vec<Point>,
+    /// The peers that never responded, and are best effort.
+    pub silent: Vec<String>,
+    /// Why the input is sent as the scenario says, with one round in each trial.
+    pub unpaced: Option<&'static str>,
+}
+
+impl Reference {
+    /// # Errors
+    /// Returns a message with the remedy if the trial cannot be judged.
+    pub fn of(plan: &Plan, options: &Options) -> Result<Reference, String> {
+        let mut plan = with_outputs(plan, options)?;
+        plan.run.paced = false;
+        let mut failures = Vec::new();
+        let in_rounds = paced(&plan).and_then(|plan| {
+            let stage = Stage::new(&plan, options);
+            stage.require_divisible()?;
+            let mut reference = Self::run(stage, &[Load::Trickle, Load::Burst], options)
+                .or(Err("a trial in rounds cannot be judged"))?;
+            if reference.tried.iter().any(|it| it.is_unsettled) {
+                failures.extend(reference.tried.extract_if(.., |it| it.has_begun && it.fails()));
+                return Err("the programs do not become quiescent between rounds");
+            }
+            Ok(reference)
+        });
+        in_rounds.or_else(|why| {
+            let mut reference = Self::run(Stage::new(&plan, options), &[Load::Trickle], options)?;
+            // The claims on single outputs come last, and may differ between the two.
+            let shared = reference.stage.claims.iter().take_while(|it| !it.is_detail()).count();
+            failures.iter_mut().for_each(|it| it.judgements.truncate(shared));
+            reference.tried.extend(failures);
+            Ok(Reference { unpaced: Some(why), ..reference })
+        })
+    }
+
+    fn run(mut stage: Stage, loads: &[Load], options: &Options) -> Result<Reference, String> {
+        let rounds: Vec<_> = loads.iter().map(|&load| Round { faults: Vec::new(), load }).collect();
+        let seed = stage.plan.run.seed;
+        let (trial, observations) = run_observed(&Arc::new(plan_of(&stage, &rounds, false)), seed);
+        if matches!(trial.end, TrialEnd::SetupFailed { .. } | TrialEnd::NoProgress { .. }) {
+            return Err(Find::of_end(&trial).expect("the trial did not finish").to_string());
+        }
+        let silent = silent_peers(&stage.plan, &observations, options)?;
+        (stage.session, stage.poll_interval) =
+            (observations.longest_session, observations.longest_poll_interval);
+        stage.is_partitioned = trial.history.events.iter().any(|it| {
+            matches!(it.kind.program(), Some(ProgramEvent::Sent { topic, .. }) if crate::outputs::is_internal(topic))
+        });
+        // A standby never joins its group, and a relay never exits.
+        for (claim, result) in stage.claims.iter_mut().zip(&trial.expectation_results) {
+            stage.uncommitted.extend(
+                (claim.symptom == Symptom::Uncommitted && !result.met).then(|| claim.of.clone()),
+            );
+            claim.is_required &=
+                claim.symptom != Symptom::Hang || result.met || stage.plan.run.paced;
+        }
+        let attempt = Attempt { stage: Arc::new(stage), rounds, seed };
+        let tried = attempt.divide(&trial);
+        if !tried.iter().any(Tried::fails) {
+            require_verdicts(&attempt.stage.claims, tried.last().expect("a trial has a round"))?;
+        }
+        let mut points: Vec<Point> = Vec::new();
+        for point in tried.iter().rev().flat_map(|it| &it.points) {
+            if point.kind.name != EventName::Acked && points.iter().all(|it| it.kind != point.kind)
+            {
+                points.push(point.clone());
+            }
+        }
+        Ok(Reference { stage: attempt.stage, tried, points, silent, unpaced: None })
+    }
+}
+
+/// Adds the levels of the command line to the groups that have a baseline. Each goes to those that have such an output or,
+/// if none has, to all of them, which then report it.
+fn with_outputs(plan: &Plan, options: &Options) -> Result<Plan, String> {
+    let mut changed = plan.clone();
+    let mut groups: Vec<_> = changed
+        .groups
+        .iter_mut()
+        .filter(|(_, it)| it.is_program() && it.effect.is_empty())
+        .collect();
+    for (pattern, level) in &options.outputs {
+        if groups.is_empty() && *level != OutputLevel::BestEffort {
+            return Err(format!(
+                "--output {pattern}={level} needs a group of real programs without an `effect`"
+            ));
+        }
+        let setup = (groups.len() > 1).then(|| setup_of(&base_plan(plan, &[])));
+        let has_it = |group: &str| {
+            let baseline = setup.as_ref().and_then(|it| it.groups[group].baseline.as_ref());
+            baseline
+                .is_some_and(|it| it.outputs.iter().any(|it| matches_pattern(pattern, &it.name)))
+        };
+        let is_known = groups.iter().any(|(name, _)| has_it(name));
+        for (_, group) in groups.iter_mut().filter(|(name, _)| !is_known || has_it(name)) {
+            group.outputs.insert(pattern.clone(), *level);
+        }
+    }
+    Ok(changed)
+}
+
+/// Fails unless the trial without faults has decided something, and has left no required claim open.
+fn require_verdicts(claims: &[Claim], reference: &Tried) -> Result<(), String> {
+    let mut is_decided = reference.bug.is_some();
+    for (claim, judgement) in claims.iter().zip(&reference.judgements) {
+        match judgement {
+            Judgement::Unknown(reason) if claim.is_required && !reference.fails() => {
+                return Err(format!(
+                    "{} cannot be judged, even without faults: {reason}",
+                    claim.of
+                ));
+            }
+            Judgement::Holds | Judgement::Violated(_) => {
+                is_decided |=
+                    claim.is_required && !matches!(claim.symptom, Symptom::Stall | Symptom::Hang)
+            }
+            Judgement::Unknown(_) | Judgement::Vacuous(_) | Judgement::Skipped => {}
+        }
+    }
+    let nothing = "there is nothing to check: no producer sends a record, and no group shows its work on one. Give the \
+                   group's topic a producer, and do not make all outputs best effort";
+    if is_decided { Ok(()) } else { Err(nothing.to_owned()) }
+}

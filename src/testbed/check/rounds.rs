@@ -1,0 +1,263 @@
+//! Packs rounds into trials.
+//!
+//! A *round* waits until the trial is quiescent, sends some input, and injects its fault while the programs work on that. Once
+//! the fault is over, it sends fresh input to every partition. The rounds of a trial share the start of its programs.
+
+use std::time::Duration;
+
+use retrial_plan::{Action, End, EventName, GIVES_UP_WITHIN, Plan, Span, SpanRange, Step, Trigger};
+
+use crate::faults::{Injection, step, when};
+use crate::space::{Dimension, Fault, Length, Load};
+use crate::stage::{MAX_LOAD, RECORDS, Stage};
+
+/// The restart delay of a program that may be in a crash loop. A shorter one would only cost more starts.
+const CRASH_LOOP_RESTART: Span = Span::from_millis(50_000);
+/// The idle timeout of a trial that only has to recognise a known failure, beyond a session timeout.
+const HURRIED_TIMEOUT: Duration = Duration::from_secs(70);
+/// The records that follow a burst one by one, so that input also arrives during the fault.
+const STRAGGLERS: u64 = 2;
+/// The most rounds of many minutes in a trial, so that several threads can share them.
+const MAX_LONG: usize = 3;
+/// The rounds of one job if each needs a trial of its own.
+const UNPACKED: usize = 8;
+
+/// Some input, and the faults that are injected into its work: none, one or two.
+#[derive(Clone, PartialEq, Debug)]
+pub(crate) struct Round {
+    pub faults: Vec<Injection>,
+    pub load: Load,
+}
+
+/// What the rounds of one trial must agree on.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Setting {
+    Regular,
+    /// Its input has records that no baseline has, or that may cause a crash loop.
+    Irregular,
+    /// Its input topics change, or have gaps.
+    Gaps,
+}
+
+impl Round {
+    pub fn fault(&self) -> Option<Fault> {
+        self.faults.first().map(|it| it.fault)
+    }
+
+    pub fn is_long(&self) -> bool {
+        self.faults.iter().any(|it| it.length.is_long())
+    }
+
+    pub fn setting(&self) -> Setting {
+        match self.fault() {
+            // After a fault of a broker, leaders move back within minutes, and a client would notice new partitions by that.
+            Some(
+                Fault::Transactions | Fault::Compaction | Fault::Retention | Fault::AddPartitions,
+            ) => Setting::Gaps,
+            Some(it) if it == Fault::Reject || it.entry().dimension == Dimension::Input => {
+                Setting::Irregular
+            }
+            _ => Setting::Regular,
+        }
+    }
+
+    /// True if it changes the trial for good.
+    fn is_last(&self) -> bool {
+        self.load == Load::Whole
+            || matches!(self.fault(), Some(Fault::Reject | Fault::AddPartitions))
+    }
+
+    /// Returns the records of each source, and the longest interval between them in milliseconds.
+    fn input(&self, stage: &Stage) -> Vec<(u64, u64)> {
+        match self.load {
+            // It could be deleted too. The fresh input follows anyway.
+            _ if self.fault() == Some(Fault::Retention) => Vec::new(),
+            Load::Burst => vec![(stage.burst(), 0), (STRAGGLERS, 1_000)],
+            Load::Trickle => vec![(stage.burst(), 500)],
+            Load::Steady => vec![(MAX_LOAD, 300)],
+            Load::Single => vec![(1, 0)],
+            Load::Whole => vec![(RECORDS - 2 * stage.probe, 0)],
+        }
+    }
+
+    /// Returns the further input that follows each fault: after which fault, how long after it, and as in [`Self::input`].
+    fn late_input(&self, stage: &Stage) -> Vec<(usize, Span, (u64, u64))> {
+        use Fault::*;
+        let mut all = Vec::new();
+        for (index, Injection { fault, length, .. }) in self.faults.iter().enumerate() {
+            // These take effect only after the send at which they fire, which may be the round's only one.
+            all.extend(
+                matches!(fault, Offline | RejectRecords)
+                    .then(|| (index, Span::from_millis(1_000), (stage.burst(), 100))),
+            );
+            // Input that arrives just after an outage can overtake the retries. But it would overwrite a lost value.
+            let outage = length
+                .time()
+                .filter(|_| matches!(fault, Unavailable | Refuse | Offline | ClusterOutage));
+            all.extend(
+                outage.filter(|_| !stage.has_totals()).map(|it| (index, it, (stage.probe, 500))),
+            );
+        }
+        all
+    }
+
+    fn records(&self, stage: &Stage) -> u64 {
+        let late = self.late_input(stage).into_iter().map(|it| it.2);
+        self.input(stage).into_iter().chain(late).map(|it| it.0).sum::<u64>() + stage.probe
+    }
+
+    fn steps(&self, stage: &Stage, number: usize, after: Option<&str>) -> Vec<Step> {
+        let round = round_id(number);
+        let mut previous = stage.plan.run.paced.then(|| round.clone());
+        let mut faults = Vec::new();
+        for (index, fault) in self.faults.iter().enumerate() {
+            let id = fault_id(number, index);
+            faults.extend(
+                fault
+                    .steps(stage, &id, previous.as_deref())
+                    .expect("only faults that apply are planned"),
+            );
+            previous = Some(id);
+        }
+        if !stage.plan.run.paced {
+            return faults;
+        }
+        for (index, wait, input) in self.late_input(stage) {
+            let trigger = Trigger::After { step: fault_id(number, index), wait };
+            faults
+                .extend(sends(stage, input).into_iter().map(|it| step(None, trigger.clone(), it)));
+        }
+        let mut sends: Vec<_> =
+            self.input(stage).into_iter().flat_map(|it| sends(stage, it)).collect();
+        // Irregular records take the place of the burst, so that all producers stay at the same record.
+        if let Some(Action::Send { actor: own, records, .. }) =
+            faults.first().map(|it| &it.action).filter(|_| self.setting() == Setting::Irregular)
+        {
+            sends.retain(|it| !matches!(it, Action::Send { actor, records: burst, .. } if (actor, burst) == (own, records)));
+        }
+        let begins = when(EventName::Quiescent, after);
+        let input = match faults.first().map(|it| &it.trigger) {
+            Some(Trigger::After { .. }) => {
+                // Each send comes in a segment of its own, which compaction needs.
+                let later = (1..).zip(sends).map(|(at, it)| {
+                    step(
+                        None,
+                        Trigger::After { step: round.clone(), wait: Span::from_millis(at * 1_500) },
+                        it,
+                    )
+                });
+                [step(Some(&round), begins, Action::Note)].into_iter().chain(later).collect()
+            }
+            _ => together(&round, begins, sends),
+        };
+        [
+            input,
+            faults,
+            probe(stage, &format!("fresh-{number}"), when(EventName::CaughtUp, Some(&round))),
+        ]
+        .concat()
+    }
+}
+
+/// Returns the id of the step with which a round begins. Rounds count from 1.
+pub(crate) fn round_id(number: usize) -> String {
+    format!("round-{number}")
+}
+
+/// Returns the id of the step that injects a round's first or second fault.
+pub(crate) fn fault_id(number: usize, index: usize) -> String {
+    format!("{}-{number}", ["fault", "second"][index])
+}
+
+/// The id of the step that fires if nothing is left after the last round.
+pub(crate) const END: &str = "end";
+
+fn sends(stage: &Stage, (records, interval): (u64, u64)) -> Vec<Action> {
+    let every = Some(SpanRange { max: Span::from_millis(interval), ..SpanRange::default() });
+    stage
+        .sources()
+        .map(|it| Action::Send { actor: it.clone(), records, every, with: None, value: None })
+        .collect()
+}
+
+fn probe(stage: &Stage, id: &str, trigger: Trigger) -> Vec<Step> {
+    together(id, trigger, sends(stage, (stage.probe, 100)))
+}
+
+fn together(id: &str, trigger: Trigger, actions: Vec<Action>) -> Vec<Step> {
+    let steps = actions.into_iter().enumerate().map(|(index, action)| match index {
+        0 => step(Some(id), trigger.clone(), action),
+        _ => step(None, Trigger::After { step: id.to_owned(), wait: Span::default() }, action),
+    });
+    steps.collect()
+}
+
+/// Returns the plan of a trial with these rounds. Without paced input there can be only one. If it `is_hurried`, it may take
+/// a slow recovery for a failure.
+pub(crate) fn plan_of(stage: &Stage, rounds: &[Round], is_hurried: bool) -> Plan {
+    let mut plan = stage.plan.clone();
+    let has = |fault| rounds.iter().any(|it| it.fault() == Some(fault));
+    let mut last = None;
+    if plan.run.paced && !has(Fault::FirstKill) {
+        plan.steps.extend(probe(
+            stage,
+            last.insert("warm-up".to_owned()),
+            when(EventName::Quiescent, None),
+        ));
+    }
+    for (number, round) in (1..).zip(rounds) {
+        plan.steps.extend(round.steps(stage, number, last.as_deref()));
+        last = plan.run.paced.then(|| format!("fresh-{number}"));
+    }
+    if plan.run.end == End::Quiescent {
+        plan.steps.push(step(Some(END), when(EventName::Quiescent, last.as_deref()), Action::Note));
+    }
+    if rounds.iter().any(|it| it.setting() == Setting::Irregular) {
+        plan.groups
+            .values_mut()
+            .filter_map(|it| it.app.restart_after.as_mut())
+            .for_each(|it| *it = CRASH_LOOP_RESTART);
+    }
+    for (name, producer) in
+        plan.producers.iter_mut().filter(|(_, it)| has(Fault::Transactions) && !it.is_program())
+    {
+        producer.config = [("transactional.id".to_owned(), format!("retrial-{name}"))].into();
+        // A total is not known for a part of the records.
+        (producer.app.records_per_transaction, producer.app.abort_every) =
+            (2, (!stage.has_totals()).then_some(3));
+    }
+    // Clients find new partitions only after five minutes, and a backoff may have grown as long as the outage.
+    let is_slow = has(Fault::AddPartitions)
+        || rounds.iter().flat_map(|it| &it.faults).any(|it| it.length == Length::Patience);
+    if is_hurried && !has(Fault::AddPartitions) {
+        plan.run.idle_timeout =
+            Some(Span(plan.idle_timeout().min(HURRIED_TIMEOUT + stage.session)));
+    } else if is_slow {
+        plan.run.idle_timeout =
+            Some(Span(plan.idle_timeout().max(GIVES_UP_WITHIN + HURRIED_TIMEOUT)));
+    }
+    plan
+}
+
+/// Divides rounds into packs that fit into one trial each, keeping their order as far as possible.
+pub(crate) fn packs(stage: &Stage, rounds: Vec<Round>) -> Vec<Vec<Round>> {
+    if !stage.plan.run.paced {
+        return rounds.chunks(UNPACKED).map(<[_]>::to_vec).collect();
+    }
+    let mut packs: Vec<Vec<Round>> = Vec::new();
+    for round in rounds {
+        let has_room = |pack: &&mut Vec<Round>| {
+            let all = || pack.iter().chain([&round]);
+            pack.iter().all(|it| it.setting() == round.setting() && !it.is_last())
+                // Most programs stop at a rejection, and the finding would have to be repeated alone.
+&& !matches!(round.fault(), Some(Fault::FirstKill | Fault::Reject | Fault::Transactions))
+                && all().filter(|it| it.is_long()).count() <= MAX_LONG
+                && stage.probe + all().map(|it| it.records(stage)).sum::<u64>() <= RECORDS
+        };
+        match packs.iter_mut().find(has_room) {
+            Some(pack) => pack.push(round),
+            None => packs.push(vec![round]),
+        }
+    }
+    packs
+}

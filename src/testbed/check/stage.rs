@@ -1,0 +1,283 @@
+//! The plan from which all trials of a check are made, and how its input can be sent.
+
+use std::{sync::Arc, time::Duration};
+
+use retrial_history::{BaselineSetup, Setup, Standing};
+use retrial_plan::{End, Expectation, Guarantee, Plan, Span, Start, TextTemplate};
+use retrial_trial::{JAVA_TOOL_OPTIONS, keys_and_partitions, setup_of, without_faults};
+use retrial_types::SortedSet;
+
+use crate::claims::{Claim, Symptom, claims, for_each_output, is_under_test};
+use crate::options::Options;
+
+/// The time after which a supervisor restarts a program that has failed: the first back-off of Kubernetes.
+const BACKOFF: Span = Span::from_millis(10_000);
+/// The time after which a program that a step has ended is restarted.
+pub(crate) const RESTART: Span = Span::from_millis(1_000);
+/// The records of each paced producer. More would fit more rounds into a trial, and make the baseline longer.
+pub(crate) const RECORDS: u64 = 240;
+/// The least records of a burst: two for each of discovery's keys, so that their order matters.
+const BURST: u64 = 10;
+/// The most records of one round's load, and so the most samples that every round can send.
+pub(crate) const MAX_LOAD: u64 = 40;
+
+/// Options of the JIT compiler that make a JVM's start cheaper, which is most of what its trials cost. A program's command
+/// line overrides them. They have it compile only with C1, only hot methods, and at once: one thread runs at a time, so
+/// compiling in the background gains nothing. The sampler of performance counters would wake 20 times a second.
+const JVM_OPTIONS: &str =
+    "-XX:TieredStopAtLevel=1 -XX:CompileThresholdScaling=5 -Xbatch -XX:-UsePerfData";
+
+/// What all trials of a check share.
+#[derive(Debug)]
+pub(crate) struct Stage {
+    /// It has no faults, and its first expectations are those of the claims.
+    pub plan: Plan,
+    pub claims: Vec<Claim>,
+    pub setup: Setup,
+    /// The value of a malformed record, if the user has given one.
+    pub malformed: Option<String>,
+    /// The number of consecutive records that reach every partition.
+    pub probe: u64,
+    /// The partitions that they may miss, because few keys or none belong there.
+    pub unreached: Vec<String>,
+    /// The longest session timeout and poll interval that the programs have asked for.
+    pub session: Duration,
+    pub poll_interval: Duration,
+    /// True if a program keeps state for each partition in topics of its own.
+    pub is_partitioned: bool,
+    /// The groups that do not commit all their offsets even without faults.
+    pub uncommitted: Vec<String>,
+}
+
+impl Stage {
+    /// Runs the plan's baselines, unless they are cached.
+    pub fn new(plan: &Plan, options: &Options) -> Stage {
+        let mut claims = claims(plan, &options.required, options.malformed.is_some());
+        let setup = setup_of(&base_plan(plan, &claims));
+        claims.extend(for_each_output(&claims, plan, &setup));
+        let (probe, unreached) = probe(plan);
+        let (plan, malformed) = (base_plan(plan, &claims), options.malformed.clone());
+        Stage {
+            plan,
+            claims,
+            setup,
+            malformed,
+            probe,
+            unreached,
+            session: Duration::ZERO,
+            poll_interval: Duration::ZERO,
+            is_partitioned: false,
+            uncommitted: Vec::new(),
+        }
+    }
+
+    /// Returns the simulated producers and the callers.
+    pub fn sources(&self) -> impl Iterator<Item = &String> {
+        let producers = self.plan.producers.iter().filter(|(_, it)| !it.is_program());
+        producers.map(|it| it.0).chain(self.plan.callers.keys())
+    }
+
+    /// Returns the number of records of each source in a burst, which has every sample.
+    pub fn burst(&self) -> u64 {
+        self.plan.producers.values().map(|it| it.samples.len() as u64).fold(BURST, u64::max)
+    }
+
+    /// True if records may take different paths through a program.
+    pub fn has_varied_input(&self) -> bool {
+        self.sources().count() > 1
+            || self
+                .plan
+                .producers
+                .values()
+                .any(|it| it.samples.len() > 1 || it.value.0.contains("{i%"))
+    }
+
+    pub fn is_compacted(&self, topic: &str) -> bool {
+        self.plan
+            .topics
+            .get(topic)
+            .and_then(|it| it.config.get("cleanup.policy"))
+            .is_some_and(|it| it.contains("compact"))
+    }
+
+    /// True if each write of a group to this destination belongs to a record.
+    pub fn judges(&self, group: &str, destination: &str) -> bool {
+        match self.setup.groups.get(group).map(|it| &it.baseline) {
+            Some(Some(it)) => it
+                .select(Some(destination))
+                .any(|it| matches!(it.standing, Standing::Judged { has_totals: false, .. })),
+            Some(None) => self
+                .setup
+                .judged_outputs(group)
+                .iter()
+                .any(|it| it.replace("http://", "").contains(destination)),
+            None => false,
+        }
+    }
+
+    /// Returns the first simulated producer of a topic.
+    pub fn source_of(&self, topic: &str) -> Option<&String> {
+        self.sources().find(|it| self.plan.producers.get(*it).is_some_and(|it| it.topic == topic))
+    }
+
+    pub fn baselines(&self) -> impl Iterator<Item = (&Arc<str>, &Arc<BaselineSetup>)> {
+        self.setup.groups.iter().filter_map(|(name, it)| Some((name, it.baseline.as_ref()?)))
+    }
+
+    /// True if a number or a final state is judged, which every record of the input changes.
+    pub fn has_totals(&self) -> bool {
+        self.baselines().any(|(_, it)| it.totals(None) > 0)
+            || self.plan.final_states().next().is_some()
+    }
+
+    /// True if records beyond those of the baseline can be judged.
+    pub fn judges_extras(&self, producer: &str) -> bool {
+        let mut samples = self.baselines().filter_map(|(_, it)| it.owed_by_sample.get(producer));
+        // A number that grows beside the id may pass a threshold that the baseline has not reached.
+        let grows = |TextTemplate(it): &TextTemplate| {
+            it.matches("{i}").count() > usize::from(!it.contains("{id}") && !it.contains("{uuid}"))
+        };
+        let own = &self.plan.producers[producer];
+        self.plan.run.paced
+            && !own.samples.iter().chain([&own.value]).any(grows)
+            && !self.has_totals()
+            && samples.all(|it| it.iter().any(|owed| !owed.is_empty()))
+    }
+
+    /// Fails if the baselines of a paced plan cannot judge its rounds.
+    pub fn require_divisible(&self) -> Result<(), &'static str> {
+        for (_, baseline) in self.baselines() {
+            let mut late = baseline
+                .owed
+                .iter()
+                .filter(|((_, number), _)| *number >= RECORDS - MAX_LOAD)
+                .peekable();
+            if baseline.problem.is_some() || baseline.not_judged(None).is_some() {
+                return Err("there is no baseline for more records");
+            } else if baseline.needs_whole_input {
+                return Err("a total is known only at the end of the input");
+            } else if baseline.totals(None) == 0
+                && late.peek().is_some()
+                && late.all(|it| it.1.is_empty())
+            {
+                return Err("further records cause no work");
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Returns the plan with input that steps send round by round.
+///
+/// # Errors
+/// Says why its input has to be sent as the scenario says.
+pub(crate) fn paced(plan: &Plan) -> Result<Plan, &'static str> {
+    let producers = || plan.producers.values().filter(|it| !it.is_program());
+    let schedules = producers().map(|it| (&it.start, it.records, it.every));
+    let schedules: Vec<_> = schedules
+        .chain(plan.callers.values().map(|it| (&it.start, it.requests, it.every)))
+        .collect();
+    let is_unique =
+        |it: &TextTemplate| ["{i}", "{id}", "{uuid}"].iter().any(|id| it.0.contains(id));
+    let is_endless = producers().all(|it| {
+        !it.tombstones
+            && it.samples.len() as u64 <= MAX_LOAD
+            && (is_unique(&it.value)
+                || (!it.samples.is_empty() && it.samples.iter().all(is_unique)))
+    });
+    let starts = schedules.iter().map(|it| it.0).chain(plan.groups.values().map(|it| &it.start));
+    let obstacles = [
+        (!plan.has_programs(), "the clients are simulated"),
+        (schedules.is_empty() || !plan.inputs.is_empty(), "a program has input of its own"),
+        (!is_endless, "the records are a fixed list"),
+        (schedules.windows(2).any(|it| it[0] != it[1]), "the producers have different schedules"),
+        (plan.final_states().next().is_some(), "the scenario expects a final state"),
+        (
+            plan.run.end != End::Quiescent
+                || !base_plan(plan, &[]).steps.is_empty()
+                || starts.into_iter().any(|it| !matches!(it, Start::At(_))),
+            "the scenario has a schedule of its own",
+        ),
+    ];
+    if let Some((_, why)) = obstacles.into_iter().find(|it| it.0) {
+        return Err(why);
+    }
+    let mut plan = plan.clone();
+    plan.run.paced = true;
+    plan.producers.values_mut().filter(|it| !it.is_program()).for_each(|it| it.records = RECORDS);
+    Ok(plan)
+}
+
+/// Returns [`Stage::probe`] and [`Stage::unreached`].
+fn probe(plan: &Plan) -> (u64, Vec<String>) {
+    let (mut size, mut unreached) = (if plan.callers.is_empty() { 2 } else { 5 }, Vec::new());
+    for (name, producer) in
+        plan.producers.iter().filter(|(_, it)| plan.run.paced && !it.is_program())
+    {
+        let count = plan.topics.get(&producer.topic).map_or(1, |it| it.partitions as i32);
+        let records = keys_and_partitions(plan, name, count).unwrap_or_default();
+        let reached =
+            |records: &[(_, i32)]| records.iter().map(|it| it.1).collect::<SortedSet<_>>();
+        let all = reached(&records);
+        while size < MAX_LOAD && records.windows(size as usize).any(|it| reached(it) != all) {
+            size += 1;
+        }
+        let is_reached =
+            |it: &i32| records.windows(size as usize).all(|window| reached(window).contains(it));
+        unreached.extend(
+            (0..count).filter(|it| !is_reached(it)).map(|it| format!("{}-{it}", producer.topic)),
+        );
+    }
+    (size, unreached)
+}
+
+/// Returns the plan without its faults, with a supervisor for each program, and with the claims as its expectations.
+pub(crate) fn base_plan(plan: &Plan, claims: &[Claim]) -> Plan {
+    let mut base = without_faults(plan);
+    // The file may be a finding, whose rounds are replaced.
+    base.steps.retain(|_| plan.milestones() == 0);
+    base.steps.iter_mut().for_each(|step| step.say = None);
+    // A former fault stays as a note only if another step waits for it.
+    while let Some(unused) = base.steps.iter().position(|step| {
+        let is_awaited = |id| base.steps.iter().any(|it| it.trigger.after() == Some(id));
+        step.is_narration() && !step.id.as_deref().is_some_and(is_awaited)
+    }) {
+        base.steps.remove(unused);
+    }
+    // A stall is declared only after the longest timeouts of Kafka's clients.
+    let own = base.run.idle_timeout.take();
+    base.run.idle_timeout = own.filter(|it| it.0 > base.idle_timeout());
+    (base.run.heal, base.run.trials) = (true, None);
+    let groups = base.groups.iter_mut().map(|(name, it)| (name, &mut it.app.restart_after));
+    let producers = base.producers.iter_mut().map(|(name, it)| (name, &mut it.app.restart_after));
+    for (_, restart) in groups.chain(producers).filter(|(name, _)| is_under_test(plan, name)) {
+        restart.get_or_insert(BACKOFF);
+    }
+    economise(&mut base);
+    // These only show where to aim a crash.
+    let groups = claims.iter().filter(|claim| claim.symptom == Symptom::Stall);
+    let aims = groups.map(|it| Expectation::holds(Guarantee::NoCommitPassesUnprocessed, &it.of));
+    base.expectations = claims.iter().map(|it| it.expectation.clone()).chain(aims).collect();
+    base
+}
+
+/// Adds the settings that make trials cheaper, unless the plan has its own.
+pub(crate) fn economise(plan: &mut Plan) {
+    if plan.has_programs() {
+        plan.run.timer_slack.get_or_insert(Span::from_millis(100));
+        // No client can see the controller's no-op records.
+        plan.cluster
+            .config
+            .entry("metadata.max.idle.interval.ms".into())
+            .or_insert_with(|| "0".into());
+    }
+    let groups = plan.groups.values_mut().map(|it| (&it.program, &mut it.env));
+    let producers = plan.producers.values_mut().map(|it| (&it.program, &mut it.env));
+    for (_, env) in groups.chain(producers).filter(|(program, _)| is_java(program.as_deref())) {
+        env.entry(JAVA_TOOL_OPTIONS.to_owned()).or_insert_with(|| JVM_OPTIONS.to_owned());
+    }
+}
+
+fn is_java(command: Option<&[String]>) -> bool {
+    command.and_then(<[_]>::first).is_some_and(|file| file.rsplit('/').next() == Some("java"))
+}

@@ -1,0 +1,162 @@
+//! Records the milestones that steps wait for: `gave-up`, `caught-up` and `quiescent`.
+//!
+//! A later fault can hide an earlier one's damage: a restart cures a hang, a replay covers a loss, and a duplicate balances
+//! a total. So `quiescent`, which begins the next round, requires that there is nothing to hide. Otherwise the load ends.
+
+use std::time::Duration;
+
+use retrial_env::Instant;
+use retrial_history::{Deviation, NodeName, ProgramEvent, TrialEvent};
+use retrial_machines::{Order, Status};
+use retrial_plan::EventName::{self, CaughtUp, GaveUp, Quiescent};
+use retrial_plan::{GIVES_UP_WITHIN, ServiceCall};
+
+use super::{CLUSTER_HEALS_WITHIN, Driver, Ended, PhaseEnd};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+/// The time after a step within which its first consequences are visible.
+const REACTION: Duration = Duration::from_secs(1);
+/// How long a program may make no progress before it gets fresh input anyway, which may be what it waits for. It is also
+/// the longest wait for a first commit: Kafka Connect's interval of one minute is the longest usual one.
+const PATIENCE: Duration = Duration::from_secs(62);
+
+/// The interval at which a program that refuses requests gets another.
+const RETRY_INTERVAL: Duration = Duration::from_secs(5);
+
+/// What the trial does next.
+enum Next {
+    Wait,
+    Record(EventName),
+    /// It is in no state for another round.
+    End,
+}
+
+#[derive(Default)]
+struct Rounds {
+    /// When a fault was last active, or a milestone was reached.
+    disturbed: Instant,
+    /// Whether the groups commit all that they have read; `None` until they have read something.
+    commits: Option<bool>,
+}
+
+impl Driver {
+    /// Runs until no step waits for a milestone. Returns `None` if other steps are left for the load.
+    pub(super) async fn rounds(&self, limit: Instant) -> Ended<Option<PhaseEnd>> {
+        let mut rounds = Rounds::default();
+        while self.nemesis.has_milestones() {
+            self.check_setup(false)?;
+            let now = self.world.now();
+            if now >= limit {
+                return self.phase_end("steps are left", limit);
+            }
+            match self.next(&mut rounds, now) {
+                Next::Wait => {}
+                Next::Record(name) => {
+                    rounds.disturbed = now;
+                    self.record(TrialEvent::Milestone { name });
+                }
+                Next::End => return Ok(Some(PhaseEnd::Quiescent)),
+            }
+            self.world.sleep(POLL_INTERVAL).await;
+        }
+        Ok(None)
+    }
+
+    fn next(&self, rounds: &mut Rounds, now: Instant) -> Next {
+        let Driver { nemesis, progress, machines, .. } = self;
+        let outage = nemesis.awaited_since(GaveUp);
+        if outage.is_some() || nemesis.is_busy() {
+            rounds.disturbed = now;
+            progress.on_healed(now);
+            let has_given_up = outage.is_some_and(|since| {
+                now >= since + GIVES_UP_WITHIN
+                    || progress.has_failed_since(since)
+                    || (now >= since + PATIENCE
+                        && self.is_done()
+                        && progress.has_committed(machines))
+            });
+            return if has_given_up { Next::Record(GaveUp) } else { Next::Wait };
+        }
+        if progress.has_timed_out(now) {
+            for (node, hang) in progress.hangs(machines, self.is_short()) {
+                machines.record(&node, None, hang);
+            }
+            return Next::End;
+        }
+        let is_silent =
+            progress.silence(now) >= PATIENCE.min(self.plan.idle_timeout().mul_f64(0.9));
+        let is_restored = now >= rounds.disturbed + REACTION
+            && self.is_done()
+            && progress.unsettled(machines).is_none()
+            && self.unhealed(rounds.disturbed + CLUSTER_HEALS_WITHIN).is_none();
+        let is_committed = || rounds.commits == Some(false) || progress.has_committed(machines);
+        if nemesis.awaited_since(CaughtUp).is_some() {
+            // A step may still wait for the commit. Fresh input would overwrite a value that is missing.
+            let is_over = is_restored && (!nemesis.is_armed() || is_committed());
+            let is_due = is_over || (is_silent && !self.is_short());
+            return match is_due {
+                true if self.deviations().contains(&Deviation::Stale) => Next::End,
+                true => Next::Record(CaughtUp),
+                false => Next::Wait,
+            };
+        }
+        if !is_restored || nemesis.awaited_since(Quiescent).is_none() {
+            return Next::Wait;
+        }
+        if let Some(next) = self.await_acceptance(rounds.disturbed, now) {
+            return next;
+        }
+        let is_committed = is_committed();
+        if !is_committed && (rounds.commits.is_some() || !is_silent) {
+            return Next::Wait;
+        }
+        if progress.with_timelines(|it| it.work.last_input) > Instant::default() {
+            rounds.commits.get_or_insert(is_committed);
+        }
+        if self.has_lost_a_program() || !self.deviations().is_empty() {
+            Next::End
+        } else {
+            Next::Record(Quiescent)
+        }
+    }
+
+    /// Sends further requests while a program refuses them. It owes nothing for those, so nothing else would show that it
+    /// has stopped working.
+    fn await_acceptance(&self, since: Instant, now: Instant) -> Option<Next> {
+        let (caller, last) = self.progress.with_timelines(|it| {
+            let (name, caller) = it.requests.callers.iter().find(|it| it.1.is_refused())?;
+            Some((name.clone(), caller.last_progress))
+        })?;
+        let call: ServiceCall = self.plan.callers.get(&*caller)?.call.0.parse().ok()?;
+        if !self.plan.run.paced || self.has_lost_a_program() {
+            return None;
+        } else if now >= since + self.plan.idle_timeout() {
+            let program = NodeName::from(*self.plan.programs_at(&call.service).first()?);
+            let how = format!("is running, and no longer accepts the requests of {caller}").into();
+            self.machines.record(&program, None, ProgramEvent::Hung { how });
+            return Some(Next::End);
+        } else if now >= last + RETRY_INTERVAL {
+            self.machines.order(
+                &caller,
+                Order { records: 1, every: None, with: None, value: None, partitions: 1 },
+                None,
+            );
+        }
+        Some(Next::Wait)
+    }
+
+    fn is_done(&self) -> bool {
+        self.progress.pending(&self.machines).is_none() && !self.is_short()
+    }
+
+    /// True if a member, a server or a relay has exited, and will not be restarted.
+    fn has_lost_a_program(&self) -> bool {
+        let plan = &self.plan;
+        let relays = plan.producers.iter().filter(|(_, it)| plan.run.paced && it.is_program());
+        let members = plan.groups.values().flat_map(|it| &it.members);
+        members
+            .chain(plan.servers.keys())
+            .chain(relays.map(|it| it.0))
+            .any(|it| matches!(self.machines.status(it), Some(Status::Down | Status::Ended)))
+    }
+}

@@ -1,0 +1,148 @@
+//! Sends the records that `send` steps ask for.
+
+use std::sync::{Arc, atomic::Ordering::Relaxed};
+
+use bytes::Bytes;
+use retrial_client::{ClientError, ProducerRecord};
+use retrial_history::{ProgramEvent, RecordId};
+use retrial_machines::{Order, sample};
+use retrial_plan::{
+    Format,
+    Irregularity::{self, *},
+};
+
+use super::{Run, header};
+
+/// The size of a large record. The lowest default limit is librdkafka's `message.max.bytes` of 1,000,000.
+const LARGE_BYTES: usize = 900_000;
+/// It is not valid as JSON, Protobuf or Confluent's wire format.
+const MALFORMED_VALUE: &str = "malformed";
+/// How many records are searched for the next one with a hot key.
+const MAX_KEYS: usize = 1_000;
+
+impl Run {
+    /// Sends all that steps have asked for so far.
+    pub(super) async fn send_ordered(&mut self) -> Result<(), ClientError> {
+        while let Some(order) = self.app.machines.take_order(&self.app.name) {
+            let hot = self.record(0)?.key;
+            for index in 0..order.records {
+                if order.with == Some(Expiring) {
+                    self.send_unowed(
+                        &order,
+                        Expiring,
+                        (index % u64::from(order.partitions)) as i32,
+                    )
+                    .await?;
+                    continue;
+                }
+                let number = match order.with {
+                    Some(HotKey) => self.next_with_key(hot.as_ref())?,
+                    with if with == Some(Backlog)
+                        || self.app.next.load(Relaxed) >= self.app.plan.records =>
+                    {
+                        self.next_extra()
+                    }
+                    _ => self.app.next.fetch_add(1, Relaxed),
+                };
+                self.send_one(&order, number, order.with.filter(|_| index == order.records / 2))
+                    .await?;
+                self.after_send().await?;
+                let pause = sample(&order.every.unwrap_or(self.app.plan.every), &mut self.rng);
+                self.wait_until(self.env.clock.now() + pause).await?;
+            }
+        }
+        Ok(())
+    }
+
+    fn next_extra(&self) -> u64 {
+        self.app.plan.records + self.app.extras.fetch_add(1, Relaxed)
+    }
+
+    /// Skips records instead of changing their keys, because a value may repeat its key.
+    fn next_with_key(&mut self, key: Option<&Bytes>) -> Result<u64, ClientError> {
+        for _ in 0..MAX_KEYS {
+            let number = self.next_extra();
+            if self.record(number)?.key.as_ref() == key {
+                return Ok(number);
+            }
+        }
+        Ok(self.next_extra())
+    }
+
+    async fn send_one(
+        &mut self,
+        order: &Order,
+        number: u64,
+        with: Option<Irregularity>,
+    ) -> Result<(), ClientError> {
+        let mut record = self.record(number)?;
+        if record.key.is_none() {
+            // The sticky partitioner would send a few records to only one partition.
+            record.partition.get_or_insert((number % u64::from(order.partitions)) as i32);
+        }
+        match with {
+            Some(Duplicate) => {
+                self.send_record(number, 1, record.clone()).await?;
+                return self.send_record(number, 2, record).await;
+            }
+            Some(LargeRecord) => pad(&mut record),
+            Some(with @ (Tombstone | MissingKey | Malformed)) => {
+                for partition in 0..order.partitions {
+                    self.send_unowed(order, with, partition as i32).await?;
+                }
+            }
+            Some(Backlog | HotKey | Expiring) | None => {}
+        }
+        self.send_record(number, 1, record).await
+    }
+
+    async fn send_unowed(
+        &mut self,
+        order: &Order,
+        with: Irregularity,
+        partition: i32,
+    ) -> Result<(), ClientError> {
+        let number = self.next_extra();
+        let mut record = ProducerRecord { partition: Some(partition), ..self.record(number)? };
+        // With the key of other records, it would rightly delete or supersede their work.
+        record.key = record
+            .key
+            .filter(|_| with != MissingKey)
+            .map(|key| new_key(&key, &self.app.plan.key_format));
+        match with {
+            Tombstone => record.value = None,
+            Malformed => {
+                record.value = Some(order.value.clone().unwrap_or(MALFORMED_VALUE.into()).into())
+            }
+            _ => {}
+        }
+        let id = RecordId { producer: Arc::clone(&self.app.name), number, attempt: 1 };
+        self.app.recorder.record(None, ProgramEvent::Waived { record: id, with: Some(with) });
+        self.send_record(number, 1, record).await
+    }
+}
+
+/// Returns a key of the same form that no other record is likely to have.
+fn new_key(key: &[u8], format: &Format) -> Bytes {
+    const UUID_BYTES: usize = 36;
+    let mut key = key.to_vec();
+    let last = key.iter().rposition(u8::is_ascii_alphanumeric);
+    match (format, last) {
+        (Format::Text, Some(at)) if key.len() != UUID_BYTES => {
+            drop(key.splice(at + 1..at + 1, *b"9999"))
+        }
+        (Format::Text, _) => key.iter_mut().take(8).for_each(|it| *it = b'f'),
+        _ => key.iter_mut().rev().take(1).for_each(|it| *it ^= 0x40),
+    }
+    key.into()
+}
+
+/// Makes a record large without changing what it means.
+fn pad(record: &mut ProducerRecord) {
+    let value = record.value.as_deref().unwrap_or_default();
+    let padding = " ".repeat(LARGE_BYTES.saturating_sub(value.len()));
+    match value {
+        [b'{', rest @ ..] => record.value = Some([b"{", padding.as_bytes(), rest].concat().into()),
+        _ => record.headers.push(header("padding".to_owned(), padding)),
+    }
+}
