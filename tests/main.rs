@@ -25,6 +25,7 @@ mod outputs;
 mod outside;
 mod programs;
 mod scenarios;
+mod search;
 mod serve;
 mod servers;
 mod stores;

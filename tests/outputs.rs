@@ -7,16 +7,17 @@ use std::{env, fs, process::Command};
 use crate::clients::environment::{prepared, python, require, run};
 
 /// A directory with the fixtures. Each test has its own, because a check writes its findings there.
-struct Case {
+pub(crate) struct Case {
     name: &'static str,
     directory: PathBuf,
     search_path: String,
 }
 
 impl Case {
-    fn new(name: &'static str) -> Self {
+    pub fn new(name: &'static str) -> Self {
         let home = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/outputs");
-        let sources = ["go.mod", "main.go", "consumers.go", "servers.go"].map(|it| home.join(it));
+        let sources = ["go.mod", "main.go", "consumers.go", "search.go", "servers.go"]
+            .map(|it| home.join(it));
         let built = prepared("outputs", &sources.each_ref().map(PathBuf::as_path), |directory| {
             run(Command::new("go")
                 .args(["build", "-buildvcs=false", "-o"])
@@ -34,7 +35,7 @@ impl Case {
     }
 
     /// Runs `retrial`, which must exit with one of these codes, and returns what it printed. No argument has a space.
-    fn retrial(&self, arguments: &str, codes: &[i32]) -> String {
+    pub fn retrial(&self, arguments: &str, codes: &[i32]) -> String {
         let output = Command::new(env!("CARGO_BIN_EXE_retrial"))
             .args(arguments.split_whitespace())
             .current_dir(&self.directory)
@@ -63,9 +64,9 @@ impl Case {
     }
 
     /// Checks the program without a scenario.
-    fn check(&self, options: &str, codes: &[i32]) -> String {
+    pub fn check(&self, options: &str, codes: &[i32]) -> String {
         let name = self.name;
-        self.retrial(&format!("check --pairs 0 --env CASE={name} {options} -- ./service"), codes)
+        self.retrial(&format!("check --pairs 2 --env CASE={name} {options} -- ./service"), codes)
     }
 }
 
@@ -159,15 +160,15 @@ fn a_row_in_sqlite_is_judged_beside_a_call() {
 #[ignore = "needs Go"]
 fn a_check_asks_for_a_sample_if_every_record_is_rejected() {
     let case = Case::new("rejection-taken-for-work");
-    let printed = case.check("--shard 0/20", &[1, 2]);
+    let printed = case.check("--only reset", &[1, 2]);
     assert!(printed.contains("--value"), "{printed}");
-    case.check(r#"--shard 0/20 --value {"id":"order-1","items":["pen"]}"#, &[0]);
+    case.check(r#"--only reset --value {"id":"order-1","items":["pen"]}"#, &[0]);
 }
 
 #[test]
 #[ignore = "needs Go"]
 fn a_check_refuses_a_program_whose_mail_server_is_missing() {
-    let printed = Case::new("unserved-smtp").check("--shard 0/20", &[2]);
+    let printed = Case::new("unserved-smtp").check("--only reset", &[2]);
     assert!(printed.contains("SMTP"), "{printed}");
 }
 
@@ -179,13 +180,13 @@ fn a_group_may_have_the_name_of_its_topic() {
         "check --env CASE=plain --env GROUP=orders --write found.scenario.toml -- ./service",
         &[0],
     );
-    let printed = case.retrial("check --pairs 0 --shard 0/20 found.scenario.toml", &[0]);
+    let printed = case.retrial("check --pairs 0 --only reset found.scenario.toml", &[0]);
     assert!(printed.contains("orders loses nothing"), "{printed}");
 }
 
-/// It has no shard, which would silently miss the malformed record once the list of faults changes.
 #[test]
 #[ignore = "needs Go"]
 fn the_output_for_a_malformed_record_leaves_nothing_unknown() {
-    Case::new("bad-record-leaves-unknown").check("--fail-fast --set groups.worker.members=1", &[0]);
+    Case::new("bad-record-leaves-unknown")
+        .check("--only malformed,tombstone --set groups.worker.members=1", &[0]);
 }

@@ -1,0 +1,103 @@
+//! `retrial check` finds bugs that need one part of its space, and passes their fixed twins. The programs are in
+//! `fixtures/outputs/search.go`.
+
+use crate::outputs::Case;
+
+/// Requires that only the wrong twin gets this line, and that its finding fails until the bug is fixed. Returns its report.
+fn twins(name: &'static str, options: &str, line: &str) -> String {
+    let case = Case::new(name);
+    let right = case.check(options, &[0]);
+    assert!(!right.contains(line), "{right}");
+    let wrong = case.check(
+        &format!("{options} --fail-fast --env BUG=yes"),
+        &[i32::from(line.starts_with('✗'))],
+    );
+    let file =
+        wrong.split_once(line).and_then(|it| it.1.split_once("retrial run ")?.1.lines().next());
+    let file = file.unwrap_or_else(|| panic!("{wrong}"));
+    // Other seeds stand for an unrelated edit.
+    case.retrial(&format!("run {file} --set run.seed=1000"), &[1]);
+    case.retrial(&format!("run {file} --set groups.worker.env.BUG=no --set run.trials=1"), &[0]);
+    wrong
+}
+
+const LOSES: &str = "✗ worker loses work";
+
+#[test]
+#[ignore = "needs Go"]
+fn no_retry_count_outlasts_an_outage() {
+    let report = twins("many-retries", "--only unavailable", LOSES);
+    assert!(report.contains("until the program gives up"), "{report}");
+}
+
+#[test]
+#[ignore = "needs Go"]
+fn a_record_may_be_dropped_after_a_permanent_rejection_but_not_after_throttling() {
+    twins("client-errors", "--only throttle,reject", LOSES);
+}
+
+#[test]
+#[ignore = "needs Go"]
+fn a_swallowed_delivery_error_is_a_loss() {
+    twins("delivery-error", "--only reject-records", LOSES);
+}
+
+#[test]
+#[ignore = "needs Go"]
+fn a_malformed_record_is_in_the_middle_of_a_batch() {
+    twins("rest-of-batch", "--only malformed", LOSES);
+}
+
+#[test]
+#[ignore = "needs Go"]
+fn a_crash_loop_at_a_tombstone_is_reported() {
+    twins("nil-value", "--only tombstone,missing-key", "! worker stops at a null key or value");
+}
+
+#[test]
+#[ignore = "needs Go"]
+fn transactions_leave_gaps_in_the_offsets() {
+    twins("next-offset", "--only transactions,compaction", "✗ worker stalls");
+}
+
+#[test]
+#[ignore = "needs Go"]
+fn the_records_of_a_backlog_are_owed() {
+    twins("old-records", "--only backlog,hot-key,large-record,duplicate", LOSES);
+}
+
+#[test]
+#[ignore = "needs Go"]
+fn a_member_that_never_works_again_stalls_although_another_takes_over() {
+    twins("gives-up-alive", "--only error", "✗ worker stalls in one process");
+}
+
+#[test]
+#[ignore = "needs Go"]
+fn a_second_fault_reaches_the_error_path() {
+    let report = twins("unchecked-fallback", "--only unavailable", LOSES);
+    assert!(report.contains("backup/charges"), "{report}");
+}
+
+#[test]
+#[ignore = "needs Go"]
+fn fresh_input_does_not_overwrite_a_loss_in_a_keyed_store() {
+    twins("last-value", "--only error", LOSES);
+}
+
+#[test]
+#[ignore = "needs Go"]
+fn a_service_that_refuses_all_further_requests_stalls() {
+    let case = Case::new("never-recovers");
+    let check =
+        "check callers.scenario.toml --only error --set servers.shop.env.CASE=never-recovers";
+    case.retrial(check, &[0]);
+    let report = case.retrial(&format!("{check} --set servers.shop.env.BUG=yes"), &[1]);
+    assert!(report.contains("✗ shop stalls"), "{report}");
+}
+
+#[test]
+#[ignore = "needs Go"]
+fn the_error_handling_of_every_sample_is_reached() {
+    twins("rare-branch", r#"--only flaky --value {"id":"order-{i}","status":"s{i%10}"}"#, LOSES);
+}
