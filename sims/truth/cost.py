@@ -10,12 +10,15 @@ from pathlib import Path
 
 sys.dont_write_bytecode = True
 from bench import ROOT, cpu_seconds, install
-from shapes import SHAPES, render, system
 
-GO_SHAPE = "commit-first"
+# KafkaJS stops its consumer after some errors, and Node.js then exits with 0, which a supervisor takes for success.
+NODE_SUPERVISION = "consumer.on(consumer.events.CRASH, ({ payload }) => payload.restart || process.exit(1));\n"
+# Without a timeout, a call to a service that hangs and then reboots never returns.
+SPRING_CLIENT = """RestClient.builder().baseUrl("http://payments").requestFactory(
+    new org.springframework.http.client.JdkClientHttpRequestFactory() {{ setReadTimeout(60_000); }}).build()"""
 # The directory of each program, and the arguments of its check.
 CHECKS = {
-    "go": (".", [f"{GO_SHAPE}.scenario.toml"]),
+    "go": (".", ["--env", "CASE=plain", "--", "./service"]),
     "python": (".", ["--", "venv/bin/python3", "billing.py"]),
     "node": ("node", ["--", "node", "billing-in-turn.js"]),
     "spring": ("spring", ["--", "java", "-XX:TieredStopAtLevel=1", "-Xbatch", "-cp", ".:target/classes:target/lib/*", "patient.Billing"]),
@@ -36,12 +39,13 @@ def tutorial_program():
 
 def install_programs(work, languages):
     install(work)
-    shape = next(it for it in SHAPES if it.name == GO_SHAPE)
-    (work / f"{GO_SHAPE}.scenario.toml").write_text(render(shape, system(shape)))
+    subprocess.run(["go", "build", "-buildvcs=false", "-o", work / "service"], cwd=ROOT / "tests/fixtures/outputs", check=True)
     (work / "billing.py").write_text(tutorial_program())
-    shutil.copy(ROOT / "examples/kafkajs/billing-in-turn.js", work / "node")
+    (work / "node/billing-in-turn.js").write_text((ROOT / "examples/kafkajs/billing-in-turn.js").read_text() + NODE_SUPERVISION)
     if "spring" in languages:
         shutil.copytree(ROOT / "examples/spring-kafka", work / "spring", dirs_exist_ok=True)
+        source = work / "spring/src/main/java/patient/Billing.java"
+        source.write_text(source.read_text().replace('RestClient.create("http://payments")', SPRING_CLIENT))
         subprocess.run(["mvn", "-q", "-B", "package"], cwd=work / "spring", check=True)
 
 
@@ -50,7 +54,7 @@ def check(retrial, work, language, log):
     directory, arguments = CHECKS[language]
     before = cpu_seconds()
     with log.open("w") as output:
-        process = subprocess.run([retrial, "check", *arguments], cwd=work / directory, stdout=output, stderr=output)
+        process = subprocess.run([retrial, "check", "--jobs", "1", *arguments], cwd=work / directory, stdout=output, stderr=output)
     return cpu_seconds() - before, process.returncode
 
 

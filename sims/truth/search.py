@@ -8,8 +8,9 @@ import shutil
 import statistics
 import subprocess
 import sys
+import tempfile
 import tomllib
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 sys.dont_write_bytecode = True
@@ -25,7 +26,23 @@ SYMPTOMS = {
     "no-duplicate-append": ("duplicate", "at-least-once"),
     REORDERED: ("reorder", "ordered"),
 }
+# The twins that keep files never sync them, so they do lose work in a power loss.
+SKIPPED = "power-loss"
 LATE = HOME / "late"
+# Unrelated lines at the start of a program. They change its timing, its memory layout or its random numbers.
+EDITS = {
+    "Python": ["# a comment", "import json", "import logging", "print('starting')", "import uuid; uuid.uuid4()", "import argparse",
+               "VERSION = '1.2'", "import decimal", "import time; time.sleep(0.37)", "import threading; threading.Thread().start()"],
+    "Go": ["// a comment", 'println("starting")', "os.Hostname()", "os.Getwd()", "go func() {}()", "runtime.GC()", "rand.Int()",
+           "time.Sleep(370 * time.Millisecond)", "go func() { for range time.Tick(time.Second) {} }()", 'os.ReadDir(".")'],
+}
+GO_EDIT = """package main
+import ("math/rand"; "os"; "runtime"; "time")
+var _, _, _, _ = rand.Int, os.Getwd, runtime.GC, time.Now
+func init() {
+%s
+}
+"""
 
 
 @dataclass
@@ -40,6 +57,8 @@ class Service:
 def services():
     """Yields the shapes, and then the services that were written without knowledge of the search."""
     for shape in SHAPES:
+        # A check restarts real producers, which then begin again.
+        shape = replace(shape, unique=bool(shape.producer))
         yield Service(shape.name, shape.language, shape.breaks, render(shape, [*system(shape), bug(shape)]))
     for file in sorted(LATE.glob("*.scenario.toml")):
         # A check ignores the steps that show the bug.
@@ -57,9 +76,9 @@ def install_late(work):
 
 
 def check(retrial, work, service, variant):
-    """Returns the symptom and the title of each finding that counts, the number of trials, and the CPU time."""
+    """Returns the symptom, title and file of each finding that counts, the number of rounds, and the CPU time."""
     command = [retrial, "check", f"{service.name}.scenario.toml", "--variant", variant, "--expect", SYMPTOMS[service.breaks][1],
-               "--fail-fast", "--json", "--jobs", "1"]
+               "--skip", SKIPPED, "--fail-fast", "--json", "--jobs", "1"]
     before = os.times()
     process = subprocess.run(command, cwd=work, capture_output=True, text=True)
     after = os.times()
@@ -71,7 +90,7 @@ def check(retrial, work, service, variant):
         claim = result["claims"][finding["claim"]]
         symptom = claim["symptom"] if finding["status"] == "violated" else "unknown"
         if claim["required"] or (symptom == SYMPTOMS[service.breaks][0] and "resent-after-restart" not in finding["title"]):
-            failures.append((symptom, f"{finding['title']}: {finding['first']}"))
+            failures.append((symptom, f"{finding['title']}: {finding['first']}", finding["file"]))
     seconds = after.children_user + after.children_system - before.children_user - before.children_system
     return failures, 1 + result["faults"]["tried"] + result["pairs"]["tried"], seconds
 
@@ -82,6 +101,7 @@ def main():
     parser.add_argument("--retrial", type=Path, default=ROOT / "target/debug/retrial", help="the binary, which must be built")
     parser.add_argument("--work", type=Path, default=ROOT / "target/truth-search", help="the directory for programs and findings")
     parser.add_argument("--no-install", action="store_true", help="the programs are in that directory already")
+    parser.add_argument("--edits", action="store_true", help="instead of the twins, run each finding after ten unrelated edits")
     arguments = parser.parse_args()
     known = list(services())
     chosen = [it for it in known if it.name in arguments.services or not arguments.services]
@@ -93,8 +113,38 @@ def main():
         if part := [it for it in chosen if it.is_late == is_late]:
             if not arguments.no_install:
                 (install_late if is_late else install)(work)
-            results.append(measure(arguments.retrial.resolve(), work, part))
+            results.append((measure_edits if arguments.edits else measure)(arguments.retrial.resolve(), work, part))
     sys.exit(not all(results))
+
+
+def measure_edits(retrial, work, services):
+    """Prints how many findings still fail after each edit. Returns true if at least 95 % do after every one."""
+    files = []
+    for service in (it for it in services if it.language in EDITS):
+        (work / f"{service.name}.scenario.toml").write_text(service.scenario)
+        failures = check(retrial, work, service, "bug")[0]
+        print(f"{service.name:18} {failures[0][1] if failures else 'MISSED'}", flush=True)
+        files += [file for _, _, file in failures[:1]]
+    [binary] = (work / "bin").iterdir()
+    originals = {it: it.read_bytes() for it in [binary, *work.glob("python/*.py")]}
+    rates = []
+    try:
+        for python, go in zip(*EDITS.values()):
+            for file in originals.keys() - {binary}:
+                file.write_bytes(f"{python}\n".encode() + originals[file])
+            with tempfile.TemporaryDirectory() as source:
+                shutil.copytree((LATE if services[0].is_late else HOME) / "go", source, dirs_exist_ok=True)
+                Path(source, "edit.go").write_text(GO_EDIT % go)
+                subprocess.run(["go", "build", "-buildvcs=false", "-o", binary, "."], cwd=source, check=True)
+            runs = {it: subprocess.run([retrial, "run", it], cwd=work, capture_output=True, text=True) for it in files}
+            # A finding that fails only because its fault has missed would not count.
+            others = [file for file, run in runs.items() if run.returncode != 1 or "violated" not in run.stdout.lower()]
+            rates.append(1 - len(others) / len(files))
+            print(f"{len(files) - len(others)} of {len(files)} fail after `{python}` and `{go}`", *others, flush=True)
+    finally:
+        for file, content in originals.items():
+            file.write_bytes(content)
+    return min(rates) >= 0.95
 
 
 def measure(retrial, work, services):
@@ -103,19 +153,19 @@ def measure(retrial, work, services):
     for service in services:
         (work / f"{service.name}.scenario.toml").write_text(service.scenario)
         for variant in costs:
-            failures, trials, seconds = check(retrial, work, service, variant)
+            failures, rounds, seconds = check(retrial, work, service, variant)
             costs[variant].append(seconds)
             if variant == "bug":
                 # Work that a stalled program leaves undone is lost to its users.
-                symptoms = {"loss" if symptom == "stall" else symptom for symptom, _ in failures}
+                symptoms = {"loss" if symptom in ("stall", "hang") else symptom for symptom, *_ in failures}
                 is_found = SYMPTOMS[service.breaks][0] in symptoms
                 found += is_found
                 word = "found" if is_found else "MISSED"
             else:
                 accused += bool(failures)
                 word = "ACCUSED" if failures else "passes"
-            titles = "; ".join(title for _, title in failures)
-            print(f"{service.name:18} {service.language:7} {variant:5} {word:8} {trials:3} trials {seconds:6.1f} CPU-s  {titles}", flush=True)
+            titles = "; ".join(title for _, title, _ in failures)
+            print(f"{service.name:18} {service.language:7} {variant:5} {word:8} {rounds:3} rounds {seconds:6.1f} CPU-s  {titles}", flush=True)
     print(f"{found} of {len(services)} bugs found, {accused} twins accused. Median CPU-seconds: "
           f"{statistics.median(costs['bug']):.1f} for a bug, {statistics.median(costs['base']):.1f} for a twin")
     return accused == 0 and found == len(services)
