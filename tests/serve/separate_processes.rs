@@ -73,12 +73,14 @@ fn a_node_can_be_isolated_from_its_first_moment() {
     let data = tempfile::tempdir().unwrap();
     prepare_separate_processes(data.path(), &["--brokers", "3"]);
     let mut starting = Starting::start_only(data.path(), "b1");
-    starting.wait_for_handler(Signal::USR1);
+    // tokio installs a handler before it subscribes to it, and drops a signal in between. A subscription is complete once
+    // the next handler exists: SIGUSR2's follows SIGUSR1's, and SIGTERM's follows SIGINT's.
+    starting.wait_for_handler(Signal::USR2);
     starting.signal(Signal::USR1);
     assert_eq!(starting.stderr_line(), "partitioned from the other nodes until SIGUSR2\n");
     starting.signal(Signal::USR2);
     assert_eq!(starting.stderr_line(), "reconnected to the other nodes\n");
-    // A graceful shutdown is only possible once the node has installed its signal handler.
     starting.wait_for_handler(Signal::TERM);
-    assert_eq!(starting.stop().0, Some(0));
+    starting.signal(Signal::INT);
+    assert_eq!(starting.end().0, Some(0));
 }
