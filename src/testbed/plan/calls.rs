@@ -47,6 +47,6 @@ impl Plan {
 
     /// True if `delay-commit` applies to the machine.
     pub fn can_delay_commit(&self, name: &str) -> bool {
-        self.servers.get(name).is_some_and(|it| it.kind == Some(ServerKind::Postgres))
+        self.servers.get(name).is_some_and(|it| it.kind.is_some_and(|it| it != ServerKind::Redis))
     }
 }

@@ -85,7 +85,7 @@ pub use program::{Command, Environment, expand_member};
 pub use retrial_config::ClientLibrary;
 pub use rounds::{EARLY_OR_LAST, GIVES_UP_WITHIN, Irregularity, Party};
 pub use security::{HTTPS_PORT, SecurityPlan};
-pub use server::{ServerKind, ServerPlan};
+pub use server::{Paths, ServerKind, ServerPlan, SetupPlan};
 pub use service::{RealServer, RoutePlan, ServiceKind, ServicePlan};
 pub use text::{shortened, truncated};
 pub use top_level::{End, NetworkPlan, Plan, RunPlan, Step};

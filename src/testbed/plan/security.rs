@@ -18,6 +18,10 @@ pub struct SecurityPlan {
     /// {truststore} to that of a JKS file with the password "changeit".
     #[serde(skip_serializing_if = "is_default")]
     pub tls: bool,
+    /// Whether brokers accept SASL with whatever credentials a program has. For SCRAM, the password has to be in its
+    /// environment, its command line or its files, or else in `users`.
+    #[serde(skip_serializing_if = "is_default")]
+    pub sasl: bool,
     /// The password of each user. If there are any, brokers also accept SASL with PLAIN, SCRAM-SHA-256 and
     /// SCRAM-SHA-512.
     #[serde(skip_serializing_if = "IndexMap::is_empty")]

@@ -1,9 +1,12 @@
 //! Real servers, such as databases, on machines of their own.
 
 use schemars::JsonSchema;
+use serde::de::{SeqAccess, value::SeqAccessDeserializer};
 use serde::{Deserialize, Serialize};
 
+use super::file_format::{FileValue, file_value};
 use super::settings::{any_settings, settings};
+use super::top_level::is_default;
 use super::{Command, ConfigMap, Environment, Span};
 use crate::named;
 
@@ -33,19 +36,21 @@ pub struct ServerPlan {
     /// Environment variables for the server.
     #[serde(skip_serializing_if = "Environment::is_empty")]
     pub env: Environment,
-    /// Settings of PostgreSQL or Redis, under their own names: config.synchronous_commit = "off".
+    /// Settings of a server with a `kind`, under their own names: config.synchronous_commit = "off".
     #[serde(deserialize_with = "settings", skip_serializing_if = "ConfigMap::is_empty")]
     #[schemars(schema_with = "any_settings")]
     pub config: ConfigMap,
-    /// For PostgreSQL, a file that psql runs in the new database: "schema.sql". Of a directory, the .sql, .sql.gz and
-    /// .sh files run in the order of their names, like those in docker-entrypoint-initdb.d. `config` and `env` apply to
-    /// them. The result is cached, and shared by all seeds.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub init: Option<String>,
-    /// For PostgreSQL, the superuser to create beside postgres. Any password is accepted. The default is "app".
+    /// For PostgreSQL and MySQL, what runs in the new database, in order: ["migrations", "seed.sql"]. A directory has
+    /// the layout of golang-migrate, Flyway or Prisma, or else that of docker-entrypoint-initdb.d, whose .sql, .sql.gz and
+    /// .sh files run in the order of their names. `config` and `env` apply to them. The result is cached, and shared by
+    /// all seeds.
+    #[serde(skip_serializing_if = "is_default")]
+    pub init: Paths,
+    /// For PostgreSQL and MySQL, the superuser as whom `init` runs. The default is "app". Programs may connect with any
+    /// user name and password.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub user: Option<String>,
-    /// For PostgreSQL, the database to create, in which `init` and all queries run. The default is "app".
+    /// For PostgreSQL and MySQL, the database to create, in which `init` and all queries run. The default is "app".
     #[serde(skip_serializing_if = "Option::is_none")]
     pub database: Option<String>,
     /// How long the server has to exit after `stop` or `deploy` has sent it SIGTERM, before it gets SIGKILL. The
@@ -62,26 +67,74 @@ pub enum ServerKind {
     Postgres,
     /// Redis, on port 6379.
     Redis,
+    /// The MySQL protocol, on port 3306.
+    Mysql,
+    /// MongoDB, on port 27017.
+    Mongodb,
 }
 
 named!(ServerKind);
 
+impl ServerKind {
+    /// Returns the port on which it listens by default.
+    pub fn usual_port(self) -> u16 {
+        match self {
+            ServerKind::Postgres => 5432,
+            ServerKind::Redis => 6379,
+            ServerKind::Mysql => 3306,
+            ServerKind::Mongodb => 27017,
+        }
+    }
+
+    /// True if `init`, `user`, `database` and queries apply to it.
+    pub fn is_sql(self) -> bool {
+        matches!(self, ServerKind::Postgres | ServerKind::Mysql)
+    }
+}
+
+/// Files or directories, relative to the scenario's.
+#[derive(Clone, PartialEq, Eq, Default, Debug, Serialize)]
+#[serde(transparent)]
+pub struct Paths(pub Vec<String>);
+
+impl FileValue for Paths {
+    const EXPECTED: &'static str = "a path, or a list of paths";
+
+    fn from_text(text: &str) -> Result<Self, String> {
+        Ok(Paths(vec![text.to_owned()]))
+    }
+
+    fn from_list<'de, A: SeqAccess<'de>>(list: A) -> Result<Self, A::Error> {
+        Vec::deserialize(SeqAccessDeserializer::new(list)).map(Paths)
+    }
+}
+
+file_value!(Paths, schemars::json_schema!({ "type": ["string", "array"] }));
+
+/// Commands that prepare the data of all trials, such as migrations. They run once, in a simulation of their own, with the
+/// scenario's brokers, servers and services. Each trial begins with the servers' data and the files that they have left.
+#[derive(Clone, PartialEq, Default, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields, default)]
+pub struct SetupPlan {
+    /// Shell commands, which run in order in the scenario's directory: ["python3 manage.py migrate"].
+    pub commands: Vec<String>,
+    /// Environment variables for the commands.
+    #[serde(skip_serializing_if = "Environment::is_empty")]
+    pub env: Environment,
+}
+
 impl ServerPlan {
     /// Returns the port that clients connect to; 0 if an invalid plan has none.
     pub fn port(&self) -> u16 {
-        let usual = self.kind.map(|kind| match kind {
-            ServerKind::Postgres => 5432,
-            ServerKind::Redis => 6379,
-        });
-        self.port.or(usual).unwrap_or_default()
+        self.port.or(self.kind.map(ServerKind::usual_port)).unwrap_or_default()
     }
 
-    /// Returns the name of PostgreSQL's user.
+    /// Returns the name of the SQL user.
     pub fn user(&self) -> &str {
         self.user.as_deref().unwrap_or(APP)
     }
 
-    /// Returns the name of PostgreSQL's database.
+    /// Returns the name of the SQL database.
     pub fn database(&self) -> &str {
         self.database.as_deref().unwrap_or(APP)
     }

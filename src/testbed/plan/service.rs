@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Plan, SchemaPlan, SpanRange, top_level::is_default};
 
-/// A simulated HTTP service. Its name is its host name: http://payments/charges.
+/// A simulated service. Its name is its host name: http://payments/charges.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields, default)]
 pub struct ServicePlan {
@@ -19,7 +19,7 @@ pub struct ServicePlan {
     /// with auto.register.schemas=false needs them.
     #[serde(skip_serializing_if = "IndexMap::is_empty")]
     pub subjects: IndexMap<String, SchemaPlan>,
-    /// The port that it listens on. That of a Schema Registry is 8081 if omitted.
+    /// The port that it listens on. If omitted, it is 8081 for a Schema Registry, 25 for SMTP and 9200 for Elasticsearch.
     pub port: u16,
     /// Further addresses at which programs reach it: ["localhost:8080", "api.example.com:80"].
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -136,6 +136,26 @@ pub enum ServiceKind {
     Http,
     /// Has the REST API of Confluent's Schema Registry. Its schemas survive a crash.
     SchemaRegistry,
+    /// Accepts mail over SMTP.
+    Smtp,
+    /// Has the document and bulk APIs of Elasticsearch.
+    Elasticsearch,
+    /// Stores objects, with the API of Amazon S3.
+    S3,
+}
+
+crate::named!(ServiceKind);
+
+impl ServiceKind {
+    /// Returns the port on which it listens by default.
+    pub fn usual_port(self) -> u16 {
+        match self {
+            ServiceKind::Http | ServiceKind::S3 => 80,
+            ServiceKind::SchemaRegistry => 8081,
+            ServiceKind::Smtp => 25,
+            ServiceKind::Elasticsearch => 9200,
+        }
+    }
 }
 
 impl Plan {

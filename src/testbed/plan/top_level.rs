@@ -10,8 +10,8 @@ use serde::{Deserialize, Serialize};
 use super::file_format::{FileValue, file_value};
 use super::{
     Action, CallerPlan, ChaosPlan, ClusterPlan, Expectation, GroupPlan, InputPlan, ProducerPlan,
-    ReaderPlan, SecurityPlan, ServerPlan, ServicePlan, Span, SpanRange, SpanShape, TopicPlan,
-    Trigger,
+    ReaderPlan, SecurityPlan, ServerPlan, ServicePlan, SetupPlan, Span, SpanRange, SpanShape,
+    TopicPlan, Trigger,
 };
 
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize, JsonSchema)]
@@ -74,6 +74,9 @@ pub struct Plan {
     /// Real servers that programs use, such as databases.
     #[serde(default, skip_serializing_if = "IndexMap::is_empty")]
     pub servers: IndexMap<String, ServerPlan>,
+    /// Commands that run once before all trials, such as migrations.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub setup: SetupPlan,
     /// The faults and other actions, each with its trigger.
     #[serde(default, rename = "step")]
     pub steps: Vec<Step>,

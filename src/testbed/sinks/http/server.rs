@@ -159,10 +159,20 @@ impl Service {
     /// Returns the response to a call. One with the status of a `failure` changes nothing.
     fn execute(&self, request: &Request, route: &RoutePlan, failure: Option<u16>) -> Response {
         match (self.plan.kind, failure) {
-            (ServiceKind::Http, None) => {
-                Response { status: route.status, body: route.body.clone() }
-            }
-            (ServiceKind::Http, Some(status)) => Response { status, body: String::new() },
+            (
+                ServiceKind::Http
+                | ServiceKind::Smtp
+                | ServiceKind::Elasticsearch
+                | ServiceKind::S3,
+                None,
+            ) => Response { status: route.status, body: route.body.clone() },
+            (
+                ServiceKind::Http
+                | ServiceKind::Smtp
+                | ServiceKind::Elasticsearch
+                | ServiceKind::S3,
+                Some(status),
+            ) => Response { status, body: String::new() },
             (ServiceKind::SchemaRegistry, None) => {
                 self.context.schemas.respond(&request.line, &request.body)
             }

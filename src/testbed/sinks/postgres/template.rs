@@ -72,12 +72,14 @@ pub(super) fn prepare(
 ) -> Result<PathBuf, String> {
     let (mut scripts, mut options) = (Vec::new(), String::new());
     let mut environment = vec![(OsString::from("TZ"), OsString::from("UTC"))];
-    if let Some(init) = &server.init {
+    for init in &server.init.0 {
         // A script may depend on them: a replication slot needs wal_level=logical.
         options = server.config.iter().map(|(name, value)| option(name, value)).collect();
         environment.extend(server.env.iter().map(|(name, value)| (name.into(), value.into())));
-        scripts = read_scripts(&folder.join(init))
-            .map_err(|error| format!("its `init`, {init}, cannot be read: {error}"))?;
+        scripts.extend(
+            read_scripts(&folder.join(init))
+                .map_err(|error| format!("its `init`, {init}, cannot be read: {error}"))?,
+        );
     }
     let mut key = DefaultHasher::new();
     (server.user(), server.database(), &scripts, &options, &environment).hash(&mut key);
