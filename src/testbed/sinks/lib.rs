@@ -10,6 +10,7 @@
 //! | `dialogue` | names the requests on a connection |
 //! | `names` | replaces the varying parts of a destination's name |
 //! | `pattern` | the patterns of declared lines and paths |
+//! | `relational` | the data directories, statements and rows of SQL servers |
 //! | `view` | the results of declared queries |
 //! | `local`, `mirror` | data in the files of a program's own machine, and copies of those files |
 //! | `server`, `installed` | the state of a real server, and its executable on the host |
@@ -27,6 +28,7 @@ mod pattern;
 mod postgres;
 mod redis;
 mod registry;
+mod relational;
 mod schemas;
 mod server;
 mod sink;

@@ -4,9 +4,9 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use bytes::BytesMut;
 
-use super::sql::{self, Sql, Verb};
 use super::startup::ENCRYPTION_REQUESTS;
 use crate::dialogue::{Awaited, Dialogue};
+use crate::relational::sql::{self, Sql, Verb};
 
 /// PostgreSQL closes the connection of a longer message.
 const MAX_MESSAGE_BYTES: usize = 1 << 30;

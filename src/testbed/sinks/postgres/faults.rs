@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use super::dialogue::Statements;
-use super::sql::{Sql, Verb};
+use crate::relational::sql::{Sql, Verb};
 use crate::server::Server;
 
 /// Neither a statement nor a portal. The server's error quotes it.

@@ -8,10 +8,7 @@ use std::{
 
 use retrial_plan::{Command, ServerPlan};
 
-use crate::installed::find_executable;
-
-/// PostgreSQL's data directory, below its working directory.
-pub(super) const DATA: &str = "data";
+use crate::{installed::find_executable, relational::template::DATA};
 
 /// The directories in which packages install a version of PostgreSQL that is not in `PATH`, each with the prefix of
 /// the version's directory: Debian's, and those of the PostgreSQL project for Red Hat.

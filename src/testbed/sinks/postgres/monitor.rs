@@ -2,10 +2,10 @@
 
 use std::{collections::BTreeSet, io};
 
-use super::database::{Batch, Database, Position};
-use super::journal::{Entry, Kind, Relation};
-use super::session::{QueryError, Session};
-use super::shape::Shape;
+use super::session::Session;
+use crate::relational::database::{Batch, Database, Position, QueryError};
+use crate::relational::journal::{Entry, Kind, Relation};
+use crate::relational::shape::{Column, Format, Shape};
 use crate::view::Table;
 
 /// The result changes whenever a transaction that has written something ends.
@@ -89,7 +89,7 @@ impl Monitor {
         let log = self
             .attempt(&format!("select * from information_schema._retrial_since('{seen}')"))
             .await??;
-        batch.entries = log.rows.into_iter().filter_map(Entry::parse).collect();
+        batch.entries = log.rows.into_iter().filter_map(parse_entry).collect();
         if batch.entries.iter().any(|it| it.kind == Kind::Ddl) {
             self.described.clear();
         }
@@ -100,7 +100,7 @@ impl Monitor {
             }
             let query = format!("select * from information_schema._retrial_columns({relation})");
             let columns = self.attempt(&query).await??;
-            let Some(shape) = Shape::parse(columns, |name| database.destination(name)) else {
+            let Some(shape) = parse_shape(columns, database) else {
                 continue;
             };
             if batch.has_recovered
@@ -117,4 +117,40 @@ impl Monitor {
         }
         Ok(())
     }
+}
+
+/// Reads a row of the log table.
+fn parse_entry(row: Vec<Option<String>>) -> Option<Entry> {
+    let [xid, lsn, client, kind, relation, old, new] = row.try_into().ok()?;
+    Some(Entry {
+        id: format!("{} {}", xid?, lsn?).into(),
+        client: client?.as_str().into(),
+        kind: match &*kind? {
+            "row" => Kind::Row,
+            "truncate" => Kind::Truncate,
+            "drop" => Kind::Drop,
+            _ => Kind::Ddl,
+        },
+        relation: relation?.parse().ok()?,
+        old: old.map(Into::into),
+        new: new.map(Into::into),
+    })
+}
+
+/// Reads the result of `_retrial_columns`. Returns `None` if the table no longer exists.
+fn parse_shape(table: Table, database: &Database) -> Option<Shape> {
+    let mut shape = Shape::default();
+    for row in table.rows {
+        let [root, unlogged, name, type_oid, is_key, is_serial] = row.try_into().ok()?;
+        (shape.destination, shape.unlogged) = (database.destination(&root?), unlogged);
+        let format = match &*type_oid? {
+            "17" => Format::Bytes,
+            "1001" => Format::BytesArray,
+            "26" => Format::LargeObject,
+            _ => Format::Plain,
+        };
+        let (is_key, is_serial) = (is_key? == "t", is_serial? == "t");
+        shape.columns.push(Column { name: name?, format, is_key, is_serial });
+    }
+    (!shape.columns.is_empty()).then_some(shape)
 }

@@ -2,6 +2,7 @@
 
 use std::{
     io,
+    path::Path,
     sync::{Arc, Weak},
 };
 
@@ -11,11 +12,21 @@ use retrial_sim::Endpoint;
 use retrial_types::SortedMap;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, ReadHalf, WriteHalf, split};
 
-use super::database::{Database, Databases};
 use super::installed::internal_port;
-use super::session::{QueryError, Session};
-use super::{dialogue::take_message, faults::Faults, monitor::Monitor, startup};
+use super::session::Session;
+use super::{
+    dialogue::{PostgresDialogue, take_message},
+    faults::Faults,
+    monitor::Monitor,
+    startup,
+};
+use crate::relational::database::{Database, Databases, QueryError};
+use crate::relational::servers::{Run, Statement};
 use crate::server::{RETRY_INTERVAL, Server};
+use crate::view::Table;
+
+/// The Terminate message. It has no response, and node-postgres waits for the server to close the connection.
+const TERMINATE: &[u8] = b"X\0\0\0\x04";
 
 /// The SQLSTATEs of a database that does not exist, and of one that allows no connections.
 const NO_DATABASE: [&str; 2] = ["3D000", "55000"];
@@ -26,16 +37,6 @@ const RUNNING: &str = r"select left(query, 80), coalesce(wait_event = 'advisory'
         and query ~* '^\s*select\s+(pg_catalog\.)?pg_advisory_lock(_shared)?\s*\(([^()]|\([^()]*\))*\)(\s+as\s+\S+)?[\s;]*$', false)
     from pg_stat_activity where backend_type = 'client backend' and state = 'active' and application_name <> 'retrial'
     order by 2, pid limit 1";
-
-/// What may still change the rows of a server.
-pub(super) enum Statement {
-    /// The start of a statement's text.
-    Running(String),
-    /// A client waits for a lock that another may hold forever. Unless it gets the lock, it changes nothing.
-    Standby,
-    /// The statements cannot be listed, for this reason.
-    Unknown(String),
-}
 
 /// One run of PostgreSQL, from its start until its machine stops.
 pub(super) struct Relay {
@@ -62,37 +63,6 @@ impl Watch {
 }
 
 impl Relay {
-    pub fn new(server: Arc<Server>, databases: Arc<Databases>, env: Env) -> Arc<Self> {
-        let main = Watch::new(Arc::clone(&databases.main));
-        Arc::new(Relay {
-            server,
-            databases,
-            env,
-            main,
-            others: Lock::default(),
-            holds_until: Lock::default(),
-        })
-    }
-
-    /// Waits until PostgreSQL has recovered, and then accepts connections. Never returns.
-    pub async fn serve(self: Arc<Self>) {
-        for database in self.databases.all() {
-            self.observe(&self.watch(&database.name)).await;
-        }
-        let address = Address::new("0.0.0.0", self.server.plan.port());
-        let listener = self.env.network.listen(address).await;
-        // Only a step that has just killed the machine can prevent that.
-        let Ok(mut listener) = listener else { return std::future::pending().await };
-        self.server.on_listening();
-        loop {
-            let Ok((stream, peer)) = listener.accept().await else { continue };
-            let relay = Arc::clone(&self);
-            // The client sees a broken connection itself.
-            let forward = async move { drop(relay.forward(stream, &peer.host).await) };
-            self.env.tasks.spawn("relay", Box::pin(forward));
-        }
-    }
-
     fn watch(&self, database: &str) -> Arc<Watch> {
         if database == self.main.database.name {
             return Arc::clone(&self.main);
@@ -106,6 +76,96 @@ impl Relay {
 
     async fn connect(&self) -> io::Result<Stream> {
         self.env.network.connect(Address::new("localhost", internal_port(&self.server.plan))).await
+    }
+
+    async fn pass_requests(
+        &self,
+        client: &mut ReadHalf<Stream>,
+        server: &mut WriteHalf<Stream>,
+        faults: &Lock<Faults<'_>>,
+    ) -> io::Result<()> {
+        let (mut buffer, mut unparsed) = (vec![0; 8 << 10], BytesMut::new());
+        while let read @ 1.. = client.read(&mut buffer).await? {
+            unparsed.extend_from_slice(&buffer[..read]);
+            let mut bytes = Vec::new();
+            while let Some(message) = take_message(&mut unparsed, true) {
+                let (message, delay) = faults.lock().on_request(&message);
+                if let Some(delay) = delay {
+                    server.write_all(&std::mem::take(&mut bytes)).await?;
+                    let until = self.env.clock.now() + delay;
+                    let latest = until.max(*self.holds_until.lock());
+                    *self.holds_until.lock() = latest;
+                    self.env.clock.sleep_until(until).await;
+                }
+                bytes.extend(message);
+            }
+            server.write_all(&bytes).await?;
+        }
+        Ok(())
+    }
+
+    /// Records the changes of rows since the last observation. Waits while PostgreSQL accepts no session.
+    async fn observe(&self, watch: &Watch) {
+        while self.try_observe(watch).await.is_err() {
+            self.env.clock.sleep_until(self.env.clock.now() + RETRY_INTERVAL).await;
+        }
+    }
+
+    /// Like [`Self::observe`], but fails instead of waiting.
+    async fn try_observe(&self, Watch { database, monitor }: &Watch) -> io::Result<()> {
+        let mut slot = monitor.lock().await;
+        // If this future fails or is dropped, so is the session, in which a response may be pending.
+        let mut monitor = match slot.take() {
+            Some(monitor) => monitor,
+            None => match self.session(&database.name).await {
+                Ok(session) => Monitor::new(session).await?,
+                Err(error) => {
+                    let rejection =
+                        QueryError::of(&error).filter(|it| NO_DATABASE.contains(&&*it.code));
+                    return rejection.map(|it| database.on_rejected(&it.message)).ok_or(error);
+                }
+            },
+        };
+        monitor.observe(database).await?;
+        *slot = Some(monitor);
+        Ok(())
+    }
+
+    /// Opens a session of its own.
+    async fn session(&self, database: &str) -> io::Result<Session> {
+        Session::open(self.connect().await?, self.server.plan.user(), database).await
+    }
+}
+
+impl Run for Relay {
+    type Dialogue = PostgresDialogue;
+
+    fn is_one_way(bytes: &[u8]) -> bool {
+        bytes == TERMINATE
+    }
+
+    fn new(
+        server: Arc<Server>,
+        databases: Arc<Databases>,
+        env: Env,
+        _: &Path,
+        _: Option<&Self>,
+    ) -> Arc<Self> {
+        let main = Watch::new(Arc::clone(&databases.main));
+        Arc::new(Relay {
+            server,
+            databases,
+            env,
+            main,
+            others: Lock::default(),
+            holds_until: Lock::default(),
+        })
+    }
+
+    async fn recover(&self) {
+        for database in self.databases.all() {
+            self.observe(&self.watch(&database.name)).await;
+        }
     }
 
     async fn forward(&self, mut client: Stream, machine: &str) -> io::Result<()> {
@@ -153,41 +213,7 @@ impl Relay {
         }
     }
 
-    async fn pass_requests(
-        &self,
-        client: &mut ReadHalf<Stream>,
-        server: &mut WriteHalf<Stream>,
-        faults: &Lock<Faults<'_>>,
-    ) -> io::Result<()> {
-        let (mut buffer, mut unparsed) = (vec![0; 8 << 10], BytesMut::new());
-        while let read @ 1.. = client.read(&mut buffer).await? {
-            unparsed.extend_from_slice(&buffer[..read]);
-            let mut bytes = Vec::new();
-            while let Some(message) = take_message(&mut unparsed, true) {
-                let (message, delay) = faults.lock().on_request(&message);
-                if let Some(delay) = delay {
-                    server.write_all(&std::mem::take(&mut bytes)).await?;
-                    let until = self.env.clock.now() + delay;
-                    let latest = until.max(*self.holds_until.lock());
-                    *self.holds_until.lock() = latest;
-                    self.env.clock.sleep_until(until).await;
-                }
-                bytes.extend(message);
-            }
-            server.write_all(&bytes).await?;
-        }
-        Ok(())
-    }
-
-    /// Records the changes of rows since the last observation. Waits while PostgreSQL accepts no session.
-    async fn observe(&self, watch: &Watch) {
-        while self.try_observe(watch).await.is_err() {
-            self.env.clock.sleep_until(self.env.clock.now() + RETRY_INTERVAL).await;
-        }
-    }
-
-    /// Observes each database once more, on a new session if the old one has been closed. Returns false if that fails.
-    pub async fn refresh(&self) -> bool {
+    async fn refresh(&self) -> bool {
         for database in self.databases.all() {
             let watch = self.watch(&database.name);
             if self.try_observe(&watch).await.is_err() && self.try_observe(&watch).await.is_err() {
@@ -197,28 +223,7 @@ impl Relay {
         true
     }
 
-    /// Like [`Self::observe`], but fails instead of waiting.
-    async fn try_observe(&self, Watch { database, monitor }: &Watch) -> io::Result<()> {
-        let mut slot = monitor.lock().await;
-        // If this future fails or is dropped, so is the session, in which a response may be pending.
-        let mut monitor = match slot.take() {
-            Some(monitor) => monitor,
-            None => match self.session(&database.name).await {
-                Ok(session) => Monitor::new(session).await?,
-                Err(error) => {
-                    let rejection =
-                        QueryError::of(&error).filter(|it| NO_DATABASE.contains(&&*it.code));
-                    return rejection.map(|it| database.on_rejected(&it.message)).ok_or(error);
-                }
-            },
-        };
-        monitor.observe(database).await?;
-        *slot = Some(monitor);
-        Ok(())
-    }
-
-    /// Returns a statement that PostgreSQL is executing for a client, which may have given up on it.
-    pub async fn running_statement(&self) -> Option<Statement> {
+    async fn running_statement(&self) -> Option<Statement> {
         if self.env.clock.now() <= *self.holds_until.lock() {
             return Some(Statement::Running("COMMIT".into()));
         }
@@ -244,8 +249,7 @@ impl Relay {
         }
     }
 
-    /// Opens a session of its own.
-    pub async fn session(&self, database: &str) -> io::Result<Session> {
-        Session::open(self.connect().await?, self.server.plan.user(), database).await
+    async fn query(&self, query: &str) -> io::Result<Table> {
+        self.session(self.server.plan.database()).await?.rows(query).await
     }
 }

@@ -10,12 +10,10 @@ use bytes::{Buf as _, BufMut as _, Bytes};
 use retrial_env::Stream;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, BufReader};
 
+use crate::relational::database::{MAX_RESULT_BYTES, QueryError};
 use crate::view::Table;
 
 const PROTOCOL_3_0: u32 = 3 << 16;
-
-/// The limit on the size of a result.
-pub(super) const MAX_RESULT_BYTES: usize = 64 << 20;
 
 /// The settings of every session. A query must not change the database. Nor may it wait for a lock, whose holder may be
 /// waiting for a response that is held back until the query has ended.
@@ -24,28 +22,6 @@ const OPTIONS: &str = "-c default_transaction_read_only=on -c default_transactio
 
 /// An open connection.
 pub(super) struct Session(BufReader<Stream>);
-
-/// An error response.
-#[derive(Clone, Default, Debug, thiserror::Error)]
-#[error("{message}")]
-pub(super) struct QueryError {
-    /// The SQLSTATE, such as `42P01`.
-    pub code: String,
-    pub message: String,
-}
-
-impl QueryError {
-    /// Returns the response that an error stands for.
-    pub fn of(error: &io::Error) -> Option<&QueryError> {
-        error.get_ref()?.downcast_ref()
-    }
-}
-
-impl From<QueryError> for io::Error {
-    fn from(error: QueryError) -> Self {
-        io::Error::other(error)
-    }
-}
 
 impl Session {
     /// Logs in.

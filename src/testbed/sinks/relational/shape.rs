@@ -5,43 +5,36 @@ use std::sync::Arc;
 use retrial_history::Content;
 use serde::de::IgnoredAny;
 
-use crate::{content::Decoder, view::Table};
-
-/// The OIDs of types.
-const BYTEA: &str = "17";
-const BYTEA_ARRAY: &str = "1001";
-const OID: &str = "26";
+use crate::content::Decoder;
 
 /// A table as the catalog described it at one time.
 #[derive(PartialEq, Default)]
-pub(super) struct Shape {
+pub(crate) struct Shape {
     pub destination: Arc<str>,
     /// Its name in SQL, if it is unlogged.
     pub unlogged: Option<String>,
-    columns: Vec<Column>,
+    pub columns: Vec<Column>,
 }
 
 #[derive(PartialEq)]
-struct Column {
-    name: String,
-    type_oid: String,
-    is_key: bool,
-    is_serial: bool,
+pub(crate) struct Column {
+    pub name: String,
+    pub format: Format,
+    pub is_key: bool,
+    pub is_serial: bool,
+}
+
+/// What the JSON value of a column stands for.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum Format {
+    Plain,
+    /// Bytes, as `\x` and hexadecimal digits.
+    Bytes,
+    BytesArray,
+    LargeObject,
 }
 
 impl Shape {
-    /// Reads the result of `_retrial_columns`. Returns `None` if the table no longer exists.
-    pub fn parse(table: Table, destination: impl Fn(&str) -> Arc<str>) -> Option<Shape> {
-        let mut shape = Shape::default();
-        for row in table.rows {
-            let [root, unlogged, name, type_oid, is_key, is_serial] = row.try_into().ok()?;
-            (shape.destination, shape.unlogged) = (destination(&root?), unlogged);
-            let (is_key, is_serial) = (is_key? == "t", is_serial? == "t");
-            shape.columns.push(Column { name: name?, type_oid: type_oid?, is_key, is_serial });
-        }
-        (!shape.columns.is_empty()).then_some(shape)
-    }
-
     /// Returns the primary key of a row, if the table has one.
     pub fn key(&self, row: &str) -> Option<Arc<str>> {
         let cells = cells(row);
@@ -54,16 +47,22 @@ impl Shape {
     /// Returns a column of the row that refers to a large object. Those are stored in a catalog, which has no triggers.
     pub fn large_object(&self, row: &str) -> Option<&str> {
         let is_set = |name: &&str| cells(row).iter().any(|it| it.0 == *name && it.1 != "null");
-        self.columns.iter().filter(|it| it.type_oid == OID).map(|it| &*it.name).find(is_set)
+        self.columns
+            .iter()
+            .filter(|it| it.format == Format::LargeObject)
+            .map(|it| &*it.name)
+            .find(is_set)
     }
 
     pub fn content(&self, row: &str, mut decoder: Decoder) -> Content {
         for (name, value) in cells(row) {
             let column = self.columns.iter().find(|it| it.name == name);
-            decoder.incidental(column.is_some_and(|it| it.is_serial || it.type_oid == OID));
-            match column.map(|it| &*it.type_oid) {
-                Some(BYTEA) => add_bytea(&mut decoder, &name, value),
-                Some(BYTEA_ARRAY) if value.contains('"') => {
+            decoder.incidental(
+                column.is_some_and(|it| it.is_serial || it.format == Format::LargeObject),
+            );
+            match column.map(|it| it.format) {
+                Some(Format::Bytes) => add_bytea(&mut decoder, &name, value),
+                Some(Format::BytesArray) if value.contains('"') => {
                     for (index, element) in value.split(',').enumerate() {
                         let element = element.trim_matches(['[', ']']);
                         add_bytea(&mut decoder, &format!("{name}[{index}]"), element);
@@ -89,7 +88,7 @@ fn add_bytea(decoder: &mut Decoder, name: &str, json: &str) {
 }
 
 /// Returns the name and the JSON text of each column. A `serde_json::Value` would round a `numeric`.
-pub(super) fn cells(mut row: &str) -> Vec<(String, &str)> {
+pub(crate) fn cells(mut row: &str) -> Vec<(String, &str)> {
     let mut next = || {
         // Each name and each value follows one character of punctuation.
         let rest = row.trim_start().get(1..)?;

@@ -1,4 +1,4 @@
-//! Turns the entries of a database's log table into changes of keyed rows, and takes back those that a recovery has lost.
+//! Turns the entries of a database's log into changes of keyed rows, and takes back those that a recovery has lost.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -9,13 +9,13 @@ use retrial_history::{Change, NodeName};
 
 use super::shape::{Shape, cells};
 
-/// The OID of a table, or of a partition.
-pub(super) type Relation = u32;
+/// The number of a table, or of a partition.
+pub(crate) type Relation = u32;
 
-/// A row of the log table.
-pub(super) struct Entry {
-    /// Its transaction, and its position in the WAL.
-    id: Arc<str>,
+/// A committed change.
+pub(crate) struct Entry {
+    /// Its transaction, and its position in the server's log.
+    pub id: Arc<str>,
     pub client: NodeName,
     pub kind: Kind,
     pub relation: Relation,
@@ -25,7 +25,7 @@ pub(super) struct Entry {
 }
 
 #[derive(Clone, Copy, PartialEq)]
-pub(super) enum Kind {
+pub(crate) enum Kind {
     Row,
     Truncate,
     Drop,
@@ -33,28 +33,9 @@ pub(super) enum Kind {
     Ddl,
 }
 
-impl Entry {
-    pub fn parse(row: Vec<Option<String>>) -> Option<Entry> {
-        let [xid, lsn, client, kind, relation, old, new] = row.try_into().ok()?;
-        Some(Entry {
-            id: format!("{} {}", xid?, lsn?).into(),
-            client: client?.as_str().into(),
-            kind: match &*kind? {
-                "row" => Kind::Row,
-                "truncate" => Kind::Truncate,
-                "drop" => Kind::Drop,
-                _ => Kind::Ddl,
-            },
-            relation: relation?.parse().ok()?,
-            old: old.map(Into::into),
-            new: new.map(Into::into),
-        })
-    }
-}
-
 /// A version of a row.
 #[derive(Clone)]
-pub(super) struct Row {
+pub(crate) struct Row {
     pub shape: Arc<Shape>,
     pub json: Arc<str>,
     /// Its primary key, or else a number that it keeps over updates.
@@ -132,7 +113,7 @@ impl Written {
 
 /// What has been reported of one database.
 #[derive(Default)]
-pub(super) struct Journal {
+pub(crate) struct Journal {
     tables: BTreeMap<Relation, Written>,
     /// The ids of the applied entries.
     entries: BTreeSet<Arc<str>>,

@@ -14,7 +14,7 @@ const WRITES: [&str; 4] = ["insert", "update", "delete", "merge"];
 
 /// What a statement does, from the least to the most telling.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub(super) enum Verb {
+pub(crate) enum Verb {
     Setting,
     Begin,
     Rollback,
@@ -26,7 +26,7 @@ pub(super) enum Verb {
 }
 
 #[derive(Clone)]
-pub(super) struct Sql {
+pub(crate) struct Sql {
     pub verb: Verb,
     /// `INSERT outbox`.
     pub name: Arc<str>,
@@ -39,7 +39,7 @@ impl Sql {
 }
 
 /// Describes each statement of a query.
-pub(super) fn parse(query: &[u8]) -> Vec<Sql> {
+pub(crate) fn parse(query: &[u8]) -> Vec<Sql> {
     let text = String::from_utf8_lossy(query).to_ascii_lowercase();
     let tokens = TOKEN.find_iter(&text).map(|it| it.as_str());
     let tokens: Vec<_> =

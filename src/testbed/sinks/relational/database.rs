@@ -2,6 +2,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    io,
     sync::Arc,
 };
 
@@ -11,14 +12,13 @@ use retrial_plan::ServerKind;
 use retrial_types::SortedMap;
 
 use super::journal::{Entry, Journal, Kind, Relation, Row};
-use super::session::{MAX_RESULT_BYTES, QueryError};
 use super::shape::Shape;
 use crate::view::{Table, View};
 use crate::{context::Context, server::Server};
 
 /// The SQLSTATEs of a missing table or schema, and of a missing column.
-const NO_TABLE: [&str; 2] = ["42P01", "3F000"];
-const NO_COLUMN: &str = "42703";
+const NO_TABLE: [&str; 3] = ["42P01", "3F000", "42S02"];
+const NO_COLUMN: [&str; 2] = ["42703", "42S22"];
 
 /// The class of SQLSTATEs for data exceptions, such as a failed cast.
 const DATA_EXCEPTION: &str = "22";
@@ -26,9 +26,34 @@ const DATA_EXCEPTION: &str = "22";
 /// About what an entry adds to a result, beside its rows.
 const ENTRY_BYTES: usize = 128;
 
+/// The limit on the size of a result.
+pub(crate) const MAX_RESULT_BYTES: usize = 64 << 20;
+
+/// An error response.
+#[derive(Clone, Default, Debug, thiserror::Error)]
+#[error("{message}")]
+pub(crate) struct QueryError {
+    /// The SQLSTATE, such as `42P01`.
+    pub code: String,
+    pub message: String,
+}
+
+impl QueryError {
+    /// Returns the response that an error stands for.
+    pub fn of(error: &io::Error) -> Option<&QueryError> {
+        error.get_ref()?.downcast_ref()
+    }
+}
+
+impl From<QueryError> for io::Error {
+    fn from(error: QueryError) -> Self {
+        io::Error::other(error)
+    }
+}
+
 /// How far a database has been read.
 #[derive(Clone, Default)]
-pub(super) struct Position {
+pub(crate) struct Position {
     /// Snapshots are comparable only while this is the same: the ids of lost transactions are used again.
     pub incarnation: String,
     pub snapshot: String,
@@ -36,7 +61,7 @@ pub(super) struct Position {
 
 /// What one observation has read.
 #[derive(Default)]
-pub(super) struct Batch {
+pub(crate) struct Batch {
     pub position: Position,
     /// If true, `entries` is the whole log.
     pub has_recovered: bool,
@@ -53,7 +78,7 @@ pub(super) struct Batch {
 }
 
 /// The plan's database of a server, and those that clients have connected to.
-pub(super) struct Databases {
+pub(crate) struct Databases {
     pub main: Arc<Database>,
     all: Lock<SortedMap<String, Arc<Database>>>,
 }
@@ -76,7 +101,7 @@ impl Databases {
     }
 }
 
-pub(super) struct Database {
+pub(crate) struct Database {
     pub name: String,
     pub views: Vec<View>,
     context: Context,
@@ -114,7 +139,7 @@ impl Database {
             words.extend(["of", &self.name]);
         }
         let servers = self.context.plan.servers.values();
-        if servers.filter(|it| it.kind == Some(ServerKind::Postgres)).count() > 1 {
+        if servers.filter(|it| it.kind.is_some_and(ServerKind::is_sql)).count() > 1 {
             words.extend(["in", &self.server.name]);
         }
         words.join(" ").into()
@@ -238,7 +263,7 @@ impl Database {
         let problem = view.on_failure(&message);
         let is_first = !self.server.has_listened();
         // A program may create its tables itself.
-        if NO_TABLE.contains(&&*code) || (code == NO_COLUMN && !is_first) {
+        if NO_TABLE.contains(&&*code) || (NO_COLUMN.contains(&&*code) && !is_first) {
             return Some(Table::default());
         }
         if is_first || code.starts_with(DATA_EXCEPTION) {
