@@ -7,7 +7,7 @@ use std::{fs, path::Path, process::Command};
 use serde_json::Value;
 
 /// Runs a variant of a scenario in `fixtures/stores`, and compares its outputs with a snapshot.
-fn assert_outputs(scenario: &str, variant: &str) {
+pub(crate) fn assert_outputs(scenario: &str, variant: &str) {
     let fixtures = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/stores");
     let directory = tempfile::tempdir().unwrap();
     let trace = directory.path().join("trace");

@@ -23,6 +23,7 @@ mod http;
 mod installed;
 mod local;
 mod mirror;
+mod mysql;
 mod names;
 mod pattern;
 mod postgres;

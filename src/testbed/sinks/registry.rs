@@ -22,6 +22,7 @@ impl Prepared {
             Box::new(crate::http::start),
             Box::new(crate::topic::start),
             crate::postgres::prepare(plan)?,
+            crate::mysql::prepare(plan)?,
             crate::redis::prepare(plan)?,
             Box::new(crate::stdout::start),
             Box::new(crate::sqlite::start),

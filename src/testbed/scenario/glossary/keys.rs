@@ -55,7 +55,7 @@ const INLINE: [(&str, &str, &str, &str); 14] = [
         "in",
         "effect",
         ROWS,
-        "The PostgreSQL server that has the rows, or an SQLite file in the program's working directory: \
+        "The PostgreSQL or MySQL server that has the rows, or an SQLite file in the program's working directory: \
          \"billing.db\". The path must have a `.` or a `/`, and may contain {member} and {i} like `env`. Each member of a \
          group has its own file. For a caller or an input, the file of any program counts.",
     ),

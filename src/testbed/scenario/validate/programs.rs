@@ -150,8 +150,10 @@ pub(super) fn database(
         return;
     }
     references.check(name, place, &[Subject::Server], found);
-    if plan.servers.get(name).is_some_and(|it| it.kind != Some(ServerKind::Postgres)) {
-        let message = format!("a query needs a server of kind \"postgres\", and `{name}` is none");
+    if plan.servers.get(name).is_some_and(|it| !it.kind.is_some_and(ServerKind::is_sql)) {
+        let message = format!(
+            "a query needs a server of kind \"postgres\" or \"mysql\", and `{name}` is none"
+        );
         found.add(place, message).help("`command` in an [[expect]] can inspect any server");
     }
 }

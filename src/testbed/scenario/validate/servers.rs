@@ -8,6 +8,24 @@ use crate::problem::Findings;
 /// The settings that Retrial chooses itself, because it connects to the server.
 const RESERVED: [&str; 4] = ["port", "listen_addresses", "data_directory", "bind"];
 
+/// Those of MySQL, where Retrial also reads the binary log. A hyphen in a name is the same as an underscore.
+const RESERVED_IN_MYSQL: [&str; 14] = [
+    "datadir",
+    "socket",
+    "bind_address",
+    "skip_networking",
+    "log_bin",
+    "skip_log_bin",
+    "sync_binlog",
+    "binlog_format",
+    "binlog_row_image",
+    "binlog_row_metadata",
+    "binlog_checksum",
+    "binlog_do_db",
+    "binlog_ignore_db",
+    "log_bin_compress",
+];
+
 pub(super) fn server(name: &str, plan: &Plan, at: Cursor<'_>, found: &mut Findings) {
     let server = &plan.servers[name];
     if plan.run.real_time {
@@ -42,8 +60,11 @@ pub(super) fn server(name: &str, plan: &Plan, at: Cursor<'_>, found: &mut Findin
 /// Reports the keys that do not apply to this kind of server.
 fn keys_of_kind(server: &ServerPlan, at: Cursor<'_>, found: &mut Findings) {
     for key in ["init", "user", "database"] {
-        if server.kind != Some(ServerKind::Postgres) && at.table.get(key).is_some() {
-            found.add(at.entry(key), format!("`{key}` applies only to kind = \"postgres\""));
+        if !server.kind.is_some_and(ServerKind::is_sql) && at.table.get(key).is_some() {
+            found.add(
+                at.entry(key),
+                format!("`{key}` applies only to kind = \"postgres\" or \"mysql\""),
+            );
         }
     }
     for (key, name) in [("user", server.user()), ("database", server.database())] {
@@ -63,5 +84,12 @@ fn keys_of_kind(server: &ServerPlan, at: Cursor<'_>, found: &mut Findings) {
         found
             .add(at.inner("config").entry(name), format!("Retrial sets `{name}` itself"))
             .help("the server's own `port` and `names` change its address");
+    }
+    for name in server.config.keys().filter(|_| server.kind == Some(ServerKind::Mysql)) {
+        if RESERVED_IN_MYSQL.contains(&&*name.replace('-', "_")) {
+            found
+                .add(at.inner("config").entry(name), format!("Retrial sets `{name}` itself"))
+                .help("remove it: Retrial connects to the server, and reads its binary log");
+        }
     }
 }

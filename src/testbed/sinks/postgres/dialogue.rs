@@ -6,7 +6,7 @@ use bytes::BytesMut;
 
 use super::startup::ENCRYPTION_REQUESTS;
 use crate::dialogue::{Awaited, Dialogue};
-use crate::relational::sql::{self, Sql, Verb};
+use crate::relational::sql::{Dialect, Sql, Verb};
 
 /// PostgreSQL closes the connection of a longer message.
 const MAX_MESSAGE_BYTES: usize = 1 << 30;
@@ -40,14 +40,16 @@ impl Statements {
         match (message[0], text()) {
             (b'Q', query) => {
                 self.is_extended = false;
-                return (sql::parse(query), true);
+                return (Dialect::Postgres.parse(query), true);
             }
             (b'E', portal) => {
                 self.is_extended = true;
                 return (Vec::from_iter(self.get(b'P', portal)), false);
             }
             (b'S' | b'F', _) => return (Vec::new(), !std::mem::take(&mut self.repeats_sync)),
-            (b'P', name) => self.set(b'S', name, sql::parse(text()).into_iter().next()),
+            (b'P', name) => {
+                self.set(b'S', name, Dialect::Postgres.parse(text()).into_iter().next())
+            }
             (b'B', portal) => self.set(b'P', portal, self.get(b'S', text())),
             (b'C', [kind, name @ ..]) => self.set(*kind, name, None),
             (b'c' | b'f', _) => self.repeats_sync = self.is_extended,

@@ -11,7 +11,7 @@ use retrial_history::{Change, Content, NodeName, Output, Purpose};
 use retrial_plan::ServerKind;
 use retrial_types::SortedMap;
 
-use super::journal::{Entry, Journal, Kind, Relation, Row};
+use super::journal::{Contents, Entry, Journal, Kind, Relation, Row};
 use super::shape::Shape;
 use crate::view::{Table, View};
 use crate::{context::Context, server::Server};
@@ -63,8 +63,10 @@ pub(crate) struct Position {
 #[derive(Default)]
 pub(crate) struct Batch {
     pub position: Position,
-    /// If true, `entries` is the whole log.
+    /// If true, `entries` is the whole log, unless there are `survivors`.
     pub has_recovered: bool,
+    /// What the recovery has left, if the log does not show what it has lost.
+    pub survivors: Option<Vec<Contents>>,
     /// True if the settings allow a recovery to keep an entry without its change.
     pub may_be_corrupt: bool,
     pub entries: Vec<Entry>,
@@ -176,7 +178,7 @@ impl Database {
         if *is_unreadable || batch.failure.is_some() {
             return outputs;
         }
-        if batch.has_recovered {
+        if batch.has_recovered && batch.survivors.is_none() {
             outputs = self.outputs(&self.server.name, journal.recover(&batch.entries));
             batch.entries.retain(|it| !journal.has_applied(it));
         }
@@ -196,6 +198,12 @@ impl Database {
         }
         for relation in &batch.emptied {
             outputs.extend(self.outputs(&self.server.name, journal.lose_table(*relation)));
+        }
+        for contents in batch.survivors.iter().flatten() {
+            match journal.reconcile(contents) {
+                Some(changes) => outputs.extend(self.outputs(&self.server.name, changes)),
+                None => batch.failure = Some("its rows differ from its log after a restart".into()),
+            }
         }
         if *bytes > MAX_RESULT_BYTES {
             batch.failure = Some(format!("they are larger than {} MiB", MAX_RESULT_BYTES >> 20));

@@ -12,9 +12,13 @@ use super::shape::{Shape, cells};
 /// The number of a table, or of a partition.
 pub(crate) type Relation = u32;
 
+/// All rows of some tables that lose their latest transactions together.
+pub(crate) type Contents = BTreeMap<Relation, Vec<Arc<str>>>;
+
 /// A committed change.
+#[derive(Clone)]
 pub(crate) struct Entry {
-    /// Its transaction, and its position in the server's log.
+    /// Its place in the server's log. A recovery keeps all entries with one id, or none.
     pub id: Arc<str>,
     pub client: NodeName,
     pub kind: Kind,
@@ -27,6 +31,8 @@ pub(crate) struct Entry {
 #[derive(Clone, Copy, PartialEq)]
 pub(crate) enum Kind {
     Row,
+    /// A row, with what follows from it by [`Shape::references`].
+    CascadingRow,
     Truncate,
     Drop,
     /// The definition of any table may have changed.
@@ -142,6 +148,30 @@ impl Journal {
     /// Returns the changes of a committed entry.
     pub fn apply(&mut self, entry: &Entry) -> Vec<(Change, Row)> {
         self.entries.insert(Arc::clone(&entry.id));
+        let (mut changes, mut parents) = (self.write(entry), vec![entry.clone()]);
+        while let Some(parent @ Entry { kind: Kind::CascadingRow, old: Some(old), .. }) =
+            &parents.pop()
+        {
+            let shapes: Vec<_> = self
+                .tables
+                .iter()
+                .map(|(relation, it)| (*relation, Arc::clone(&it.shape)))
+                .collect();
+            for (relation, shape) in shapes {
+                for reference in shape.references.iter().filter(|it| it.parent == parent.relation) {
+                    let rows = self.tables[&relation].rows.values().flatten().map(|it| &it.json);
+                    for (old, new) in reference.follow(old, parent.new.as_deref(), rows) {
+                        let child = Entry { relation, old: Some(old), new, ..entry.clone() };
+                        changes.extend(self.write(&child));
+                        parents.push(child);
+                    }
+                }
+            }
+        }
+        changes
+    }
+
+    fn write(&mut self, entry: &Entry) -> Vec<(Change, Row)> {
         // A table has no shape if it was dropped before anyone could know of its rows.
         let Some(table) = self.tables.get_mut(&entry.relation) else { return Vec::new() };
         let mut row = |json: &Arc<str>| {
@@ -153,7 +183,7 @@ impl Journal {
             };
             Row { shape: Arc::clone(&table.shape), json: Arc::clone(json), key, identity }
         };
-        let versions = if entry.kind == Kind::Row {
+        let versions = if matches!(entry.kind, Kind::Row | Kind::CascadingRow) {
             let old =
                 entry.old.as_ref().map(&mut row).map(|it| table.find(&it).cloned().unwrap_or(it));
             split_update(old, entry.new.as_ref().map(&mut row))
@@ -179,6 +209,57 @@ impl Journal {
         let kept: BTreeSet<_> = log.iter().map(|it| &it.id).collect();
         self.entries.retain(|id| kept.contains(id));
         let lost: Vec<_> = self.writes.extract_if(.., |it| !kept.contains(&it.entry)).collect();
+        self.take_back(&lost)
+    }
+
+    /// Takes back the fewest of the latest transactions that explain what a recovery has left, if any do.
+    pub fn reconcile(&mut self, contents: &Contents) -> Option<Vec<(Change, Row)>> {
+        // By how much each row and each key is more frequent in the journal than in its table. Keys count as well, so that
+        // a row that has changed unseen does not pass for a lost one.
+        let mut surplus = BTreeMap::new();
+        let marks = |relation: Relation, row: &Row| {
+            [&row.json, &row.identity].map(|it| (relation, Arc::clone(it)))
+        };
+        let writes =
+            || self.writes.iter().enumerate().filter(|(_, it)| contents.contains_key(&it.relation));
+        let touched: BTreeSet<_> = writes()
+            .flat_map(|(_, it)| {
+                it.before.iter().chain(&it.after).flat_map(|row| marks(it.relation, row))
+            })
+            .collect();
+        for (relation, rows) in contents {
+            let Some(table) = self.tables.get(relation) else { continue };
+            let names = |row| cells(row).into_iter().map(|it| it.0);
+            for row in table.rows.values().flatten() {
+                if rows.first().is_some_and(|it| names(it).ne(names(&row.json))) {
+                    return None;
+                }
+                count(&mut surplus, marks(*relation, row), 1);
+            }
+            for json in rows {
+                let identity = table.shape.key(json).unwrap_or_else(|| Arc::clone(json));
+                let found = [(*relation, Arc::clone(json)), (*relation, identity)];
+                count(&mut surplus, found.into_iter().filter(|it| touched.contains(it)), -1);
+            }
+        }
+        let mut first = self.writes.len();
+        for (index, write) in writes().rev() {
+            if surplus.is_empty() && self.writes.get(first).is_none_or(|it| it.entry != write.entry)
+            {
+                break;
+            }
+            count(&mut surplus, write.after.iter().flat_map(|it| marks(write.relation, it)), -1);
+            count(&mut surplus, write.before.iter().flat_map(|it| marks(write.relation, it)), 1);
+            first = index;
+        }
+        surplus.is_empty().then(|| {
+            let lost: Vec<_> =
+                self.writes.extract_if(first.., |it| contents.contains_key(&it.relation)).collect();
+            self.take_back(&lost)
+        })
+    }
+
+    fn take_back(&mut self, lost: &[Write]) -> Vec<(Change, Row)> {
         let (mut changes, mut restored) = (Vec::new(), BTreeMap::new());
         for write in lost.iter().rev() {
             let table = self.tables.entry(write.relation).or_default();
@@ -214,4 +295,12 @@ fn split_update(old: Option<Row>, mut new: Option<Row>) -> Vec<(Option<Row>, Opt
         }
     }
     vec![(old, new)]
+}
+
+/// Adds to the count of each key, and keeps only the counts that are not zero.
+fn count<K: Ord>(counts: &mut BTreeMap<K, i64>, keys: impl IntoIterator<Item = K>, step: i64) {
+    for key in keys {
+        let sum = counts.remove(&key).unwrap_or_default() + step;
+        counts.extend((sum != 0).then_some((key, sum)));
+    }
 }

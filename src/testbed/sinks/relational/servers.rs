@@ -16,8 +16,9 @@ use crate::sink::{Factory, Pending, SetupError, Sink};
 use crate::{server::Server, view::Table};
 
 /// What may still change the rows of a server.
+#[derive(Clone)]
 pub(crate) enum Statement {
-    /// The start of a statement's text.
+    /// The start of a statement's text, or its name.
     Running(String),
     /// A client waits for a lock that another may hold forever. Unless it gets the lock, it changes nothing.
     Standby,

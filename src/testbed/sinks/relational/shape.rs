@@ -14,6 +14,58 @@ pub(crate) struct Shape {
     /// Its name in SQL, if it is unlogged.
     pub unlogged: Option<String>,
     pub columns: Vec<Column>,
+    /// The foreign keys whose actions the server's log omits.
+    pub references: Vec<Reference>,
+}
+
+#[derive(PartialEq)]
+pub(crate) struct Reference {
+    /// The number of the table that it refers to.
+    pub parent: u32,
+    /// Each column, with the one that it refers to.
+    pub columns: Vec<(String, String)>,
+    pub on_delete: Option<Rule>,
+    pub on_update: Option<Rule>,
+}
+
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum Rule {
+    Cascade,
+    SetNull,
+}
+
+impl Reference {
+    /// Returns the version before and after for each of these rows that the change of a parent row changes or deletes.
+    pub fn follow<'r>(
+        &self,
+        old: &str,
+        new: Option<&str>,
+        rows: impl Iterator<Item = &'r Arc<str>>,
+    ) -> Vec<(Arc<str>, Option<Arc<str>>)> {
+        let Some(rule) = new.map_or(self.on_delete, |_| self.on_update) else { return Vec::new() };
+        let key = |row| self.columns.iter().map(|it| cell(row, &it.1)).collect::<Vec<_>>();
+        let (old, new) = (key(old), new.map(key));
+        if new.as_ref() == Some(&old) || old.contains(&"null") {
+            return Vec::new();
+        }
+        let new = if rule == Rule::SetNull { Some(vec!["null"; old.len()]) } else { new };
+        let update = |row: &str, new: &[&str]| {
+            let cells = cells(row).into_iter().map(|(name, value)| {
+                let value =
+                    self.columns.iter().position(|it| it.0 == name).map_or(value, |at| new[at]);
+                format!("{}:{value}", serde_json::Value::from(name))
+            });
+            format!("{{{}}}", cells.collect::<Vec<_>>().join(",")).into()
+        };
+        let children = rows.filter(|row| {
+            self.columns.iter().zip(&old).all(|(it, value)| cell(row, &it.0) == *value)
+        });
+        children.map(|row| (Arc::clone(row), new.as_ref().map(|new| update(row, new)))).collect()
+    }
+}
+
+fn cell<'r>(row: &'r str, name: &str) -> &'r str {
+    cells(row).into_iter().find(|it| it.0.eq_ignore_ascii_case(name)).map_or("null", |it| it.1)
 }
 
 #[derive(PartialEq)]

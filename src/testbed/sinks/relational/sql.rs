@@ -1,16 +1,25 @@
-//! Finds the verb and the first table of SQL statements. A mistake here can only misname a request or misplace a fault.
+//! Finds the verb and the first table of SQL statements.
 
 use std::sync::{Arc, LazyLock};
 
 use regex::Regex;
 
 /// A comment, a literal, a name or a punctuation mark.
-static TOKEN: LazyLock<Regex> = LazyLock::new(|| {
+static POSTGRES_TOKEN: LazyLock<Regex> = LazyLock::new(|| {
     let token = r#"(?s)--[^\n]*|/\*.*?\*/|[eE]'(?:[^'\\]|\\.|'')*'|'[^']*'|\$[a-zA-Z_]*\$.*?\$[a-zA-Z_]*\$|(?:"[^"]*"|[0-9a-zA-Z_.[^\x00-\x7f]])+|[();]"#;
     Regex::new(token).expect("it is valid")
 });
 
+/// The content of a comment that begins with `/*!` is executed. Double quotes may enclose a name or a literal.
+static MYSQL_TOKEN: LazyLock<Regex> = LazyLock::new(|| {
+    let token = r#"(?s)(?:--[ \t]|#)[^\n]*|/\*![0-9]*|/\*.*?\*/|'(?:[^'\\]|\\.)*'|(?:`[^`]*`|"(?:[^"\\]|\\.)*"|[0-9a-zA-Z_.$[^\x00-\x7f]])+|[();]"#;
+    Regex::new(token).expect("it is valid")
+});
+
 const WRITES: [&str; 4] = ["insert", "update", "delete", "merge"];
+
+/// The words between a verb and its table.
+const MODIFIERS: [&str; 5] = ["into", "from", "only", "ignore", "low_priority"];
 
 /// What a statement does, from the least to the most telling.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -20,7 +29,7 @@ pub(crate) enum Verb {
     Rollback,
     Commit,
     Other,
-    /// `COPY FROM`, or a procedure, which is presumed to write.
+    /// `COPY FROM`, `LOAD DATA`, or a procedure, which is presumed to write.
     Bulk,
     Write,
 }
@@ -38,13 +47,29 @@ impl Sql {
     }
 }
 
-/// Describes each statement of a query.
-pub(crate) fn parse(query: &[u8]) -> Vec<Sql> {
-    let text = String::from_utf8_lossy(query).to_ascii_lowercase();
-    let tokens = TOKEN.find_iter(&text).map(|it| it.as_str());
-    let tokens: Vec<_> =
-        tokens.filter(|it| !it.starts_with(['-', '/', '$']) && !it.ends_with('\'')).collect();
-    tokens.split(|it| *it == ";").filter_map(describe).collect()
+/// The rules for quotes and comments.
+#[derive(Clone, Copy)]
+pub(crate) enum Dialect {
+    Postgres,
+    Mysql,
+}
+
+impl Dialect {
+    /// Returns the words, qualified names, parentheses and semicolons of a text.
+    pub fn tokens(self, text: &str) -> Vec<&str> {
+        let token = match self {
+            Dialect::Postgres => &POSTGRES_TOKEN,
+            Dialect::Mysql => &MYSQL_TOKEN,
+        };
+        let tokens = token.find_iter(text).map(|it| it.as_str());
+        tokens.filter(|it| !it.starts_with(['-', '/', '$', '#']) && !it.ends_with('\'')).collect()
+    }
+
+    /// Describes each statement of a query. A mistake here can only misname a request or misplace a fault.
+    pub fn parse(self, query: &[u8]) -> Vec<Sql> {
+        let text = String::from_utf8_lossy(query).to_ascii_lowercase();
+        self.tokens(&text).split(|it| *it == ";").filter_map(describe).collect()
+    }
 }
 
 fn describe(tokens: &[&str]) -> Option<Sql> {
@@ -59,19 +84,26 @@ fn describe(tokens: &[&str]) -> Option<Sql> {
             .unwrap_or(start);
     }
     let (word, rest) = tokens[start..].split_first()?;
-    let target = rest.iter().copied().find(|it| !matches!(*it, "into" | "from" | "only"));
+    let target = rest.iter().copied().find(|it| !MODIFIERS.contains(it));
     let (verb, table) = match *word {
         _ if WRITES.contains(word) => (Verb::Write, target),
+        "replace" => (Verb::Write, target),
+        "load" if rest.contains(&"infile") => {
+            (Verb::Bulk, rest.iter().copied().skip_while(|it| *it != "table").nth(1))
+        }
         "call" => (Verb::Bulk, target),
         "copy" if rest.contains(&"stdin") => (Verb::Bulk, target),
         "select" => (Verb::Other, source(rest)),
         "begin" | "start" => (Verb::Begin, None),
         "commit" | "end" => (Verb::Commit, None),
         "rollback" | "abort" if !rest.contains(&"to") => (Verb::Rollback, None),
-        "set" | "show" | "reset" | "discard" | "prepare" | "deallocate" => (Verb::Setting, None),
+        "set" | "use" | "show" | "reset" | "discard" | "prepare" | "deallocate" => {
+            (Verb::Setting, None)
+        }
         _ => (Verb::Other, None),
     };
-    let table = table.map(|it| format!(" {}", it.replace('"', "").trim_start_matches("public.")));
+    let table =
+        table.map(|it| format!(" {}", it.replace(['"', '`'], "").trim_start_matches("public.")));
     Some(Sql { verb, name: (word.to_ascii_uppercase() + &table.unwrap_or_default()).into() })
 }
 
@@ -100,8 +132,11 @@ mod tests {
             ("begin; do $$ a; b $$; select 1; commit;", "BEGIN, DO, SELECT, COMMIT"),
             ("-- ping", ""),
         ] {
-            let found: Vec<_> =
-                super::parse(query.as_bytes()).into_iter().map(|it| it.name).collect();
+            let found: Vec<_> = super::Dialect::Postgres
+                .parse(query.as_bytes())
+                .into_iter()
+                .map(|it| it.name)
+                .collect();
             assert_eq!(found.join(", "), names);
         }
     }
