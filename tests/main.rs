@@ -29,6 +29,7 @@ mod scenarios;
 mod search;
 mod serve;
 mod servers;
+mod services;
 mod stores;
 mod tidy;
 mod truth;

@@ -4,7 +4,7 @@ use std::fmt;
 
 use retrial_plan::{
     Action, ChaosFault as Basic, End, EventName, GIVES_UP_WITHIN, Irregularity, Link, Links,
-    NodeRef, Party, Span, Step, Trigger, Victim,
+    NodeRef, Party, ServiceKind, Span, Step, Trigger, Victim,
 };
 use retrial_trial::keys_and_partitions;
 
@@ -278,31 +278,26 @@ impl Site<'_> {
                 .then(|| self.on(Basic::Hold, Victim::Links(Links::Some(vec![link])), self.lasts));
         }
         let (name, peer) = (self.point.peer.as_deref()?, self.peer()?);
-        let is_http = plan.is_simulated_service(name);
-        let calls = |fault, lasts| {
+        let is_service = plan.is_simulated_service(name);
+        let calls_to = |to, fault, lasts| {
             let calls = (self.length == Length::OneRequest).then_some(1);
-            self.on(
-                fault,
-                Victim::Calls { node: peer.clone(), to: kind.what.to_string(), calls },
-                lasts,
-            )
+            self.on(fault, Victim::Calls { node: peer.clone(), to, calls }, lasts)
         };
+        let calls = |fault, lasts| calls_to(kind.what.to_string(), fault, lasts);
         Some(match fault {
             Fault::Error if plan.can_fail_calls(name) => calls(Basic::FailCalls, self.lasts),
-            Fault::Unavailable if is_http => calls(Basic::Unavailable, self.lasts),
+            Fault::Unavailable if is_service => calls(Basic::Unavailable, self.lasts),
             // Each sample may have error handling of its own, which an outage does not reach behind a record that is retried.
-            Fault::Flaky if is_http && self.stage.has_varied_input() => {
+            Fault::Flaky if is_service && self.stage.has_varied_input() => {
                 calls(Basic::Flaky, self.lasts)
             }
-            Fault::Throttle if is_http => calls(Basic::TooManyRequests, self.lasts),
+            Fault::Throttle if is_service => calls(Basic::TooManyRequests, self.lasts),
+            Fault::BulkItem if self.is_bulk() => {
+                calls_to("ITEM *".into(), Basic::TooManyRequests, self.lasts)
+            }
             // Only a group's record can be excused.
-            Fault::Reject
-                if is_http
-                    && plan.callers.is_empty()
-                    && plan.inputs.is_empty()
-                    && self.stage.judges(&kind.actor, &kind.what) =>
-            {
-                calls(Basic::RejectCall, Span(2 * GIVES_UP_WITHIN))
+            Fault::Reject if is_service && plan.callers.is_empty() && plan.inputs.is_empty() => {
+                calls_to(self.rejectable()?, Basic::RejectCall, Span(2 * GIVES_UP_WITHIN))
             }
             // The request is never executed. Either a timeout or TCP keep-alive ends the wait.
             Fault::Freeze => self.at(Basic::Freeze, peer, Length::Timeouts.time()?),
@@ -319,6 +314,35 @@ impl Site<'_> {
             }
             _ => return None,
         })
+    }
+
+    fn service_kind(&self) -> Option<ServiceKind> {
+        Some(self.stage.plan.services.get(self.point.peer.as_deref()?)?.kind)
+    }
+
+    fn is_bulk(&self) -> bool {
+        self.service_kind() == Some(ServiceKind::Elasticsearch)
+            && self.point.kind.what.ends_with("/_bulk")
+    }
+
+    /// Returns the kind of call to reject for good at the point, if its records can be told from its content.
+    fn rejectable(&self) -> Option<String> {
+        let (actor, what) = (&self.point.kind.actor, &*self.point.kind.what);
+        let is_judged = |destination: &str| self.stage.judges(actor, destination);
+        // Elasticsearch rejects a document, and not the batch that has it.
+        if self.is_bulk() {
+            let mut all = self.stage.baselines().flat_map(|(_, it)| &it.outputs).map(|it| &it.name);
+            let index = all.find(|it| it.starts_with("index ") && is_judged(it))?;
+            return Some(format!("ITEM {index}"));
+        }
+        let destination = match self.service_kind()? {
+            ServiceKind::Http | ServiceKind::SchemaRegistry => what,
+            // The name of a write is one word and its destination.
+            ServiceKind::Smtp | ServiceKind::Elasticsearch | ServiceKind::S3 => {
+                what.split_once(' ')?.1
+            }
+        };
+        is_judged(destination).then(|| what.to_owned())
     }
 
     fn network(&self, fault: Fault) -> Option<Vec<Step>> {

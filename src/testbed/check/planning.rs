@@ -103,6 +103,7 @@ pub(crate) fn singles(stage: &Stage, points: &[Point]) -> Vec<Round> {
                 Fault::Kill
                     | Fault::Terminate
                     | Fault::Error
+                    | Fault::BulkItem
                     | Fault::Reset
                     | Fault::PowerLoss
                     | Fault::LeaderIsolated

@@ -141,7 +141,7 @@ impl Point {
         let name = self.kind.name;
         match aim {
             Aim::Topic | Aim::Fetch => name == Polled,
-            Aim::Request | Aim::Route | Aim::Peer => name == Requested,
+            Aim::Request | Aim::Route | Aim::Bulk | Aim::Peer => name == Requested,
             Aim::Response => name == Responded && self.is_write,
             Aim::Write => matches!(name, Stored | Processed | Accepted),
             Aim::Send => name == Sent,

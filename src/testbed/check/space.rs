@@ -26,6 +26,7 @@ pub(crate) enum Aim {
     Fetch,
     Request,
     Route,
+    Bulk,
     Peer,
     Response,
     Write,
@@ -46,7 +47,10 @@ impl Aim {
             Aim::Topic => "in each input topic",
             Aim::Fetch => "after a fetch",
             Aim::Request => "before each kind of request",
-            Aim::Route => "before each kind of HTTP request, and one request to each server",
+            Aim::Route => {
+                "before each kind of request to a service, and one request to each server"
+            }
+            Aim::Bulk => "before a bulk request to Elasticsearch",
             Aim::Peer => "before one request to each peer",
             Aim::Response => "before the response to each kind of write",
             Aim::Write => "after each local write",
@@ -168,6 +172,7 @@ space! {
     Refuse "refuse" Peers Burst "a peer that is down" { Seconds: Route, Patience: Peer }
     Flaky "flaky" Peers Burst "an error for the first attempt of each request" { Timeouts: Request }
     Throttle "throttle" Peers Burst "429 Too Many Requests" { Seconds: Request }
+    BulkItem "bulk-item" Peers Burst "failed items in a bulk response with status 200" { OneRequest: Bulk, Patience: Bulk }
     Hang "hang" Peers Burst "a delayed response" { Timeouts: Route Append Commit, PollInterval: Work }
     RollingDeploy "deploy" Process Steady "a rolling deployment" { Own: Work }
     Rebalance "rebalance" Process Burst "a member that leaves and joins" { Own: Fetch }

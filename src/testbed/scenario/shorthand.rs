@@ -5,7 +5,7 @@
 //! - A client library's own names for settings are replaced by Kafka's.
 
 use retrial_config::{BrokerConfig, Side};
-use retrial_plan::{ClientLibrary, Controllers};
+use retrial_plan::{ClientLibrary, Controllers, ServiceKind};
 
 use super::metadata::ABOUT;
 use super::problem::{Findings, Place};
@@ -13,9 +13,6 @@ use super::tree::{Entry, Node, Table, Value};
 
 /// An upper limit. Reports of larger trials are hard to read.
 const MAX_MEMBERS: usize = 64;
-
-/// The default of Confluent's `listeners`.
-const SCHEMA_REGISTRY_PORT: i64 = 8081;
 
 /// Expands the tree in place, and splits off and returns the scenario's metadata.
 pub(crate) fn expand(
@@ -72,8 +69,8 @@ pub(crate) fn expand(
         name_as_kafka(reader.table_mut("config"), library, Side::Consumer);
     }
     for (_, header, service) in root.named_mut("services") {
-        if service.text("kind") == Some("schema-registry") {
-            service.fill("port", header, Value::Integer(SCHEMA_REGISTRY_PORT));
+        if let Ok(kind) = serde_json::from_value::<ServiceKind>(service.text("kind").into()) {
+            service.fill("port", header, Value::Integer(kind.usual_port().into()));
         }
     }
     each(root, "step", |step, header| self::step(step, header, found));

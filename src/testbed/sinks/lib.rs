@@ -11,6 +11,7 @@
 //! | `names` | replaces the varying parts of a destination's name |
 //! | `pattern` | the patterns of declared lines and paths |
 //! | `relational` | the data directories, statements and rows of SQL servers |
+//! | `service` | the machine of a simulated service, and the faults of its calls |
 //! | `view` | the results of declared queries |
 //! | `local`, `mirror` | data in the files of a program's own machine, and copies of those files |
 //! | `server`, `installed` | the state of a real server, and its executable on the host |
@@ -18,6 +19,7 @@
 mod content;
 mod context;
 mod dialogue;
+mod elasticsearch;
 mod file;
 mod http;
 mod installed;
@@ -30,9 +32,12 @@ mod postgres;
 mod redis;
 mod registry;
 mod relational;
+mod s3;
 mod schemas;
 mod server;
+mod service;
 mod sink;
+mod smtp;
 mod sqlite;
 mod stdout;
 mod topic;

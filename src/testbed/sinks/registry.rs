@@ -20,6 +20,9 @@ impl Prepared {
     pub fn new(plan: &Plan) -> Result<Self, SetupError> {
         Ok(Prepared(vec![
             Box::new(crate::http::start),
+            Box::new(crate::smtp::start),
+            Box::new(crate::elasticsearch::start),
+            Box::new(crate::s3::start),
             Box::new(crate::topic::start),
             crate::postgres::prepare(plan)?,
             crate::mysql::prepare(plan)?,

@@ -33,11 +33,12 @@ pub(crate) fn payloads(plan: &Plan, root: &Table, lines: &SampleLines, found: &m
     }
 }
 
-/// Checks the keys of all services that concern the Schema Registry, and returns its schemas.
+/// Checks the keys of all services that depend on their kind, and returns the schemas of the registry.
 fn registry(plan: &Plan, services: Cursor<'_>, room: &mut Room, found: &mut Findings) -> Schemas {
     let first = plan.schema_registry().map_or("", |(name, _)| name.as_str());
     for (name, service) in &plan.services {
         let at = services.inner(name);
+        keys_of_kind(service, at, found);
         if service.kind != ServiceKind::SchemaRegistry {
             if !service.subjects.is_empty() {
                 let message = "`subjects` has no effect: this service is no Schema Registry";
@@ -50,20 +51,6 @@ fn registry(plan: &Plan, services: Cursor<'_>, room: &mut Room, found: &mut Find
                 format!("a scenario has at most one Schema Registry, and `{first}` is one");
             found.add(at.entry("kind"), message);
         }
-        let usual = ServicePlan::default();
-        let given = [
-            ("status", service.status != usual.status),
-            ("body", service.body != usual.body),
-            ("routes", !service.routes.is_empty()),
-            ("idempotency-key", service.idempotency_key.is_some()),
-            ("real", service.real.is_some()),
-        ];
-        for (key, _) in given.into_iter().filter(|(_, is_given)| *is_given) {
-            let help = "it has port, names, subjects, latency, fails and loses-responses";
-            found
-                .add(at.entry(key), format!("`{key}` does not apply to a Schema Registry"))
-                .help(help);
-        }
         let files = service.subjects.values().flat_map(|schema| schema.files.values());
         room.take(files, at.value("subjects"), found);
     }
@@ -71,6 +58,31 @@ fn registry(plan: &Plan, services: Cursor<'_>, room: &mut Room, found: &mut Find
         found.add(services.inner(first).inner("subjects").value(&subject), why);
         Schemas::default()
     })
+}
+
+/// Checks that a service with a protocol of its own has none of the keys that define an HTTP service.
+fn keys_of_kind(service: &ServicePlan, at: Cursor<'_>, found: &mut Findings) {
+    let (kind, own) = match service.kind {
+        ServiceKind::Http => return,
+        ServiceKind::SchemaRegistry => ("a Schema Registry", Some("subjects")),
+        ServiceKind::Smtp => ("an SMTP server", None),
+        ServiceKind::Elasticsearch => ("Elasticsearch", Some("routes")),
+        ServiceKind::S3 => ("S3", Some("routes")),
+    };
+    let usual = ServicePlan::default();
+    let given = [
+        ("status", service.status != usual.status),
+        ("body", service.body != usual.body),
+        ("routes", !service.routes.is_empty()),
+        ("idempotency-key", service.idempotency_key.is_some()),
+        ("real", service.real.is_some()),
+    ];
+    for (key, _) in given.into_iter().filter(|(key, is_given)| *is_given && Some(*key) != own) {
+        let own = own.map(|it| format!("{it}, ")).unwrap_or_default();
+        found
+            .add(at.entry(key), format!("`{key}` does not apply to {kind}"))
+            .help(format!("it has port, names, {own}latency, fails and loses-responses"));
+    }
 }
 
 /// The bytes that are left for the contents of files; `None` once they have run out.

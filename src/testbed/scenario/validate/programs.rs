@@ -2,7 +2,7 @@
 
 use retrial_plan::{
     Command, EffectPlan, GroupPlan, Observable, OutputLevel, Plan, ProducerPlan, ServerKind,
-    ServiceCall, Subject,
+    ServiceCall, ServiceKind, Subject,
 };
 
 use super::{cursor::Cursor, references::References};
@@ -130,6 +130,10 @@ fn service(
         found
             .add(place, format!("`{}` is one of the `names` of a service", alias.address))
             .help(format!("write `{}`, which stands for all of its addresses", alias.of));
+    } else if plan.services.get(service).is_some_and(|it| it.kind == ServiceKind::Smtp) {
+        found
+            .add(place, format!("`{service}` is an SMTP server, so it gets no HTTP calls"))
+            .help("remove `effect`, so that mails are compared with the baseline");
     } else {
         references.check(service, place, &[Subject::Service], found);
     }

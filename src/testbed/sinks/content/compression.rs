@@ -5,10 +5,10 @@ use std::io::Read;
 use flate2::read::{DeflateDecoder, MultiGzDecoder, ZlibDecoder};
 
 /// The data is longer than the limit when it is decompressed.
-pub(super) struct TooLarge;
+pub(crate) struct TooLarge;
 
 /// Returns `None` unless the data is validly compressed. `encoding` is needed only for formats without a magic number.
-pub(super) fn decompress(
+pub(crate) fn decompress(
     bytes: &[u8],
     encoding: &str,
     limit: usize,

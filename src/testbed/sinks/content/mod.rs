@@ -16,6 +16,7 @@ use retrial_history::{Content, Field, RecordId};
 use retrial_wire::Payload;
 use xxhash_rust::xxh3::xxh3_128;
 
+pub(crate) use self::compression::decompress;
 use self::json::Scalar;
 use crate::schemas::SharedSchemas;
 
@@ -109,6 +110,19 @@ impl Decoder {
         let name = json::member(name, "string");
         for string in binary::strings(bytes) {
             self.scalar(&name, string);
+        }
+        self
+    }
+
+    /// Adds data likewise, except that text which is not JSON is a list of its lines.
+    pub(crate) fn lines(&mut self, name: &str, bytes: &[u8]) -> &mut Self {
+        if let Some(plain) = self.decompress(bytes, "") {
+            return self.nested(|it| it.lines(name, &plain));
+        }
+        let text = binary::as_text(bytes).filter(|it| json::documents(it).is_empty());
+        let Some(text) = text else { return self.bytes(name, bytes) };
+        for (index, line) in text.lines().filter(|it| !it.trim().is_empty()).enumerate() {
+            self.text(&format!("{name}[{index}]"), line);
         }
         self
     }
@@ -224,7 +238,7 @@ impl Decoder {
     /// Returns `None` unless the data is compressed and within the limit.
     fn decompress(&mut self, bytes: &[u8], encoding: &str) -> Option<Vec<u8>> {
         let limit = MAX_DECOMPRESSED_BYTES - self.decompressed;
-        let plain = compression::decompress(bytes, encoding, limit)?.ok();
+        let plain = decompress(bytes, encoding, limit)?.ok();
         self.decompressed += plain.as_ref().map_or(limit, Vec::len);
         self.content.is_truncated |= plain.is_none();
         plain

@@ -1,46 +1,11 @@
 //! Describes a call as an output, by the semantics of its method (RFC 9110, section 9).
 
-use std::sync::Arc;
-
-use percent_encoding::percent_decode_str;
-use retrial_history::{Change, Output, Purpose};
+use retrial_history::{Change, EffectMatch, Output, Purpose};
 use retrial_plan::{Observable, ServiceCall, ServiceKind};
 
+use super::message::Request;
 use crate::context::{Context, whole_match};
-use crate::{names::generalise, pattern::Pattern};
-
-/// A request to a service.
-pub(super) struct Request {
-    /// The method and the target: `POST /charges?order=3`.
-    pub line: String,
-    /// Their names are in lower case.
-    pub headers: Vec<(String, String)>,
-    pub body: Vec<u8>,
-    /// The idempotency key, if any.
-    pub key: Option<String>,
-    /// False if the client sent `Connection: close`.
-    pub keep_alive: bool,
-}
-
-impl Request {
-    /// Returns the method, the target, and the path within that.
-    fn parts(&self) -> (&str, &str, &str) {
-        let (method, target) = self.line.split_once(' ').unwrap_or_default();
-        (
-            method,
-            target,
-            target.split_once('?').map_or(target, |(path, _)| path).trim_end_matches('/'),
-        )
-    }
-
-    /// Returns the destination of its output: `POST payments/charges`.
-    pub fn destination(&self, service: &str) -> Arc<str> {
-        let (method, _, path) = self.parts();
-        let kind = if matches!(method, "PUT" | "DELETE") { "resource" } else { method };
-        let name = generalise(&percent_decode_str(path).decode_utf8_lossy());
-        format!("{kind} {service}{name}").into()
-    }
-}
+use crate::pattern::Pattern;
 
 /// Describes the calls to one service.
 pub(super) struct Calls {
@@ -64,23 +29,34 @@ impl Calls {
         Ok(Calls { context: context.clone(), service: service.to_owned(), declared })
     }
 
-    /// Returns the output of an executed call; `None` unless it comes from a real program.
-    pub fn output(&self, by: &str, request: &Request) -> Option<Output> {
-        let Calls { context, service, declared } = self;
-        if !context.is_observed(by) {
-            return None;
-        }
-        let (method, target, path) = request.parts();
+    /// Returns the declared effects that a call matches.
+    pub fn effects(&self, request: &Request) -> Vec<EffectMatch> {
+        let path = request.path().trim_end_matches('/');
+        let patterns = self.declared.iter().filter(|(own, _)| own == request.method());
+        patterns.filter_map(|(_, it)| it.capture(path).or_else(|| it.find_part(path))).collect()
+    }
+
+    /// Returns the output of an executed call.
+    pub fn output(&self, by: &str, request: &Request) -> Output {
+        let Calls { context, service, .. } = self;
+        let (method, target) = (request.method(), request.target());
+        let path = request.path().trim_end_matches('/');
         let change = match method {
             "PUT" => Change::Set(target.into()),
             "DELETE" => Change::Delete(target.into()),
             _ => Change::Append,
         };
-        let is_registry = context.plan.services[service].kind == ServiceKind::SchemaRegistry;
+        let is_lookup = match context.plan.services[service].kind {
+            ServiceKind::SchemaRegistry => true,
+            ServiceKind::Elasticsearch => {
+                path.split('/').any(|it| matches!(it, "_search" | "_msearch" | "_count"))
+            }
+            _ => false,
+        };
         // A request for an access token (RFC 6749, section 3.2).
         let is_login =
             request.body.windows(10).any(|it| it == b"grant_type") && path.ends_with("token");
-        let purpose = if is_registry || is_login || matches!(method, "GET" | "HEAD" | "OPTIONS") {
+        let purpose = if is_lookup || is_login || matches!(method, "GET" | "HEAD" | "OPTIONS") {
             Purpose::Lookup
         } else if is_telemetry(path) {
             Purpose::Telemetry
@@ -94,18 +70,15 @@ impl Calls {
         for (name, value) in request.headers.iter().filter(|(name, _)| !is_transport(name)) {
             decoder.header(name, value.as_bytes());
         }
-        let patterns = declared.iter().filter(|(own, _)| own == method);
-        let effects =
-            patterns.filter_map(|(_, it)| it.capture(path).or_else(|| it.find_part(path)));
-        Some(Output {
+        Output {
             destination: request.destination(service),
             purpose,
             by: by.into(),
             change,
             content: decoder.finish(),
             record: None,
-            effects: effects.collect(),
-        })
+            effects: self.effects(request),
+        }
     }
 }
 

@@ -2,18 +2,21 @@
 
 use std::sync::Arc;
 
-use super::server::{MAX_REQUEST_BYTES, parse};
+use super::api::{Api, name};
+use super::message::{CONTINUE, parse};
 use crate::dialogue::{Awaited, Dialogue};
+use crate::service::{MAX_REQUEST_BYTES, Service};
 
 pub(super) struct HttpDialogue {
-    service: String,
+    service: Arc<Service>,
+    api: Option<Arc<dyn Api>>,
     unparsed: Vec<u8>,
     awaited: Awaited,
 }
 
 impl HttpDialogue {
-    pub fn new(service: &str) -> Self {
-        HttpDialogue { service: service.into(), unparsed: Vec::new(), awaited: Awaited::default() }
+    pub fn new(service: Arc<Service>, api: Option<Arc<dyn Api>>) -> Self {
+        HttpDialogue { service, api, unparsed: Vec::new(), awaited: Awaited::default() }
     }
 }
 
@@ -26,7 +29,7 @@ impl Dialogue for HttpDialogue {
         }
         while let Ok(Some((request, length))) = parse(&self.unparsed, None) {
             self.unparsed.drain(..length);
-            names.push(request.destination(&self.service));
+            names.push(name(&self.service, self.api.as_deref(), &request));
             self.awaited.push(names.last().cloned());
         }
         names
@@ -34,6 +37,7 @@ impl Dialogue for HttpDialogue {
 
     /// The service begins each response with a new write.
     fn on_response(&mut self, bytes: &[u8]) -> Vec<Arc<str>> {
-        Vec::from_iter(bytes.starts_with(b"HTTP/1.1 ").then(|| self.awaited.pop()).flatten())
+        let is_final = bytes.starts_with(b"HTTP/1.1 ") && bytes != CONTINUE;
+        Vec::from_iter(is_final.then(|| self.awaited.pop()).flatten())
     }
 }

@@ -1,0 +1,61 @@
+//! The simulated SMTP server, Elasticsearch and S3, with their official clients. The programs are in `fixtures/services`.
+
+use std::{env, fs, path::Path, process::Command};
+
+use crate::clients::environment::python;
+
+/// Runs `retrial` in a copy of the fixtures. It must exit with this code, and print this text.
+fn assert_prints(arguments: &str, code: i32, text: &str) {
+    let fixtures = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/services");
+    let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
+    for file in ["services.scenario.toml", "worker.py", "apis.scenario.toml", "apis.py"] {
+        fs::copy(fixtures.join(file), directory.path().join(file)).unwrap();
+    }
+    let path = format!("{}:{}", python().parent().unwrap().display(), env::var("PATH").unwrap());
+    let output = Command::new(env!("CARGO_BIN_EXE_retrial"))
+        .args(arguments.split_whitespace())
+        .current_dir(&directory)
+        .env("PATH", path)
+        .output()
+        .unwrap();
+    let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    assert_eq!(output.status.code(), Some(code), "{printed}");
+    assert!(printed.split_whitespace().collect::<Vec<_>>().join(" ").contains(text), "{printed}");
+}
+
+/// Requires that the output is judged, and that these faults make only the faulty twin lose work.
+fn twins(service: &str, faults: &str, output: &str) {
+    let check = format!(
+        "check services.scenario.toml --pairs 0 --only {faults} --set groups.worker.env.SERVICE={service}"
+    );
+    assert_prints(&check, 0, output);
+    assert_prints(
+        &format!("{check} --fail-fast --set groups.worker.env.BUG=yes"),
+        1,
+        "✗ worker loses work",
+    );
+}
+
+#[test]
+#[ignore = "needs Python"]
+fn a_mail_may_be_dropped_only_after_a_permanent_failure() {
+    twins("smtp", "error,reject", "mail via relay");
+}
+
+#[test]
+#[ignore = "needs Python"]
+fn a_bulk_response_with_status_200_may_have_failed_items() {
+    twins("elasticsearch", "bulk-item", "index orders");
+}
+
+#[test]
+#[ignore = "needs Python"]
+fn the_records_in_an_object_count_whatever_its_batch_and_its_key() {
+    twins("s3", "unavailable", "bucket archive/orders/*.gz");
+}
+
+#[test]
+#[ignore = "needs Python"]
+fn clients_get_the_real_responses_or_else_the_trial_has_no_verdict() {
+    assert_prints("run apis.scenario.toml", 2, r#"does not simulate the query {"fuzzy""#);
+}
