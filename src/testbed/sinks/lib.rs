@@ -8,6 +8,7 @@
 //! | `context` | what a sink may use of its trial, and the declared effects |
 //! | `content`, `schemas` | decompresses and decodes data into fields |
 //! | `dialogue` | names the requests on a connection |
+//! | `migrations` | the layouts of a server's `init` |
 //! | `names` | replaces the varying parts of a destination's name |
 //! | `pattern` | the patterns of declared lines and paths |
 //! | `relational` | the data directories, statements and rows of SQL servers |
@@ -24,6 +25,7 @@ mod file;
 mod http;
 mod installed;
 mod local;
+mod migrations;
 mod mirror;
 mod mysql;
 mod names;
@@ -46,6 +48,7 @@ mod view;
 pub use context::Context;
 pub use dialogue::Dialogue;
 pub use http::{MAX_HEADERS, chunked};
+pub use migrations::find_migrations;
 pub use registry::{Prepared, Sinks};
 pub use schemas::SharedSchemas;
 pub use server::{RETRY_INTERVAL, Server};

@@ -37,9 +37,6 @@ const USED: &str = "used";
 /// The directories that this process has failed to prepare, so that a sweep tries only once.
 static FAILURES: Mutex<BTreeMap<PathBuf, String>> = Mutex::new(BTreeMap::new());
 
-/// The files of a directory that `init` runs, as the entry point of PostgreSQL's container image does.
-const SUFFIXES: [&str; 3] = [".sql", ".sql.gz", ".sh"];
-
 /// How one kind of server makes its data directory.
 pub(crate) struct Recipe {
     /// The directory in the cache.
@@ -61,16 +58,12 @@ pub(crate) fn prepare(
     server: &ServerPlan,
     folder: &Path,
 ) -> Result<PathBuf, String> {
-    let (mut scripts, mut options) = (Vec::new(), String::new());
+    let (scripts, mut options) = (crate::migrations::scripts(folder, server)?, String::new());
     let mut environment = vec![(OsString::from("TZ"), OsString::from("UTC"))];
-    for init in &server.init.0 {
+    if !scripts.is_empty() {
         // A script may depend on them: a replication slot needs wal_level=logical.
         options = server.config.iter().map(|(name, value)| option(name, value)).collect();
         environment.extend(server.env.iter().map(|(name, value)| (name.into(), value.into())));
-        scripts.extend(
-            read_scripts(&folder.join(init))
-                .map_err(|error| format!("its `init`, {init}, cannot be read: {error}"))?,
-        );
     }
     let mut key = DefaultHasher::new();
     (server.user(), server.database(), &scripts, &options, &environment).hash(&mut key);
@@ -123,23 +116,6 @@ pub(crate) fn install(template: &Path, directory: &Path) -> io::Result<()> {
 /// Returns the option for a setting, quoted for a shell.
 fn option(name: &str, value: &str) -> String {
     format!(" '--{}'", format!("{name}={value}").replace('\'', r"'\''"))
-}
-
-/// Returns the name and content of a file, or of each script in a directory.
-fn read_scripts(path: &Path) -> io::Result<Vec<(String, Vec<u8>)>> {
-    let mut files = vec![path.to_owned()];
-    if path.is_dir() {
-        files = fs::read_dir(path)?.map(|entry| Ok(entry?.path())).collect::<io::Result<_>>()?;
-        files.retain(|file| SUFFIXES.iter().any(|it| file.to_string_lossy().ends_with(it)));
-        files.sort();
-    }
-    if files.is_empty() || files.iter().any(|file| file.exists() && !file.is_file()) {
-        return Err(io::Error::other(
-            "expected a file, or a directory of .sql, .sql.gz or .sh files",
-        ));
-    }
-    let name = |file: &Path| file.file_name().unwrap_or_default().to_string_lossy().into_owned();
-    files.iter().map(|file| Ok((name(file), fs::read(file)?))).collect()
 }
 
 /// Creates an empty working directory with the scripts in `init`, and returns it.
