@@ -30,6 +30,7 @@ mod search;
 mod serve;
 mod servers;
 mod services;
+mod setup;
 mod stores;
 mod tidy;
 mod truth;

@@ -2,6 +2,7 @@
 #![allow(clippy::disallowed_methods, reason = "a real program has real files")]
 
 use std::{
+    collections::BTreeMap,
     fs::{self, DirBuilder, Permissions},
     hash::{DefaultHasher, Hash as _, Hasher as _},
     io::{self, Write as _},
@@ -11,13 +12,18 @@ use std::{
     },
     path::{Path, PathBuf},
     process::{Child, Stdio},
-    sync::Once,
+    sync::{Arc, Once},
 };
 
 use retrial_kernel::{
     MachineFiles, check_confinement, host_command, missing_namespaces, remove_tree,
 };
 use retrial_plan::Plan;
+
+use crate::copy::copy_layer;
+
+/// What a machine inherits of another's private directory: what is on its disk, and the kernel's notes on those files.
+const INHERITED: [&str; 5] = ["tmp", "home", "var-tmp", "copied", "mtimes"];
 
 /// Removes a directory if standard input ends without a line, that is, if this process dies. Programs may still be
 /// writing to it at first, and may have made parts of it read-only.
@@ -32,6 +38,8 @@ const MAX_ATTEMPTS: u32 = 10_000;
 pub struct TrialDirectories {
     trial: PathBuf,
     janitor: Child,
+    /// By machine, the earlier trial and the machine in it whose files it begins with.
+    origins: BTreeMap<String, (Arc<TrialDirectories>, String)>,
 }
 
 impl TrialDirectories {
@@ -66,23 +74,39 @@ impl TrialDirectories {
                 created => created?,
             }
             let janitor = spawn_janitor(&trial).inspect_err(|_| drop(fs::remove_dir(&trial)))?;
-            return Ok(TrialDirectories { trial, janitor });
+            return Ok(TrialDirectories { trial, janitor, origins: BTreeMap::new() });
         }
         Err(io::ErrorKind::AlreadyExists.into())
     }
 
-    /// Returns the directory that stores a machine's working directory, and the rest of its file system. Both are
-    /// empty at first, and persist across restarts of the machine.
-    pub fn of_machine(&self, machine: &str) -> io::Result<(PathBuf, MachineFiles)> {
+    /// Lets a machine begin with the files that `origin` has left in a trial that has ended, also after a wipe.
+    pub fn inherit(&mut self, machine: &str, earlier: &Arc<TrialDirectories>, origin: &str) {
+        self.origins.insert(machine.into(), (Arc::clone(earlier), origin.into()));
+    }
+
+    /// Returns the paths of a machine's working directory and of its private one.
+    fn paths(&self, machine: &str) -> [PathBuf; 2] {
         // No two names give the same directory, and none leads out of the trial's.
         let name = machine.replace('+', "+2B").replace('/', "+2F");
-        let directory = self.trial.join(format!("work-{name}"));
-        if !directory.exists() {
+        ["work", "system"].map(|kind| self.trial.join(format!("{kind}-{name}")))
+    }
+
+    /// Returns the directory that stores a machine's working directory, and the rest of its file system. Both are
+    /// empty at first unless it inherits them, and persist across restarts of the machine.
+    pub fn of_machine(&self, machine: &str) -> io::Result<(PathBuf, MachineFiles)> {
+        let [directory, private] = self.paths(machine);
+        if let Some((earlier, origin)) = self.origins.get(machine).filter(|_| !directory.exists()) {
+            let [work, system] = earlier.paths(origin);
+            DirBuilder::new().recursive(true).mode(0o700).create(&private)?;
+            let mut names = INHERITED.iter().filter(|it| system.join(it).exists());
+            names.try_for_each(|it| copy_layer(&system.join(it), &private.join(it)))?;
+            // A restart must not take a partial copy for a whole one.
+            copy_layer(&work, &directory).inspect_err(|_| drop(remove_tree(&directory)))?;
+        } else if !directory.exists() {
             fs::create_dir(&directory)?;
             fs::set_permissions(&directory, Permissions::from_mode(0o755))?;
         }
-        let files = MachineFiles::new(self.trial.join(format!("system-{name}"))).inheriting();
-        Ok((directory, files))
+        Ok((directory, MachineFiles::new(private).inheriting()))
     }
 }
 

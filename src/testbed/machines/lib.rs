@@ -4,7 +4,7 @@
 //! |---|---|
 //! | `machines` | starts, stops and pauses the programs of machines |
 //! | `brokers`, `observe`, `contents` | Retrial's own brokers, their events, and the logs on their disks |
-//! | `directories`, `network` | the files and the host names that real processes see |
+//! | `directories`, `copy`, `network` | the files and the host names that real processes see |
 //! | `command`, `printed` | runs a short command; splits output into lines |
 //! | `java`, `jvm_options` | builds Java code, and passes options to a JVM |
 //! | `real_time` | ordinary processes or containers, in real time |
@@ -14,6 +14,7 @@
 mod brokers;
 mod command;
 mod contents;
+mod copy;
 mod directories;
 mod failures;
 pub mod java;

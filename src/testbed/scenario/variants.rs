@@ -11,7 +11,7 @@ use super::tree::{Entry, NAMED, Node, Table, Value};
 use super::{glossary::did_you_mean, metadata::VariantForm, read::read};
 
 /// The top-level keys that variants and `--set` can change. The others apply to the scenario as a whole.
-const SECTIONS: [&str; 14] = [
+const SECTIONS: [&str; 15] = [
     "run",
     "network",
     "cluster",
@@ -25,6 +25,7 @@ const SECTIONS: [&str; 14] = [
     "inputs",
     "services",
     "servers",
+    "setup",
     "ignored",
 ];
 

@@ -22,6 +22,8 @@ pub struct Context {
     pub directories: Option<Arc<TrialDirectories>>,
     /// All of the plan's, by name.
     pub servers: SortedMap<String, Arc<Server>>,
+    /// True in the trial of `[setup]`. Its outputs are not used, and what a server has at its shutdown must be on its disk.
+    pub is_setup: bool,
 }
 
 impl Context {
@@ -39,6 +41,7 @@ impl Context {
             written: Arc::default(),
             directories,
             servers: plan.servers.keys().map(server).collect(),
+            is_setup: false,
         }
     }
 

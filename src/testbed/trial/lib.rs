@@ -4,7 +4,7 @@
 //!
 //! | module | contents |
 //! |---|---|
-//! | `runner` | sets up the simulation and drives its phases: load, heal, drain and check; runs the baselines of real programs |
+//! | `runner` | sets up the simulation and drives its phases: load, heal, drain and check; runs the set-up commands and the baselines of real programs |
 //! | `workload` | simulated producers, consumers and admin operations; detects when a trial is quiescent |
 //! | `nemesis` | executes the plan's steps: injects and heals faults |
 //! | `watch` | matches events against the triggers of steps |
@@ -22,6 +22,7 @@ pub use retrial_kernel::allow_unconfined;
 pub use retrial_machines::JAVA_TOOL_OPTIONS;
 pub use retrial_programs::{Observations, is_kafka_port};
 pub use retrial_sim::Fork;
+pub use retrial_sinks::find_migrations;
 pub use runner::{
     Job, run_fork, run_observed, run_traced, run_trial, run_trial_with_messages, setup_of, sweep,
     without_faults,

@@ -45,6 +45,7 @@ pub(crate) fn plan(
     let references = References { names };
     profile(&plan.kafka, top, found);
     run(plan, top.inner("run"), found);
+    setup(plan, top, found);
     cluster::network(plan, top.inner("network"), found);
     cluster::cluster(&plan.cluster, top.inner("cluster"), found);
     cluster::security(plan, top.inner("security"), found);
@@ -90,6 +91,40 @@ fn run(plan: &Plan, at: Cursor<'_>, found: &mut Findings) {
     for message in messages {
         let help = "raise `limit`, or remove it to have it derived from the file";
         found.add(at.value("limit"), message).help(help);
+    }
+}
+
+fn setup(plan: &Plan, top: Cursor<'_>, found: &mut Findings) {
+    let at = top.inner("setup");
+    if plan.setup.commands.is_empty() {
+        return;
+    }
+    if !plan.has_programs() {
+        found
+            .add(
+                at.header,
+                "`[setup]` has no effect: only real programs and servers see its results",
+            )
+            .help("add a `program` or a server, or remove it");
+    }
+    for (index, command) in plan.setup.commands.iter().enumerate() {
+        if command.trim().is_empty() || command.contains('\0') {
+            found.add(
+                at.item("commands", index),
+                "expected a shell command, like \"python3 manage.py migrate\"",
+            );
+        }
+    }
+    let servers = plan.servers.keys().map(|name| ("servers", name));
+    for (table, name) in servers.chain(plan.services.keys().map(|name| ("services", name))) {
+        if name.eq_ignore_ascii_case("setup") {
+            found
+                .add(
+                    top.inner(table).inner(name).header,
+                    format!("`{name}` is the machine of `[setup]`"),
+                )
+                .help("rename it");
+        }
     }
 }
 

@@ -10,7 +10,7 @@
 //! | module | contents |
 //! |---|---|
 //! | `installed` | finds PostgreSQL, and builds its command line |
-//! | `template` | prepares its data directory once |
+//! | `template`, `init.sh` | prepares its data directory once |
 //! | `capture.sql` | the triggers that log each change of a row |
 //! | `relay`, `startup` | passes connections on, and tells the server whose they are |
 //! | `dialogue` | follows the messages of a client, and names its statements |
@@ -42,10 +42,14 @@ pub(crate) fn prepare(plan: &Plan) -> Result<Factory, SetupError> {
             relational::template::prepare(&RECIPE, &executable, server, Path::new(&plan.folder))?;
         Ok((installed::command(&executable, server), data))
     })?;
-    let prepared = prepared.into_iter().map(|(name, (mut command, data))| {
-        // The writer of what no client has written, such as the rows of a subscription.
-        command.extend(["-c".to_owned(), format!("retrial.client={name}")]);
-        (name, (command, data))
-    });
-    Ok(relational::servers::factory::<Relay>(prepared.collect()))
+    Ok(Box::new(|context| {
+        let prepared = prepared.into_iter().map(|(name, (mut command, data))| {
+            // The writer of what no client has written, such as the rows of a subscription.
+            if !context.is_setup {
+                command.extend(["-c".to_owned(), format!("retrial.client={name}")]);
+            }
+            (name, (command, data))
+        });
+        relational::servers::factory::<Relay>(prepared.collect())(context)
+    }))
 }

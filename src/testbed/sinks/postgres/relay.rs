@@ -9,7 +9,7 @@ use std::{
 use bytes::BytesMut;
 use retrial_env::{Address, Env, Instant, Lock, Stream};
 use retrial_sim::Endpoint;
-use retrial_types::SortedMap;
+use retrial_types::{SortedMap, SortedSet};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, ReadHalf, WriteHalf, split};
 
 use super::installed::internal_port;
@@ -31,12 +31,18 @@ const TERMINATE: &[u8] = b"X\0\0\0\x04";
 /// The SQLSTATEs of a database that does not exist, and of one that allows no connections.
 const NO_DATABASE: [&str; 2] = ["3D000", "55000"];
 
+/// The SQLSTATEs of a role and of a database that exist already.
+const EXISTS: [&str; 2] = ["42710", "42P04"];
+
 /// Returns a statement that is being executed, and whether it is a standby's: it does nothing but wait for an advisory lock
 /// for its session, and its transaction has not written.
 const RUNNING: &str = r"select left(query, 80), coalesce(wait_event = 'advisory' and backend_xid is null
         and query ~* '^\s*select\s+(pg_catalog\.)?pg_advisory_lock(_shared)?\s*\(([^()]|\([^()]*\))*\)(\s+as\s+\S+)?[\s;]*$', false)
     from pg_stat_activity where backend_type = 'client backend' and state = 'active' and application_name <> 'retrial'
     order by 2, pid limit 1";
+
+/// The limit on the roles and databases that one run creates.
+const MAX_CREATED: usize = 100;
 
 /// One run of PostgreSQL, from its start until its machine stops.
 pub(super) struct Relay {
@@ -48,6 +54,8 @@ pub(super) struct Relay {
     others: Lock<SortedMap<String, Weak<Watch>>>,
     /// When the last delayed commit is passed on.
     holds_until: Lock<Instant>,
+    /// The statements with which roles and databases have been created, unless they existed.
+    created: tokio::sync::Mutex<SortedSet<String>>,
 }
 
 struct Watch {
@@ -76,6 +84,31 @@ impl Relay {
 
     async fn connect(&self) -> io::Result<Stream> {
         self.env.network.connect(Address::new("localhost", internal_port(&self.server.plan))).await
+    }
+
+    /// Creates the role and the database of a client at their first use.
+    async fn admit(&self, user: Option<&str>, database: Option<&str>) -> io::Result<()> {
+        let plan = &self.server.plan;
+        let quoted = |name: Option<&str>, own: &str| {
+            name.filter(|it| ![own, "postgres"].contains(it)).map(|it| it.replace('"', "\"\""))
+        };
+        let role =
+            quoted(user, plan.user()).map(|it| format!("create role \"{it}\" superuser login"));
+        // A session in template1 would keep it from being copied.
+        let database = quoted(database, plan.database())
+            .map(|it| format!("create database \"{it}\" template template0"));
+        for statement in role.into_iter().chain(database) {
+            let mut created = self.created.lock().await;
+            if created.len() < MAX_CREATED && !created.contains(&statement) {
+                let mut session = self.session("postgres").await?;
+                session.rows("set default_transaction_read_only = off; set lock_timeout = 0; set statement_timeout = 0").await?;
+                match session.query(&statement).await? {
+                    Err(error) if !EXISTS.contains(&&*error.code) => return Err(error.into()),
+                    _ => created.insert(statement),
+                };
+            }
+        }
+        Ok(())
     }
 
     async fn pass_requests(
@@ -159,6 +192,7 @@ impl Run for Relay {
             main,
             others: Lock::default(),
             holds_until: Lock::default(),
+            created: tokio::sync::Mutex::default(),
         })
     }
 
@@ -169,7 +203,10 @@ impl Run for Relay {
     }
 
     async fn forward(&self, mut client: Stream, machine: &str) -> io::Result<()> {
-        let (message, database) = startup::read(&mut client, machine).await?;
+        let writer = if self.databases.are_captured() { machine } else { "" };
+        let (message, user, database) = startup::read(&mut client, writer).await?;
+        // If that fails, the server tells the client why.
+        let _ = self.admit(user.as_deref(), database.as_deref()).await;
         let watch = self.watch(database.as_deref().unwrap_or(self.server.plan.database()));
         let mut server = self.connect().await?;
         if let Some((inner, outer)) = Endpoint::of(&mut server).zip(Endpoint::of(&mut client)) {
@@ -195,6 +232,7 @@ impl Run for Relay {
                 }
                 // A server that is shutting down ends each session with an error, and accepts no new one.
                 match buffer[0] {
+                    _ if writer.is_empty() => {}
                     b'E' => drop(self.try_observe(&watch).await),
                     _ => self.observe(&watch).await,
                 }

@@ -13,11 +13,11 @@ const MAX_LENGTH: u32 = 10_000;
 /// `SSLRequest` and `GSSENCRequest`.
 pub(super) const ENCRYPTION_REQUESTS: [&[u8]; 2] = [b"\x04\xd2\x16\x2f", b"\x04\xd2\x16\x30"];
 
-/// Returns the message for the server, and the database that it names. Declines encryption.
+/// Returns the message for the server, and the user and the database that it names. Declines encryption.
 pub(super) async fn read(
     client: &mut Stream,
     machine: &str,
-) -> io::Result<(Vec<u8>, Option<String>)> {
+) -> io::Result<(Vec<u8>, Option<String>, Option<String>)> {
     let mut body = loop {
         let length = client.read_u32().await?;
         if !(8..=MAX_LENGTH).contains(&length) {
@@ -30,11 +30,12 @@ pub(super) async fn read(
         }
         client.write_all(b"N").await?;
     };
-    let mut database = None;
+    let (mut user, mut database) = (None, None);
     // A `CancelRequest` has another version.
     if let [0, 3, _, _, settings @ .., 0] = &body[..] {
         let texts: Vec<_> = settings.split(|it| *it == 0).map(String::from_utf8_lossy).collect();
         let get = |name| texts.chunks_exact(2).find(|it| it[0] == name && !it[1].is_empty());
+        user = get("user").map(|it| it[1].to_string());
         // Physical replication ignores the database.
         if get("replication").is_none_or(|it| !["true", "on", "yes", "1"].contains(&&*it[1])) {
             database = get("database").or(get("user")).map(|it| it[1].to_string());
@@ -43,5 +44,5 @@ pub(super) async fn read(
         body.extend(format!("retrial.client\0{machine}\0\0").bytes());
     }
     let length = u32::try_from(body.len() + 4).map_err(io::Error::other)?;
-    Ok(([&length.to_be_bytes(), &body[..]].concat(), database))
+    Ok(([&length.to_be_bytes(), &body[..]].concat(), user, database))
 }

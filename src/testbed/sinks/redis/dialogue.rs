@@ -86,7 +86,7 @@ fn element(bytes: &[u8]) -> Option<Element<'_>> {
     Some(Element { length, children, text })
 }
 
-fn words(mut frame: &[u8]) -> Vec<&[u8]> {
+pub(super) fn words(mut frame: &[u8]) -> Vec<&[u8]> {
     if !frame.starts_with(b"*") {
         return frame.split(u8::is_ascii_whitespace).filter(|it| !it.is_empty()).collect();
     }

@@ -8,12 +8,14 @@
 //! |---|---|
 //! | `relay` | passes connections on, and decides when to observe |
 //! | `dialogue`, `faults` | names the commands of a client, and makes them fail |
+//! | `credentials` | lets it log in with any |
 //! | `monitor` | collects commands, and reads keys |
 //! | `store` | a primary with its replicas |
 //! | `keyspace` | the copy of their data, whose changes are the outputs |
 //! | `value` | one value, and a model of the common commands |
 //! | `session` | a client for the protocol |
 
+mod credentials;
 mod dialogue;
 mod faults;
 mod keyspace;
@@ -63,7 +65,11 @@ pub(crate) fn prepare(plan: &Plan) -> Result<Factory, SetupError> {
             (name.clone(), Arc::new(Store::new(context, name, primaries.len() > 1)))
         };
         let stores: SortedMap<_, _> = primaries.iter().map(store).collect();
-        let instances = commands.into_iter().map(|(name, command)| {
+        let instances = commands.into_iter().map(|(name, mut command)| {
+            // With a save point, Redis saves at its shutdown. It loads that file even without one.
+            if context.is_setup {
+                command.extend(["--save", "3600", "1"].map(String::from));
+            }
             let server = Arc::clone(&context.servers[&name]);
             let store = Arc::clone(&stores[&first_primary(&context.plan, &name)]);
             (name, Instance { server, command, store, relay: Lock::default() })

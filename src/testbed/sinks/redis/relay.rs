@@ -11,7 +11,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, DuplexStream, duplex, spl
 
 use super::monitor::{Clients, FIRST_PORT, Monitor};
 use super::session::{Error, Session};
-use super::{dialogue::Frames, faults, store::Store};
+use super::{credentials, dialogue::Frames, faults, store::Store};
 use crate::server::{RETRY_INTERVAL, Server};
 
 /// What Redis reads at once, so it has executed this much of a pipeline before it sees a later command of the monitor.
@@ -75,8 +75,11 @@ impl Relay {
             let mut frames = Frames::default();
             while let Ok(read @ 1..) = from_client.read(&mut buffer).await {
                 let commands = frames.add(&buffer[..read]);
-                let commands: Vec<_> =
-                    commands.iter().map(|it| faults::on_command(&self.server, it)).collect();
+                let commands = commands.iter().map(|it| {
+                    credentials::replace(&self.server.plan, it)
+                        .unwrap_or_else(|| faults::on_command(&self.server, it).to_vec())
+                });
+                let commands: Vec<_> = commands.collect();
                 for chunk in commands.concat().chunks(CHUNK_BYTES) {
                     self.before_request(machine).await;
                     let _ = to_server.write_all(chunk).await;

@@ -44,14 +44,7 @@ impl Session {
         &mut self,
         commands: [&[&[u8]]; N],
     ) -> Result<[Reply; N], Error> {
-        let mut request = Vec::new();
-        for words in commands {
-            request.extend(format!("*{}\r\n", words.len()).bytes());
-            for word in words {
-                request.extend([format!("${}\r\n", word.len()).as_bytes(), word, b"\r\n"].concat());
-            }
-        }
-        self.0.write_all(&request).await?;
+        self.0.write_all(&commands.map(encode).concat()).await?;
         let (mut replies, mut result) = ([const { Vec::new() }; N], Ok(()));
         for reply in &mut replies {
             result = result.and(self.read().await.map(|it| *reply = it));
@@ -93,6 +86,14 @@ impl Session {
         }
         Ok(reply)
     }
+}
+
+pub(super) fn encode(words: &[&[u8]]) -> Vec<u8> {
+    let mut command = format!("*{}\r\n", words.len()).into_bytes();
+    for word in words {
+        command.extend([format!("${}\r\n", word.len()).as_bytes(), word, b"\r\n"].concat());
+    }
+    command
 }
 
 /// Returns the first scalar of a reply.

@@ -98,6 +98,11 @@ impl Databases {
         Arc::clone(self.all.lock().entry(name.to_owned()).or_insert_with(new))
     }
 
+    /// False during `[setup]`, whose rows must not be in the log that trials begin with.
+    pub fn are_captured(&self) -> bool {
+        !self.main.context.is_setup
+    }
+
     pub fn all(&self) -> Vec<Arc<Database>> {
         self.all.lock().values().cloned().collect()
     }

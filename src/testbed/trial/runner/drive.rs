@@ -1,5 +1,6 @@
 //! Drives a trial through its phases: set up, load and faults, heal, drain, check.
 
+mod commands;
 mod rounds;
 
 use std::{sync::Arc, time::Duration};
@@ -12,8 +13,8 @@ use retrial_history::{
     TrialEvent, cut_off_reason,
 };
 use retrial_machines::{
-    Machines, Placement, Status, TrialDirectories, add_brokers, bootstrap, contents,
-    real_time::keep_pace, transactions,
+    Machines, Placement, Status, add_brokers, bootstrap, contents, real_time::keep_pace,
+    transactions,
 };
 use retrial_model::Timelines;
 use retrial_plan::{Action, End, Plan, Start};
@@ -23,6 +24,7 @@ use retrial_sinks::{Context, Pending, Prepared, SetupError, Sink, Sinks};
 use retrial_types::{Offset, TopicPartition};
 use retrial_wire::Written;
 
+pub(super) use self::commands::{SETUP, Scope, Stage};
 use super::{
     attribute::Attributor,
     links::link_options,
@@ -107,13 +109,15 @@ struct Driver {
     trial: NodeName,
     /// Present if the nodes are those of Apache Kafka.
     apache: Option<Arc<Apache>>,
+    /// Present if this is the trial of `[setup]`.
+    scope: Option<Scope>,
 }
 
 pub(super) async fn drive(
     world: World,
     plan: Arc<Plan>,
     seed: u64,
-    sinks: Result<Prepared, SetupError>,
+    sinks: Result<(Prepared, Stage), SetupError>,
     recorder: Recorder,
     schedule: Option<Schedule>,
     attributor: Option<Arc<Attributor>>,
@@ -163,7 +167,7 @@ impl Driver {
         world: World,
         plan: Arc<Plan>,
         seed: u64,
-        sinks: Prepared,
+        (sinks, stage): (Prepared, Stage),
         recorder: Recorder,
         schedule: Option<Schedule>,
         attributor: Option<Arc<Attributor>>,
@@ -176,10 +180,11 @@ impl Driver {
         let placement = Placement::of(&plan);
         let addresses: Vec<Address> = bootstrap(&plan);
         let needs_directories = plan.has_programs() || plan.run.apache_kafka.is_some();
-        let directories = needs_directories.then(|| TrialDirectories::new(&plan, seed)).transpose();
-        let directories = directories.map_err(of_trial)?.map(Arc::new);
+        let directories = needs_directories.then(|| stage.directories(&plan, seed)).transpose();
+        let directories = directories.map_err(of_trial)?;
         let probes = Probes::default();
-        let context = Context::new(&plan, &machines, directories.clone());
+        let mut context = Context::new(&plan, &machines, directories.clone());
+        context.is_setup = stage.scope().is_some();
         let sinks = sinks.start(&context).map_err(of_trial)?;
         let programs = Programs::add(&context, &sinks, &probes).map_err(of_trial)?;
         let servers = Servers::add(&programs).map_err(of_trial)?;
@@ -246,6 +251,7 @@ impl Driver {
             attributor,
             trial,
             apache,
+            scope: stage.scope(),
         })
     }
 
@@ -267,6 +273,9 @@ impl Driver {
         self.await_topics().await.map_err(|what| TrialEnd::NoProgress { what })?;
         self.start_servers().await?;
         self.start_actors();
+        if let Some(scope) = self.scope {
+            return self.await_commands(scope).await;
+        }
         let loaded = self.load(self.world.now() + limit).await?;
         self.record_stall(&loaded);
         if !self.plan.run.heal {

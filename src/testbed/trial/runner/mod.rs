@@ -8,6 +8,7 @@ mod links;
 mod messages;
 mod run;
 mod setup;
+mod snapshot;
 #[cfg(test)]
 mod step_tests;
 mod sweep;

@@ -13,7 +13,7 @@ use retrial_sim::{Crash, Fork, World, WorldOptions};
 use retrial_sinks::Prepared;
 use retrial_types::CoveragePoints;
 
-use super::drive::{Driven, drive};
+use super::drive::{Driven, Stage, drive};
 use super::{
     attribute::Attributor,
     baseline::{Baselines, baselines},
@@ -21,6 +21,7 @@ use super::{
     links::link_options,
     messages::named,
     setup::setup,
+    snapshot::{Snapshot, snapshot},
 };
 use crate::workload::{Schedule, is_harmless};
 
@@ -78,7 +79,12 @@ fn run_on_new_thread(
     is_traced: bool,
 ) -> (Trial, Vec<Message>, Observations) {
     // They are found on this thread, so that the trial's thread is the same whether or not they are cached.
-    let mode = Mode { baselines: baselines(plan, run_serially), schedule: None, is_traced };
+    let mode = Mode {
+        baselines: baselines(plan, run_serially),
+        snapshot: snapshot(plan, run_commands),
+        is_traced,
+        ..Mode::default()
+    };
     spawn(plan, variant, seed, options, mode)
 }
 
@@ -88,8 +94,18 @@ fn run_serially(
     schedule: Schedule,
     start_time: Option<WallTime>,
 ) -> Trial {
-    let mode = Mode { baselines: Baselines::new(), schedule: Some(schedule), is_traced: false };
+    let mode = Mode {
+        schedule: Some(schedule),
+        snapshot: snapshot(plan, run_commands),
+        ..Mode::default()
+    };
     spawn(plan, None, seed, WorldOptions { start_time, ..WorldOptions::default() }, mode).0
+}
+
+fn run_commands(plan: &Arc<Plan>, seed: u64, stage: Stage) -> (Trial, Observations) {
+    let mode = Mode { stage, ..Mode::default() };
+    let (trial, _, observations) = spawn(plan, None, seed, WorldOptions::default(), mode);
+    (trial, observations)
 }
 
 /// Describes a plan as the histories of its trials do. It runs the baselines that the plan needs, unless they are cached.
@@ -104,11 +120,15 @@ fn setup_with(plan: &Plan, baselines: &Baselines) -> Setup {
 }
 
 /// What a trial needs besides its plan and its world.
+#[derive(Default)]
 struct Mode {
     baselines: Baselines,
     /// Set if the trial is itself a run of a baseline.
     schedule: Option<Schedule>,
     is_traced: bool,
+    /// The result of `[setup]`, which then decides the stage.
+    snapshot: Option<Arc<Snapshot>>,
+    stage: Stage,
 }
 
 fn spawn(
@@ -134,7 +154,7 @@ fn run_here(
     variant: Option<&str>,
     seed: u64,
     options: WorldOptions,
-    Mode { baselines, schedule, is_traced }: Mode,
+    Mode { baselines, schedule, is_traced, snapshot, stage }: Mode,
 ) -> (Trial, Vec<Message>, Observations) {
     let plan = &expand(plan, seed, options.fork);
     let recorder = Recorder::new(setup_with(plan, &baselines));
@@ -142,10 +162,13 @@ fn run_here(
     if is_traced {
         recorder.keep_system_log();
     }
+    let after_setup = snapshot.as_ref().map(|it| it.start_time(options.start_time));
     // A broker rejects timestamps in the future, so its clock must agree with that of real processes.
-    let began = plan.run.real_time.then(real_time::wall_time).or(options.start_time);
+    let began =
+        plan.run.real_time.then(real_time::wall_time).or(after_setup).or(options.start_time);
     let options = WorldOptions { link: link_options(plan), start_time: began, ..options };
-    let sinks = Prepared::new(plan);
+    let stage = snapshot.as_ref().map_or(Ok(stage), |it| it.begin(&recorder));
+    let sinks = stage.and_then(|stage| Ok((Prepared::new(plan)?, stage)));
     let (result, coverage) = CoveragePoints::during(|| {
         World::run(seed, options, |world| {
             drive(
@@ -159,10 +182,11 @@ fn run_here(
             )
         })
     });
-    let (driven, crash) = match result {
+    let (mut driven, crash) = match result {
         Ok(driven) => (driven, None),
         Err(crash) => (Driven::default(), Some(crash)),
     };
+    snapshot.inspect(|it| it.explain(&mut driven));
     if let Some(crash) = &crash {
         let node: NodeName = crash.machine.as_deref().unwrap_or("trial").into();
         let at = recorder.with(|history| history.events.last().map_or(0, |event| event.at));
