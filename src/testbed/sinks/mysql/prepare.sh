@@ -23,7 +23,9 @@ chmod +x /tmp/bin/mariadb
 ln -s mariadb /tmp/bin/mysql
 export PATH="/tmp/bin:$PATH" MYSQL_USER="$user" MYSQL_DATABASE="$database" MARIADB_USER="$user" MARIADB_DATABASE="$database"
 
-sql() { sed s/utf8mb4_0900_ai_ci/utf8mb4_general_ci/g "./$1" | mariadb "$database" || { echo "in $1" >&2; exit 1; }; }
+# The script of a container image may create the user or the database, which exist here already.
+tolerate="s/^\s*create\s+(database|schema|user)\s+([\`'\"]?($database|$user)\b)/create \1 if not exists \2/I"
+sql() { sed -E -e s/utf8mb4_0900_ai_ci/utf8mb4_general_ci/g -e "$tolerate" "./$1" | mariadb "$database" || { echo "in $1" >&2; exit 1; }; }
 cd init
 for file; do
     case $file in
