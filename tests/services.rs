@@ -23,35 +23,30 @@ fn assert_prints(arguments: &str, code: i32, text: &str) {
     assert!(printed.split_whitespace().collect::<Vec<_>>().join(" ").contains(text), "{printed}");
 }
 
-/// Requires that the output is judged, and that these faults make only the faulty twin lose work.
-fn twins(service: &str, faults: &str, output: &str) {
-    let check = format!(
-        "check services.scenario.toml --pairs 0 --only {faults} --set groups.worker.env.SERVICE={service}"
-    );
-    assert_prints(&check, 0, output);
-    assert_prints(
-        &format!("{check} --fail-fast --set groups.worker.env.BUG=yes"),
-        1,
-        "✗ worker loses work",
-    );
+/// Requires that the correct twin gets through an outage, and that `command` finds the loss of the faulty one.
+fn twins(variant: &str, command: &str, output: &str) {
+    let scenario = format!("services.scenario.toml --variant {variant}");
+    assert_prints(&format!("run {scenario}"), 0, "effect-at-least-once");
+    let faulty = format!("{command} {scenario} --set groups.worker.env.BUG=yes");
+    assert_prints(&faulty, 1, &format!("missing from {output}"));
 }
 
 #[test]
 #[ignore = "needs Python"]
 fn a_mail_may_be_dropped_only_after_a_permanent_failure() {
-    twins("smtp", "error,reject", "mail via relay");
+    twins("smtp", "run", "mail via relay");
 }
 
 #[test]
 #[ignore = "needs Python"]
 fn a_bulk_response_with_status_200_may_have_failed_items() {
-    twins("elasticsearch", "bulk-item", "index orders");
+    twins("elasticsearch", "check --only bulk-item --pairs 0 --fail-fast", "index orders");
 }
 
 #[test]
 #[ignore = "needs Python"]
 fn the_records_in_an_object_count_whatever_its_batch_and_its_key() {
-    twins("s3", "unavailable", "bucket archive/orders/*.gz");
+    twins("s3", "run", "bucket archive/orders/*.gz");
 }
 
 #[test]

@@ -2,9 +2,10 @@
 
 use std::{cell::Cell, cmp::Ordering};
 
+use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde_json::Value;
 
-use super::json::{list, members, text};
+use super::json::{list, members, parse, text};
 
 /// Dynamic mapping indexes no longer keyword, and the standard analyser splits a longer word.
 const MAX_TERM_BYTES: usize = 255;
@@ -74,6 +75,14 @@ impl Kind {
     }
 }
 
+/// True for the date formats that [`Kind::term`] reads.
+fn is_usual_format(format: &str) -> bool {
+    matches!(
+        format.trim_start_matches("strict_"),
+        "" | "date_optional_time" | "date_time" | "epoch_millis"
+    )
+}
+
 /// Returns the values at a path. A name in a document may itself have dots.
 fn values_at<'v>(value: &'v Value, path: &str) -> Vec<&'v Value> {
     let all = list(value).iter().flat_map(members).flat_map(|(name, inner)| {
@@ -96,6 +105,11 @@ impl Candidate<'_> {
             "constant_score" => self.matches(&body["filter"]),
             "exists" => Some(!self.field(body["field"].as_str()?)?.1.is_empty()),
             "bool" => self.matches_all(body),
+            "wrapper" => {
+                let inner = parse(&BASE64_STANDARD.decode(body["query"].as_str()?).ok()?).ok();
+                // Nested ones would evade the parser's limit on depth.
+                self.matches(&inner.filter(|it| !it.to_string().contains("\"wrapper\":"))?)
+            }
             // Spring Data derives it from the name of a method.
             "query_string" if has_only(body, "query fields default_operator") => {
                 let ([field], word) = (list(&body["fields"]), body["query"].as_str()?) else {
@@ -210,7 +224,8 @@ impl Candidate<'_> {
             matches!(it.as_bytes(), [b'0'..=b'9', _, _, _, b'-' | b'/', _, _, b'-' | b'/', ..])
         };
         let kind = match (mapping["type"].as_str(), values.first()) {
-            _ if !has_only(mapping, "type fields store ignore_above") => return None,
+            _ if !has_only(mapping, "type fields store ignore_above format") => return None,
+            _ if !text(&mapping["format"]).split("||").all(is_usual_format) => return None,
             _ if mapping["ignore_above"].as_u64().is_some_and(|it| it < MAX_TERM_BYTES as u64) => {
                 return None;
             }
@@ -267,6 +282,7 @@ mod tests {
             (json!({ "range": { "at": { "lt": "2026-01-02T04:00:00+02:00" } } }), Some(false)),
             (json!({ "range": { "at": { "lt": "now-1d" } } }), None),
             (json!({ "match": { "note": "run" } }), None),
+            (json!({ "wrapper": { "query": "eyJtYXRjaF9hbGwiOnt9fQ==" } }), Some(true)),
             (json!({ "fuzzy": { "sku": "A-2" } }), None),
         ] {
             assert_eq!(candidate.matches(&query), expected, "{query}");

@@ -18,7 +18,7 @@ const OPTIONS: &str = "query from size sort script conflicts refresh _source _so
     seq_no_primary_term track_total_hits track_scores explain timeout typed_keys search_type pretty human error_trace \
     filter_path routing preference request_cache ignore_unavailable ignore_throttled allow_no_indices expand_wildcards \
     batched_reduce_size max_concurrent_shard_requests ccs_minimize_roundtrips requests_per_second slices scroll_size \
-    wait_for_active_shards wait_for_completion";
+    scroll wait_for_active_shards wait_for_completion";
 
 const DEFAULT_SIZE: usize = 10;
 
@@ -110,6 +110,9 @@ pub(super) fn count(store: &Store, patterns: &str, request: &Request) -> Reply {
 
 pub(super) fn search(store: &Store, patterns: &str, request: &Request) -> Reply {
     let (options, mut hits) = find(store, patterns, request)?;
+    if !options["scroll"].is_null() {
+        return Err(Failure::Unsupported("scrolling".into()));
+    }
     let number = |name: &str| text(&options[name]).parse().ok();
     let (total, size) = (hits.len(), number("size").unwrap_or(DEFAULT_SIZE));
     if total > 1 && size > 0 {

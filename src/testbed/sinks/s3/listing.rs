@@ -69,3 +69,21 @@ pub(super) fn list(
     }));
     document("ListBucketResult", &inner)
 }
+
+/// Lists the parts of an upload, in one page.
+pub(super) fn list_parts(parts: &BTreeMap<u16, Object>) -> Response {
+    let mut inner = elements(&[("IsTruncated", "false")]);
+    for (number, part) in parts {
+        let (number, size) = (number.to_string(), part.data.len().to_string());
+        inner += &group(
+            "Part",
+            &[
+                ("PartNumber", &number),
+                ("LastModified", &part.modified()),
+                ("ETag", &part.etag),
+                ("Size", &size),
+            ],
+        );
+    }
+    document("ListPartsResult", &inner)
+}

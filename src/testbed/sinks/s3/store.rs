@@ -4,9 +4,10 @@
 
 use std::collections::BTreeMap;
 
+use jiff::Timestamp;
 use retrial_history::{Change, Content};
 
-use super::listing::list;
+use super::listing::{list, list_parts};
 use super::markup::{document, elements, group, texts};
 use super::object::{Algorithm, Object, algorithm, precondition_failed, stored_headers};
 use super::target::{Operation, Target, setting};
@@ -15,6 +16,8 @@ use crate::service::rejection;
 
 /// The least size of any part but the last.
 const MIN_PART_BYTES: usize = 5 << 20;
+
+const OWNER: [(&str, &str); 2] = [("ID", "retrial"), ("DisplayName", "retrial")];
 
 #[derive(Default)]
 pub(super) struct Store {
@@ -25,6 +28,7 @@ pub(super) struct Store {
 }
 
 struct Upload {
+    initiated: Timestamp,
     headers: Vec<(String, String)>,
     algorithm: Option<Algorithm>,
     is_composite: bool,
@@ -82,7 +86,7 @@ impl Store {
             Operation::ListBuckets => {
                 let created = ("CreationDate", "2020-01-01T00:00:00.000Z");
                 let all = self.buckets.keys().map(|it| group("Bucket", &[("Name", it), created]));
-                let owner = group("Owner", &[("ID", "retrial"), ("DisplayName", "retrial")]);
+                let owner = group("Owner", &OWNER);
                 let inner = format!("{owner}<Buckets>{}</Buckets>", all.collect::<String>());
                 Ok(document("ListAllMyBucketsResult", &inner))
             }
@@ -105,7 +109,7 @@ impl Store {
             }
             Operation::ListObjects => Ok(list(bucket, self.objects(target), request)),
             Operation::GetObject | Operation::HeadObject => self.object(target)?.read(request),
-            Operation::CreateMultipartUpload => Ok(self.begin(target, request)),
+            Operation::CreateMultipartUpload => Ok(self.begin(target, request, call.now)),
             Operation::UploadPart => {
                 let number = request.parameter("partNumber").and_then(|it| it.parse().ok());
                 let number = number.filter(|it| (1..=10_000).contains(it));
@@ -119,6 +123,8 @@ impl Store {
                 self.uploads.remove(&upload_key(target, request));
                 Ok(Response::new(204, ""))
             }
+            Operation::ListMultipartUploads => Ok(self.list_uploads(bucket, request)),
+            Operation::ListParts => Ok(list_parts(&self.upload(target, request)?.parts)),
             Operation::Setting => self.configure(target, request),
             _ => Err(Failure::unknown_operation()),
         }
@@ -197,12 +203,13 @@ impl Store {
         Ok(document("DeleteResult", &inner))
     }
 
-    fn begin(&mut self, target: &Target, request: &Request) -> Response {
+    fn begin(&mut self, target: &Target, request: &Request, now: i64) -> Response {
         self.uploads_begun += 1;
         let id = format!("upload{}", self.uploads_begun);
         let inner =
             elements(&[("Bucket", &target.bucket), ("Key", &target.key), ("UploadId", &id)]);
         let upload = Upload {
+            initiated: Timestamp::from_millisecond(now).unwrap_or_default(),
             headers: stored_headers(request),
             algorithm: algorithm(request),
             is_composite: request.header("x-amz-checksum-type") != Some("FULL_OBJECT"),
@@ -211,6 +218,25 @@ impl Store {
         };
         self.uploads.insert((target.clone(), id), upload);
         document("InitiateMultipartUploadResult", &inner)
+    }
+
+    /// Lists the unfinished uploads, in one page. MinIO's client looks for one to resume before it sends a stream.
+    fn list_uploads(&self, bucket: &str, request: &Request) -> Response {
+        let prefix = request.parameter("prefix").unwrap_or_default();
+        let mut inner = elements(&[("Bucket", bucket), ("IsTruncated", "false")]);
+        for ((target, id), upload) in &self.uploads {
+            if target.bucket == bucket
+                && target.key.starts_with(&prefix)
+                && upload.completed.is_none()
+            {
+                let initiated = format!("{:.3}", upload.initiated);
+                let own =
+                    elements(&[("Key", &target.key), ("UploadId", id), ("Initiated", &initiated)]);
+                let users = ["Initiator", "Owner"].map(|it| group(it, &OWNER)).concat();
+                inner += &format!("<Upload>{own}{users}</Upload>");
+            }
+        }
+        document("ListMultipartUploadsResult", &inner)
     }
 
     fn complete(&mut self, target: &Target, call: &mut Call<'_>) -> Result<Response, Failure> {

@@ -21,7 +21,8 @@ const SETTINGS: [(&str, Result<&str, &str>); 12] = [
 
 /// The other parameters that are understood, in lower case. An unknown one may select another operation.
 const PARAMETERS: &str = "awsaccesskeyid content-type continuation-token delete delimiter encoding-type expires fetch-owner \
-                          list-type marker max-buckets max-keys partnumber prefix signature start-after uploadid uploads";
+                          key-marker list-type marker max-buckets max-keys max-parts max-uploads part-number-marker partnumber \
+                          prefix signature start-after upload-id-marker uploadid uploads";
 
 /// The usual endpoints that have no label `s3`.
 const ENDPOINTS: [&str; 4] = ["localhost", "localstack", "minio", "storage.googleapis.com"];
@@ -43,6 +44,8 @@ pub(super) enum Operation {
     UploadPart,
     CompleteMultipartUpload,
     AbortMultipartUpload,
+    ListMultipartUploads,
+    ListParts,
     Setting,
     Health,
     Unknown,
@@ -101,6 +104,8 @@ impl Target {
             ("PUT", true) if has("uploadId") => UploadPart,
             ("POST", true) if has("uploadId") => CompleteMultipartUpload,
             ("DELETE", true) if has("uploadId") => AbortMultipartUpload,
+            ("GET", false) if has("uploads") => ListMultipartUploads,
+            ("GET", true) if has("uploadId") => ListParts,
             _ if has("uploads") || has("uploadId") || has("partNumber") => Unknown,
             ("PUT", false) => CreateBucket,
             ("HEAD", false) => HeadBucket,
