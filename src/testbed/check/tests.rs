@@ -319,6 +319,7 @@ title = "orders"
 cluster.brokers = 3
 topics = { orders = { partitions = 3, replication-factor = 3 }, invoices.replication-factor = 3 }
 services.api = {}
+services.search.kind = "elasticsearch"
 servers.db.kind = "postgres"
 producers.shop = { topic = "orders", records = 20, key = "k{i%7}", value = "{uuid} {i%2}" }
 groups.billing = { program = ["true"], topics = ["orders"], members = 2, effect.call = "POST http://api/charges" }"#,
@@ -331,6 +332,7 @@ groups.billing = { program = ["true"], topics = ["orders"], members = 2, effect.
     let mut points =
         vec![point(Polled, "orders", None), point(Requested, "INSERT invoices", Some("db"))];
     points.extend([Requested, Responded].map(|it| point(it, "POST api/charges", Some("api"))));
+    points.push(point(Requested, "POST search/_bulk", Some("search")));
     points.extend([Sent, Appended].map(|it| point(it, "invoices", None)));
     points.extend([Processed, Committing, OffsetsAccepted].map(|it| point(it, "", None)));
     let rounds = singles(&stage, &points);
