@@ -20,6 +20,7 @@ mod hang_guard;
 mod hostile;
 mod linux;
 mod log_crashes;
+mod mongodb;
 mod mysql;
 mod oracle;
 mod outputs;

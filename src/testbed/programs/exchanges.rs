@@ -76,6 +76,11 @@ impl Exchanges {
         self.record(names, |peer, what| ProgramEvent::PeerRequested { peer, what });
     }
 
+    /// See [`Dialogue::is_in_background`].
+    pub fn is_in_background(&self) -> bool {
+        self.dialogue.lock().is_in_background()
+    }
+
     fn record(&self, names: Vec<Arc<str>>, event: fn(NodeName, Arc<str>) -> ProgramEvent) {
         let Process { machine, start } = &self.by;
         for what in names {

@@ -24,7 +24,8 @@ use retrial_types::SortedMap;
 use retrial_wire::{Seen, Wire};
 
 use crate::exchanges::{Budget, Exchanges};
-use crate::{own_files::own_files, probe::Probes, security::Security, trust::trust};
+use crate::probe::{Probes, Requests};
+use crate::{own_files::own_files, security::Security, trust::trust};
 
 /// A program that fails this many times in a row without connecting is in a crash loop. Its restart delay then doubles
 /// each time, up to the maximum below, because every start costs real time.
@@ -205,6 +206,14 @@ impl RealProgram {
         Ok(program)
     }
 
+    fn shutdown_signal(&self) -> retrial_env::BoxFuture<'static, ()> {
+        let Context { servers, machines, .. } = &self.context.trial;
+        if servers.get(&*self.node).is_some_and(|it| it.is_stopped_by_sink()) {
+            return Box::pin(std::future::pending());
+        }
+        Box::pin(machines.shutdown_signal(&self.node))
+    }
+
     /// Runs the program once. `start` is the start count of its machine.
     pub(crate) async fn run(self: Arc<Self>, env: Env, start: u32) -> Exit {
         let program = match self.prepare() {
@@ -212,7 +221,7 @@ impl RealProgram {
             Err(why) => return self.on_exit(&Termination::Failed(why), ""),
         };
         let names = Arc::new(self.hosts());
-        let shutdown_signal = Box::pin(self.context.trial.machines.shutdown_signal(&self.node));
+        let shutdown_signal = self.shutdown_signal();
         let world = self.context.trial.machines.world.clone();
         let mut wire =
             Wire::new(Arc::clone(&self.node), Arc::clone(&self.context.trial.written), move || {
@@ -240,7 +249,7 @@ impl RealProgram {
             streams: Lock::new(streams),
         });
         self.context.watches.add(&self.node, Arc::clone(&watch));
-        let observer = Arc::clone(&watch) as Arc<dyn Observer>;
+        let observer = Arc::clone(&watch) as Arc<dyn Requests>;
         let observer = self.context.probes.attach(
             &self.node,
             &self.context.brokers,
@@ -483,6 +492,13 @@ impl ProgramObserver {
     }
 }
 
+impl Requests for ProgramObserver {
+    fn is_awaited(&self, connection: u64) -> bool {
+        let exchanges = self.streams().calls.get(&connection).and_then(|it| it.exchanges.clone());
+        exchanges.is_none_or(|it| !it.is_in_background())
+    }
+}
+
 impl Observer for ProgramObserver {
     fn is_alive(&self) -> bool {
         self.real.context.trial.machines.runs(&self.real.node, self.start)
@@ -541,6 +557,11 @@ impl Observer for ProgramObserver {
             }
             if let Some(exchanges) = exchanges.filter(|_| !bytes.is_empty()) {
                 exchanges.on_send(bytes);
+                if exchanges.is_in_background()
+                    && let Some(call) = self.streams().calls.get_mut(&connection)
+                {
+                    call.waits_since = None;
+                }
             }
             return;
         }

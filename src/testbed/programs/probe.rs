@@ -115,7 +115,7 @@ impl Probes {
         brokers: &[Address],
         security: &Arc<Security>,
         world: &World,
-        inner: Arc<dyn Observer>,
+        inner: Arc<dyn Requests>,
     ) -> Arc<dyn Observer> {
         self.with(node, |probe| {
             probe.connections.clear();
@@ -178,13 +178,19 @@ impl Probe {
     }
 }
 
+/// An observer that follows the protocols of connections.
+pub(crate) trait Requests: Observer {
+    /// False if no work waits for a response to what was last sent on the connection.
+    fn is_awaited(&self, connection: u64) -> bool;
+}
+
 struct Probing {
     probes: Probes,
     node: NodeName,
     brokers: Vec<Address>,
     security: Arc<Security>,
     world: World,
-    inner: Arc<dyn Observer>,
+    inner: Arc<dyn Requests>,
 }
 
 impl Probing {
@@ -269,6 +275,11 @@ impl Observer for Probing {
             }
         });
         self.inner.on_send(connection, bytes);
+        if !self.inner.is_awaited(connection) {
+            self.update(|probe, _| {
+                probe.connections.entry(connection).and_modify(|it| it.waits_since = None);
+            });
+        }
     }
 
     fn looks_ahead(&self, connection: u64) -> bool {

@@ -79,10 +79,13 @@ async fn run(server: Arc<Server>, program: Arc<RealProgram>, mut env: Env, start
     exit
 }
 
-/// Runs the task of the server's sink, or else waits until the server is ready. Never returns.
+/// Runs the task of the server's sink, or else waits until the server is ready. Returns only if the sink stops it.
 async fn serve(server: &Server, task: Option<BoxFuture<'static, ()>>, env: &Env) -> Exit {
     if let Some(task) = task {
         task.await;
+        if server.is_stopped_by_sink() {
+            return Exit::Graceful;
+        }
     } else {
         while env.network.connect(Address::new("localhost", server.plan.port())).await.is_err() {
             env.clock.sleep_until(env.clock.now() + RETRY_INTERVAL).await;

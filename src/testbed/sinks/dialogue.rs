@@ -12,6 +12,11 @@ pub trait Dialogue: Send {
 
     /// Returns the names of the requests that the server answers with this write.
     fn on_response(&mut self, bytes: &[u8]) -> Vec<Arc<str>>;
+
+    /// True if a missing response to the last request is no sign of unfinished work, as with a heartbeat.
+    fn is_in_background(&self) -> bool {
+        false
+    }
 }
 
 /// The open requests of a protocol that responds in order. Those of a handshake have no name.

@@ -12,6 +12,7 @@
 //! | `names` | replaces the varying parts of a destination's name |
 //! | `pattern` | the patterns of declared lines and paths |
 //! | `relational` | the data directories, statements and rows of SQL servers |
+//! | `scram` | authenticates a program with whatever password it has |
 //! | `service` | the machine of a simulated service, and the faults of its calls |
 //! | `view` | the results of declared queries |
 //! | `local`, `mirror` | data in the files of a program's own machine, and copies of those files |
@@ -27,6 +28,7 @@ mod installed;
 mod local;
 mod migrations;
 mod mirror;
+mod mongodb;
 mod mysql;
 mod names;
 mod pattern;
@@ -36,6 +38,7 @@ mod registry;
 mod relational;
 mod s3;
 mod schemas;
+mod scram;
 mod server;
 mod service;
 mod sink;
@@ -51,5 +54,6 @@ pub use http::{MAX_HEADERS, chunked};
 pub use migrations::find_migrations;
 pub use registry::{Prepared, Sinks};
 pub use schemas::SharedSchemas;
+pub use scram::Scram;
 pub use server::{RETRY_INTERVAL, Server};
 pub use sink::{Line, Pending, Process, SentRecord, SetupError, Sink};

@@ -27,6 +27,7 @@ impl Prepared {
             crate::postgres::prepare(plan)?,
             crate::mysql::prepare(plan)?,
             crate::redis::prepare(plan)?,
+            crate::mongodb::prepare(plan)?,
             Box::new(crate::stdout::start),
             Box::new(crate::sqlite::start),
             crate::file::except(crate::sqlite::claims),

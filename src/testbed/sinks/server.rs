@@ -26,6 +26,7 @@ struct State {
     /// The start count of the last run in which it became ready.
     listened: Option<u32>,
     setup_error: Option<String>,
+    is_stopped_by_sink: bool,
 }
 
 impl Server {
@@ -59,6 +60,18 @@ impl Server {
     /// True if it accepts connections now.
     pub fn is_ready(&self) -> bool {
         self.state.lock().listened.is_some_and(|start| self.machines.runs(&self.name, start))
+    }
+
+    /// Returns the signal to shut down the current run, which its program then does not get. The run ends with the task
+    /// of [`Sink::serve`](crate::Sink::serve).
+    pub(crate) fn take_shutdown_signal(&self) -> impl Future<Output = ()> + use<> {
+        self.state.lock().is_stopped_by_sink = true;
+        self.machines.shutdown_signal(&self.name)
+    }
+
+    /// True if its sink has taken the signal to shut down.
+    pub fn is_stopped_by_sink(&self) -> bool {
+        self.state.lock().is_stopped_by_sink
     }
 
     /// Counts a call of this kind. True if a step makes it fail.

@@ -51,11 +51,11 @@ impl Security {
     /// Returns the program's end of a connection to this address, with a tap if it may use TLS or SASL.
     pub fn terminate(&self, to: &Address, stream: Stream) -> (Stream, Option<Tap>) {
         let tls = self.authority.as_ref().filter(|_| self.is_terminated(to));
-        let has_sasl = self.brokers.contains(to) && !self.plan.security.users.is_empty();
+        let has_sasl = self.brokers.contains(to) && Authenticator::is_enabled(&self.plan);
         if tls.is_none() && !has_sasl {
             return (stream, None);
         }
-        let sasl = has_sasl.then(|| Authenticator::new(&self.plan.security));
+        let sasl = has_sasl.then(|| Authenticator::new(&self.plan));
         let tls = tls.map(|authority| Arc::clone(&authority.config));
         let (terminator, tap) = Terminator::new(stream, &to.host, tls, sasl);
         (Box::new(terminator), Some(tap))

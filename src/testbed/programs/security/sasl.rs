@@ -1,21 +1,25 @@
 //! Answers the SASL requests at the start of a connection to a broker, and passes everything else on.
 
+use std::sync::Arc;
+
 use bytes::{BufMut as _, Bytes};
-use indexmap::IndexMap;
 use kafka_protocol::messages::{
     ApiKey, ApiVersionsResponse, SaslAuthenticateRequest, SaslAuthenticateResponse,
     SaslHandshakeRequest, SaslHandshakeResponse, api_versions_response::ApiVersion,
 };
-use retrial_plan::{SecurityPlan, shortened};
+use retrial_plan::{Plan, shortened};
 use retrial_protocol::{
     ResponseError,
     message::{RequestHead, decode_request, decode_response, encode_response, text},
 };
-use retrial_security::{Exchange, Mechanism, SaslError, ScramCredential};
+use retrial_security::{Exchange, Mechanism, ScramCredential};
+use retrial_sinks::Scram;
 use retrial_wire::Frames;
 
 /// The APIs that the brokers of a trial do not advertise, each with its highest version.
 const APIS: [(ApiKey, i16); 2] = [(ApiKey::SaslHandshake, 1), (ApiKey::SaslAuthenticate, 2)];
+
+const OAUTHBEARER: &str = "OAUTHBEARER";
 
 /// What the bytes of a client have led to.
 #[derive(Default)]
@@ -28,7 +32,7 @@ pub(super) struct Output {
 
 /// The SASL state of one connection.
 pub(super) struct Authenticator {
-    users: IndexMap<String, String>,
+    plan: Arc<Plan>,
     state: State,
     requests: Frames,
     responses: Frames,
@@ -40,19 +44,45 @@ enum State {
     Started,
     /// After version 0 of SaslHandshake, tokens have no headers.
     Exchanging {
-        mechanism: Mechanism,
-        exchange: Exchange,
+        login: Login,
         has_headers: bool,
     },
     /// The client has authenticated, or does without.
     Done,
 }
 
+/// What the next token of a client is.
+enum Login {
+    /// Any of an exchange in which only `security.users` are accepted.
+    Listed(Mechanism, Exchange),
+    /// The only one of PLAIN or OAUTHBEARER, with any credentials.
+    Unchecked,
+    ScramFirst(Mechanism),
+    ScramFinal(Scram),
+}
+
+/// Why a token is rejected.
+struct Rejection {
+    for_client: String,
+    /// A clause with the remedy.
+    for_report: String,
+}
+
+impl Rejection {
+    fn new(why: String) -> Self {
+        Rejection { for_client: "Authentication failed".into(), for_report: why }
+    }
+}
+
 impl Authenticator {
-    pub fn new(plan: &SecurityPlan) -> Self {
-        let users = plan.users.clone();
+    pub fn is_enabled(plan: &Plan) -> bool {
+        plan.security.sasl || !plan.security.users.is_empty()
+    }
+
+    pub fn new(plan: &Arc<Plan>) -> Self {
+        let plan = Arc::clone(plan);
         let (requests, responses) = Default::default();
-        Authenticator { users, state: State::Started, requests, responses, awaited: None }
+        Authenticator { plan, state: State::Started, requests, responses, awaited: None }
     }
 
     /// Handles the next bytes of the client.
@@ -94,10 +124,10 @@ impl Authenticator {
     /// Returns `None` if the frame is for the broker.
     fn answer(&mut self, mut frame: Bytes, output: &mut Output) -> Option<()> {
         let state = std::mem::replace(&mut self.state, State::Done);
-        if let State::Exchanging { mechanism, exchange, has_headers: false } = state {
-            match self.advance(mechanism, exchange, false, &frame) {
+        if let State::Exchanging { login, has_headers: false } = state {
+            match self.advance(login, false, &frame) {
                 Ok(token) => put_frame(&mut output.to_client, &token),
-                Err(_) => output.failure = Some(wrong_credentials(mechanism)),
+                Err(error) => output.failure = Some(error.for_report),
             }
             return Some(());
         }
@@ -112,15 +142,15 @@ impl Authenticator {
                 let request = decode_request(frame, version).ok()?;
                 encode_response(id, version, &self.handshake(&request, version, output))
             }
-            (ApiKey::SaslAuthenticate, State::Exchanging { mechanism, exchange, .. }) => {
+            (ApiKey::SaslAuthenticate, State::Exchanging { login, .. }) => {
                 let request: SaslAuthenticateRequest = decode_request(frame, version).ok()?;
                 let mut response = SaslAuthenticateResponse::default();
-                match self.advance(mechanism, exchange, true, &request.auth_bytes) {
+                match self.advance(login, true, &request.auth_bytes) {
                     Ok(token) => response.auth_bytes = token.into(),
                     Err(error) => {
                         response.error_code = ResponseError::SaslAuthenticationFailed.code();
-                        response.error_message = Some(text(&mechanism.error_message(error)));
-                        output.failure = Some(wrong_credentials(mechanism));
+                        response.error_message = Some(text(&error.for_client));
+                        output.failure = Some(error.for_report);
                     }
                 }
                 encode_response(id, version, &response)
@@ -137,39 +167,80 @@ impl Authenticator {
         version: i16,
         output: &mut Output,
     ) -> SaslHandshakeResponse {
-        let names = Mechanism::ALL.map(Mechanism::name);
-        let response = SaslHandshakeResponse::default().with_mechanisms(names.map(text).into());
-        let Some(mechanism) = Mechanism::from_name(&request.mechanism) else {
-            output.failure = Some(format!(
-                "it wants the SASL mechanism {}, which trials lack. Set the program's sasl.mechanism to one of {}",
-                shortened(&request.mechanism, 40),
-                names.join(", ")
-            ));
-            return response.with_error_code(ResponseError::UnsupportedSaslMechanism.code());
+        let accepts_all = self.plan.security.sasl;
+        let mut names = Mechanism::ALL.map(Mechanism::name).to_vec();
+        names.extend(accepts_all.then_some(OAUTHBEARER));
+        let response = SaslHandshakeResponse::default()
+            .with_mechanisms(names.iter().copied().map(text).collect());
+        let login = match Mechanism::from_name(&request.mechanism) {
+            Some(mechanism) if !accepts_all => {
+                Login::Listed(mechanism, Exchange::Started(mechanism))
+            }
+            Some(mechanism @ Mechanism::Scram(_)) => Login::ScramFirst(mechanism),
+            _ if names.contains(&&*request.mechanism) => Login::Unchecked,
+            _ => {
+                output.failure = Some(unsupported(&request.mechanism, &names));
+                return response.with_error_code(ResponseError::UnsupportedSaslMechanism.code());
+            }
         };
-        let exchange = Exchange::Started(mechanism);
-        self.state = State::Exchanging { mechanism, exchange, has_headers: version > 0 };
+        self.state = State::Exchanging { login, has_headers: version > 0 };
         response
     }
 
     /// Returns the next token.
     fn advance(
         &mut self,
-        mechanism: Mechanism,
-        mut exchange: Exchange,
+        login: Login,
         has_headers: bool,
         token: &[u8],
-    ) -> Result<Vec<u8>, SaslError> {
-        let plain = self.users.clone().into_iter().collect();
-        let scram = |mechanism, user: &str| {
-            Some(ScramCredential::from_password(mechanism, self.users.get(user)?, vec![1; 16]))
+    ) -> Result<Vec<u8>, Rejection> {
+        let (reply, next) = match login {
+            Login::Listed(mechanism, mut exchange) => {
+                let users = &self.plan.security.users;
+                let plain = users.clone().into_iter().collect();
+                let scram = |mechanism, user: &str| {
+                    Some(ScramCredential::from_password(mechanism, users.get(user)?, vec![1; 16]))
+                };
+                let reply =
+                    exchange.evaluate(token, &plain, &scram, || [1; 18]).map_err(|error| {
+                        Rejection {
+                            for_client: mechanism.error_message(error),
+                            for_report: wrong_credentials(mechanism),
+                        }
+                    })?;
+                let is_complete = matches!(exchange, Exchange::Complete(_));
+                (reply, (!is_complete).then_some(Login::Listed(mechanism, exchange)))
+            }
+            Login::Unchecked => (Vec::new(), None),
+            Login::ScramFirst(mechanism) => {
+                let why =
+                    "its first SCRAM message is invalid. Set the program's sasl.mechanism to PLAIN";
+                let (scram, reply) = Scram::begin(mechanism.name(), token)
+                    .ok_or_else(|| Rejection::new(why.into()))?;
+                (reply, Some(Login::ScramFinal(scram)))
+            }
+            Login::ScramFinal(scram) => {
+                (scram.finish(token, &self.plan).map_err(Rejection::new)?, None)
+            }
         };
-        let reply = exchange.evaluate(token, &plain, &scram, || [1; 18])?;
-        if !matches!(exchange, Exchange::Complete(_)) {
-            self.state = State::Exchanging { mechanism, exchange, has_headers };
+        if let Some(login) = next {
+            self.state = State::Exchanging { login, has_headers };
         }
         Ok(reply)
     }
+}
+
+fn unsupported(mechanism: &str, supported: &[&str]) -> String {
+    if mechanism == OAUTHBEARER {
+        return format!(
+            "it wants the SASL mechanism {OAUTHBEARER}. Add `sasl = true` to `[security]`"
+        );
+    }
+    format!(
+        "it wants the SASL mechanism {}, which trials lack. Set the program's sasl.mechanism to one of {}",
+        shortened(mechanism, 40),
+        supported.join(", ")
+    )
 }
 
 fn wrong_credentials(mechanism: Mechanism) -> String {

@@ -104,7 +104,9 @@ impl Suspect<'_> {
         let gives_up = probe.closed >= ABANDONED_CONNECTIONS
             && (self.is_final || self.account.first_fault.is_none())
             && !written.has_metadata(self.node);
-        if (written.uses_sasl(self.node) || gives_up) && self.plan().security.users.is_empty() {
+        let security = &self.plan().security;
+        if (written.uses_sasl(self.node) || gives_up) && !security.sasl && security.users.is_empty()
+        {
             let message = "it wants a SASL handshake, but the brokers have no users. Add `users = { NAME = \"PASSWORD\" }` \
                            to `[security]`";
             return Some(message.to_owned());
