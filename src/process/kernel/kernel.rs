@@ -224,6 +224,8 @@ pub(crate) struct Kernel {
     calls: u64,
     /// [`Program::timer_slack`], in nanoseconds.
     timer_slack: Option<u64>,
+    /// [`Observer::runs_on_after_wake`].
+    runs_on_after_wake: bool,
 }
 
 /// Why a program cannot continue.
@@ -289,6 +291,7 @@ impl Kernel {
             file_observer,
             file_changes: FileChanges::default(),
             writers: Writers::default(),
+            runs_on_after_wake: observer.runs_on_after_wake(),
             observer,
             supervisor,
             reaper: None,
@@ -601,6 +604,15 @@ impl Kernel {
         let mut ready = threads.filter(|(_, thread)| {
             matches!(thread.state, ThreadState::Runnable(..)) && !thread.is_stopped
         });
+        let is_wake =
+            |call: &Syscall| i64::from(call.number) == libc::SYS_futex && may_be_noop(call);
+        let has_woken =
+            |it: &Thread| matches!(&it.state, ThreadState::Runnable(call, _) if is_wake(call));
+        if self.runs_on_after_wake
+            && let Some((index, _)) = ready.clone().find(|it| has_woken(it.1))
+        {
+            return Some(index);
+        }
         let place = match ready.clone().count() {
             0 | 1 => 0,
             count => self.schedule.random_range(0..count as u32) as usize,

@@ -235,6 +235,11 @@ pub trait Observer: Send + Sync {
     /// The program closed the connection.
     fn on_disconnect(&self, connection: u64);
 
+    /// True if a thread that wakes another always runs on, because that one would spin until it has.
+    fn runs_on_after_wake(&self) -> bool {
+        false
+    }
+
     /// True while the names of other machines cannot be resolved.
     fn fails_lookups(&self) -> bool {
         false

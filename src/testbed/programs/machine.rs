@@ -609,6 +609,10 @@ impl Observer for ProgramObserver {
         }
     }
 
+    fn runs_on_after_wake(&self) -> bool {
+        self.sinks().iter().any(|sink| sink.runs_on_after_wake(&self.real.node))
+    }
+
     fn fails_lookups(&self) -> bool {
         self.real
             .context

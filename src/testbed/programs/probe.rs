@@ -321,6 +321,10 @@ impl Observer for Probing {
         self.inner.on_disconnect(connection);
     }
 
+    fn runs_on_after_wake(&self) -> bool {
+        self.inner.runs_on_after_wake()
+    }
+
     fn fails_lookups(&self) -> bool {
         self.inner.fails_lookups()
     }

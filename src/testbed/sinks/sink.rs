@@ -69,6 +69,11 @@ pub trait Sink: Send + Sync {
         None
     }
 
+    /// See [`retrial_kernel::Observer::runs_on_after_wake`].
+    fn runs_on_after_wake(&self, server: &str) -> bool {
+        false
+    }
+
     /// True if it records what programs write to this host. Requests to other hosts are recorded as unknown changes.
     fn understands(&self, host: &str) -> bool {
         false

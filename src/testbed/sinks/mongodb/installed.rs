@@ -31,9 +31,10 @@ const OPTIONS: [(&str, &str); 10] = [
     ("networkMessageCompressors", "disabled"),
 ];
 
-/// Every thread that polls costs real time, and so would 200 MB of preallocated journal.
-const ENGINE: &str =
-    "log=(file_max=1MB,prealloc=false),eviction=(threads_min=1,threads_max=1),session_max=2000";
+/// Every thread that polls costs real time, and so would 200 MB of preallocated journal. Waking several workers of a
+/// recovery could block, and so let one of them spin.
+const ENGINE: &str = "log=(file_max=1MB,prealloc=false),eviction=(threads_min=1,threads_max=1),session_max=2000,\
+    rollback_to_stable=(threads=1)";
 const PARAMETERS: [&str; 4] = [
     "enableTestCommands=true",
     "diagnosticDataCollectionEnabled=false",

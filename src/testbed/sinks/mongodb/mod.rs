@@ -81,6 +81,11 @@ impl Sink for Mongo {
         Some(Box::pin(relay.run(instance.store.server.take_shutdown_signal())))
     }
 
+    // At the end of a recovery, the storage engine wakes its workers before it tells them to exit, and they spin in between.
+    fn runs_on_after_wake(&self, server: &str) -> bool {
+        self.0.contains_key(server)
+    }
+
     fn understands(&self, host: &str) -> bool {
         self.0.contains_key(host)
     }
