@@ -27,6 +27,10 @@ const UTF8: u8 = 45;
 
 /// Removes compression and MariaDB's extensions from the server's first packet. They change the grammar of responses.
 pub(super) fn restrict(greeting: &mut Packet) -> Option<()> {
+    // MariaDB 11 has dropped this prefix of the version too. Connector/J believes it, and then offers only TLS 1.1.
+    if greeting.body.get(1..7)? == b"5.5.5-" {
+        greeting.body.drain(1..7);
+    }
     let start = greeting.body.iter().position(|it| *it == 0)? + 14;
     let capabilities = greeting.body.get_mut(start..start + 18)?;
     capabilities[0] &= !(COMPRESSION as u8);
