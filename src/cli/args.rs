@@ -111,16 +111,60 @@ pub(super) enum Subcommands {
 #[derive(clap::Args, Debug)]
 pub(super) struct Check {
     /// A scenario file
-    #[arg(value_name = "FILE", conflicts_with_all = ["program", "value", "env", "topic", "line", "write"])]
+    #[arg(value_name = "FILE", conflicts_with_all = ["program", "value", "records", "schema", "key_format", "request", "respond", "env", "env_file", "compose", "service", "setup", "migrations", "topic", "line", "write"])]
     pub file: Option<PathBuf>,
 
     /// The command line of a program, which runs in the current directory
     #[arg(last = true, value_name = "PROGRAM")]
     pub program: Vec<String>,
 
-    /// A sample of a record's value, or a file that has one. Its id is made unique, or {i} or {uuid} stands for it
-    #[arg(long, value_name = "FILE|TEXT")]
+    /// A file of sample records, as `kcat -C -J` prints them. Their ids are varied, unless {i} or {uuid} stands for them
+    #[arg(long, value_name = "FILE")]
+    pub records: Vec<PathBuf>,
+
+    /// A sample of only a record's value, or a file that has one
+    #[arg(long, value_name = "FILE|TEXT", conflicts_with = "records")]
     pub value: Option<String>,
+
+    /// Encode the samples, which are JSON, with this schema: order.avsc, or orders=shop.proto#Order. One with a topic is also in the Schema Registry
+    #[arg(long, value_name = "[TOPIC=]FILE")]
+    pub schema: Vec<String>,
+
+    /// Encode their keys as int or long, or with a schema
+    #[arg(long, value_name = "[TOPIC=]FORMAT")]
+    pub key_format: Vec<String>,
+
+    /// A sample request, for a web service that produces: 'POST http://localhost:8000/orders {"id": "order-1"}'
+    #[arg(long, value_name = "REQUEST", conflicts_with_all = ["records", "value", "topic", "line"])]
+    pub request: Option<retrial_check::Request>,
+
+    /// A header of that request
+    #[arg(long, value_name = "NAME:VALUE", requires = "request", value_parser = header)]
+    pub header: Vec<(String, String)>,
+
+    /// Set what an HTTP service responds: http://payments=201, or 'GET http://crm/users/{id}=200 {"name": "Ada"}'
+    #[arg(long, value_name = "URL=RESPONSE")]
+    pub respond: Vec<retrial_check::Response>,
+
+    /// A shell command that prepares the data once for all trials, such as "python manage.py migrate"
+    #[arg(long, value_name = "COMMAND")]
+    pub setup: Vec<String>,
+
+    /// A directory of SQL migrations, or an SQL file with a schema or with seed data [default: the project's, if a table is missing]
+    #[arg(long, value_name = "PATH")]
+    pub migrations: Vec<String>,
+
+    /// Take environment variables and init scripts from this Compose file, or from `none` [default: the project's]
+    #[arg(long, value_name = "FILE")]
+    pub compose: Option<PathBuf>,
+
+    /// The program's service in that file [default: the one that is built from the current directory]
+    #[arg(long, value_name = "NAME")]
+    pub service: Option<String>,
+
+    /// Read environment variables of the program from this file
+    #[arg(long, value_name = "FILE")]
+    pub env_file: Vec<PathBuf>,
 
     /// Set an environment variable of the program, which inherits none
     #[arg(long, value_name = "NAME=VALUE", value_parser = variable)]
@@ -658,4 +702,9 @@ fn output(text: &str) -> Result<(String, OutputLevel), &'static str> {
         Some((name.to_owned(), serde_json::from_value(level.into()).ok()?))
     });
     parsed.ok_or("expected a name and best-effort, at-least-once or exactly-once, as in 'table audit=best-effort'")
+}
+
+fn header(text: &str) -> Result<(String, String), &'static str> {
+    let (name, value) = text.split_once(':').ok_or("expected 'Name: value'")?;
+    Ok((name.trim().to_owned(), value.trim().to_owned()))
 }

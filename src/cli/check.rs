@@ -7,9 +7,10 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, anyhow, bail};
 use retrial_check::{
-    FINDING_HEADER, Options, Outcome, Program, Progress, Status, describe, discover,
+    Discovered, FINDING_HEADER, Options, Outcome, Program, Progress, Sample, Status, describe,
+    discover,
 };
-use retrial_plan::Plan;
+use retrial_plan::{OutputLevel, Plan, TextTemplate};
 use retrial_report::{Origin, fit, quoted};
 use retrial_scenario::Scenario;
 use retrial_viewer::{Page, PageRun};
@@ -27,6 +28,14 @@ use super::{
     sweep::threads,
 };
 
+/// The file that a failed discovery leaves, and its first line.
+const DRAFT: &str = "draft.scenario.toml";
+const DRAFT_HEADER: &str =
+    "# A draft by `retrial check`, which overwrites it as long as it has this line.\n";
+
+/// The size limit of a file of samples.
+const MAX_SAMPLE_BYTES: u64 = 64 << 20;
+
 #[allow(clippy::disallowed_methods, reason = "wall-clock time, only for the JUnit report")]
 pub(super) fn check(args: &Check, streams: &mut Streams) -> anyhow::Result<Exit> {
     let began = Instant::now();
@@ -37,14 +46,23 @@ pub(super) fn check(args: &Check, streams: &mut Streams) -> anyhow::Result<Exit>
         junit.add_error("unfinished", "the check ended before it had results", String::new());
         junit.write(file, Duration::ZERO)?;
     }
-    let Some(plan) = plan(args, streams)? else { return Ok(Exit::AsExpected) };
+    let found = (!args.program.is_empty()).then(|| infer_scenario(args, streams)).transpose()?;
+    let Some(plan) = plan(args, found.as_ref(), streams)? else { return Ok(Exit::AsExpected) };
     if !plan.is_repeatable() {
         bail!("this command needs a deterministic trial: no real time and no real server");
     }
     if !args.json {
         streams.print(&fit(&describe(&plan), streams.layout().width))?;
     }
-    let (outcome, is_interrupted) = search(&plan, args, streams)?;
+    let levels = found.as_ref().map_or(&args.output, |it| &it.outputs);
+    let (mut outcome, is_interrupted) =
+        search(&plan, levels, args, streams).map_err(|error| match &found {
+            Some(found) => with_draft(&error.to_string(), found, args),
+            None => error,
+        })?;
+    if let Some(found) = found {
+        outcome.add_discovery(found);
+    }
     streams.eprint(&outcome.notices.lines("warning: "))?;
     let files = write_findings(&outcome, &plan, args)?;
     let layout = streams.layout();
@@ -71,27 +89,29 @@ pub(super) fn check(args: &Check, streams: &mut Streams) -> anyhow::Result<Exit>
 }
 
 /// Returns the plan to check; `None` if it was only to be written.
-fn plan(args: &Check, streams: &mut Streams) -> anyhow::Result<Option<Plan>> {
-    let mut plan = match &args.file {
-        Some(file) => {
+fn plan(
+    args: &Check,
+    found: Option<&Discovered>,
+    streams: &mut Streams,
+) -> anyhow::Result<Option<Plan>> {
+    let mut plan = match (&args.file, found) {
+        (Some(file), _) => {
             let variant = args.variant.as_deref().filter(|it| *it != retrial_report::BASE);
             scenarios::load_plan(file, &args.overrides, variant, streams)?
         }
-        None if args.program.is_empty() => {
+        (None, None) => {
             bail!(
                 "name a scenario file, or a program after `--`: retrial check -- python3 billing.py"
             )
         }
-        None => {
-            if let Some(file) = &args.write {
-                check_new_scenario(file)?;
-            }
-            let (name, text) = infer_scenario(args, streams)?;
-            let scenario =
-                Scenario::load(&name, &format!("{name}.scenario.toml"), &text, &args.overrides);
+        (None, Some(Discovered { name, text, gaps, doubt, .. })) => {
+            let scenario = Scenario::load(name, DRAFT, text, &args.overrides);
             let plan = scenario.map_err(|problems| anyhow!("\n{problems}"))?.plan;
             if let Some(file) = &args.write {
-                scenarios::write(file, &text)?;
+                scenarios::write(file, text)?;
+                for gap in gaps.iter().chain(doubt) {
+                    streams.print(&fit(&format!("Left out: {gap}.\n"), streams.layout().width))?;
+                }
                 let next = format!("retrial check {}\n", quoted(&file.display().to_string()));
                 streams.print(&(fit(&describe(&plan), streams.layout().width) + &next))?;
                 return Ok(None);
@@ -104,8 +124,15 @@ fn plan(args: &Check, streams: &mut Streams) -> anyhow::Result<Option<Plan>> {
     Ok(Some(Arc::unwrap_or_clone(plan)))
 }
 
+/// True if a file does not exist, or is a draft.
+fn is_free(file: &Path) -> bool {
+    !file.exists()
+        || scenarios::read(file, DRAFT_HEADER.len() as u64)
+            .is_ok_and(|it| it == DRAFT_HEADER.as_bytes())
+}
+
 fn check_new_scenario(file: &Path) -> anyhow::Result<()> {
-    if file.exists() {
+    if !is_free(file) {
         bail!("--write {}: the file exists, and is not overwritten", file.display());
     }
     if file.parent().is_some_and(|dir| !["", "."].map(Path::new).contains(&dir)) {
@@ -114,42 +141,107 @@ fn check_new_scenario(file: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Runs the program of the command line, and returns the name and the text of its scenario.
-fn infer_scenario(args: &Check, streams: &mut Streams) -> anyhow::Result<(String, String)> {
+/// Returns the samples of the command line, and lists where it has tombstones.
+fn samples(args: &Check, tombstones: &mut Vec<String>) -> anyhow::Result<Vec<Sample>> {
+    let read = |file: &Path| {
+        String::from_utf8(scenarios::read(file, MAX_SAMPLE_BYTES)?).with_context(|| {
+            format!("{} is not UTF-8. Write binary records as JSON (`kcat -s value=avro`), and pass --schema", file.display())
+        })
+    };
+    let mut all: Vec<_> = args.request.iter().map(|it| it.sample(&args.header)).collect();
+    for file in &args.records {
+        all.extend(
+            Sample::read_all(&file.display().to_string(), &read(file)?, tombstones)
+                .map_err(anyhow::Error::msg)?,
+        );
+    }
     let value = match args.value.as_deref() {
-        Some(file) if Path::new(file).is_file() => {
-            let bytes = scenarios::read(Path::new(file), Scenario::MAX_BYTES as u64)?;
-            Some(String::from_utf8(bytes).with_context(|| format!("--value {file} is not UTF-8"))?)
-        }
+        Some(file) if Path::new(file).is_file() => read(Path::new(file))?,
         // Both a JSON object and a placeholder have a brace.
         Some(text) if !text.contains('{') => {
             bail!("--value {text} is not a file, a JSON object, or a text with {{i}} or {{uuid}}")
         }
-        text => text.map(str::to_owned),
+        Some(text) => text.to_owned(),
+        None => return Ok(all),
     };
+    if value.starts_with('{') && !TextTemplate(value.clone()).is_varied() {
+        serde_json::from_str::<serde_json::Value>(&value)
+            .map_err(|it| anyhow!("--value is not JSON: {it}"))?;
+    }
+    Ok(vec![Sample::of_value(&value)])
+}
+
+/// Runs the program of the command line, and returns its scenario.
+fn infer_scenario(args: &Check, streams: &mut Streams) -> anyhow::Result<Discovered> {
+    args.write.as_deref().map(check_new_scenario).transpose()?;
+    let mut tombstones = Vec::new();
     let program = Program {
         command: args.program.clone(),
         env: args.env.iter().cloned().collect(),
-        value,
+        env_files: args.env_file.clone(),
+        compose: args.compose.clone(),
+        service: args.service.clone(),
+        setup: args.setup.clone(),
+        migrations: args.migrations.clone(),
+        samples: samples(args, &mut tombstones)?,
+        tombstones,
+        value_formats: args.schema.clone(),
+        key_formats: args.key_format.clone(),
+        request: args.request.clone(),
+        responses: args.respond.clone(),
         topic: args.topic.clone(),
         line: args.line.clone(),
         outputs: args.output.clone(),
     };
     let mut line = LiveLine::new(streams);
-    let found = discover(&program, |what| line.show(streams.err, || what.to_owned()));
+    let found = discover(&program, &mut |what| line.show(streams.err, || what.to_owned()));
     line.finish();
-    found.map_err(anyhow::Error::msg)
+    let found = found.map_err(anyhow::Error::msg)?;
+    for note in found.notes.iter().filter(|_| !args.json) {
+        streams.print(&fit(&format!("{note}.\n"), streams.layout().width))?;
+    }
+    match &found.failure {
+        Some(failure) => Err(with_draft(failure, &found, args)),
+        None => Ok(found),
+    }
+}
+
+/// Writes what has been discovered, and returns an error that says where.
+fn with_draft(message: &str, found: &Discovered, args: &Check) -> anyhow::Error {
+    let others = (2..).map(|number| format!("draft-{number}.scenario.toml").into());
+    let file = args
+        .write
+        .clone()
+        .into_iter()
+        .chain([DRAFT.into()])
+        .chain(others)
+        .find(|it| is_free(it))
+        .expect("there are numbers without end");
+    match scenarios::write(&file, &format!("{DRAFT_HEADER}{}", found.text)) {
+        Ok(()) => {
+            let file = quoted(&file.display().to_string()).to_string();
+            anyhow!(
+                "{message}\n  = note: the draft of its scenario is in {file}. To see all that it prints: retrial run {file} --logs"
+            )
+        }
+        Err(error) => anyhow!("{message}\n  = note: {error:#}"),
+    }
 }
 
 /// Returns the result, and whether Ctrl-C cut the search short.
 #[allow(clippy::disallowed_methods, reason = "wall-clock time, only for --for")]
-fn search(plan: &Plan, args: &Check, streams: &mut Streams) -> anyhow::Result<(Outcome, bool)> {
+fn search(
+    plan: &Plan,
+    levels: &[(String, OutputLevel)],
+    args: &Check,
+    streams: &mut Streams,
+) -> anyhow::Result<(Outcome, bool)> {
     let options = Options {
         required: args.expect.clone(),
         only: args.only.clone(),
         skip: args.skip.clone(),
         pairs: args.pairs,
-        outputs: args.output.clone(),
+        outputs: levels.to_vec(),
         malformed: args.malformed.clone(),
         fails_fast: args.fail_fast,
         shard: args.shard,

@@ -83,7 +83,7 @@ fn examples(command: &str) -> &'static [Example] {
         ],
         "check" => &[
             ("Find the delivery semantics of a program that reads records like the one in order.json",
-             "retrial check --value order.json -- python3 billing.py"),
+             "retrial check --records orders.jsonl -- python3 billing.py"),
             ("Check the clients of a scenario, with single faults only",
              "retrial check scenarios/lessons/13-process-first-then-crash.scenario.toml --pairs 0"),
         ],

@@ -9,7 +9,7 @@ const FENCED: &[(&str, &[&str], &str)] = &[
     ("std::time::Instant", &["src/env/real", "src/cli"], "env::Instant"),
     (
         "SystemTime",
-        &["src/env/real", "src/cli", "src/testbed/sinks/postgres/template"],
+        &["src/env/real", "src/cli", "src/testbed/sinks/relational/template"],
         "env.clock.wall_time()",
     ),
     (
@@ -31,7 +31,7 @@ const FENCED: &[(&str, &[&str], &str)] = &[
             "src/process",
             "src/testbed/machines/directories",
             "src/testbed/machines/java",
-            "src/testbed/sinks/postgres/template",
+            "src/testbed/sinks/relational/template",
             "src/testbed/apache",
         ],
         "the plan or the command line",

@@ -4,8 +4,9 @@
 //! URI), so the program would time out instead of receiving an empty response.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::sync::Arc;
 
-use retrial_env::Address;
+use retrial_env::{Address, Lock};
 
 /// The hosts that a program can reach. Each gets an address 10.0.x.y from its position in the list.
 #[derive(Clone, Debug, Default)]
@@ -13,13 +14,19 @@ pub struct Hosts {
     hosts: Vec<String>,
     /// Pairs of an alias and its target, such as `kafka:9092` and `b1:9092`.
     aliases: Vec<(Address, Address)>,
+    /// Set if every name resolves. It has the other names that have been looked up, which get addresses 10.1.0.x.
+    wildcard: Option<Arc<Lock<Vec<String>>>>,
 }
+
+/// The most names that resolve only through the wildcard.
+const MAX_WILDCARD_NAMES: usize = 250;
 
 pub(crate) const LOCALHOST: &str = "localhost";
 
 /// The layout of a DNS query (RFC 1035).
 const HEADER_BYTES: usize = 12;
 const TYPE_A: u16 = 1;
+const TYPE_AAAA: u16 = 28;
 const CLASS_INTERNET: u16 = 1;
 /// The header flags of a response: QR, RD and RA.
 const RESPONSE_FLAGS: u16 = 0x8180;
@@ -31,7 +38,28 @@ const TTL_SECONDS: u32 = 60;
 impl Hosts {
     /// Assigns addresses to these hosts.
     pub fn new(hosts: impl IntoIterator<Item = String>) -> Hosts {
-        Hosts { hosts: hosts.into_iter().collect(), aliases: Vec::new() }
+        Hosts { hosts: hosts.into_iter().collect(), ..Hosts::default() }
+    }
+
+    /// Lets every name resolve, and passes the connections to unknown addresses to the network.
+    pub fn add_wildcard(&mut self) {
+        self.wildcard = Some(Arc::default());
+    }
+
+    fn wildcard_address(&self, name: &str) -> Option<Ipv4Addr> {
+        let name = Some(name.to_lowercase()).filter(|it| it != LOCALHOST && !it.is_empty())?;
+        let mut names = self.wildcard.as_ref()?.lock();
+        if !names.contains(&name) && names.len() < MAX_WILDCARD_NAMES {
+            names.push(name.clone());
+        }
+        Some(Ipv4Addr::new(10, 1, 0, names.iter().position(|it| *it == name)? as u8 + 1))
+    }
+
+    fn wildcard_host(&self, ip: IpAddr) -> Option<String> {
+        let names = self.wildcard.as_ref()?.lock();
+        let mut numbered = names.iter().zip(1..);
+        let found = numbered.find(|(_, number)| ip == Ipv4Addr::new(10, 1, 0, *number));
+        Some(found.map_or(ip.to_string(), |(name, _)| name.clone()))
     }
 
     /// Adds an alias for a host and port. The alias may use `localhost` or an IP address such as 192.168.1.5.
@@ -79,10 +107,14 @@ impl Hosts {
         let is_local = ip.is_loopback() || ip.is_unspecified();
         let host = match self.host_at(ip) {
             None if is_local => LOCALHOST,
-            host => host?,
+            None => &self.wildcard_host(ip)?,
+            Some(host) => host,
         };
         let named = Address::new(host, address.port());
-        let alias = self.aliases.iter().find(|(alias, _)| *alias == named);
+        let alias = self
+            .aliases
+            .iter()
+            .find(|(alias, _)| alias.port == named.port && alias.host.eq_ignore_ascii_case(host));
         Some(alias.map_or(named, |(_, of)| of.clone()))
     }
 
@@ -99,7 +131,10 @@ impl Hosts {
         let (name, end) = name_at(query, HEADER_BYTES)?;
         let kind = number_at(query, end)?;
         let class = number_at(query, end + 2)?;
-        let address = self.address_of(name.trim_end_matches('.'));
+        let name = name.trim_end_matches('.');
+        let address = self.address_of(name).or_else(|| {
+            self.wildcard_address(name).filter(|_| [TYPE_A, TYPE_AAAA].contains(&kind))
+        });
         let given = address.filter(|_| kind == TYPE_A && class == CLASS_INTERNET && !fails);
         let flags = match address {
             _ if fails => RESPONSE_FLAGS | SERVFAIL,

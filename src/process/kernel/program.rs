@@ -207,6 +207,14 @@ pub trait Observer: Send + Sync {
         stream
     }
 
+    /// The program began to listen on this TCP port.
+    fn on_listen(&self, _port: u16) {}
+
+    /// False if a connection to this port of localhost goes to the network while the program does not listen there.
+    fn is_local_port(&self, _port: u16) -> bool {
+        true
+    }
+
     /// The program accepted a connection. Returns true to observe its traffic.
     fn on_accept(&self, _connection: u64, _from: &Address) -> bool {
         false

@@ -37,7 +37,7 @@ mod stage;
 mod tests;
 
 pub use claims::Semantics;
-pub use discover::{Program, discover};
+pub use discover::{Discovered, Program, Request, Response, Sample, discover};
 pub use options::{Options, Progress};
 pub use outcome::{Outcome, Status};
 pub use report::{ClaimReport, FINDING_HEADER, describe};

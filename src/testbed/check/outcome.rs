@@ -101,6 +101,8 @@ pub struct Outcome {
     pub(crate) doubts: Vec<String>,
     /// What may have made the trials differ from a real run.
     pub notices: Notices,
+    /// What discovery took from where.
+    pub(crate) sources: Vec<String>,
 }
 
 impl Finding {
@@ -140,6 +142,13 @@ impl Finding {
 }
 
 impl Outcome {
+    /// Adds what the discovery of its scenario has used and left out.
+    pub fn add_discovery(&mut self, found: crate::discover::Discovered) {
+        self.sources = found.notes;
+        self.doubts.extend(found.doubt);
+        self.coverage.gaps.splice(..0, found.gaps);
+    }
+
     pub(crate) fn new(reference: &Reference, singles: &[Round], options: &Options) -> Self {
         let Reference { stage, points, silent, unpaced, .. } = reference;
         let tallies = stage.claims.iter().map(|claim| Tally {
@@ -159,6 +168,7 @@ impl Outcome {
             .for_each(|it| coverage.faults.entry(it).or_default().planned += 1);
         coverage.add_input(stage, *unpaced);
         Outcome {
+            sources: Vec::new(),
             tallies: tallies.collect(),
             findings: Vec::new(),
             coverage,

@@ -25,14 +25,6 @@ pub(crate) const INVENTED_VALUE: &str = r#"{"id": "record-{i}", "origin": "retri
 /// The most outputs of one trial that are listed beside the judged ones.
 const MAX_REMARKS: usize = 50;
 
-/// The usual ports of protocols that a simulated service does not speak.
-const PROTOCOLS: [(&str, &[u16]); 4] = [
-    ("SMTP", &[25, 465, 587, 1025, 2525]),
-    ("gRPC", &[4317, 50051]),
-    ("AMQP", &[5672]),
-    ("Memcached", &[11211]),
-];
-
 /// Returns a remark on each output of a trial that is not judged.
 pub(crate) fn remarks(trial: &Trial) -> Remarks {
     let (plan, setup) = (&*trial.plan, &trial.history.setup);
@@ -101,11 +93,9 @@ pub(crate) fn silent_peers(
         if levels.any(|(it, level)| *level == OutputLevel::BestEffort && matches_pattern(it, &name)) {
             return Ok(name);
         }
-        let protocol = PROTOCOLS.iter().find(|(_, ports)| port.is_some_and(|it| ports.contains(&it)));
         Err(format!(
-            "the {name}{} never completed an exchange, even without faults, so the work that needs it was not done\n  = help: \
-             supply it in a scenario (`retrial explain servers`), or pass --output '{name}=best-effort' if it does not matter",
-            protocol.map(|(it, _)| format!(", which probably speaks {it},")).unwrap_or_default()
+            "the {name} never completed an exchange, even without faults, so the work that needs it was not done\n  = help: \
+             supply it in a scenario (`retrial explain servers`), or pass --output '{name}=best-effort' if it does not matter"
         ))
     });
     names.collect()

@@ -397,6 +397,7 @@ impl Outcome {
             "findings": findings.collect::<Vec<_>>(),
             "outputs": self.outputs(),
             "notes": self.notes().collect::<Vec<_>>(),
+            "discovery": self.sources,
             "doubts": self.doubts,
             "notices": self.notices,
         })

@@ -177,13 +177,12 @@ pub(crate) fn paced(plan: &Plan) -> Result<Plan, &'static str> {
     let schedules: Vec<_> = schedules
         .chain(plan.callers.values().map(|it| (&it.start, it.requests, it.every)))
         .collect();
-    let is_unique =
-        |it: &TextTemplate| ["{i}", "{id}", "{uuid}"].iter().any(|id| it.0.contains(id));
     let is_endless = producers().all(|it| {
         !it.tombstones
             && it.samples.len() as u64 <= MAX_LOAD
-            && (is_unique(&it.value)
-                || (!it.samples.is_empty() && it.samples.iter().all(is_unique)))
+            && (it.value.is_varied()
+                || it.key.iter().chain(it.headers.values()).any(|it| it.0.contains("{pass+"))
+                || (!it.samples.is_empty() && it.samples.iter().all(TextTemplate::is_varied)))
     });
     let starts = schedules.iter().map(|it| it.0).chain(plan.groups.values().map(|it| &it.start));
     let obstacles = [
@@ -273,7 +272,10 @@ pub(crate) fn economise(plan: &mut Plan) {
     }
     let groups = plan.groups.values_mut().map(|it| (&it.program, &mut it.env));
     let producers = plan.producers.values_mut().map(|it| (&it.program, &mut it.env));
-    for (_, env) in groups.chain(producers).filter(|(program, _)| is_java(program.as_deref())) {
+    let servers = plan.servers.values_mut().map(|it| (&it.program, &mut it.env));
+    for (_, env) in
+        groups.chain(producers).chain(servers).filter(|(program, _)| is_java(program.as_deref()))
+    {
         env.entry(JAVA_TOOL_OPTIONS.to_owned()).or_insert_with(|| JVM_OPTIONS.to_owned());
     }
 }

@@ -12,7 +12,7 @@ use crate::schemas::{Part, Schemas};
 /// The time at which records are made for validation: 2026-01-01, when simulated worlds begin.
 const VALIDATION_TIME: i64 = 1_767_225_600_000;
 
-const PLACEHOLDERS: &str = "the placeholders are {i}, {i%4}, {uuid}, {id}, {now}, {millis}, either with a distance as in {now-5m}, \
+const PLACEHOLDERS: &str = "the placeholders are {i}, {i%4}, {uuid}, {id}, {pass+1}, {now}, {millis}, either with a distance as in {now-5m}, \
                             {sample} and {sample.FIELD}";
 
 /// The contents of one record.
@@ -128,7 +128,7 @@ impl Generator {
     /// Fails if a text does not fit its format, or the sample lacks a field.
     pub fn generate(&self, number: u64, now: i64) -> Result<Generated, Invalid> {
         let sample = number.checked_rem(self.samples.len() as u64).map(|index| index as usize);
-        let values = Values::new(&self.producer, number, now, sample.map(|it| &self.samples[it]));
+        let values = Values::new(&self.producer, number, now, &self.samples);
         let invalid = |key, template: &TextTemplate, why: String| {
             let mut placeholders = template.other_placeholders().filter_map(Placeholder::parse);
             let sample = sample.filter(|_| placeholders.any(Placeholder::needs_sample));

@@ -15,6 +15,8 @@ pub(crate) enum Placeholder<'t> {
     Uuid,
     /// `{id}`
     Id,
+    /// `{pass+2000}`
+    Pass(u64),
     /// `{now}` or `{now-5m}`, with its distance from the present in milliseconds.
     Now(i64),
     /// `{millis}` or `{millis+1h}`, likewise.
@@ -33,6 +35,7 @@ impl<'t> Placeholder<'t> {
             "id" => Some(Placeholder::Id),
             "sample" => Some(Placeholder::Sample),
             _ => (inside.strip_prefix("sample.").map(Placeholder::Field))
+                .or_else(|| inside.strip_prefix("pass+")?.parse().ok().map(Placeholder::Pass))
                 .or_else(|| distance(inside.strip_prefix("now")?).map(Placeholder::Now))
                 .or_else(|| distance(inside.strip_prefix("millis")?).map(Placeholder::Millis)),
         }
@@ -57,6 +60,8 @@ fn distance(text: &str) -> Option<i64> {
 pub(crate) struct Values<'r> {
     producer: &'r str,
     number: u64,
+    /// How often all samples have been sent before.
+    pass: u64,
     /// In milliseconds since the Unix epoch.
     now: i64,
     sample: Option<String>,
@@ -64,9 +69,11 @@ pub(crate) struct Values<'r> {
 }
 
 impl<'r> Values<'r> {
-    pub fn new(producer: &'r str, number: u64, now: i64, sample: Option<&TextTemplate>) -> Self {
+    pub fn new(producer: &'r str, number: u64, now: i64, samples: &[TextTemplate]) -> Self {
+        let count = samples.len().max(1) as u64;
+        let (pass, sample) = (number / count, samples.get((number % count) as usize));
         let mut values =
-            Values { producer, number, now, sample: None, sample_as_json: OnceCell::new() };
+            Values { producer, number, pass, now, sample: None, sample_as_json: OnceCell::new() };
         // Samples may come from production, so braces that mean nothing here are not an error.
         let expand = &mut |inside: &str| values.expand(Placeholder::parse(inside)?).ok();
         values.sample = sample.map(|sample| sample.render_with(number, expand));
@@ -96,6 +103,7 @@ impl<'r> Values<'r> {
                 Ok((100_000_000 + (start + u128::from(self.number) * 7_919) % 900_000_000)
                     .to_string())
             }
+            Placeholder::Pass(first) => Ok(first.saturating_add(self.pass).to_string()),
             Placeholder::Now(distance) => Timestamp::from_millisecond(self.now + distance)
                 .map(|time| format!("{time:.3}"))
                 .map_err(|error| error.to_string()),
@@ -124,7 +132,7 @@ pub fn unknown_placeholder(template: &TextTemplate) -> Option<&str> {
 /// Renders a template for a sender without samples. `now` is in milliseconds since the Unix epoch. A template with a
 /// placeholder that cannot be expanded keeps all but those of the number.
 pub fn render(sender: &str, number: u64, now: i64, template: &TextTemplate) -> String {
-    Values::new(sender, number, now, None)
+    Values::new(sender, number, now, &[])
         .render(template)
         .unwrap_or_else(|_| template.render(number))
 }

@@ -387,8 +387,9 @@ pub enum Action {
         links: Links,
     },
     /// Makes a simulated service or a server reject calls without executing them, for the time in `for` or until a `heal` of
-    /// its node. A service responds with `status`. PostgreSQL fails each write with a deadlock (40P01), which aborts its
-    /// transaction. Redis fails each command on a key with LOADING. With `to`, only the calls of that kind fail, where *
+    /// its node. A service responds with `status`. PostgreSQL and MySQL fail each write with a deadlock, which aborts
+    /// its transaction, and MongoDB fails each write too.
+    /// Redis fails each command on a key with LOADING. With `to`, only the calls of that kind fail, where *
     /// stands for any text: "POST payments/charges", "INSERT outbox", "SET seen:*".
     FailCalls {
         node: NodeRef,
@@ -409,7 +410,7 @@ pub enum Action {
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         once: bool,
     },
-    /// Holds the next PostgreSQL transaction that has written for the time in `for`, just before it commits. Other
+    /// Holds the next database transaction that has written for the time in `for`, just before it commits. Other
     /// connections go on, so a later transaction can commit first. With `by`, it must be one of that machine or group.
     DelayCommit {
         node: NodeRef,

@@ -101,7 +101,8 @@ pub struct ProducerPlan {
     #[serde(default)]
     pub every: SpanRange,
     /// The key of each record. {i} expands to the record's number, {i%4} to that number modulo 4, and {uuid} to an id that
-    /// is unique to the record; {id} is such an id of nine digits.
+    /// is unique to the record; {id} is such an id of nine digits. {pass+2000} is 2000 plus the number of times that all
+    /// `samples` have been sent, so consecutive samples can share an id.
     /// {now} is the time on the producer's clock, as 2026-01-01T00:00:01.500Z, and {millis} that
     /// time in milliseconds since 1970; both take a distance, as in {now-5m}. {sample} is the record's line of `samples`,
     /// and {sample.customer.id} a field of that line, if it is JSON.
@@ -272,6 +273,10 @@ pub struct GroupPlan {
     /// records are then duplicates. Otherwise a verdict is unknown if they could be either duplicates or separate records.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unique: bool,
+    /// The host name that each member sees as its own, for a program that derives its group id from that. The default is
+    /// the name of its machine, such as billing-1.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub hostname: Option<String>,
     /// What is required of each output of a program without an `effect`: outputs."table audit" = "best-effort". The names
     /// are those that `retrial check` lists, and * stands for any text. Logs, telemetry, lookups and expiring cache
     /// entries are "best-effort" by default, and all else is "at-least-once". With "exactly-once", a check also fails on

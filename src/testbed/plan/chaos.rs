@@ -120,7 +120,7 @@ pub enum ChaosFault {
     RejectCall,
     /// Makes a simulated service fail the first attempt of every request.
     Flaky,
-    /// Holds one PostgreSQL transaction before its commit.
+    /// Holds one database transaction before its commit.
     DelayCommit,
     /// Moves the leaders of a topic to other replicas, and back.
     MoveLeaders,

@@ -391,7 +391,7 @@ pub enum Expectation {
 pub struct StateExpectation {
     /// What it applies to, such as a topic, partition, producer or group: orders, orders-0, shop, billing.
     pub of: String,
-    /// A query to the PostgreSQL server that `of` names, or to the SQLite file `in`. Its result has a line for each row,
+    /// A query to the SQL server that `of` names, or to the SQLite file `in`. Its result has a line for each row,
     /// with | between the columns. Add `order by` if there are several rows.
     pub query: Option<String>,
     /// The SQLite file that `query` reads, in the working directory of the program that `of` names: billing/1.

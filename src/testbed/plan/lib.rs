@@ -14,6 +14,7 @@
 //! | `actor`, `clients` | producers, groups and readers; their typed client configurations |
 //! | `caller` | simulated HTTP clients, and input that programs declare |
 //! | `hosts`, `security` | host names and further addresses; TLS and SASL |
+//! | `discovery` | the network in which a scenario is discovered |
 //! | `names` | references to things that share a name |
 //! | `payload` | the templates, formats and schemas of keys and values |
 //! | `program`, `effect`, `service`, `server` | real programs, their observable effects, and the services and servers they use |
@@ -33,6 +34,7 @@ mod cause;
 mod chaos;
 mod clients;
 mod cluster;
+mod discovery;
 mod duration;
 mod effect;
 mod exemption;
@@ -69,6 +71,7 @@ pub use calls::CallFailure;
 pub use cause::{BugIn, Cause};
 pub use chaos::{ChaosFault, ChaosPlan, Victim};
 pub use cluster::{ClusterPlan, Controllers, TopicPlan};
+pub use discovery::{Discovery, SMTPS_PORT};
 pub use duration::{Span, SpanRange, SpanShape};
 pub use effect::{EffectPlan, Effects, Observable, ServiceCall};
 pub use exemption::Exemption;

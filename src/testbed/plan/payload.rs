@@ -34,6 +34,11 @@ impl TextTemplate {
         })
     }
 
+    /// True if it renders another text each time.
+    pub fn is_varied(&self) -> bool {
+        ["{i}", "{id}", "{uuid}", "{pass+"].iter().any(|it| self.0.contains(it))
+    }
+
     /// Renders the template for record or member `i`.
     pub fn render(&self, i: u64) -> String {
         self.render_with(i, &mut |_| None)

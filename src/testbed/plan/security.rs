@@ -13,7 +13,8 @@ pub const HTTPS_PORT: u16 = 443;
 #[derive(Clone, PartialEq, Default, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields, default)]
 pub struct SecurityPlan {
-    /// Whether brokers and simulated services also accept TLS, the services at port 443 as well. Programs trust the
+    /// Whether brokers, simulated services and servers with a `kind` also accept TLS, the services at port 443 as well.
+    /// SMTP has STARTTLS, except on port 465. Programs trust the
     /// trial's certificate authority by default. In their `env`, {ca} expands to the path of its certificate, and
     /// {truststore} to that of a JKS file with the password "changeit".
     #[serde(skip_serializing_if = "is_default")]

@@ -30,7 +30,8 @@ pub struct ServerPlan {
     /// The TCP port that it listens on. A server with a `kind` has its usual one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub port: Option<u16>,
-    /// Further addresses at which programs reach it: ["localhost:5432"].
+    /// Further addresses at which programs reach it: ["localhost:5432"]. A `program` that listens only on such an address
+    /// of localhost is reachable all the same.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub names: Vec<String>,
     /// Environment variables for the server.
@@ -60,7 +61,9 @@ pub struct ServerPlan {
 }
 
 /// A server that Retrial can set up.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+#[derive(
+    Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize, JsonSchema,
+)]
 #[serde(rename_all = "kebab-case")]
 pub enum ServerKind {
     /// PostgreSQL 13 or later, on port 5432.

@@ -127,7 +127,9 @@ fn placeholders<'t>(route: &'t str, call: &'t str) -> Option<Vec<(&'t str, &'t s
     literals.iter().all(|(expected, segment)| expected == segment).then_some(found)
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, Default, Debug, Serialize, Deserialize, JsonSchema)]
+#[derive(
+    Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Debug, Serialize, Deserialize, JsonSchema,
+)]
 #[serde(rename_all = "kebab-case")]
 #[allow(missing_docs, reason = "a doc line would be part of the schema")]
 pub enum ServiceKind {

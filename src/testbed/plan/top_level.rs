@@ -156,6 +156,9 @@ pub struct RunPlan {
     /// timers take at most twice as long. It has no effect on other programs, or in real time.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub timer_slack: Option<Span>,
+    /// Set while `retrial check` discovers a scenario. Not a key of scenario files.
+    #[serde(skip)]
+    pub discovery: Option<crate::Discovery>,
 }
 
 impl Default for RunPlan {
@@ -172,6 +175,7 @@ impl Default for RunPlan {
             apache_kafka: None,
             thread_switches: 0.0,
             timer_slack: None,
+            discovery: None,
         }
     }
 }

@@ -10,13 +10,16 @@
 //! | `disk`, `own_files` | decide which disk and which files it gets |
 //! | `exchanges` | its requests to peers other than brokers, and their responses |
 //! | `probe` | what it waits for, and whom it fails to reach |
+//! | `handshake`, `catch_all` | the protocols of its peers, while its scenario is being discovered |
 //! | `security`, `trust` | TLS and SASL on its connections |
 //! | `caller` | simulated HTTP clients that call it |
 //! | `state` | runs the queries and commands of expectations |
 
 mod caller;
+mod catch_all;
 mod disk;
 mod exchanges;
+mod handshake;
 mod machine;
 mod own_files;
 mod probe;
@@ -27,6 +30,7 @@ mod state;
 mod trust;
 
 pub use caller::add_callers;
+pub use handshake::{Handshake, Protocol};
 pub use probe::{Observations, Probe, Probes, Target, TimedWait, is_kafka_port};
 pub use servers::Servers;
 pub use set::Programs;

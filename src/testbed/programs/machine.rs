@@ -23,6 +23,7 @@ use retrial_sinks::{Context, Line, Process, SentRecord, Sinks};
 use retrial_types::SortedMap;
 use retrial_wire::{Seen, Wire};
 
+use crate::catch_all::with_catch_all;
 use crate::exchanges::{Budget, Exchanges};
 use crate::probe::{Probes, Requests};
 use crate::{own_files::own_files, security::Security, trust::trust};
@@ -93,6 +94,7 @@ fn aliases(plan: &Plan, brokers: &[Address]) -> Vec<(Address, Address)> {
 /// Returns a program's environment. It is built from scratch so that it is the same on every host.
 fn variables(
     node: &str,
+    host: String,
     index: usize,
     given: &Environment,
     bootstrap: &[Address],
@@ -100,7 +102,7 @@ fn variables(
     let servers: Vec<String> = bootstrap.iter().map(ToString::to_string).collect();
     let usual = [
         ("KAFKA_BOOTSTRAP_SERVERS", servers.join(",")),
-        ("HOSTNAME", host_name(node)),
+        ("HOSTNAME", host),
         ("LANG", "C.UTF-8".to_owned()),
         ("TZ", "UTC".to_owned()),
         // Printed lines may be effects, so they must not be held in a buffer.
@@ -135,12 +137,26 @@ impl RealProgram {
         let Deployment { program, env } = self.context.trial.machines.deployment(&self.node);
         let mut given = self.environment.clone();
         given.extend(env);
-        let mut environment = variables(&self.node, self.index, &given, &self.context.brokers);
+        let mut environment =
+            variables(&self.node, self.host_name(), self.index, &given, &self.context.brokers);
         let run = &self.context.trial.plan.run;
         if run.thread_switches > 0.0 && !run.real_time {
             switch_threads(run.thread_switches, &mut environment)?;
         }
         Ok((program.unwrap_or_else(|| self.command.clone()), environment))
+    }
+
+    /// Returns the name that the program sees as its own.
+    fn host_name(&self) -> String {
+        let given =
+            self.context.trial.plan.group_of(&self.node).and_then(|(_, it)| it.hostname.clone());
+        given.unwrap_or_else(|| host_name(&self.node))
+    }
+
+    /// True if the addresses that it uses are being discovered.
+    fn is_discovered(&self) -> bool {
+        let trial = &self.context.trial;
+        trial.plan.run.discovery.is_some() && trial.is_observed(&self.node)
     }
 
     fn directories(&self) -> &TrialDirectories {
@@ -162,7 +178,12 @@ impl RealProgram {
         // A command's machine is not one of the plan's.
         names.extend(machines.status(&self.node).is_none().then(|| self.node.clone()));
         let groups = plan.groups.keys().filter(|name| plan.is_host_of_group(name));
-        let mut hosts = Hosts::new(names.iter().map(|it| host_name(it)).chain(groups.cloned()));
+        let names =
+            names.iter().map(|it| if *it == self.node { self.host_name() } else { host_name(it) });
+        let mut hosts = Hosts::new(names.chain(groups.cloned()));
+        if self.is_discovered() {
+            hosts.add_wildcard();
+        }
         for (alias, of) in aliases(plan, brokers) {
             hosts.add_alias(alias, of);
         }
@@ -186,7 +207,7 @@ impl RealProgram {
             environment,
             directory,
             files,
-            host: host_name(&self.node),
+            host: self.host_name(),
             disk: self.context.trial.machines.mounted_disk(&self.node),
             timer_slack: self.context.trial.plan.run.timer_slack.map(|Span(it)| it),
         };
@@ -255,6 +276,7 @@ impl RealProgram {
             &self.context.brokers,
             &self.context.security,
             &self.context.trial.machines.world,
+            self.is_discovered().then(|| Arc::clone(&self.context.trial.plan)),
             observer,
         );
         let ending = if self.context.trial.plan.run.real_time {
@@ -269,6 +291,11 @@ impl RealProgram {
             .await
         } else {
             let env = with_host_names(env, &self.context.trial.plan, &self.context.trial.machines);
+            let env = if self.is_discovered() {
+                with_catch_all(env, &self.context.trial.plan)
+            } else {
+                env
+            };
             retrial_kernel::run(&env, &program, names, observer, shutdown_signal).await
         };
         watch.finish(&ending);
@@ -483,6 +510,9 @@ impl ProgramObserver {
     /// Records a line, and shows it to the sinks.
     fn on_line(&self, line: &Line) {
         let (output, text) = line;
+        let without_colours =
+            text.contains('\x1b').then(|| anstream::adapter::strip_str(text).to_string());
+        let text = without_colours.as_ref().unwrap_or(text);
         if *output == Output::Stderr {
             self.streams().stderr_tail.add(text);
         }

@@ -9,11 +9,14 @@ use retrial_env::{Address, Instant, Lock, Stream};
 use retrial_history::NodeName;
 use retrial_kernel::{FileObserver, Observer, Output, Timer, Writer};
 use retrial_machines::bootstrap;
+use retrial_plan::{Plan, ServiceKind};
 use retrial_sim::World;
 use retrial_sinks::Context;
 use retrial_types::{SortedMap, SortedSet};
 
-use crate::security::{Security, TLS_HANDSHAKE, Tap};
+use crate::catch_all::{is_undeclared, substitute};
+use crate::handshake::{Handshake, MAX_OPENING_BYTES, Protocol, TLS_HANDSHAKE};
+use crate::security::{Security, Tap};
 
 /// A longer timeout is treated as infinite.
 const MAX_TIMER: Duration = Duration::from_secs(23 * 3600);
@@ -40,29 +43,48 @@ pub struct Probe {
     /// Why its first handshake that was bound to fail has failed. It is a clause with the remedy.
     pub failed_handshake: Option<String>,
     /// The number of connections to brokers that it closed after a response.
-    pub closed: usize,
+    closed: usize,
     /// What it has tried and failed to reach.
     pub unreachable: Vec<Target>,
     /// The addresses to which it has tried to connect, after aliases are resolved.
     contacted: Vec<Address>,
+    /// Those of them to which it has sent a byte.
+    requested: Vec<Address>,
     /// Those of them from which it has received a byte.
     answered: Vec<Address>,
     /// The timed waits of its threads, as of the last time that all were blocked.
     pub timers: Vec<TimedWait>,
     connections: BTreeMap<u64, Connection>,
+    handshakes: SortedMap<(String, u16), Handshake>,
+    ports: SortedSet<u16>,
+    /// When a discovery first saw that it needs a peer which only another trial can supply.
+    pub unserved_since: Option<Instant>,
+    /// When a discovery first served one of its connections with a substitute.
+    pub substituted_since: Option<Instant>,
 }
 
 /// What the real programs of a trial asked of their environment, whether or not it exists. It is not in the history.
 #[derive(Clone, Default, Debug)]
 pub struct Observations {
-    /// The host and port of each attempt to connect, after aliases are resolved. A name that did not resolve has no port.
-    pub addresses: SortedSet<(String, Option<u16>)>,
-    /// Those that a client tried, other than brokers, each with whether any client has received a byte from it.
+    /// In a discovery, what was spoken at each host and port other than the brokers', after aliases are resolved.
+    pub handshakes: SortedMap<(String, u16), Handshake>,
+    /// In a discovery, the TCP ports on which the programs have listened.
+    pub ports: SortedSet<u16>,
+    /// The addresses that a client tried, other than brokers, each with whether any client has received a byte from it. A
+    /// name that the plan lacks has no port.
     pub peers: SortedMap<(String, Option<u16>), bool>,
     /// The topics that did not exist when a program requested their metadata.
     pub unknown_topics: SortedSet<String>,
+    /// True if a program has requested the metadata of all topics.
+    pub lists_topics: bool,
+    /// A request whose version Kafka 4 has removed, such as `Fetch v0`.
+    pub obsolete_request: Option<String>,
     /// True if a program tried TLS although it is not enabled.
     pub wants_tls: bool,
+    /// True if a program tried SASL although it is not enabled.
+    pub wants_sasl: bool,
+    /// Why a handshake of TLS or SASL has failed. It is a clause with the remedy.
+    pub failed_handshake: Option<String>,
     /// The longest session timeout of any member of a group, simulated or real.
     pub longest_session: Duration,
     /// The longest rebalance timeout, or `max.poll.interval.ms`, of any real member.
@@ -104,6 +126,9 @@ struct Connection {
     waits_since: Option<Instant>,
     /// `None` unless the connection may use TLS or SASL.
     tap: Option<Tap>,
+    /// What has been sent to an undeclared address, until a substitute takes the connection.
+    opening: Option<Vec<u8>>,
+    begins_with_tls: bool,
 }
 
 impl Probes {
@@ -115,6 +140,7 @@ impl Probes {
         brokers: &[Address],
         security: &Arc<Security>,
         world: &World,
+        discovery: Option<Arc<Plan>>,
         inner: Arc<dyn Requests>,
     ) -> Arc<dyn Observer> {
         self.with(node, |probe| {
@@ -125,7 +151,15 @@ impl Probes {
         let node = node.clone();
         let world = world.clone();
         let security = Arc::clone(security);
-        Arc::new(Probing { probes, node, brokers: brokers.to_vec(), security, world, inner })
+        Arc::new(Probing {
+            probes,
+            node,
+            brokers: brokers.to_vec(),
+            security,
+            world,
+            discovery,
+            inner,
+        })
     }
 
     /// Returns what the programs have asked for.
@@ -137,20 +171,37 @@ impl Probes {
         let mut all = Observations {
             longest_session: written.longest_session(),
             longest_poll_interval: written.longest_rebalance_timeout(),
+            lists_topics: written.lists_topics(),
+            obsolete_request: written.obsolete_request(),
             ..Observations::default()
         };
         for (node, probe) in self.0.lock().iter() {
-            all.addresses.extend(probe.unreachable.iter().map(|it| (it.host.clone(), it.port)));
-            all.addresses.extend(probe.contacted.iter().map(|it| (it.host.clone(), Some(it.port))));
+            for (address, handshake) in &probe.handshakes {
+                all.handshakes.entry(address.clone()).or_default().merge(handshake.clone());
+            }
+            all.ports.extend(probe.ports.iter().copied());
+            all.wants_sasl |= written.uses_sasl(node)
+                || (probe.abandons_brokers() && !written.has_metadata(node));
+            all.failed_handshake =
+                all.failed_handshake.take().or_else(|| probe.failed_handshake.clone());
             all.unknown_topics.extend(written.unknown_topics(node));
             all.wants_tls |= probe.wants_tls.is_some();
-            if plan.servers.contains_key(&**node) {
+            if plan.has_sink_at(node)
+                || (plan.servers.contains_key(&**node) && plan.run.discovery.is_none())
+            {
                 continue;
             }
             for target in &probe.unreachable {
                 all.peers.entry((target.host.clone(), target.port)).or_default();
             }
-            for peer in probe.contacted.iter().filter(|it| !is_broker(it)) {
+            // A pool opens connections that it may never need.
+            let is_idle = |it: &Address| {
+                plan.servers
+                    .get(&it.host)
+                    .is_some_and(|server| server.kind.is_some() && server.port() == it.port)
+                    && !probe.requested.contains(it)
+            };
+            for peer in probe.contacted.iter().filter(|it| !is_broker(it) && !is_idle(it)) {
                 *all.peers.entry((peer.host.clone(), Some(peer.port))).or_default() |=
                     probe.answered.contains(peer);
             }
@@ -168,6 +219,19 @@ impl Probe {
     /// Returns the peer of each request without a response, with the time at which it was sent.
     pub fn open_requests(&self) -> impl Iterator<Item = (&Address, Instant)> {
         self.connections.values().filter_map(|it| Some((&it.to, it.waits_since?)))
+    }
+
+    /// True if it keeps closing its connections to brokers after a response. librdkafka does so before the SASL handshake,
+    /// if the brokers do not list that API.
+    pub fn abandons_brokers(&self) -> bool {
+        self.closed >= 6
+    }
+
+    fn add_handshake(&mut self, to: &Address, handshake: Handshake) {
+        let address = (to.host.clone(), to.port);
+        if self.handshakes.len() < MAX_TARGETS || self.handshakes.contains_key(&address) {
+            self.handshakes.entry(address).or_default().merge(handshake);
+        }
     }
 
     fn add_unreachable(&mut self, host: &str, port: Option<u16>, since: Instant) {
@@ -190,12 +254,78 @@ struct Probing {
     brokers: Vec<Address>,
     security: Arc<Security>,
     world: World,
+    /// The plan, if the addresses of this program are being discovered.
+    discovery: Option<Arc<Plan>>,
     inner: Arc<dyn Requests>,
 }
 
 impl Probing {
     fn update(&self, change: impl FnOnce(&mut Probe, Instant)) {
         self.probes.with(&self.node, |probe| change(probe, self.world.now()));
+    }
+
+    fn is_undeclared(&self, to: &Address) -> bool {
+        self.discovery.as_ref().is_some_and(|plan| is_undeclared(plan, to))
+    }
+
+    /// True while the inner observer does not know of the connection.
+    fn is_held(&self, connection: u64) -> bool {
+        self.discovery.is_some()
+            && self.probes.with(&self.node, |it| {
+                it.connections.get(&connection).is_some_and(|it| it.opening.is_some())
+            })
+    }
+
+    /// Notes the protocol of what a program has sent. If a substitute now takes the connection, returns its address and all
+    /// that has been sent.
+    fn recognise(&self, connection: u64, bytes: &[u8]) -> Option<(Address, Vec<u8>)> {
+        let plan = self.discovery.as_ref()?;
+        self.probes.with(&self.node, |probe| {
+            let open = probe
+                .connections
+                .get_mut(&connection)
+                .filter(|it| !self.brokers.contains(&it.to))?;
+            let (to, is_tls) = (open.to.clone(), open.begins_with_tls);
+            let Some(opening) = &mut open.opening else {
+                // Only a later request may show which API an HTTP service has, or which database a client uses.
+                let (later, known) =
+                    (Handshake::of(bytes), plan.servers.get(&to.host).and_then(|it| it.kind));
+                let is_http = |it: &Protocol| *it == Protocol::Service(ServiceKind::Http);
+                let was_http =
+                    plan.services.get(&to.host).is_some_and(|it| it.kind == ServiceKind::Http)
+                        || probe
+                            .handshakes
+                            .get(&(to.host.clone(), to.port))
+                            .is_some_and(|it| is_http(&it.protocol));
+                let fits = match later.protocol {
+                    Protocol::Service(kind) => was_http && kind != ServiceKind::Smtp,
+                    Protocol::Server(kind) => known == Some(kind) && later.user.is_some(),
+                    _ => false,
+                };
+                fits.then(|| probe.add_handshake(&to, later));
+                return None;
+            };
+            if opening.len() < MAX_OPENING_BYTES {
+                opening.extend(bytes);
+            }
+            let mut handshake = Handshake::of(opening);
+            handshake.needs_tls |= is_tls;
+            let taken = substitute(plan, &handshake.protocol)
+                .and_then(|it| Some((it, open.opening.take()?)));
+            if let Some((address, _)) = &taken {
+                probe.substituted_since.get_or_insert(self.world.now());
+                if self.brokers.contains(address) {
+                    open.to = address.clone();
+                }
+            } else if matches!(
+                handshake.protocol,
+                Protocol::Tls | Protocol::Service(_) | Protocol::Server(_)
+            ) {
+                probe.unserved_since.get_or_insert(self.world.now());
+            }
+            probe.add_handshake(&to, handshake);
+            taken
+        })
     }
 
     /// Returns what the program's bytes amount to without TLS and SASL; `None` if that is nothing. No bytes stay no
@@ -245,10 +375,25 @@ impl Observer for Probing {
                 has_received: false,
                 waits_since: None,
                 tap: None,
+                opening: self.is_undeclared(to).then(Vec::new),
+                begins_with_tls: false,
             };
+            if opened.opening.is_some() {
+                probe.add_handshake(to, Protocol::PortCheck.into());
+            }
             probe.connections.insert(connection, opened);
         });
-        self.inner.on_connect(connection, to);
+        if !self.is_held(connection) {
+            self.inner.on_connect(connection, to);
+        }
+    }
+
+    fn on_listen(&self, port: u16) {
+        self.update(|probe, _| probe.ports.extend(self.discovery.as_ref().map(|_| port)));
+    }
+
+    fn is_local_port(&self, port: u16) -> bool {
+        !self.is_undeclared(&Address::new("localhost", port))
     }
 
     fn interpose(&self, connection: u64, stream: Stream) -> Stream {
@@ -262,6 +407,19 @@ impl Observer for Probing {
     }
 
     fn on_send(&self, connection: u64, bytes: &[u8]) {
+        self.update(|probe, _| {
+            if let Some(Connection { to, has_sent: false, .. }) = probe.connections.get(&connection)
+                && probe.contacted.contains(to)
+                && !probe.requested.contains(to)
+            {
+                probe.requested.push(to.clone());
+            }
+        });
+        if bytes.starts_with(&TLS_HANDSHAKE) && self.is_held(connection) {
+            self.update(|probe, _| {
+                _ = probe.connections.entry(connection).and_modify(|it| it.begins_with_tls = true)
+            });
+        }
         let Some(bytes) = &self.plaintext(connection, bytes, Tap::take_sent) else { return };
         self.update(|probe, now| {
             let Some(open) = probe.connections.get_mut(&connection) else { return };
@@ -274,7 +432,12 @@ impl Observer for Probing {
                 probe.unreachable.retain(|it| it.host != to.host || it.port != Some(to.port));
             }
         });
-        self.inner.on_send(connection, bytes);
+        if let Some((substitute, opening)) = self.recognise(connection, bytes) {
+            self.inner.on_connect(connection, &substitute);
+            self.inner.on_send(connection, &opening);
+        } else if !self.is_held(connection) {
+            self.inner.on_send(connection, bytes);
+        }
         if !self.inner.is_awaited(connection) {
             self.update(|probe, _| {
                 probe.connections.entry(connection).and_modify(|it| it.waits_since = None);
@@ -283,7 +446,7 @@ impl Observer for Probing {
     }
 
     fn looks_ahead(&self, connection: u64) -> bool {
-        self.inner.looks_ahead(connection)
+        !self.is_held(connection) && self.inner.looks_ahead(connection)
     }
 
     fn on_receive(&self, connection: u64, bytes: &[u8]) {
@@ -296,6 +459,14 @@ impl Observer for Probing {
         }
         let take = |tap: &Tap| tap.take_received(bytes.len());
         let Some(bytes) = &self.plaintext(connection, bytes, take) else { return };
+        if self.is_held(connection) {
+            return self.update(|probe, _| {
+                probe.add_handshake(
+                    &probe.connections[&connection].to.clone(),
+                    Protocol::Silent.into(),
+                )
+            });
+        }
         self.update(|probe, _| {
             if let Some(open) = probe.connections.get_mut(&connection) {
                 open.waits_since = None;

@@ -248,6 +248,9 @@ impl Wire {
     fn on_request(&mut self, connection: u64, mut frame: Bytes) -> Option<()> {
         let head = RequestHead::take(&mut frame).ok()?;
         let key = ApiKey::try_from(head.api_key).ok()?;
+        if head.version < key.valid_versions().min {
+            self.written.record_obsolete(format!("{key:?} v{}", head.version));
+        }
         let origin = Origin {
             connection,
             client: head.client_id.as_deref().unwrap_or_default().into(),
@@ -279,7 +282,18 @@ impl Wire {
                 self.written.record_sasl(&self.machine);
                 None
             }
-            ApiKey::Metadata => Some(RequestContext::Metadata),
+            ApiKey::Metadata => {
+                // A null array, which is compact from version 9 on. Version 0 has an empty one instead.
+                let all: &[u8] = match version {
+                    0 => &[0; 4],
+                    1..9 => &[0xff],
+                    _ => &[0],
+                };
+                if body.starts_with(all) {
+                    self.written.record_listing();
+                }
+                Some(RequestContext::Metadata)
+            }
             ApiKey::CreateTopics => Some(RequestContext::CreateTopics(read(body, version)?)),
             ApiKey::Produce => self.on_produce_request(origin, &read(body, version)?),
             ApiKey::Fetch => {

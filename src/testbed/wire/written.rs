@@ -49,6 +49,9 @@ struct Known {
     topics: SortedMap<Arc<str>, CreatedTopic>,
     /// Each machine that has received metadata, with the topics that were reported as unknown.
     unknown_topics: SortedMap<Arc<str>, SortedSet<String>>,
+    /// True once a real program has requested the metadata of all topics.
+    lists_topics: bool,
+    obsolete_request: Option<String>,
     /// The machines that have begun a SASL handshake.
     with_sasl: SortedSet<Arc<str>>,
 }
@@ -172,6 +175,24 @@ impl Written {
     /// Returns the topics that did not exist when the machine requested their metadata.
     pub fn unknown_topics(&self, machine: &str) -> Vec<String> {
         self.0.lock().unknown_topics.get(machine).into_iter().flatten().cloned().collect()
+    }
+
+    pub(crate) fn record_obsolete(&self, request: String) {
+        self.0.lock().obsolete_request.get_or_insert(request);
+    }
+
+    /// Returns the first request of a real program whose version Kafka 4 has removed, such as `Fetch v0`.
+    pub fn obsolete_request(&self) -> Option<String> {
+        self.0.lock().obsolete_request.clone()
+    }
+
+    pub(crate) fn record_listing(&self) {
+        self.0.lock().lists_topics = true;
+    }
+
+    /// True if a program has requested the metadata of all topics. It may then miss one without ever naming it.
+    pub fn lists_topics(&self) -> bool {
+        self.0.lock().lists_topics
     }
 
     pub(crate) fn record_sasl(&self, machine: &Arc<str>) {

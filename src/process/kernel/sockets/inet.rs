@@ -153,6 +153,12 @@ impl Kernel {
             }
             address.set_ip(self.own_ip().into());
         }
+        // Other machines know this port by an alias of localhost, so they have to reach it.
+        if ip == Ipv4Addr::LOCALHOST
+            && self.hosts.machine_at(address) == Some(Address::new(&*self.host, address.port()))
+        {
+            address.set_ip(Ipv4Addr::UNSPECIFIED.into());
+        }
         if address.port() == 0 {
             address.set_port(self.sockets.allocate_port(socket.kind)?);
         } else if self.sockets.is_taken(id, address) {
@@ -170,6 +176,7 @@ impl Kernel {
         if self.sockets.is_taken(id, local) {
             return Err(Errno(libc::EADDRINUSE));
         }
+        self.observer.on_listen(local.port());
         if self.sockets[id].is_at(SocketAddr::new(self.own_ip().into(), local.port())) {
             self.listen_on_network(local.port())?;
         }
@@ -266,7 +273,10 @@ impl Kernel {
             |at| self.is_own_ip(to.ip()) && self.sockets.receiver(Kind::Stream, from, at).is_some();
         // A listener of this machine takes precedence over an alias such as `localhost:9092`.
         let is_served_here = listens(to);
-        let state = if is_served_here || machine.host == LOCALHOST && machine.port == to.port() {
+        let is_local = machine.host == LOCALHOST
+            && machine.port == to.port()
+            && self.observer.is_local_port(to.port());
+        let state = if is_served_here || is_local {
             State::Queued(to)
         } else if machine.host == self.host {
             State::Queued(SocketAddr::new(self.own_ip().into(), machine.port))

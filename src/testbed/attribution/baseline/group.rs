@@ -114,8 +114,9 @@ impl Baseline {
         let unused = plan.topics_of(group).into_iter().filter(|topic| {
             !runs[0].ledger.inputs.iter().any(|it| it.topic().is_some_and(|it| **it == **topic))
         });
-        setup.notes.extend(unused.map(|it| {
-            format!("{it} got no records as input, so the work on those is not checked")
+        let unused = unused.map(|it| it.to_string()).collect::<Vec<_>>().join(", ");
+        setup.notes.extend((!unused.is_empty()).then(|| {
+            format!("{unused} got no records as input, so the work on those is not checked")
         }));
         let mut is_effective: BTreeMap<_, bool> = BTreeMap::new();
         for (input, class) in runs[0].ledger.inputs.iter().zip(&runs[0].classes) {
@@ -286,8 +287,8 @@ impl Baseline {
             lines.take(4).map(|it| format!(" It prints `{}`.", it.output.content)).collect();
         Some(setup.not_judged(None).unwrap_or_else(|| format!(
             "no record causes an output that is judged (it writes to {list}), so it may have rejected them all.{lines} Give \
-             it records that it accepts (--value, or `value`), or say what shows its work (--line or --output, or `effect` \
-             or `outputs`)"
+             it records that it accepts (--records or --value, or `value`), or say what shows its work (--line or --output, or `effect` \
+             or `outputs`). If it writes only full batches, configure a batch size of 1"
         )))
     }
 }

@@ -1,317 +1,390 @@
-//! What is known about a program so far, and the scenario file that follows from it.
+//! What the owner says about a program, and what is known about it so far.
+
+use std::path::{Path, PathBuf};
 
 use retrial_checker::Trial;
-use retrial_plan::{Command, Environment, HTTPS_PORT, OutputLevel, host_name};
-use retrial_scenario::toml_key;
-use retrial_trial::{Observations, is_kafka_port};
+use retrial_history::{ClientEvent, ProgramEvent};
+use retrial_plan::{Command, Environment, OutputLevel, ServiceKind, matches_pattern};
+use retrial_trial::{Observations, Protocol};
 use retrial_types::{SortedMap, SortedSet};
-use serde::Serialize;
 
-use crate::outputs::is_internal;
+use super::peers::{Peer, Peers};
+use super::probes::{Input, SECOND};
+use super::project::{self, Compose};
+use super::samples::{Request, Response, Sample};
+use super::variants::chains;
+use crate::outputs::{INVENTED_VALUE, is_internal};
 
-/// The number of records that a consumer gets.
-const RECORDS: usize = 40;
+/// The name of the program's machine until its group is known. No group id has it by chance.
+pub(super) const HOST: &str = "retrial-host";
 
-/// The virtual time in which a program has to join a group, or to send its records and exit.
-pub(super) const START_SECONDS: u64 = 90;
+/// Each further sample makes discovery and the baseline longer.
+pub(super) const MAX_SAMPLES: usize = 20;
 
-/// The ports of servers that do not speak HTTP, or whose responses matter.
-const SERVERS: [(u16, &str); 5] = [
-    (3306, "MySQL"),
-    (5432, "PostgreSQL"),
-    (6379, "Redis"),
-    (8081, "a Schema Registry"),
-    (27017, "MongoDB"),
-];
+/// The seconds from a consumer's last assignment to the first record. One that starts at the end of its partitions must have
+/// done so by then.
+const HEAD_START: u64 = 3;
 
-/// A program without a scenario, and what cannot be learnt by running it.
+/// A program without a scenario, and what cannot be learnt by running it. The fields are the flags of `retrial check`.
 #[derive(Clone, Debug, Default)]
+#[allow(missing_docs)]
 pub struct Program {
-    /// Its command line. It runs in the current directory.
     pub command: Command,
-    /// Its environment variables.
     pub env: Environment,
-    /// A sample of a record's value, or a template.
-    pub value: Option<String>,
-    /// The only topic that gets records, if it reads several.
+    pub env_files: Vec<PathBuf>,
+    pub compose: Option<PathBuf>,
+    pub service: Option<String>,
+    pub setup: Vec<String>,
+    pub migrations: Vec<String>,
+    pub samples: Vec<Sample>,
+    /// The origins of the samples that have no value.
+    pub tombstones: Vec<String>,
+    /// Each is `[TOPIC=]FORMAT[#MESSAGE]`.
+    pub value_formats: Vec<String>,
+    pub key_formats: Vec<String>,
+    pub request: Option<Request>,
+    pub responses: Vec<Response>,
     pub topic: Option<String>,
-    /// The pattern of the line that shows its work.
     pub line: Option<String>,
-    /// What is required of its outputs.
     pub outputs: Vec<(String, OutputLevel)>,
 }
 
-/// What a scenario is for.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Purpose {
-    /// To see how the program starts. It runs as a producer, which may join any group.
-    Start,
-    /// To see what it does with records.
-    Work,
-    /// To see what it does while a service fails.
-    Failure,
-    /// To be checked, and read by people.
-    Check,
-}
-
-/// The group of a consumer.
-pub(super) struct Group {
-    pub name: String,
-    pub topics: Vec<String>,
-    /// Those of `topics` that get records.
-    pub inputs: Vec<String>,
-    /// The time of the first record, in seconds.
-    pub first_record: u64,
+/// What is tried if the program does no work.
+#[derive(Clone, Default)]
+pub(super) struct Guesses {
+    /// A directory of migrations in the project, with the name of its layout.
+    pub migrations: Option<(String, &'static str)>,
+    /// True if records begin with the id of their schema, whether or not the program asks a registry for it.
+    pub is_framed: bool,
+    /// The status with which HTTP services respond, instead of 200.
+    pub status: Option<u16>,
+    /// True if the times in the samples are set to the start of a trial.
+    pub moves_times: bool,
 }
 
 pub(super) struct Draft<'p> {
     pub program: &'p Program,
-    /// The template of a record's value.
-    pub value: String,
-    pub group: Option<Group>,
-    pub members: usize,
-    /// The service that fails for [`Purpose::Failure`].
-    pub failing: Option<String>,
-    /// The addresses of brokers, as `host:port`.
-    brokers: SortedSet<String>,
-    /// The names that the program has looked up. They have to resolve before it shows a port.
-    names: SortedSet<String>,
-    /// The host and port of each HTTP service, by its name in the scenario.
-    services: SortedMap<String, (String, u16)>,
-    topics: SortedSet<String>,
-    has_tls: bool,
+    pub env: Environment,
+    pub compose: Compose,
+    pub peers: Peers,
+    pub guesses: Guesses,
+    /// The number of partitions of each topic, and whether it is compacted.
+    pub topics: SortedMap<String, (u32, bool)>,
+    /// Those of which the program reads only the first partitions.
+    pub narrowed: Vec<String>,
+    /// Further topics that exist until the scenario is final, if the program lists all.
+    pub guessed_topics: Option<Vec<String>>,
+    /// The topics that each group of the program reads. A consumer without a group id has the empty one.
+    pub groups: SortedMap<String, SortedSet<String>>,
+    /// The one that is checked.
+    pub group: Option<String>,
+    /// Why it has only one member.
+    pub alone: Option<&'static str>,
+    pub input: Input,
+    /// When the program is ready for input, in seconds.
+    pub ready: u64,
+    /// What the report says about the configuration and the samples.
+    pub notes: Vec<String>,
 }
 
 impl<'p> Draft<'p> {
-    pub(super) fn new(program: &'p Program, value: String) -> Self {
-        Draft {
-            program,
-            value,
-            group: None,
-
-            members: 1,
-            failing: None,
-            brokers: SortedSet::new(),
-            names: SortedSet::new(),
-            services: SortedMap::new(),
-            topics: SortedSet::new(),
-            has_tls: false,
+    /// Reads the project's files.
+    pub fn new(program: &'p Program) -> Result<Self, String> {
+        let (mut given, mut notes) = (Environment::new(), Vec::new());
+        let names = |env: &Environment| {
+            retrial_plan::shortened(&env.keys().cloned().collect::<Vec<_>>().join(", "), 200)
+        };
+        for file in &program.env_files {
+            let env = project::read_env(file)?;
+            notes.push(format!("From {}: {}", file.display(), names(&env)));
+            given.extend(env);
         }
+        given.extend(program.env.clone());
+        let file = program
+            .compose
+            .clone()
+            .or_else(project::find_compose)
+            .filter(|it| it != Path::new("none"));
+        let compose = match file.map(|it| Compose::read(&it, program.service.as_deref(), &given)) {
+            None if program.service.is_some() => {
+                return Err("--service needs a Compose file: name it with --compose".into());
+            }
+            Some(Err(why)) if program.compose.is_none() && program.service.is_none() => {
+                notes.push(format!("Not used: {why}"));
+                Compose::default()
+            }
+            compose => compose.transpose()?.unwrap_or_default(),
+        };
+        let mut env = Environment::new();
+        // Otherwise npm calls its registry.
+        if Path::new("package.json").exists() && program.command[0] != "node" {
+            env.insert("npm_config_update_notifier".into(), "false".into());
+        }
+        if let Some((service, own)) = compose.own.as_ref().filter(|it| !it.1.is_empty()) {
+            notes.push(format!("From {}, service {service}: {}", compose.file, names(own)));
+            env.extend(own.clone());
+        }
+        env.extend(given);
+        if let Some(missing) = program.migrations.iter().find(|it| !Path::new(it).exists()) {
+            return Err(format!("--migrations {missing}: there is no such file or directory"));
+        }
+        let topics = program
+            .samples
+            .iter()
+            .flat_map(|it| &it.topic)
+            .chain(&program.topic)
+            .filter(|it| !it.is_empty());
+        let is_framed = program.value_formats.iter().any(|it| it.ends_with(".avsc"));
+        let has_tls = env.values().any(|it| it.contains("{ca}") || it.contains("{truststore}"));
+        let mut draft = Draft {
+            program,
+            env,
+            compose,
+            peers: Peers { has_tls, ..Peers::default() },
+            guesses: Guesses { is_framed, ..Guesses::default() },
+            topics: topics.map(|it| (it.clone(), (3, false))).collect(),
+            groups: SortedMap::new(),
+            guessed_topics: None,
+            narrowed: Vec::new(),
+            group: None,
+            alone: None,
+            input: Input::default(),
+            ready: 0,
+            notes,
+        };
+        draft.choose_samples();
+        Ok(draft)
     }
 
     /// Returns the name of the scenario, which is that of the program in it.
-    pub(super) fn name(&self) -> String {
-        self.group.as_ref().map_or_else(|| self.unused("program"), |group| group.name.clone())
+    pub fn name(&self) -> String {
+        self.group.clone().filter(|it| !it.is_empty()).unwrap_or_else(|| "program".into())
     }
 
-    pub(super) fn service_names(&self) -> Vec<String> {
-        self.services.keys().cloned().collect()
+    pub fn supplied(&self, is_final: bool) -> Vec<Peer<'_>> {
+        self.peers.supplied(&self.compose, is_final)
     }
 
-    /// Returns a name like this one that no topic, group or service has.
-    fn unused(&self, name: &str) -> String {
-        let is_used = self.topics.contains(name)
-            || self.services.contains_key(name)
-            || self.group.as_ref().is_some_and(|group| group.name == name);
-        if is_used { self.unused(&format!("{name}-2")) } else { name.to_owned() }
+    pub fn topic_count(&self) -> usize {
+        self.topics
+            .keys()
+            .chain(self.guessed_topics.iter().flatten())
+            .collect::<SortedSet<_>>()
+            .len()
     }
 
-    /// Adds the hosts and topics that the program has missed in a trial. True if there were any.
-    ///
-    /// # Errors
-    /// Fails if it needs a server that cannot be inferred.
-    pub(super) fn supply(&mut self, asked: &Observations, trial: &Trial) -> Result<bool, String> {
-        let before = self.text(Purpose::Work);
-        let created = &trial.history.setup.topics;
-        let topics = asked.unknown_topics.iter().filter(|it| !created.contains_key(it.as_str()));
-        self.topics.extend(topics.filter(|topic| !is_internal(topic)).cloned());
-        self.has_tls |= asked.wants_tls;
-        for (host, port) in &asked.addresses {
-            let plan = &trial.plan;
-            let is_broker = plan.cluster.broker_names().any(|broker| *host == broker);
-            let is_served = plan.services.get(host).is_some_and(|it| Some(it.port) == *port);
-            // Outside of a trial a group is no host, so the program means a service of that name.
-            let is_own = match plan.groups.get(&self.name()) {
-                Some(group) => group.members.iter().any(|member| host_name(member) == *host),
-                None => *host == self.name(),
-            };
-            if !is_broker && !is_served && !is_own {
-                self.add_address(host, *port)?;
+    pub fn uses(&self, kind: ServiceKind) -> bool {
+        self.peers.speaking(Protocol::Service(kind)).next().is_some()
+    }
+
+    /// Returns what the owner requires of an output.
+    pub fn level_of(&self, output: &str) -> Option<OutputLevel> {
+        self.program.outputs.iter().rfind(|it| matches_pattern(&it.0, output)).map(|it| it.1)
+    }
+
+    /// Returns the owner's levels, and those of the peers that get no work: collectors of telemetry, metadata services, and
+    /// ports that are only checked.
+    pub fn levels(&self) -> SortedMap<String, OutputLevel> {
+        let telemetry = self.peers.unsupported().filter(|it| it.1.is_none()).map(|it| it.0);
+        let unserved = telemetry.chain(&self.peers.refused).map(|(host, port)| {
+            match host.ends_with(".internal") {
+                true => format!("peer {host}*"),
+                false => format!("peer {host}:{port}"),
             }
-        }
-        Ok(self.text(Purpose::Work) != before)
+        });
+        let checked = self
+            .supplied(true)
+            .into_iter()
+            .filter(|it| it.handshake.protocol == Protocol::PortCheck);
+        let all = unserved.chain(checked.map(|it| format!("peer {}:*", it.name)));
+        all.map(|it| (it, OutputLevel::BestEffort)).chain(self.program.outputs.clone()).collect()
     }
 
-    fn add_address(&mut self, host: &str, port: Option<u16>) -> Result<(), String> {
-        let Some(port) = port else {
-            self.names.insert(host.to_owned());
-            return Ok(());
-        };
-        if let Some((_, server)) = SERVERS.iter().find(|(usual, _)| *usual == port) {
-            return Err(format!(
-                "the program connects to {host}:{port}, which is probably {server}\n  = help: that needs a scenario file; see \
-                 `retrial explain servers` and `retrial explain services`"
-            ));
-        }
-        let address = (host.to_owned(), port);
-        if is_kafka_port(port) {
-            self.brokers.insert(format!("{host}:{port}"));
-        } else if self.services.values().all(|known| *known != address) {
-            self.has_tls |= port == HTTPS_PORT;
-            let is_anonymous =
-                host == "localhost" || host.contains(':') || !host.contains(char::is_alphabetic);
-            let name =
-                if is_anonymous { format!("service-{port}") } else { host.replace('.', "-") };
-            let name = if self.services.contains_key(&name) { self.unused(&name) } else { name };
-            self.services.insert(name, address);
-        }
-        Ok(())
-    }
-
-    /// Returns the scenario file.
-    pub(super) fn text(&self, purpose: Purpose) -> String {
-        let title = value(&format!("What {} guarantees", self.program.command.join(" ")));
-        let mut lines = vec!["scenario = 1".to_owned(), format!("title = {title}")];
-        match purpose {
-            Purpose::Start => {
-                lines.push(format!("[run]\nend = \"{START_SECONDS}s\"\nheal = false"))
-            }
-            Purpose::Work | Purpose::Failure => lines.push("[run]\nidle-timeout = \"40s\"".into()),
-            Purpose::Check => {}
-        }
-        self.write_cluster(purpose, &mut lines);
-        self.write_services(&mut lines);
-        self.write_clients(purpose, &mut lines);
-        for service in self.failing.iter().filter(|_| purpose == Purpose::Failure) {
-            let (id, node) = (value(&format!("fail-{service}")), value(service));
-            lines.push(format!("[[step]]\nid = {id}\nwhen = \"called\"\nof = {node}\ndo = \"fail-calls\"\nnode = {node}\nfor = \"30s\""));
-            for (wait, action) in [(15, "crash"), (30, "restart")] {
-                lines.push(format!(
-                    "[[step]]\nafter = {id}\nwait = \"{wait}s\"\ndo = \"{action}\"\nnode = {node}"
-                ));
-            }
-        }
-        lines.join("\n") + "\n"
-    }
-
-    fn write_cluster(&self, purpose: Purpose, lines: &mut Vec<String>) {
-        lines.push("\n# Three replicas, as in production. Settings such as these decide what Kafka itself can lose.".into());
-        lines.push("[cluster]\nbrokers = 3\nconfig.default.replication.factor = 3\nconfig.min.insync.replicas = 2".into());
-        let mut names: Vec<String> = self.brokers.iter().cloned().collect();
-        if purpose != Purpose::Check {
-            lines.push("config.auto.create.topics.enable = false".into());
-            let is_known = |name: &str| {
-                self.services.values().any(|(host, _)| host == name)
-                    || self
-                        .brokers
-                        .iter()
-                        .any(|it| it.rsplit_once(':').is_some_and(|it| it.0 == name))
-            };
-            names.extend(self.names.iter().filter(|it| !is_known(it)).map(|it| format!("{it}:1")));
-        }
-        if !names.is_empty() {
-            lines.push(format!(
-                "names = {}  # where the program looks for its brokers",
-                value(&names)
-            ));
-        }
-        if self.has_tls {
-            lines.push("\n[security]\ntls = true".into());
-        }
-        // A scenario needs a topic, also before the program has asked for one.
-        for topic in self
-            .topics
-            .iter()
-            .map(String::as_str)
-            .chain(self.topics.is_empty().then_some("retrial-unused"))
-        {
-            lines.push(format!(
-                "\n[topics.{}]\npartitions = 3\nreplication-factor = 3",
-                toml_key(topic)
-            ));
-        }
-    }
-
-    fn write_services(&self, lines: &mut Vec<String>) {
-        for (name, (host, port)) in &self.services {
-            lines.push("\n# Simulated: it responds to every call with 200 and {}. `routes` can give other responses.".into());
-            lines.push(format!("[services.{}]", toml_key(name)));
-            if ![80, HTTPS_PORT].contains(port) {
-                lines.push(format!("port = {port}"));
-            }
-            if name != host {
-                lines.push(format!("names = {}", value(&[format!("{host}:{port}")])));
-            }
-            lines.push("latency = \"50ms..250ms\"".into());
-            lines.push("idempotency-key = \"Idempotency-Key\"  # remove this if the real service ignores that header".into());
-        }
-    }
-
-    fn write_clients(&self, purpose: Purpose, lines: &mut Vec<String>) {
-        let name = toml_key(&self.name());
-        match &self.group {
-            None => lines.push(format!("\n[producers.{name}]")),
-            Some(Group { topics, inputs, first_record, .. }) => {
-                lines.push("\n# The input. It begins once the group has its partitions, and each value has a unique id.".into());
-                for (index, topic) in inputs.iter().enumerate() {
-                    // {i} is unique only within one producer.
-                    let (name, template) = match index {
-                        0 => ("input".to_owned(), self.value.clone()),
-                        _ => (format!("input{}", index + 1), self.value.replace("{i}", "{id}")),
-                    };
-                    lines.push(format!(
-                        "[producers.{}]\ntopic = {}",
-                        self.unused(&name),
-                        value(topic)
-                    ));
-                    lines.push(format!(
-                        "start = \"{first_record}s\"\nrecords = {RECORDS}\nevery = \"0s..400ms\""
-                    ));
-                    lines.push(format!("key = \"key-{{i%5}}\"\nvalue = {}", value(&template)));
+    /// Returns the scripts of a server. The owner's migrations are for the first SQL database.
+    pub fn init(&self, peer: &Peer<'_>) -> Vec<String> {
+        let is_sql = |it: &Peer<'_>| matches!(it.handshake.protocol, Protocol::Server(kind) if kind.is_sql());
+        let mut all =
+            peer.container.filter(|_| is_sql(peer)).map(|it| it.init.clone()).unwrap_or_default();
+        if self.supplied(false).into_iter().find(is_sql).is_some_and(|it| it.name == peer.name) {
+            for path in
+                self.guesses.migrations.iter().map(|it| &it.0).chain(&self.program.migrations)
+            {
+                let real = |it: &String| Path::new(it).canonicalize().unwrap_or_else(|_| it.into());
+                if !all.iter().any(|it| real(path).starts_with(real(it))) {
+                    all.push(path.clone());
                 }
-                lines.push(format!("\n[groups.{name}]\ntopics = {}", value(topics)));
-                let why = if self.members == 1 {
-                    "  # with two, the program fails or splits its state"
-                } else {
-                    ""
-                };
-                lines.push(format!("members = {}{why}", self.members));
             }
         }
-        lines.push(format!("program = {}", value(&self.program.command)));
-        lines.extend(
-            self.program
-                .env
-                .iter()
-                .map(|(name, it)| format!("env.{} = {}", toml_key(name), value(it))),
-        );
-        match purpose {
-            Purpose::Check => lines.push("app.restart-after = \"10s\"  # its supervisor".into()),
-            Purpose::Failure => lines.push("app.restart-after = \"10s\"".into()),
-            Purpose::Start | Purpose::Work => {}
+        all
+    }
+
+    /// Adds the topics and the groups that the program has used in a trial.
+    pub fn learn_kafka(&mut self, trial: &Trial, asked: &Observations) {
+        if asked.lists_topics && self.guessed_topics.is_none() {
+            let settings: String =
+                self.env.iter().map(|(name, it)| format!("{name}={it}\n")).collect();
+            self.guessed_topics =
+                Some(super::topics::mentioned(&(settings + &self.program.command.join(" "))));
         }
-        match (&self.group, purpose) {
-            (None, _) => {}
-            (_, Purpose::Check) => {
-                lines.extend(
-                    self.program
-                        .line
-                        .iter()
-                        .map(|it| format!("effect = {{ line = {} }}", value(it))),
-                );
-                lines.extend(
-                    self.program
-                        .outputs
-                        .iter()
-                        .map(|(name, level)| format!("outputs.{} = \"{level}\"", toml_key(name))),
-                );
+        let mut used: SortedSet<&str> = asked.unknown_topics.iter().map(|it| &**it).collect();
+        for event in trial
+            .history
+            .events
+            .iter()
+            .filter(|it| trial.plan.runs_program(it.node.split('+').next().unwrap_or(&it.node)))
+        {
+            if let Some(ProgramEvent::Sent { topic, .. }) = event.kind.program() {
+                used.insert(topic);
             }
-            _ => lines.push("outputs.\"*\" = \"best-effort\"".into()),
+            let partitions = match event.kind.client() {
+                Some(ClientEvent::Joined { partitions, .. }) => &partitions[..],
+                Some(ClientEvent::PositionSet { partition, .. }) => std::slice::from_ref(partition),
+                _ => continue,
+            };
+            let own = trial.plan.group_of(&event.node).and(self.group.as_deref());
+            let group = event.node.split_once('+').map(|it| it.1).or(own).unwrap_or_default();
+            for topic in partitions.iter().map(|it| it.topic.as_str()).filter(|it| !is_internal(it))
+            {
+                used.insert(topic);
+                self.groups.entry(group.to_owned()).or_default().insert(topic.to_owned());
+            }
         }
+        for (name, topic) in &trial.history.setup.topics {
+            if !trial.plan.topics.contains_key(&**name) && !is_internal(name) {
+                self.topics
+                    .entry(name.to_string())
+                    .or_insert((topic.partitions.clamp(3, 12), topic.compacted));
+            }
+        }
+        used.into_iter()
+            .filter(|it| !is_internal(it))
+            .for_each(|it| _ = self.topics.entry(it.to_owned()).or_insert((3, false)));
+    }
+
+    /// Gives each input topic only as many partitions as the program assigns to itself.
+    pub fn drop_unread_partitions(&mut self, trial: &Trial) {
+        for (name, (partitions, _)) in self.topics.iter_mut() {
+            let read = trial.history.events.iter().filter_map(|it| match it.kind.client()? {
+                ClientEvent::PositionSet { partition, .. } if partition.topic.as_str() == name => {
+                    Some(partition.partition as u32 + 1)
+                }
+                _ => None,
+            });
+            if let Some(read) = read.max().filter(|it| it < partitions) {
+                *partitions = read;
+                self.narrowed.push(name.clone());
+            }
+        }
+    }
+
+    /// Notes when the program had a position in each of its input topics, or listened for requests.
+    pub fn learn_start(&mut self, trial: &Trial) {
+        let mut waiting: SortedSet<&str> =
+            self.input.chains.iter().filter_map(|it| it.samples[0].topic.as_deref()).collect();
+        for event in &trial.history.events {
+            let is_new = match (event.kind.client(), event.kind.program()) {
+                (Some(ClientEvent::PositionSet { partition, .. }), _) => {
+                    waiting.remove(partition.topic.as_str())
+                }
+                (_, Some(ProgramEvent::Listening { .. })) => {
+                    *event.node == *HOST && waiting.remove("")
+                }
+                _ => false,
+            };
+            if is_new {
+                self.ready = event.at.div_ceil(SECOND) + HEAD_START;
+            }
+        }
+    }
+
+    /// True if the owner's samples, or made-up ones, are for this topic.
+    pub fn is_input(&self, topic: &str) -> bool {
+        let Program { samples, topic: wanted, .. } = self.program;
+        let is_only = self.groups.values().flatten().all(|it| it == topic);
+        let takes_any = wanted.is_some() || is_only || !is_retry(topic);
+        wanted.as_ref().is_none_or(|it| it == topic)
+            && (samples.iter().any(|it| it.topic.as_ref().map_or(takes_any, |it| it == topic))
+                || (samples.is_empty() && takes_any))
+    }
+
+    /// Chooses the group that reads the most input, and its samples. Returns true if there are any that have not been sent.
+    pub fn choose_samples(&mut self) -> bool {
+        let inputs = |topics: &SortedSet<String>| {
+            topics.iter().filter(|it| self.is_input(it)).cloned().collect::<Vec<_>>()
+        };
+        let groups = self
+            .groups
+            .iter()
+            .rev()
+            .map(|(name, it)| (name, inputs(it)))
+            .filter(|it| !it.1.is_empty() && self.program.request.is_none());
+        let (group, topics) = groups
+            .max_by_key(|(name, it)| (!name.is_empty(), it.len()))
+            .map(|(name, it)| (name.clone(), it))
+            .unzip();
+        self.group = group;
+        let invented =
+            [Sample { origin: "a made-up record".into(), ..Sample::of_value(INVENTED_VALUE) }];
+        let given =
+            if self.program.samples.is_empty() { &invented[..] } else { &self.program.samples };
+        let mut samples = Vec::new();
+        for sample in given {
+            let sample = if self.guesses.moves_times { sample.at_start() } else { sample.clone() };
+            let own = topics.as_deref().unwrap_or(sample.topic.as_slice()).iter();
+            for (index, topic) in own
+                .filter(|it| {
+                    self.is_input(it) && sample.topic.as_ref().is_none_or(|own| own == *it)
+                })
+                .enumerate()
+            {
+                // {i} is unique only within one producer.
+                let value = sample.value.replace("{i}", if index == 0 { "{i}" } else { "{id}" });
+                samples.push(Sample { topic: Some(topic.clone()), value, ..sample.clone() });
+            }
+        }
+        let samples = diverse(samples);
+        let old: Vec<_> = self.input.chains.iter().flat_map(|it| &it.samples).collect();
+        if old.len() == samples.len() && samples.iter().all(|it| old.contains(&it)) {
+            return false;
+        }
+        let scripts =
+            self.compose.servers.iter().flat_map(|it| &it.init).chain(&self.program.migrations);
+        let files = self
+            .program
+            .setup
+            .iter()
+            .flat_map(|it| it.split_whitespace())
+            .filter(|it| !it.contains("bin/"));
+        let seeds = scripts
+            .map(|it| (&**it, 2))
+            .chain(files.map(|it| (it, 0)))
+            .map(|(it, depth)| project::read_all(Path::new(it), depth));
+        self.input = Input::new(chains(
+            &samples,
+            &(seeds.collect::<String>() + &self.program.setup.join("\n")),
+        ));
+        true
     }
 }
 
-/// Writes a value as TOML.
-fn value(value: &impl Serialize) -> String {
-    toml::Value::try_from(value).expect("strings, lists and tables are representable").to_string()
+/// Returns at most [`MAX_SAMPLES`], in their order. The first of each topic and each number of fields take precedence.
+fn diverse(samples: Vec<Sample>) -> Vec<Sample> {
+    let mut seen = SortedMap::<_, usize>::new();
+    let ranked = samples.into_iter().enumerate().map(|(index, sample)| {
+        let count =
+            seen.entry((sample.topic.clone(), sample.value.matches("\":").count())).or_default();
+        *count += 1;
+        (*count, index, sample)
+    });
+    let mut ranked: Vec<_> = ranked.collect();
+    ranked.sort_by_key(|it| it.0);
+    ranked.truncate(MAX_SAMPLES);
+    ranked.sort_by_key(|it| it.1);
+    ranked.into_iter().map(|it| it.2).collect()
+}
+
+/// True if the name is that of a topic which a program fills itself, after a failure.
+pub(super) fn is_retry(topic: &str) -> bool {
+    let name = topic.to_lowercase();
+    name.contains("retry") || name.ends_with("dlt") || name.ends_with("dlq")
 }

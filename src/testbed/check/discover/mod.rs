@@ -1,78 +1,331 @@
 //! Writes a scenario for a command line, by running the program and supplying what it asks for.
 //!
-//! 1. The program runs without records, until it finds its brokers and topics, and joins a group or sends records.
-//! 2. It gets records, until it finds the services that it calls and the topics that it writes.
-//! 3. Each of its services fails, and then is down, for a while, until it finds its dead-letter topics and fallbacks.
-//! 4. It runs twice, to see whether it can have several members.
+//! 1. The program runs in a network where every address accepts connections, and gets the samples and their variants. That
+//!    is repeated for each real server that it turns out to need.
+//! 2. If it does no work, or prints errors, the project's migrations, the other framing of records, current times in them, and
+//!    the status 201 are tried.
+//! 3. It runs with two members while each of its peers fails, which shows its dead-letter topics and fallbacks.
 //!
-//! What counts as its work is not discovered: the baseline shows that.
+//! What counts as its work is not discovered: the baseline shows that. `RETRIAL_LOG=retrial_check=trace` prints the scenario
+//! and the program's output for each trial.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `project` | reads Compose files and files of environment variables |
+//! | `topics` | guesses the topics that a program never asks for |
+//! | `samples`, `variants`, `probes` | reads the samples, renames their ids, and finds out which of those may change |
+//! | `peers` | derives services and servers from handshakes |
+//! | `draft`, `text` | all that is known, and its scenario file |
+//! | `explain` | the notes of the report, and the errors |
 
 mod draft;
-mod value;
+mod explain;
+mod peers;
+mod probes;
+mod project;
+mod samples;
+mod text;
+mod topics;
+mod variants;
 
-use std::sync::Arc;
+use std::{path::Path, sync::Arc};
 
 use retrial_checker::{Trial, TrialEnd};
-use retrial_history::{ClientEvent, EventKind, PROGRAM_FAILED, ProgramEvent, Standing};
+use retrial_history::{ClientEvent, ProgramEvent, Standing};
 use retrial_hunt::Find;
-use retrial_plan::Plan;
+use retrial_plan::{OutputLevel, Plan, ServiceKind};
 use retrial_scenario::Scenario;
-use retrial_trial::{run_observed, setup_of};
+use retrial_trial::{Protocol, find_migrations, run_observed, setup_of};
 
 pub use self::draft::Program;
-use self::draft::{Draft, Group, Purpose};
-use crate::outputs::is_internal;
+use self::draft::{Draft, Guesses, HOST};
+use self::explain::{
+    Problem, configuration_help, failure, first_error, lacks_table, require_known_peers,
+};
+use self::probes::Input;
+pub use self::samples::{Request, Response, Sample};
+use self::text::{CALM, Purpose, START_SECONDS, text};
+use self::variants::Chain;
 use crate::stage::{base_plan, economise, paced};
 
-/// The most trials in which a program may keep asking for something new.
-const MAX_ROUNDS: usize = 12;
+/// The most trials of a discovery.
+const MAX_TRIALS: usize = 20;
+/// The second of the first probe, unless the program turns out to start later.
+const FIRST_PROBE: u64 = 30;
 
-/// The time from a member's first assignment to the first record, in seconds. A consumer that starts at the end of its
-/// partitions must have done so by then.
-const HEAD_START: u64 = 3;
+/// The result of a discovery, whether or not it has succeeded.
+#[derive(Debug)]
+pub struct Discovered {
+    /// The name of the scenario.
+    pub name: String,
+    /// The scenario file. After a failure it has all that was found until then.
+    pub text: String,
+    /// What was taken from where.
+    pub notes: Vec<String>,
+    /// What the scenario leaves out, as noun phrases.
+    pub gaps: Vec<String>,
+    /// Why a check of the scenario cannot pass, with the remedy.
+    pub doubt: Option<String>,
+    /// What is required of outputs and peers, including the peers that the program evidently works without.
+    pub outputs: Vec<(String, OutputLevel)>,
+    /// Why the scenario cannot be checked, with the program's first error and the remedy.
+    pub failure: Option<String>,
+}
 
-/// Returns the name and the text of a scenario for the program. `progress` is told what is being looked for.
+/// Finds the scenario of a program. `progress` is told of each trial.
 ///
 /// # Errors
-/// Returns a message with the remedy if the program fails, or if something about it cannot be inferred.
-pub fn discover(
-    program: &Program,
-    mut progress: impl FnMut(&str),
-) -> Result<(String, String), String> {
-    let mut draft = Draft::new(program, value::template(program.value.as_deref())?);
-    progress("looking for its brokers, group and topics");
-    let trial = settle(&mut draft, Purpose::Start)?;
-    draft.group = group_of(&trial, program.topic.as_deref())?;
-    if draft.group.is_none() {
-        require_producer(&trial)?;
-        return Ok((draft.name(), draft.text(Purpose::Check)));
+/// Fails if one of the owner's files cannot be read.
+pub fn discover(program: &Program, progress: &mut dyn FnMut(&str)) -> Result<Discovered, String> {
+    let mut search = Search { draft: Draft::new(program)?, trials: 0, progress };
+    let failure = search.complete().err().map(|it| it.to_string());
+    let draft = &search.draft;
+    let (notes, gaps) = (explain::notes(draft), explain::gaps(draft));
+    let outputs = draft.levels().into_iter().collect();
+    Ok(Discovered {
+        name: draft.name(),
+        text: text(draft, Purpose::Check),
+        notes,
+        gaps,
+doubt: program.tombstones.first().map(|it| format!("{it} is a tombstone, and the work on those is not judged. Remove it, or --write a scenario and add a producer with `tombstones = true`")),
+        outputs,
+        failure,
+    })
+}
+
+struct Search<'s> {
+    draft: Draft<'s>,
+    trials: usize,
+    progress: &'s mut dyn FnMut(&str),
+}
+
+impl Search<'_> {
+    fn complete(&mut self) -> Result<(), Problem> {
+        let trial = self.make_work()?;
+        let unused = explain::unused_responses(&self.draft, &trial);
+        self.draft.notes.extend(unused);
+        let Some(group) = self.draft.group.clone() else {
+            return load(&self.draft, Purpose::Check).map(drop);
+        };
+        let has_joined = trial.history.events.iter().any(|it| {
+            it.node.ends_with(&format!("+{group}"))
+                && matches!(it.kind.client(), Some(ClientEvent::Joined { .. }))
+        });
+        self.draft.alone = match () {
+            () if !has_joined => Some("it assigns its partitions itself"),
+            () if group.contains(HOST) => Some("its group id has its host name"),
+            () => None,
+        };
+        if !has_joined {
+            self.draft.drop_unread_partitions(&trial);
+        }
+        self.fail_peers()?;
+        (self.progress)("running its baseline");
+        if self.draft.alone.is_none() && has_local_state(&self.draft)? {
+            self.draft.alone = Some("it keeps an aggregate on its own disk");
+        }
+        load(&self.draft, Purpose::Check).map(drop)
     }
-    progress("looking for the services and topics that it writes");
-    let trial = settle(&mut draft, Purpose::Work)?;
-    if let Some(failure) = failure(&trial) {
-        return Err(format!(
-            "the program failed on records like {}: {failure}\n  = help: pass a sample of its input with --value",
-            draft.value
-        ));
+
+    /// Runs the program until it works on its input, and returns the last trial.
+    fn make_work(&mut self) -> Result<Trial, Problem> {
+        let (mut trial, mut problem) = self.probe()?;
+        if lacks_table(&trial)
+            && (problem.is_some() || !self.draft.input.work().any(|it| it.starts_with("table ")))
+        {
+            let given = &self.draft.program.migrations;
+            let mut found = find_migrations(Path::new(".")).into_iter();
+            self.draft.guesses.migrations =
+                found.next().filter(|_| !given.iter().any(|it| Path::new(it).is_dir()));
+            if self.draft.guesses.migrations.is_some() {
+                (trial, problem) = self.probe()?;
+            }
+        }
+        if problem.is_none() && self.draft.input.lasting_error().is_none() {
+            return Ok(trial);
+        }
+        let (draft, known) = (&self.draft, self.draft.guesses.clone());
+        let has_schema = draft.program.value_formats.iter().any(|it| it.contains('.'));
+        let framing =
+            has_schema && draft.group.is_some() && !draft.uses(ServiceKind::SchemaRegistry);
+        let status = draft.input.work().any(|it| it.starts_with("POST "))
+            && draft.program.responses.is_empty();
+        let has_times =
+            draft.ready > 0 && draft.program.samples.iter().any(|it| it.at_start() != *it);
+        let guesses = [
+            framing.then(|| Guesses { is_framed: !known.is_framed, ..known.clone() }),
+            has_times.then(|| Guesses { moves_times: true, ..known.clone() }),
+            status.then(|| Guesses { status: Some(201), ..known.clone() }),
+        ];
+        let first = (
+            std::mem::take(&mut self.draft.input),
+            self.draft.groups.clone(),
+            self.draft.group.clone(),
+        );
+        for guess in guesses.into_iter().flatten() {
+            self.draft.guesses = guess;
+            if let (trial, None) = self.probe()?
+                && (problem.is_some() || self.draft.input.lasting_error().is_none())
+            {
+                return Ok(trial);
+            }
+        }
+        self.draft.guesses = known;
+        (self.draft.input, self.draft.groups, self.draft.group) = first;
+        problem.map_or(Ok(trial), Err)
     }
-    // One at a time, because the first failure hides what the program does about a later one.
-    for service in draft.service_names() {
-        progress("looking for a dead-letter topic");
-        draft.failing = Some(service);
-        settle(&mut draft, Purpose::Failure)?;
+
+    /// Sends probes until the program asks for nothing new, and has accepted a variant of each sample. Returns the last trial,
+    /// and why the program does not work.
+    fn probe(&mut self) -> Result<(Trial, Option<Problem>), Problem> {
+        self.draft.choose_samples();
+        self.drop_unencodable()?;
+        self.draft.input.reset();
+        loop {
+            let start = self.draft.ready.max(FIRST_PROBE);
+            let before = (self.draft.peers.handshakes.len(), self.draft.topic_count());
+            self.draft.groups.clear();
+            let Some(trial) = self.run(Purpose::Probes(start), "sending samples")? else {
+                continue;
+            };
+            let draft = &mut self.draft;
+            let has_other_samples = draft.group.is_none() || !draft.groups.is_empty();
+            let has_other_samples = has_other_samples && draft.choose_samples();
+            draft.learn_start(&trial);
+            if has_other_samples || draft.ready > start {
+                self.drop_unencodable()?;
+                continue;
+            }
+            draft.input.learn(&trial, start);
+            let problem = obstacle(draft, &trial, start);
+            let has_erred = problem.is_some() || draft.input.lasting_error().is_some();
+            if has_erred && before != (draft.peers.handshakes.len(), draft.topic_count()) {
+                draft.input.reset();
+            } else if problem.is_some() || !draft.input.needs_trial() {
+                require_known_peers(draft)?;
+                return Ok((trial, problem));
+            }
+        }
     }
-    progress("trying a second member");
-    draft.members = 2;
-    let trial = run(&draft, Purpose::Work)?.0;
-    progress("running its baseline");
-    if failure(&trial).is_some() || trial.end != TrialEnd::Finished || has_local_state(&draft)? {
-        draft.members = 1;
+
+    fn fail_peers(&mut self) -> Result<(), Problem> {
+        let known: Vec<_> = self.draft.groups.keys().cloned().collect();
+        let trial = loop {
+            if let Some(trial) = self.run(Purpose::Failures, "failing its peers")? {
+                break trial;
+            }
+        };
+        let draft = &mut self.draft;
+        let members = &trial.plan.groups[&draft.name()].members;
+        let has_read = |member: &String| {
+            trial.history.events.iter().any(|it| {
+                *it.node == **member
+                    && matches!(
+                        it.kind.client(),
+                        Some(ClientEvent::Joined { .. } | ClientEvent::PositionSet { .. })
+                    )
+            })
+        };
+        if let Some(other) =
+            draft.groups.keys().find(|it| !known.contains(it) && !members.iter().any(has_read))
+        {
+            let what = format!(
+                "the program has another group id at each start ({}, then {other}), so it never resumes",
+                draft.name()
+            );
+            return Err(Problem::new(what, "give it a fixed group id, for example with --env"));
+        }
+        if failure(&trial, draft.ready).is_some_and(|it| it.0 < draft.ready + CALM)
+            || !members.iter().all(has_read)
+        {
+            draft.alone.get_or_insert("with two, the program fails");
+        }
+        require_known_peers(draft)
     }
-    Ok((draft.name(), draft.text(Purpose::Check)))
+
+    /// Runs one trial, and adds what it shows to the draft. Returns `None` if it lacked a peer.
+    fn run(&mut self, purpose: Purpose, activity: &str) -> Result<Option<Trial>, Problem> {
+        let draft = &mut self.draft;
+        self.trials += 1;
+        if self.trials > MAX_TRIALS {
+            let what =
+                format!("the program still asked for something new after {MAX_TRIALS} trials");
+            return Err(Problem::new(what, "complete the draft by hand"));
+        }
+        let found: Vec<_> = draft.supplied(false).into_iter().map(|it| it.name).collect();
+        let found = if found.is_empty() {
+            String::new()
+        } else {
+            format!(", with {}", found.join(" and "))
+        };
+        (self.progress)(&format!("discovery, trial {}: {activity}{found}", self.trials));
+        let mut plan = load(draft, purpose)?;
+        economise(&mut plan);
+        plan.run.discovery = Some(draft.peers.discovery.clone());
+        let (trial, asked) = run_observed(&Arc::new(plan.clone()), plan.run.seed);
+        tracing::debug!(number = self.trials, end = ?trial.end, ?asked.handshakes, "discovery");
+        tracing::trace!("{}", text(draft, purpose));
+        for (at, output) in trial
+            .history
+            .events
+            .iter()
+            .filter_map(|it| Some((it.at / probes::SECOND, it.kind.output()?)))
+        {
+            tracing::trace!(at, "{output}");
+        }
+        let before = draft.peers.clone();
+        draft.learn_kafka(&trial, &asked);
+        let is_void = draft.peers.learn(&asked, &plan, &draft.compose);
+        match (&trial.end, asked.failed_handshake) {
+            _ if is_void => Ok(None),
+            (_, Some(why)) => {
+                Err(Problem::new(why.replace("`env`", "--env"), "").with_error(draft, &trial, 0))
+            }
+            (TrialEnd::SetupFailed { .. }, _) if draft.peers != before => Ok(None),
+            (TrialEnd::Crashed { .. }, _) => {
+                Err(Problem::new(Find::of_end(&trial).expect("it has crashed").to_string(), ""))
+            }
+            _ => Ok(Some(trial)),
+        }
+    }
+
+    /// Drops the variants that do not fit their schema, such as those with another symbol of an enum.
+    fn drop_unencodable(&mut self) -> Result<(), Problem> {
+        let draft = &mut self.draft;
+        if draft.program.value_formats.is_empty() && draft.program.key_formats.is_empty() {
+            return Ok(());
+        }
+        let mut chains = std::mem::take(&mut draft.input).chains;
+        for chain in &mut chains {
+            let mut fit = |samples: &[Sample]| {
+                draft.input = Input::new(vec![Chain::unvaried(samples)]);
+                load(draft, Purpose::Probes(FIRST_PROBE))
+            };
+            fit(&chain.samples).map_err(|it| Problem {
+                what: format!("{}: {}", chain.samples[0].origin, it.what),
+                ..it
+            })?;
+            chain.variants.retain(|it| fit(&it.samples).is_ok());
+            if chain.variants.is_empty() {
+                *chain = Chain::unvaried(&chain.samples);
+            }
+        }
+        draft.input = Input::new(chains);
+        Ok(())
+    }
+}
+
+/// Loads the draft. The user has not written it, so an error has no place in it.
+fn load(draft: &Draft<'_>, purpose: Purpose) -> Result<Plan, Problem> {
+    let loaded = Scenario::load(&draft.name(), "draft.scenario.toml", &text(draft, purpose), &[]);
+    loaded.map(|it| Arc::unwrap_or_clone(it.plan)).map_err(|problems| {
+        let first = problems.findings().next().expect("an error has a problem");
+        Problem::new(first.message, first.help.unwrap_or_default())
+    })
 }
 
 /// True if the program keeps an aggregate on its own disk, which a second member would split.
-fn has_local_state(draft: &Draft) -> Result<bool, String> {
+fn has_local_state(draft: &Draft<'_>) -> Result<bool, Problem> {
     let plan = load(draft, Purpose::Check)?;
     // The check needs this very baseline.
     let setup = setup_of(&base_plan(paced(&plan).as_ref().unwrap_or(&plan), &[]));
@@ -81,111 +334,110 @@ fn has_local_state(draft: &Draft) -> Result<bool, String> {
         .any(|it| matches!(it.standing, Standing::Judged { is_state: true, is_local: true, .. })))
 }
 
-fn load(draft: &Draft, purpose: Purpose) -> Result<Arc<Plan>, String> {
-    let name = draft.name();
-    let scenario =
-        Scenario::load(&name, &format!("{name}.scenario.toml"), &draft.text(purpose), &[]);
-    Ok(scenario.map_err(|problems| format!("its scenario is not valid\n{problems}"))?.plan)
-}
-
-fn run(draft: &Draft, purpose: Purpose) -> Result<(Trial, retrial_trial::Observations), String> {
-    let mut plan = load(draft, purpose)?;
-    economise(Arc::make_mut(&mut plan));
-    Ok(run_observed(&plan, plan.run.seed))
-}
-
-/// Runs the program until it asks for nothing new, and returns the last trial.
-fn settle(draft: &mut Draft, purpose: Purpose) -> Result<Trial, String> {
-    for _ in 0..MAX_ROUNDS {
-        let (trial, observations) = run(draft, purpose)?;
-        if draft.supply(&observations, &trial)? {
-            continue;
-        }
-        return match (&trial.end, Find::of_end(&trial)) {
-            (TrialEnd::Finished | TrialEnd::NoProgress { .. }, _) | (_, None) => Ok(trial),
-            (_, Some(find)) => Err(find.to_string()),
-        };
+/// Returns why the program has not worked on the probes from this second on.
+fn obstacle(draft: &Draft<'_>, trial: &Trial, start: u64) -> Option<Problem> {
+    if let Some(problem) = obstacle_at_start(draft, trial, start) {
+        return Some(problem.with_error(draft, trial, 0));
     }
-    Err(format!(
-        "the program still asked for new hosts or topics after {MAX_ROUNDS} runs, so it needs a scenario file"
-    ))
-}
-
-/// Returns the error with which the program first exited.
-fn failure(trial: &Trial) -> Option<&str> {
-    trial.history.events.iter().find_map(|event| match &event.kind {
-        EventKind::Client(ClientEvent::Error { name, message }) if **name == *PROGRAM_FAILED => {
-            Some(&**message)
+    let Draft { program, input, .. } = draft;
+    let help = match () {
+        () if program.request.is_some() => "correct --request, or add what it lacks with --header",
+        () if program.samples.is_empty() => {
+            "pass samples of its input with --records, or one value with --value"
         }
-        _ => None,
-    })
-}
-
-/// Returns the group that the program has joined, and the topic that is its input; `None` if it has joined none.
-fn group_of(trial: &Trial, wanted: Option<&str>) -> Result<Option<Group>, String> {
-    let groups = &trial.history.setup.groups;
-    let all: Vec<&str> = groups.values().flat_map(|group| &group.topics).map(|it| &**it).collect();
-    let is_input = |topic: &&str| match wanted {
-        Some(wanted) => *topic == wanted,
-        None => {
-            all.len() == 1
-                || !(topic.contains("retry") || topic.ends_with("-dlt") || is_internal(topic))
+        () if draft.uses(ServiceKind::Http) => {
+            "if it expects other responses from an HTTP service, set them with --respond"
+        }
+        () => {
+            "pass samples that it accepts. If they refer to existing data, load that with --migrations or --setup"
         }
     };
-    let mut inputs: Vec<&str> = all.iter().copied().filter(is_input).collect();
-    inputs.dedup();
-    let input = match inputs[..] {
-        _ if all.is_empty() => return Ok(None),
-        [input, ..] => input,
-        [] if wanted.is_some() => {
-            return Err(format!(
-                "--topic {}: the program reads only {}",
-                wanted.unwrap_or_default(),
-                all.join(", ")
-            ));
-        }
-        _ => {
-            return Err(format!(
-                "the program reads {}\n  = help: name the one that is its input with --topic",
-                all.join(", ")
-            ));
-        }
+    let is_declared =
+        program.line.is_some() || program.outputs.iter().any(|it| it.1 != OutputLevel::BestEffort);
+    let dead: Option<Vec<_>> = input
+        .originals()
+        .map(|it| it.1.dead_letter().filter(|it| draft.level_of(it).is_none()))
+        .collect();
+    // A program with a database has more to do than to print a line.
+    let has_store = draft
+        .peers
+        .handshakes
+        .values()
+        .any(|it| it.protocol > Protocol::Service(ServiceKind::SchemaRegistry));
+    let what = if let Some((sample, _)) = input.originals().find(|it| it.1.has_failed) {
+        format!("the program failed on {}: {}", sample.origin, failure(trial, 0)?.1)
+    } else if input.chains.is_empty() {
+        return None;
+    } else if program.request.is_some() && !input.work().any(|it| it.starts_with("topic ")) {
+        let status = trial.history.events.iter().find_map(|it| match it.kind.program()? {
+            ProgramEvent::Responded { status, .. } => {
+                Some(status.as_ref().map_or_else(ToString::to_string, |it| format!("status {it}")))
+            }
+            _ => None,
+        });
+        format!("the program sent no record for the request ({})", status.unwrap_or_default())
+    } else if let Some([name, ..]) = dead.as_deref() {
+        format!("every sample ends in {name}, so the program has probably rejected them all")
+    } else if !is_declared
+        && input.work().next().is_none()
+        && (has_store || first_error(trial, start).is_some())
+    {
+        "the samples cause no output other than logs".to_owned()
+    } else if input.needs_trial() {
+        return None;
+    } else if program.request.is_some()
+        && !input.best(0).is_some_and(|it| it.1.named.iter().any(|it| it.starts_with("topic ")))
+    {
+        let what =
+            "the program accepts the request, but no id that Retrial has varied reaches a topic";
+        return Some(
+            Problem::new(
+                what,
+                "put {i} or {uuid} into a field that does, or set `response-id` in the draft",
+            )
+            .with_error(draft, trial, start),
+        );
+    } else {
+        return None;
     };
-    let (name, group) = groups
-        .iter()
-        .find(|(_, it)| it.topics.iter().any(|it| **it == *input))
-        .expect("a group reads it");
-    let joined = trial.history.events.iter().find(|event| {
-        matches!(&event.kind, EventKind::Client(ClientEvent::Joined { partitions, .. }) if !partitions.is_empty())
-    });
-    let topics = group.topics.iter().filter(|topic| !is_internal(topic));
-    Ok(Some(Group {
-        name: name.to_string(),
-        topics: topics.map(ToString::to_string).collect(),
-        inputs: group
-            .topics
+    Some(Problem::new(what, help).with_error(draft, trial, start))
+}
+
+/// Returns why the program has not become ready for input, unless it is a producer that has finished.
+fn obstacle_at_start(draft: &Draft<'_>, trial: &Trial, start: u64) -> Option<Problem> {
+    let has = |is: fn(&ProgramEvent) -> bool| {
+        trial
+            .history
+            .events
             .iter()
-            .filter(|it| inputs.contains(&&***it))
-            .map(ToString::to_string)
-            .collect(),
-        first_record: joined.map_or(0, |event| event.at.div_ceil(1_000_000_000)) + HEAD_START,
-    }))
-}
-
-/// Fails unless the program has sent records and exited.
-fn require_producer(trial: &Trial) -> Result<(), String> {
-    let events = || trial.history.events.iter().filter_map(|event| event.kind.program());
-    let has_sent = events().any(|event| matches!(event, ProgramEvent::Sent { .. }));
-    let is_done = events().any(|event| matches!(event, ProgramEvent::ProducerDone { .. }));
-    let problem = match failure(trial) {
-        Some(failure) => return Err(format!("the program failed: {failure}")),
-        None if !has_sent => "neither joined a consumer group nor sent a record",
-        None if !is_done => "sent records and did not exit",
-        None => return Ok(()),
+            .any(|it| it.node.starts_with(HOST) && it.kind.program().is_some_and(is))
     };
-    Err(format!(
-        "the program {problem} within {} s of virtual time\n  = help: a program that takes requests or reads its input \
-         elsewhere needs a scenario file with [callers] or [inputs]",
-        draft::START_SECONDS
-    ))
+    let help = configuration_help(draft);
+    let is_reading = !draft.groups.is_empty();
+    let (what, help) = match (&trial.end, failure(trial, 0), &draft.program.request) {
+        (_, Some((at, why)), request) if at < start || (!is_reading && request.is_none()) => (format!("the program failed at its start: {why}"), help),
+        (TrialEnd::SetupFailed { client, .. }, _, Some(request)) if client == HOST => {
+            (format!("the program does not listen on port {}", request.call.port), "correct the port in --request".into())
+        }
+        (TrialEnd::SetupFailed { client, what, .. }, ..) => (format!("{client}: {what}"), if client == "setup" { help } else { String::new() }),
+        (.., Some(_)) => return None,
+        _ if is_reading && draft.group.is_some() => return None,
+        _ if is_reading => {
+            let topics: Vec<_> = draft.groups.values().flatten().cloned().collect();
+            (format!("the program reads only {}", topics.join(", ")), "name one of those in the samples, or with --topic".into())
+        }
+        _ if draft.program.samples.is_empty() && has(|it| matches!(it, ProgramEvent::Sent { .. })) => {
+            if has(|it| matches!(it, ProgramEvent::ProducerDone { .. })) {
+                return None;
+            }
+            let help = "a web service needs --request, and a program that reads its input elsewhere needs [inputs] in the draft";
+            (format!("the program sent records and did not exit within {START_SECONDS} s of virtual time"), help.into())
+        }
+        _ if draft.program.samples.is_empty() && first_error(trial, 0).is_none() => (
+            format!("the program neither read a topic nor sent a record within {START_SECONDS} s of virtual time"),
+            "a web service needs --request, and a subscription by pattern needs --records or --topic".into(),
+        ),
+        _ => (format!("the program read no topic within {START_SECONDS} s of virtual time"), help),
+    };
+    Some(Problem::new(what, help))
 }

@@ -8,6 +8,7 @@
 //! | `keys` | signatures and key exchanges without randomness, so that a seed gives the same bytes |
 //! | `authority` | the certificate authority, and the TLS configuration with its one certificate |
 //! | `sasl` | the authentication at the start of a connection to a broker |
+//! | `starttls` | the negotiation of TLS in PostgreSQL, MySQL and SMTP |
 //! | `terminator` | the stream that removes both layers, and the tap through which observers get the plaintext |
 //! | `policy` | which connections get which layers |
 
@@ -15,8 +16,9 @@ mod authority;
 mod keys;
 mod policy;
 mod sasl;
+mod starttls;
 mod terminator;
 
 pub(crate) use authority::{Authority, TRUSTSTORE_PASSWORD};
 pub(crate) use policy::Security;
-pub(crate) use terminator::{TLS_HANDSHAKE, Tap};
+pub(crate) use terminator::Tap;

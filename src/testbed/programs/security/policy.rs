@@ -4,13 +4,14 @@ use std::sync::Arc;
 
 use retrial_env::{Address, Stream};
 use retrial_machines::{BROKER_PORT, bootstrap};
-use retrial_plan::{HTTPS_PORT, Plan};
+use retrial_plan::{HTTPS_PORT, Plan, SMTPS_PORT};
 
 use super::{
     authority::Authority,
     sasl::Authenticator,
     terminator::{Tap, Terminator},
 };
+use crate::catch_all::is_undeclared;
 
 /// The TLS and SASL of one trial.
 pub struct Security {
@@ -38,7 +39,9 @@ impl Security {
 
     /// True if it is Retrial that would speak TLS at this address, and not a real program.
     pub fn is_terminated(&self, to: &Address) -> bool {
-        self.brokers.contains(to) || self.plan.is_simulated_service(&to.host)
+        self.brokers.contains(to)
+            || self.plan.is_simulated_service(&to.host)
+            || self.plan.has_sink_at(&to.host)
     }
 
     /// True for the HTTPS port of a simulated service that does not listen there.
@@ -50,14 +53,22 @@ impl Security {
 
     /// Returns the program's end of a connection to this address, with a tap if it may use TLS or SASL.
     pub fn terminate(&self, to: &Address, stream: Stream) -> (Stream, Option<Tap>) {
-        let tls = self.authority.as_ref().filter(|_| self.is_terminated(to));
+        // Every authority has the same keys, so the program trusts this one too.
+        let names = || with_loopback(vec![to.host.clone()]);
+        let own = (self.authority.is_some() && is_undeclared(&self.plan, to))
+            .then(|| Authority::new(names()).ok())
+            .flatten();
+        let tls = own.as_ref().or(self.authority.as_ref().filter(|_| self.is_terminated(to)));
         let has_sasl = self.brokers.contains(to) && Authenticator::is_enabled(&self.plan);
         if tls.is_none() && !has_sasl {
             return (stream, None);
         }
         let sasl = has_sasl.then(|| Authenticator::new(&self.plan));
         let tls = tls.map(|authority| Arc::clone(&authority.config));
-        let (terminator, tap) = Terminator::new(stream, &to.host, tls, sasl);
+        let (mut terminator, tap) = Terminator::new(stream, &to.host, tls, sasl);
+        if to.port == SMTPS_PORT {
+            terminator.require_tls();
+        }
         (Box::new(terminator), Some(tap))
     }
 }
@@ -66,8 +77,14 @@ impl Security {
 fn host_names(plan: &Plan, brokers: &[Address]) -> Vec<String> {
     let mut names: Vec<String> = brokers.iter().map(|it| it.host.clone()).collect();
     names.extend(plan.broker_aliases().map(|it| it.host));
-    let aliases = plan.aliases().filter(|it| plan.is_simulated_service(it.of));
+    let aliases =
+        plan.aliases().filter(|it| plan.is_simulated_service(it.of) || plan.has_sink_at(it.of));
+    names.extend(plan.servers.keys().filter(|it| plan.has_sink_at(it)).cloned());
     names.extend(aliases.map(|it| it.address.host));
+    with_loopback(names)
+}
+
+fn with_loopback(mut names: Vec<String>) -> Vec<String> {
     if names.iter().any(|name| name == "localhost") {
         names.extend(["127.0.0.1", "::1"].map(str::to_owned));
     }

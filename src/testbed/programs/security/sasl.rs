@@ -7,12 +7,12 @@ use kafka_protocol::messages::{
     ApiKey, ApiVersionsResponse, SaslAuthenticateRequest, SaslAuthenticateResponse,
     SaslHandshakeRequest, SaslHandshakeResponse, api_versions_response::ApiVersion,
 };
-use retrial_plan::{Plan, shortened};
+use retrial_plan::{Plan, SecurityPlan, shortened};
 use retrial_protocol::{
     ResponseError,
     message::{RequestHead, decode_request, decode_response, encode_response, text},
 };
-use retrial_security::{Exchange, Mechanism, ScramCredential};
+use retrial_security::{Exchange, Mechanism, SaslError, ScramCredential};
 use retrial_sinks::Scram;
 use retrial_wire::Frames;
 
@@ -76,7 +76,8 @@ impl Rejection {
 
 impl Authenticator {
     pub fn is_enabled(plan: &Plan) -> bool {
-        plan.security.sasl || !plan.security.users.is_empty()
+        let SecurityPlan { sasl, users, .. } = &plan.security;
+        *sasl || !users.is_empty()
     }
 
     pub fn new(plan: &Arc<Plan>) -> Self {
@@ -201,13 +202,9 @@ impl Authenticator {
                 let scram = |mechanism, user: &str| {
                     Some(ScramCredential::from_password(mechanism, users.get(user)?, vec![1; 16]))
                 };
-                let reply =
-                    exchange.evaluate(token, &plain, &scram, || [1; 18]).map_err(|error| {
-                        Rejection {
-                            for_client: mechanism.error_message(error),
-                            for_report: wrong_credentials(mechanism),
-                        }
-                    })?;
+                let reply = exchange
+                    .evaluate(token, &plain, &scram, || [1; 18])
+                    .map_err(|error| wrong_credentials(mechanism, error))?;
                 let is_complete = matches!(exchange, Exchange::Complete(_));
                 (reply, (!is_complete).then_some(Login::Listed(mechanism, exchange)))
             }
@@ -243,11 +240,12 @@ fn unsupported(mechanism: &str, supported: &[&str]) -> String {
     )
 }
 
-fn wrong_credentials(mechanism: Mechanism) -> String {
-    format!(
+fn wrong_credentials(mechanism: Mechanism, error: SaslError) -> Rejection {
+    let for_report = format!(
         "its SASL authentication with {} failed. Add its user name and password to `users` in `[security]`",
         mechanism.name()
-    )
+    );
+    Rejection { for_client: mechanism.error_message(error), for_report }
 }
 
 /// Returns a whole ApiVersions response that also lists [`APIS`]; `None` if it is an error.

@@ -14,10 +14,8 @@ use rustls::{AlertDescription, Error, ServerConfig, ServerConnection};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 use super::sasl::Authenticator;
-
-/// The first bytes of a TLS handshake: its record type and major version (RFC 8446, 5.1). As the length of a Kafka
-/// request they would exceed every limit, and no HTTP method begins so.
-pub const TLS_HANDSHAKE: [u8; 2] = [0x16, 0x03];
+use super::starttls::StartTls;
+use crate::handshake::TLS_HANDSHAKE;
 
 /// The most plaintext in one TLS record.
 const RECORD_BYTES: usize = 16 << 10;
@@ -64,9 +62,17 @@ impl Tap {
 
 enum Tls {
     /// The program's first byte will tell.
-    Offered(Arc<ServerConfig>),
+    Offered,
     On(Box<ServerConnection>),
     Off,
+}
+
+impl Tls {
+    fn on(config: Arc<ServerConfig>) -> Tls {
+        let mut connection = ServerConnection::new(config).expect("the configuration is valid");
+        connection.set_buffer_limit(None);
+        Tls::On(Box::new(connection))
+    }
 }
 
 /// A stream that answers the program's handshakes itself, and exchanges the rest with the peer.
@@ -74,6 +80,8 @@ pub(super) struct Terminator {
     peer: Stream,
     host: String,
     tls: Tls,
+    /// `None` without TLS, and if the connection has begun with it.
+    starttls: Option<(StartTls, Arc<ServerConfig>)>,
     sasl: Option<Authenticator>,
     tap: Tap,
     /// The part of the last write for which the send buffer had no room.
@@ -100,7 +108,8 @@ impl Terminator {
         let terminator = Terminator {
             peer,
             host: host.to_owned(),
-            tls: tls.map_or(Tls::Off, Tls::Offered),
+            starttls: tls.map(|it| (StartTls::default(), it)),
+            tls: Tls::Offered,
             sasl,
             tap: tap.clone(),
             to_peer: BytesMut::new(),
@@ -113,16 +122,19 @@ impl Terminator {
         (terminator, tap)
     }
 
+    /// Begins with TLS, so that a server which speaks first waits for the handshake.
+    pub(super) fn require_tls(&mut self) {
+        if let Some((_, config)) = self.starttls.take() {
+            self.tls = Tls::on(config);
+        }
+    }
+
     fn on_program_bytes(&mut self, bytes: &[u8]) {
-        if let Tls::Offered(config) = &self.tls {
-            self.tls = if bytes[0] == TLS_HANDSHAKE[0] {
-                let connection = ServerConnection::new(Arc::clone(config));
-                let mut connection = connection.expect("the configuration is valid");
-                connection.set_buffer_limit(None);
-                Tls::On(Box::new(connection))
-            } else {
-                Tls::Off
-            };
+        if matches!(self.tls, Tls::Offered) {
+            self.tls = Tls::Off;
+            if bytes.iter().zip(TLS_HANDSHAKE).all(|(a, b)| *a == b) {
+                self.require_tls();
+            }
         }
         let mut plaintext = Vec::new();
         let mut result = Ok(());
@@ -139,6 +151,15 @@ impl Terminator {
                 }
             }
             _ => plaintext.extend(bytes),
+        }
+        if let Some((negotiation, config)) = &mut self.starttls {
+            let (output, config) = (negotiation.on_client_bytes(&plaintext), Arc::clone(config));
+            self.deliver(output.to_client, Vec::new());
+            if let Some(hello) = output.tls {
+                self.tls = Tls::on(config);
+                return self.on_program_bytes(&hello);
+            }
+            plaintext = output.to_server;
         }
         let mut reply = Vec::new();
         if let Some(sasl) = &mut self.sasl {
@@ -161,6 +182,10 @@ impl Terminator {
         }
         let sasl = self.sasl.as_mut();
         let changed = sasl.map_or_else(|| bytes.to_vec(), |sasl| sasl.on_response_bytes(bytes));
+        let changed = match &mut self.starttls {
+            Some((negotiation, _)) => negotiation.on_server_bytes(&changed),
+            None => changed,
+        };
         self.deliver(&changed, bytes.to_vec());
     }
 

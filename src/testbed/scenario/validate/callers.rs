@@ -34,14 +34,14 @@ pub(super) fn caller(
         template(value, place, found);
         header(name, &value.0, place, found);
     }
-    let is_varied = |it: &TextTemplate| it.0.contains("{i}") || it.0.contains("{uuid}");
     if let Some(field) = &caller.response_id {
         if field.split('.').any(str::is_empty) {
             found
                 .add(at.value("response-id"), format!("`{field}` is not the name of a field"))
                 .help("write \"id\", or \"data.id\" for a nested one");
         }
-    } else if caller.requests > 1 && !is_varied(&caller.call) && !caller.body.iter().any(is_varied)
+    } else if caller.requests > 1
+        && !caller.body.iter().chain([&caller.call]).any(TextTemplate::is_varied)
     {
         found
             .add(at.value("body"), "nothing tells the requests apart")

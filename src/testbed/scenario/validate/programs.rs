@@ -11,7 +11,7 @@ use crate::problem::{Findings, Place};
 /// The keys that apply to a real program. All others configure a simulated client.
 pub(crate) const OF_PRODUCERS: [&str; 7] =
     ["program", "env", "grace-period", "unique", "topic", "start", "app"];
-pub(crate) const OF_GROUPS: [&str; 11] = [
+pub(crate) const OF_GROUPS: [&str; 12] = [
     "program",
     "env",
     "grace-period",
@@ -19,6 +19,7 @@ pub(crate) const OF_GROUPS: [&str; 11] = [
     "effect",
     "outputs",
     "mask",
+    "hostname",
     "topics",
     "members",
     "start",
@@ -53,13 +54,21 @@ pub(super) fn group(
         without_effect("env", at, found);
         without_effect("unique", at, found);
         without_effect("grace-period", at, found);
-        for key in ["effect", "outputs", "mask"] {
+        for key in ["effect", "outputs", "mask", "hostname"] {
             without_effect(key, at, found);
         }
         return false;
     };
     command(program, at, found);
     only(&OF_GROUPS, at, found);
+    let is_label = |it: &str| {
+        (1..64).contains(&it.len()) && it.chars().all(|it| it.is_ascii_alphanumeric() || it == '-')
+    };
+    if plan.hostname.as_deref().is_some_and(|it| !is_label(it)) {
+        found
+            .add(at.value("hostname"), "this is no host name")
+            .help("use 1 to 63 letters, digits and `-`");
+    }
     let is_judged = plan.outputs.values().any(|it| *it != OutputLevel::BestEffort);
     if !plan.effect.is_empty() && (is_judged || !plan.mask.is_empty()) {
         let key = if is_judged { "outputs" } else { "mask" };

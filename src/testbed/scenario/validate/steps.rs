@@ -273,7 +273,9 @@ impl Steps<'_> {
         let (who, node) = (&node.to_string(), at.value("node"));
         self.references.check(who, node, &[Subject::Server], found);
         if self.plan.servers.contains_key(who) && !self.plan.can_delay_commit(who) {
-            found.add(node, format!("`{who}` is not a PostgreSQL server")).help("use `hold`");
+            found
+                .add(node, format!("`{who}` is not a PostgreSQL, MySQL or MongoDB server"))
+                .help("use `hold`");
         }
         if let Some(by) = by {
             self.references.check(by, at.value("by"), EventName::Requested.subjects(), found);

@@ -3,7 +3,7 @@
 use std::{ops::RangeInclusive, time::Duration};
 
 use retrial_config::{BrokerConfig, Side};
-use retrial_plan::{ChaosFault, ChaosPlan, End, NodeRef, Plan, Span};
+use retrial_plan::{ChaosFault, ChaosPlan, End, NodeRef, Plan, SetupPlan, Span};
 
 use super::settings::{self, CheckedSettings};
 use super::{
@@ -96,7 +96,8 @@ fn run(plan: &Plan, at: Cursor<'_>, found: &mut Findings) {
 
 fn setup(plan: &Plan, top: Cursor<'_>, found: &mut Findings) {
     let at = top.inner("setup");
-    if plan.setup.commands.is_empty() {
+    let SetupPlan { commands, .. } = &plan.setup;
+    if commands.is_empty() {
         return;
     }
     if !plan.has_programs() {
@@ -107,7 +108,7 @@ fn setup(plan: &Plan, top: Cursor<'_>, found: &mut Findings) {
             )
             .help("add a `program` or a server, or remove it");
     }
-    for (index, command) in plan.setup.commands.iter().enumerate() {
+    for (index, command) in commands.iter().enumerate() {
         if command.trim().is_empty() || command.contains('\0') {
             found.add(
                 at.item("commands", index),

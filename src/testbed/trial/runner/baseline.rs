@@ -110,6 +110,7 @@ fn learn(plan: &Plan, groups: &[String], run: Runner) -> Baselines {
     for (silence, tail) in PACES {
         let (silence, tail) = (Duration::from_secs(silence), Duration::from_secs(tail));
         let trial = |is_second: bool, silence| {
+            tracing::debug!(records, ?silence, "serial run");
             let schedule = Schedule { order: order(plan, is_second), silence, tail };
             let plan = Arc::new(with_one_member(plan, is_second, &schedule));
             run(&plan, 1 + u64::from(is_second), schedule, is_second.then_some(LATER))

@@ -17,7 +17,7 @@ use retrial_machines::{
     transactions,
 };
 use retrial_model::Timelines;
-use retrial_plan::{Action, End, Plan, Start};
+use retrial_plan::{Action, End, Plan, ServiceCall, Start};
 use retrial_programs::{Observations, Probes, Programs, Servers, add_callers, read_state};
 use retrial_sim::{Digest, DiskControl, Message, World};
 use retrial_sinks::{Context, Pending, Prepared, SetupError, Sink, Sinks};
@@ -335,6 +335,18 @@ impl Driver {
                 && self.world.now() >= Instant::default() + CLUSTER_STARTS_WITHIN
         };
         for name in self.plan.servers.keys() {
+            // A web service is a client of Kafka too.
+            let is_called = self
+                .plan
+                .callers
+                .values()
+                .any(|it| it.call.0.parse().is_ok_and(|it: ServiceCall| it.service == *name));
+            while is_called
+                && !self.progress.has_cluster()
+                && self.world.now() < Instant::default() + CLUSTER_STARTS_WITHIN
+            {
+                self.world.sleep(POLL_INTERVAL).await;
+            }
             self.machines.start(&name.as_str().into(), None);
             let deadline = self.world.now() + SERVER_STARTS_WITHIN;
             while !self.servers.has_listened(name) && !is_disturbed() {
@@ -348,7 +360,11 @@ impl Driver {
     /// Ends the trial if a server or a sink is misconfigured. `due` names one that should have been ready by now.
     fn check_servers(&self, due: Option<&str>) -> Ended<()> {
         let of_sinks = || self.sinks.iter().find_map(Sink::setup_error);
-        let error = self.servers.setup_error(due).or_else(of_sinks);
+        let error = self
+            .servers
+            .setup_error(due)
+            .or_else(of_sinks)
+            .or_else(|| self.progress.missing_peer(&self.machines, false));
         error.map_or(Ok(()), |error| Err(self.fail_setup(error)))
     }
 
@@ -455,7 +471,10 @@ impl Driver {
     /// Ends the trial if a real program is misconfigured. `is_final` is true once the trial has stopped waiting for it.
     fn check_setup(&self, is_final: bool) -> Ended<()> {
         self.check_servers(None)?;
-        let error = self.progress.setup_error(&self.machines, is_final);
+        let error = self
+            .progress
+            .missing_peer(&self.machines, is_final)
+            .or_else(|| self.progress.setup_error(&self.machines, is_final));
         error.map_or(Ok(()), |error| Err(self.fail_setup(error)))
     }
 

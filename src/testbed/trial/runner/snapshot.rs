@@ -137,6 +137,7 @@ fn derived(plan: &Plan, scope: Scope) -> Plan {
         plan.topics.clear();
     }
     if scope == Scope::Stores {
+        plan.run.discovery = None;
         plan.cluster.names.clear();
         plan.services.clear();
         plan.servers.retain(|_, it| it.kind.is_some());

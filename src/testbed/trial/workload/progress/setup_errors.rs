@@ -17,8 +17,8 @@ use super::{Account, Progress};
 /// How long a program may look for brokers at a wrong address without trying a right one.
 const FINDS_BROKER_WITHIN: Duration = Duration::from_secs(10);
 
-/// A client that closes this many connections after ApiVersions evidently needs an API that the brokers lack.
-const ABANDONED_CONNECTIONS: usize = 6;
+/// How long a discovery goes on once it needs another trial, because programs connect to several peers at once.
+const CONNECTS_WITHIN: Duration = Duration::from_secs(2);
 
 /// The time allowed for start-up, including restarts while a dependency is not available yet.
 const STARTS_WITHIN: Duration = Duration::from_secs(30);
@@ -60,12 +60,35 @@ impl Progress {
         account.work.programs.iter().find_map(|(node, program)| {
             machines.status(node).filter(|status| *status != Status::Waiting)?;
             let suspect = Suspect { progress: self, account, machines, node, program, is_final };
-            let what = self.probes.with(node, |probe| suspect.of_connections(probe));
+            let what = self.probes.with(node, |probe| suspect.of_security(probe));
+            // A discovery draws its own conclusions from all else.
+            if self.plan.run.discovery.is_some() {
+                return Some((node.clone(), what?));
+            }
+            let what =
+                what.or_else(|| self.probes.with(node, |probe| suspect.of_connections(probe)));
             let what = what.or_else(|| suspect.missing_topic()).or_else(|| suspect.wrong_group());
             let what = what.or_else(|| self.probes.with(node, |probe| suspect.unknown_host(probe)));
             let what = what.or_else(|| suspect.of_start()).or_else(|| suspect.of_subscription())?;
             Some((node.clone(), what))
         })
+    }
+
+    /// Returns a machine that needs a peer which a discovery has to add to the plan first. What set-up commands leave is
+    /// cached, so they must not succeed with a substitute.
+    pub(crate) fn missing_peer(
+        &self,
+        machines: &Machines,
+        is_final: bool,
+    ) -> Option<(NodeName, String)> {
+        self.plan.run.discovery.as_ref()?;
+        let node = machines.names().into_iter().find(|node| {
+            let since = self.probes.with(node, |it| {
+                it.unserved_since.or(it.substituted_since.filter(|_| &**node == "setup"))
+            });
+            since.is_some_and(|it| is_final || machines.world.now() >= it + CONNECTS_WITHIN)
+        })?;
+        Some((node, "it needs a peer that the scenario lacks".to_owned()))
     }
 
     /// Returns the last lines that a real program printed.
@@ -89,8 +112,8 @@ impl Suspect<'_> {
         process.failure.is_some() || (process.has_exited && self.account.first_fault.is_none())
     }
 
-    /// Detects a wrong broker address or security protocol.
-    fn of_connections(&self, probe: &Probe) -> Option<String> {
+    /// Detects a wrong security protocol.
+    fn of_security(&self, probe: &Probe) -> Option<String> {
         if let Some(host) = &probe.wants_tls {
             return Some(format!(
                 "it wants a TLS handshake with {host}, which speaks only plaintext. Add `tls = true` to `[security]`"
@@ -100,17 +123,21 @@ impl Suspect<'_> {
             return Some(failure.clone());
         }
         let written = &self.progress.written;
-        // librdkafka disconnects before the SASL handshake if the brokers do not list that API.
-        let gives_up = probe.closed >= ABANDONED_CONNECTIONS
+        let gives_up = probe.abandons_brokers()
             && (self.is_final || self.account.first_fault.is_none())
             && !written.has_metadata(self.node);
         let security = &self.plan().security;
         if (written.uses_sasl(self.node) || gives_up) && !security.sasl && security.users.is_empty()
         {
             let message = "it wants a SASL handshake, but the brokers have no users. Add `users = { NAME = \"PASSWORD\" }` \
-                           to `[security]`";
+                           to `[security]`, or `sasl = true` to accept any";
             return Some(message.to_owned());
         }
+        None
+    }
+
+    /// Detects a wrong broker address.
+    fn of_connections(&self, probe: &Probe) -> Option<String> {
         let is_lost = !probe.has_found_broker;
         let wrong = probe.unreachable.iter().find_map(|target| {
             let is_over = self.has_ended() || self.now() >= target.since + FINDS_BROKER_WITHIN;

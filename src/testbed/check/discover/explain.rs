@@ -1,0 +1,275 @@
+//! Says what was discovered, or else what is missing.
+
+use std::path::Path;
+
+use retrial_checker::{Trial, TrialEnd};
+use retrial_history::{ClientEvent, PROGRAM_FAILED, ProgramEvent};
+use retrial_plan::{OutputLevel, ServiceKind, shortened};
+use retrial_trial::Protocol;
+
+use super::draft::{Draft, MAX_SAMPLES, is_retry};
+use super::probes::{SECOND, is_error};
+use super::text::written;
+
+/// Why a discovery cannot go on.
+pub(super) struct Problem {
+    pub what: String,
+    pub error: Option<String>,
+    /// The one thing that is missing.
+    pub help: String,
+}
+
+impl Problem {
+    pub fn new(what: impl Into<String>, help: impl Into<String>) -> Problem {
+        Problem { what: what.into(), error: None, help: help.into() }
+    }
+
+    /// Adds the program's first error from this second on. What that says is missing replaces the help.
+    pub fn with_error(self, draft: &Draft<'_>, trial: &Trial, since: u64) -> Problem {
+        let error = first_error(trial, since).or_else(|| first_error(trial, 0));
+        let text = format!("{} {}", self.what, error.as_deref().unwrap_or_default()).to_lowercase();
+        let has = |parts: &[&str]| parts.iter().any(|it| text.contains(it));
+        let help = if has(&[
+            "exit code 127",
+            "no module named",
+            "cannot find module",
+            "classnotfound",
+            "unable to access jarfile",
+            "can't open file",
+        ]) {
+            "build the program and install its dependencies first. It runs in the current directory"
+                .into()
+        } else if let Some(request) = &draft.peers.obsolete_request {
+            format!(
+                "it sends {request}, which Kafka 4 has removed (KIP-896): configure or install a client for Kafka 2.1 or newer"
+            )
+        } else if lacks_table(trial) {
+            "a table is missing: create it with --migrations DIRECTORY, or with --setup COMMAND"
+                .into()
+        } else if has(&["read-only file system"]) {
+            "a program can write only to relative paths, to its home and to /tmp: configure such a path".into()
+        } else if has(&["foreign key"]) {
+            "the samples refer to rows that do not exist: load those with --migrations FILE.sql, or with --setup COMMAND".into()
+        } else if has(&["magic byte", "wire-format", "invalidprotocolbuffer"])
+            && draft.program.value_formats.is_empty()
+        {
+            "the records need their schema: pass --schema FILE".into()
+        } else if has(&["size of data received by"]) {
+            "the keys are binary numbers: pass --key-format int, or --key-format long".into()
+        } else {
+            self.help
+        };
+        Problem { error: error.filter(|it| !self.what.contains(it)), help, ..self }
+    }
+}
+
+impl std::fmt::Display for Problem {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(&self.what)?;
+        self.error.iter().try_for_each(|it| write!(f, "\n  = its first error: {it}"))?;
+        if self.help.is_empty() { Ok(()) } else { write!(f, "\n  = help: {}", self.help) }
+    }
+}
+
+/// Returns the printed lines from this second on, each with whether it is the program's own.
+fn lines(trial: &Trial, since: u64) -> impl Iterator<Item = (&str, bool)> {
+    trial.history.events.iter().filter(move |it| it.at >= since * SECOND).filter_map(|it| match it
+        .kind
+        .program()?
+    {
+        ProgramEvent::Printed { line } => Some((&**line, !trial.plan.has_sink_at(&it.node))),
+        _ => None,
+    })
+}
+
+/// Returns the program's first line that reports an error, with the innermost cause of its stack trace.
+pub(super) fn first_error(trial: &Trial, since: u64) -> Option<String> {
+    let mut rest =
+        lines(trial, since).filter(|it| it.1).map(|it| it.0).skip_while(|it| !is_error(it));
+    let first = shortened(rest.next()?, 400);
+    let next: Vec<_> = rest.filter(|it| !it.starts_with([' ', '\t'])).take(16).collect();
+    let is_exception = |line: &&&str| {
+        line.split_once(": ").is_some_and(|it| !it.0.contains(' ') && is_error(it.0))
+    };
+    let cause = next
+        .iter()
+        .rfind(|it| it.starts_with("Caused by"))
+        .or_else(|| next.iter().take(2).find(is_exception));
+    Some(
+        cause
+            .filter(|it| ***it != *first)
+            .map_or(first.clone(), |it| format!("{first} / {}", shortened(it, 400))),
+    )
+}
+
+/// True if the program or its database says that a table does not exist.
+pub(super) fn lacks_table(trial: &Trial) -> bool {
+    let ending = if let TrialEnd::SetupFailed { what, .. } = &trial.end { what } else { "" };
+    lines(trial, 0).map(|it| it.0).chain([ending]).any(|it| {
+        (it.contains("relation ") && it.contains("does not exist"))
+            || (it.contains("Table ") && it.contains("t exist"))
+            || it.contains("no such table")
+    })
+}
+
+/// Returns the second at which the program first exited with an error from this second on, and that error.
+pub(super) fn failure(trial: &Trial, since: u64) -> Option<(u64, &str)> {
+    let mut events = trial
+        .history
+        .events
+        .iter()
+        .filter(|it| it.at >= since * SECOND && !trial.plan.has_sink_at(&it.node));
+    events.find_map(|event| match event.kind.client()? {
+        ClientEvent::Error { name, message } if **name == *PROGRAM_FAILED => {
+            Some((event.at / SECOND, &**message))
+        }
+        _ => None,
+    })
+}
+
+/// Returns the likeliest way to give the program the configuration that it lacks.
+pub(super) fn configuration_help(draft: &Draft<'_>) -> String {
+    let file =
+        [".env", ".env.example", ".env.sample"].into_iter().find(|it| Path::new(it).is_file());
+    let how = match file.filter(|_| draft.program.env_files.is_empty()) {
+        _ if draft.compose.own.is_none() && !draft.compose.built.is_empty() => {
+            format!(
+                "--service with its name in {}: {}",
+                draft.compose.file,
+                draft.compose.built.join(", ")
+            )
+        }
+        Some(file) => format!("--env-file {file}"),
+        None => "--env NAME=VALUE, or --env-file".to_owned(),
+    };
+    format!("the program inherits no environment variables. If it lacks one, pass {how}")
+}
+
+/// Fails if the program needs a peer that Retrial cannot supply.
+pub(super) fn require_known_peers(draft: &Draft<'_>) -> Result<(), Problem> {
+    for (address, what) in draft.peers.unsupported() {
+        let (name, port) = (written(address), address.1);
+        if let Some(what) = what
+            .filter(|_| draft.level_of(&format!("peer {name}")) != Some(OutputLevel::BestEffort))
+        {
+            let help = format!(
+                "if it works without that peer, pass --output 'peer {name}=best-effort'. Otherwise add a server to the draft: \
+                 [servers.NAME] with program = [...], port = {port} and names = [\"{name}\"]"
+            );
+            let trust = "if it has a trust store of its own, replace that with --env 'NAME={ca}' (PEM) or --env 'NAME={truststore}' (JKS)";
+            let help = if draft.peers.handshakes[address].protocol == Protocol::Tls {
+                trust.into()
+            } else {
+                help
+            };
+            return Err(Problem::new(format!("at {name} the program speaks {what}"), help));
+        }
+    }
+    Ok(())
+}
+
+/// Returns a note on each `--respond` that no call of the trial matches.
+pub(super) fn unused_responses(draft: &Draft<'_>, trial: &Trial) -> Vec<String> {
+    let routes = trial.history.events.iter().filter_map(|it| {
+        let ProgramEvent::Called { request, .. } = it.kind.program()? else { return None };
+        let service = trial.plan.services.get(&*it.node)?;
+        Some(service.routes.get_index(service.route(request)?.0)?.0.split_once(' ')?.1)
+    });
+    let paths: Vec<_> = routes.chain(["/"]).collect();
+    let unused = draft.program.responses.iter().filter(|it| {
+        !paths.contains(&&*it.call.path)
+            || !draft.peers.handshakes.keys().any(|address| it.is_for(address))
+    });
+    unused
+        .map(|it| {
+            format!("Not used without faults: --respond for {}{}", it.call.service, it.call.path)
+        })
+        .collect()
+}
+
+/// Returns what Retrial has supplied, and where it took that from.
+pub(super) fn notes(draft: &Draft<'_>) -> Vec<String> {
+    let mut notes = draft.notes.clone();
+    for peer in draft.supplied(true) {
+        let mut parts = vec![match peer.handshake.protocol {
+            Protocol::Server(kind) => kind.to_string(),
+            Protocol::Service(ServiceKind::Http)
+                if draft.program.responses.iter().any(|it| it.is_for(&peer.addresses[0])) =>
+            {
+                "simulated http, as --respond says".into()
+            }
+            Protocol::Service(ServiceKind::Http) => format!(
+                "simulated http, which responds with {} and {{}}",
+                draft.guesses.status.unwrap_or(200)
+            ),
+            Protocol::Service(kind) => format!("simulated {kind}"),
+            _ => "an open port".into(),
+        }];
+        parts.extend(peer.handshake.database.iter().map(|it| format!("database {it}")));
+        parts.extend(
+            peer.container.map(|it| format!("service {} of {}", it.name, draft.compose.file)),
+        );
+        let init = draft.init(&peer);
+        parts
+            .extend((!init.is_empty()).then(|| format!("initialised from {}", init.join(" and "))));
+        parts.extend(
+            peer.container
+                .iter()
+                .flat_map(|it| &it.init)
+                .filter(|it| !init.contains(it))
+                .map(|it| format!("WITHOUT {it}")),
+        );
+        notes.push(format!(
+            "At {}: {}",
+            peer.addresses.iter().map(written).collect::<Vec<_>>().join(" and "),
+            parts.join(", ")
+        ));
+    }
+    for (index, chain) in draft.input.chains.iter().enumerate() {
+        let fields =
+            draft.input.best(index).map(|it| it.0.fields.join(", ")).filter(|it| !it.is_empty());
+        let note = fields.map(|it| format!("Varied in {}: {it}", chain.origins()));
+        notes.extend(note.filter(|it| !notes.contains(it)));
+    }
+    notes.extend(
+        draft.guesses.moves_times.then(|| {
+            "The times in the samples are set to 1 January 2026, when trials begin".into()
+        }),
+    );
+    let error = draft.input.lasting_error();
+    notes.extend(error.map(|it| format!("Even without faults it prints `{}`", shortened(it, 300))));
+    notes.extend(draft.alone.map(|why| format!("One member: {why}")));
+    notes
+}
+
+/// Returns what the scenario leaves out, as noun phrases.
+pub(super) fn gaps(draft: &Draft<'_>) -> Vec<String> {
+    let Draft { peers, input, program, groups, .. } = draft;
+    let lookups =
+        peers.lookups.iter().filter(|name| peers.handshakes.keys().all(|it| it.0 != **name));
+    let mut gaps: Vec<_> = lookups.map(|it| format!("what it may send to {it} over UDP")).collect();
+    let rejected = input
+        .chains
+        .iter()
+        .enumerate()
+        .filter(|(index, _)| input.best(*index).is_none() && !input.is_fixed());
+    gaps.extend(input.is_fixed().then(|| "more records than the samples (it accepts no copy with other ids, so pass more samples)".into()));
+    gaps.extend(
+        rejected.map(|(_, it)| format!("{} (it accepts no copy with other ids)", it.origins())),
+    );
+    gaps.extend(
+        (program.samples.len() > MAX_SAMPLES).then(|| format!("all but {MAX_SAMPLES} samples")),
+    );
+    gaps.extend(draft.narrowed.iter().map(|it| {
+        format!("the partitions of {it} from {} on (it never reads them)", draft.topics[it].0)
+    }));
+    let Some(own) = draft.group.as_ref().and_then(|it| groups.get(it)) else { return gaps };
+    for topic in draft.topics.keys().filter(|it| !own.contains(*it) && !is_retry(it)) {
+        if let Some((group, _)) = groups.iter().find(|it| it.1.contains(topic)) {
+            gaps.push(format!("its group {group} (--topic {topic})"));
+        } else if program.samples.iter().any(|it| it.topic.as_ref() == Some(topic)) {
+            gaps.push(format!("the samples of {topic} (it does not read that topic)"));
+        }
+    }
+    gaps
+}

@@ -1,0 +1,308 @@
+//! Finds out which fields of the samples may vary.
+//!
+//! A trial sends each sample unchanged, and then its variants, a few seconds apart. The best variant is the one whose effects
+//! are most like those of the original, and of those the one that changes most. This only chooses the input: what each
+//! record owes is learnt from the baseline afterwards.
+
+use std::{cmp::Reverse, sync::Arc};
+
+use retrial_checker::Trial;
+use retrial_history::{Change, Output, PROGRAM_FAILED, ProgramEvent, Purpose};
+use retrial_types::{SortedMap, SortedSet};
+
+use super::samples::Sample;
+use super::variants::{Chain, Variant};
+
+/// The seconds between two probes.
+pub(super) const GAP: u64 = 3;
+pub(super) const SECOND: u64 = 1_000_000_000;
+
+/// The index of a chain, and that of its variant or `None` for the original.
+type Id = (usize, Option<usize>);
+
+/// One record or request.
+pub(super) struct Probe {
+    id: Id,
+    /// When it is sent, in seconds.
+    pub at: u64,
+    pub sample: Sample,
+}
+
+/// What the probes of one variant have caused.
+#[derive(Default)]
+pub(super) struct Effects {
+    /// The destinations of its work.
+    pub work: SortedSet<Arc<str>>,
+    /// Those that got one of its ids.
+    pub named: SortedSet<Arc<str>>,
+    /// The words without digits at each destination, such as `CONFIRMED`.
+    words: SortedSet<(Arc<str>, String)>,
+    /// The first line that reports an error.
+    pub error: Option<String>,
+    pub has_failed: bool,
+}
+
+/// The samples, and what is known about their variants.
+#[derive(Default)]
+pub(super) struct Input {
+    pub chains: Vec<Chain>,
+    tried: SortedMap<Id, Effects>,
+}
+
+fn words(text: &str) -> impl Iterator<Item = String> {
+    let all = text.split(|it: char| !it.is_alphanumeric());
+    all.filter(|it| it.len() > 1 && !it.contains(char::is_numeric)).map(str::to_lowercase)
+}
+
+pub(super) fn is_error(line: &str) -> bool {
+    let text = line.to_lowercase();
+    let mut words = text.split(|it: char| !it.is_alphanumeric());
+    !line.starts_with([' ', '\t'])
+        && !line.contains("DEBUG")
+        && words.any(|it| {
+            ["fatal", "panic", "failed", "invalid", "cannot", "unable", "err"].contains(&it)
+                || it.ends_with("error")
+                || it.ends_with("exception")
+        })
+}
+
+fn has_word(output: &Output, word: &str) -> bool {
+    output.content.fields.iter().any(|it| {
+        if word.len() > 4 {
+            it.value.contains(word)
+        } else {
+            *it.value == *word && !it.is_incidental
+        }
+    })
+}
+
+impl Effects {
+    pub fn dead_letter(&self) -> Option<&Arc<str>> {
+        self.work
+            .iter()
+            .find(|name| words(name).any(|it| ["dlq", "dlt", "dead", "deadletter"].contains(&&*it)))
+    }
+
+    /// True if a variant takes the path of its original. Other destinations than those with its ids may be filled only once.
+    fn follows(&self, original: &Effects) -> bool {
+        !self.has_failed
+            && (original.work.is_empty() || !self.work.is_empty())
+            && original.named.iter().all(|it| self.work.contains(it))
+            && (self.dead_letter().is_none() || original.dead_letter().is_some())
+    }
+}
+
+impl Input {
+    pub fn new(chains: Vec<Chain>) -> Input {
+        Input { chains, tried: SortedMap::new() }
+    }
+
+    /// Forgets all results, because the program's environment has changed.
+    pub fn reset(&mut self) {
+        self.tried = SortedMap::new();
+    }
+
+    /// Returns the probes of each producer. The producers take turns from `start` on.
+    pub fn probes(&self, start: u64) -> Vec<Vec<Probe>> {
+        let mut ids: Vec<Id> = (0..self.chains.len()).map(|it| (it, None)).collect();
+        for (index, chain) in self.chains.iter().enumerate().filter(|(it, _)| self.is_open(*it)) {
+            ids.extend(
+                (0..chain.variants.len())
+                    .map(|it| (index, Some(it)))
+                    .filter(|it| !self.tried.contains_key(it)),
+            );
+        }
+        ids.sort_by_key(|it| it.1);
+        let mut producers: Vec<Vec<Probe>> = Vec::new();
+        for id in ids {
+            let chain = &self.chains[id.0];
+            for sample in id.1.map_or(&chain.samples, |it| &chain.variants[it].samples) {
+                let probe = Probe { id, at: 0, sample: sample.clone() };
+                match producers.iter_mut().find(|it| it[0].sample.has_layout_of(sample)) {
+                    Some(producer) => producer.push(probe),
+                    None => producers.push(vec![probe]),
+                }
+            }
+        }
+        let count = producers.len();
+        for (turn, probes) in producers.iter_mut().enumerate() {
+            probes
+                .iter_mut()
+                .zip(0..)
+                .for_each(|(it, round)| it.at = start + GAP * (round * count + turn) as u64);
+        }
+        producers
+    }
+
+    /// Reads the effects of the probes from their trial.
+    pub fn learn(&mut self, trial: &Trial, start: u64) {
+        let mut probes: Vec<Probe> = self.probes(start).into_iter().flatten().collect();
+        probes.sort_by_key(|it| it.at);
+        let mut all: SortedMap<Id, Effects> =
+            probes.iter().map(|it| (it.id, Effects::default())).collect();
+        let ids: Vec<_> = self.chains.iter().map(Chain::ids).collect();
+        let (mut last_work, mut failure) = (None, None);
+        for event in &trial.history.events {
+            let Some(current) = probes.iter().rposition(|it| it.at * SECOND <= event.at) else {
+                continue;
+            };
+            if event.kind.is_error(PROGRAM_FAILED) && !trial.plan.has_sink_at(&event.node) {
+                failure = Some(current);
+                break;
+            }
+            if let Some(ProgramEvent::Printed { line }) = event.kind.program()
+                && is_error(line)
+                && !trial.plan.has_sink_at(&event.node)
+            {
+                all.entry(probes[current].id)
+                    .or_default()
+                    .error
+                    .get_or_insert_with(|| line.to_string());
+            }
+            let Some(output) = event.kind.output().filter(|it| !trial.plan.has_sink_at(&it.by))
+            else {
+                continue;
+            };
+            let is_work = matches!(output.purpose, Purpose::Work | Purpose::Cache)
+                && !matches!(output.change, Change::Rejected(_));
+            // A batch is written while another record is in hand.
+            let named: Vec<_> =
+                (0..=current).filter(|it| self.is_named(probes[*it].id, output)).collect();
+            for &index in if named.is_empty() { std::slice::from_ref(&current) } else { &named } {
+                let effects = all.entry(probes[index].id).or_default();
+                let own: SortedSet<_> = self.chains[probes[index].id.0]
+                    .samples
+                    .iter()
+                    .flat_map(Sample::texts)
+                    .flat_map(|it| words(it))
+                    .collect();
+                let fields = output.content.fields.iter().filter(|it| !it.is_incidental);
+                let new = fields.flat_map(|it| words(&it.value)).filter(|it| !own.contains(it));
+                effects.words.extend(new.map(|it| (output.destination.clone(), it)));
+                if is_work {
+                    effects.work.insert(output.destination.clone());
+                    let (chain, variant) = probes[index].id;
+                    let has_id = !named.is_empty()
+                        || (variant.is_none() && ids[chain].iter().any(|it| has_word(output, it)));
+                    effects.named.extend(
+                        (has_id && output.purpose == Purpose::Work)
+                            .then(|| output.destination.clone()),
+                    );
+                    last_work = last_work.max(Some(index));
+                }
+            }
+        }
+        // The first probe without work may have blocked the program, so nothing is known about the later ones.
+        let blocked = last_work.and_then(|last| {
+            (last + 1..probes.len()).find(|it| !all[&(probes[*it].id.0, None)].work.is_empty())
+        });
+        let last = failure.into_iter().chain(blocked).min().unwrap_or(probes.len());
+        for (index, probe) in
+            probes.iter().enumerate().filter(|(index, it)| *index <= last || it.id.1.is_none())
+        {
+            if let Some(effects) = all.remove(&probe.id) {
+                self.tried.insert(probe.id, effects);
+            }
+            self.tried.entry(probe.id).or_default().has_failed |= failure == Some(index);
+        }
+    }
+
+    fn is_named(&self, (chain, variant): Id, output: &Output) -> bool {
+        let mut fresh = variant
+            .into_iter()
+            .flat_map(|it| &self.chains[chain].variants[it].words)
+            .filter(|it| it.len() > 4);
+        fresh.any(|word| has_word(output, word))
+    }
+
+    /// Returns the best variant of a chain; `None` if the program has accepted none.
+    pub fn best(&self, chain: usize) -> Option<(&Variant, &Effects)> {
+        let original = self.tried.get(&(chain, None))?;
+        let variants = self.chains[chain].variants.iter().enumerate();
+        let tried = variants
+            .filter_map(|(index, it)| Some((index, it, self.tried.get(&(chain, Some(index)))?)));
+        let accepted = tried.filter(|(_, variant, it)| {
+            it.follows(original) || (variant.fields.is_empty() && !it.has_failed)
+        });
+        let best = accepted.max_by_key(|(index, variant, it)| {
+            let shared = it.work.iter().filter(|it| original.work.contains(*it)).count();
+            let words = |counts: &dyn Fn(&Arc<str>) -> bool| {
+                it.words.iter().filter(|it| counts(&it.0) && original.words.contains(*it)).count()
+            };
+            // A fresh value of any field may fill a table of names, as the original has. So the outputs with its ids come first.
+            let with_ids =
+                (words(&|it| original.named.contains(it)), variant.has_ids && !it.named.is_empty());
+            let others = (
+                shared,
+                words(&|name| it.work.is_empty() || it.work.contains(name)),
+                it.error.is_none(),
+            );
+            (
+                !it.work.is_empty(),
+                with_ids,
+                others,
+                it.named.len().min(shared.max(1)),
+                variant.fields.len(),
+                Reverse(*index),
+            )
+        });
+        best.map(|(_, variant, effects)| (variant, effects))
+    }
+
+    /// True if the program has accepted no variant of a chain, and some have not been tried.
+    fn is_open(&self, chain: usize) -> bool {
+        self.best(chain).is_none()
+            && (0..self.chains[chain].variants.len())
+                .any(|it| !self.tried.contains_key(&(chain, Some(it))))
+    }
+
+    pub fn needs_trial(&self) -> bool {
+        (0..self.chains.len()).any(|it| self.is_open(it))
+    }
+
+    /// Returns the first sample of each chain, with the effects of the unchanged chain.
+    pub fn originals(&self) -> impl Iterator<Item = (&Sample, &Effects)> {
+        self.tried
+            .iter()
+            .filter(|(id, _)| id.1.is_none())
+            .map(|(id, it)| (&self.chains[id.0].samples[0], it))
+    }
+
+    /// Returns an error that the program prints both for a sample and for its best variant.
+    pub fn lasting_error(&self) -> Option<&String> {
+        self.originals()
+            .zip(0..)
+            .find_map(|((_, it), chain)| it.error.as_ref().and(self.best(chain)?.1.error.as_ref()))
+    }
+
+    /// Returns the destinations of the work of all probes.
+    pub fn work(&self) -> impl Iterator<Item = &str> {
+        self.tried.values().flat_map(|it| &it.work).map(|it| &**it)
+    }
+
+    /// True if the program works only on the samples themselves, as it does if each updates a row that exists already.
+    pub fn is_fixed(&self) -> bool {
+        let works = |chain| {
+            self.best(chain).is_some_and(|it| !it.1.work.is_empty() || self.work().next().is_none())
+        };
+        !self.tried.is_empty() && !(0..self.chains.len()).any(works)
+    }
+
+    /// Returns the templates of each producer. Until any has been tried, they are the likeliest.
+    pub fn templates(&self) -> Vec<Vec<&Sample>> {
+        let chosen =
+            self.chains.iter().enumerate().filter_map(|(index, chain)| match self.is_fixed() {
+                true => Some(&chain.samples),
+                false if self.tried.is_empty() => Some(&chain.variants[0].samples),
+                false => Some(&self.best(index)?.0.samples),
+            });
+        let mut producers: Vec<Vec<&Sample>> = Vec::new();
+        for sample in chosen.flatten() {
+            match producers.iter_mut().find(|it| it[0].has_layout_of(sample)) {
+                Some(producer) => producer.push(sample),
+                None => producers.push(vec![sample]),
+            }
+        }
+        producers
+    }
+}

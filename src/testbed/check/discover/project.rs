@@ -1,0 +1,341 @@
+//! Reads a project's own configuration: files of environment variables, and its Compose file. No image is run.
+#![allow(clippy::disallowed_methods, reason = "these are the user's files")]
+
+use std::{
+    fs,
+    io::Read as _,
+    path::{Path, PathBuf},
+};
+
+use retrial_plan::{Environment, ServerKind};
+use serde_yaml_ng::Value;
+
+const MAX_FILE_BYTES: u64 = 4 << 20;
+const COMPOSE_FILES: [&str; 4] =
+    ["compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml"];
+/// The beginnings of the names of images.
+const IMAGES: [(ServerKind, &[&str]); 4] = [
+    (ServerKind::Postgres, &["postgres", "postgis", "pgvector", "timescaledb"]),
+    (ServerKind::Redis, &["redis", "valkey"]),
+    (ServerKind::Mysql, &["mysql", "mariadb", "percona"]),
+    (ServerKind::Mongodb, &["mongo"]),
+];
+/// The images of tools for those servers.
+const TOOLS: [&str; 5] = ["express", "exporter", "commander", "insight", "postgrest"];
+
+/// What a Compose file says.
+#[derive(Default)]
+pub(super) struct Compose {
+    pub file: String,
+    /// The name and the environment of the program's service.
+    pub own: Option<(String, Environment)>,
+    /// The services that are built from source.
+    pub built: Vec<String>,
+    pub servers: Vec<Container>,
+}
+
+/// A service whose image is a server that Retrial has.
+pub(super) struct Container {
+    pub name: String,
+    pub kind: ServerKind,
+    hosts: Vec<String>,
+    published: Vec<u16>,
+    pub env: Environment,
+    /// What is mounted in docker-entrypoint-initdb.d, in the order in which it runs.
+    pub init: Vec<String>,
+}
+
+impl Container {
+    pub fn is_at(&self, (host, port): &(String, u16)) -> bool {
+        self.hosts.iter().any(|it| it.eq_ignore_ascii_case(host))
+            || (host == "localhost" && self.published.contains(port))
+    }
+}
+
+/// Returns the beginning of a regular file.
+pub(super) fn read(file: &Path) -> Result<String, String> {
+    let (mut bytes, name) = (Vec::new(), file.display());
+    if !file.is_file() {
+        return Err(format!("{name} is not a file"));
+    }
+    let read = fs::File::open(file).and_then(|it| it.take(MAX_FILE_BYTES).read_to_end(&mut bytes));
+    read.map_err(|error| format!("{name}: {error}"))?;
+    Ok(String::from_utf8_lossy(&bytes).trim_start_matches('\u{feff}').to_owned())
+}
+
+/// Returns the text of a file, or that of the files up to two levels below a directory.
+pub(super) fn read_all(path: &Path, depth: u8) -> String {
+    let entries =
+        fs::read_dir(path).into_iter().flatten().flatten().take(if depth > 0 { 200 } else { 0 });
+    read(path)
+        .unwrap_or_else(|_| entries.map(|it| read_all(&it.path(), depth - 1) + "\n").collect())
+}
+
+/// Reads a file of `NAME=VALUE` lines as Compose does. dotenvy would expand the variables of Retrial's own environment, and
+/// rejects a space in a value without quotes.
+pub(super) fn read_env(file: &Path) -> Result<Environment, String> {
+    let (text, mut env) = (read(file)?, Environment::new());
+    let mut lines = text.lines().map(str::trim).zip(1..);
+    while let Some((line, number)) = lines.find(|(it, _)| !it.is_empty() && !it.starts_with('#')) {
+        let error = |what| format!("{}:{number}: {what}", file.display());
+        let (name, value) = line
+            .trim_start_matches("export ")
+            .split_once('=')
+            .ok_or_else(|| error("expected NAME=VALUE"))?;
+        let value = match value.trim_start().split_at_checked(1) {
+            Some((quote @ ("\"" | "'"), rest)) => {
+                let mut rest = rest.to_owned();
+                let end = loop {
+                    match rest.match_indices(quote).find(|(at, _)| !rest[..*at].ends_with('\\')) {
+                        Some((end, _)) => break end,
+                        None => {
+                            rest = rest
+                                + "\n"
+                                + lines.next().ok_or_else(|| error("the quote is not closed"))?.0
+                        }
+                    }
+                };
+                let inner = rest[..end].replace(&format!("\\{quote}"), quote);
+                if quote == "'" { inner } else { interpolate(&inner.replace("\\n", "\n"), &env) }
+            }
+            _ => interpolate(value.split(" #").next().unwrap_or(value).trim(), &env),
+        };
+        env.insert(name.trim().to_owned(), value);
+    }
+    Ok(env)
+}
+
+/// Expands `$NAME`, `${NAME}`, `${NAME:-default}` and `${NAME:+other}`, as the Compose Specification defines them.
+fn interpolate(text: &str, env: &Environment) -> String {
+    let is_name = |it: char| it.is_ascii_alphanumeric() || it == '_';
+    // Each open brace has its own buffer, so that defaults can nest.
+    let (mut outer, mut done, mut rest) = (Vec::new(), String::new(), text);
+    while let Some(next) = rest.chars().next() {
+        rest = &rest[next.len_utf8()..];
+        match next {
+            '$' if rest.starts_with('{') => {
+                outer.push(std::mem::take(&mut done));
+                rest = &rest[1..];
+            }
+            '$' if rest.starts_with(|it: char| is_name(it) && !it.is_ascii_digit()) => {
+                let name;
+                (name, rest) = rest.split_at(rest.find(|it| !is_name(it)).unwrap_or(rest.len()));
+                done += env.get(name).map_or("", |it| it);
+            }
+            '$' => {
+                done.push('$');
+                rest = rest.strip_prefix('$').unwrap_or(rest);
+            }
+            '}' if !outer.is_empty() => {
+                let (name, operator) =
+                    done.split_at(done.find(|it| !is_name(it)).unwrap_or(done.len()));
+                let value =
+                    env.get(name).filter(|it| !(it.is_empty() && operator.starts_with(':')));
+                let value = match (value, operator.trim_start_matches(':').split_at_checked(1)) {
+                    (None, Some(("-", other))) | (Some(_), Some(("+", other))) => other,
+                    (value, _) => value.map_or("", |it| it),
+                };
+                done = outer.pop().unwrap_or_default() + value;
+            }
+            _ => done.push(next),
+        }
+        if done.len() as u64 > MAX_FILE_BYTES {
+            break;
+        }
+    }
+    outer.push(done);
+    outer.join("${")
+}
+
+/// Returns the Compose file of the current directory, or of a parent within the same repository.
+pub(super) fn find_compose() -> Option<PathBuf> {
+    let mut directory = PathBuf::new();
+    for _ in 0..4 {
+        let found = COMPOSE_FILES.iter().map(|it| directory.join(it)).find(|it| it.is_file());
+        if found.is_some() || directory.join(".git").exists() {
+            return found;
+        }
+        directory.push("..");
+    }
+    None
+}
+
+struct Reader<'r> {
+    directory: &'r Path,
+    variables: Environment,
+}
+
+impl Compose {
+    /// Reads a file. Without `wanted`, the program's service is the only one that is built from the current directory.
+    pub fn read(path: &Path, wanted: Option<&str>, given: &Environment) -> Result<Compose, String> {
+        let (file, directory) =
+            (path.display().to_string(), path.parent().unwrap_or(Path::new("")));
+        let invalid = |error| format!("{file}: {error}");
+        let mut yaml: Value = serde_yaml_ng::from_str(&read(path)?).map_err(invalid)?;
+        yaml.apply_merge().map_err(invalid)?;
+        let mut variables = read_env(&directory.join(".env")).unwrap_or_default();
+        variables.extend(given.clone());
+        variables.entry("PWD".into()).or_insert_with(|| ".".into());
+        let reader = Reader { directory, variables };
+        let services =
+            yaml["services"].as_mapping().ok_or_else(|| format!("{file} has no `services`"))?;
+        let services: Vec<_> =
+            services.iter().filter_map(|(name, it)| Some((name.as_str()?, it))).collect();
+        let is_own = |(name, it): &&(&str, &Value)| {
+            wanted.map_or_else(|| reader.is_built_here(it), |it| it == *name)
+        };
+        let own = match (&services.iter().filter(is_own).collect::<Vec<_>>()[..], wanted) {
+            ([(name, service)], _) => Some(((*name).to_owned(), reader.environment(service)?)),
+            (_, Some(wanted)) => {
+                let names: Vec<_> = services.iter().map(|it| it.0).collect();
+                return Err(format!("--service {wanted}: {file} has only {}", names.join(", ")));
+            }
+            _ => None,
+        };
+        let built = services
+            .iter()
+            .filter(|it| !it.1["build"].is_null())
+            .map(|it| it.0.to_owned())
+            .collect();
+        let servers = services.iter().filter_map(|(name, it)| reader.container(name, it)).collect();
+        Ok(Compose { file, own, built, servers })
+    }
+}
+
+/// Returns the items of a list, or a single value.
+fn items(value: &Value) -> &[Value] {
+    value.as_sequence().map_or(std::slice::from_ref(value), |it| it)
+}
+
+impl Reader<'_> {
+    fn text(&self, value: &Value) -> Option<String> {
+        match value {
+            Value::String(text) => Some(interpolate(text, &self.variables)),
+            Value::Number(number) => Some(number.to_string()),
+            Value::Bool(flag) => Some(flag.to_string()),
+            _ => None,
+        }
+    }
+
+    fn is_built_here(&self, service: &Value) -> bool {
+        let build = &service["build"];
+        let context = self
+            .directory
+            .join(self.text(build).or(self.text(&build["context"])).unwrap_or(".".into()));
+        let dockerfile =
+            context.join(self.text(&build["dockerfile"]).unwrap_or("Dockerfile".into()));
+        let is_here = |it: &Path| it.canonicalize().ok() == Path::new(".").canonicalize().ok();
+        !build.is_null() && (is_here(&context) || dockerfile.parent().is_some_and(is_here))
+    }
+
+    fn environment(&self, service: &Value) -> Result<Environment, String> {
+        let mut env = Environment::new();
+        for file in items(&service["env_file"])
+            .iter()
+            .filter_map(|it| self.text(it).or(self.text(&it["path"])))
+        {
+            let file = self.directory.join(file);
+            // Such a file is often not in the repository.
+            env.extend(if file.exists() { read_env(&file)? } else { Environment::new() });
+        }
+        let given = &service["environment"];
+        let mapped = given
+            .as_mapping()
+            .into_iter()
+            .flatten()
+            .filter_map(|(name, it)| Some((self.text(name)?, self.text(it))));
+        let listed =
+            items(given).iter().filter_map(|it| self.text(it)).map(|it| match it.split_once('=') {
+                Some((name, value)) => (name.to_owned(), Some(value.to_owned())),
+                None => (it, None),
+            });
+        for (name, value) in mapped.chain(listed) {
+            env.extend(value.or_else(|| self.variables.get(&name).cloned()).map(|it| (name, it)));
+        }
+        // It names directories of the image.
+        env.shift_remove("PATH");
+        Ok(env)
+    }
+
+    fn container(&self, name: &str, service: &Value) -> Option<Container> {
+        let image = self.text(&service["image"])?;
+        let image =
+            image.rsplit('/').next().filter(|image| !TOOLS.iter().any(|it| image.contains(it)))?;
+        let (kind, _) =
+            IMAGES.into_iter().find(|(_, names)| names.iter().any(|it| image.starts_with(it)))?;
+        let networks = service["networks"].as_mapping().into_iter().flatten();
+        let hosts = networks
+            .flat_map(|(_, it)| items(&it["aliases"]))
+            .chain([&service["container_name"], &service["hostname"]]);
+        let published = items(&service["ports"]).iter().filter_map(|it| match self.text(it) {
+            Some(short) => short.rsplit(':').nth(1)?.parse().ok(),
+            None => self.text(&it["published"])?.parse().ok(),
+        });
+        let mounts = items(&service["volumes"]).iter().filter_map(|it| match self.text(it) {
+            Some(short) => {
+                short.split_once(':').map(|(source, target)| (target.to_owned(), source.to_owned()))
+            }
+            None => self.text(&it["target"]).zip(self.text(&it["source"])),
+        });
+        let mut mounts: Vec<_> =
+            mounts.filter(|it| it.0.starts_with("/docker-entrypoint-initdb.d")).collect();
+        mounts.sort();
+        let init = mounts
+            .iter()
+            .map(|it| self.directory.join(it.1.trim_start_matches("./")))
+            .filter(|it| it.exists());
+        Some(Container {
+            name: name.to_owned(),
+            kind,
+            hosts: hosts.filter_map(|it| self.text(it)).chain([name.to_owned()]).collect(),
+            published: published.collect(),
+            env: self.environment(service).unwrap_or_default(),
+            init: init.map(|it| it.display().to_string()).collect(),
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn variables_expand_as_in_compose() {
+        let env = [("A", "a"), ("E", "")].map(|(name, it)| (name.to_owned(), it.to_owned())).into();
+        let text = "$A/${B:-${A}x}/${E:-d}/${E-d}/${A:+p}/$$A/$2/{}/${A";
+        assert_eq!(interpolate(text, &env), "a/ax/d//p/$A/$2/{}/${A");
+    }
+
+    #[test]
+    fn a_compose_file_gives_the_environment_and_the_servers() {
+        let directory = tempfile::tempdir().unwrap();
+        let yaml = r#"
+x-env: &env {DB: "db:${PORT}", DEBUG: true}
+services:
+  app: {build: ., env_file: .env, environment: {<<: *env, N: 1}}
+  admin: {image: mongo-express}
+  db:
+    image: docker.io/postgres:16
+    ports: ["127.0.0.1:${PORT}:5432"]
+    volumes: [data:/var/lib, ./a.sql:/docker-entrypoint-initdb.d/2.sql:ro, ./b.sql:/docker-entrypoint-initdb.d/1.sql]
+"#;
+        let env = "export PORT=5433 # mapped\r\nNAME=My Shop\nKEY='a\n$b'\n";
+        for (name, text) in [("compose.yml", yaml), (".env", env), ("a.sql", ""), ("b.sql", "")] {
+            fs::write(directory.path().join(name), text).unwrap();
+        }
+        let compose =
+            Compose::read(&directory.path().join("compose.yml"), Some("app"), &Environment::new())
+                .unwrap();
+        let env = compose.own.unwrap().1;
+        assert_eq!(
+            ["DB", "DEBUG", "NAME", "KEY"].map(|it| &env[it]),
+            ["db:5433", "true", "My Shop", "a\n$b"]
+        );
+        let [db] = &compose.servers[..] else { panic!("one server") };
+        assert!(
+            db.is_at(&("localhost".into(), 5433))
+                && db.init[0].ends_with("b.sql")
+                && db.init.len() == 2
+        );
+    }
+}

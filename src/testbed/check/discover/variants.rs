@@ -1,0 +1,398 @@
+//! Makes many records from a few samples, by renaming their ids.
+//!
+//! A check sends the samples again and again, and each pass has fresh ids. Equal ids stay equal within a record, and among
+//! the samples whose order Kafka keeps, so each pass is a history that the program could see in production. Names and shapes
+//! only suggest which words are ids. Whether one may change, or refers to something that has to exist, is tried (`probes`).
+//!
+//! Texts are edited in place and never parsed, which keeps their layout and works for any textual format.
+
+use std::ops::Range;
+
+use retrial_plan::TextTemplate;
+use retrial_types::SortedMap;
+
+use super::samples::Sample;
+
+/// More than the passes of any trial, so that the ranges of two ids never meet.
+const PASSES: u64 = 2_000;
+const MAX_IDS: usize = 16;
+/// The most variants of one chain that change different ids.
+const MAX_VARIANTS: usize = 9;
+
+/// The last words of the names of ids, and of other fields that tend to be unique.
+const ID_NAMES: [&str; 7] = ["id", "ids", "uid", "uuid", "guid", "key", "pk"];
+const UNIQUE_NAMES: [&str; 11] = [
+    "email",
+    "username",
+    "login",
+    "slug",
+    "sku",
+    "isbn",
+    "ref",
+    "reference",
+    "number",
+    "name",
+    "title",
+];
+
+/// Samples with the same topic and key, in order, and the ways to vary them.
+pub(super) struct Chain {
+    pub samples: Vec<Sample>,
+    /// The likeliest to be accepted comes first. There is at least one.
+    pub variants: Vec<Variant>,
+}
+
+impl Chain {
+    /// Returns the words of its samples that look most like ids.
+    pub fn ids(&self) -> Vec<String> {
+        ids(&self.samples)
+            .0
+            .into_iter()
+            .filter(|it| it[0].rank() <= 2)
+            .map(|it| it[0].text.clone())
+            .collect()
+    }
+
+    pub fn origins(&self) -> String {
+        self.samples.iter().map(|it| &*it.origin).collect::<Vec<_>>().join(" and ")
+    }
+
+    pub fn unvaried(samples: &[Sample]) -> Chain {
+        let variant = Variant { samples: samples.to_vec(), ..Variant::default() };
+        Chain { samples: samples.to_vec(), variants: vec![variant] }
+    }
+}
+
+/// The samples of a chain as templates.
+#[derive(Default)]
+pub(super) struct Variant {
+    pub samples: Vec<Sample>,
+    /// The names of the fields that change.
+    pub fields: Vec<String>,
+    /// What those are in the first pass.
+    pub words: Vec<String>,
+    /// True if they all look like ids.
+    pub has_ids: bool,
+}
+
+/// A word of a sample.
+#[derive(Clone)]
+struct Word {
+    /// The index of its sample, and that of its text there.
+    at: (usize, usize),
+    range: Range<usize>,
+    text: String,
+    /// The field or header whose value it begins; empty if there is none.
+    name: String,
+}
+
+/// Hands out ranges of numbers, by the text around them and their width.
+#[derive(Default)]
+struct Ranges(SortedMap<(String, u32), u64>);
+
+/// Groups samples into chains. `seeds` is the text of the data that exists before the first record.
+pub(super) fn chains(samples: &[Sample], seeds: &str) -> Vec<Chain> {
+    let mut groups: Vec<Vec<Sample>> = Vec::new();
+    for sample in samples {
+        let follows =
+            |it: &Sample| it.has_layout_of(sample) && it.key.is_some() && it.key == sample.key;
+        match groups.iter_mut().find(|it| follows(&it[0])) {
+            Some(group) => group.push(sample.clone()),
+            None => groups.push(vec![sample.clone()]),
+        }
+    }
+    let mut ranges = Ranges::default();
+    groups
+        .into_iter()
+        .map(|it| Chain { variants: variants(&it, seeds, &mut ranges), samples: it })
+        .collect()
+}
+
+fn variants(samples: &[Sample], seeds: &str, ranges: &mut Ranges) -> Vec<Variant> {
+    let is_template =
+        samples.iter().flat_map(Sample::texts).any(|it| TextTemplate(it.clone()).is_varied());
+    let (ids, likely) = if is_template { Default::default() } else { ids(samples) };
+    let such =
+        |keep: &dyn Fn(usize) -> bool| (0..likely).filter(|it| keep(*it)).collect::<Vec<_>>();
+    let is_seeded = |it: usize| it > 0 && ids[it][0].is_in(seeds);
+    let mut sets = vec![
+        such(&|it| !is_seeded(it)),
+        such(&|it| it == 0 || ids[it].iter().any(|it| it.name == "key")),
+    ];
+    sets.extend([such(&|it| !ids[it][0].is_in(seeds)), such(&|_| true), such(&|it| it == 0)]);
+    sets.extend((0..likely).map(|kept| such(&|it| it != kept)));
+    sets.extend((0..ids.len()).map(|it| vec![it]));
+    let mut unique: Vec<Vec<usize>> = Vec::new();
+    for set in sets {
+        if !set.is_empty() && !unique.contains(&set) && unique.len() < MAX_VARIANTS {
+            unique.push(set);
+        }
+    }
+    let mut sets: Vec<_> = unique.iter().map(|it| (&it[..], false)).collect();
+    // A short number is no id to the attribution, so it keeps its width only if the program insists.
+    let has_number = |set: &&Vec<usize>| set.iter().any(|it| ids[*it][0].is_short_number());
+    sets.extend(unique.iter().filter(has_number).take(2).map(|it| (&it[..], true)));
+    sets.extend(sets.is_empty().then_some((&[][..], false)));
+    let mut templates = SortedMap::new();
+    let variants = sets.into_iter().zip(0..).map(|((set, is_narrow), number)| {
+        let mut variant = Variant {
+            samples: samples.to_vec(),
+            has_ids: set.iter().all(|it| *it < likely),
+            ..Variant::default()
+        };
+        let mut edits = Vec::new();
+        for &index in set {
+            let id = &ids[index];
+            let key = (index, is_narrow && id[0].is_short_number());
+            let (pattern, first) =
+                templates.entry(key).or_insert_with(|| ranges.pattern(&id[0].text, key.1));
+            // Each variant is tried once beside the others, and only one is kept.
+            let first = *first + number;
+            edits.extend(
+                id.iter().map(|it| (it, pattern.replace('#', &format!("{{pass+{first}}}")))),
+            );
+            variant.words.push(pattern.replace('#', &first.to_string()));
+            let Word { name, text, .. } = &id[0];
+            let name = if name.is_empty() { text } else { name };
+            // A program may treat a larger number differently without showing it.
+            let word = variant.words.last().filter(|it| is_number(text) && it.len() > text.len());
+            variant
+                .fields
+                .push(word.map_or(name.clone(), |it| format!("{name} ({text} becomes {it})")));
+        }
+        edits.sort_by_key(|(it, _)| std::cmp::Reverse(it.range.start));
+        for (Word { at, range, .. }, template) in edits {
+            let text = variant.samples[at.0].texts_mut().nth(at.1).expect("the word is from there");
+            text.replace_range(range.clone(), &template);
+        }
+        variant
+    });
+    variants.collect()
+}
+
+/// Returns the occurrences of each word that might be varied, and how many of them, from the first, look like ids.
+fn ids(samples: &[Sample]) -> (Vec<Vec<Word>>, usize) {
+    let mut all = Vec::new();
+    for (index, sample) in samples.iter().enumerate() {
+        // The path of a request has an id only if it looks like one.
+        let key = sample.key.iter().map(|it| if it.starts_with('/') { "" } else { "key" });
+        let names = [""].into_iter().chain(key).chain(sample.headers.iter().map(|it| &*it.0));
+        for (part, (text, name)) in sample.texts().zip(names).enumerate() {
+            if !text.contains("{i%") {
+                all.extend(words(text, name, (index, part)));
+            }
+        }
+    }
+    all.sort_by_cached_key(|it| {
+        (it.rank(), it.rank() > 4 && !(is_number(&it.text) && it.text.len() > 3))
+    });
+    let mut ids: Vec<Vec<Word>> = Vec::new();
+    for word in all {
+        // A short number may equal an id by chance.
+        let is_same = |first: &Word| {
+            first.text == word.text
+                && (!word.is_short_number()
+                    || first.name == word.name
+                    || (word.rank() <= 4 && (word.text.len() > 2 || word.at.1 > 0)))
+        };
+        match ids.iter().position(|it| is_same(&it[0])) {
+            Some(known) => ids[known].push(word),
+            None if ids.len() < MAX_IDS && word.rank() < 8 => ids.push(vec![word]),
+            None => {}
+        }
+    }
+    let likely = ids.iter().filter(|it| it[0].rank() <= 4).count();
+    (ids, likely)
+}
+
+/// Returns the words of a text, without the names of its fields. `name` is that of the whole text.
+fn words(text: &str, name: &str, at: (usize, usize)) -> Vec<Word> {
+    let is_inside = |it: char| it.is_alphanumeric() || "-_.@+".contains(it);
+    let (mut all, mut name, mut end) = (Vec::new(), name, 0);
+    while let Some(gap) = text[end..].find(is_inside) {
+        let start = end + gap;
+        end = text[start..].find(|it| !is_inside(it)).map_or(text.len(), |it| start + it);
+        let (word, rest) =
+            (text[start..end].trim_end_matches('.'), text[end..].trim_start_matches('\\'));
+        if rest.strip_prefix('"').is_some_and(|it| it.trim_start().starts_with(':'))
+            || rest.starts_with('=')
+        {
+            // Avro's JSON wraps the value of a union in the name of its type.
+            name = if ["string", "int", "long"].contains(&word) { name } else { word };
+        } else if !text[..start].ends_with('\\') && !word.is_empty() {
+            let range = start..start + word.len();
+            all.push(Word { at, range, text: word.into(), name: std::mem::take(&mut name).into() });
+        }
+    }
+    all
+}
+
+impl Word {
+    fn is_short_number(&self) -> bool {
+        self.text.len() < 8 && is_number(&self.text)
+    }
+
+    fn is_in(&self, text: &str) -> bool {
+        text.match_indices(&self.text).any(|(at, it)| {
+            !text[..at].ends_with(char::is_alphanumeric)
+                && !text[at + it.len()..].starts_with(char::is_alphanumeric)
+        })
+    }
+
+    /// Says how likely it identifies its record. Up to 4 it looks like an id, and from 8 on it is never varied for its own sake.
+    fn rank(&self) -> u8 {
+        let (text, name) = (&self.text, self.name.to_lowercase());
+        let is_in_name = |parts: &[&str]| parts.iter().any(|it| name.contains(it));
+        let ends = |all: &[&str]| {
+            all.iter().filter_map(|it| name.strip_suffix(it)).any(|head| {
+                !head.ends_with(char::is_alphabetic)
+                    || self
+                        .name
+                        .get(head.len()..)
+                        .is_some_and(|it| it.starts_with(char::is_uppercase))
+            })
+        };
+        let is_date = matches!(text.as_bytes(), [b'1' | b'2', _, _, _, b'-', _, _, b'-', ..]);
+        let is_plain = !text.contains(['.', '+']) && text.is_ascii();
+        let has_shape = is_plain
+            && text.len() >= 6
+            && text.contains(char::is_alphabetic)
+            && text.matches(char::is_numeric).count() >= 3;
+        match () {
+            () if is_date
+                || text.len() > 64
+                || text.starts_with('-')
+                || ["true", "false", "null", "0"].contains(&&**text) =>
+            {
+                8
+            }
+            () if is_in_name(&["type", "version", "schema", "authorization", "reply"]) => 8,
+            () if is_plain && ends(&ID_NAMES) && self.at.1 == 0 => {
+                u8::from(!(ID_NAMES.contains(&&*name) || is_in_name(&["event", "message"])))
+            }
+            () if is_plain && ends(&ID_NAMES) => 2,
+            () if has_shape
+                || (is_plain
+                    && name.len() > 5
+                    && name.ends_with("id")
+                    && !name.ends_with("paid")) =>
+            {
+                3
+            }
+            () if text.contains('@') || (is_plain && ends(&UNIQUE_NAMES)) => 4,
+            () if name.is_empty() => {
+                if self.at.1 == 0 && is_plain {
+                    7
+                } else {
+                    8
+                }
+            }
+            () if text.parse::<f64>().is_ok() => 6,
+            () => 5,
+        }
+    }
+}
+
+fn is_number(text: &str) -> bool {
+    text.bytes().all(|it| it.is_ascii_digit())
+}
+
+impl Ranges {
+    /// Returns the word with `#` for a number, and the first of a range of such numbers. Digits fit every format of ids:
+    /// decimal, hexadecimal, Base32 and UUIDs. The word grows only if it has no room for enough different ones.
+    fn pattern(&mut self, word: &str, is_narrow: bool) -> (String, u64) {
+        let (own, domain) = word.split_at(word.find('@').unwrap_or(word.len()));
+        let longest = own.split(['-', '_']).max_by_key(|it| it.len()).unwrap_or(own);
+        let is_hex = |it: &str| it.bytes().all(|it| it.is_ascii_hexdigit());
+        let (pattern, mut width) = if is_number(word) && word.len() < 8 {
+            // Nine digits fit a 32-bit integer.
+            if is_narrow { ("#".to_owned(), word.len().max(4)) } else { ("710#".to_owned(), 6) }
+        } else if longest.len() >= 8
+            && own.is_ascii()
+            && longest.contains(char::is_numeric)
+            && (is_hex(longest) || longest.len() >= 16)
+        {
+            let end = own.rfind(longest).unwrap_or(0) + longest.len();
+            // Programs abbreviate a UUID by its beginning.
+            let (head, from) =
+                if own.len() >= 32 && end >= 16 && is_hex(&own[..8]) { ("#", 6) } else { ("", 0) };
+            (format!("{head}{}#{}", &own[from..end - 6], &word[end..]), 6)
+        } else {
+            let end = own.rfind(|it: char| it.is_ascii_digit()).map_or(own.len(), |it| it + 1);
+            let digits = own[..end].bytes().rev().take_while(u8::is_ascii_digit).count().min(6);
+            // A short hexadecimal word could be a part of any hash.
+            let least = if is_hex(own) { 8_usize.saturating_sub(own.len() - digits) } else { 0 };
+            (format!("{}#{}{domain}", &own[..end - digits], &own[end..]), digits.max(least).max(4))
+        };
+        loop {
+            let unit = 10_u64.pow(width as u32 - 1);
+            let next = self.0.entry((pattern.clone(), width as u32)).or_insert(2 * unit);
+            *next += PASSES;
+            if *next <= 10 * unit {
+                return (pattern, *next - PASSES);
+            }
+            width += 1;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn first(samples: &[(&str, &str)], seeds: &str) -> Vec<String> {
+        let sample = |(key, value): &(&str, &str)| Sample {
+            key: Some((*key).into()),
+            ..Sample::of_value(value)
+        };
+        let all = chains(&samples.iter().map(sample).collect::<Vec<_>>(), seeds);
+        all.iter()
+            .flat_map(|it| &it.variants[0].samples)
+            .map(|it| format!("{} {}", it.key.as_ref().unwrap(), it.value))
+            .collect()
+    }
+
+    #[test]
+    fn an_id_keeps_its_format_and_grows_only_if_it_must() {
+        for (word, expected) in [
+            ("0b9f3c1e-7a55-4c1d-9d59-2f6f8a1b7c10", "2000001e-7a55-4c1d-9d59-2f6f8a200000"),
+            ("01ARZ3NDEKTSV4RRFFQ69G5FAV", "01ARZ3NDEKTSV4RRFFQ6200000"),
+            ("ORD-2024-00017", "ORD-2024-20000"),
+            ("1234567890", "1234200000"),
+            ("ada@example.com", "ada20000@example.com"),
+            ("o-1", "o-2000"),
+            ("zoë", "zoë2000"),
+            ("7", "710200000"),
+        ] {
+            let (pattern, first) = Ranges::default().pattern(word, false);
+            assert_eq!(pattern.replace('#', &first.to_string()), expected);
+        }
+    }
+
+    #[test]
+    fn equal_ids_stay_equal_where_kafka_keeps_their_order() {
+        let samples = [
+            ("o-1", r#"{"orderId": "o-1"}"#),
+            ("o-2", r#"{"orderId": "o-2"}"#),
+            ("o-1", "cancel o-1."),
+        ];
+        assert_eq!(
+            first(&samples, ""),
+            [
+                r#"o-{pass+2000} {"orderId": "o-{pass+2000}"}"#,
+                "o-{pass+2000} cancel o-{pass+2000}.",
+                r#"o-{pass+4000} {"orderId": "o-{pass+4000}"}"#,
+            ]
+        );
+    }
+
+    #[test]
+    fn quantities_times_and_seeded_ids_are_kept() {
+        let sample = r#"{"id":1,"paid":1,"user_id":"u-9","at":"2026-01-02T10:30:00Z"}"#;
+        let expected = sample.replace(r#""id":1"#, r#""id":710{pass+200000}"#);
+        assert_eq!(
+            first(&[("1", sample)], "values ('u-9')"),
+            [format!("710{{pass+200000}} {expected}")]
+        );
+    }
+}
