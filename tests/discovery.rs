@@ -1,59 +1,188 @@
 //! `retrial check` without a scenario: what it learns by running a program, and what it asks for.
 
-use std::{fs, path::Path, process::Command};
+use std::{fs, process::Command};
+
+use tempfile::TempDir;
 
 use crate::clients::environment::python;
 
 const SAMPLE: &str = r#"{"order_id": "A", "weight": 3}"#;
+const CONSUMER: (&str, &str) = ("main.py", include_str!("fixtures/programs/undeclared.py"));
 
-/// Returns the scenario that is discovered for `undeclared.py`, or the error.
-fn discover(arguments: &[&str]) -> Result<String, String> {
-    check(&[&["--write", "found.toml"], arguments].concat())
+/// A directory with a `main.py`.
+struct Project(TempDir);
+
+impl Project {
+    fn new(files: &[(&str, &str)]) -> Project {
+        let directory = tempfile::tempdir().unwrap();
+        for (name, text) in files {
+            let file = directory.path().join(name);
+            fs::create_dir_all(file.parent().unwrap()).unwrap();
+            fs::write(file, text).unwrap();
+        }
+        Project(directory)
+    }
+
+    /// Returns all that a check prints, which has to end with this exit code.
+    #[track_caller]
+    fn check(&self, code: i32, arguments: &[&str]) -> String {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_retrial"));
+        command.current_dir(self.0.path()).arg("check").args(arguments);
+        let output = command.arg("--").arg(python()).arg("main.py").output().unwrap();
+        let printed = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        assert_eq!(output.status.code(), Some(code), "{printed}");
+        printed.split_whitespace().collect::<Vec<_>>().join(" ")
+    }
+
+    fn read(&self, name: &str) -> String {
+        fs::read_to_string(self.0.path().join(name)).unwrap()
+    }
 }
 
-fn check(arguments: &[&str]) -> Result<String, String> {
-    let directory = tempfile::tempdir().unwrap();
-    let source =
-        Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/programs/undeclared.py");
-    fs::copy(source, directory.path().join("main.py")).unwrap();
-    let mut command = Command::new(env!("CARGO_BIN_EXE_retrial"));
-    command.current_dir(directory.path()).arg("check").args(arguments);
-    let output = command.arg("--").arg(python()).arg("main.py").output().unwrap();
-    let found = fs::read_to_string(directory.path().join("found.toml"));
-    found.map_err(|_| String::from_utf8_lossy(&output.stderr).into_owned())
+/// Returns the scenario that is discovered for the consumer.
+#[track_caller]
+fn discover(arguments: &[&str]) -> String {
+    let project = Project::new(&[CONSUMER]);
+    project.check(0, &[&["--write", "found.toml", "--value", SAMPLE], arguments].concat());
+    project.read("found.toml")
+}
+
+#[track_caller]
+fn assert_has(text: &str, parts: &[&str]) {
+    for part in parts {
+        assert!(text.contains(part), "{part}\n{text}");
+    }
 }
 
 #[test]
 #[ignore = "needs Python"]
 fn brokers_group_services_and_dead_letters_are_discovered() {
-    let scenario = discover(&["--env", "MODE=calls", "--value", SAMPLE]).unwrap();
-    for part in [
-        r#"names = ["kafka.internal:29092"]"#,
+    let parts = [
+        r#"names = ["kafka.internal:29092", "spare:29092"]"#,
         r#"names = ["localhost:8080"]"#,
         "[groups.shipping]\ntopics = [\"paid\"]\nmembers = 2",
         "[topics.unshipped]",
-    ] {
-        assert!(scenario.contains(part), "{part}\n{scenario}");
-    }
+    ];
+    assert_has(
+        &discover(&["--env=MODE=calls", "--env=BROKERS=kafka.internal:29092,spare:29092"]),
+        &parts,
+    );
 }
 
 #[test]
 #[ignore = "needs Python"]
-fn what_cannot_be_known_is_asked_for() {
-    let error = discover(&["--env", "MODE=prints"]).unwrap_err();
-    assert!(error.contains("KeyError") && error.contains("--value"), "{error}");
-    let error = check(&["--env", "MODE=prints", "--value", SAMPLE]).unwrap_err();
-    for part in ["received order A", "shipped order A", "--line"] {
-        assert!(error.contains(part), "{part}\n{error}");
-    }
+fn a_failed_discovery_names_what_is_missing_and_leaves_a_draft() {
+    let project = Project::new(&[CONSUMER, (".env.example", "MODE=calls")]);
+    assert_has(&project.check(2, &[]), &["KeyError: 'MODE'", "--env-file .env.example"]);
+    assert_has(&project.check(2, &["--env=MODE=prints"]), &["KeyError: 'order_id'", "--records"]);
+    assert_has(&project.read("draft.scenario.toml"), &["[groups.shipping]"]);
+    let error = project.check(2, &["--env=MODE=prints", "--value", SAMPLE]);
+    assert_has(&error, &["received order A", "shipped order A", "--line"]);
+    let error = project.check(2, &["--env=MODE=queues", "--value", SAMPLE]);
+    assert_has(&error, &["at rabbit:5672 the program speaks AMQP", "[servers.NAME]"]);
 }
 
 #[test]
 #[ignore = "needs Python"]
 fn a_group_may_have_the_name_of_its_topic_and_of_a_host_that_it_calls() {
-    let arguments = ["--env=MODE=calls", "--env=GROUP=paid", "--env=HOST=paid", "--value", SAMPLE];
-    let scenario = discover(&arguments).unwrap();
-    for part in ["[topics.paid]", "[groups.paid]", "[services.paid]"] {
-        assert!(scenario.contains(part), "{part}\n{scenario}");
+    let scenario = discover(&["--env=MODE=calls", "--env=GROUP=paid", "--env=HOST=paid"]);
+    assert_has(&scenario, &["[topics.paid]", "[groups.paid]", "[services.paid]"]);
+}
+
+#[test]
+#[ignore = "needs Python"]
+fn a_correct_consumer_passes_however_it_gets_its_partitions() {
+    for (setting, note) in [
+        ("TOPIC=^pa.*", "reads paid with 2 members"),
+        ("ASSIGNS=1", "it assigns its partitions itself"),
+        ("GROUP=on-{host}", "its group id has its host name"),
+    ] {
+        let earliest = r#"--env=SETTINGS={"auto.offset.reset": "earliest"}"#;
+        let arguments = [
+            "--env=MODE=calls",
+            earliest,
+            "--env",
+            setting,
+            "--topic=paid",
+            "--value",
+            SAMPLE,
+            "--only=kill",
+            "--pairs=0",
+        ];
+        assert_has(&Project::new(&[CONSUMER]).check(0, &arguments), &[note, "duplicates work"]);
     }
+}
+
+#[test]
+#[ignore = "needs Python"]
+fn brokers_and_mail_servers_accept_production_settings() {
+    let settings = r#"--env=SETTINGS={"bootstrap.servers": "eu.example.cloud:443", "security.protocol": "SASL_SSL",
+        "sasl.mechanism": "PLAIN", "sasl.username": "key", "sasl.password": "secret"}"#;
+    let parts =
+        [r#"names = ["eu.example.cloud:443"]"#, "tls = true\nsasl = true", r#"kind = "smtp""#];
+    assert_has(&discover(&["--env=MODE=mails", settings]), &parts);
+}
+
+#[test]
+#[ignore = "needs Python and PostgreSQL"]
+fn a_database_gets_the_projects_migrations_and_a_foreign_key_is_not_varied() {
+    let schema = "create table depots (id int primary key); insert into depots values (40 + 2);
+                  create table parcels (id uuid, depot int references depots);";
+    let project = Project::new(&[
+        CONSUMER,
+        ("migrations/1_parcels.up.sql", schema),
+        ("migrations/1_parcels.down.sql", "drop table parcels;"),
+        (
+            "local.env",
+            "MODE=stores\nDATABASE_URL=postgresql://post:secret@localhost:15432/office?sslmode=require",
+        ),
+        (
+            "paid.jsonl",
+            r#"{"topic": "paid", "payload": {"order_id": "0b9f3c1e-7a55-4c1d-9d59-2f6f8a1b7c10", "depot_id": 42}}"#,
+        ),
+    ]);
+    let report = project
+        .check(0, &["--records=paid.jsonl", "--env-file=local.env", "--only=kill", "--pairs=0"]);
+    let parts = [
+        "From local.env: MODE, DATABASE_URL.",
+        "At localhost:15432: postgres, database office, initialised from migrations.",
+        "Varied in paid.jsonl:1: order_id.",
+        "table parcels: ",
+        "duplicates work",
+    ];
+    assert_has(&report, &parts);
+}
+
+#[test]
+#[ignore = "needs Python"]
+fn a_web_service_is_checked_with_a_sample_request() {
+    let project = Project::new(&[("main.py", include_str!("fixtures/programs/undeclared_web.py"))]);
+    let request = r#"POST http://localhost:8000/orders {"id": "ORD-10482"}"#;
+    let report = project.check(1, &["--request", request, "--only=kill", "--fail-fast"]);
+    assert_has(&report, &["accepted-too-early"]);
+}
+
+#[test]
+#[ignore = "needs Python"]
+fn braces_in_a_sample_are_text_and_a_tombstone_keeps_the_check_from_passing() {
+    let records = r#"{"topic": "paid", "payload": {"order_id": "ORD-10482", "link": "/{name}/{id}"}}
+                     {"topic": "paid", "key": "ORD-10482", "payload": null}"#;
+    let arguments = [
+        "--env=MODE=calls",
+        "--records=paid.jsonl",
+        "--only=leader-move",
+        "--pairs=0",
+        "--respond=GET http://localhost:8080/v1/rates=200",
+        "--respond=GET http://localhost:8080/v1/rats=200",
+    ];
+    let report = Project::new(&[CONSUMER, ("paid.jsonl", records)]).check(1, &arguments);
+    assert_has(
+        &report,
+        &[
+            "Varied in paid.jsonl:1: order_id.",
+            "? paid.jsonl:2 is a tombstone",
+            "--respond for localhost/v1/rats",
+        ],
+    );
+    assert!(!report.contains("--respond for localhost/v1/rates"), "{report}");
 }
