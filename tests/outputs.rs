@@ -168,8 +168,11 @@ fn a_check_asks_for_a_sample_if_every_record_is_rejected() {
 #[test]
 #[ignore = "needs Go"]
 fn a_check_refuses_a_program_whose_mail_server_is_missing() {
-    let printed = Case::new("unserved-smtp").check("--only reset", &[2]);
-    assert!(printed.contains("SMTP"), "{printed}");
+    let case = Case::new("unserved-smtp");
+    let printed = case.check("--write found.toml", &[0]);
+    assert!(printed.contains("At mail:1025: simulated smtp"), "{printed}");
+    let printed = case.retrial("check found.toml --set services.mail.kind=http", &[2]);
+    assert!(printed.contains("the peer mail:1025 never completed an exchange"), "{printed}");
 }
 
 #[test]
