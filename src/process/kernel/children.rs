@@ -3,41 +3,22 @@
 //! All of it is virtual. On the host, every process is a child of the supervisor and stays in one process group, so
 //! none can avoid being killed at the end.
 
-use retrial_trap::{ExitStatus, Pid, Syscall};
+use retrial_trap::{Pid, Syscall};
 
 use crate::{
+    abi::process::Change,
     descriptors::Object,
     errno::Errno,
-    kernel::{Kernel, On, Outcome, Process, Thread, Wait},
+    kernel::Kernel,
     polling::Readiness,
-    processes::{FIRST_PID, INIT_PID},
     signals::{self, Siginfo},
+    tasks::{FIRST_PID, INIT_PID, Process},
+    wait::{On, Outcome, SyscallResult, Wait},
 };
 
 /// The options of wait4(2) and waitid(2) that choose among kinds of children, and those that choose changes.
 const KINDS: i32 = libc::__WALL | libc::__WCLONE | libc::__WNOTHREAD;
 const CHANGES: i32 = libc::WEXITED | libc::WSTOPPED | libc::WCONTINUED;
-
-/// A change in the state of a process, which its parent can wait for.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Change {
-    Exited(ExitStatus),
-    /// It was stopped by this signal.
-    Stopped(i32),
-    Continued,
-}
-
-impl Change {
-    /// Returns the option of waitid(2) that asks for it, and its `wstatus`.
-    fn encode(self) -> (i32, i32) {
-        match self {
-            Change::Exited(ExitStatus::Code(code)) => (libc::WEXITED, code << 8),
-            Change::Exited(ExitStatus::Signal(signal)) => (libc::WEXITED, signal),
-            Change::Stopped(signal) => (libc::WSTOPPED, signal << 8 | 0x7f),
-            Change::Continued => (libc::WCONTINUED, 0xffff),
-        }
-    }
-}
 
 /// A process's place among the others. Groups and sessions are named by virtual pids.
 #[derive(Debug)]
@@ -95,42 +76,27 @@ enum Awaited {
 type Found = (i32, Change, u64);
 
 impl Kernel {
-    /// Looks up a process by the host's pid.
-    pub fn find_process(&mut self, id: Pid) -> Option<&mut Process> {
-        self.processes.iter_mut().find(|process| process.id == id)
-    }
-
-    /// Looks up a process, which may be a zombie, by its virtual pid.
-    pub fn process_by_pid(&self, pid: i32) -> Result<&Process, Errno> {
-        self.processes.iter().find(|process| process.virtual_pid == pid).ok_or(Errno(libc::ESRCH))
-    }
-
-    /// Looks up a thread by its virtual id.
-    pub fn thread_by_tid(&self, tid: i32) -> Result<&Thread, Errno> {
-        self.threads.iter().find(|thread| thread.virtual_tid == tid).ok_or(Errno(libc::ESRCH))
-    }
-
     fn process_or_caller(&self, pid: u64) -> Result<&Process, Errno> {
-        if pid as i32 == 0 { Ok(self.process()) } else { self.process_by_pid(pid as i32) }
+        if pid as i32 == 0 { Ok(self.process()) } else { self.tasks.process_by_pid(pid as i32) }
     }
 
     fn parent_of(&self, process: &Process) -> Option<&Process> {
-        self.processes.iter().find(|parent| Some(parent.id) == process.parent)
+        self.tasks.processes.iter().find(|parent| Some(parent.id) == process.parent)
     }
 
     pub fn getppid(&self) -> i64 {
         self.parent_of(self.process()).map_or(INIT_PID, |parent| parent.virtual_pid).into()
     }
 
-    pub fn getpgid(&self, pid: u64) -> Result<Outcome, Errno> {
+    pub fn getpgid(&self, pid: u64) -> SyscallResult {
         Ok(Outcome::Return(self.process_or_caller(pid)?.family.group.into()))
     }
 
-    pub fn getsid(&self, pid: u64) -> Result<Outcome, Errno> {
+    pub fn getsid(&self, pid: u64) -> SyscallResult {
         Ok(Outcome::Return(self.process_or_caller(pid)?.family.session.into()))
     }
 
-    pub fn setpgid(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn setpgid(&mut self, call: &Syscall) -> SyscallResult {
         let group = call.arguments[1] as i32;
         if group < 0 {
             return Err(Errno(libc::EINVAL));
@@ -145,21 +111,21 @@ impl Kernel {
         if is_child && target.family.session == session && target.family.has_called_execve {
             return Err(Errno(libc::EACCES));
         }
-        let mut families = self.processes.iter().map(|process| &process.family);
+        let mut families = self.tasks.processes.iter().map(|process| &process.family);
         let may_join = group == target.virtual_pid
             || families.any(|family| family.group == group && family.session == session);
         if target.family.session != session || session == target.virtual_pid || !may_join {
             return Err(Errno(libc::EPERM));
         }
-        if let Some(target) = self.find_process(target.id) {
+        if let Some(target) = self.tasks.find_process(target.id) {
             target.family.group = group;
         }
         Ok(Outcome::Return(0))
     }
 
-    pub fn setsid(&mut self) -> Result<Outcome, Errno> {
+    pub fn setsid(&mut self) -> SyscallResult {
         let pid = self.process().virtual_pid;
-        if self.processes.iter().any(|process| process.family.group == pid) {
+        if self.tasks.processes.iter().any(|process| process.family.group == pid) {
             return Err(Errno(libc::EPERM));
         }
         let family = &mut self.process_mut().family;
@@ -168,7 +134,7 @@ impl Kernel {
     }
 
     /// The options of prctl(2) about parents and orphans.
-    pub fn prctl_family(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn prctl_family(&mut self, call: &Syscall) -> SyscallResult {
         let [option, argument, ..] = call.arguments;
         let family = &mut self.process_mut().family;
         match option as i32 {
@@ -187,7 +153,7 @@ impl Kernel {
     }
 
     fn members(&self, group: i32) -> impl Iterator<Item = &Process> {
-        self.processes.iter().filter(move |one| one.family.group == group && !one.is_zombie)
+        self.tasks.processes.iter().filter(move |one| one.family.group == group && !one.is_zombie)
     }
 
     /// True if no member of the group has a parent in another group of the same session.
@@ -201,7 +167,7 @@ impl Kernel {
 
     /// Returns the groups that have a stopped member, and a shell that could continue it.
     pub fn stopped_jobs(&self) -> Vec<i32> {
-        let stopped = self.processes.iter().filter(|process| process.family.is_stopped);
+        let stopped = self.tasks.processes.iter().filter(|process| process.family.is_stopped);
         let groups = stopped.map(|process| process.family.group);
         groups.filter(|group| !self.is_orphaned(*group)).collect()
     }
@@ -229,31 +195,31 @@ impl Kernel {
     }
 
     pub fn continue_process(&mut self, id: Pid) {
-        if self.find_process(id).is_some_and(|process| process.family.is_stopped) {
+        if self.tasks.find_process(id).is_some_and(|process| process.family.is_stopped) {
             self.set_stopped(id, false);
             self.announce(id, Change::Continued);
         }
     }
 
     fn set_stopped(&mut self, id: Pid, is_stopped: bool) {
-        for thread in self.threads.iter_mut().filter(|thread| thread.process == id) {
+        for thread in self.tasks.threads.iter_mut().filter(|thread| thread.process == id) {
             thread.is_stopped = is_stopped;
         }
-        if let Some(process) = self.find_process(id) {
+        if let Some(process) = self.tasks.find_process(id) {
             process.family.is_stopped = is_stopped;
         }
     }
 
     /// Tells a process's parent of a change. A zombie that nobody will wait for is reaped.
     pub fn announce(&mut self, id: Pid, change: Change) {
-        self.needs_retry = true;
-        let cpu_time = self.cpu_time_of(id);
-        let Some(child) = self.find_process(id) else { return };
+        self.tasks.needs_retry = true;
+        let cpu_time = self.tasks.cpu_time_of(id);
+        let Some(child) = self.tasks.find_process(id) else { return };
         child.family.change = Some(change);
         let is_exit = matches!(change, Change::Exited(_));
         let signal = if is_exit { child.family.exit_signal } else { Some(libc::SIGCHLD) };
         let (pid, parent) = (child.virtual_pid, child.parent);
-        let parent = parent.and_then(|parent| self.find_process(parent));
+        let parent = parent.and_then(|parent| self.tasks.find_process(parent));
         let parent = parent.map(|parent| (parent.id, parent.signals.actions));
         let is_ordinary = signal == Some(libc::SIGCHLD);
         if let (Some((parent, actions)), Some(signal)) = (parent, signal)
@@ -268,11 +234,11 @@ impl Kernel {
 
     /// Gives the children of a process that has exited to the nearest ancestor that adopts orphans, or to init.
     pub fn reparent_children(&mut self, id: Pid) {
-        let process = self.processes.iter().find(|process| process.id == id);
+        let process = self.tasks.processes.iter().find(|process| process.id == id);
         let pid = process.map_or(INIT_PID, |process| process.virtual_pid);
         let mut ancestors = std::iter::successors(process, |one| self.parent_of(one)).skip(1);
         let adopter = ancestors.find(|one| one.family.adopts_orphans).map(|one| one.id);
-        while let Some(child) = self.processes.iter_mut().find(|one| one.parent == Some(id)) {
+        while let Some(child) = self.tasks.processes.iter_mut().find(|one| one.parent == Some(id)) {
             child.parent = adopter;
             child.family.exit_signal = Some(libc::SIGCHLD);
             let Family { change, parent_death_signal, .. } = child.family;
@@ -287,10 +253,10 @@ impl Kernel {
 
     fn reap(&mut self, id: Pid) {
         self.supervisor.reap(id);
-        self.processes.retain(|process| process.id != id);
+        self.tasks.processes.retain(|process| process.id != id);
     }
 
-    pub fn wait4(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn wait4(&mut self, call: &Syscall) -> SyscallResult {
         let [child, status, options, usage, ..] = call.arguments;
         let options = options as i32;
         if options & !(libc::WNOHANG | libc::WUNTRACED | libc::WCONTINUED | KINDS) != 0 {
@@ -315,7 +281,7 @@ impl Kernel {
         Ok(Outcome::Return(pid.into()))
     }
 
-    pub fn waitid(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn waitid(&mut self, call: &Syscall) -> SyscallResult {
         let [kind, id, info, options, usage, _] = call.arguments;
         let options = options as i32;
         let is_valid = options & !(libc::WNOHANG | libc::WNOWAIT | CHANGES | KINDS) == 0;
@@ -349,7 +315,7 @@ impl Kernel {
     /// Takes a change that the options of waitid(2) ask for; `None` if the awaited children have none.
     fn find_change(&mut self, awaited: Awaited, options: i32) -> Result<Option<Found>, Errno> {
         let parent = self.thread().process;
-        let children = self.processes.iter_mut().filter(|child| {
+        let children = self.tasks.processes.iter_mut().filter(|child| {
             let is_clone = child.family.exit_signal != Some(libc::SIGCHLD);
             child.parent == Some(parent)
                 && (options & libc::__WALL != 0 || is_clone == (options & libc::__WCLONE != 0))
@@ -370,7 +336,7 @@ impl Kernel {
         let consumes = options & libc::WNOWAIT == 0;
         child.family.change.take_if(|_| consumes);
         let (id, pid, is_zombie) = (child.id, child.virtual_pid, child.is_zombie);
-        let cpu_time = child.family.children_cpu_time + self.cpu_time_of(id);
+        let cpu_time = child.family.children_cpu_time + self.tasks.cpu_time_of(id);
         if consumes && is_zombie {
             self.process_mut().family.children_cpu_time += cpu_time;
             self.reap(id);
@@ -378,12 +344,12 @@ impl Kernel {
         Ok(Some((pid, change, cpu_time)))
     }
 
-    pub fn pidfd_open(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn pidfd_open(&mut self, call: &Syscall) -> SyscallResult {
         let (pid, flags) = (call.arguments[0] as i32, call.arguments[1] as i32);
         if pid <= 0 || flags & !libc::O_NONBLOCK != 0 {
             return Err(Errno(libc::EINVAL));
         }
-        self.process_by_pid(pid)?;
+        self.tasks.process_by_pid(pid)?;
         self.open_object(Object::Pidfd(pid), (flags | libc::O_CLOEXEC) as u64)
     }
 
@@ -399,7 +365,7 @@ impl Kernel {
 
     /// A pidfd is readable once its process has exited.
     pub fn pidfd_readiness(&self, pid: i32) -> Readiness {
-        let is_alive = self.process_by_pid(pid).is_ok_and(|process| !process.is_zombie);
+        let is_alive = self.tasks.process_by_pid(pid).is_ok_and(|process| !process.is_zombie);
         Readiness { events: if is_alive { 0 } else { libc::EPOLLIN as u32 }, edge: 0 }
     }
 }

@@ -2,10 +2,7 @@
 
 use syscalls::Sysno;
 
-use crate::{
-    descriptors::Object,
-    kernel::{Kernel, On, ThreadState},
-};
+use crate::{descriptors::Object, kernel::Kernel, tasks::ThreadState, wait::On};
 
 /// The most threads that a message names.
 const MAX_NAMED: usize = 8;
@@ -17,18 +14,18 @@ impl Kernel {
     /// The program is left as it is: one that waits for ever on purpose, until it is shut down, looks the same.
     pub fn check_deadlock(&mut self) {
         let waits: Option<Vec<_>> =
-            (0..self.threads.len()).map(|at| self.endless_wait(at)).collect();
+            (0..self.tasks.threads.len()).map(|at| self.endless_wait(at)).collect();
         let Some(waits) = waits.filter(|_| self.deadlocked_at != Some(self.busy_time())) else {
             return;
         };
         self.deadlocked_at = Some(self.busy_time());
-        let named = self.threads.iter().zip(&waits).take(MAX_NAMED);
+        let named = self.tasks.threads.iter().zip(&waits).take(MAX_NAMED);
         let mut named: Vec<_> =
             named.map(|(thread, wait)| format!("thread {} {wait}", thread.virtual_tid)).collect();
         if waits.len() > MAX_NAMED {
             named.push(format!("and {} more", waits.len() - MAX_NAMED));
         }
-        let what = if self.threads.iter().any(|thread| thread.is_stopped) {
+        let what = if self.tasks.threads.iter().any(|thread| thread.is_stopped) {
             "is stopped by a signal, and nothing can continue it"
         } else {
             "is deadlocked, or waits for ever on purpose"
@@ -38,12 +35,12 @@ impl Kernel {
 
     /// Changes whenever a thread has run, so that one deadlock is reported once.
     fn busy_time(&self) -> u64 {
-        self.threads.iter().map(|thread| thread.cpu_time).sum()
+        self.tasks.threads.iter().map(|thread| thread.cpu_time).sum()
     }
 
     /// Describes a thread's wait; `None` unless only another thread of the program can end it.
     fn endless_wait(&mut self, index: usize) -> Option<&'static str> {
-        let thread = &self.threads[index];
+        let thread = &self.tasks.threads[index];
         let (call, wait) = match &thread.state {
             _ if thread.is_stopped => return Some("is stopped"),
             ThreadState::Vforked(..) => return Some("waits for a child"),
@@ -56,7 +53,7 @@ impl Kernel {
             On::Io => {
                 let transfers = [Sysno::read, Sysno::readv, Sysno::write, Sysno::writev];
                 transfers.iter().find(|it| it.id() as u32 == call.number)?;
-                let process = self.processes.iter().find(|one| one.id == thread.process)?;
+                let process = self.tasks.processes.iter().find(|one| one.id == thread.process)?;
                 let object = process.descriptors.get(call.arguments[0] as i32)?.object;
                 match self.opened(object).object {
                     Object::Pipe(_) => Some("waits for a pipe"),

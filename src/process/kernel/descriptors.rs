@@ -1,11 +1,11 @@
 //! Virtual file descriptors: pipes, eventfds, timerfds, sockets and emulated files.
 
-use retrial_env::Lock;
 use std::{
     collections::{BTreeMap, VecDeque},
     sync::Arc,
 };
 
+use retrial_env::Lock;
 use retrial_trap::Syscall;
 
 use crate::{
@@ -13,13 +13,14 @@ use crate::{
     calls::FIRST_VIRTUAL_FD,
     errno::Errno,
     inotify::Inotify,
-    kernel::{Kernel, Outcome},
+    kernel::Kernel,
     locks::LOCK_COMMANDS,
     numbers::UNWATCHED,
     polling::Epoll,
     sockets::SocketId,
     time::ClockId,
     timers::Countdown,
+    wait::{Outcome, SyscallResult},
 };
 
 /// The default capacity of a pipe in bytes, and the largest that an ordinary user may set (pipe(7)).
@@ -324,7 +325,7 @@ impl Kernel {
     }
 
     /// Adds an object and returns a new descriptor for it. `flags` are those of open(2).
-    pub fn open_object(&mut self, object: Object, flags: u64) -> Result<Outcome, Errno> {
+    pub fn open_object(&mut self, object: Object, flags: u64) -> SyscallResult {
         Ok(Outcome::Return(self.add_descriptor(object, flags)?.into()))
     }
 
@@ -338,7 +339,7 @@ impl Kernel {
     }
 
     /// Returns a new descriptor for the object of an existing one. `flags` are those of open(2).
-    pub fn reopen(&mut self, number: u64, flags: u64) -> Result<Outcome, Errno> {
+    pub fn reopen(&mut self, number: u64, flags: u64) -> SyscallResult {
         let object = self.object(number)?;
         let closes_on_exec = flags as i32 & libc::O_CLOEXEC != 0;
         Ok(Outcome::Return(self.allocate_fd(object, closes_on_exec, 0)?.into()))
@@ -364,7 +365,7 @@ impl Kernel {
     }
 
     /// Opens two objects and stores their descriptors at `at`, as pipe(2) and socketpair(2) do.
-    pub fn open_pair(&mut self, ends: [Object; 2], flags: u64, at: u64) -> Result<Outcome, Errno> {
+    pub fn open_pair(&mut self, ends: [Object; 2], flags: u64, at: u64) -> SyscallResult {
         // Only the program can close a placeholder, so what can fail is checked before the first is installed.
         self.write_bytes(at, &self.read_bytes(at, 8)?)?;
         self.check_room_for_pair()?;
@@ -381,7 +382,7 @@ impl Kernel {
                 self.close_socket(socket);
             }
         }
-        self.needs_retry = true;
+        self.tasks.needs_retry = true;
     }
 
     /// Removes the virtual descriptor with this number, if there is one, but not its placeholder.
@@ -391,13 +392,13 @@ impl Kernel {
         }
     }
 
-    pub fn close(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn close(&mut self, call: &Syscall) -> SyscallResult {
         self.forget_descriptor(call.arguments[0] as i32);
         // The host kernel closes the placeholder.
         Ok(Outcome::PassThrough)
     }
 
-    pub fn close_range(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn close_range(&mut self, call: &Syscall) -> SyscallResult {
         let [first, last, flags, ..] = call.arguments;
         let first = first as u32;
         let last = last as u32;
@@ -417,7 +418,7 @@ impl Kernel {
         Ok(Outcome::PassThrough)
     }
 
-    pub fn dup(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn dup(&mut self, call: &Syscall) -> SyscallResult {
         if self.is_host_fd(call.arguments[0]) {
             return Ok(Outcome::PassThrough);
         }
@@ -429,7 +430,7 @@ impl Kernel {
         }
     }
 
-    pub fn dup3(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn dup3(&mut self, call: &Syscall) -> SyscallResult {
         let [from, to, flags, ..] = call.arguments.map(|argument| argument as i32);
         if from == to || flags & !libc::O_CLOEXEC != 0 {
             return Err(Errno(libc::EINVAL));
@@ -438,7 +439,7 @@ impl Kernel {
     }
 
     /// dup2(2), with the flags of dup3(2).
-    pub fn dup2(&mut self, call: &Syscall, flags: i32) -> Result<Outcome, Errno> {
+    pub fn dup2(&mut self, call: &Syscall, flags: i32) -> SyscallResult {
         let [from, to, ..] = call.arguments;
         if !self.is_host_fd(from) {
             return self.duplicate(from, to as i32, flags);
@@ -450,7 +451,7 @@ impl Kernel {
     }
 
     /// Makes `to` refer to the object of the virtual descriptor `from`.
-    fn duplicate(&mut self, from: u64, to: i32, flags: i32) -> Result<Outcome, Errno> {
+    fn duplicate(&mut self, from: u64, to: i32, flags: i32) -> SyscallResult {
         let object = self.object(from)?;
         if to < 0 {
             return Err(Errno(libc::EBADF));
@@ -463,7 +464,7 @@ impl Kernel {
         Ok(Outcome::Return(to.into()))
     }
 
-    pub fn fcntl(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn fcntl(&mut self, call: &Syscall) -> SyscallResult {
         let [number, command, argument, ..] = call.arguments;
         if self.is_host_fd(number) {
             let is_lock = LOCK_COMMANDS.contains(&(command as i32));
@@ -526,7 +527,7 @@ impl Kernel {
                 return Err(Errno(libc::EBUSY));
             }
             buffer.resized_to = Some(wanted);
-            self.needs_retry = true;
+            self.tasks.needs_retry = true;
         }
         Ok(buffer.capacity())
     }

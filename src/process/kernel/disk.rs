@@ -36,16 +36,17 @@ use std::{
 use retrial_env::Lock;
 use retrial_sim::{DiskControl, Entry, Inode, Volume};
 
-pub(crate) use self::writes::SyncWait;
 use crate::{
     Program,
     errno::Errno,
-    kernel::{MAX_DIRECTORY_BYTES, MAX_FILE_BYTES},
+    limits::{MAX_DIRECTORY_BYTES, MAX_FILE_BYTES},
     machine_files::remove_tree,
     metadata::link_to,
     sandbox::{Sandbox, clear_memory_file_systems},
     streams::CHUNK_BYTES,
 };
+
+pub(crate) use self::writes::SyncWait;
 
 /// The unit in which real and simulated contents are compared.
 const PAGE: usize = 4096;

@@ -13,7 +13,9 @@ use retrial_trap::Pid;
 use crate::{
     descriptors::{Object, PipeBuffer, PipeEnd},
     errno::Errno,
-    kernel::{Kernel, On, Outcome, ThreadState, Wait},
+    kernel::Kernel,
+    tasks::ThreadState,
+    wait::{On, Outcome, SyscallResult, Wait},
 };
 
 /// The named pipes that are open.
@@ -80,7 +82,7 @@ pub(crate) fn opens_fifo(found: &fs::Metadata, flags: u64) -> bool {
 
 impl Kernel {
     /// Opens the FIFO with this metadata. Unless `flags` have `O_NONBLOCK`, waits until its other end is open too.
-    pub fn open_fifo(&mut self, found: &fs::Metadata, flags: u64) -> Result<Outcome, Errno> {
+    pub fn open_fifo(&mut self, found: &fs::Metadata, flags: u64) -> SyscallResult {
         let thread = self.thread().id;
         let fifos = &mut self.files.fifos;
         let opening = match fifos.waiting.iter().position(|opening| opening.thread == thread) {
@@ -96,7 +98,7 @@ impl Kernel {
                 }
                 let file = (found.dev(), found.ino());
                 let end = fifos.join(file, flags as i32)?;
-                self.needs_retry = true;
+                self.tasks.needs_retry = true;
                 Opening { thread, file, partners: fifos.partners(file, &end), end }
             }
         };
@@ -116,9 +118,9 @@ impl Kernel {
         let waiting = &mut self.files.fifos.waiting;
         let before = waiting.len();
         waiting.retain(|opening| {
-            let thread = self.threads.iter().find(|thread| thread.id == opening.thread);
+            let thread = self.tasks.threads.iter().find(|thread| thread.id == opening.thread);
             thread.is_some_and(|it| it.id != caller && matches!(it.state, ThreadState::Blocked(..)))
         });
-        self.needs_retry |= waiting.len() < before;
+        self.tasks.needs_retry |= waiting.len() < before;
     }
 }

@@ -55,8 +55,8 @@ impl Kernel {
             _ => return Ok(false),
         };
         // After a clone, the caller need not be the current thread.
-        let caller = self.threads.iter().find(|it| it.id == call.thread).map(|it| it.process);
-        let Some(process) = self.processes.iter().find(|it| Some(it.id) == caller) else {
+        let caller = self.tasks.threads.iter().find(|it| it.id == call.thread).map(|it| it.process);
+        let Some(process) = self.tasks.processes.iter().find(|it| Some(it.id) == caller) else {
             return Ok(false);
         };
         if lowest.is_some_and(|lowest| {

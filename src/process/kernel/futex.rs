@@ -1,26 +1,19 @@
 //! futex(2), the primitive below the locks and condition variables of all language runtimes.
 
-use retrial_trap::{Pid, Syscall};
+use retrial_trap::Syscall;
 
 use crate::{
     errno::Errno,
     files,
-    kernel::{Kernel, On, Outcome, Thread, ThreadState, Wait},
+    kernel::Kernel,
     memory::Iovec,
+    tasks::{Thread, ThreadState},
     time::{ClockId, nanoseconds},
+    wait::{Futex, FutexKey, On, Outcome, SyscallResult, Wait},
 };
 
 /// The smallest page size, in bytes.
 const PAGE: u64 = 4096;
-
-/// Identifies a futex word by its process and virtual address.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct FutexKey {
-    pub process: Pid,
-    pub address: u64,
-    /// True without `FUTEX_PRIVATE_FLAG`: the word may also be mapped at another address or in another process.
-    pub may_be_shared: bool,
-}
 
 impl FutexKey {
     /// True if both refer to the same word. Reading `/proc/PID/maps` is expensive, so the cheap checks come first.
@@ -35,15 +28,6 @@ impl FutexKey {
                 files::shared_memory(other.process, other.address) == Some(shared)
             })
     }
-}
-
-/// A thread's wait on a futex word, with its `FUTEX_WAIT_BITSET` mask.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Futex {
-    pub key: FutexKey,
-    bitset: u32,
-    /// A sequence number, so that waiters are woken in FIFO order.
-    sequence: u64,
 }
 
 /// `FUTEX_BITSET_MATCH_ANY`.
@@ -73,7 +57,7 @@ impl Futex {
 
 impl Kernel {
     /// set_robust_list(2). The host must not have the list: its words hold virtual thread ids.
-    pub fn set_robust_list(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn set_robust_list(&mut self, call: &Syscall) -> SyscallResult {
         if call.arguments[1] != ROBUST_HEAD_BYTES {
             return Err(Errno(libc::EINVAL));
         }
@@ -81,10 +65,10 @@ impl Kernel {
         Ok(Outcome::Return(0))
     }
 
-    pub fn get_robust_list(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn get_robust_list(&mut self, call: &Syscall) -> SyscallResult {
         let [id, head, size, ..] = call.arguments;
         let id = if id as i32 == 0 { self.thread().virtual_tid } else { id as i32 };
-        self.write_words(head, &[self.thread_by_tid(id)?.robust_list])?;
+        self.write_words(head, &[self.tasks.thread_by_tid(id)?.robust_list])?;
         self.write_words(size, &[ROBUST_HEAD_BYTES])?;
         Ok(Outcome::Return(0))
     }
@@ -92,7 +76,7 @@ impl Kernel {
     /// Marks the robust futexes that a dying thread holds, and wakes a waiter of each (the kernel's
     /// `robust-futex-ABI.rst`). A list that is damaged is followed as far as it goes.
     pub fn release_robust_futexes(&mut self, index: usize) -> Option<()> {
-        let Thread { process, virtual_tid, robust_list: head, .. } = self.threads[index];
+        let Thread { process, virtual_tid, robust_list: head, .. } = self.tasks.threads[index];
         // The lowest bit of a link marks priority inheritance.
         let link = |address| self.read_word_of(process, address).map(|link| link & !1);
         let entries = std::iter::successors(Some(link(head)?), |entry| link(*entry));
@@ -103,12 +87,12 @@ impl Kernel {
         for entry in entries {
             let address = entry.wrapping_add(self.read_word_of(process, head.wrapping_add(8))?);
             let mut word = [0; 4];
-            self.supervisor.read(process, address, &mut word).ok()?;
+            retrial_trap::memory::read(process, address, &mut word).ok()?;
             let word = u32::from_ne_bytes(word);
             let key = FutexKey { process, address, may_be_shared: true };
             if word & OWNER == virtual_tid as u32 {
                 let released = word & WAITERS | OWNER_DIED | self.hand_over(key);
-                self.supervisor.write(process, address, &released.to_ne_bytes()).ok()?;
+                retrial_trap::memory::write(process, address, &released.to_ne_bytes()).ok()?;
             } else if word != 0 {
                 continue;
             }
@@ -117,7 +101,7 @@ impl Kernel {
         Some(())
     }
 
-    pub fn futex(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn futex(&mut self, call: &Syscall) -> SyscallResult {
         let [address, operation, value, timeout, second, third] = call.arguments;
         let operation = operation as i32;
         let count = value as i32 as usize;
@@ -170,14 +154,14 @@ impl Kernel {
     }
 
     /// Takes a priority-inheritance futex. Priorities have no effect, so there is nothing to inherit.
-    fn lock_pi(&mut self, call: &Syscall, key: FutexKey) -> Result<Outcome, Errno> {
+    fn lock_pi(&mut self, call: &Syscall, key: FutexKey) -> SyscallResult {
         let word = self.read_int(key.address)? as u32;
         let (caller, owner) = (self.thread().virtual_tid, (word & OWNER) as i32);
         if owner == 0 {
             self.write_int(key.address, word as i32 | caller)?;
             return Ok(Outcome::Return(0));
         }
-        if self.thread_by_tid(owner)?.virtual_tid == caller {
+        if self.tasks.thread_by_tid(owner)?.virtual_tid == caller {
             return Err(Errno(libc::EDEADLK));
         }
         if call.arguments[1] as i32 & libc::FUTEX_CMD_MASK == libc::FUTEX_TRYLOCK_PI {
@@ -192,7 +176,7 @@ impl Kernel {
 
     /// Wakes the first thread that waits for a priority-inheritance futex. Returns the word that makes it the owner, or 0.
     fn hand_over(&mut self, key: FutexKey) -> u32 {
-        let waiting = self.threads.iter_mut().filter_map(|thread| match thread.state {
+        let waiting = self.tasks.threads.iter_mut().filter_map(|thread| match thread.state {
             ThreadState::Blocked(_, Wait { on: On::Futex(futex), .. })
                 if futex.awaits_ownership() && futex.key.matches(key) =>
             {
@@ -227,7 +211,7 @@ impl Kernel {
     }
 
     /// `FUTEX_WAIT`, whose timeout is relative, and the other waits, whose timeouts are absolute.
-    fn futex_wait(&mut self, call: &Syscall, key: FutexKey, bits: u32) -> Result<Outcome, Errno> {
+    fn futex_wait(&mut self, call: &Syscall, key: FutexKey, bits: u32) -> SyscallResult {
         let [address, operation, expected, timeout, ..] = call.arguments;
         let operation = operation as i32;
         let (word, time) = self.read_wait(address, timeout)?;
@@ -250,7 +234,7 @@ impl Kernel {
     /// Wakes up to `count` waiters in FIFO order, and returns how many it woke.
     pub fn futex_wake(&mut self, key: FutexKey, bits: u32, count: usize) -> usize {
         let mut waiting: Vec<(u64, &mut Thread)> = Vec::new();
-        for thread in &mut self.threads {
+        for thread in &mut self.tasks.threads {
             if let ThreadState::Blocked(_, Wait { on: On::Futex(futex), .. }) = &thread.state
                 && futex.key.matches(key)
                 && futex.bitset & bits != 0
@@ -268,7 +252,7 @@ impl Kernel {
 
     /// Moves up to `count` waiters to another futex word.
     fn futex_requeue(&mut self, from: FutexKey, to: FutexKey, count: usize) -> usize {
-        let futexes = self.threads.iter_mut().filter_map(|thread| match &mut thread.state {
+        let futexes = self.tasks.threads.iter_mut().filter_map(|thread| match &mut thread.state {
             ThreadState::Blocked(_, Wait { on: On::Futex(futex), .. }) => Some(futex),
             _ => None,
         });

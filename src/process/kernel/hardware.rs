@@ -10,11 +10,12 @@ use crate::{
     descriptors::{MAX_PIPE_BYTES, Object, Text},
     errno::Errno,
     fifos::opens_fifo,
-    kernel::{Kernel, Outcome},
+    kernel::Kernel,
     machine_files::BOOT_TIME,
     metadata::{FileRef, link_to},
     paths::{PROC_SELF, Place},
     signals::Actions,
+    wait::{Outcome, SyscallResult},
 };
 
 /// The memory of every machine, in bytes.
@@ -79,7 +80,7 @@ fn anonymous_mapping(line: &str) -> String {
 
 impl Kernel {
     /// open(2) and openat(2).
-    pub fn open(&mut self, target: FileRef) -> Result<Outcome, Errno> {
+    pub fn open(&mut self, target: FileRef) -> SyscallResult {
         let flags = target.flags;
         let follows = flags as i32 & libc::O_NOFOLLOW == 0;
         let named = self.path(target)?;
@@ -142,7 +143,7 @@ impl Kernel {
 
     /// Opens `/proc/self` or a directory in it for a program that may have named it by its virtual pid, which the host
     /// does not know.
-    fn open_proc_directory(&self, path: &Path, flags: u64) -> Result<Outcome, Errno> {
+    fn open_proc_directory(&self, path: &Path, flags: u64) -> SyscallResult {
         let own = Path::new(self.sandbox.host_proc()).join(self.process().id.to_string());
         let rest = path.strip_prefix(PROC_SELF).unwrap_or(path);
         let Ok(handle) = self.sandbox.open_with(&own.join(rest), OFlags::DIRECTORY) else {
@@ -155,12 +156,12 @@ impl Kernel {
     /// pthread_setname_np(3) writes to.
     fn thread_named_by(&self, path: &Path) -> Option<Pid> {
         let id = path.to_str()?.strip_prefix("/proc/self/task/")?.strip_suffix("/comm")?;
-        let thread = self.thread_by_tid(id.parse().ok()?).ok()?;
+        let thread = self.tasks.thread_by_tid(id.parse().ok()?).ok()?;
         (thread.process == self.thread().process).then_some(thread.id)
     }
 
     /// Completes an open(2) with a file that this process has opened.
-    fn install(&self, file: &fs::File, flags: u64) -> Result<Outcome, Errno> {
+    fn install(&self, file: &fs::File, flags: u64) -> SyscallResult {
         let call = self.files.call.as_ref().ok_or(Errno(libc::ESRCH))?;
         let closes_on_exec = flags as i32 & libc::O_CLOEXEC != 0;
         let number = self.supervisor.install_fd(call, file.as_fd(), closes_on_exec)?;
@@ -211,7 +212,8 @@ impl Kernel {
             "status" => {
                 let (user, group) = self.sandbox.user();
                 let [user, group] = [user, group].map(|id| format!("\t{id}").repeat(4));
-                let threads = self.threads.iter().filter(|it| it.process == self.process().id);
+                let threads =
+                    self.tasks.threads.iter().filter(|it| it.process == self.process().id);
                 let Actions { ignored, caught, .. } = self.process().signals.actions;
                 format!(
                     "Name:\tprogram\nPid:\t{number}\nPPid:\t{parent}\nUid:{user}\nGid:{group}\nVmRSS:\t0 kB\n\
@@ -229,7 +231,7 @@ impl Kernel {
     }
 
     /// uname(2): reports the simulated machine's host name and a fixed kernel release.
-    pub fn uname(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn uname(&mut self, call: &Syscall) -> SyscallResult {
         const FIELD: usize = 65;
         let mut names = vec![0; 6 * FIELD];
         let release = "6.1.0";
@@ -244,16 +246,16 @@ impl Kernel {
     }
 
     /// sysinfo(2): uptime, load averages, memory and the number of processes.
-    pub fn sysinfo(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn sysinfo(&mut self, call: &Syscall) -> SyscallResult {
         let uptime = self.clock_page().monotonic / 1_000_000_000;
-        let processes = self.processes.len() as u64;
+        let processes = self.tasks.processes.len() as u64;
         let numbers = [uptime, 0, 0, 0, MEMORY, MEMORY, 0, 0, 0, 0, processes, 0, 0, 1];
         self.write_words(call.arguments[0], &numbers)?;
         Ok(Outcome::Return(0))
     }
 
     /// getgroups(2): the user is only in its own group.
-    pub fn getgroups(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn getgroups(&mut self, call: &Syscall) -> SyscallResult {
         match call.arguments[0] as i32 {
             ..0 => return Err(Errno(libc::EINVAL)),
             0 => {}
@@ -263,7 +265,7 @@ impl Kernel {
     }
 
     /// sched_getaffinity(2): every machine has one CPU.
-    pub fn sched_getaffinity(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn sched_getaffinity(&mut self, call: &Syscall) -> SyscallResult {
         let [thread, size, mask, ..] = call.arguments;
         if size < 8 {
             return Err(Errno(libc::EINVAL));
@@ -273,14 +275,14 @@ impl Kernel {
         Ok(Outcome::Return(8))
     }
 
-    pub fn getcpu(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn getcpu(&mut self, call: &Syscall) -> SyscallResult {
         for address in call.arguments[..2].iter().filter(|address| **address != 0) {
             self.write_int(*address, 0)?;
         }
         Ok(Outcome::Return(0))
     }
 
-    pub fn getrandom(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn getrandom(&mut self, call: &Syscall) -> SyscallResult {
         let length = call.arguments[1].min(1 << 20) as usize;
         let bytes = self.random_bytes(length);
         self.write_bytes(call.arguments[0], &bytes)?;

@@ -23,9 +23,10 @@ use rustix::fs::inotify::{self, CreateFlags, WatchFlags};
 use crate::{
     descriptors::Object,
     errno::Errno,
-    kernel::{Kernel, Outcome},
+    kernel::Kernel,
     metadata::{FileRef, Found, OwnFile, link_to},
     polling::Readiness,
+    wait::{Outcome, SyscallResult},
 };
 
 /// Linux's traditional limits on the instances of a user, the watches of an instance and its queue.
@@ -214,7 +215,7 @@ impl Inotify {
 }
 
 impl Kernel {
-    pub fn inotify_init(&mut self, flags: u64) -> Result<Outcome, Errno> {
+    pub fn inotify_init(&mut self, flags: u64) -> SyscallResult {
         if flags as i32 & !(libc::IN_CLOEXEC | libc::IN_NONBLOCK) != 0 {
             return Err(Errno(libc::EINVAL));
         }
@@ -234,7 +235,7 @@ impl Kernel {
         }
     }
 
-    pub fn inotify_add_watch(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn inotify_add_watch(&mut self, call: &Syscall) -> SyscallResult {
         let (instance, mask) = (self.inotify(call.arguments[0])?, call.arguments[2] as u32);
         if mask & libc::IN_ALL_EVENTS == 0 {
             return Err(Errno(libc::EINVAL));
@@ -275,13 +276,13 @@ impl Kernel {
         Ok(Outcome::Return(number.into()))
     }
 
-    pub fn inotify_rm_watch(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn inotify_rm_watch(&mut self, call: &Syscall) -> SyscallResult {
         let instance = self.inotify(call.arguments[0])?;
         let mut instance = instance.lock();
         let found = instance.watches.iter().find(|(_, it)| it.number == call.arguments[1] as i32);
         let watched = *found.ok_or(Errno(libc::EINVAL))?.0;
         instance.remove(watched);
-        self.needs_retry = true;
+        self.tasks.needs_retry = true;
         Ok(Outcome::Return(0))
     }
 
@@ -290,7 +291,7 @@ impl Kernel {
         self.take_file_events(true);
         if let Some(file) = self.files.inotify.take_removed() {
             for instance in self.files.inotify.list.iter().filter_map(Weak::upgrade) {
-                self.needs_retry |= instance.lock().on_removal(&file);
+                self.tasks.needs_retry |= instance.lock().on_removal(&file);
             }
         }
     }
@@ -307,7 +308,7 @@ impl Kernel {
     pub fn take_file_events(&mut self, wanted: bool) {
         self.files.inotify.list.retain(|instance| {
             let Some(instance) = instance.upgrade() else { return false };
-            self.needs_retry |= instance.lock().collect(wanted);
+            self.tasks.needs_retry |= instance.lock().collect(wanted);
             true
         });
     }

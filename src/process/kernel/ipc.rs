@@ -14,9 +14,10 @@ use syscalls::Sysno;
 
 use self::{messages::Queue, semaphores::Set, shared_memory::Segments};
 use crate::{
+    abi::time::SECOND,
     errno::Errno,
-    kernel::{Kernel, On, Outcome, Wait},
-    time::SECOND,
+    kernel::Kernel,
+    wait::{On, Outcome, SyscallResult, Wait},
 };
 
 /// The limit on the objects of one kind. Beyond it, creating one fails with `ENOSPC`.
@@ -115,7 +116,7 @@ fn pids(first: i32, second: i32) -> u64 {
 }
 
 /// Blocks a call until something changes, or fails it with `error` if it has `IPC_NOWAIT`.
-fn wait(flags: i32, error: i32, deadline: Option<u64>) -> Result<Outcome, Errno> {
+fn wait(flags: i32, error: i32, deadline: Option<u64>) -> SyscallResult {
     if flags & libc::IPC_NOWAIT != 0 {
         return Err(Errno(error));
     }
@@ -124,7 +125,7 @@ fn wait(flags: i32, error: i32, deadline: Option<u64>) -> Result<Outcome, Errno>
 
 impl Kernel {
     /// Dispatches a System V call; `None` if it is another one.
-    pub fn dispatch_ipc(&mut self, name: Sysno, call: &Syscall) -> Option<Result<Outcome, Errno>> {
+    pub fn dispatch_ipc(&mut self, name: Sysno, call: &Syscall) -> Option<SyscallResult> {
         Some(match name {
             Sysno::semget => self.semget(call),
             Sysno::semop => self.semop(call, 0),

@@ -12,159 +12,35 @@ use rand::{Rng as _, RngExt as _};
 use rand_chacha::ChaCha8Rng;
 use retrial_env::{BoxFuture, Env};
 use retrial_trap::{
-    ClockPage, ExitStatus, Launch, MAX_CLOCK_SPIN, Notification, Pid, Supervisor, Syscall,
+    ClockPage, ExitStatus, Launch, MAX_CLOCK_SPIN, Notification, Supervisor, Syscall,
 };
 
 use crate::{
     FileObserver, Hosts, Observer, Output, OutputLimit, Program, Reaper, Termination, Writer,
     calls,
-    children::Family,
-    descriptors::{Descriptors, Objects},
+    descriptors::Objects,
     disk::{Disk, SyncWait},
     errno::Errno,
     file_changes::FileChanges,
-    futex::Futex,
     ipc::Ipc,
+    limits::{FREE_CALLS, MAX_FILE_BYTES, Stop},
+    memory::Memory,
     metadata::OwnFiles,
     noop::may_be_noop,
     numbers::FileState,
     policy::Reported,
-    priorities::Priority,
-    processes::{Ending, FIRST_PID, PendingClone},
     sandbox::Sandbox,
-    signals::{Mask, Signals},
-    slack::Ticks,
     sockets::Sockets,
     strace::Strace,
+    tasks::{Process, Tasks, Thread, ThreadState},
     time::{LocalClock, SYSCALL_COST},
-    timers::Timers,
     turns::Writers,
+    wait::{On, Outcome},
     watchdog::Watchdog,
 };
 
-/// The limit on the size of a file, in bytes (`RLIMIT_FSIZE`).
-pub(crate) const MAX_FILE_BYTES: u64 = 1 << 30;
-
-/// The limit on the size of the working directory, in bytes.
-pub(crate) const MAX_DIRECTORY_BYTES: u64 = 2 << 30;
-
 /// The size of the working directory is checked once in this many calls.
 const CALLS_BETWEEN_SIZE_CHECKS: u64 = 200_000;
-
-/// The budget of free calls per turn. It is finite so that a thread that polls for a file lets time advance and other
-/// threads run.
-pub(crate) const FREE_CALLS: u64 = 1_000;
-
-/// The outcome of a system call handler.
-#[derive(Clone, Debug)]
-pub(crate) enum Outcome {
-    /// Return this value, or a negated error number.
-    Return(i64),
-    /// Pass the call through to the host kernel.
-    PassThrough,
-    /// Pass the call through; it creates a thread or process.
-    Clone(PendingClone),
-    /// Pass `execve` through and prepare the new image.
-    Execve,
-    /// Run a call on System V shared memory in the host kernel, and correct its result.
-    SharedMemory,
-    /// Terminate the thread (`exit`).
-    ExitThread,
-    /// Terminate the process (`exit_group`).
-    ExitGroup,
-    /// Block the thread. The call is dispatched again whenever it may be able to complete.
-    Block(Wait),
-}
-
-/// What a blocked thread is waiting for.
-#[derive(Clone, Debug)]
-pub(crate) struct Wait {
-    pub on: On,
-    /// The timeout, in nanoseconds on the machine's clock.
-    pub deadline: Option<u64>,
-    /// The call's result if it times out.
-    pub timeout_result: i64,
-}
-
-/// The event that wakes a blocked thread before its deadline.
-#[derive(Clone, Debug)]
-pub(crate) enum On {
-    /// None: the thread sleeps until its deadline.
-    Time,
-    /// A futex wake.
-    Futex(Futex),
-    /// A change in the readiness of any descriptor.
-    Io,
-    /// A change in the state of a child process.
-    Child,
-    /// A signal.
-    Signal,
-}
-
-#[derive(Debug)]
-pub(crate) enum ThreadState {
-    /// Executing user code or a passed-through call.
-    Running,
-    /// Stopped in an intercepted call that has not been handled yet.
-    Intercepted(Syscall),
-    /// Runnable: its call has been handled, and it waits for its turn.
-    Runnable(Syscall, Outcome),
-    Blocked(Syscall, Wait),
-    /// Suspended by vfork(2) until this child execs or exits.
-    Vforked(Syscall, Pid),
-}
-
-#[derive(Debug)]
-pub(crate) struct Thread {
-    /// The host's thread id.
-    pub id: Pid,
-    /// The virtual thread id, which the program sees.
-    pub virtual_tid: i32,
-    pub process: Pid,
-    pub state: ThreadState,
-    /// True while a signal has stopped its process.
-    pub is_stopped: bool,
-    pub mask: Mask,
-    pub priority: Priority,
-    /// The head of its list of robust futexes; 0 if there is none.
-    pub robust_list: u64,
-    /// The `clear_child_tid` address, which the kernel zeroes when the thread exits; 0 if there is none.
-    pub clear_child_tid: u64,
-    /// Its virtual CPU time, in nanoseconds.
-    pub cpu_time: u64,
-    /// The time of its last call, in nanoseconds on the machine's clock.
-    pub called_at: u64,
-    /// When it was created, on the same clock.
-    pub started_at: u64,
-    /// The previous wait, set while a blocked call is dispatched again, so that the call keeps its deadline.
-    pub previous_wait: Option<Wait>,
-    /// The `pollfd` array of its last poll(2), cached while it is blocked.
-    pub polled: Vec<u8>,
-    pub ticks: Ticks,
-}
-
-impl Thread {
-    /// Makes a blocked thread runnable, with this result for its call.
-    pub fn unblock(&mut self, result: i64) {
-        if let ThreadState::Blocked(call, _) = self.state {
-            self.state = ThreadState::Runnable(call, Outcome::Return(result));
-        }
-    }
-}
-
-pub(crate) struct Process {
-    pub id: Pid,
-    pub virtual_pid: i32,
-    /// `None` for the initial process and for orphans.
-    pub parent: Option<Pid>,
-    pub descriptors: Descriptors,
-    /// True for a zombie: it has exited but has not been reaped.
-    pub is_zombie: bool,
-    pub family: Family,
-    pub signals: Signals,
-    pub timers: Timers,
-    pub ending: Ending,
-}
 
 /// The simulated kernel of one program: handles its system calls in the time of its machine. As a future, it completes
 /// when the program exits.
@@ -180,24 +56,13 @@ pub(crate) struct Kernel {
     /// Started with the first child process. Until then, `PR_SET_PDEATHSIG` is enough to kill the program when this
     /// process dies.
     pub reaper: Option<Reaper>,
-    /// In order of creation.
-    pub processes: Vec<Process>,
-    pub threads: Vec<Thread>,
-    /// The index of the current thread, whose call is being handled.
-    pub current: usize,
-    /// Threads that have been cloned but have not made a call yet.
-    pub pending_clones: Vec<PendingClone>,
-    /// The host's and the virtual id of a new thread, until its creator has made a call.
-    pub new_thread: Option<(Pid, i32)>,
-    pub next_virtual_tid: i32,
+    pub tasks: Tasks,
     /// The number of futex waits so far, which orders the waiters.
     pub waits: u64,
     pub sockets: Sockets,
     pub clock: LocalClock,
     pub objects: Objects,
     pub files: FileState,
-    /// True if blocked calls must be retried because something they may wait for has changed.
-    pub needs_retry: bool,
     /// Wakes this future.
     waker: Waker,
     pub disk: Option<Disk>,
@@ -226,27 +91,6 @@ pub(crate) struct Kernel {
     timer_slack: Option<u64>,
     /// [`Observer::runs_on_after_wake`].
     runs_on_after_wake: bool,
-}
-
-/// Why a program cannot continue.
-#[derive(Debug)]
-pub(crate) enum Stop {
-    /// It exceeded a limit. The message is a sentence that begins with "it".
-    Limit(String),
-    /// A call to the host kernel failed.
-    Host(Errno),
-}
-
-impl From<Errno> for Stop {
-    fn from(error: Errno) -> Self {
-        Stop::Host(error)
-    }
-}
-
-impl From<io::Error> for Stop {
-    fn from(error: io::Error) -> Self {
-        Stop::Host(error.into())
-    }
 }
 
 /// Reported if address space layout randomisation cannot be disabled, which Docker's default profile forbids.
@@ -295,18 +139,12 @@ impl Kernel {
             observer,
             supervisor,
             reaper: None,
-            processes: vec![Process::first(first)],
-            threads: vec![Thread::new(first, FIRST_PID, first)],
-            current: 0,
-            pending_clones: Vec::new(),
-            new_thread: None,
-            next_virtual_tid: FIRST_PID + 1,
+            tasks: Tasks::new(first),
             waits: 0,
             sockets: Sockets::default(),
             clock: LocalClock::new(env.clock.as_ref()),
             objects: Objects::new(),
             files: FileState::default(),
-            needs_retry: false,
             waker: Waker::noop().clone(),
             disk: program.disk.as_ref().map(|disk| disk.mount(&sandbox)).transpose()?,
             syncs: Vec::new(),
@@ -330,23 +168,23 @@ impl Kernel {
     }
 
     pub fn thread(&self) -> &Thread {
-        &self.threads[self.current]
+        self.tasks.thread()
     }
 
     pub fn thread_mut(&mut self) -> &mut Thread {
-        &mut self.threads[self.current]
+        self.tasks.thread_mut()
     }
 
     pub fn process(&self) -> &Process {
-        let process = self.thread().process;
-        let found = self.processes.iter().find(|one| one.id == process);
-        found.expect("a process outlives its threads")
+        self.tasks.process()
     }
 
     pub fn process_mut(&mut self) -> &mut Process {
-        let process = self.thread().process;
-        let found = self.processes.iter_mut().find(|one| one.id == process);
-        found.expect("a process outlives its threads")
+        self.tasks.process_mut()
+    }
+
+    pub fn memory(&self) -> Memory {
+        self.tasks.memory()
     }
 
     /// Returns this future's waker, to be registered with whatever a thread blocks on.
@@ -451,7 +289,7 @@ impl Kernel {
 
     /// Checks the limits on a turn that is taking long.
     fn check_running(&mut self, watchdog: &mut Watchdog) -> Result<(), Stop> {
-        let running = self.threads.iter().find(|it| matches!(it.state, ThreadState::Running));
+        let running = self.tasks.threads.iter().find(|it| matches!(it.state, ThreadState::Running));
         let running = running.map(|it| (it.process, it.id));
         watchdog.check(running).map_err(Stop::Limit)?;
         if running.is_none() {
@@ -492,19 +330,19 @@ impl Kernel {
     }
 
     fn is_running(&self) -> bool {
-        !self.pending_clones.is_empty()
-            || self.threads.iter().any(|thread| matches!(thread.state, ThreadState::Running))
+        !self.tasks.pending_clones.is_empty()
+            || self.tasks.threads.iter().any(|thread| matches!(thread.state, ThreadState::Running))
     }
 
     fn on_syscall(&mut self, call: Syscall) -> Result<(), Errno> {
-        if !self.threads.iter().any(|thread| thread.id == call.thread) {
+        if !self.tasks.threads.iter().any(|thread| thread.id == call.thread) {
             self.on_new_thread(call.thread)?;
         }
-        let caller = self.threads.iter_mut().find(|thread| thread.id == call.thread);
+        let caller = self.tasks.threads.iter_mut().find(|thread| thread.id == call.thread);
         if let Some(caller) = caller {
             caller.state = ThreadState::Intercepted(call);
         }
-        if self.new_thread.is_some() && !self.is_running() {
+        if self.tasks.new_thread.is_some() && !self.is_running() {
             self.translate_new_thread();
         }
         Ok(())
@@ -514,7 +352,7 @@ impl Kernel {
     fn read_clocks(&mut self) {
         let reached = LocalClock::from_program(self.supervisor.clock());
         let passed = self.clock.charge_call(reached);
-        if let Some(thread) = self.threads.get_mut(self.current) {
+        if let Some(thread) = self.tasks.threads.get_mut(self.tasks.current) {
             thread.cpu_time += passed;
             if passed > MAX_CLOCK_SPIN {
                 self.clock.spinner = Some(thread.id);
@@ -537,13 +375,13 @@ impl Kernel {
     /// Handles all new calls in thread order. After a clone there are two, and their arrival order is not
     /// deterministic.
     fn handle_new_calls(&mut self) {
-        for index in 0..self.threads.len() {
-            if let ThreadState::Intercepted(call) = self.threads[index].state {
+        for index in 0..self.tasks.threads.len() {
+            if let ThreadState::Intercepted(call) = self.tasks.threads[index].state {
                 if may_be_noop(&call) {
-                    self.supervisor.patch_call_site(self.threads[index].process, &call);
+                    self.supervisor.patch_call_site(self.tasks.threads[index].process, &call);
                 }
-                self.threads[index].called_at = self.clock.now;
-                self.current = index;
+                self.tasks.threads[index].called_at = self.clock.now;
+                self.tasks.current = index;
                 self.trace(&call);
                 self.handle_call(index, call);
             }
@@ -551,7 +389,7 @@ impl Kernel {
     }
 
     pub fn handle_call(&mut self, index: usize, call: Syscall) {
-        self.current = index;
+        self.tasks.current = index;
         let state = match self.dispatch(&call) {
             Ok(Outcome::Block(wait)) => ThreadState::Blocked(call, wait),
             Ok(outcome) => ThreadState::Runnable(call, outcome),
@@ -559,26 +397,26 @@ impl Kernel {
         };
         tracing::trace!(
             at = self.clock.now,
-            thread = self.threads[index].virtual_tid,
+            thread = self.tasks.threads[index].virtual_tid,
             call = calls::name(call.number),
             arguments = ?call.arguments,
             ?state,
         );
-        self.threads[index].state = state;
+        self.tasks.threads[index].state = state;
         if let Some(slack) = self.timer_slack {
-            self.threads[index].apply_slack(&call, self.clock.now, slack);
+            self.tasks.threads[index].apply_slack(&call, self.clock.now, slack);
         }
     }
 
     /// Times out expired waits, and retries blocked calls that may now complete.
     fn retry_blocked_calls(&mut self) {
         let now = self.clock.now;
-        let needs_retry = std::mem::take(&mut self.needs_retry);
+        let needs_retry = std::mem::take(&mut self.tasks.needs_retry);
         if needs_retry {
             self.retried_at = now;
         }
-        for index in 0..self.threads.len() {
-            let thread = &mut self.threads[index];
+        for index in 0..self.tasks.threads.len() {
+            let thread = &mut self.tasks.threads[index];
             let ThreadState::Blocked(call, wait) = &thread.state else { continue };
             if thread.is_stopped {
                 continue;
@@ -590,17 +428,17 @@ impl Kernel {
             {
                 thread.previous_wait = Some(wait.clone());
                 self.handle_call(index, call);
-                self.threads[index].previous_wait = None;
+                self.tasks.threads[index].previous_wait = None;
             }
             if has_timed_out {
-                self.threads[index].unblock(wait.timeout_result);
+                self.tasks.threads[index].unblock(wait.timeout_result);
             }
         }
     }
 
     /// Picks a runnable thread at random.
     fn pick_runnable(&mut self) -> Option<usize> {
-        let threads = self.threads.iter().enumerate();
+        let threads = self.tasks.threads.iter().enumerate();
         let mut ready = threads.filter(|(_, thread)| {
             matches!(thread.state, ThreadState::Runnable(..)) && !thread.is_stopped
         });
@@ -622,8 +460,8 @@ impl Kernel {
 
     /// Resumes a runnable thread by completing its call.
     fn resume(&mut self, index: usize) -> Result<(), Errno> {
-        self.current = index;
-        let thread = &mut self.threads[index];
+        self.tasks.current = index;
+        let thread = &mut self.tasks.threads[index];
         let ThreadState::Runnable(call, outcome) =
             std::mem::replace(&mut thread.state, ThreadState::Running)
         else {
@@ -650,17 +488,21 @@ impl Kernel {
 
     /// Returns the current state of the program's clocks.
     pub fn clock_page(&self) -> ClockPage {
-        self.clock.page(self.env.clock.as_ref(), self.threads.get(self.current).map(|it| it.id))
+        self.clock.page(
+            self.env.clock.as_ref(),
+            self.tasks.threads.get(self.tasks.current).map(|it| it.id),
+        )
     }
 
     /// Waits for the earliest deadline or for network activity.
     fn idle(&mut self) -> Poll<()> {
-        if self.needs_retry {
+        if self.tasks.needs_retry {
             return Poll::Ready(());
         }
         let now = self.clock.now;
         self.clock.spinner = None;
-        self.observer.on_idle(&mut self.threads.iter().filter_map(|thread| thread.timer(now)));
+        self.observer
+            .on_idle(&mut self.tasks.threads.iter().filter_map(|thread| thread.timer(now)));
         let deadline = self.next_deadline();
         if deadline.is_none() {
             self.check_deadlock();
@@ -671,11 +513,11 @@ impl Kernel {
 
     /// Returns the earliest deadline of any wait or timer.
     pub fn next_deadline(&self) -> Option<u64> {
-        let deadlines = self.threads.iter().filter_map(|thread| match &thread.state {
+        let deadlines = self.tasks.threads.iter().filter_map(|thread| match &thread.state {
             ThreadState::Blocked(_, wait) if !thread.is_stopped => wait.deadline,
             _ => None,
         });
-        let timers = self.processes.iter().flat_map(|process| process.timers.deadlines());
+        let timers = self.tasks.processes.iter().flat_map(|process| process.timers.deadlines());
         deadlines.chain(self.objects.next_timer(self.retried_at)).chain(timers).min()
     }
 
@@ -684,7 +526,7 @@ impl Kernel {
         self.clock.catch_up(self.env.clock.as_ref());
         if self.env.clock.now().as_nanos() >= time {
             self.pause = None;
-            self.needs_retry = true;
+            self.tasks.needs_retry = true;
             return Poll::Ready(());
         }
         let deadline = retrial_env::Instant::from_nanos(time);
@@ -728,7 +570,7 @@ impl Future for Kernel {
         let kernel = self.get_mut();
         kernel.waker = context.waker().clone();
         // Whatever woke this future may have made a descriptor ready.
-        kernel.needs_retry = true;
+        kernel.tasks.needs_retry = true;
         kernel.stamp_written_files();
         kernel.clock.catch_up(kernel.env.clock.as_ref());
         kernel.run_until_blocked().unwrap_or_else(|stop| {

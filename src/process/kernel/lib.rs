@@ -53,6 +53,11 @@ mod reaper;
 cfg_if::cfg_if! {
     if #[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))] {
         mod calls;
+        mod abi;
+        mod handler;
+        mod limits;
+        mod tasks;
+        mod wait;
         mod children;
         mod deadlock;
         mod disk;

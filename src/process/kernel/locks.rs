@@ -18,12 +18,15 @@ use std::{
 use retrial_trap::{FileLock, Pid, Syscall};
 use rustix::fs::FlockOperation;
 
-pub(crate) use self::stand_ins::StandIns;
 use crate::{
     errno::Errno,
     files,
-    kernel::{Kernel, On, Outcome, ThreadState, Wait},
+    kernel::Kernel,
+    tasks::ThreadState,
+    wait::{On, Outcome, SyscallResult, Wait},
 };
+
+pub(crate) use self::stand_ins::StandIns;
 
 /// The commands of fcntl(2) that this module handles.
 pub(crate) const LOCK_COMMANDS: [i32; 6] = [
@@ -64,26 +67,27 @@ impl Kernel {
     pub fn retry_lock_waits(&mut self, caller: Pid) {
         let waits = &mut self.files.lock_waits.0;
         waits.retain(|wait| {
-            wait.thread != caller && self.threads.iter().any(|it| it.id == wait.thread)
+            wait.thread != caller && self.tasks.threads.iter().any(|it| it.id == wait.thread)
         });
-        self.needs_retry |= !waits.is_empty();
+        self.tasks.needs_retry |= !waits.is_empty();
     }
 
     /// Checks, just before a thread is resumed, that the lock which it is about to take is still free. If another has
     /// taken it meanwhile, the thread blocks again, and the result is true.
     pub fn has_lost_lock(&mut self, index: usize) -> bool {
-        let ThreadState::Runnable(call, Outcome::PassThrough) = self.threads[index].state else {
+        let ThreadState::Runnable(call, Outcome::PassThrough) = self.tasks.threads[index].state
+        else {
             return false;
         };
         if i64::from(call.number) != libc::SYS_fcntl || call.arguments[1] as i32 != libc::F_SETLKW {
             return false;
         }
         self.handle_call(index, call);
-        matches!(self.threads[index].state, ThreadState::Blocked(..))
+        matches!(self.tasks.threads[index].state, ThreadState::Blocked(..))
     }
 
     /// flock(2) on a host file.
-    pub fn flock(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn flock(&mut self, call: &Syscall) -> SyscallResult {
         self.stop_waiting_for_lock();
         if let Some(file) = self.shared_file(call.arguments[0]) {
             return self.flock_stand_in(file, call.arguments[1] as i32);
@@ -100,7 +104,7 @@ impl Kernel {
     }
 
     /// fcntl(2) on a host file, with one of [`LOCK_COMMANDS`].
-    pub fn lock_record(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn lock_record(&mut self, call: &Syscall) -> SyscallResult {
         self.stop_waiting_for_lock();
         let [number, command, address, ..] = call.arguments;
         if let Some(file) = self.shared_file(number) {
@@ -126,7 +130,7 @@ impl Kernel {
     }
 
     /// `F_SETLKW`.
-    fn wait_for_record(&mut self, file: &fs::File, wanted: FileLock) -> Result<Outcome, Errno> {
+    fn wait_for_record(&mut self, file: &fs::File, wanted: FileLock) -> SyscallResult {
         if !matches!(i32::from(wanted.kind), libc::F_RDLCK | libc::F_WRLCK) {
             return Ok(Outcome::PassThrough);
         }
@@ -138,7 +142,7 @@ impl Kernel {
         Ok(self.wait_for_lock(held.process))
     }
 
-    fn return_or_wait(&mut self, attempt: io::Result<()>) -> Result<Outcome, Errno> {
+    fn return_or_wait(&mut self, attempt: io::Result<()>) -> SyscallResult {
         match attempt.map_err(Errno::from) {
             Err(Errno(libc::EAGAIN)) => Ok(self.wait_for_lock(NO_PROCESS)),
             result => result.map(|()| Outcome::Return(0)),
@@ -166,7 +170,7 @@ impl Kernel {
         // The host names only one lock, and the caller's own may hide others.
         let file_id = identity(&file.metadata()?);
         let (start, end) = bounds(absolute(file, wanted)?);
-        let mut all = self.processes.iter().flat_map(|process| {
+        let mut all = self.tasks.processes.iter().flat_map(|process| {
             let numbers = descriptors_for(process.id, file_id);
             numbers.flat_map(|number| record_locks(process.id, number))
         });
@@ -194,7 +198,7 @@ impl Kernel {
         let Some(FileLock { kind, whence, start, length, process }) = lock else {
             return self.write_bytes(address, &(libc::F_UNLCK as i16).to_ne_bytes());
         };
-        let holder = self.processes.iter().find(|known| known.id == process);
+        let holder = self.tasks.processes.iter().find(|known| known.id == process);
         // A process outside the machine has the pid 0, as for a process in another PID namespace.
         let process = holder.map_or(process.min(0), |holder| holder.virtual_pid);
         let kind_and_whence = u64::from(kind as u16) | u64::from(whence as u16) << 16;

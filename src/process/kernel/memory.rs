@@ -1,11 +1,16 @@
-//! Reads and writes the memory of the calling process. A bad address gives `EFAULT`.
+//! Reads and writes the memory of a process. A bad address gives `EFAULT`.
 //!
 //! Each access is a system call that costs a third of an interception, so frequent calls combine theirs.
 
-pub(crate) use retrial_trap::Iovec;
-use retrial_trap::Pid;
+pub(crate) use retrial_trap::memory::Iovec;
 
-use crate::{errno::Errno, kernel::Kernel};
+use retrial_trap::{Pid, memory};
+use zerocopy::{FromBytes, Immutable, IntoBytes};
+
+use crate::{
+    abi::{arguments::Ptr, layout::layout},
+    errno::Errno,
+};
 
 /// `PATH_MAX`.
 const PATH_MAX: usize = 4096;
@@ -51,64 +56,90 @@ fn first(iovecs: &[Iovec], limit: usize) -> (Vec<Iovec>, usize) {
     (cut.filter(|iovec| iovec.length > 0).collect(), total)
 }
 
-impl Kernel {
-    /// Reads exactly `length` bytes.
-    pub fn read_bytes(&self, address: u64, length: usize) -> Result<Vec<u8>, Errno> {
-        let mut bytes = vec![0; length];
-        self.fill(address, &mut bytes)?;
-        Ok(bytes)
+layout! {
+    struct RawIovec = linux_raw_sys::general::iovec {
+        iov_base: u64,
+        iov_len: usize,
+    }
+}
+
+/// The memory of one process. Each method makes one access, unless a path is long.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Memory(Pid);
+
+impl Memory {
+    pub fn of(process: Pid) -> Self {
+        Memory(process)
     }
 
-    fn fill(&self, address: u64, bytes: &mut [u8]) -> Result<(), Errno> {
-        match self.supervisor.read(self.thread().process, address, bytes) {
+    pub fn read<T: FromBytes + IntoBytes>(self, address: Ptr<T>) -> Result<T, Errno> {
+        let mut value = T::new_zeroed();
+        self.read_into(address.cast(), value.as_mut_bytes())?;
+        Ok(value)
+    }
+
+    /// Reads an argument that may be null.
+    pub fn read_optional<T: FromBytes + IntoBytes>(
+        self,
+        address: Ptr<T>,
+    ) -> Result<Option<T>, Errno> {
+        address.non_null().map(|address| self.read(address)).transpose()
+    }
+
+    /// The caller must have limited `count`.
+    pub fn read_array<T: FromBytes + IntoBytes + Clone>(
+        self,
+        address: Ptr<T>,
+        count: usize,
+    ) -> Result<Vec<T>, Errno> {
+        let mut values = vec![T::new_zeroed(); count];
+        self.read_into(address.cast(), values.as_mut_bytes())?;
+        Ok(values)
+    }
+
+    /// Reads exactly `length` bytes.
+    pub fn read_bytes(self, address: Ptr<u8>, length: usize) -> Result<Vec<u8>, Errno> {
+        self.read_array(address, length)
+    }
+
+    /// Fills all of `bytes`.
+    pub fn read_into(self, address: Ptr<u8>, bytes: &mut [u8]) -> Result<(), Errno> {
+        match memory::read(self.0, address.address(), bytes) {
             Ok(read) if read == bytes.len() => Ok(()),
             _ => Err(Errno(libc::EFAULT)),
         }
     }
 
-    pub fn write_bytes(&self, address: u64, bytes: &[u8]) -> Result<(), Errno> {
-        let written = self.supervisor.write(self.thread().process, address, bytes);
-        written.map_err(|_| Errno(libc::EFAULT))
+    pub fn write<T: IntoBytes + Immutable>(self, address: Ptr<T>, value: &T) -> Result<(), Errno> {
+        self.write_bytes(address.cast(), value.as_bytes())
     }
 
-    /// Reads an array of 64-bit words.
-    pub fn read_words<const N: usize>(&self, address: u64) -> Result<[u64; N], Errno> {
-        let mut words = [[0; 8]; N];
-        self.fill(address, words.as_flattened_mut())?;
-        Ok(words.map(u64::from_ne_bytes))
+    /// Writes a result, unless the address is null.
+    pub fn write_optional<T: IntoBytes + Immutable>(
+        self,
+        address: Ptr<T>,
+        value: &T,
+    ) -> Result<(), Errno> {
+        address.non_null().map_or(Ok(()), |address| self.write(address, value))
     }
 
-    /// Reads a 64-bit word of any process; `None` for a null or bad address.
-    pub fn read_word_of(&self, process: Pid, address: u64) -> Option<u64> {
-        let mut bytes = [0; 8];
-        let is_read = address != 0 && self.supervisor.read(process, address, &mut bytes).ok()? == 8;
-        is_read.then(|| u64::from_ne_bytes(bytes))
+    pub fn write_array<T: IntoBytes + Immutable>(
+        self,
+        address: Ptr<T>,
+        values: &[T],
+    ) -> Result<(), Errno> {
+        self.write_bytes(address.cast(), values.as_bytes())
     }
 
-    /// Writes an array of 64-bit words.
-    pub fn write_words(&self, address: u64, numbers: &[u64]) -> Result<(), Errno> {
-        let bytes: Vec<u8> = numbers.iter().flat_map(|number| number.to_ne_bytes()).collect();
-        self.write_bytes(address, &bytes)
-    }
-
-    /// Reads a C `int`.
-    pub fn read_int(&self, address: u64) -> Result<i32, Errno> {
-        let mut bytes = [0; 4];
-        self.fill(address, &mut bytes)?;
-        Ok(i32::from_ne_bytes(bytes))
-    }
-
-    /// Writes a C `int`.
-    pub fn write_int(&self, address: u64, number: i32) -> Result<(), Errno> {
-        self.write_bytes(address, &number.to_ne_bytes())
+    pub fn write_bytes(self, address: Ptr<u8>, bytes: &[u8]) -> Result<(), Errno> {
+        memory::write(self.0, address.address(), bytes).map_err(|_| Errno(libc::EFAULT))
     }
 
     /// Reads a NUL-terminated path.
-    pub fn read_path(&self, address: u64) -> Result<Vec<u8>, Errno> {
-        let process = self.thread().process;
+    pub fn read_path(self, address: Ptr<u8>) -> Result<Vec<u8>, Errno> {
         for capacity in [SHORT_PATH, PATH_MAX] {
             let mut bytes = vec![0; capacity];
-            let read = self.supervisor.read(process, address, &mut bytes);
+            let read = memory::read(self.0, address.address(), &mut bytes);
             bytes.truncate(read.map_err(|_| Errno(libc::EFAULT))?);
             if let Some(end) = bytes.iter().position(|byte| *byte == 0) {
                 bytes.truncate(end);
@@ -119,47 +150,44 @@ impl Kernel {
     }
 
     /// Reads an array of `struct iovec`.
-    pub fn read_iovecs(&self, address: u64, count: u64) -> Result<Vec<Iovec>, Errno> {
+    pub fn read_iovecs(self, address: Ptr<Iovec>, count: u64) -> Result<Vec<Iovec>, Errno> {
         if count > IOV_MAX {
             return Err(Errno(libc::EINVAL));
         }
-        let bytes = self.read_bytes(address, 16 * count as usize)?;
-        let (numbers, _) = bytes.as_chunks::<8>();
-        let (pairs, _) = numbers.as_chunks::<2>();
-        let iovecs = pairs.iter().map(|[address, length]| Iovec {
-            address: u64::from_ne_bytes(*address),
-            length: u64::from_ne_bytes(*length) as usize,
-        });
+        let raw = self.read_array(address.cast::<RawIovec>(), count as usize)?;
+        let iovecs = raw.into_iter().map(|it| Iovec { address: it.iov_base, length: it.iov_len });
         Ok(iovecs.collect())
     }
 
     /// Concatenates the contents of the buffers, up to `limit` bytes.
-    pub fn gather(&self, iovecs: &[Iovec], limit: usize) -> Result<Vec<u8>, Errno> {
+    pub fn gather(self, iovecs: &[Iovec], limit: usize) -> Result<Vec<u8>, Errno> {
         let (iovecs, length) = first(iovecs, limit);
         let mut bytes = vec![0; length];
-        match self.supervisor.gather(self.thread().process, &iovecs, &mut bytes) {
+        match memory::gather(self.0, &iovecs, &mut bytes) {
             Ok(read) if read == length => Ok(bytes),
             _ => Err(Errno(libc::EFAULT)),
         }
     }
 
     /// Fills the buffers in order.
-    pub fn scatter(&self, iovecs: &[Iovec], bytes: &[u8]) -> Result<(), Errno> {
+    pub fn scatter(self, iovecs: &[Iovec], bytes: &[u8]) -> Result<(), Errno> {
         let (iovecs, length) = first(iovecs, bytes.len());
-        let written = self.supervisor.scatter(self.thread().process, &iovecs, &bytes[..length]);
+        let written = memory::scatter(self.0, &iovecs, &bytes[..length]);
         written.map_err(|_| Errno(libc::EFAULT))
     }
 
     /// Writes a value, and at `length_at` a `socklen_t` for it, as getsockname(2) and getsockopt(2) do.
     pub fn write_with_length(
-        &self,
-        address: u64,
+        self,
+        address: Ptr<u8>,
         value: &[u8],
-        length_at: u64,
+        length_at: Ptr<u32>,
         length: usize,
     ) -> Result<(), Errno> {
-        let iovecs =
-            [Iovec { address, length: value.len() }, Iovec { address: length_at, length: 4 }];
+        let iovecs = [
+            Iovec { address: address.address(), length: value.len() },
+            Iovec { address: length_at.address(), length: 4 },
+        ];
         self.scatter(&iovecs, &[value, &(length as u32).to_ne_bytes()].concat())
     }
 }

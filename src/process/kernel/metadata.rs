@@ -35,10 +35,12 @@ use crate::{
     errno::Errno,
     files,
     hardware::Content,
-    kernel::{Kernel, MAX_DIRECTORY_BYTES, Outcome},
+    kernel::Kernel,
+    limits::MAX_DIRECTORY_BYTES,
     machine_files::BOOT_TIME,
     paths::{PROC_SELF, Place, names_directory},
     sandbox::{Area, Sandbox},
+    wait::{Outcome, SyscallResult},
 };
 
 const BLOCK: u64 = 4096;
@@ -287,13 +289,13 @@ pub(crate) fn is_unnamed(path: &Path) -> bool {
 
 impl Kernel {
     /// The stat(2) family: writes a `struct stat` to `address`.
-    pub fn stat(&mut self, target: FileRef, address: u64) -> Result<Outcome, Errno> {
+    pub fn stat(&mut self, target: FileRef, address: u64) -> SyscallResult {
         let status = self.status(target)?;
         self.write_bytes(address, &status.to_stat().0)?;
         Ok(Outcome::Return(0))
     }
 
-    pub fn statx(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn statx(&mut self, call: &Syscall) -> SyscallResult {
         let [_, _, flags, _, address, _] = call.arguments;
         let status = self.status(FileRef::at(call, flags))?;
         self.write_bytes(address, &status.to_statx().0)?;
@@ -301,7 +303,7 @@ impl Kernel {
     }
 
     /// statfs(2). A file system is empty unless its disk is simulated, and those on a disk appear as ext4.
-    pub fn statfs(&mut self, target: FileRef, address: u64) -> Result<Outcome, Errno> {
+    pub fn statfs(&mut self, target: FileRef, address: u64) -> SyscallResult {
         let path = match self.find(target, &self.path(target)?)? {
             Found::File(file) => file.path,
             Found::Object(_) => PathBuf::from("/dev"),
@@ -494,7 +496,7 @@ impl Kernel {
     }
 
     /// getdents64(2): lists a directory in an order that depends only on the names.
-    pub fn getdents(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn getdents(&mut self, call: &Syscall) -> SyscallResult {
         let [descriptor, address, capacity, ..] = call.arguments;
         // A container may forbid pidfd_getfd(2).
         let Some(directory) = self.duplicate_from_program(descriptor) else {

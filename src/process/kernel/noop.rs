@@ -8,8 +8,11 @@ use retrial_trap::{NoopCalls, NoopConditions, Syscall};
 use syscalls::Sysno;
 
 use crate::{
-    kernel::{FREE_CALLS, Kernel, On, Process, ThreadState},
+    kernel::Kernel,
+    limits::FREE_CALLS,
+    tasks::{Process, ThreadState},
     time::LocalClock,
+    wait::On,
 };
 
 /// True if this call site may make no-op calls.
@@ -25,12 +28,13 @@ impl Kernel {
         if !self.supervisor.has_fast_path() {
             return;
         }
-        let awaited = self.awaited().filter(|_| !self.needs_retry && self.observer.is_alive());
+        let awaited =
+            self.awaited().filter(|_| !self.tasks.needs_retry && self.observer.is_alive());
         // Events of inotify are collected only in intercepted calls.
         let awaited = awaited.filter(|_| self.files.inotify.is_empty());
         let is_quiet =
             |process: &Process| process.signals.is_empty() && !process.timers.has_other_deadlines();
-        let awaited = awaited.filter(|_| self.processes.iter().all(is_quiet));
+        let awaited = awaited.filter(|_| self.tasks.processes.iter().all(is_quiet));
         let conditions = awaited.as_deref().map(|awaited| {
             let steady = self.clock.steady_until(self.env.clock.as_ref());
             let undisturbed = self.next_deadline().unwrap_or(u64::MAX);
@@ -47,8 +51,8 @@ impl Kernel {
 
     /// Returns the futex addresses that other threads wait on; `None` if any other thread is not blocked.
     fn awaited(&self) -> Option<Vec<u64>> {
-        let mut addresses = Vec::with_capacity(self.threads.len());
-        for thread in self.threads.iter().filter(|thread| thread.id != self.thread().id) {
+        let mut addresses = Vec::with_capacity(self.tasks.threads.len());
+        for thread in self.tasks.threads.iter().filter(|thread| thread.id != self.thread().id) {
             let ThreadState::Blocked(_, wait) = &thread.state else { return None };
             if let On::Futex(futex) = wait.on {
                 addresses.push(futex.key.address);

@@ -21,8 +21,10 @@ use crate::{
     fifos::Fifos,
     files,
     inotify::Instances,
-    kernel::{Kernel, Outcome, ThreadState},
+    kernel::Kernel,
     locks::{LockWaits, StandIns},
+    tasks::ThreadState,
+    wait::{Outcome, SyscallResult},
     watchdog::WATCHDOG_INTERVAL,
 };
 
@@ -108,9 +110,9 @@ impl Kernel {
     }
 
     /// prlimit(2) for the `RLIMIT_NOFILE` of a process of the machine, given by its virtual pid.
-    pub fn prlimit_open_files(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn prlimit_open_files(&mut self, call: &Syscall) -> SyscallResult {
         let [target, _, new, old, ..] = call.arguments;
-        let process = self.thread_by_tid(target as i32)?.process;
+        let process = self.tasks.thread_by_tid(target as i32)?.process;
         let (soft, hard) = files::open_files_limit(process);
         if new != 0 {
             let [current, maximum] = self.read_words(new)?;
@@ -133,7 +135,7 @@ impl Kernel {
 
     /// Waits up to [`WATCHDOG_INTERVAL`] for the next notification, and diverts threads that block on a placeholder.
     pub fn next_notification(&mut self) -> io::Result<Option<Notification>> {
-        if !self.processes.iter().any(|process| process.descriptors.has_unwatched()) {
+        if !self.tasks.processes.iter().any(|process| process.descriptors.has_unwatched()) {
             return self.supervisor.next(WATCHDOG_INTERVAL);
         }
         for check in 0..EAGER_CHECKS + WATCHDOG_INTERVAL.as_millis() / CHECK_INTERVAL.as_millis() {
@@ -154,9 +156,11 @@ impl Kernel {
 
     /// Returns a running thread that sleeps in a read or write of an unwatched virtual descriptor, with its arguments.
     fn blocked_on_placeholder(&self) -> Option<(retrial_trap::Pid, [u64; 6])> {
-        let mut running = self.threads.iter().filter(|it| matches!(it.state, ThreadState::Running));
+        let mut running =
+            self.tasks.threads.iter().filter(|it| matches!(it.state, ThreadState::Running));
         running.find_map(|thread| {
-            let process = self.processes.iter().find(|process| process.id == thread.process)?;
+            let process =
+                self.tasks.processes.iter().find(|process| process.id == thread.process)?;
             if !process.descriptors.has_unwatched() {
                 return None;
             }

@@ -18,9 +18,11 @@ use crate::{
     descriptors::Object,
     errno::Errno,
     hardware::Content,
-    kernel::{Kernel, Outcome, Process},
+    kernel::Kernel,
     metadata::FileRef,
     sandbox::is_foreign,
+    tasks::Process,
+    wait::{Outcome, SyscallResult},
 };
 
 /// The limit on the symbolic links in one lookup (`MAXSYMLINKS`).
@@ -71,7 +73,7 @@ impl Kernel {
     pub fn process_of_directory(&self, descriptor: u64) -> Option<&Process> {
         let path = fs::read_link(self.proc_link(descriptor)).ok()?;
         let id = path.strip_prefix(self.sandbox.host_proc()).ok()?.to_str()?.parse().ok();
-        self.processes.iter().find(|process| Some(process.id) == id)
+        self.tasks.processes.iter().find(|process| Some(process.id) == id)
     }
 
     /// Resolves a path relative to a directory descriptor or `AT_FDCWD`. A final link is resolved only if `follows`.
@@ -180,7 +182,7 @@ impl Kernel {
 
     /// readlink(2) and readlinkat(2). `buffer` begins with an address and a capacity. Only the links in `/proc` differ
     /// from the host's.
-    pub fn readlink(&mut self, link: FileRef, buffer: &[u64]) -> Result<Outcome, Errno> {
+    pub fn readlink(&mut self, link: FileRef, buffer: &[u64]) -> SyscallResult {
         let named = self.path(link)?;
         let path = match self.locate(link.descriptor, &named, false) {
             Ok(Place::Path(path)) if path.starts_with("/proc") => path,
@@ -212,7 +214,7 @@ impl Kernel {
     }
 
     /// access(2) and its kin. The host answers, unless it has another view of the file than the program.
-    pub fn access(&mut self, target: FileRef, mode: u64) -> Result<Outcome, Errno> {
+    pub fn access(&mut self, target: FileRef, mode: u64) -> SyscallResult {
         let (named, mode) = (self.path(target)?, mode as u32);
         let follows = target.flags as i32 & libc::AT_SYMLINK_NOFOLLOW == 0;
         let (path, file) = match self.look_up(target.descriptor, &named, follows) {
@@ -247,7 +249,7 @@ impl Kernel {
     }
 
     /// chdir(2), which must not enter what the machine lacks.
-    pub fn chdir(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn chdir(&mut self, call: &Syscall) -> SyscallResult {
         let target = FileRef::path(call.arguments[0], 0);
         match self.locate(target.descriptor, &self.path(target)?, true) {
             Ok(Place::Path(path)) if matches!(self.content(&path), Content::Missing) => {
@@ -259,7 +261,7 @@ impl Kernel {
     }
 
     /// getcwd(2). Only a directory in `/proc` has another path than the host gives.
-    pub fn getcwd(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn getcwd(&mut self, call: &Syscall) -> SyscallResult {
         let [address, capacity, ..] = call.arguments;
         let path = fs::read_link(self.proc_link(libc::AT_FDCWD as u64)).ok();
         let Some(path) = path.filter(|path| path.starts_with("/proc")) else {
@@ -288,9 +290,9 @@ impl Kernel {
                 .filter(|_| is_id)
             {
                 Some(id) => {
-                    let threads = self.threads.iter().map(|it| (it.id, it.virtual_tid));
-                    let mut all =
-                        threads.chain(self.processes.iter().map(|it| (it.id, it.virtual_pid)));
+                    let threads = self.tasks.threads.iter().map(|it| (it.id, it.virtual_tid));
+                    let mut all = threads
+                        .chain(self.tasks.processes.iter().map(|it| (it.id, it.virtual_pid)));
                     converted.push(all.find(|it| it.0 == id).map_or(0, |it| it.1).to_string());
                 }
                 None => converted.push(name),

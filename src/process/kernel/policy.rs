@@ -12,8 +12,8 @@ use syscalls::Sysno;
 use crate::{
     calls,
     errno::Errno,
-    kernel::{Kernel, Outcome},
-    metadata::FileRef,
+    kernel::Kernel,
+    wait::{Outcome, SyscallResult},
 };
 
 /// The most unsupported calls that are reported for one program, which can invent call numbers.
@@ -277,55 +277,6 @@ impl Kernel {
         Ok(())
     }
 
-    /// Handles the calls that the table does not dispatch: rare ones that need little or no state.
-    pub fn dispatch_rare(&mut self, name: Sysno, call: &Syscall) -> Result<Outcome, Errno> {
-        let [first, second, third, fourth, ..] = call.arguments;
-        let link = FileRef::path(first, libc::AT_SYMLINK_NOFOLLOW);
-        match name {
-            Sysno::execveat => Ok(Outcome::Execve),
-            Sysno::prctl => self.prctl(call),
-            Sysno::personality => Err(Errno(libc::EPERM)),
-            Sysno::prlimit64 => self.find_task(first).and(Err(Errno(libc::EPERM))),
-            Sysno::setuid | Sysno::setgid => self.pass_own_ids(&[first]),
-            Sysno::setreuid | Sysno::setregid => self.pass_own_ids(&[first, second]),
-            Sysno::setresuid | Sysno::setresgid => self.pass_own_ids(&[first, second, third]),
-            Sysno::capget => self.capget(first, second),
-            // All of a machine's I/O has the default priority.
-            Sysno::ioprio_get | Sysno::ioprio_set => Ok(Outcome::Return(0)),
-
-            Sysno::setxattr | Sysno::removexattr => self.change_metadata(FileRef::path(first, 0)),
-            Sysno::lsetxattr | Sysno::lremovexattr => self.change_metadata(link),
-            Sysno::fsetxattr | Sysno::fremovexattr => {
-                self.change_metadata(FileRef::descriptor(first))
-            }
-            Sysno::fchmodat2 => self.chmod(FileRef::at(call, fourth), third),
-            Sysno::mknodat => self.mknod(name, call, third),
-            Sysno::preadv2 => self.vectored(call, Sysno::readv, Sysno::preadv),
-            Sysno::pwritev2 => self.vectored(call, Sysno::writev, Sysno::pwritev),
-            // As for a file that cannot be spliced. Callers then read and write.
-            Sysno::tee | Sysno::vmsplice => Err(Errno(libc::EINVAL)),
-            // These are intercepted only for virtual descriptors, none of which is a regular file.
-            Sysno::ftruncate | Sysno::readahead => self.object(first).and(Err(Errno(libc::EINVAL))),
-            Sysno::fallocate | Sysno::sync_file_range => {
-                self.object(first).and(Err(Errno(libc::ESPIPE)))
-            }
-            Sysno::flock => self.object(first).map(|_| Outcome::Return(0)),
-
-            #[cfg(target_arch = "x86_64")]
-            Sysno::utime | Sysno::utimes => {
-                self.utimes(FileRef::path(first, 0), second, name == Sysno::utimes)
-            }
-            #[cfg(target_arch = "x86_64")]
-            Sysno::futimesat => self.utimes(FileRef::at(call, 0), third, true),
-            #[cfg(target_arch = "x86_64")]
-            Sysno::mknod => self.mknod(name, call, second),
-            // As on a processor without shadow stacks, AMX and CPUID faulting.
-            #[cfg(target_arch = "x86_64")]
-            Sysno::arch_prctl => Err(Errno(libc::EINVAL)),
-            _ => Err(self.unknown(call)),
-        }
-    }
-
     /// Reports a call that has neither a rule nor a handler, and returns `ENOSYS`.
     pub fn unknown(&mut self, call: &Syscall) -> Errno {
         self.unsupported(calls::name(call.number), libc::ENOSYS)
@@ -342,14 +293,14 @@ impl Kernel {
     }
 
     /// Fails with `ESRCH` unless this is 0, for the caller, or the id of one of the machine's threads.
-    fn find_task(&self, id: u64) -> Result<(), Errno> {
+    pub fn find_task(&self, id: u64) -> Result<(), Errno> {
         let id = id as i32;
-        if id == 0 { Ok(()) } else { self.thread_by_tid(id).map(drop) }
+        if id == 0 { Ok(()) } else { self.tasks.thread_by_tid(id).map(drop) }
     }
 
     /// Passes a call through unless it names another user or group than the machine's, which an ordinary user may not.
     /// The host would say `EINVAL`, because the user namespace knows no others.
-    pub fn pass_own_ids(&self, ids: &[u64]) -> Result<Outcome, Errno> {
+    pub fn pass_own_ids(&self, ids: &[u64]) -> SyscallResult {
         let (own, _) = self.sandbox.user();
         let is_other = ids.iter().any(|id| ![own, u32::MAX].contains(&(*id as u32)));
         if is_other && self.sandbox.has_namespaces() {
@@ -359,7 +310,7 @@ impl Kernel {
     }
 
     /// The options of prctl(2) that are not in [`PRCTLS`].
-    fn prctl(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn prctl(&mut self, call: &Syscall) -> SyscallResult {
         match call.arguments[0] as i32 {
             libc::PR_SET_PDEATHSIG
             | libc::PR_GET_PDEATHSIG
@@ -378,7 +329,7 @@ impl Kernel {
     }
 
     /// capget(2): no process of a machine has any capability.
-    fn capget(&mut self, header: u64, data: u64) -> Result<Outcome, Errno> {
+    pub fn capget(&mut self, header: u64, data: u64) -> SyscallResult {
         let [first, _, latest] = CAPABILITY_VERSIONS;
         let version = self.read_int(header)?;
         if !CAPABILITY_VERSIONS.contains(&version) {
@@ -394,7 +345,7 @@ impl Kernel {
 
     /// preadv2(2) and pwritev2(2), as the older call with or without an offset. Their flags are not supported: they
     /// depend on the host's page cache, or would bypass the simulated disk.
-    fn vectored(&mut self, call: &Syscall, plain: Sysno, at: Sysno) -> Result<Outcome, Errno> {
+    pub fn vectored(&mut self, call: &Syscall, plain: Sysno, at: Sysno) -> SyscallResult {
         let [descriptor, _, _, offset, _, flags] = call.arguments;
         if flags as i32 & !libc::RWF_HIPRI != 0 {
             return Err(Errno(libc::EOPNOTSUPP));
@@ -408,7 +359,7 @@ impl Kernel {
     }
 
     /// mknod(2). Landlock confines where the file is created, but a device file would open a device of the host.
-    fn mknod(&mut self, name: Sysno, call: &Syscall, mode: u64) -> Result<Outcome, Errno> {
+    pub fn mknod(&mut self, name: Sysno, call: &Syscall, mode: u64) -> SyscallResult {
         match mode as u32 & libc::S_IFMT {
             libc::S_IFCHR | libc::S_IFBLK => Err(Errno(libc::EPERM)),
             _ => self.change_names(name, call),

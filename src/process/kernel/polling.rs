@@ -3,10 +3,11 @@
 use retrial_trap::Syscall;
 
 use crate::{
+    abi::time::SECOND,
     descriptors::{Object, ObjectId, PipeEnd},
     errno::Errno,
-    kernel::{Kernel, On, Outcome, Wait},
-    time::SECOND,
+    kernel::Kernel,
+    wait::{On, Outcome, SyscallResult, Wait},
 };
 
 pub(crate) const IN: u32 = (libc::EPOLLIN | libc::EPOLLRDNORM) as u32;
@@ -122,19 +123,19 @@ impl Kernel {
     }
 
     #[cfg(target_arch = "x86_64")]
-    pub fn poll(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn poll(&mut self, call: &Syscall) -> SyscallResult {
         let deadline = self.deadline_in(call.arguments[2]);
         self.poll_all(call, deadline)
     }
 
-    pub fn ppoll(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn ppoll(&mut self, call: &Syscall) -> SyscallResult {
         let deadline = self.deadline(call.arguments[2])?;
         let outcome = self.poll_all(call, deadline)?;
         Ok(self.with_time_left(outcome, call.arguments[2], deadline, 1))
     }
 
     /// The common part of poll(2) and ppoll(2): fills in an array of `struct pollfd`.
-    fn poll_all(&mut self, call: &Syscall, deadline: Option<u64>) -> Result<Outcome, Errno> {
+    fn poll_all(&mut self, call: &Syscall, deadline: Option<u64>) -> SyscallResult {
         let [address, count, ..] = call.arguments;
         let count = count as u32 as usize;
         if count > MAX_POLLED {
@@ -196,7 +197,7 @@ impl Kernel {
 
     /// select(2), whose timeout is a `struct timeval`.
     #[cfg(target_arch = "x86_64")]
-    pub fn select(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn select(&mut self, call: &Syscall) -> SyscallResult {
         let deadline = match call.arguments[4] {
             0 => None,
             address => {
@@ -213,14 +214,14 @@ impl Kernel {
         Ok(self.with_time_left(outcome, call.arguments[4], deadline, 1000))
     }
 
-    pub fn pselect(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn pselect(&mut self, call: &Syscall) -> SyscallResult {
         let deadline = self.deadline(call.arguments[4])?;
         let outcome = self.select_all(call, deadline)?;
         Ok(self.with_time_left(outcome, call.arguments[4], deadline, 1))
     }
 
     /// The common part of select(2) and pselect(2): fills in `readfds`, `writefds` and `exceptfds`.
-    fn select_all(&mut self, call: &Syscall, deadline: Option<u64>) -> Result<Outcome, Errno> {
+    fn select_all(&mut self, call: &Syscall, deadline: Option<u64>) -> SyscallResult {
         let [count, sets @ .., _, _] = call.arguments;
         let count = usize::try_from(count as i32).map_err(|_| Errno(libc::EINVAL))?.min(MAX_POLLED);
         // Programs pass their limit on open files with sets of `FD_SETSIZE` bits. Linux reads only as far as its table.
@@ -260,7 +261,7 @@ impl Kernel {
         Ok(outcome)
     }
 
-    pub fn epoll_create(&mut self, flags: u64) -> Result<Outcome, Errno> {
+    pub fn epoll_create(&mut self, flags: u64) -> SyscallResult {
         if flags as i32 & !libc::EPOLL_CLOEXEC != 0 {
             return Err(Errno(libc::EINVAL));
         }
@@ -300,7 +301,7 @@ impl Kernel {
         }
     }
 
-    pub fn epoll_ctl(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn epoll_ctl(&mut self, call: &Syscall) -> SyscallResult {
         let [epoll, operation, number, event, ..] = call.arguments;
         let epoll = self.epoll_at(epoll)?;
         let descriptor = number as i32;
@@ -347,21 +348,21 @@ impl Kernel {
             (libc::EPOLL_CTL_DEL, Some(known)) => drop(interests.remove(known)),
             _ => return Err(Errno(libc::EINVAL)),
         }
-        self.needs_retry = true;
+        self.tasks.needs_retry = true;
         Ok(Outcome::Return(0))
     }
 
-    pub fn epoll_wait(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn epoll_wait(&mut self, call: &Syscall) -> SyscallResult {
         let deadline = self.deadline_in(call.arguments[3]);
         self.epoll_events(call, deadline)
     }
 
-    pub fn epoll_pwait2(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn epoll_pwait2(&mut self, call: &Syscall) -> SyscallResult {
         let deadline = self.deadline(call.arguments[3])?;
         self.epoll_events(call, deadline)
     }
 
-    fn epoll_events(&mut self, call: &Syscall, deadline: Option<u64>) -> Result<Outcome, Errno> {
+    fn epoll_events(&mut self, call: &Syscall, deadline: Option<u64>) -> SyscallResult {
         let [epoll, address, max_events, ..] = call.arguments;
         let id = self.epoll_at(epoll)?;
         let epoll = self.epoll(id)?;

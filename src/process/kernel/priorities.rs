@@ -4,10 +4,11 @@
 use retrial_trap::Syscall;
 
 use crate::{
+    abi::time::MICROSECOND,
     errno::Errno,
-    kernel::{Kernel, Outcome, ThreadState},
-    processes::INIT_PID,
-    time::MICROSECOND,
+    kernel::Kernel,
+    tasks::{INIT_PID, ThreadState},
+    wait::{Outcome, SyscallResult},
 };
 
 /// getpriority(2) returns this minus the nice value, so that its result is never negative.
@@ -74,7 +75,7 @@ impl Kernel {
             0 => self.thread().virtual_tid,
             id => id,
         };
-        let thread = self.threads.iter_mut().find(|thread| thread.virtual_tid == id);
+        let thread = self.tasks.threads.iter_mut().find(|thread| thread.virtual_tid == id);
         Ok(&mut thread.ok_or(Errno(libc::ESRCH))?.priority)
     }
 
@@ -93,8 +94,8 @@ impl Kernel {
             (USER, _) => return Err(Errno(libc::ESRCH)),
             _ => return Err(Errno(libc::EINVAL)),
         };
-        let selected = self.threads.iter_mut().filter(|thread| {
-            let mut all = self.processes.iter();
+        let selected = self.tasks.threads.iter_mut().filter(|thread| {
+            let mut all = self.tasks.processes.iter();
             all.any(|one| one.id == thread.process && group.is_none_or(|it| it == one.family.group))
         });
         let selected: Vec<_> = selected.map(|thread| &mut thread.priority).collect();
@@ -107,16 +108,19 @@ impl Kernel {
         let (two_calls, thread) = (2 * self.clock.call_time(), self.thread_mut());
         let (count, before) = thread.priority.yields;
         let count = if thread.cpu_time - before < two_calls { count + 1 } else { 0 };
-        let is_waiting = |index: usize| match &self.threads[index].state {
-            _ if index == self.current || self.threads[index].is_stopped => true,
+        let is_waiting = |index: usize| match &self.tasks.threads[index].state {
+            _ if index == self.tasks.current || self.tasks.threads[index].is_stopped => true,
             ThreadState::Blocked(..) | ThreadState::Vforked(..) => true,
             ThreadState::Runnable(call, _) if i64::from(call.number) == libc::SYS_sched_yield => {
-                self.threads[index].priority.yields.0 > BUSY_YIELDS
+                self.tasks.threads[index].priority.yields.0 > BUSY_YIELDS
             }
             _ => false,
         };
         let mut spent = 0;
-        if count > BUSY_YIELDS && !self.needs_retry && (0..self.threads.len()).all(is_waiting) {
+        if count > BUSY_YIELDS
+            && !self.tasks.needs_retry
+            && (0..self.tasks.threads.len()).all(is_waiting)
+        {
             let quiet = self.next_deadline().unwrap_or(u64::MAX).saturating_sub(self.clock.now);
             spent = ((count - BUSY_YIELDS) * MICROSECOND).min(MAX_YIELD_TIME).min(quiet);
         }
@@ -127,7 +131,7 @@ impl Kernel {
         Outcome::Return(0)
     }
 
-    pub fn getpriority(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn getpriority(&mut self, call: &Syscall) -> SyscallResult {
         if let [0, INIT_PID, ..] = call.arguments.map(|it| it as i32) {
             return Ok(Outcome::Return(NICE_BIAS.into()));
         }
@@ -135,7 +139,7 @@ impl Kernel {
         Ok(Outcome::Return((NICE_BIAS - lowest.unwrap_or(0)).into()))
     }
 
-    pub fn setpriority(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn setpriority(&mut self, call: &Syscall) -> SyscallResult {
         let nice = (call.arguments[2] as i32).clamp(-NICE_BIAS, NICE_BIAS - 1);
         let mut outcome = Ok(Outcome::Return(0));
         for priority in self.priorities(call)? {
@@ -148,17 +152,17 @@ impl Kernel {
         outcome
     }
 
-    pub fn sched_getscheduler(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn sched_getscheduler(&mut self, call: &Syscall) -> SyscallResult {
         let Priority { policy, resets_on_fork, .. } = self.priority_of(call.arguments[0])?;
         let flag = if resets_on_fork { libc::SCHED_RESET_ON_FORK } else { 0 };
         Ok(Outcome::Return((policy | flag).into()))
     }
 
-    pub fn sched_setscheduler(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn sched_setscheduler(&mut self, call: &Syscall) -> SyscallResult {
         self.set_scheduler(call.arguments[0], Some(call.arguments[1]), call.arguments[2])
     }
 
-    pub fn sched_setparam(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn sched_setparam(&mut self, call: &Syscall) -> SyscallResult {
         self.set_scheduler(call.arguments[0], None, call.arguments[1])
     }
 
@@ -167,7 +171,7 @@ impl Kernel {
         thread: u64,
         policy: Option<u64>,
         parameters: u64,
-    ) -> Result<Outcome, Errno> {
+    ) -> SyscallResult {
         let level = self.read_int(not_null(parameters)?)?;
         let priority = self.priority(thread)?;
         let (policy, resets_on_fork) = match policy.map(|policy| policy as i32) {
@@ -178,14 +182,14 @@ impl Kernel {
         Ok(Outcome::Return(0))
     }
 
-    pub fn sched_getparam(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn sched_getparam(&mut self, call: &Syscall) -> SyscallResult {
         self.priority_of(call.arguments[0])?;
         self.write_int(not_null(call.arguments[1])?, 0)?;
         Ok(Outcome::Return(0))
     }
 
     /// sched_setattr(2). `struct sched_attr` begins with the size and policy; the flags; the nice value and priority.
-    pub fn sched_setattr(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn sched_setattr(&mut self, call: &Syscall) -> SyscallResult {
         let [head, flags, levels] = self.read_words(not_null(call.arguments[1])?)?;
         let nice = (levels as i32).clamp(-NICE_BIAS, NICE_BIAS - 1);
         let priority = self.priority(call.arguments[0])?;
@@ -198,7 +202,7 @@ impl Kernel {
         Ok(Outcome::Return(0))
     }
 
-    pub fn sched_getattr(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn sched_getattr(&mut self, call: &Syscall) -> SyscallResult {
         let [thread, address, size, ..] = call.arguments;
         if u64::from(size as u32) < ATTRIBUTES_BYTES {
             return Err(Errno(libc::EINVAL));
@@ -209,14 +213,14 @@ impl Kernel {
         Ok(Outcome::Return(0))
     }
 
-    pub fn sched_rr_get_interval(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn sched_rr_get_interval(&mut self, call: &Syscall) -> SyscallResult {
         self.priority_of(call.arguments[0])?;
         self.write_time(call.arguments[1], TIME_SLICE)?;
         Ok(Outcome::Return(0))
     }
 
     /// sched_setaffinity(2): the mask must include the machine's only CPU.
-    pub fn sched_setaffinity(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn sched_setaffinity(&mut self, call: &Syscall) -> SyscallResult {
         let [thread, size, mask, ..] = call.arguments;
         let first = self.read_bytes(mask, (size as u32).min(1) as usize)?;
         self.priority(thread).map_err(|_| Errno(libc::ESRCH))?;

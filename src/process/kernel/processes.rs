@@ -4,40 +4,19 @@ use retrial_trap::{ExitStatus, Pid, Spawned, Syscall};
 
 use crate::{
     Reaper,
-    children::{Change, Family},
-    descriptors::{Descriptors, Object},
+    abi::process::Change,
+    descriptors::Object,
     errno::Errno,
     files,
-    futex::FutexKey,
-    kernel::{Kernel, Outcome, Process, Thread, ThreadState},
-    priorities::Priority,
-    signals::{self, Mask, Signals},
-    timers::Timers,
+    kernel::Kernel,
+    signals::{self, Mask},
+    tasks::{Process, Thread, ThreadState},
+    wait::{FutexKey, Outcome, PendingClone, SyscallResult},
 };
-
-/// The virtual pid of the initial process. Its threads and children get the following ids.
-pub(crate) const FIRST_PID: i32 = 100;
-
-/// The pid of the parent of the initial process and of orphans. It exists only as a number.
-pub(crate) const INIT_PID: i32 = 1;
 
 /// The limits on threads and zombies together, and on living processes. Beyond them, clone(2) fails with `EAGAIN`.
 const MAX_THREADS: usize = 4_000;
 const MAX_PROCESSES: usize = 256;
-
-/// A thread or process that is being cloned.
-#[derive(Clone, Debug)]
-pub(crate) struct PendingClone {
-    /// The virtual id, which the program sees.
-    virtual_tid: i32,
-    /// The `CLONE_*` flags, and the exit signal.
-    flags: u64,
-    parent: Pid,
-    priority: Priority,
-    /// The `parent_tid` and `child_tid` pointers of clone(2).
-    parent_tid: u64,
-    child_tid: u64,
-}
 
 impl PendingClone {
     fn has(&self, flag: i32) -> bool {
@@ -54,58 +33,9 @@ impl PendingClone {
     }
 }
 
-/// How a process ends.
-#[derive(Default, Debug)]
-pub(crate) struct Ending {
-    /// The status that replaces the host's, if the supervisor has killed the process.
-    status: Option<ExitStatus>,
-    /// The CPU time of the threads that have exited, in nanoseconds.
-    pub cpu_time: u64,
-}
-
-impl Thread {
-    /// Returns a thread that is running.
-    pub fn new(id: Pid, virtual_tid: i32, process: Pid) -> Self {
-        Thread {
-            id,
-            virtual_tid,
-            process,
-            state: ThreadState::Running,
-            is_stopped: false,
-            mask: Mask::default(),
-            priority: Priority::default(),
-            robust_list: 0,
-            clear_child_tid: 0,
-            cpu_time: 0,
-            called_at: 0,
-            started_at: 0,
-            previous_wait: None,
-            polled: Vec::new(),
-            ticks: Default::default(),
-        }
-    }
-}
-
-impl Process {
-    /// Returns the initial process.
-    pub fn first(id: Pid) -> Self {
-        Process {
-            id,
-            virtual_pid: FIRST_PID,
-            parent: None,
-            descriptors: Descriptors::standard(),
-            is_zombie: false,
-            family: Family::first(),
-            signals: Signals::default(),
-            timers: Timers::default(),
-            ending: Ending::default(),
-        }
-    }
-}
-
 impl Kernel {
     /// set_tid_address(2). Only an initial thread calls it; the others get their address from clone(2).
-    pub fn set_tid_address(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn set_tid_address(&mut self, call: &Syscall) -> SyscallResult {
         let thread = self.thread_mut();
         if thread.id == thread.process {
             thread.clear_child_tid = call.arguments[0];
@@ -114,7 +44,7 @@ impl Kernel {
     }
 
     /// clone(2). On x86-64 the `child_tid` argument precedes `tls`; on ARM it follows.
-    pub fn clone_process(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn clone_process(&mut self, call: &Syscall) -> SyscallResult {
         let [flags, _stack, parent_tid, fourth, fifth, _] = call.arguments;
         let child_number = if cfg!(target_arch = "x86_64") { fourth } else { fifth };
         self.prepare_clone(flags & u64::from(u32::MAX), parent_tid, child_number)
@@ -123,7 +53,7 @@ impl Kernel {
     /// clone3(2), for threads. For a process it fails as in a container, and libraries fall back to clone(2), whose
     /// arguments can be changed. The first fields of `struct clone_args` are `flags`, `pidfd`, `child_tid` and
     /// `parent_tid`.
-    pub fn clone3(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn clone3(&mut self, call: &Syscall) -> SyscallResult {
         let [flags, _pidfd, child_tid, parent_tid] = self.read_words(call.arguments[0])?;
         if flags & libc::CLONE_THREAD as u64 == 0 {
             return Err(Errno(libc::ENOSYS));
@@ -132,19 +62,14 @@ impl Kernel {
     }
 
     #[cfg(target_arch = "x86_64")]
-    pub fn fork(&mut self, is_vfork: bool) -> Result<Outcome, Errno> {
+    pub fn fork(&mut self, is_vfork: bool) -> SyscallResult {
         let shares = if is_vfork { libc::CLONE_VFORK | libc::CLONE_VM } else { 0 };
         self.prepare_clone((shares | libc::SIGCHLD) as u64, 0, 0)
     }
 
-    fn prepare_clone(
-        &mut self,
-        flags: u64,
-        parent_tid: u64,
-        child_tid: u64,
-    ) -> Result<Outcome, Errno> {
+    fn prepare_clone(&mut self, flags: u64, parent_tid: u64, child_tid: u64) -> SyscallResult {
         let Thread { process: parent, priority, .. } = *self.thread();
-        let virtual_tid = self.next_virtual_tid;
+        let virtual_tid = self.tasks.next_virtual_tid;
         let priority = priority.inherited();
         let pending = PendingClone { virtual_tid, flags, parent, priority, parent_tid, child_tid };
         let has = |flag| pending.has(flag);
@@ -154,12 +79,14 @@ impl Kernel {
         {
             return Err(Errno(libc::EINVAL));
         }
-        let zombies = self.processes.iter().filter(|process| process.is_zombie).count();
-        let living = self.processes.len() - zombies;
-        if self.threads.len() + zombies >= MAX_THREADS || !is_thread && living >= MAX_PROCESSES {
+        let zombies = self.tasks.processes.iter().filter(|process| process.is_zombie).count();
+        let living = self.tasks.processes.len() - zombies;
+        if self.tasks.threads.len() + zombies >= MAX_THREADS
+            || !is_thread && living >= MAX_PROCESSES
+        {
             return Err(Errno(libc::EAGAIN));
         }
-        self.next_virtual_tid = virtual_tid.checked_add(1).ok_or(Errno(libc::EAGAIN))?;
+        self.tasks.next_virtual_tid = virtual_tid.checked_add(1).ok_or(Errno(libc::EAGAIN))?;
         Ok(Outcome::Clone(pending))
     }
 
@@ -168,7 +95,7 @@ impl Kernel {
     pub fn run_clone(&mut self, pending: PendingClone, call: &Syscall) -> Result<(), Errno> {
         if pending.has(libc::CLONE_THREAD) {
             self.supervisor.pass_through(call)?;
-            self.pending_clones.push(pending);
+            self.tasks.pending_clones.push(pending);
             return Ok(());
         }
         if self.reaper.is_none() {
@@ -211,8 +138,8 @@ impl Kernel {
             ..Process::first(id)
         };
         self.objects.inherit(&child.descriptors);
-        self.processes.push(child);
-        self.threads.push(pending.thread(id, id, self.clock.now));
+        self.tasks.processes.push(child);
+        self.tasks.threads.push(pending.thread(id, id, self.clock.now));
         let for_parent = if pending.has(libc::CLONE_PIDFD) {
             match self.open_object(Object::Pidfd(pid), libc::O_CLOEXEC as u64) {
                 Ok(Outcome::Return(descriptor)) => Some(descriptor as i32),
@@ -229,7 +156,7 @@ impl Kernel {
 
     /// Registers a cloned thread when it makes its first call.
     pub fn on_new_thread(&mut self, id: Pid) -> Result<(), Errno> {
-        let pending = self.pending_clones.pop().ok_or(Errno(libc::ESRCH))?;
+        let pending = self.tasks.pending_clones.pop().ok_or(Errno(libc::ESRCH))?;
         // Overwrite the ids that the host kernel stored with the virtual one.
         for (flag, address) in [
             (libc::CLONE_PARENT_SETTID, pending.parent_tid),
@@ -239,16 +166,16 @@ impl Kernel {
                 let _ = self.write_int(address, pending.virtual_tid);
             }
         }
-        self.threads.push(pending.thread(id, pending.parent, self.clock.now));
-        self.new_thread = Some((id, pending.virtual_tid));
+        self.tasks.threads.push(pending.thread(id, pending.parent, self.clock.now));
+        self.tasks.new_thread = Some((id, pending.virtual_tid));
         Ok(())
     }
 
     /// Replaces the host's id of a new thread in its creator's first call. pthread_create(3) applies an explicit policy
     /// or affinity at once, and may have read the id before it was overwritten.
     pub fn translate_new_thread(&mut self) {
-        let Some((host, virtual_tid)) = self.new_thread.take() else { return };
-        if let Some(creator) = self.threads.get_mut(self.current)
+        let Some((host, virtual_tid)) = self.tasks.new_thread.take() else { return };
+        if let Some(creator) = self.tasks.threads.get_mut(self.tasks.current)
             && let ThreadState::Intercepted(call) = &mut creator.state
             && matches!(
                 call.number.into(),
@@ -262,10 +189,10 @@ impl Kernel {
 
     /// Stops waiting for a thread that the host has refused to create. Called when no thread is known to be running.
     pub fn forget_failed_clone(&mut self) {
-        let Some(&PendingClone { parent, .. }) = self.pending_clones.last() else { return };
-        let is_known = |id| id == parent || self.threads.iter().any(|thread| thread.id == id);
+        let Some(&PendingClone { parent, .. }) = self.tasks.pending_clones.last() else { return };
+        let is_known = |id| id == parent || self.tasks.threads.iter().any(|thread| thread.id == id);
         if files::threads_of(parent).all(is_known) {
-            self.pending_clones.clear();
+            self.tasks.pending_clones.clear();
         }
     }
 
@@ -287,7 +214,8 @@ impl Kernel {
         let closed = self.process_mut().descriptors.close_on_exec();
         self.release_all(closed);
         self.remove_threads(id, |thread| thread != call.thread);
-        self.current = self.threads.iter().position(|thread| thread.process == id).unwrap_or(0);
+        self.tasks.current =
+            self.tasks.threads.iter().position(|thread| thread.process == id).unwrap_or(0);
         let process = self.process_mut();
         process.family.on_exec();
         process.signals.actions.on_exec();
@@ -304,8 +232,12 @@ impl Kernel {
 
     /// Forgets the threads of a process that `is_gone` selects by their ids.
     fn remove_threads(&mut self, process: Pid, is_gone: impl Fn(Pid) -> bool) {
-        let Some(owner) = self.processes.iter_mut().find(|one| one.id == process) else { return };
-        for thread in self.threads.extract_if(.., |one| one.process == process && is_gone(one.id)) {
+        let Some(owner) = self.tasks.processes.iter_mut().find(|one| one.id == process) else {
+            return;
+        };
+        for thread in
+            self.tasks.threads.extract_if(.., |one| one.process == process && is_gone(one.id))
+        {
             owner.ending.cpu_time += thread.cpu_time;
             owner.signals.on_thread_gone(thread.id, None);
             owner.timers.on_thread_gone(thread.id);
@@ -314,7 +246,7 @@ impl Kernel {
 
     /// Ends the vfork(2) that created this process, if its parent is still suspended.
     fn resume_vfork_parent(&mut self, child: Pid, pid: i32) {
-        for thread in &mut self.threads {
+        for thread in &mut self.tasks.threads {
             if let ThreadState::Vforked(call, awaited) = thread.state
                 && awaited == child
             {
@@ -326,11 +258,11 @@ impl Kernel {
     /// exit(2): terminates the thread and wakes a thread that joins it.
     pub fn exit_thread(&mut self, call: &Syscall) -> Result<(), Errno> {
         let Thread { id, process, clear_child_tid, .. } = *self.thread();
-        if self.threads.iter().filter(|thread| thread.process == process).count() == 1 {
+        if self.tasks.threads.iter().filter(|thread| thread.process == process).count() == 1 {
             self.kill_process(process, ExitStatus::Code(call.arguments[0] as i32 & 0xff));
             return Ok(());
         }
-        self.release_robust_futexes(self.current);
+        self.release_robust_futexes(self.tasks.current);
         if id != process {
             self.supervisor.pass_through(call)?;
             if clear_child_tid != 0 {
@@ -358,7 +290,7 @@ impl Kernel {
     /// Ends a process, with this status for its parent.
     pub fn kill_process(&mut self, id: Pid, status: ExitStatus) {
         self.before_exit(id);
-        if let Some(process) = self.find_process(id) {
+        if let Some(process) = self.tasks.find_process(id) {
             process.ending.status = Some(status);
         }
         self.supervisor.kill(id);
@@ -366,12 +298,12 @@ impl Kernel {
 
     /// Marks the threads of a process as running, so that the scheduler waits for its exit.
     fn before_exit(&mut self, process: Pid) {
-        let is_alone = self.processes.len() == 1;
-        for thread in self.threads.iter_mut().filter(|thread| thread.process == process) {
+        let is_alone = self.tasks.processes.len() == 1;
+        for thread in self.tasks.threads.iter_mut().filter(|thread| thread.process == process) {
             thread.state = ThreadState::Running;
         }
-        for index in 0..self.threads.len() {
-            if !is_alone && self.threads[index].process == process {
+        for index in 0..self.tasks.threads.len() {
+            if !is_alone && self.tasks.threads[index].process == process {
                 self.release_robust_futexes(index);
             }
         }
@@ -380,9 +312,9 @@ impl Kernel {
     pub fn on_process_exit(&mut self, id: Pid) -> Result<(), Errno> {
         let status = self.supervisor.exit_status(id)?;
         let jobs = self.stopped_jobs();
-        self.pending_clones.retain(|pending| pending.parent != id);
+        self.tasks.pending_clones.retain(|pending| pending.parent != id);
         self.remove_threads(id, |_| true);
-        let Some(process) = self.find_process(id) else { return Ok(()) };
+        let Some(process) = self.tasks.find_process(id) else { return Ok(()) };
         let (status, pid) = (process.ending.status.unwrap_or(status), process.virtual_pid);
         process.is_zombie = true;
         process.family.is_stopped = false;

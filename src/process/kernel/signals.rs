@@ -14,11 +14,12 @@ mod info;
 
 use retrial_trap::{ExitStatus, Pid};
 
+use crate::{abi::process::Change, errno::Errno, kernel::Kernel};
+
 pub(crate) use self::{
     delivery::Mask,
     info::{Siginfo, USER},
 };
-use crate::{children::Change, errno::Errno, kernel::Kernel};
 
 /// The highest signal number.
 const MAX_SIGNAL: i32 = 64;
@@ -190,7 +191,7 @@ impl Kernel {
         if signal == libc::SIGCONT {
             self.continue_process(process);
         }
-        let target = self.find_process(process).filter(|target| !target.is_zombie);
+        let target = self.tasks.find_process(process).filter(|target| !target.is_zombie);
         let Some(signals) = target.map(|target| &mut target.signals) else { return Ok(()) };
         if signal == libc::SIGCONT {
             signals.discard(STOPPING);
@@ -208,7 +209,7 @@ impl Kernel {
         signals.pending.push(Pending { info, thread });
         signals.queued += 1;
         // For sigtimedwait(2) and signalfd(2).
-        self.needs_retry = true;
+        self.tasks.needs_retry = true;
         Ok(())
     }
 
@@ -236,11 +237,11 @@ impl Kernel {
     /// Acts on the pending signals that a thread can take. Returns true if it has stopped a process, or has killed one,
     /// whose exit must be awaited before anything else happens.
     pub fn route_signals(&mut self) -> bool {
-        (0..self.processes.len()).any(|index| self.route_signals_of(index))
+        (0..self.tasks.processes.len()).any(|index| self.route_signals_of(index))
     }
 
     fn route_signals_of(&mut self, index: usize) -> bool {
-        let process = &self.processes[index];
+        let process = &self.tasks.processes[index];
         let id = process.id;
         if process.signals.pending.iter().any(|pending| pending.info.signal == libc::SIGKILL) {
             self.kill_process(id, ExitStatus::Signal(libc::SIGKILL));
@@ -250,23 +251,23 @@ impl Kernel {
             return false;
         }
         let mut place = 0;
-        while let Some(pending) = self.processes[index].signals.pending.get(place).copied() {
+        while let Some(pending) = self.tasks.processes[index].signals.pending.get(place).copied() {
             place += 1;
             let signal = pending.info.signal;
             let Some(taker) = self.taker(id, pending.thread, signal) else { continue };
-            let effect = self.processes[index].signals.actions.effect(signal);
+            let effect = self.tasks.processes[index].signals.actions.effect(signal);
             if effect == Effect::Handler {
                 self.interrupt(taker);
                 continue;
             }
             place -= 1;
-            self.processes[index].signals.pending.remove(place);
+            self.tasks.processes[index].signals.pending.remove(place);
             match effect {
                 Effect::Kill => self.kill_process(id, ExitStatus::Signal(signal)),
                 // No shell would continue an orphaned group, so only `SIGSTOP` stops it (POSIX, "Signal Actions").
                 Effect::Stop
                     if signal == libc::SIGSTOP
-                        || !self.is_orphaned(self.processes[index].family.group) =>
+                        || !self.is_orphaned(self.tasks.processes[index].family.group) =>
                 {
                     self.stop_process(id, signal)
                 }
@@ -279,8 +280,8 @@ impl Kernel {
 
     /// Returns the index of the thread that takes a signal: the oldest that it may go to and that does not block it.
     fn taker(&mut self, process: Pid, target: Option<Pid>, signal: i32) -> Option<usize> {
-        (0..self.threads.len()).find(|index| {
-            let thread = &self.threads[*index];
+        (0..self.tasks.threads.len()).find(|index| {
+            let thread = &self.tasks.threads[*index];
             thread.process == process
                 && target.is_none_or(|target| target == thread.id)
                 && self.mask_of(*index) & bit(signal) == 0

@@ -15,8 +15,9 @@
 use retrial_trap::Syscall;
 
 use crate::{
-    kernel::{Outcome, Thread, ThreadState},
-    time::SECOND,
+    abi::time::SECOND,
+    tasks::{Thread, ThreadState},
+    wait::Outcome,
 };
 
 /// The shortest timeout of epoll_wait(2).

@@ -14,8 +14,10 @@ use rustix::fs::OFlags;
 use crate::{
     descriptors::{Object, ObjectId},
     errno::Errno,
-    kernel::{Kernel, MAX_FILE_BYTES, Outcome},
+    kernel::Kernel,
+    limits::MAX_FILE_BYTES,
     streams::{CHUNK_BYTES, Direction},
+    wait::{Outcome, SyscallResult},
 };
 
 /// The source or the destination.
@@ -34,7 +36,7 @@ struct FileEnd {
 }
 
 impl Kernel {
-    pub fn sendfile(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn sendfile(&mut self, call: &Syscall) -> SyscallResult {
         let [to, from, offset, length, ..] = call.arguments;
         if self.is_host_fd(to) && self.is_host_fd(from) && self.writable_disk_file(to)?.is_none() {
             return Ok(Outcome::PassThrough);
@@ -47,7 +49,7 @@ impl Kernel {
     }
 
     /// Intercepted only for a simulated disk.
-    pub fn copy_file_range(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn copy_file_range(&mut self, call: &Syscall) -> SyscallResult {
         let [from, from_offset, to, to_offset, length, flags] = call.arguments;
         if self.writable_disk_file(to)?.is_none() {
             return Ok(Outcome::PassThrough);
@@ -69,7 +71,7 @@ impl Kernel {
     }
 
     /// Unlike splice(2), this blocks until everything is written.
-    fn move_all(&mut self, mut from: End, mut to: End, length: usize) -> Result<Outcome, Errno> {
+    fn move_all(&mut self, mut from: End, mut to: End, length: usize) -> SyscallResult {
         let mut done = self.transferred();
         loop {
             match self.move_once(&mut from, &mut to, length.saturating_sub(done)) {
@@ -87,7 +89,7 @@ impl Kernel {
         self.finish_move(&to, done)
     }
 
-    fn finish_move(&mut self, to: &End, moved: usize) -> Result<Outcome, Errno> {
+    fn finish_move(&mut self, to: &End, moved: usize) -> SyscallResult {
         let End::File(end) = to else { return Ok(Outcome::Return(moved as i64)) };
         match self.writable_disk_file(end.number)? {
             Some(file) => self.finish_write(&file, moved as i64),
@@ -95,7 +97,7 @@ impl Kernel {
         }
     }
 
-    pub fn splice(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn splice(&mut self, call: &Syscall) -> SyscallResult {
         let [from, from_offset, to, to_offset, length, flags] = call.arguments;
         let (mut from, mut to) = (self.end(from, from_offset)?, self.end(to, to_offset)?);
         let is_same =

@@ -17,8 +17,8 @@ use syscalls::Sysno;
 use xxhash_rust::xxh3::{Xxh3, xxh3_64};
 
 use crate::{
-    calls, kernel::Kernel, memory::Iovec, noop::may_be_noop, streams::MAX_TRANSFER_BYTES,
-    time::SECOND,
+    abi::time::SECOND, calls, kernel::Kernel, memory::Iovec, noop::may_be_noop,
+    streams::MAX_TRANSFER_BYTES,
 };
 
 /// How much of the data of a write is shown. A hash stands for all of it.
@@ -157,7 +157,7 @@ impl Kernel {
     pub fn trace_last_mappings(&mut self) {
         let processes = self.strace.as_mut().map(|strace| std::mem::take(&mut strace.calls));
         for process in processes.unwrap_or_default().into_keys() {
-            if self.threads.iter().any(|thread| thread.process == process) {
+            if self.tasks.threads.iter().any(|thread| thread.process == process) {
                 self.trace_mappings(process);
             }
         }

@@ -1,16 +1,17 @@
 //! read(2), write(2) and related calls on virtual descriptors, and the calls that create pipes and eventfds.
 
-use retrial_env::Lock;
 use std::{collections::VecDeque, sync::Arc};
 
+use retrial_env::Lock;
 use retrial_trap::Syscall;
 
 use crate::{
     descriptors::{Eventfd, Object, ObjectId, PipeBuffer, PipeEnd, Text},
     errno::Errno,
-    kernel::{Kernel, On, Outcome, Wait},
+    kernel::Kernel,
     memory::{Iovec, total_length, without_first},
     polling::{ERROR, HANG_UP, OUT},
+    wait::{On, Outcome, SyscallResult, Wait},
 };
 
 /// The most bytes that one read transfers, and the largest datagram.
@@ -37,7 +38,7 @@ impl Kernel {
         Ok(vec![Iovec { address, length: length as usize }])
     }
 
-    pub fn read(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn read(&mut self, call: &Syscall) -> SyscallResult {
         if self.is_host_fd(call.arguments[0]) {
             return Ok(Outcome::PassThrough);
         }
@@ -64,7 +65,7 @@ impl Kernel {
         direction: Direction,
         flags: i32,
         done: usize,
-    ) -> Result<Outcome, Errno> {
+    ) -> SyscallResult {
         let now = self.clock.now;
         let timeout = self.as_socket(object).and_then(|id| self.socket_timeout(id, direction));
         let deadline = match &self.thread().previous_wait {
@@ -131,12 +132,12 @@ impl Kernel {
             Object::Output(_) | Object::Epoll(_) => return Err(Errno(libc::EINVAL)),
         };
         if !peeks && taken.as_ref().is_some_and(|bytes| !bytes.is_empty()) {
-            self.needs_retry = true;
+            self.tasks.needs_retry = true;
         }
         Ok(taken)
     }
 
-    pub fn write(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn write(&mut self, call: &Syscall) -> SyscallResult {
         let has_offset = [libc::SYS_pwrite64, libc::SYS_pwritev].contains(&call.number.into());
         if self.is_host_fd(call.arguments[0]) {
             let offset = has_offset.then_some(call.arguments[3]);
@@ -169,7 +170,7 @@ impl Kernel {
         flags: i32,
         mut done: usize,
         mut write: impl FnMut(&mut Kernel, &[u8]) -> Result<Option<usize>, Errno>,
-    ) -> Result<Outcome, Errno> {
+    ) -> SyscallResult {
         let total = total_length(iovecs)?;
         while !self.is_still_full(object) {
             let bytes = match done {
@@ -246,11 +247,11 @@ impl Kernel {
                 return Err(Errno(libc::EINVAL));
             }
         };
-        self.needs_retry |= put.is_some();
+        self.tasks.needs_retry |= put.is_some();
         Ok(put)
     }
 
-    pub fn pread(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn pread(&mut self, call: &Syscall) -> SyscallResult {
         let object = self.object(call.arguments[0])?;
         let position = call.arguments[3] as usize;
         let Object::Text(text) = &mut self.opened(object).object else {
@@ -264,7 +265,7 @@ impl Kernel {
         result
     }
 
-    pub fn lseek(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn lseek(&mut self, call: &Syscall) -> SyscallResult {
         let [number, offset, whence, ..] = call.arguments;
         let object = self.object(number)?;
         let (content, position) = match &mut self.opened(object).object {
@@ -283,7 +284,7 @@ impl Kernel {
         Ok(Outcome::Return(to as i64))
     }
 
-    pub fn ioctl(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn ioctl(&mut self, call: &Syscall) -> SyscallResult {
         let [number, request, argument, ..] = call.arguments;
         if self.is_host_fd(number) {
             return Ok(Outcome::PassThrough);
@@ -328,14 +329,14 @@ impl Kernel {
     }
 
     /// pipe(2) and pipe2(2).
-    pub fn pipe(&mut self, call: &Syscall, flags: u64) -> Result<Outcome, Errno> {
+    pub fn pipe(&mut self, call: &Syscall, flags: u64) -> SyscallResult {
         let queue = Some(Arc::new(Lock::new(PipeBuffer::default())));
         let reader = PipeEnd { incoming: queue.clone(), outgoing: None };
         let writer = PipeEnd { incoming: None, outgoing: queue };
         self.open_pair([Object::Pipe(reader), Object::Pipe(writer)], flags, call.arguments[0])
     }
 
-    pub fn eventfd(&mut self, call: &Syscall, flags: u64) -> Result<Outcome, Errno> {
+    pub fn eventfd(&mut self, call: &Syscall, flags: u64) -> SyscallResult {
         let is_semaphore = flags as i32 & libc::EFD_SEMAPHORE != 0;
         let value = u64::from(call.arguments[0] as u32);
         self.open_object(Object::Eventfd(Eventfd { value, is_semaphore, writes: 0 }), flags)

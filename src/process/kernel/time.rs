@@ -10,8 +10,11 @@ use retrial_trap::{ClockPage, Pid, Syscall};
 
 use crate::{
     Timer,
+    abi::time::{MICROSECOND, SECOND, TICK},
     errno::Errno,
-    kernel::{Kernel, On, Outcome, Thread, ThreadState, Wait},
+    kernel::Kernel,
+    tasks::{Thread, ThreadState},
+    wait::{On, Outcome, SyscallResult, Wait},
 };
 
 /// The virtual cost of a system call, including the computation before it.
@@ -39,12 +42,6 @@ pub(crate) const TIMER_SLACK: u64 = 50_000;
 
 /// The machine's uptime when the simulation starts. Programs treat a monotonic time near zero as "never".
 const UPTIME: u64 = 864_000_000_000_000;
-
-pub(crate) const SECOND: u64 = 1_000_000_000;
-pub(crate) const MICROSECOND: u64 = 1_000;
-
-/// The unit of `clock_t`.
-pub(crate) const TICK: u64 = SECOND / 100;
 
 /// The resolution of the `*_COARSE` clocks, as in a kernel with `CONFIG_HZ=250`.
 const COARSE_RESOLUTION: u64 = 4_000_000;
@@ -197,9 +194,12 @@ impl Kernel {
             clock @ ..0 if clock & 3 != 3 => match (!(clock >> 3), clock & 4 != 0) {
                 (0, false) => Some(ClockId::Process(caller.process)),
                 (0, true) => Some(ClockId::Thread(caller.id)),
-                (pid, false) => self.process_by_pid(pid).ok().map(|it| ClockId::Process(it.id)),
+                (pid, false) => {
+                    self.tasks.process_by_pid(pid).ok().map(|it| ClockId::Process(it.id))
+                }
                 (tid, true) => {
-                    let mut own = self.threads.iter().filter(|it| it.process == caller.process);
+                    let mut own =
+                        self.tasks.threads.iter().filter(|it| it.process == caller.process);
                     own.find(|it| it.virtual_tid == tid).map(|it| ClockId::Thread(it.id))
                 }
             },
@@ -227,9 +227,9 @@ impl Kernel {
                 page.monotonic.wrapping_add(page.wall_offset)
             }
             ClockId::Monotonic => LocalClock::for_program(self.clock.now),
-            ClockId::Process(id) => self.cpu_time_of(id),
+            ClockId::Process(id) => self.tasks.cpu_time_of(id),
             ClockId::Thread(id) => {
-                self.threads.iter().find(|thread| thread.id == id).map_or(0, |it| it.cpu_time)
+                self.tasks.threads.iter().find(|thread| thread.id == id).map_or(0, |it| it.cpu_time)
             }
         }
     }
@@ -239,20 +239,13 @@ impl Kernel {
         self.time_on(ClockId::Wall)
     }
 
-    /// Returns the virtual CPU time of a process's threads, including those that have exited.
-    pub fn cpu_time_of(&self, id: Pid) -> u64 {
-        let process = self.processes.iter().find(|process| process.id == id);
-        let threads = self.threads.iter().filter(|thread| thread.process == id);
-        threads.map(|thread| thread.cpu_time).chain(process.map(|it| it.ending.cpu_time)).sum()
-    }
-
-    pub fn clock_gettime(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn clock_gettime(&mut self, call: &Syscall) -> SyscallResult {
         let time = self.time_on(self.clock_id(call.arguments[0])?);
         self.write_time(call.arguments[1], time)?;
         Ok(Outcome::Return(0))
     }
 
-    pub fn clock_getres(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn clock_getres(&mut self, call: &Syscall) -> SyscallResult {
         let [clock, address, ..] = call.arguments;
         self.clock_id(clock)?;
         let is_coarse =
@@ -263,7 +256,7 @@ impl Kernel {
         Ok(Outcome::Return(0))
     }
 
-    pub fn gettimeofday(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn gettimeofday(&mut self, call: &Syscall) -> SyscallResult {
         let time = self.wall_time();
         let [address, zone, ..] = call.arguments;
         if address != 0 {
@@ -276,7 +269,7 @@ impl Kernel {
     }
 
     #[cfg(target_arch = "x86_64")]
-    pub fn time(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn time(&mut self, call: &Syscall) -> SyscallResult {
         let seconds = self.wall_time() / SECOND;
         if call.arguments[0] != 0 {
             self.write_words(call.arguments[0], &[seconds])?;
@@ -285,18 +278,18 @@ impl Kernel {
     }
 
     /// times(2).
-    pub fn times(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn times(&mut self, call: &Syscall) -> SyscallResult {
         if call.arguments[0] != 0 {
-            let own = self.cpu_time_of(self.thread().process);
+            let own = self.tasks.cpu_time_of(self.thread().process);
             let children = self.process().family.children_cpu_time;
             self.write_words(call.arguments[0], &[own / TICK, 0, children / TICK, 0])?;
         }
         Ok(Outcome::Return((self.clock_page().monotonic / TICK) as i64))
     }
 
-    pub fn getrusage(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn getrusage(&mut self, call: &Syscall) -> SyscallResult {
         let busy = match call.arguments[0] as i32 {
-            libc::RUSAGE_SELF => self.cpu_time_of(self.thread().process),
+            libc::RUSAGE_SELF => self.tasks.cpu_time_of(self.thread().process),
             libc::RUSAGE_THREAD => self.thread().cpu_time,
             libc::RUSAGE_CHILDREN => self.process().family.children_cpu_time,
             _ => return Err(Errno(libc::EINVAL)),
@@ -314,12 +307,12 @@ impl Kernel {
     }
 
     /// nanosleep(2), which Go uses, with timer slack. glibc uses `clock_nanosleep`, which gets none; Linux allows both.
-    pub fn nanosleep(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn nanosleep(&mut self, call: &Syscall) -> SyscallResult {
         let time = self.read_time(call.arguments[0])?.saturating_add(TIMER_SLACK);
         Ok(self.sleep_until(self.clock.now.saturating_add(time)))
     }
 
-    pub fn clock_nanosleep(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn clock_nanosleep(&mut self, call: &Syscall) -> SyscallResult {
         let [clock, flags, time, _, _, _] = call.arguments;
         let clock = self.clock_for_timer(clock)?;
         let time = self.read_time(time)?;

@@ -3,11 +3,13 @@
 use retrial_trap::{Pid, Syscall};
 
 use crate::{
+    abi::time::{MICROSECOND, SECOND},
     descriptors::{Object, Timerfd},
     errno::Errno,
-    kernel::{Kernel, Outcome},
+    kernel::Kernel,
     signals::{self, Siginfo, Signals},
-    time::{ClockId, MICROSECOND, SECOND},
+    time::ClockId,
+    wait::{Outcome, SyscallResult},
 };
 
 /// The most timers of one process. Beyond it, timer_create(2) fails with `EAGAIN`.
@@ -162,10 +164,10 @@ impl Kernel {
 
     /// Raises the signals of the timers that have expired.
     pub fn expire_timers(&mut self) {
-        for index in 0..self.processes.len() {
-            for place in 0..self.processes[index].timers.list.len() {
-                let now = self.timer_time(self.processes[index].timers.list[place].clock);
-                let process = &mut self.processes[index];
+        for index in 0..self.tasks.processes.len() {
+            for place in 0..self.tasks.processes[index].timers.list.len() {
+                let now = self.timer_time(self.tasks.processes[index].timers.list[place].clock);
+                let process = &mut self.tasks.processes[index];
                 let timer = &mut process.timers.list[place];
                 let Some(count) = timer.countdown.take_expirations(now) else { continue };
                 let Some(mut info) = timer.info else { continue };
@@ -185,12 +187,15 @@ impl Kernel {
     }
 
     /// prlimit(2) for the `RLIMIT_CPU` of the process with this virtual pid, or with 0, of the caller.
-    pub fn cpu_limit(&mut self, target: u64, new: u64, old: u64) -> Result<Outcome, Errno> {
-        let thread =
-            if target as i32 == 0 { self.thread() } else { self.thread_by_tid(target as i32)? };
+    pub fn cpu_limit(&mut self, target: u64, new: u64, old: u64) -> SyscallResult {
+        let thread = if target as i32 == 0 {
+            self.thread()
+        } else {
+            self.tasks.thread_by_tid(target as i32)?
+        };
         let id = thread.process;
         let new = (new != 0).then(|| self.read_words(new)).transpose()?;
-        let timers = &mut self.find_process(id).ok_or(Errno(libc::ESRCH))?.timers;
+        let timers = &mut self.tasks.find_process(id).ok_or(Errno(libc::ESRCH))?.timers;
         let before = timers.cpu_limit.unwrap_or([libc::RLIM_INFINITY; 2]);
         match new {
             Some([soft, hard]) if soft > hard => return Err(Errno(libc::EINVAL)),
@@ -251,14 +256,14 @@ impl Kernel {
 
     /// alarm(2). The remaining time is rounded to the nearest second, but never to 0.
     #[cfg(target_arch = "x86_64")]
-    pub fn alarm(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn alarm(&mut self, call: &Syscall) -> SyscallResult {
         let timer = self.interval_timer(libc::ITIMER_REAL)?;
         let time = u64::from(call.arguments[0] as u32) * SECOND;
         let [_, left] = self.arm(timer, [0, time], false)?;
         Ok(Outcome::Return((left.saturating_add(SECOND / 2) / SECOND).max(left.min(1)) as i64))
     }
 
-    pub fn setitimer(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn setitimer(&mut self, call: &Syscall) -> SyscallResult {
         let [kind, new, old, ..] = call.arguments;
         let timer = self.interval_timer(kind as i32)?;
         let setting = if new == 0 { [0; 2] } else { self.read_setting(new, MICROSECOND)? };
@@ -266,7 +271,7 @@ impl Kernel {
         if old == 0 { Ok(Outcome::Return(0)) } else { self.write_setting(old, before, MICROSECOND) }
     }
 
-    pub fn getitimer(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn getitimer(&mut self, call: &Syscall) -> SyscallResult {
         let timer = self.interval_timer(call.arguments[0] as i32)?;
         let setting = self.setting(timer)?;
         self.write_setting(call.arguments[1], setting, MICROSECOND)
@@ -279,7 +284,7 @@ impl Kernel {
     }
 
     /// The reverse of [`Self::read_setting`]. Times are rounded up, so that an armed timer does not look disarmed.
-    fn write_setting(&self, address: u64, setting: [u64; 2], unit: u64) -> Result<Outcome, Errno> {
+    fn write_setting(&self, address: u64, setting: [u64; 2], unit: u64) -> SyscallResult {
         let units = SECOND / unit;
         let times =
             setting.map(|time| time.div_ceil(unit)).map(|time| [time / units, time % units]);
@@ -288,7 +293,7 @@ impl Kernel {
     }
 
     /// timer_create(2). glibc builds `SIGEV_THREAD` on `SIGEV_THREAD_ID`.
-    pub fn timer_create(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn timer_create(&mut self, call: &Syscall) -> SyscallResult {
         let [clock, event, result, ..] = call.arguments;
         let clock = self.clock_for_timer(clock)?;
         let timers = &self.process().timers;
@@ -304,7 +309,8 @@ impl Kernel {
         let mut timer = SignalTimer::new(TimerId::Posix(id), clock, None);
         let kind = (how >> 32) as i32;
         if kind == libc::SIGEV_THREAD_ID {
-            let mut own = self.threads.iter().filter(|one| one.process == self.thread().process);
+            let mut own =
+                self.tasks.threads.iter().filter(|one| one.process == self.thread().process);
             let target = own.find(|one| one.virtual_tid == thread as i32);
             timer.thread = Some(target.ok_or(Errno(libc::EINVAL))?.id);
         }
@@ -323,7 +329,7 @@ impl Kernel {
         Ok(Outcome::Return(0))
     }
 
-    pub fn timer_settime(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn timer_settime(&mut self, call: &Syscall) -> SyscallResult {
         let [id, flags, new, old, ..] = call.arguments;
         if new == 0 {
             return Err(Errno(libc::EINVAL));
@@ -335,17 +341,17 @@ impl Kernel {
         if old == 0 { Ok(Outcome::Return(0)) } else { self.write_setting(old, before, 1) }
     }
 
-    pub fn timer_gettime(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn timer_gettime(&mut self, call: &Syscall) -> SyscallResult {
         let setting = self.setting(TimerId::Posix(call.arguments[0] as i32))?;
         self.write_setting(call.arguments[1], setting, 1)
     }
 
-    pub fn timer_getoverrun(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn timer_getoverrun(&mut self, call: &Syscall) -> SyscallResult {
         let timer = self.process_mut().timers.get(TimerId::Posix(call.arguments[0] as i32));
         Ok(Outcome::Return(timer.ok_or(Errno(libc::EINVAL))?.overrun.into()))
     }
 
-    pub fn timer_delete(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn timer_delete(&mut self, call: &Syscall) -> SyscallResult {
         let id = call.arguments[0] as i32;
         let process = self.process_mut();
         process.timers.get(TimerId::Posix(id)).ok_or(Errno(libc::EINVAL))?;
@@ -354,7 +360,7 @@ impl Kernel {
         Ok(Outcome::Return(0))
     }
 
-    pub fn timerfd_create(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn timerfd_create(&mut self, call: &Syscall) -> SyscallResult {
         let [clock, flags, ..] = call.arguments;
         let is_valid = flags as i32 & !(libc::TFD_CLOEXEC | libc::TFD_NONBLOCK) == 0;
         let clock = match clock as i32 {
@@ -376,7 +382,7 @@ impl Kernel {
         }
     }
 
-    pub fn timerfd_settime(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn timerfd_settime(&mut self, call: &Syscall) -> SyscallResult {
         let [descriptor, flags, new, old, ..] = call.arguments;
         let [interval, time] = self.read_setting(new, 1)?;
         if flags as i32 & !(libc::TFD_TIMER_ABSTIME | libc::TFD_TIMER_CANCEL_ON_SET) != 0 {
@@ -389,12 +395,12 @@ impl Kernel {
             if is_absolute { self.to_env_time(clock, time) } else { now.saturating_add(time) };
         self.timerfd(descriptor)?.countdown =
             Countdown { deadline: (time != 0).then_some(deadline), interval };
-        self.needs_retry = true;
+        self.tasks.needs_retry = true;
         let before = [before.interval, before.left(now)];
         if old == 0 { Ok(Outcome::Return(0)) } else { self.write_setting(old, before, 1) }
     }
 
-    pub fn timerfd_gettime(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn timerfd_gettime(&mut self, call: &Syscall) -> SyscallResult {
         let countdown = self.timerfd(call.arguments[0])?.countdown;
         let setting = [countdown.interval, countdown.left(self.clock.now)];
         self.write_setting(call.arguments[1], setting, 1)

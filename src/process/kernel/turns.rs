@@ -15,9 +15,11 @@ use crate::{
     FileCall, FileObserver, Files, calls,
     errno::Errno,
     files,
-    kernel::{Kernel, MAX_DIRECTORY_BYTES, Stop, ThreadState},
+    kernel::Kernel,
+    limits::{MAX_DIRECTORY_BYTES, Stop},
     metadata::link_to,
     sandbox::Sandbox,
+    tasks::ThreadState,
 };
 
 /// The limit on [`Writers`].
@@ -36,15 +38,16 @@ impl Kernel {
     /// the call is a write.
     pub fn show_turn(&mut self) -> Option<i32> {
         self.file_observer.as_ref()?;
-        let (thread, call) = self.threads.get(self.current).map_or((0, FileCall::None), |thread| {
-            let call = match &thread.state {
-                ThreadState::Intercepted(call) => {
-                    calls::on_file(call.number).filter(|_| self.is_host_fd(call.arguments[0]))
-                }
-                _ => None,
-            };
-            (thread.virtual_tid, call.unwrap_or(FileCall::None))
-        });
+        let (thread, call) =
+            self.tasks.threads.get(self.tasks.current).map_or((0, FileCall::None), |thread| {
+                let call = match &thread.state {
+                    ThreadState::Intercepted(call) => {
+                        calls::on_file(call.number).filter(|_| self.is_host_fd(call.arguments[0]))
+                    }
+                    _ => None,
+                };
+                (thread.virtual_tid, call.unwrap_or(FileCall::None))
+            });
         self.show_changes();
         self.show_files(|observer, files| observer.on_turn(files, thread, call));
         (call == FileCall::BeforeWrite).then_some(thread)
@@ -53,7 +56,7 @@ impl Kernel {
     /// Must be called when the calls after a turn have been handled, with the result of [`Self::show_turn`].
     pub fn show_write(&mut self, writer: Option<i32>) {
         if writer.is_some() || !self.file_changes.is_empty() {
-            let current = self.threads.get(self.current).map(|it| it.virtual_tid);
+            let current = self.tasks.threads.get(self.tasks.current).map(|it| it.virtual_tid);
             let thread = writer.or(current).unwrap_or(0);
             self.show_changes();
             self.show_files(|observer, files| observer.on_turn(files, thread, FileCall::Writing));
@@ -124,7 +127,7 @@ impl Files for Kernel {
                 && link.symlink_metadata().is_ok_and(|it| it.mode() & libc::S_IWUSR != 0)
         };
         let mut writers = self.writers.lock();
-        let running = self.processes.iter().filter(|it| !it.is_zombie);
+        let running = self.tasks.processes.iter().filter(|it| !it.is_zombie);
         let links = running.flat_map(|it| files::descriptors_of(it.id)).map(|(_, link)| link);
         let Some(link) = writers.remove(&path).into_iter().chain(links).find(writes) else {
             return false;

@@ -15,17 +15,17 @@ pub struct Iovec {
 }
 
 /// Reads up to `into.len()` bytes and returns how many. The read is short only if it reaches an unmapped page.
-pub(crate) fn read(process: Pid, address: u64, into: &mut [u8]) -> io::Result<usize> {
+pub fn read(process: Pid, address: u64, into: &mut [u8]) -> io::Result<usize> {
     gather(process, &[Iovec { address, length: into.len() }], into)
 }
 
 /// Writes all bytes at an address, or fails.
-pub(crate) fn write(process: Pid, address: u64, bytes: &[u8]) -> io::Result<()> {
+pub fn write(process: Pid, address: u64, bytes: &[u8]) -> io::Result<()> {
     scatter(process, &[Iovec { address, length: bytes.len() }], bytes)
 }
 
-/// Like [`read`], from several buffers in order.
-pub(crate) fn gather(process: Pid, from: &[Iovec], into: &mut [u8]) -> io::Result<usize> {
+/// Like [`read`], from up to 1,024 buffers in order.
+pub fn gather(process: Pid, from: &[Iovec], into: &mut [u8]) -> io::Result<usize> {
     if into.is_empty() {
         return Ok(0);
     }
@@ -37,8 +37,8 @@ pub(crate) fn gather(process: Pid, from: &[Iovec], into: &mut [u8]) -> io::Resul
     usize::try_from(read).map_err(|_| io::Error::last_os_error())
 }
 
-/// Like [`write()`], to several buffers in order.
-pub(crate) fn scatter(process: Pid, to: &[Iovec], bytes: &[u8]) -> io::Result<()> {
+/// Like [`write()`], to up to 1,024 buffers in order.
+pub fn scatter(process: Pid, to: &[Iovec], bytes: &[u8]) -> io::Result<()> {
     if bytes.is_empty() {
         return Ok(());
     }

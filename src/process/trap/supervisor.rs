@@ -16,7 +16,7 @@ use crate::{
     filter::DIVERTED,
     image,
     launch::{Launched, kill, open_pidfd, wait_for_exit},
-    memory::{self, Iovec},
+    memory,
     own_tsc::{release_tsc, trap_own_tsc},
     pages::{PAGE, Pages, Slot},
     placeholder::{Placeholder, link},
@@ -320,27 +320,6 @@ impl Supervisor {
     /// Kills a process. [`Self::next`] reports its exit.
     pub fn kill(&self, process: Pid) {
         self.processes.get(&process).into_iter().for_each(kill);
-    }
-
-    /// Reads up to `into.len()` bytes of a process's memory and returns how many. The read is short only if it reaches
-    /// an unmapped page.
-    pub fn read(&self, process: Pid, address: u64, into: &mut [u8]) -> io::Result<usize> {
-        memory::read(process, address, into)
-    }
-
-    /// Writes to a process's memory. A partial write fails with `EFAULT`.
-    pub fn write(&self, process: Pid, address: u64, bytes: &[u8]) -> io::Result<()> {
-        memory::write(process, address, bytes)
-    }
-
-    /// Like [`Self::read`], from up to 1,024 buffers in order. That is cheaper than a call for each.
-    pub fn gather(&self, process: Pid, from: &[Iovec], into: &mut [u8]) -> io::Result<usize> {
-        memory::gather(process, from, into)
-    }
-
-    /// Like [`Self::write`], to up to 1,024 buffers in order.
-    pub fn scatter(&self, process: Pid, to: &[Iovec], bytes: &[u8]) -> io::Result<()> {
-        memory::scatter(process, to, bytes)
     }
 
     /// Returns the program's monotonic time in nanoseconds, including the cost of its clock reads.

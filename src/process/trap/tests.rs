@@ -56,7 +56,7 @@ fn output(mut supervisor: Supervisor, clock: ClockPage) -> (String, ExitStatus) 
             }
             libc::SYS_write => {
                 let mut bytes = vec![0; call.arguments[2] as usize];
-                supervisor.read(first, call.arguments[1], &mut bytes).unwrap();
+                crate::memory::read(first, call.arguments[1], &mut bytes).unwrap();
                 printed.extend(bytes);
                 supervisor.complete(&call, call.arguments[2] as i64).unwrap();
             }

@@ -11,10 +11,8 @@ use syscalls::Sysno;
 
 use super::Files;
 use crate::{
-    errno::Errno,
-    kernel::{Kernel, MAX_DIRECTORY_BYTES, Outcome},
-    metadata::FileRef,
-    paths::Place,
+    errno::Errno, kernel::Kernel, limits::MAX_DIRECTORY_BYTES, metadata::FileRef, paths::Place,
+    wait::Outcome,
 };
 
 const WORKING_DIRECTORY: u64 = libc::AT_FDCWD as u64;

@@ -26,10 +26,12 @@ use super::{Disk, Files, PAGE};
 use crate::{
     errno::Errno,
     files,
-    kernel::{Kernel, MAX_DIRECTORY_BYTES, MAX_FILE_BYTES, On, Outcome, Wait},
+    kernel::Kernel,
+    limits::{MAX_DIRECTORY_BYTES, MAX_FILE_BYTES},
     memory::{Iovec, total_length, without_first},
     metadata::{is_unnamed, link_to},
     streams::MAX_TRANSFER_BYTES,
+    wait::{On, Outcome, SyscallResult, Wait},
 };
 
 /// The limit on [`Disk::unnamed`]. A file that has been dropped from it is adopted again.
@@ -148,7 +150,7 @@ impl Kernel {
         number: u64,
         iovecs: &[Iovec],
         offset: Option<u64>,
-    ) -> Result<Outcome, Errno> {
+    ) -> SyscallResult {
         let length = total_length(iovecs)?;
         let Some(mut file) = self.writable_disk_file(number)? else {
             return Ok(Outcome::PassThrough);
@@ -182,7 +184,7 @@ impl Kernel {
     }
 
     /// Completes a call that has written `result` bytes: at once, or after a sync for `O_SYNC` and `O_DSYNC`.
-    pub fn finish_write(&mut self, file: &DiskFile, result: i64) -> Result<Outcome, Errno> {
+    pub fn finish_write(&mut self, file: &DiskFile, result: i64) -> SyscallResult {
         match file.flags.bits() as i32 & libc::O_DSYNC {
             0 => Ok(Outcome::Return(result)),
             _ => self.sync_file(file, result),
@@ -190,7 +192,7 @@ impl Kernel {
     }
 
     /// ftruncate(2) on a descriptor of the host.
-    pub fn ftruncate(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn ftruncate(&mut self, call: &Syscall) -> SyscallResult {
         let [number, length, ..] = call.arguments;
         let file = self.writable_disk_file(number)?.filter(|_| length <= MAX_FILE_BYTES);
         let Some(file) = file else { return Ok(Outcome::PassThrough) };
@@ -202,7 +204,7 @@ impl Kernel {
     }
 
     /// fallocate(2) on a descriptor of the host. As on btrfs, ranges can be neither inserted nor collapsed.
-    pub fn fallocate(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn fallocate(&mut self, call: &Syscall) -> SyscallResult {
         let [number, mode, start, length, ..] = call.arguments;
         let is_valid = start as i64 >= 0 && length as i64 > 0;
         let Some(file) = self.writable_disk_file(number)?.filter(|_| is_valid) else {
@@ -236,7 +238,7 @@ impl Kernel {
     }
 
     /// mmap(2) with `MAP_SHARED`. The protection does not matter, because mprotect(2) can change it.
-    pub fn mmap(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn mmap(&mut self, call: &Syscall) -> SyscallResult {
         let [_, _, _, flags, number, _] = call.arguments;
         if flags as i32 & libc::MAP_ANONYMOUS == 0
             && let Some(file) = self.writable_disk_file(number)?
@@ -248,7 +250,7 @@ impl Kernel {
     }
 
     /// msync(2) with `MS_SYNC`. Stores outside of its range stay unsynced.
-    pub fn msync(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn msync(&mut self, call: &Syscall) -> SyscallResult {
         let [start, length, flags, ..] = call.arguments;
         let is_valid = flags as i32 & !libc::MS_INVALIDATE == libc::MS_SYNC
             && start.is_multiple_of(PAGE as u64);
@@ -281,7 +283,7 @@ impl Kernel {
     }
 
     /// fsync(2) and fdatasync(2).
-    pub fn fsync(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn fsync(&mut self, call: &Syscall) -> SyscallResult {
         let number = call.arguments[0];
         if !self.is_host_fd(number) {
             return Err(Errno(libc::EINVAL));
@@ -294,7 +296,7 @@ impl Kernel {
         self.sync_file(&file, 0)
     }
 
-    fn sync_file(&mut self, file: &DiskFile, result: i64) -> Result<Outcome, Errno> {
+    fn sync_file(&mut self, file: &DiskFile, result: i64) -> SyscallResult {
         let on_success = self.observer.on_fsync(&file.path);
         if !self.observer.is_alive() {
             return Err(Errno(libc::EIO));
@@ -309,7 +311,7 @@ impl Kernel {
     }
 
     /// sync(2), and syncfs(2), which `reports_errors`. The host's disks are not the machine's.
-    pub fn sync_all(&mut self, reports_errors: bool) -> Result<Outcome, Errno> {
+    pub fn sync_all(&mut self, reports_errors: bool) -> SyscallResult {
         let Some(disk) = &self.disk else { return Ok(Outcome::Return(0)) };
         disk.machine.copy_mapped(&disk.files)?;
         let syncing = disk.files.volume.sync_all();
@@ -320,11 +322,11 @@ impl Kernel {
     }
 
     /// Blocks the current call until a sync has ended.
-    fn wait_for_disk(&mut self, mut syncing: Syncing, result: i64) -> Result<Outcome, Errno> {
+    fn wait_for_disk(&mut self, mut syncing: Syncing, result: i64) -> SyscallResult {
         match syncing.as_mut().poll(&mut Context::from_waker(&self.waker())) {
             Poll::Ready(ended) => Ok(ended.map(|()| Outcome::Return(result))?),
             Poll::Pending => {
-                let threads = &self.threads;
+                let threads = &self.tasks.threads;
                 self.syncs
                     .retain(|wait| threads.iter().any(|it| it.virtual_tid == wait.virtual_tid));
                 self.syncs.push(SyncWait {
@@ -338,7 +340,7 @@ impl Kernel {
     }
 
     /// Continues the current call if it waits for the disk, instead of dispatching it again.
-    pub fn continue_sync(&mut self) -> Option<Result<Outcome, Errno>> {
+    pub fn continue_sync(&mut self) -> Option<SyscallResult> {
         let thread = self.thread();
         let is_own = |wait: &SyncWait| wait.virtual_tid == thread.virtual_tid;
         let index = thread.previous_wait.as_ref().and(self.syncs.iter().position(is_own))?;

@@ -7,7 +7,8 @@ use retrial_trap::Syscall;
 use super::{PERMISSIONS_BYTES, READ, WRITE, pids, wait};
 use crate::{
     errno::Errno,
-    kernel::{Kernel, Outcome},
+    kernel::Kernel,
+    wait::{Outcome, SyscallResult},
 };
 
 /// Linux's default limits on the bytes of a message (`MSGMAX`) and of a queue (`MSGMNB`).
@@ -46,14 +47,14 @@ impl Queue {
 }
 
 impl Kernel {
-    pub(super) fn msgget(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub(super) fn msgget(&mut self, call: &Syscall) -> SyscallResult {
         let [key, flags, ..] = call.arguments;
         let now = self.unix_seconds();
         let create = || Ok(Queue { capacity: MAX_QUEUE_BYTES, ..Queue::default() });
         Ok(Outcome::Return(self.ipc.queues.get([key, flags], now, create)?.into()))
     }
 
-    pub(super) fn msgsnd(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub(super) fn msgsnd(&mut self, call: &Syscall) -> SyscallResult {
         let [id, address, length, flags, ..] = call.arguments;
         self.ipc.queues.check_not_removed(id, self.thread().previous_wait.is_some())?;
         let [kind] = self.read_words(address)?;
@@ -69,11 +70,11 @@ impl Kernel {
         queue.messages.push_back((kind as i64, text));
         queue.bytes += length;
         queue.sent = sent;
-        self.needs_retry = true;
+        self.tasks.needs_retry = true;
         Ok(Outcome::Return(0))
     }
 
-    pub(super) fn msgrcv(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub(super) fn msgrcv(&mut self, call: &Syscall) -> SyscallResult {
         let [id, address, capacity, wanted, flags, _] = call.arguments;
         let flags = flags as i32;
         self.ipc.queues.check_not_removed(id, self.thread().previous_wait.is_some())?;
@@ -94,13 +95,13 @@ impl Kernel {
         let (kind, mut text) = queue.messages.remove(index).unwrap_or_default();
         queue.bytes -= text.len() as u64;
         queue.received = received;
-        self.needs_retry = true;
+        self.tasks.needs_retry = true;
         text.truncate(capacity as usize);
         self.write_bytes(address, &[&kind.to_ne_bytes()[..], &text].concat())?;
         Ok(Outcome::Return(text.len() as i64))
     }
 
-    pub(super) fn msgctl(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub(super) fn msgctl(&mut self, call: &Syscall) -> SyscallResult {
         let [id, command, address, ..] = call.arguments;
         match command as i32 {
             libc::IPC_STAT => {
@@ -126,7 +127,7 @@ impl Kernel {
             }
             _ => return Err(Errno(libc::EINVAL)),
         }
-        self.needs_retry = true;
+        self.tasks.needs_retry = true;
         Ok(Outcome::Return(0))
     }
 }

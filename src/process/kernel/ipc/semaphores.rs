@@ -7,7 +7,9 @@ use retrial_trap::{Pid, Syscall};
 use super::{READ, WRITE, wait};
 use crate::{
     errno::Errno,
-    kernel::{Kernel, Outcome, ThreadState},
+    kernel::Kernel,
+    tasks::ThreadState,
+    wait::{Outcome, SyscallResult},
 };
 
 /// The limits on a value (`SEMVMX`), on the operations of one call (`SEMOPM`), and on a set (`SEMMSL`; Linux's default
@@ -61,7 +63,7 @@ impl Set {
 }
 
 impl Kernel {
-    pub(super) fn semget(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub(super) fn semget(&mut self, call: &Syscall) -> SyscallResult {
         let [key, count, flags, ..] = call.arguments;
         let (count, now) = (count as u32 as usize, self.unix_seconds());
         let id = self.ipc.sets.get([key, flags], now, || match count {
@@ -77,7 +79,7 @@ impl Kernel {
     }
 
     /// semop(2) and semtimedop(2). `timeout` is the address of a `struct timespec`, or 0.
-    pub(super) fn semop(&mut self, call: &Syscall, timeout: u64) -> Result<Outcome, Errno> {
+    pub(super) fn semop(&mut self, call: &Syscall, timeout: u64) -> SyscallResult {
         let id = call.arguments[0];
         let operations = self.read_operations(self.thread().process, call)?;
         let waited = self.thread().previous_wait.as_ref().map(|wait| wait.deadline);
@@ -98,7 +100,7 @@ impl Kernel {
             }
         }
         set.operated = now;
-        self.needs_retry |= alters;
+        self.tasks.needs_retry |= alters;
         Ok(Outcome::Return(0))
     }
 
@@ -108,7 +110,9 @@ impl Kernel {
             count @ ..=MAX_OPERATIONS => vec![0; 6 * count as usize],
             _ => return Err(Errno(libc::E2BIG)),
         };
-        if self.supervisor.read(process, call.arguments[1], &mut bytes).ok() != Some(bytes.len()) {
+        if retrial_trap::memory::read(process, call.arguments[1], &mut bytes).ok()
+            != Some(bytes.len())
+        {
             return Err(Errno(libc::EFAULT));
         }
         let operations = bytes.as_chunks::<2>().0.as_chunks::<3>().0.iter();
@@ -120,7 +124,7 @@ impl Kernel {
         Ok(operations.collect())
     }
 
-    pub(super) fn semctl(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub(super) fn semctl(&mut self, call: &Syscall) -> SyscallResult {
         let [id, index, command, argument, ..] = call.arguments;
         let (index, command) = (index as u32 as usize, command as i32);
         match command {
@@ -168,7 +172,7 @@ impl Kernel {
             }
             _ => return Err(Errno(libc::EINVAL)),
         }
-        self.needs_retry = true;
+        self.tasks.needs_retry = true;
         Ok(Outcome::Return(0))
     }
 
@@ -189,7 +193,7 @@ impl Kernel {
 
     /// Counts the threads that wait for a semaphore to increase, or to become zero.
     fn count_waiters(&self, id: i32, index: usize, for_zero: bool) -> i64 {
-        let obstacles = self.threads.iter().filter_map(|thread| {
+        let obstacles = self.tasks.threads.iter().filter_map(|thread| {
             let ThreadState::Blocked(call, _) = &thread.state else { return None };
             let is_semop = [libc::SYS_semop, libc::SYS_semtimedop].contains(&call.number.into());
             let entry = self.ipc.sets.entries.get(&id);
@@ -207,7 +211,7 @@ impl Kernel {
                     semaphore.value =
                         semaphore.value.saturating_add(adjustment).clamp(0, MAX_VALUE);
                     semaphore.pid = pid;
-                    self.needs_retry = true;
+                    self.tasks.needs_retry = true;
                 }
             }
         }

@@ -9,7 +9,8 @@ use syscalls::Sysno;
 use super::{MAX_OBJECTS, PERMISSIONS_BYTES, pids};
 use crate::{
     errno::Errno,
-    kernel::{Kernel, Outcome},
+    kernel::Kernel,
+    wait::{Outcome, SyscallResult},
 };
 
 /// What `IPC_STAT` reports of a segment. Times are Unix seconds.
@@ -32,7 +33,7 @@ pub(super) struct Segments {
 
 impl Kernel {
     /// Refuses the calls that would reach the host's segments, or depend on its memory.
-    pub(super) fn screen_shm(&mut self, name: Sysno, call: &Syscall) -> Result<Outcome, Errno> {
+    pub(super) fn screen_shm(&mut self, name: Sysno, call: &Syscall) -> SyscallResult {
         if !self.sandbox.has_namespaces() {
             return Err(self.unsupported(format!("{name} without user namespaces"), libc::ENOSYS));
         }

@@ -17,8 +17,9 @@ use super::{Identity, absolute, check_access, descriptors_for, identity, record_
 use crate::{
     errno::Errno,
     files,
-    kernel::{Kernel, Outcome},
+    kernel::Kernel,
     metadata::link_to,
+    wait::{Outcome, SyscallResult},
 };
 
 /// The limit on stand-ins, each of which takes descriptors of this process. Beyond it, locking fails with `ENOLCK`.
@@ -78,7 +79,7 @@ impl Kernel {
     }
 
     /// flock(2) on a shared file.
-    pub(super) fn flock_stand_in(&mut self, file: File, operation: i32) -> Result<Outcome, Errno> {
+    pub(super) fn flock_stand_in(&mut self, file: File, operation: i32) -> SyscallResult {
         let at_once = match operation & !libc::LOCK_NB {
             libc::LOCK_SH => FlockOperation::NonBlockingLockShared,
             libc::LOCK_EX => FlockOperation::NonBlockingLockExclusive,
@@ -98,7 +99,7 @@ impl Kernel {
         file: File,
         command: i32,
         address: u64,
-    ) -> Result<Outcome, Errno> {
+    ) -> SyscallResult {
         let is_of_process = matches!(command, libc::F_GETLK | libc::F_SETLK | libc::F_SETLKW);
         let is_query = matches!(command, libc::F_GETLK | libc::F_OFD_GETLK);
         let mut wanted = absolute(&file, self.read_lock(address)?)?;
@@ -142,7 +143,7 @@ impl Kernel {
     fn stand_in(&mut self, file: File, is_of_process: bool) -> Result<Arc<File>, Errno> {
         let (caller, file_id) = (self.thread().process, identity(&file.metadata()?));
         let is_full = self.files.stand_ins.list.len() == MAX_STAND_INS;
-        let processes = &self.processes;
+        let processes = &self.tasks.processes;
         let list = &mut self.files.stand_ins.list;
         list.retain(|it| {
             it.file != file_id && !is_full

@@ -6,10 +6,11 @@ use rustix::fs::Timespec;
 
 use super::{FileRef, Found, OwnFile, times::timespec};
 use crate::{
+    abi::time::SECOND,
     errno::Errno,
-    kernel::{Kernel, Outcome},
+    kernel::Kernel,
     sandbox::is_foreign,
-    time::SECOND,
+    wait::{Outcome, SyscallResult},
 };
 
 /// The special values of the nanoseconds in utimensat(2).
@@ -37,7 +38,7 @@ impl Kernel {
     }
 
     /// A change that needs no record, such as that of an extended attribute.
-    pub fn change_metadata(&mut self, target: FileRef) -> Result<Outcome, Errno> {
+    pub fn change_metadata(&mut self, target: FileRef) -> SyscallResult {
         self.file_to_change(target).map(|_| Outcome::PassThrough)
     }
 
@@ -55,7 +56,7 @@ impl Kernel {
         }
     }
 
-    pub fn chmod(&mut self, target: FileRef, mode: u64) -> Result<Outcome, Errno> {
+    pub fn chmod(&mut self, target: FileRef, mode: u64) -> SyscallResult {
         if let Some(number) = self.object_to_change(target)? {
             let object = self.object(number)?;
             self.opened(object).permissions = Some(mode as u32 & 0o7777);
@@ -70,7 +71,7 @@ impl Kernel {
     }
 
     /// `owner` begins with the user id and the group id.
-    pub fn chown(&mut self, target: FileRef, owner: &[u64]) -> Result<Outcome, Errno> {
+    pub fn chown(&mut self, target: FileRef, owner: &[u64]) -> SyscallResult {
         if self.object_to_change(target)?.is_some() {
             return self.pass_own_ids(&owner[..2]).map(|_| Outcome::Return(0));
         }
@@ -80,13 +81,8 @@ impl Kernel {
 
     /// utimes(2) and futimesat(2), or without `has_fractions`, utime(2).
     #[cfg(target_arch = "x86_64")]
-    pub fn utimes(
-        &mut self,
-        target: FileRef,
-        address: u64,
-        has_fractions: bool,
-    ) -> Result<Outcome, Errno> {
-        let scaled = |micros: u64| micros.min(1_000_000) * crate::time::MICROSECOND;
+    pub fn utimes(&mut self, target: FileRef, address: u64, has_fractions: bool) -> SyscallResult {
+        let scaled = |micros: u64| micros.min(1_000_000) * crate::abi::time::MICROSECOND;
         let times = if address == 0 {
             [0, NOW, 0, NOW]
         } else if has_fractions {
@@ -99,14 +95,14 @@ impl Kernel {
         self.change_times(target, times)
     }
 
-    pub fn utimensat(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn utimensat(&mut self, call: &Syscall) -> SyscallResult {
         let [_, _, times, flags, ..] = call.arguments;
         let times = if times == 0 { [0, NOW, 0, NOW] } else { self.read_words(times)? };
         self.change_times(FileRef::at(call, flags), times)
     }
 
     /// Records the access time, because on the host a read may change it. `times` are as for utimensat(2).
-    fn change_times(&mut self, target: FileRef, times: [u64; 4]) -> Result<Outcome, Errno> {
+    fn change_times(&mut self, target: FileRef, times: [u64; 4]) -> SyscallResult {
         let [atime, of_atime, mtime, of_mtime] = times;
         let file = self.file_to_change(target)?;
         if [of_atime, of_mtime].iter().any(|it| *it >= SECOND && ![NOW, OMIT].contains(it)) {

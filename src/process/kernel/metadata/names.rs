@@ -13,8 +13,9 @@ use super::{FileRef, OwnFile, link_to};
 use crate::{
     errno::Errno,
     hardware::Content,
-    kernel::{Kernel, Outcome},
+    kernel::Kernel,
     paths::Place,
+    wait::{Outcome, SyscallResult},
 };
 
 /// A `dirfd` and the address of a path.
@@ -61,7 +62,7 @@ type Entry = (PathBuf, Option<File>);
 
 impl Kernel {
     /// mkdir(2), unlink(2), rename(2) and their kin.
-    pub fn change_names(&mut self, name: Sysno, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn change_names(&mut self, name: Sysno, call: &Syscall) -> SyscallResult {
         match Change::of(name, call) {
             Some(Change::Create(named)) => {
                 if let Some((path, None)) = self.own_entry(named, false)? {

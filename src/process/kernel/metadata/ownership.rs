@@ -9,11 +9,7 @@ use std::{fs, io, os::unix::fs::symlink, path::Path};
 use rustix::fs::AtFlags;
 
 use super::{link_to, real_mtime, times::set_times};
-use crate::{
-    errno::Errno,
-    kernel::{Kernel, MAX_FILE_BYTES},
-    sandbox::is_foreign,
-};
+use crate::{errno::Errno, kernel::Kernel, limits::MAX_FILE_BYTES, sandbox::is_foreign};
 
 /// The start of the name of a copy until it is complete.
 const INCOMPLETE: &str = ".retrial-copy";

@@ -19,7 +19,7 @@ use rustix::{
 };
 
 use super::{link_to, real_mtime};
-use crate::{errno::Errno, files, kernel::Kernel, time::SECOND};
+use crate::{abi::time::SECOND, errno::Errno, files, kernel::Kernel};
 
 /// An mtime that is at least this many seconds from the ctime is the machine's.
 const GAP: u64 = 24 * 60 * 60;
@@ -89,7 +89,7 @@ impl Kernel {
         self.read_wall_clock();
         let writes = &self.own_files.writes;
         if writes.open.len() >= ASSUMED_OPEN.max(2 * writes.found_open) {
-            let links = self.processes.iter().flat_map(|it| files::descriptors_of(it.id));
+            let links = self.tasks.processes.iter().flat_map(|it| files::descriptors_of(it.id));
             let open: BTreeSet<_> =
                 links.filter_map(|(_, link)| fs::read_link(link).ok()).collect();
             let writes = &mut self.own_files.writes;

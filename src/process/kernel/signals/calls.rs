@@ -6,9 +6,10 @@ use super::{Effect, Siginfo, UNCATCHABLE, bit, faults::RESERVED, info::INFO_BYTE
 use crate::{
     descriptors::Object,
     errno::Errno,
-    kernel::{Kernel, On, Outcome, Process, Wait},
+    kernel::Kernel,
     polling::Readiness,
-    processes::INIT_PID,
+    tasks::{INIT_PID, Process},
+    wait::{On, Outcome, SyscallResult, Wait},
 };
 
 /// The size of the kernel's `sigset_t`, in bytes.
@@ -24,7 +25,7 @@ impl Kernel {
     }
 
     /// rt_sigaction(2): records the action, which the host then sets.
-    pub fn rt_sigaction(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn rt_sigaction(&mut self, call: &Syscall) -> SyscallResult {
         let [signal, action, _, size, ..] = call.arguments;
         let signal = number(signal)?.ok_or(Errno(libc::EINVAL))?;
         let is_reserved = bit(signal) & RESERVED != 0;
@@ -69,15 +70,16 @@ impl Kernel {
         i64::from(call.number) == libc::SYS_rt_sigreturn && !self.process().signals.is_empty()
     }
 
-    pub fn rt_sigpending(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn rt_sigpending(&mut self, call: &Syscall) -> SyscallResult {
         let [address, size, ..] = call.arguments;
-        let set = self.process().signals.pending_for(self.thread().id) & self.mask_of(self.current);
+        let set =
+            self.process().signals.pending_for(self.thread().id) & self.mask_of(self.tasks.current);
         let bytes = set.to_ne_bytes();
         self.write_bytes(address, bytes.get(..size as usize).ok_or(Errno(libc::EINVAL))?)?;
         Ok(Outcome::Return(0))
     }
 
-    pub fn rt_sigtimedwait(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn rt_sigtimedwait(&mut self, call: &Syscall) -> SyscallResult {
         let [set, info, timeout, size, ..] = call.arguments;
         let set = self.read_set(set, size)?;
         let deadline = match &self.thread().previous_wait {
@@ -92,7 +94,7 @@ impl Kernel {
         Ok(Outcome::Return(taken.signal.into()))
     }
 
-    pub fn rt_sigsuspend(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn rt_sigsuspend(&mut self, call: &Syscall) -> SyscallResult {
         self.read_set(call.arguments[0], call.arguments[1])?;
         Ok(self.pause())
     }
@@ -102,7 +104,7 @@ impl Kernel {
         Outcome::Block(Wait { on: On::Signal, deadline: None, timeout_result: 0 })
     }
 
-    pub fn kill(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn kill(&mut self, call: &Syscall) -> SyscallResult {
         let [target, signal, ..] = call.arguments;
         let caller = self.process();
         let info = Siginfo::sent(0, libc::SI_USER, caller.virtual_pid);
@@ -110,7 +112,7 @@ impl Kernel {
         if target > 0 {
             return self.send_for_caller(self.signalled_process(target)?, None, signal, info);
         }
-        let targets = self.processes.iter().filter(|process| match target {
+        let targets = self.tasks.processes.iter().filter(|process| match target {
             0 => process.family.group == caller.family.group,
             -1 => process.id != caller.id,
             _ => -process.family.group == target,
@@ -126,8 +128,8 @@ impl Kernel {
 
     /// Returns the process that a pid names. Linux also accepts the id of any of its threads.
     fn signalled_process(&self, target: i32) -> Result<Pid, Errno> {
-        let thread = self.thread_by_tid(target).ok();
-        let process = self.process_by_pid(target).map(|process| process.id);
+        let thread = self.tasks.thread_by_tid(target).ok();
+        let process = self.tasks.process_by_pid(target).map(|process| process.id);
         let missing = if target == INIT_PID { libc::EPERM } else { libc::ESRCH };
         process.ok().or(thread.map(|thread| thread.process)).ok_or(Errno(missing))
     }
@@ -139,7 +141,7 @@ impl Kernel {
         thread: Option<Pid>,
         signal: u64,
         mut info: Siginfo,
-    ) -> Result<Outcome, Errno> {
+    ) -> SyscallResult {
         if let Some(signal) = number(signal)? {
             info.signal = signal;
             self.send_signal(process, thread, info)?;
@@ -147,12 +149,12 @@ impl Kernel {
         Ok(Outcome::Return(0))
     }
 
-    pub fn tkill(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn tkill(&mut self, call: &Syscall) -> SyscallResult {
         self.signal_thread(None, [call.arguments[0], call.arguments[1]], None)
     }
 
     /// tgkill(2), and with the address of a `siginfo_t`, rt_tgsigqueueinfo(2).
-    pub fn tgkill(&mut self, call: &Syscall, info: Option<u64>) -> Result<Outcome, Errno> {
+    pub fn tgkill(&mut self, call: &Syscall, info: Option<u64>) -> SyscallResult {
         let [process, thread, signal, ..] = call.arguments;
         self.signal_thread(Some(process), [thread, signal], info)
     }
@@ -162,7 +164,7 @@ impl Kernel {
         process: Option<u64>,
         [thread, signal]: [u64; 2],
         info: Option<u64>,
-    ) -> Result<Outcome, Errno> {
+    ) -> SyscallResult {
         let (process, thread) = (process.map(|pid| pid as i32), thread as i32);
         if thread <= 0 || process.is_some_and(|pid| pid <= 0) {
             return Err(Errno(libc::EINVAL));
@@ -171,8 +173,8 @@ impl Kernel {
             Some(address) => self.supplied_siginfo(address, thread)?,
             None => Siginfo::sent(0, libc::SI_TKILL, self.process().virtual_pid),
         };
-        let process = process.map(|pid| self.process_by_pid(pid)).transpose()?;
-        let target = self.threads.iter().find(|one| {
+        let process = process.map(|pid| self.tasks.process_by_pid(pid)).transpose()?;
+        let target = self.tasks.threads.iter().find(|one| {
             one.virtual_tid == thread && process.is_none_or(|process| process.id == one.process)
         });
         let target = target.ok_or(Errno(libc::ESRCH))?;
@@ -189,13 +191,13 @@ impl Kernel {
         Ok(info)
     }
 
-    pub fn rt_sigqueueinfo(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn rt_sigqueueinfo(&mut self, call: &Syscall) -> SyscallResult {
         let [target, signal, info, ..] = call.arguments;
         let info = self.supplied_siginfo(info, target as i32)?;
         self.send_for_caller(self.signalled_process(target as i32)?, None, signal, info)
     }
 
-    pub fn pidfd_send_signal(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn pidfd_send_signal(&mut self, call: &Syscall) -> SyscallResult {
         let [descriptor, signal, info, flags, ..] = call.arguments;
         if flags as u32 != 0 {
             return Err(Errno(libc::EINVAL));
@@ -208,11 +210,11 @@ impl Kernel {
             0 => Siginfo::sent(0, libc::SI_USER, self.process().virtual_pid),
             address => self.supplied_siginfo(address, target)?,
         };
-        self.send_for_caller(self.process_by_pid(target)?.id, None, signal, info)
+        self.send_for_caller(self.tasks.process_by_pid(target)?.id, None, signal, info)
     }
 
     /// signalfd(2) and signalfd4(2).
-    pub fn signalfd(&mut self, call: &Syscall, flags: u64) -> Result<Outcome, Errno> {
+    pub fn signalfd(&mut self, call: &Syscall, flags: u64) -> SyscallResult {
         let [descriptor, set, size, ..] = call.arguments;
         let set = self.read_set(set, size)?;
         if flags as i32 & !(libc::SFD_CLOEXEC | libc::SFD_NONBLOCK) != 0 {
@@ -229,7 +231,7 @@ impl Kernel {
             return Err(Errno(libc::EINVAL));
         };
         *accepted = set;
-        self.needs_retry = true;
+        self.tasks.needs_retry = true;
         Ok(Outcome::Return((descriptor as i32).into()))
     }
 

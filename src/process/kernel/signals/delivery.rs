@@ -5,10 +5,12 @@ use syscalls::Sysno;
 
 use super::{Effect, MAX_SIGNAL, Siginfo, UNCATCHABLE, bit, faults::RESERVED};
 use crate::{
+    abi::time::SECOND,
     errno::Errno,
     files,
-    kernel::{Kernel, On, Outcome, ThreadState, Wait},
-    time::SECOND,
+    kernel::Kernel,
+    tasks::ThreadState,
+    wait::{On, Outcome, Wait},
 };
 
 /// Results that are internal to Linux. Both restart the call if no handler runs. If one does, the call fails with
@@ -62,7 +64,7 @@ fn polls_signals(call: &Syscall) -> bool {
 impl Kernel {
     /// Returns the signals that a thread does not take now.
     pub(super) fn mask_of(&mut self, index: usize) -> u64 {
-        let thread = &self.threads[index];
+        let thread = &self.tasks.threads[index];
         let waits_in = match &thread.state {
             ThreadState::Vforked(..) => return !0,
             ThreadState::Blocked(call, _)
@@ -72,7 +74,10 @@ impl Kernel {
         };
         let (process, id) = (thread.process, thread.id);
         waits_in.and_then(|call| self.mask_during(process, call)).unwrap_or_else(|| {
-            *self.threads[index].mask.now.get_or_insert_with(|| files::signal_mask(process, id))
+            *self.tasks.threads[index]
+                .mask
+                .now
+                .get_or_insert_with(|| files::signal_mask(process, id))
         })
     }
 
@@ -91,7 +96,7 @@ impl Kernel {
 
     /// Ends the wait of a thread that has a handler to run.
     pub(super) fn interrupt(&mut self, index: usize) {
-        let thread = &self.threads[index];
+        let thread = &self.tasks.threads[index];
         let (call, result) = match &thread.state {
             _ if self.syncs.iter().any(|wait| wait.virtual_tid == thread.virtual_tid) => return,
             ThreadState::Blocked(call, wait) => {
@@ -106,7 +111,7 @@ impl Kernel {
             }
             _ => return,
         };
-        self.threads[index].state = ThreadState::Runnable(call, Outcome::Return(result));
+        self.tasks.threads[index].state = ThreadState::Runnable(call, Outcome::Return(result));
     }
 
     /// Tells an interrupted call how much of its timeout is left, if it is one that asks.
@@ -118,13 +123,13 @@ impl Kernel {
             Some(Sysno::ppoll) => (third, 1),
             Some(Sysno::pselect6) => (fifth, 1),
             #[cfg(target_arch = "x86_64")]
-            Some(Sysno::select) => (fifth, crate::time::MICROSECOND),
+            Some(Sysno::select) => (fifth, crate::abi::time::MICROSECOND),
             _ => return,
         };
         let left = self.sleep_left(call, deadline);
         let words = [left / SECOND, left % SECOND / unit].map(u64::to_ne_bytes);
         // The address is null if the caller does not ask.
-        let _ = self.supervisor.write(process, address, words.as_flattened());
+        let _ = retrial_trap::memory::write(process, address, words.as_flattened());
     }
 
     /// Resumes the current thread: its call returns `result`, or is passed through if there is none. The thread then
@@ -149,7 +154,7 @@ impl Kernel {
 
     /// Returns the pending signals that the current thread takes, and that the host can act on.
     fn deliverable(&mut self) -> u64 {
-        let (index, id, process) = (self.current, self.thread().id, self.thread().process);
+        let (index, id, process) = (self.tasks.current, self.thread().id, self.thread().process);
         let open = self.process().signals.pending_for(id) & !self.mask_of(index);
         let signals = (1..=MAX_SIGNAL).filter(|signal| open & bit(*signal) != 0);
         let taken = signals.filter(|signal| {

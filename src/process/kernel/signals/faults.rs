@@ -10,8 +10,8 @@ use retrial_trap::{HAS_VIRTUAL_TSC, Syscall, is_fault_query};
 
 use super::bit;
 use crate::{
-    errno::Errno,
-    kernel::{Kernel, Outcome},
+    kernel::Kernel,
+    wait::{Outcome, SyscallResult},
 };
 
 /// The signals that the host's mask never has.
@@ -23,7 +23,7 @@ impl Kernel {
         &mut self,
         call: &Syscall,
         new: Option<[u64; 4]>,
-    ) -> Result<Outcome, Errno> {
+    ) -> SyscallResult {
         let actions = &mut self.process_mut().signals.actions;
         let old = actions.on_fault;
         actions.on_fault = new.unwrap_or(old);

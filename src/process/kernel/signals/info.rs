@@ -2,7 +2,11 @@
 
 use retrial_trap::{ExitStatus, RawSiginfo};
 
-use crate::{children::Change, errno::Errno, kernel::Kernel, time::TICK};
+use crate::{
+    abi::{process::Change, time::TICK},
+    errno::Errno,
+    kernel::Kernel,
+};
 
 /// The user who owns every process of a machine.
 pub(crate) const USER: i32 = 1000;

@@ -11,8 +11,9 @@ use super::{
 use crate::{
     descriptors::Object,
     errno::Errno,
-    kernel::{Kernel, Outcome},
+    kernel::Kernel,
     streams::Direction,
+    wait::{Outcome, SyscallResult},
 };
 
 /// The flags that may be combined with a socket's type.
@@ -54,14 +55,14 @@ fn family_and_kind(call: &Syscall) -> Result<(Family, Kind), Errno> {
 }
 
 impl Kernel {
-    pub fn socket(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn socket(&mut self, call: &Syscall) -> SyscallResult {
         let (family, kind) = family_and_kind(call)?;
         let id = self.sockets.add(Socket::new(family, kind))?;
         self.open_socket(id, call.arguments[1]).inspect_err(|_| self.close_socket(id))
     }
 
     /// Returns the first descriptor for a socket. A failure leaves the socket as it is.
-    fn open_socket(&mut self, id: SocketId, flags: u64) -> Result<Outcome, Errno> {
+    fn open_socket(&mut self, id: SocketId, flags: u64) -> SyscallResult {
         let outcome = self.open_object(Object::Stub, flags & TYPE_FLAGS as u64)?;
         if let Outcome::Return(number) = outcome {
             self.attach(number as u64, id)?;
@@ -76,7 +77,7 @@ impl Kernel {
         Ok(())
     }
 
-    pub fn socketpair(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn socketpair(&mut self, call: &Syscall) -> SyscallResult {
         let [_, flags, _, address, ..] = call.arguments;
         let (Family::Unix, kind) = family_and_kind(call)? else {
             return Err(Errno(libc::EOPNOTSUPP));
@@ -102,7 +103,7 @@ impl Kernel {
         Ok(Outcome::Return(0))
     }
 
-    pub fn bind(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn bind(&mut self, call: &Syscall) -> SyscallResult {
         let [number, address, length, ..] = call.arguments;
         let (object, id) = self.socket_at(number)?;
         let permissions = self.opened(object).permissions.unwrap_or(0o777);
@@ -118,7 +119,7 @@ impl Kernel {
         Ok(Outcome::Return(0))
     }
 
-    pub fn listen(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn listen(&mut self, call: &Syscall) -> SyscallResult {
         let (_, id) = self.socket_at(call.arguments[0])?;
         let wanted = (call.arguments[1] as u32 as usize).min(MAX_BACKLOG);
         let credentials = self.credentials();
@@ -137,12 +138,12 @@ impl Kernel {
         if !self.sockets[id].is_listening() {
             self.sockets[id].state = State::Listening { backlog: wanted, queue: VecDeque::new() };
         }
-        self.needs_retry = true;
+        self.tasks.needs_retry = true;
         Ok(Outcome::Return(0))
     }
 
     /// accept(2) and accept4(2). `flags` apply to the new socket.
-    pub fn accept(&mut self, call: &Syscall, flags: u64) -> Result<Outcome, Errno> {
+    pub fn accept(&mut self, call: &Syscall, flags: u64) -> SyscallResult {
         let [number, address, length, ..] = call.arguments;
         let (object, id) = self.socket_at(number)?;
         if flags as i32 & !TYPE_FLAGS != 0 {
@@ -172,7 +173,7 @@ impl Kernel {
         if let State::Listening { queue, .. } = &mut self.sockets[id].state {
             queue.pop_front();
         }
-        self.needs_retry = true;
+        self.tasks.needs_retry = true;
         if let Some(origin) = self.sockets[accepted].origin.take() {
             let connection = self.sockets.next_connection();
             let is_observed = self.observer.on_accept(connection, &origin);
@@ -181,7 +182,7 @@ impl Kernel {
         Ok(outcome)
     }
 
-    pub fn connect(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn connect(&mut self, call: &Syscall) -> SyscallResult {
         let [number, address, length, ..] = call.arguments;
         let (object, id) = self.socket_at(number)?;
         let bytes = self.read_address(address, length)?;
@@ -204,7 +205,7 @@ impl Kernel {
         Ok(Outcome::Return(0))
     }
 
-    pub fn getsockname(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn getsockname(&mut self, call: &Syscall) -> SyscallResult {
         let [number, address, length, ..] = call.arguments;
         let (_, id) = self.socket_at(number)?;
         let socket = &self.sockets[id];
@@ -213,7 +214,7 @@ impl Kernel {
         Ok(Outcome::Return(0))
     }
 
-    pub fn getpeername(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn getpeername(&mut self, call: &Syscall) -> SyscallResult {
         let [number, address, length, ..] = call.arguments;
         let (_, id) = self.socket_at(number)?;
         self.make_progress(id);
@@ -224,7 +225,7 @@ impl Kernel {
         Ok(Outcome::Return(0))
     }
 
-    pub fn shutdown(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn shutdown(&mut self, call: &Syscall) -> SyscallResult {
         let (_, id) = self.socket_at(call.arguments[0])?;
         let (reading, writing) = match call.arguments[1] as i32 {
             libc::SHUT_RD => (true, false),
@@ -233,7 +234,7 @@ impl Kernel {
             _ => return Err(Errno(libc::EINVAL)),
         };
         self.make_progress(id);
-        self.needs_retry = true;
+        self.tasks.needs_retry = true;
         let waker = self.waker();
         let socket = &mut self.sockets[id];
         socket.edge += 1;

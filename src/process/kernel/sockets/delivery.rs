@@ -83,7 +83,7 @@ impl Kernel {
             _ if socket.is_tcp() => self.send_tcp(id, bytes),
             _ => self.send_udp(id, bytes, sending).map(Some),
         }?;
-        self.needs_retry |= sent.is_some();
+        self.tasks.needs_retry |= sent.is_some();
         Ok(sent)
     }
 
@@ -311,7 +311,7 @@ impl Kernel {
             if let Some(peer) = blocked_peer {
                 self.sockets[peer].edge += 1;
             }
-            self.needs_retry = true;
+            self.tasks.needs_retry = true;
         }
         Ok(Some(received))
     }

@@ -11,8 +11,9 @@ use crate::{
     descriptors::ObjectId,
     dns::LOCALHOST,
     errno::Errno,
-    kernel::{Kernel, Outcome},
+    kernel::Kernel,
     streams::Direction,
+    wait::{Outcome, SyscallResult},
 };
 
 /// The range of ephemeral ports, as in Linux (`net.ipv4.ip_local_port_range`).
@@ -228,7 +229,7 @@ impl Kernel {
         object: ObjectId,
         id: SocketId,
         to: SocketAddr,
-    ) -> Result<Outcome, Errno> {
+    ) -> SyscallResult {
         let is_nonblocking = self.opened(object).is_nonblocking;
         let is_new = matches!(self.sockets[id].state, State::Idle);
         if is_new {
@@ -325,6 +326,6 @@ impl Kernel {
             None => socket.fail(Errno(libc::ECONNREFUSED)),
         }
         socket.edge += 1;
-        self.needs_retry = true;
+        self.tasks.needs_retry = true;
     }
 }

@@ -11,9 +11,10 @@ use super::{
 use crate::{
     descriptors::ObjectId,
     errno::Errno,
-    kernel::{Kernel, Outcome},
+    kernel::Kernel,
     memory::{Iovec, total_length, without_first},
     streams::{Direction, MAX_TRANSFER_BYTES},
+    wait::{Outcome, SyscallResult},
 };
 
 /// The layout of `struct msghdr`, in bytes. In `struct mmsghdr`, the message's length follows it.
@@ -82,12 +83,12 @@ impl Kernel {
     }
 
     /// write(2) and writev(2) on a socket.
-    pub fn send_plain(&mut self, number: u64, iovecs: &[Iovec]) -> Result<Outcome, Errno> {
+    pub fn send_plain(&mut self, number: u64, iovecs: &[Iovec]) -> SyscallResult {
         let transfer = self.transfer(number, 0)?;
         self.send(transfer, iovecs, Sending::default())
     }
 
-    pub fn sendto(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn sendto(&mut self, call: &Syscall) -> SyscallResult {
         let [number, address, length, flags, name, name_length] = call.arguments;
         let transfer = self.transfer(number, flags)?;
         let sending = self.sending_to(transfer.id, name, name_length)?;
@@ -103,13 +104,13 @@ impl Kernel {
         Ok(Sending { to: Some(to), ..Sending::default() })
     }
 
-    pub fn sendmsg(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn sendmsg(&mut self, call: &Syscall) -> SyscallResult {
         let [number, header, flags, ..] = call.arguments;
         let transfer = self.transfer(number, flags)?;
         self.send_message(transfer, &self.read_header(header)?)
     }
 
-    fn send_message(&mut self, transfer: Transfer, header: &Header) -> Result<Outcome, Errno> {
+    fn send_message(&mut self, transfer: Transfer, header: &Header) -> SyscallResult {
         let mut sending = self.sending_to(transfer.id, header.name, header.name_length)?;
         // Ancillary data go with the first byte.
         if transfer.done == 0 {
@@ -124,7 +125,7 @@ impl Kernel {
         transfer: Transfer,
         iovecs: &[Iovec],
         mut sending: Sending,
-    ) -> Result<Outcome, Errno> {
+    ) -> SyscallResult {
         let Transfer { object, id, flags, done } = transfer;
         let socket = &self.sockets[id];
         if socket.kind != Kind::Stream {
@@ -159,7 +160,7 @@ impl Kernel {
         }
     }
 
-    pub fn sendmmsg(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn sendmmsg(&mut self, call: &Syscall) -> SyscallResult {
         self.for_each_message(call, Direction::Write, |kernel, transfer, address| {
             let header = kernel.read_header(address)?;
             let outcome = kernel.send_message(transfer, &header)?;
@@ -170,7 +171,7 @@ impl Kernel {
     }
 
     /// recvmmsg(2). As on Linux, the timeout is checked only after a message has arrived.
-    pub fn recvmmsg(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn recvmmsg(&mut self, call: &Syscall) -> SyscallResult {
         let timeout = call.arguments[4];
         let timeout = if timeout == 0 { u64::MAX } else { self.read_time(timeout)? };
         let has_time = self.clock.now < self.thread().called_at.saturating_add(timeout);
@@ -185,7 +186,7 @@ impl Kernel {
         call: &Syscall,
         direction: Direction,
         transfer_one: impl Fn(&mut Kernel, Transfer, u64) -> Result<(bool, Outcome), Errno>,
-    ) -> Result<Outcome, Errno> {
+    ) -> SyscallResult {
         let [number, messages, count, flags, ..] = call.arguments;
         let whole = self.transfer(number, flags)?;
         let each = Transfer { flags: whole.flags | libc::MSG_DONTWAIT, done: 0, ..whole };
@@ -210,7 +211,7 @@ impl Kernel {
         Ok(Outcome::Return(done as i64))
     }
 
-    pub fn recvfrom(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn recvfrom(&mut self, call: &Syscall) -> SyscallResult {
         let [number, address, length, flags, name, name_length] = call.arguments;
         let transfer = self.transfer(number, flags)?;
         let delivered = self.receive(transfer, &[Iovec { address, length: length as usize }])?;
@@ -218,7 +219,7 @@ impl Kernel {
         self.finish(transfer, delivered, written)
     }
 
-    pub fn recvmsg(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn recvmsg(&mut self, call: &Syscall) -> SyscallResult {
         let [number, header, flags, ..] = call.arguments;
         let transfer = self.transfer(number, flags)?;
         self.receive_message(call, transfer, header)
@@ -229,7 +230,7 @@ impl Kernel {
         call: &Syscall,
         transfer: Transfer,
         address: u64,
-    ) -> Result<Outcome, Errno> {
+    ) -> SyscallResult {
         let header = self.read_header(address)?;
         let delivered = self.receive(transfer, &header.iovecs)?;
         if !matches!(delivered.outcome, Outcome::Return(_)) {
@@ -275,7 +276,7 @@ impl Kernel {
         transfer: Transfer,
         delivered: Delivered,
         written: Result<(), Errno>,
-    ) -> Result<Outcome, Errno> {
+    ) -> SyscallResult {
         if !transfer.has(libc::MSG_PEEK) {
             self.release_rights(delivered.envelope.rights);
         }

@@ -14,10 +14,11 @@ use super::{
     control::{Credentials, DEFAULT_HOP_LIMIT},
 };
 use crate::{
+    abi::time::SECOND,
     errno::Errno,
-    kernel::{Kernel, Outcome},
+    kernel::Kernel,
     streams::Direction,
-    time::SECOND,
+    wait::{Outcome, SyscallResult},
 };
 
 /// The default size of a socket buffer, and the most that a program may ask for (`net.core.wmem_max`), in bytes.
@@ -225,7 +226,7 @@ impl Socket {
 }
 
 impl Kernel {
-    pub fn getsockopt(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn getsockopt(&mut self, call: &Syscall) -> SyscallResult {
         let [number, level, name, address, length, _] = call.arguments;
         let (_, id) = self.socket_at(number)?;
         let capacity = usize::try_from(self.read_int(length)?).map_err(|_| Errno(libc::EINVAL))?;
@@ -236,7 +237,7 @@ impl Kernel {
         Ok(Outcome::Return(0))
     }
 
-    pub fn setsockopt(&mut self, call: &Syscall) -> Result<Outcome, Errno> {
+    pub fn setsockopt(&mut self, call: &Syscall) -> SyscallResult {
         let [number, level, name, address, length, _] = call.arguments;
         let (_, id) = self.socket_at(number)?;
         let length = usize::try_from(length as i32).map_err(|_| Errno(libc::EINVAL))?;

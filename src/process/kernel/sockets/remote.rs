@@ -199,7 +199,7 @@ impl Kernel {
                 socket.apply_timeouts();
                 // At the limit on sockets, the connection is closed.
                 let _ = self.sockets.enqueue(listener, socket);
-                self.needs_retry = true;
+                self.tasks.needs_retry = true;
             }
         }
     }

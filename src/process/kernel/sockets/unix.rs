@@ -157,7 +157,7 @@ impl Kernel {
         socket.state = State::Local(peer);
         socket.peer = peer_name;
         socket.edge += 1;
-        self.needs_retry = true;
+        self.tasks.needs_retry = true;
         Ok(true)
     }
 }

@@ -1,0 +1,6 @@
+//! Linux's ABI: the types of arguments and the layouts of C structs. Nothing here has state.
+
+pub(crate) mod arguments;
+pub(crate) mod layout;
+pub(crate) mod process;
+pub(crate) mod time;

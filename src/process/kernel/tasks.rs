@@ -1,0 +1,213 @@
+//! The threads and processes of a program.
+//!
+//! They hold their own part of other subsystems, such as descriptor tables and pending signals. The modules that define
+//! those parts therefore do not import this one.
+
+use retrial_trap::{ExitStatus, Pid, Syscall};
+
+use crate::{
+    children::Family,
+    descriptors::Descriptors,
+    errno::Errno,
+    memory::Memory,
+    priorities::Priority,
+    signals::{Mask, Signals},
+    slack::Ticks,
+    timers::Timers,
+    wait::{Outcome, PendingClone, Wait},
+};
+
+/// The virtual pid of the initial process. Its threads and children get the following ids.
+pub(crate) const FIRST_PID: i32 = 100;
+
+/// The pid of the parent of the initial process and of orphans. It exists only as a number.
+pub(crate) const INIT_PID: i32 = 1;
+
+#[derive(Debug)]
+pub(crate) enum ThreadState {
+    /// Executing user code or a passed-through call.
+    Running,
+    /// Stopped in an intercepted call that has not been handled yet.
+    Intercepted(Syscall),
+    /// Runnable: its call has been handled, and it waits for its turn.
+    Runnable(Syscall, Outcome),
+    Blocked(Syscall, Wait),
+    /// Suspended by vfork(2) until this child execs or exits.
+    Vforked(Syscall, Pid),
+}
+
+#[derive(Debug)]
+pub(crate) struct Thread {
+    /// The host's thread id.
+    pub id: Pid,
+    /// The virtual thread id, which the program sees.
+    pub virtual_tid: i32,
+    pub process: Pid,
+    pub state: ThreadState,
+    /// True while a signal has stopped its process.
+    pub is_stopped: bool,
+    pub mask: Mask,
+    pub priority: Priority,
+    /// The head of its list of robust futexes; 0 if there is none.
+    pub robust_list: u64,
+    /// The `clear_child_tid` address, which the kernel zeroes when the thread exits; 0 if there is none.
+    pub clear_child_tid: u64,
+    /// Its virtual CPU time, in nanoseconds.
+    pub cpu_time: u64,
+    /// The time of its last call, in nanoseconds on the machine's clock.
+    pub called_at: u64,
+    /// When it was created, on the same clock.
+    pub started_at: u64,
+    /// The previous wait, set while a blocked call is dispatched again, so that the call keeps its deadline.
+    pub previous_wait: Option<Wait>,
+    /// The `pollfd` array of its last poll(2), cached while it is blocked.
+    pub polled: Vec<u8>,
+    pub ticks: Ticks,
+}
+
+impl Thread {
+    /// Returns a thread that is running.
+    pub fn new(id: Pid, virtual_tid: i32, process: Pid) -> Self {
+        Thread {
+            id,
+            virtual_tid,
+            process,
+            state: ThreadState::Running,
+            is_stopped: false,
+            mask: Mask::default(),
+            priority: Priority::default(),
+            robust_list: 0,
+            clear_child_tid: 0,
+            cpu_time: 0,
+            called_at: 0,
+            started_at: 0,
+            previous_wait: None,
+            polled: Vec::new(),
+            ticks: Default::default(),
+        }
+    }
+
+    /// Makes a blocked thread runnable, with this result for its call.
+    pub fn unblock(&mut self, result: i64) {
+        if let ThreadState::Blocked(call, _) = self.state {
+            self.state = ThreadState::Runnable(call, Outcome::Return(result));
+        }
+    }
+}
+
+/// How a process ends.
+#[derive(Default, Debug)]
+pub(crate) struct Ending {
+    /// The status that replaces the host's, if the supervisor has killed the process.
+    pub status: Option<ExitStatus>,
+    /// The CPU time of the threads that have exited, in nanoseconds.
+    pub cpu_time: u64,
+}
+
+pub(crate) struct Process {
+    pub id: Pid,
+    pub virtual_pid: i32,
+    /// `None` for the initial process and for orphans.
+    pub parent: Option<Pid>,
+    pub descriptors: Descriptors,
+    /// True for a zombie: it has exited but has not been reaped.
+    pub is_zombie: bool,
+    pub family: Family,
+    pub signals: Signals,
+    pub timers: Timers,
+    pub ending: Ending,
+}
+
+impl Process {
+    /// Returns the initial process.
+    pub fn first(id: Pid) -> Self {
+        Process {
+            id,
+            virtual_pid: FIRST_PID,
+            parent: None,
+            descriptors: Descriptors::standard(),
+            is_zombie: false,
+            family: Family::first(),
+            signals: Signals::default(),
+            timers: Timers::default(),
+            ending: Ending::default(),
+        }
+    }
+}
+
+pub(crate) struct Tasks {
+    /// In order of creation.
+    pub processes: Vec<Process>,
+    pub threads: Vec<Thread>,
+    /// The index of the current thread, whose call is being handled.
+    pub current: usize,
+    /// Threads that have been cloned but have not made a call yet.
+    pub pending_clones: Vec<PendingClone>,
+    /// The host's and the virtual id of a new thread, until its creator has made a call.
+    pub new_thread: Option<(Pid, i32)>,
+    pub next_virtual_tid: i32,
+    /// True if blocked calls must be retried because something they may wait for has changed.
+    pub needs_retry: bool,
+}
+
+impl Tasks {
+    /// Starts with the initial process, which is running.
+    pub fn new(first: Pid) -> Self {
+        Tasks {
+            processes: vec![Process::first(first)],
+            threads: vec![Thread::new(first, FIRST_PID, first)],
+            current: 0,
+            pending_clones: Vec::new(),
+            new_thread: None,
+            next_virtual_tid: FIRST_PID + 1,
+            needs_retry: false,
+        }
+    }
+
+    pub fn thread(&self) -> &Thread {
+        &self.threads[self.current]
+    }
+
+    pub fn thread_mut(&mut self) -> &mut Thread {
+        &mut self.threads[self.current]
+    }
+
+    pub fn process(&self) -> &Process {
+        let process = self.thread().process;
+        let found = self.processes.iter().find(|one| one.id == process);
+        found.expect("a process outlives its threads")
+    }
+
+    pub fn process_mut(&mut self) -> &mut Process {
+        let process = self.thread().process;
+        let found = self.processes.iter_mut().find(|one| one.id == process);
+        found.expect("a process outlives its threads")
+    }
+
+    /// Returns the memory of the current process.
+    pub fn memory(&self) -> Memory {
+        Memory::of(self.thread().process)
+    }
+
+    /// Looks up a process by the host's pid.
+    pub fn find_process(&mut self, id: Pid) -> Option<&mut Process> {
+        self.processes.iter_mut().find(|process| process.id == id)
+    }
+
+    /// Looks up a process, which may be a zombie, by its virtual pid.
+    pub fn process_by_pid(&self, pid: i32) -> Result<&Process, Errno> {
+        self.processes.iter().find(|process| process.virtual_pid == pid).ok_or(Errno(libc::ESRCH))
+    }
+
+    /// Looks up a thread by its virtual id.
+    pub fn thread_by_tid(&self, tid: i32) -> Result<&Thread, Errno> {
+        self.threads.iter().find(|thread| thread.virtual_tid == tid).ok_or(Errno(libc::ESRCH))
+    }
+
+    /// Returns the virtual CPU time of a process's threads, including those that have exited.
+    pub fn cpu_time_of(&self, id: Pid) -> u64 {
+        let process = self.processes.iter().find(|process| process.id == id);
+        let threads = self.threads.iter().filter(|thread| thread.process == id);
+        threads.map(|thread| thread.cpu_time).chain(process.map(|it| it.ending.cpu_time)).sum()
+    }
+}
