@@ -64,7 +64,7 @@ pub(crate) struct Kernel {
     pub objects: Objects,
     pub files: FileState,
     /// Wakes this future.
-    waker: Waker,
+    pub waker: Waker,
     pub disk: Option<Disk>,
     pub syncs: Vec<SyncWait>,
     /// The source of the program's random bytes.

@@ -73,7 +73,7 @@ impl Kernel {
     pub fn readiness(&mut self, id: ObjectId) -> Readiness {
         let now = self.clock.now;
         match &mut self.opened(id).object {
-            &mut Object::Socket(socket) => self.socket_readiness(socket),
+            &mut Object::Socket(socket) => self.net().readiness(socket),
             Object::Pipe(end) => pipe_readiness(end),
             Object::Eventfd(eventfd) => {
                 let readable = if eventfd.value > 0 { IN } else { 0 };

@@ -67,7 +67,7 @@ impl Kernel {
         done: usize,
     ) -> SyscallResult {
         let now = self.clock.now;
-        let timeout = self.as_socket(object).and_then(|id| self.socket_timeout(id, direction));
+        let timeout = self.as_socket(object).and_then(|id| self.sockets[id].timeout(direction));
         let deadline = match &self.thread().previous_wait {
             Some(earlier) => earlier.deadline,
             None => timeout.and_then(|timeout| now.checked_add(timeout)),
@@ -149,7 +149,9 @@ impl Kernel {
             return Err(Errno(libc::ESPIPE));
         }
         match self.opened(object).object {
-            Object::Socket(_) => self.send_plain(call.arguments[0], &iovecs),
+            Object::Socket(_) => {
+                self.send_plain(crate::abi::arguments::Fd(call.arguments[0] as i32), &iovecs)
+            }
             Object::Pipe(_) | Object::Output(_) => {
                 let write = |kernel: &mut Kernel, bytes: &[u8]| kernel.try_write(object, bytes);
                 self.write_whole(object, &iovecs, 0, self.transferred(), write)
@@ -187,7 +189,7 @@ impl Kernel {
                 Err(error) => {
                     // A pipe raises `SIGPIPE` even so. A socket leaves its error to the next call.
                     match self.as_socket(object) {
-                        Some(socket) => self.postpone_error(socket, error),
+                        Some(socket) => self.sockets.postpone_error(socket, error),
                         None => drop(self.fail_write::<()>(error, flags)),
                     }
                     return Ok(Outcome::Return(done as i64));
@@ -306,7 +308,12 @@ impl Kernel {
                 return Ok(Outcome::PassThrough);
             }
             _ if self.as_socket(object).is_some() => {
-                self.socket_ioctl(u64::from(request as u32), argument)?;
+                let memory = self.memory();
+                self.net().ioctl(
+                    memory,
+                    u64::from(request as u32),
+                    crate::abi::arguments::Ptr::new(argument),
+                )?;
             }
             // No virtual descriptor is a terminal.
             _ => return Err(Errno(libc::ENOTTY)),
@@ -323,7 +330,7 @@ impl Kernel {
                 Ok(buffer.map_or(0, |buffer| buffer.lock().bytes.len()))
             }
             Object::Inotify(inotify) => Ok(inotify.lock().readable()),
-            &Object::Socket(socket) => self.socket_readable(socket),
+            &Object::Socket(socket) => self.net().readable(socket),
             _ => Ok(0),
         }
     }

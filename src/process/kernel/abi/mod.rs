@@ -3,4 +3,5 @@
 pub(crate) mod arguments;
 pub(crate) mod layout;
 pub(crate) mod process;
+pub(crate) mod socket;
 pub(crate) mod time;

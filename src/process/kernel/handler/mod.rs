@@ -4,6 +4,8 @@
 //! and copies the results out.
 
 mod invoke;
+mod socket;
+mod socket_messages;
 mod untyped;
 
 use retrial_trap::Syscall;
@@ -174,24 +176,24 @@ impl Kernel {
             Sysno::ppoll => self.ppoll(call),
             Sysno::pselect6 => self.pselect(call),
 
-            Sysno::socket => self.socket(call),
-            Sysno::socketpair => self.socketpair(call),
-            Sysno::bind => self.bind(call),
-            Sysno::listen => self.listen(call),
-            Sysno::accept => self.accept(call, 0),
-            Sysno::accept4 => self.accept(call, call.arguments[3]),
-            Sysno::connect => self.connect(call),
-            Sysno::getsockname => self.getsockname(call),
-            Sysno::getpeername => self.getpeername(call),
-            Sysno::getsockopt => self.getsockopt(call),
-            Sysno::setsockopt => self.setsockopt(call),
-            Sysno::shutdown => self.shutdown(call),
-            Sysno::sendto => self.sendto(call),
-            Sysno::recvfrom => self.recvfrom(call),
-            Sysno::sendmsg => self.sendmsg(call),
-            Sysno::recvmsg => self.recvmsg(call),
-            Sysno::sendmmsg => self.sendmmsg(call),
-            Sysno::recvmmsg => self.recvmmsg(call),
+            Sysno::socket => self.invoke(Self::socket, call),
+            Sysno::socketpair => self.invoke(Self::socketpair, call),
+            Sysno::bind => self.invoke(Self::bind, call),
+            Sysno::listen => self.invoke(Self::listen, call),
+            Sysno::accept => self.invoke(Self::accept, call),
+            Sysno::accept4 => self.invoke(Self::accept4, call),
+            Sysno::connect => self.invoke(Self::connect, call),
+            Sysno::getsockname => self.invoke(Self::getsockname, call),
+            Sysno::getpeername => self.invoke(Self::getpeername, call),
+            Sysno::getsockopt => self.invoke(Self::getsockopt, call),
+            Sysno::setsockopt => self.invoke(Self::setsockopt, call),
+            Sysno::shutdown => self.invoke(Self::shutdown, call),
+            Sysno::sendto => self.invoke(Self::sendto, call),
+            Sysno::recvfrom => self.invoke(Self::recvfrom, call),
+            Sysno::sendmsg => self.invoke(Self::sendmsg, call),
+            Sysno::recvmsg => self.invoke(Self::recvmsg, call),
+            Sysno::sendmmsg => self.invoke(Self::sendmmsg, call),
+            Sysno::recvmmsg => self.invoke(Self::recvmmsg, call),
             Sysno::splice => self.splice(call),
             _ if ON_NAMES.contains(&name) => self.change_names(name, call),
             _ => self.dispatch_ipc(name, call).unwrap_or_else(|| self.dispatch_rare(name, call)),

@@ -1,19 +1,38 @@
 //! Socket addresses, and their encoding as `struct sockaddr` (ip(7), ipv6(7), unix(7), netlink(7)).
 
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::{
+    mem::offset_of,
+    net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
+};
 
-use super::Family;
-use crate::{errno::Errno, kernel::Kernel};
+use linux_raw_sys::net::{__kernel_sockaddr_storage, sockaddr_un};
+use zerocopy::IntoBytes as _;
 
-/// The size of `struct sockaddr_storage`.
-const MAX_ADDRESS_BYTES: usize = 128;
+use crate::{
+    abi::{
+        arguments::Ptr,
+        socket::{SockaddrIn, SockaddrIn6, SockaddrNl, field, prefix},
+    },
+    errno::Errno,
+    memory::Memory,
+};
 
-/// The size of `sun_path`.
-const MAX_PATH_BYTES: usize = 108;
+const MAX_ADDRESS_BYTES: usize = size_of::<__kernel_sockaddr_storage>();
+
+/// The size of `struct sockaddr_in6` in RFC 2133, which Linux still accepts.
+const MIN_IPV6_BYTES: usize = offset_of!(SockaddrIn6, sin6_scope_id);
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Family {
+    Unix,
+    Ipv4,
+    Ipv6,
+    Netlink,
+}
 
 /// The address of a socket.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(super) enum Name {
+pub(crate) enum Name {
     /// An IPv4-mapped address is held as IPv4.
     Inet(SocketAddr),
     /// A path, an abstract name with its leading NUL, or nothing for an unnamed socket.
@@ -22,14 +41,9 @@ pub(super) enum Name {
     Netlink(u32),
 }
 
-/// Returns the `N` bytes at this offset of a C struct; `EINVAL` if it is too short.
-pub(super) fn field<const N: usize>(bytes: &[u8], offset: usize) -> Result<[u8; N], Errno> {
-    bytes.get(offset..).and_then(<[u8]>::first_chunk).copied().ok_or(Errno(libc::EINVAL))
-}
-
 /// Returns the `sa_family` of an address.
 pub(super) fn family_of(bytes: &[u8]) -> Result<i32, Errno> {
-    Ok(u16::from_ne_bytes(field(bytes, 0)?).into())
+    Ok(prefix::<u16>(bytes)?.into())
 }
 
 impl Family {
@@ -64,23 +78,27 @@ impl Name {
 
     /// Decodes an address that was given to a socket of this family.
     pub fn decode(family: Family, bytes: &[u8]) -> Result<Name, Errno> {
-        let inet = |ip: IpAddr| {
-            Ok(Name::Inet(SocketAddr::new(ip.to_canonical(), u16::from_be_bytes(field(bytes, 2)?))))
-        };
+        let inet = |ip: IpAddr, port| Ok(Name::Inet(SocketAddr::new(ip.to_canonical(), port)));
         match (family, family_of(bytes)?) {
-            (Family::Ipv4, libc::AF_INET) if bytes.len() >= 16 => {
-                inet(field::<4>(bytes, 4)?.into())
+            (Family::Ipv4, libc::AF_INET) => {
+                let address: SockaddrIn = prefix(bytes)?;
+                inet(address.sin_addr.into(), address.sin_port.get())
             }
-            (Family::Ipv6, libc::AF_INET6) => inet(field::<16>(bytes, 8)?.into()),
-            (Family::Ipv4, _) if bytes.len() >= 16 => Err(Errno(libc::EAFNOSUPPORT)),
-            (Family::Ipv6, _) if bytes.len() >= 24 => Err(Errno(libc::EAFNOSUPPORT)),
-            (Family::Unix, libc::AF_UNIX) if bytes.len() <= 2 + MAX_PATH_BYTES => {
-                let name = &bytes[2..];
+            (Family::Ipv6, libc::AF_INET6) => {
+                let ip: [u8; 16] = field(bytes, offset_of!(SockaddrIn6, sin6_addr))?;
+                inet(ip.into(), u16::from_be(field(bytes, offset_of!(SockaddrIn6, sin6_port))?))
+            }
+            (Family::Ipv4, _) if bytes.len() >= size_of::<SockaddrIn>() => {
+                Err(Errno(libc::EAFNOSUPPORT))
+            }
+            (Family::Ipv6, _) if bytes.len() >= MIN_IPV6_BYTES => Err(Errno(libc::EAFNOSUPPORT)),
+            (Family::Unix, libc::AF_UNIX) if bytes.len() <= size_of::<sockaddr_un>() => {
+                let name = &bytes[offset_of!(sockaddr_un, sun_path)..];
                 let end = name.iter().position(|byte| *byte == 0).filter(|end| *end > 0);
                 Ok(Name::Unix(name[..end.unwrap_or(name.len())].to_vec()))
             }
             (Family::Netlink, libc::AF_NETLINK) => {
-                Ok(Name::Netlink(u32::from_ne_bytes(field(bytes, 4)?)))
+                Ok(Name::Netlink(field(bytes, offset_of!(SockaddrNl, nl_pid))?))
             }
             _ => Err(Errno(libc::EINVAL)),
         }
@@ -88,27 +106,29 @@ impl Name {
 
     /// Encodes the address for a socket of this family.
     pub fn encode(&self, family: Family) -> Vec<u8> {
-        let mut bytes = (family.number() as u16).to_ne_bytes().to_vec();
+        let number = family.number() as u16;
         match self {
+            Name::Inet(SocketAddr::V4(address)) if family == Family::Ipv4 => {
+                let (sin_port, sin_addr) = (address.port().into(), address.ip().octets());
+                let raw = SockaddrIn { sin_family: number, sin_port, sin_addr, padding: [0; 8] };
+                raw.as_bytes().into()
+            }
             Name::Inet(address) => {
-                bytes.extend(address.port().to_be_bytes());
-                match address.ip() {
-                    IpAddr::V4(ip) if family == Family::Ipv4 => {
-                        bytes.extend([&ip.octets()[..], &[0; 8]].concat());
-                    }
-                    ip => bytes.extend([&[0; 4][..], &as_ipv6(ip).octets(), &[0; 4]].concat()),
-                }
+                let (sin6_port, sin6_addr) =
+                    (address.port().into(), as_ipv6(address.ip()).octets());
+                let raw =
+                    SockaddrIn6 { sin6_family: number, sin6_port, sin6_addr, ..Default::default() };
+                raw.as_bytes().into()
             }
             Name::Unix(name) => {
-                bytes.extend(name);
                 // A path ends with a NUL; an abstract name does not.
-                bytes.extend(name.first().filter(|first| **first != 0).map(|_| 0));
+                let end = name.first().filter(|first| **first != 0).map(|_| 0);
+                [number.as_bytes(), name, end.as_slice()].concat()
             }
-            Name::Netlink(port) => {
-                bytes.extend([&[0; 2][..], &port.to_ne_bytes(), &[0; 4]].concat())
+            &Name::Netlink(nl_pid) => {
+                SockaddrNl { nl_family: number, nl_pid, ..Default::default() }.as_bytes().into()
             }
         }
-        bytes
     }
 
     pub fn inet(&self) -> Option<SocketAddr> {
@@ -127,23 +147,26 @@ pub(super) fn as_ipv6(ip: IpAddr) -> Ipv6Addr {
     }
 }
 
-impl Kernel {
-    /// Reads the bytes of a `struct sockaddr`.
-    pub(super) fn read_address(&self, address: u64, length: u64) -> Result<Vec<u8>, Errno> {
-        match length as u32 as usize {
-            length @ ..=MAX_ADDRESS_BYTES => self.read_bytes(address, length),
-            _ => Err(Errno(libc::EINVAL)),
-        }
+/// Reads the bytes of a `struct sockaddr`.
+pub(crate) fn read_address(
+    memory: Memory,
+    address: Ptr<u8>,
+    length: u32,
+) -> Result<Vec<u8>, Errno> {
+    match length as usize {
+        length @ ..=MAX_ADDRESS_BYTES => memory.read_bytes(address, length),
+        _ => Err(Errno(libc::EINVAL)),
     }
+}
 
-    /// Writes an encoded address, truncated to the caller's buffer, and stores its full size at `length`.
-    pub(super) fn write_address(
-        &self,
-        bytes: &[u8],
-        address: u64,
-        length: u64,
-    ) -> Result<(), Errno> {
-        let capacity = usize::try_from(self.read_int(length)?).map_err(|_| Errno(libc::EINVAL))?;
-        self.write_with_length(address, &bytes[..capacity.min(bytes.len())], length, bytes.len())
-    }
+/// Writes an encoded address, truncated to the caller's buffer, and stores its full size at `length`.
+pub(crate) fn write_address(
+    memory: Memory,
+    bytes: &[u8],
+    address: Ptr<u8>,
+    length: Ptr<i32>,
+) -> Result<(), Errno> {
+    let capacity = usize::try_from(memory.read(length)?).map_err(|_| Errno(libc::EINVAL))?;
+    let fitting = &bytes[..capacity.min(bytes.len())];
+    memory.write_with_length(address, fitting, length.cast(), bytes.len())
 }

@@ -1,30 +1,25 @@
-//! The calls that create, name, connect and shut down a socket.
+//! Creates, names, connects and shuts down a socket.
 
 use std::collections::VecDeque;
 
-use retrial_trap::Syscall;
-
 use super::{
-    Family, Kind, Socket, SocketId, State,
-    address::{Name, family_of},
+    Kind, Socket, SocketId, Stack, State,
+    address::{Family, Name, family_of},
 };
-use crate::{
-    descriptors::Object,
-    errno::Errno,
-    kernel::Kernel,
-    streams::Direction,
-    wait::{Outcome, SyscallResult},
-};
+use crate::{abi::socket::Ucred, errno::Errno};
 
 /// The flags that may be combined with a socket's type.
-const TYPE_FLAGS: i32 = libc::SOCK_NONBLOCK | libc::SOCK_CLOEXEC;
+pub(crate) const TYPE_FLAGS: i32 = libc::SOCK_NONBLOCK | libc::SOCK_CLOEXEC;
 
 /// The largest backlog (`net.core.somaxconn`).
 const MAX_BACKLOG: usize = 4096;
 
 /// Checks the first three arguments of socket(2) or socketpair(2).
-fn family_and_kind(call: &Syscall) -> Result<(Family, Kind), Errno> {
-    let [family, kind, protocol, ..] = call.arguments.map(|argument| argument as i32);
+pub(crate) fn family_and_kind(
+    family: i32,
+    kind: i32,
+    protocol: i32,
+) -> Result<(Family, Kind), Errno> {
     let kind = kind & !TYPE_FLAGS;
     if !(0..=libc::SOCK_SEQPACKET * 2).contains(&kind) {
         return Err(Errno(libc::EINVAL));
@@ -54,75 +49,23 @@ fn family_and_kind(call: &Syscall) -> Result<(Family, Kind), Errno> {
     Ok((family, kind))
 }
 
-impl Kernel {
-    pub fn socket(&mut self, call: &Syscall) -> SyscallResult {
-        let (family, kind) = family_and_kind(call)?;
-        let id = self.sockets.add(Socket::new(family, kind))?;
-        self.open_socket(id, call.arguments[1]).inspect_err(|_| self.close_socket(id))
-    }
-
-    /// Returns the first descriptor for a socket. A failure leaves the socket as it is.
-    fn open_socket(&mut self, id: SocketId, flags: u64) -> SyscallResult {
-        let outcome = self.open_object(Object::Stub, flags & TYPE_FLAGS as u64)?;
-        if let Outcome::Return(number) = outcome {
-            self.attach(number as u64, id)?;
-        }
-        Ok(outcome)
-    }
-
-    /// Puts a socket behind a descriptor that was opened for a stub.
-    fn attach(&mut self, number: u64, id: SocketId) -> Result<(), Errno> {
-        let object = self.object(number)?;
-        self.opened(object).object = Object::Socket(id);
-        Ok(())
-    }
-
-    pub fn socketpair(&mut self, call: &Syscall) -> SyscallResult {
-        let [_, flags, _, address, ..] = call.arguments;
-        let (Family::Unix, kind) = family_and_kind(call)? else {
-            return Err(Errno(libc::EOPNOTSUPP));
-        };
+impl Stack<'_> {
+    /// Creates two Unix sockets that are connected to each other.
+    pub fn add_pair(&mut self, kind: Kind, credentials: Ucred) -> Result<[SocketId; 2], Errno> {
         let one = self.sockets.add(Socket::new(Family::Unix, kind))?;
         let other = self.sockets.add(Socket::new(Family::Unix, kind));
-        let other = other.inspect_err(|_| self.close_socket(one))?;
-        let credentials = self.credentials();
+        let other = other.inspect_err(|_| drop(self.close(one)))?;
         for (id, peer) in [(one, other), (other, one)] {
             let socket = &mut self.sockets[id];
             socket.state = State::Local(peer);
             socket.peer = Some(Name::unbound(Family::Unix));
             socket.peer_credentials = Some(credentials);
         }
-        let opened =
-            self.open_pair([Object::Stub, Object::Stub], flags & TYPE_FLAGS as u64, address);
-        let numbers =
-            opened.and_then(|_| Ok([self.read_int(address)?, self.read_int(address + 4)?]));
-        let numbers = numbers
-            .inspect_err(|_| [one, other].into_iter().for_each(|id| self.close_socket(id)))?;
-        self.attach(numbers[0] as u64, one)?;
-        self.attach(numbers[1] as u64, other)?;
-        Ok(Outcome::Return(0))
+        Ok([one, other])
     }
 
-    pub fn bind(&mut self, call: &Syscall) -> SyscallResult {
-        let [number, address, length, ..] = call.arguments;
-        let (object, id) = self.socket_at(number)?;
-        let permissions = self.opened(object).permissions.unwrap_or(0o777);
-        let name = Name::decode(self.sockets[id].family, &self.read_address(address, length)?)?;
-        if self.sockets[id].local.is_some() {
-            return Err(Errno(libc::EINVAL));
-        }
-        match name {
-            Name::Inet(address) => self.bind_inet(id, address)?,
-            Name::Unix(name) => self.bind_unix(id, name, permissions)?,
-            Name::Netlink(port) => drop(self.bind_netlink(id, port)),
-        }
-        Ok(Outcome::Return(0))
-    }
-
-    pub fn listen(&mut self, call: &Syscall) -> SyscallResult {
-        let (_, id) = self.socket_at(call.arguments[0])?;
-        let wanted = (call.arguments[1] as u32 as usize).min(MAX_BACKLOG);
-        let credentials = self.credentials();
+    pub fn listen(&mut self, id: SocketId, backlog: u32, credentials: Ucred) -> Result<(), Errno> {
+        let wanted = (backlog as usize).min(MAX_BACKLOG);
         let socket = &mut self.sockets[id];
         if !socket.needs_connection() {
             return Err(Errno(libc::EOPNOTSUPP));
@@ -138,104 +81,60 @@ impl Kernel {
         if !self.sockets[id].is_listening() {
             self.sockets[id].state = State::Listening { backlog: wanted, queue: VecDeque::new() };
         }
-        self.tasks.needs_retry = true;
-        Ok(Outcome::Return(0))
+        *self.needs_retry = true;
+        Ok(())
     }
 
-    /// accept(2) and accept4(2). `flags` apply to the new socket.
-    pub fn accept(&mut self, call: &Syscall, flags: u64) -> SyscallResult {
-        let [number, address, length, ..] = call.arguments;
-        let (object, id) = self.socket_at(number)?;
-        if flags as i32 & !TYPE_FLAGS != 0 {
-            return Err(Errno(libc::EINVAL));
-        }
+    /// Returns the first connection in a listener's queue; `None` if the caller must wait for one.
+    pub fn first_waiting(&mut self, id: SocketId) -> Result<Option<SocketId>, Errno> {
         self.make_progress(id);
-        let listener = &mut self.sockets[id];
+        let listener = &self.sockets[id];
         if !listener.needs_connection() {
             return Err(Errno(libc::EOPNOTSUPP));
         }
-        let State::Listening { queue, .. } = &mut listener.state else {
+        let State::Listening { queue, .. } = &listener.state else {
             return Err(Errno(libc::EINVAL));
         };
-        let Some(&accepted) = queue.front() else {
-            if listener.is_read_shut {
-                return Err(Errno(libc::EINVAL));
-            }
-            return self.wait_for(object, Direction::Read, 0, 0);
-        };
-        let socket = &self.sockets[accepted];
-        let peer = socket.peer.clone().unwrap_or(Name::unbound(socket.family));
-        if address != 0 {
-            self.write_address(&peer.encode(socket.family), address, length)?;
+        if queue.is_empty() && listener.is_read_shut {
+            return Err(Errno(libc::EINVAL));
         }
-        // Without a free descriptor, the connection stays in the queue.
-        let outcome = self.open_socket(accepted, flags)?;
+        Ok(queue.front().copied())
+    }
+
+    /// Removes the connection that [`Self::first_waiting`] has returned from the queue.
+    pub fn accept(&mut self, id: SocketId, accepted: SocketId) {
         if let State::Listening { queue, .. } = &mut self.sockets[id].state {
             queue.pop_front();
         }
-        self.tasks.needs_retry = true;
+        *self.needs_retry = true;
         if let Some(origin) = self.sockets[accepted].origin.take() {
             let connection = self.sockets.next_connection();
             let is_observed = self.observer.on_accept(connection, &origin);
             self.sockets[accepted].observed = is_observed.then_some(connection);
         }
-        Ok(outcome)
     }
 
-    pub fn connect(&mut self, call: &Syscall) -> SyscallResult {
-        let [number, address, length, ..] = call.arguments;
-        let (object, id) = self.socket_at(number)?;
-        let bytes = self.read_address(address, length)?;
-        if family_of(&bytes)? == libc::AF_UNSPEC && !self.sockets[id].needs_connection() {
-            self.sockets[id].disconnect();
-            return Ok(Outcome::Return(0));
-        }
-        match self.sockets[id].destination(&bytes)? {
-            Name::Unix(name) => {
-                if !self.connect_unix(id, &name)? {
-                    return self.wait_for(object, Direction::Write, 0, 0);
-                }
-            }
+    /// Connects an IP or netlink socket. Returns false if the caller must wait for the result.
+    pub fn connect(&mut self, id: SocketId, to: Name, is_nonblocking: bool) -> Result<bool, Errno> {
+        match to {
             Name::Inet(peer) if self.sockets[id].is_tcp() => {
-                return self.connect_tcp(object, id, peer);
+                return self.connect_tcp(id, peer, is_nonblocking);
             }
             Name::Inet(peer) => self.connect_udp(id, peer)?,
-            name @ Name::Netlink(_) => self.sockets[id].peer = Some(name),
+            name => self.sockets[id].peer = Some(name),
         }
-        Ok(Outcome::Return(0))
+        Ok(true)
     }
 
-    pub fn getsockname(&mut self, call: &Syscall) -> SyscallResult {
-        let [number, address, length, ..] = call.arguments;
-        let (_, id) = self.socket_at(number)?;
-        let socket = &self.sockets[id];
-        let name = socket.local.clone().unwrap_or(Name::unbound(socket.family));
-        self.write_address(&name.encode(socket.family), address, length)?;
-        Ok(Outcome::Return(0))
-    }
-
-    pub fn getpeername(&mut self, call: &Syscall) -> SyscallResult {
-        let [number, address, length, ..] = call.arguments;
-        let (_, id) = self.socket_at(number)?;
-        self.make_progress(id);
-        let socket = &self.sockets[id];
-        let peer = socket.peer.as_ref().filter(|_| socket.is_connected() || !socket.is_tcp());
-        let peer = peer.ok_or(Errno(libc::ENOTCONN))?;
-        self.write_address(&peer.encode(socket.family), address, length)?;
-        Ok(Outcome::Return(0))
-    }
-
-    pub fn shutdown(&mut self, call: &Syscall) -> SyscallResult {
-        let (_, id) = self.socket_at(call.arguments[0])?;
-        let (reading, writing) = match call.arguments[1] as i32 {
+    pub fn shutdown(&mut self, id: SocketId, how: i32) -> Result<(), Errno> {
+        let (reading, writing) = match how {
             libc::SHUT_RD => (true, false),
             libc::SHUT_WR => (false, true),
             libc::SHUT_RDWR => (true, true),
             _ => return Err(Errno(libc::EINVAL)),
         };
         self.make_progress(id);
-        self.tasks.needs_retry = true;
-        let waker = self.waker();
+        *self.needs_retry = true;
         let socket = &mut self.sockets[id];
         socket.edge += 1;
         let is_tcp = socket.is_tcp();
@@ -243,13 +142,14 @@ impl Kernel {
             State::Listening { .. } if is_tcp => {
                 if reading {
                     let state = std::mem::replace(&mut socket.state, State::Idle);
+                    // TCP carries no rights.
                     self.stop_listening(state);
                 }
-                return Ok(Outcome::Return(0));
+                return Ok(());
             }
             State::Queued(_) | State::Connecting(_) => socket.fail(Errno(libc::ECONNRESET)),
             State::Idle | State::Broken if is_tcp => return Err(Errno(libc::ENOTCONN)),
-            State::Remote(remote) if writing => remote.shut_down(&waker),
+            State::Remote(remote) if writing => remote.shut_down(self.waker),
             _ => {}
         }
         socket.is_read_shut |= reading;
@@ -266,19 +166,42 @@ impl Kernel {
             peer.is_write_shut |= reading && !is_tcp;
             peer.edge += 1;
         }
-        Ok(Outcome::Return(0))
+        Ok(())
     }
 }
 
 impl Socket {
+    /// Returns its own address, encoded.
+    pub fn name(&self) -> Vec<u8> {
+        self.local.as_ref().unwrap_or(&Name::unbound(self.family)).encode(self.family)
+    }
+
+    /// Returns its peer's address, encoded, even if the connection has been reset.
+    pub fn peer_name(&self) -> Vec<u8> {
+        self.peer.as_ref().unwrap_or(&Name::unbound(self.family)).encode(self.family)
+    }
+
+    pub fn is_bound(&self) -> bool {
+        self.local.is_some()
+    }
+
+    pub fn has_peer(&self) -> bool {
+        self.peer.is_some() && (self.is_connected() || !self.is_tcp())
+    }
+
+    /// True if connecting to this address means [`Self::disconnect`].
+    pub fn is_disconnected_by(&self, address: &[u8]) -> Result<bool, Errno> {
+        Ok(family_of(address)? == libc::AF_UNSPEC && !self.needs_connection())
+    }
+
     /// Decodes an address to connect or send to. An IPv6 UDP socket takes IPv4 addresses, too.
-    pub(super) fn destination(&self, bytes: &[u8]) -> Result<Name, Errno> {
+    pub fn destination(&self, bytes: &[u8]) -> Result<Name, Errno> {
         let is_ipv4 = self.is_inet() && !self.is_tcp() && family_of(bytes)? == libc::AF_INET;
         Name::decode(if is_ipv4 { Family::Ipv4 } else { self.family }, bytes)
     }
 
     /// Dissolves the association of a datagram socket with its peer.
-    pub(super) fn disconnect(&mut self) {
+    pub fn disconnect(&mut self) {
         self.state = State::Idle;
         self.peer = None;
         self.forget_source();

@@ -3,20 +3,17 @@
 use std::net::SocketAddr;
 
 use super::{
-    Family, Kind, SocketId, Sockets, State,
-    address::Name,
+    Kind, SocketId, Sockets, Stack, State,
+    address::{Family, Name},
     control::Control,
     inbox::{Envelope, IpHeader, Received},
 };
-use crate::{errno::Errno, kernel::Kernel};
+use crate::errno::Errno;
 
 const DNS_PORT: u16 = 53;
 
 /// The largest UDP payload over IPv4 and over IPv6, in bytes.
 const MAX_UDP_BYTES: (usize, usize) = (65_507, 65_527);
-
-/// How much smaller than the send buffer a Unix datagram must be, in bytes.
-const UNIX_DATAGRAM_MARGIN: usize = 32;
 
 /// What a TCP connection within the machine buffers unless the program sets the sizes: about where Linux's autotuning
 /// ends.
@@ -29,7 +26,7 @@ const MIN_SHARE_BYTES: usize = 64 << 10;
 
 /// The arguments of a send, apart from its data.
 #[derive(Default)]
-pub(super) struct Sending {
+pub(crate) struct Sending {
     pub to: Option<Name>,
     pub control: Control,
 }
@@ -50,7 +47,7 @@ impl Sockets {
         wanted.min((SHARED_BUFFER_BYTES / self.table.len()).max(MIN_SHARE_BYTES))
     }
 
-    fn room(&self, from: SocketId, to: SocketId) -> usize {
+    pub(super) fn room(&self, from: SocketId, to: SocketId) -> usize {
         self.capacity(from, to).saturating_sub(self[to].inbox.footprint())
     }
 
@@ -63,27 +60,58 @@ impl Sockets {
             _ => true,
         }
     }
+
+    /// Appends to the stream that `to` receives. Returns the number of bytes; `None` for none.
+    pub(super) fn append(
+        &mut self,
+        to: SocketId,
+        bytes: &[u8],
+        envelope: Envelope,
+    ) -> Option<usize> {
+        let length = Some(bytes.len()).filter(|length| *length > 0)?;
+        let to = &mut self[to];
+        to.inbox.append(bytes, envelope);
+        to.edge += 1;
+        Some(length)
+    }
+
+    pub(super) fn push_datagram(&mut self, to: SocketId, bytes: &[u8], envelope: Envelope) {
+        let to = &mut self[to];
+        to.inbox.push(bytes, envelope);
+        to.edge += 1;
+    }
+
+    /// Adds a datagram unless the receive buffer is full.
+    pub(super) fn offer_datagram(&mut self, to: SocketId, bytes: &[u8], envelope: Envelope) {
+        if self.room(to, to) > 0 {
+            self.push_datagram(to, bytes, envelope);
+        }
+    }
+
+    /// Keeps the error that cut a write short for the next call.
+    pub fn postpone_error(&mut self, id: SocketId, error: Errno) {
+        if error == Errno(libc::ECONNRESET) {
+            self[id].error = Some(error);
+        }
+    }
 }
 
-impl Kernel {
+impl Stack<'_> {
     /// Sends a datagram, or as much of a stream as fits. Returns the number of bytes; `None` if it would block.
-    pub(super) fn try_send(
+    /// Unix sockets use [`Self::send_unix`] instead.
+    pub fn try_send(
         &mut self,
         id: SocketId,
         bytes: &[u8],
         sending: &Sending,
+        pid: i32,
     ) -> Result<Option<usize>, Errno> {
-        let socket = &self.sockets[id];
-        let sent = match socket.family {
-            Family::Unix if socket.kind == Kind::Stream => {
-                self.send_unix_stream(id, bytes, sending)
-            }
-            Family::Unix => self.send_unix_datagram(id, bytes, sending),
-            Family::Netlink => self.send_netlink(id, bytes).map(Some),
-            _ if socket.is_tcp() => self.send_tcp(id, bytes),
-            _ => self.send_udp(id, bytes, sending).map(Some),
-        }?;
-        self.tasks.needs_retry |= sent.is_some();
+        let sent = match &self.sockets[id] {
+            socket if socket.family == Family::Netlink => Some(self.send_netlink(id, bytes, pid)),
+            socket if socket.is_tcp() => self.send_tcp(id, bytes)?,
+            _ => Some(self.send_udp(id, bytes, sending)?),
+        };
+        *self.needs_retry |= sent.is_some();
         Ok(sent)
     }
 
@@ -97,18 +125,17 @@ impl Kernel {
             }
         }
         self.make_progress(id);
-        let waker = self.waker();
         let peer = self.sockets.peer_of(id);
         let socket = &mut self.sockets[id];
         socket.check_error()?;
         let sent = match (&mut socket.state, peer) {
             (State::Queued(_) | State::Connecting(_), _) => None,
             _ if socket.is_write_shut => return Err(Errno(libc::EPIPE)),
-            (State::Remote(remote), _) => remote.write(&waker, bytes)?,
+            (State::Remote(remote), _) => remote.write(self.waker, bytes)?,
             (State::Local(_), _) if bytes.is_empty() => Some(0),
             (State::Local(_), Some(peer)) => {
                 let length = self.sockets.room(id, peer).min(bytes.len());
-                self.append(peer, &bytes[..length], Envelope::default())
+                self.sockets.append(peer, &bytes[..length], Envelope::default())
             }
             // The peer has closed its socket, and responds with an RST.
             (State::Local(_), None) => {
@@ -121,95 +148,6 @@ impl Kernel {
             self.observer.on_send(connection, &bytes[..length]);
         }
         Ok(sent)
-    }
-
-    /// Appends to the stream that `to` receives. Returns the number of bytes; `None` for none.
-    fn append(&mut self, to: SocketId, bytes: &[u8], envelope: Envelope) -> Option<usize> {
-        let length = Some(bytes.len()).filter(|length| *length > 0)?;
-        let to = &mut self.sockets[to];
-        to.inbox.append(bytes, envelope);
-        to.edge += 1;
-        Some(length)
-    }
-
-    pub(super) fn push_datagram(&mut self, to: SocketId, bytes: &[u8], envelope: Envelope) {
-        let to = &mut self.sockets[to];
-        to.inbox.push(bytes, envelope);
-        to.edge += 1;
-    }
-
-    /// Adds a datagram unless the receive buffer is full.
-    pub(super) fn offer_datagram(&mut self, to: SocketId, bytes: &[u8], envelope: Envelope) {
-        if self.sockets.room(to, to) > 0 {
-            self.push_datagram(to, bytes, envelope);
-        }
-    }
-
-    fn unix_envelope(&mut self, id: SocketId, control: &Control) -> Result<Envelope, Errno> {
-        Ok(Envelope {
-            from: self.sockets[id].local.clone(),
-            rights: self.acquire_rights(&control.descriptors)?,
-            credentials: Some(control.credentials.unwrap_or_else(|| self.credentials())),
-            header: None,
-        })
-    }
-
-    fn send_unix_stream(
-        &mut self,
-        id: SocketId,
-        bytes: &[u8],
-        sending: &Sending,
-    ) -> Result<Option<usize>, Errno> {
-        let socket = &self.sockets[id];
-        match (sending.to.is_some(), socket.is_connected()) {
-            (true, true) => return Err(Errno(libc::EISCONN)),
-            (true, false) => return Err(Errno(libc::EOPNOTSUPP)),
-            (false, false) => return Err(Errno(libc::ENOTCONN)),
-            (false, true) => {}
-        }
-        let peer = self.sockets.peer_of(id).filter(|_| !socket.is_write_shut);
-        let peer = peer.ok_or(Errno(libc::EPIPE))?;
-        let length = self.sockets.room(id, peer).min(bytes.len());
-        if length == 0 {
-            return Ok(bytes.is_empty().then_some(0));
-        }
-        let envelope = self.unix_envelope(id, &sending.control)?;
-        Ok(self.append(peer, &bytes[..length], envelope))
-    }
-
-    fn send_unix_datagram(
-        &mut self,
-        id: SocketId,
-        bytes: &[u8],
-        sending: &Sending,
-    ) -> Result<Option<usize>, Errno> {
-        self.autobind_for_credentials(id)?;
-        let socket = &mut self.sockets[id];
-        socket.check_error()?;
-        if bytes.len() + UNIX_DATAGRAM_MARGIN > socket.buffer_bytes(libc::SO_SNDBUF) {
-            return Err(Errno(libc::EMSGSIZE));
-        }
-        if socket.is_write_shut {
-            return Err(Errno(libc::EPIPE));
-        }
-        let to = match &sending.to {
-            Some(Name::Unix(name)) if socket.kind == Kind::Datagram => self.find_unix(id, name)?,
-            _ if !socket.is_connected() => return Err(Errno(libc::ENOTCONN)),
-            _ => self.sockets.peer_of(id).ok_or_else(|| {
-                self.sockets[id].disconnect();
-                Errno(libc::ECONNREFUSED)
-            })?,
-        };
-        self.check_may_send(id, to)?;
-        if self.sockets[to].is_read_shut {
-            return Err(Errno(libc::EPIPE));
-        }
-        if self.sockets.room(id, to) == 0 {
-            return Ok(None);
-        }
-        let envelope = self.unix_envelope(id, &sending.control)?;
-        self.push_datagram(to, bytes, envelope);
-        Ok(Some(bytes.len()))
     }
 
     /// Sends a UDP datagram. One for another machine is dropped, unless it is a DNS query.
@@ -238,10 +176,10 @@ impl Kernel {
             }
             let all = self.sockets.receivers(Kind::Datagram, from, to).map(|(id, _)| id);
             for receiver in all.collect::<Vec<_>>() {
-                self.offer_datagram(receiver, bytes, envelope.clone());
+                self.sockets.offer_datagram(receiver, bytes, envelope.clone());
             }
         } else if is_here && let Some(receiver) = self.sockets.receiver(Kind::Datagram, from, to) {
-            self.offer_datagram(receiver, bytes, envelope);
+            self.sockets.offer_datagram(receiver, bytes, envelope);
         } else if to.port() == DNS_PORT {
             self.answer_dns_query(id, bytes, to, IpHeader { to: from.ip(), ..header });
         } else if is_here && self.sockets[id].peer == Some(Name::Inet(to)) {
@@ -266,7 +204,7 @@ impl Kernel {
             self.observer.on_unreachable(&name, None);
         }
         let from = Some(Name::Inet(server));
-        self.offer_datagram(
+        self.sockets.offer_datagram(
             id,
             &response,
             Envelope { from, header: Some(header), ..Envelope::default() },
@@ -275,7 +213,7 @@ impl Kernel {
 
     /// Receives a datagram or up to `limit` bytes of a stream. Returns no bytes at the end; `None` if it would block.
     /// Unless it peeks, the caller must release the rights.
-    pub(super) fn try_receive(
+    pub fn try_receive(
         &mut self,
         id: SocketId,
         limit: usize,
@@ -311,39 +249,13 @@ impl Kernel {
             if let Some(peer) = blocked_peer {
                 self.sockets[peer].edge += 1;
             }
-            self.tasks.needs_retry = true;
+            *self.needs_retry = true;
         }
         Ok(Some(received))
     }
 
-    /// Writes to a socket, as a pipe's writer would; see [`Self::try_send`].
-    pub fn write_socket(&mut self, id: SocketId, bytes: &[u8]) -> Result<Option<usize>, Errno> {
-        self.try_send(id, bytes, &Sending::default())
-    }
-
-    /// Keeps the error that cut a write short for the next call.
-    pub fn postpone_error(&mut self, id: SocketId, error: Errno) {
-        if error == Errno(libc::ECONNRESET) {
-            self.sockets[id].error = Some(error);
-        }
-    }
-
-    /// Reads from a socket, and discards any ancillary data; see [`Self::try_receive`].
-    pub fn read_socket(
-        &mut self,
-        id: SocketId,
-        limit: usize,
-        peeks: bool,
-    ) -> Result<Option<Vec<u8>>, Errno> {
-        let Some(received) = self.try_receive(id, limit, peeks)? else { return Ok(None) };
-        if !peeks {
-            self.release_rights(received.envelope.rights);
-        }
-        Ok(Some(received.bytes))
-    }
-
     /// `FIONREAD`: the size of the next datagram, or of all that a connection has received.
-    pub fn socket_readable(&mut self, id: SocketId) -> Result<usize, Errno> {
+    pub fn readable(&mut self, id: SocketId) -> Result<usize, Errno> {
         self.make_progress(id);
         match &self.sockets[id] {
             socket if socket.is_listening() => Err(Errno(libc::EINVAL)),

@@ -1,29 +1,34 @@
 //! The receive queue of a socket.
 
-use std::{collections::VecDeque, net::IpAddr};
+use std::{collections::VecDeque, net::IpAddr, os::fd::OwnedFd, sync::Arc};
 
-use super::{
-    address::Name,
-    control::{Credentials, Right},
-};
-use crate::streams::copy_front;
+use super::address::Name;
+use crate::{abi::socket::Ucred, descriptors::ObjectId, streams::copy_front};
 
 /// What a queued message costs beyond its data, in bytes: about the size of Linux's `sk_buff`.
 const MESSAGE_OVERHEAD: usize = 768;
 
+/// An open file description on its way to another process (`SCM_RIGHTS`).
+#[derive(Clone)]
+pub(crate) enum Right {
+    /// The message holds a reference to the object.
+    Virtual(ObjectId),
+    Host(Arc<OwnedFd>),
+}
+
 /// What travels with the data of a message.
 #[derive(Clone, Default)]
-pub(super) struct Envelope {
+pub(crate) struct Envelope {
     pub from: Option<Name>,
     /// Unix sockets: the descriptors that are passed, and who sent them.
     pub rights: Vec<Right>,
-    pub credentials: Option<Credentials>,
+    pub credentials: Option<Ucred>,
     /// UDP: the fields of the IP header.
     pub header: Option<IpHeader>,
 }
 
 #[derive(Clone, Copy)]
-pub(super) struct IpHeader {
+pub(crate) struct IpHeader {
     pub to: IpAddr,
     pub hop_limit: i32,
     pub traffic_class: i32,
@@ -36,7 +41,7 @@ struct Message {
 
 /// The result of a read.
 #[derive(Default)]
-pub(super) struct Received {
+pub(crate) struct Received {
     pub bytes: Vec<u8>,
     /// The size of the whole datagram; for a stream, that of `bytes`.
     pub length: usize,

@@ -6,15 +6,11 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
 use retrial_env::Address;
 
-use super::{Family, Kind, Socket, SocketId, Sockets, State, address::Name};
-use crate::{
-    descriptors::ObjectId,
-    dns::LOCALHOST,
-    errno::Errno,
-    kernel::Kernel,
-    streams::Direction,
-    wait::{Outcome, SyscallResult},
+use super::{
+    Kind, Socket, SocketId, Sockets, Stack, State,
+    address::{Family, Name},
 };
+use crate::{dns::LOCALHOST, errno::Errno};
 
 /// The range of ephemeral ports, as in Linux (`net.ipv4.ip_local_port_range`).
 const FIRST_EPHEMERAL_PORT: u16 = 32_768;
@@ -130,17 +126,17 @@ fn loopback_like(ip: IpAddr) -> IpAddr {
     if ip.is_ipv4() { Ipv4Addr::LOCALHOST.into() } else { Ipv6Addr::LOCALHOST.into() }
 }
 
-impl Kernel {
+impl Stack<'_> {
     /// Returns this machine's address on the simulated network.
     pub(super) fn own_ip(&self) -> Ipv4Addr {
-        self.hosts.address_of(&self.host).unwrap_or(Ipv4Addr::LOCALHOST)
+        self.hosts.address_of(self.host).unwrap_or(Ipv4Addr::LOCALHOST)
     }
 
     pub(super) fn is_own_ip(&self, ip: IpAddr) -> bool {
         ip.is_loopback() || ip == self.own_ip()
     }
 
-    pub(super) fn bind_inet(&mut self, id: SocketId, mut address: SocketAddr) -> Result<(), Errno> {
+    pub fn bind_inet(&mut self, id: SocketId, mut address: SocketAddr) -> Result<(), Errno> {
         let socket = &self.sockets[id];
         let ip = address.ip();
         if ip.is_ipv4() && socket.is_ipv6_only() {
@@ -156,7 +152,7 @@ impl Kernel {
         }
         // Other machines know this port by an alias of localhost, so they have to reach it.
         if ip == Ipv4Addr::LOCALHOST
-            && self.hosts.machine_at(address) == Some(Address::new(&*self.host, address.port()))
+            && self.hosts.machine_at(address) == Some(Address::new(self.host, address.port()))
         {
             address.set_ip(Ipv4Addr::UNSPECIFIED.into());
         }
@@ -224,13 +220,13 @@ impl Kernel {
         Ok(())
     }
 
+    /// Returns false if the caller must wait for the result.
     pub(super) fn connect_tcp(
         &mut self,
-        object: ObjectId,
         id: SocketId,
         to: SocketAddr,
-    ) -> SyscallResult {
-        let is_nonblocking = self.opened(object).is_nonblocking;
+        is_nonblocking: bool,
+    ) -> Result<bool, Errno> {
         let is_new = matches!(self.sockets[id].state, State::Idle);
         if is_new {
             self.begin_connection(id, to)?;
@@ -243,9 +239,7 @@ impl Kernel {
             // Even on the loopback interface, the result is not known at once.
             _ if is_new && is_nonblocking => Err(Errno(libc::EINPROGRESS)),
             State::Queued(_) | State::Connecting(_) if is_nonblocking => Err(Errno(libc::EALREADY)),
-            State::Queued(_) | State::Connecting(_) => {
-                self.wait_for(object, Direction::Write, 0, 0).map_err(|_| Errno(libc::EINPROGRESS))
-            }
+            State::Queued(_) | State::Connecting(_) => Ok(false),
             State::Broken => {
                 // The socket may try again.
                 let error = socket.error.take().unwrap_or(Errno(libc::ECONNABORTED));
@@ -259,7 +253,7 @@ impl Kernel {
             }
             _ => {
                 socket.is_connecting = false;
-                Ok(Outcome::Return(0))
+                Ok(true)
             }
         }
     }
@@ -282,7 +276,7 @@ impl Kernel {
         } else if machine.host == self.host {
             State::Queued(SocketAddr::new(self.own_ip().into(), machine.port))
         } else {
-            State::Connecting(self.env.network.connect(machine.clone()))
+            State::Connecting(self.network.connect(machine.clone()))
         };
         let socket = &mut self.sockets[id];
         socket.state = state;
@@ -315,7 +309,7 @@ impl Kernel {
                 let (local, peer) = (Some(Name::Inet(to)), Name::Inet(from));
                 let mut accepted = self.sockets[listener].offspring(State::Local(id), local, peer);
                 accepted.origin =
-                    self.sockets[id].observed.map(|_| Address::new(&*self.host, from.port()));
+                    self.sockets[id].observed.map(|_| Address::new(self.host, from.port()));
                 self.sockets.enqueue(listener, accepted).ok()
             }
             None => None,
@@ -326,6 +320,6 @@ impl Kernel {
             None => socket.fail(Errno(libc::ECONNREFUSED)),
         }
         socket.edge += 1;
-        self.tasks.needs_retry = true;
+        *self.needs_retry = true;
     }
 }

@@ -6,10 +6,10 @@
 //! | module | contents |
 //! |---|---|
 //! | `address` | `struct sockaddr` |
-//! | `connections` | the calls that create, name, connect and shut down a socket |
+//! | `connections` | creating, naming, connecting and shutting down a socket |
 //! | `unix`, `inet` | binding and routing in each family |
 //! | `remote` | TCP connections and listeners on the simulated network |
-//! | `messages`, `control` | the send(2) and recv(2) families; ancillary data |
+//! | `messages`, `control` | the flags of recv(2); ancillary data |
 //! | `delivery`, `inbox` | moving data to a socket; its receive queue |
 //! | `options` | getsockopt(2) and setsockopt(2) |
 //! | `interfaces` | the list of network interfaces, by netlink and by ioctl(2) |
@@ -26,21 +26,30 @@ mod options;
 mod remote;
 mod unix;
 
+pub(crate) use self::{
+    address::{Family, Name, read_address, write_address},
+    connections::{TYPE_FLAGS, family_and_kind},
+    delivery::Sending,
+    inbox::Right,
+    messages::{Delivered, Progress, Transfer},
+    unix::Recipient,
+};
+
 use std::{
     collections::{BTreeMap, VecDeque},
+    fs::File,
     net::SocketAddr,
+    task::Waker,
 };
 
-use retrial_env::{Address, BoxFuture, Listener, Stream};
+use retrial_env::{Address, BoxFuture, Listener, Network, Stream};
+use retrial_sim::Endpoint;
 
-use self::{
-    address::Name, control::Credentials, inbox::Inbox, options::Options, remote::Remote,
-    unix::SocketFile,
-};
+use self::inbox::Inbox;
 use crate::{
-    descriptors::{Object, ObjectId},
+    Hosts, Observer,
+    abi::socket::Ucred,
     errno::Errno,
-    kernel::Kernel,
     polling::{ERROR, HANG_UP, IN, OUT, READ_HANG_UP, Readiness, URGENT},
 };
 
@@ -66,16 +75,21 @@ pub(crate) struct Sockets {
     rights_in_flight: usize,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Family {
-    Unix,
-    Ipv4,
-    Ipv6,
-    Netlink,
+/// A machine's network stack: its sockets, with what they need in order to reach other machines and to wake threads.
+pub(crate) struct Stack<'a> {
+    pub sockets: &'a mut Sockets,
+    /// The name of this machine.
+    pub host: &'a str,
+    pub hosts: &'a Hosts,
+    pub network: &'a dyn Network,
+    pub observer: &'a dyn Observer,
+    pub waker: &'a Waker,
+    /// Set when a blocked call may be able to complete.
+    pub needs_retry: &'a mut bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Kind {
+pub(crate) enum Kind {
     Stream,
     Datagram,
     Seqpacket,
@@ -98,6 +112,28 @@ enum State {
     Remote(Remote),
     /// TCP: the connection was refused or reset.
     Broken,
+}
+
+/// A connection to another machine. The stream is its send buffer, so what was written is sent even after a close.
+struct Remote {
+    stream: Stream,
+    endpoint: Option<Endpoint>,
+    /// True from a short write until the stream has room again.
+    is_full: bool,
+    /// True once the peer's FIN has arrived.
+    has_ended: bool,
+}
+
+/// The options that a program has set, by level and name.
+#[derive(Clone, Default)]
+struct Options(BTreeMap<(i32, i32), Vec<u8>>);
+
+/// The file that a socket is bound to.
+pub(crate) struct SocketFile {
+    /// The host's device and inode number.
+    identity: (u64, u64),
+    /// Keeps the host from reusing the inode after the file is unlinked.
+    _handle: File,
 }
 
 pub(crate) struct Socket {
@@ -123,12 +159,12 @@ pub(crate) struct Socket {
     /// `SO_ERROR`.
     error: Option<Errno>,
     options: Options,
-    /// See [`Observer::looks_ahead`](crate::Observer::looks_ahead).
+    /// See [`Observer::looks_ahead`].
     looks_ahead: bool,
     /// The unread bytes that the observer has been given.
     reported: usize,
     /// `SO_PEERCRED`. For a listener, those of the process that called listen(2).
-    peer_credentials: Option<Credentials>,
+    peer_credentials: Option<Ucred>,
     /// The machine that a connection came from, for the observer to hear of when it is accepted.
     origin: Option<Address>,
     /// The number by which the observer knows the connection; `None` if it is not observed.
@@ -138,7 +174,7 @@ pub(crate) struct Socket {
 }
 
 impl Socket {
-    fn new(family: Family, kind: Kind) -> Socket {
+    pub fn new(family: Family, kind: Kind) -> Socket {
         Socket {
             family,
             kind,
@@ -177,11 +213,19 @@ impl Socket {
         }
     }
 
+    pub fn family(&self) -> Family {
+        self.family
+    }
+
+    pub fn is_stream(&self) -> bool {
+        self.kind == Kind::Stream
+    }
+
     fn is_inet(&self) -> bool {
         matches!(self.family, Family::Ipv4 | Family::Ipv6)
     }
 
-    fn is_tcp(&self) -> bool {
+    pub fn is_tcp(&self) -> bool {
         self.is_inet() && self.kind == Kind::Stream
     }
 
@@ -218,7 +262,7 @@ impl Socket {
 }
 
 impl Sockets {
-    fn add(&mut self, socket: Socket) -> Result<SocketId, Errno> {
+    pub fn add(&mut self, socket: Socket) -> Result<SocketId, Errno> {
         if self.table.len() >= MAX_SOCKETS {
             return Err(Errno(libc::ENFILE));
         }
@@ -265,26 +309,9 @@ impl std::ops::IndexMut<SocketId> for Sockets {
     }
 }
 
-impl Kernel {
-    /// Returns the socket that an object is, if it is one.
-    pub fn as_socket(&mut self, object: ObjectId) -> Option<SocketId> {
-        match self.opened(object).object {
-            Object::Socket(id) => Some(id),
-            _ => None,
-        }
-    }
-
-    /// Looks up the socket of a descriptor; `EBADF` or `ENOTSOCK` if it has none.
-    fn socket_at(&mut self, number: u64) -> Result<(ObjectId, SocketId), Errno> {
-        if self.is_open_on_host(number) {
-            return Err(Errno(libc::ENOTSOCK));
-        }
-        let object = self.object(number)?;
-        Ok((object, self.as_socket(object).ok_or(Errno(libc::ENOTSOCK))?))
-    }
-
+impl Stack<'_> {
     /// Returns the readiness of a socket, and registers the kernel's waker for changes to it.
-    pub fn socket_readiness(&mut self, id: SocketId) -> Readiness {
+    pub fn readiness(&mut self, id: SocketId) -> Readiness {
         self.make_progress(id);
         let socket = &self.sockets[id];
         let is_closed = socket.is_read_shut && socket.is_write_shut;
@@ -308,10 +335,10 @@ impl Kernel {
         Readiness { events, edge: socket.edge }
     }
 
-    /// Closes a socket whose last descriptor is gone.
-    pub fn close_socket(&mut self, id: SocketId) {
+    /// Closes a socket whose last descriptor is gone. The caller must release the rights that were on their way to it.
+    pub fn close(&mut self, id: SocketId) -> Vec<Right> {
         let peer = self.sockets.peer_of(id).filter(|_| self.sockets[id].needs_connection());
-        let Some(mut socket) = self.sockets.table.remove(&id) else { return };
+        let Some(mut socket) = self.sockets.table.remove(&id) else { return Vec::new() };
         if let Some(peer) = peer {
             let peer = &mut self.sockets[peer];
             let has_unread = !socket.inbox.is_empty();
@@ -328,17 +355,18 @@ impl Kernel {
         if let Some(connection) = socket.observed {
             self.observer.on_disconnect(connection);
         }
-        self.stop_listening(std::mem::replace(&mut socket.state, State::Idle));
-        let rights = socket.inbox.into_rights();
-        self.release_rights(rights);
+        let mut rights = self.stop_listening(std::mem::replace(&mut socket.state, State::Idle));
+        rights.extend(socket.inbox.into_rights());
+        rights
     }
 
-    /// Resets the connections that a socket in this state had not accepted, and closes its port.
-    fn stop_listening(&mut self, state: State) {
-        let State::Listening { queue, .. } = state else { return };
+    /// Resets the connections that a socket in this state had not accepted, and closes its port. Returns their rights.
+    fn stop_listening(&mut self, state: State) -> Vec<Right> {
+        let mut rights = Vec::new();
+        let State::Listening { queue, .. } = state else { return rights };
         for waiting in queue {
             let peer = self.sockets.peer_of(waiting);
-            self.close_socket(waiting);
+            rights.extend(self.close(waiting));
             match peer.map(|peer| &mut self.sockets[peer]) {
                 Some(peer) if peer.is_tcp() => peer.fail(Errno(libc::ECONNRESET)),
                 Some(peer) => peer.error = Some(Errno(libc::ECONNRESET)),
@@ -346,5 +374,6 @@ impl Kernel {
             }
         }
         self.close_unused_ports();
+        rights
     }
 }

@@ -3,22 +3,20 @@
 //! Every option of a socket's protocols keeps its value. Those that tune the network, such as `TCP_NODELAY`, have no
 //! further effect, except for keep-alive and `TCP_USER_TIMEOUT`.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{mem::offset_of, time::Duration};
 
+use linux_raw_sys::net;
 use retrial_sim::{KeepAlive, TcpTimeouts};
-use retrial_trap::Syscall;
+use zerocopy::IntoBytes as _;
 
-use super::{
-    Family, Kind, Socket, SocketId,
-    address::field,
-    control::{Credentials, DEFAULT_HOP_LIMIT},
-};
+use super::{Kind, Options, Socket, address::Family, control::DEFAULT_HOP_LIMIT};
 use crate::{
-    abi::time::SECOND,
+    abi::{
+        socket::{Linger, Ucred, prefix},
+        time::{SECOND, Timeval},
+    },
     errno::Errno,
-    kernel::Kernel,
     streams::Direction,
-    wait::{Outcome, SyscallResult},
 };
 
 /// The default size of a socket buffer, and the most that a program may ask for (`net.core.wmem_max`), in bytes.
@@ -30,23 +28,16 @@ const TCP_BUFFER_BYTES: i32 = 131_072;
 /// The smallest send and receive buffer, in bytes.
 const MIN_BUFFER_BYTES: (i32, i32) = (4_608, 2_304);
 
-/// The most bytes of an option's value that are kept.
-const MAX_VALUE_BYTES: usize = 256;
-
 /// The size of `struct tcp_info` in Linux 6.1, and its states.
-const TCP_INFO_BYTES: usize = 232;
+const TCP_INFO_BYTES: usize = offset_of!(net::tcp_info, tcpi_rcv_wnd);
 const TCP_ESTABLISHED: u8 = 1;
 const TCP_CLOSE: u8 = 7;
 const TCP_CLOSE_WAIT: u8 = 8;
 const TCP_LISTEN: u8 = 10;
 
-/// The options that a program has set, by level and name.
-#[derive(Clone, Default)]
-pub(super) struct Options(BTreeMap<(i32, i32), Vec<u8>>);
-
 impl Options {
     fn int(&self, level: i32, name: i32) -> Option<i32> {
-        field(self.0.get(&(level, name))?, 0).ok().map(i32::from_ne_bytes)
+        prefix(self.0.get(&(level, name))?).ok()
     }
 
     /// True if the option has been set to something other than 0.
@@ -57,7 +48,9 @@ impl Options {
     /// True if `SO_LINGER` is on, with a time of 0.
     pub fn resets_on_close(&self) -> bool {
         let linger = self.0.get(&(libc::SOL_SOCKET, libc::SO_LINGER));
-        linger.is_some_and(|linger| linger[..4] != [0; 4] && linger[4..] == [0; 4])
+        linger.is_some_and(|it| {
+            prefix(it).is_ok_and(|it: Linger| it.l_onoff != 0 && it.l_linger == 0)
+        })
     }
 }
 
@@ -76,11 +69,12 @@ fn is_flag(level: i32, name: i32) -> bool {
 
 /// Decodes a `struct timeval` as nanoseconds. A negative time does not wait at all, and 0 waits for ever.
 fn timeout_of(value: &[u8]) -> Result<Option<u64>, Errno> {
-    let (seconds, micros) = (field(value, 0)?, u64::from_ne_bytes(field(value, 8)?));
+    let time: Timeval = prefix(value)?;
+    let micros = time.tv_usec as u64;
     if micros >= 1_000_000 {
         return Err(Errno(libc::EDOM));
     }
-    let Ok(seconds) = u64::try_from(i64::from_ne_bytes(seconds)) else { return Ok(Some(0)) };
+    let Ok(seconds) = u64::try_from(time.tv_sec) else { return Ok(Some(0)) };
     let timeout = seconds.checked_mul(SECOND).and_then(|time| time.checked_add(micros * 1000));
     Ok(timeout.filter(|timeout| *timeout > 0))
 }
@@ -148,7 +142,7 @@ impl Socket {
         self.int_option(libc::SOL_SOCKET, name) as usize
     }
 
-    fn option(&mut self, level: i32, name: i32) -> Result<Vec<u8>, Errno> {
+    pub fn option(&mut self, level: i32, name: i32) -> Result<Vec<u8>, Errno> {
         use libc::*;
         self.check_option(level, name, EOPNOTSUPP)?;
         if let Some(value) = self.options.0.get(&(level, name)) {
@@ -157,17 +151,17 @@ impl Socket {
         Ok(match (level, name) {
             (SOL_SOCKET, SO_ERROR) => self.error.take().map_or(0, |it| it.0).to_ne_bytes().into(),
             (SOL_SOCKET, SO_PEERCRED) => {
-                let nobody = Credentials { process: 0, user: u32::MAX, group: u32::MAX };
-                self.peer_credentials.unwrap_or(nobody).encode()
+                let nobody = Ucred { pid: 0, uid: u32::MAX, gid: u32::MAX };
+                self.peer_credentials.unwrap_or(nobody).as_bytes().into()
             }
             (SOL_SOCKET, SO_PEERSEC) => return Err(Errno(ENOPROTOOPT)),
             (SOL_SOCKET, SO_BINDTODEVICE | SO_PEERGROUPS) | (IPPROTO_IP, IP_OPTIONS) => Vec::new(),
-            (SOL_SOCKET, SO_LINGER) => vec![0; size_of::<linger>()],
-            (SOL_SOCKET, SO_RCVTIMEO | SO_SNDTIMEO) => vec![0; size_of::<timeval>()],
+            (SOL_SOCKET, SO_LINGER) => vec![0; size_of::<Linger>()],
+            (SOL_SOCKET, SO_RCVTIMEO | SO_SNDTIMEO) => vec![0; size_of::<Timeval>()],
             (IPPROTO_TCP, TCP_CONGESTION) => [&b"cubic"[..], &[0; 11]].concat(),
             (IPPROTO_TCP, TCP_INFO) => {
                 let mut info = vec![0; TCP_INFO_BYTES];
-                info[0] = match self.is_connected() {
+                info[offset_of!(net::tcp_info, tcpi_state)] = match self.is_connected() {
                     true if self.is_read_shut => TCP_CLOSE_WAIT,
                     true => TCP_ESTABLISHED,
                     false if self.is_listening() => TCP_LISTEN,
@@ -179,12 +173,12 @@ impl Socket {
         })
     }
 
-    fn set_option(&mut self, level: i32, name: i32, mut value: Vec<u8>) -> Result<(), Errno> {
+    pub fn set_option(&mut self, level: i32, name: i32, mut value: Vec<u8>) -> Result<(), Errno> {
         use libc::*;
         self.check_option(level, name, ENOPROTOOPT)?;
         let int = match value[..] {
             [byte] if level == IPPROTO_IP => Ok(byte.into()),
-            _ => field(&value, 0).map(i32::from_ne_bytes),
+            _ => prefix::<i32>(&value),
         };
         let int = match (level, name) {
             (SOL_SOCKET, SO_TYPE | SO_DOMAIN | SO_PROTOCOL | SO_ERROR | SO_ACCEPTCONN)
@@ -194,7 +188,7 @@ impl Socket {
             (IPPROTO_IPV6, IPV6_V6ONLY) if self.local.is_some() => return Err(Errno(EINVAL)),
             (SOL_SOCKET, SO_RCVTIMEO | SO_SNDTIMEO) => timeout_of(&value).map(|_| None)?,
             (SOL_SOCKET, SO_LINGER) => {
-                value = field::<8>(&value, 0)?.into();
+                value = prefix::<Linger>(&value)?.as_bytes().into();
                 None
             }
             (SOL_SOCKET, SO_BINDTODEVICE) | (IPPROTO_TCP, TCP_CONGESTION) => None,
@@ -223,33 +217,10 @@ impl Socket {
         self.options.0.insert((level, name), int.map_or(value, |int| int.to_ne_bytes().into()));
         Ok(())
     }
-}
-
-impl Kernel {
-    pub fn getsockopt(&mut self, call: &Syscall) -> SyscallResult {
-        let [number, level, name, address, length, _] = call.arguments;
-        let (_, id) = self.socket_at(number)?;
-        let capacity = usize::try_from(self.read_int(length)?).map_err(|_| Errno(libc::EINVAL))?;
-        self.make_progress(id);
-        let mut value = self.sockets[id].option(level as i32, name as i32)?;
-        value.truncate(capacity);
-        self.write_with_length(address, &value, length, value.len())?;
-        Ok(Outcome::Return(0))
-    }
-
-    pub fn setsockopt(&mut self, call: &Syscall) -> SyscallResult {
-        let [number, level, name, address, length, _] = call.arguments;
-        let (_, id) = self.socket_at(number)?;
-        let length = usize::try_from(length as i32).map_err(|_| Errno(libc::EINVAL))?;
-        let value = self.read_bytes(address, length.min(MAX_VALUE_BYTES))?;
-        self.sockets[id].set_option(level as i32, name as i32, value)?;
-        self.sockets[id].apply_timeouts();
-        Ok(Outcome::Return(0))
-    }
 
     /// Returns `SO_RCVTIMEO` or `SO_SNDTIMEO`, in nanoseconds; `None` waits indefinitely.
-    pub fn socket_timeout(&self, id: SocketId, direction: Direction) -> Option<u64> {
+    pub fn timeout(&self, direction: Direction) -> Option<u64> {
         let name = if direction == Direction::Read { libc::SO_RCVTIMEO } else { libc::SO_SNDTIMEO };
-        timeout_of(self.sockets[id].options.0.get(&(libc::SOL_SOCKET, name))?).ok()?
+        timeout_of(self.options.0.get(&(libc::SOL_SOCKET, name))?).ok()?
     }
 }

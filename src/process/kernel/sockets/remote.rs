@@ -12,8 +12,8 @@ use retrial_env::{Address, Stream};
 use retrial_sim::Endpoint;
 use tokio::io::{AsyncRead as _, AsyncWrite as _, ReadBuf};
 
-use super::{Kind, Socket, SocketId, State, address::Name, inbox::Envelope};
-use crate::{errno::Errno, kernel::Kernel};
+use super::{Kind, Remote, Socket, SocketId, Stack, State, address::Name, inbox::Envelope};
+use crate::errno::Errno;
 
 /// How many bytes a socket reads ahead of the program.
 const READ_AHEAD_BYTES: usize = 64 << 10;
@@ -26,16 +26,6 @@ const PIECE_BYTES: usize = 1 << 10;
 
 /// The most bytes per read from the stream.
 const READ_BYTES: usize = 16 << 10;
-
-/// A connection to another machine. The stream is its send buffer, so what was written is sent even after a close.
-pub(super) struct Remote {
-    stream: Stream,
-    endpoint: Option<Endpoint>,
-    /// True from a short write until the stream has room again.
-    pub is_full: bool,
-    /// True once the peer's FIN has arrived.
-    has_ended: bool,
-}
 
 impl Remote {
     fn new(endpoint: Option<Endpoint>, stream: Stream) -> Remote {
@@ -62,7 +52,7 @@ impl Remote {
 
 impl Socket {
     /// Passes its options for detecting a dead peer on to the network.
-    pub(super) fn apply_timeouts(&self) {
+    pub fn apply_timeouts(&self) {
         if let State::Remote(Remote { endpoint: Some(endpoint), .. }) = &self.state {
             endpoint.set_timeouts(self.tcp_timeouts());
         }
@@ -96,7 +86,7 @@ impl Socket {
     }
 }
 
-impl Kernel {
+impl Stack<'_> {
     /// Tells the observer of a read, so that it gets each byte once.
     pub(super) fn report_receipt(&mut self, id: SocketId, connection: u64, read: &[u8]) {
         let socket = &mut self.sockets[id];
@@ -116,19 +106,19 @@ impl Kernel {
 
     /// Does what a real kernel does in the background for this socket: accepts connections, completes a connect, or
     /// receives data. Registers the kernel's waker for more.
-    pub(super) fn make_progress(&mut self, id: SocketId) {
-        let waker = self.waker();
+    pub fn make_progress(&mut self, id: SocketId) {
         let socket = &mut self.sockets[id];
         match &mut socket.state {
             State::Listening { .. } => {
                 if let Some(local) = socket.local_address() {
-                    self.accept_from_network(local.port(), &waker);
+                    self.accept_from_network(local.port());
                 }
                 return;
             }
             &mut State::Queued(to) => return self.connect_locally(id, to),
             State::Connecting(attempt) => {
-                let Poll::Ready(result) = attempt.as_mut().poll(&mut Context::from_waker(&waker))
+                let Poll::Ready(result) =
+                    attempt.as_mut().poll(&mut Context::from_waker(self.waker))
                 else {
                     return;
                 };
@@ -149,7 +139,7 @@ impl Kernel {
             }
             _ => {}
         }
-        if let Err(error) = socket.exchange(&waker) {
+        if let Err(error) = socket.exchange(self.waker) {
             socket.fail(error);
         }
     }
@@ -159,8 +149,8 @@ impl Kernel {
         if self.sockets.listeners.contains_key(&port) {
             return Ok(());
         }
-        let mut listening = self.env.network.listen(Address::new("0.0.0.0", port));
-        match listening.as_mut().poll(&mut Context::from_waker(&self.waker())) {
+        let mut listening = self.network.listen(Address::new("0.0.0.0", port));
+        match listening.as_mut().poll(&mut Context::from_waker(self.waker)) {
             Poll::Ready(listener) => drop(self.sockets.listeners.insert(port, listener?)),
             Poll::Pending => return Err(Errno(libc::EADDRNOTAVAIL)),
         }
@@ -182,9 +172,9 @@ impl Kernel {
 
     /// Moves the connections that have arrived at a port to the queues of its listeners. The network has completed
     /// their handshakes, so the backlog does not apply.
-    fn accept_from_network(&mut self, port: u16, waker: &Waker) {
+    fn accept_from_network(&mut self, port: u16) {
         while let Some(listener) = self.sockets.listeners.get_mut(&port) {
-            let polled = listener.accept().as_mut().poll(&mut Context::from_waker(waker));
+            let polled = listener.accept().as_mut().poll(&mut Context::from_waker(self.waker));
             let Poll::Ready(accepted) = polled else { return };
             // An error affects only that connection.
             let Ok((mut stream, origin)) = accepted else { continue };
@@ -199,7 +189,7 @@ impl Kernel {
                 socket.apply_timeouts();
                 // At the limit on sockets, the connection is closed.
                 let _ = self.sockets.enqueue(listener, socket);
-                self.tasks.needs_retry = true;
+                *self.needs_retry = true;
             }
         }
     }
