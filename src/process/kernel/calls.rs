@@ -3,11 +3,7 @@
 use retrial_trap::{Filter, Rule};
 use syscalls::Sysno;
 
-use crate::{FileCall, policy};
-
-/// The preferred numbers of virtual descriptors, which this crate emulates, start here; see [`crate::numbers`]. The
-/// value leaves room below `FD_SETSIZE` (1024), the limit of select(2).
-pub(crate) const FIRST_VIRTUAL_FD: i32 = 600;
+use crate::{FileCall, descriptors::FIRST_VIRTUAL_FD, policy};
 
 /// Builds the rules of the seccomp filter. A call that is in no list is intercepted, and fails with `ENOSYS` if it has
 /// no handler; see [`policy`]. With `has_disk`, so is every call that changes a file or makes it durable. With

@@ -6,10 +6,10 @@
 use retrial_trap::{Pid, Syscall};
 
 use crate::{
-    abi::process::Change,
-    descriptors::Object,
+    abi::{arguments::Fd, process::Change},
     errno::Errno,
     kernel::Kernel,
+    objects::Object,
     polling::Readiness,
     signals::{self, Siginfo},
     tasks::{FIRST_PID, INIT_PID, Process},
@@ -350,13 +350,13 @@ impl Kernel {
             return Err(Errno(libc::EINVAL));
         }
         self.tasks.process_by_pid(pid)?;
-        self.open_object(Object::Pidfd(pid), (flags | libc::O_CLOEXEC) as u64)
+        self.open_object(Object::Pidfd(pid), flags | libc::O_CLOEXEC)
     }
 
     /// Returns the virtual pid that a pidfd refers to, and whether the pidfd is non-blocking.
     pub fn pidfd(&mut self, descriptor: u64) -> Result<(i32, bool), Errno> {
-        let object = self.object(descriptor)?;
-        let opened = self.opened(object);
+        let object = self.object(Fd(descriptor as i32))?;
+        let opened = &self.objects[object];
         match opened.object {
             Object::Pidfd(pid) => Ok((pid, opened.is_nonblocking)),
             _ => Err(Errno(libc::EBADF)),

@@ -2,7 +2,7 @@
 
 use syscalls::Sysno;
 
-use crate::{descriptors::Object, kernel::Kernel, tasks::ThreadState, wait::On};
+use crate::{abi::arguments::Fd, kernel::Kernel, objects::Object, tasks::ThreadState, wait::On};
 
 /// The most threads that a message names.
 const MAX_NAMED: usize = 8;
@@ -54,8 +54,8 @@ impl Kernel {
                 let transfers = [Sysno::read, Sysno::readv, Sysno::write, Sysno::writev];
                 transfers.iter().find(|it| it.id() as u32 == call.number)?;
                 let process = self.tasks.processes.iter().find(|one| one.id == thread.process)?;
-                let object = process.descriptors.get(call.arguments[0] as i32)?.object;
-                match self.opened(object).object {
+                let object = process.descriptors.get(Fd(call.arguments[0] as i32))?.object;
+                match self.objects[object].object {
                     Object::Pipe(_) => Some("waits for a pipe"),
                     Object::Eventfd(_) => Some("waits for an eventfd"),
                     _ => None,

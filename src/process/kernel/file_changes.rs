@@ -12,7 +12,9 @@ use syscalls::Sysno;
 
 use crate::{
     FileChange, FileWrites,
-    calls::{FIRST_VIRTUAL_FD, WRITES},
+    abi::arguments::Fd,
+    calls::WRITES,
+    descriptors::FIRST_VIRTUAL_FD,
     files,
     kernel::Kernel,
     metadata::{FileRef, is_unnamed},
@@ -61,7 +63,7 @@ impl Kernel {
         };
         if lowest.is_some_and(|lowest| {
             !(lowest..FIRST_VIRTUAL_FD).contains(&number)
-                || process.descriptors.get(number).is_some()
+                || process.descriptors.get(Fd(number)).is_some()
         }) {
             return Ok(false);
         }

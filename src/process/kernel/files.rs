@@ -13,6 +13,8 @@ use std::{
 use retrial_trap::Pid;
 use rustix::process::{PidfdFlags, PidfdGetfdFlags, pidfd_getfd, pidfd_open};
 
+use crate::abi::arguments::Fd;
+
 /// Returns the system call in which a thread is blocked; `None` if it is running or waiting for disk I/O.
 pub(crate) fn blocked_in(process: Pid, thread: Pid) -> Option<u32> {
     status_of(process, thread).find("State:\tS")?;
@@ -138,4 +140,12 @@ pub(crate) fn offset_and_flags(process: Pid, descriptor: u64) -> Option<(u64, i3
 pub(crate) fn duplicate(process: Pid, descriptor: u64) -> Option<OwnedFd> {
     let process = pidfd_open(rustix::process::Pid::from_raw(process)?, PidfdFlags::empty()).ok()?;
     pidfd_getfd(process, descriptor as i32, PidfdGetfdFlags::empty()).ok()
+}
+
+/// Returns the host's `/proc` link for a descriptor of a process, or for its working directory.
+pub(crate) fn proc_link(process: Pid, fd: Fd) -> PathBuf {
+    match fd.0 {
+        libc::AT_FDCWD => format!("/proc/{process}/cwd").into(),
+        number => format!("/proc/{process}/fd/{number}").into(),
+    }
 }

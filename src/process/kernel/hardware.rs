@@ -7,14 +7,17 @@ use retrial_trap::{Pid, Syscall};
 use rustix::fs::OFlags;
 
 use crate::{
-    descriptors::{MAX_PIPE_BYTES, Object, Text},
+    abi::arguments::Fd,
     errno::Errno,
     fifos::opens_fifo,
     kernel::Kernel,
     machine_files::BOOT_TIME,
     metadata::{FileRef, link_to},
+    objects::Object,
     paths::{PROC_SELF, Place},
+    pipes::MAX_PIPE_BYTES,
     signals::Actions,
+    streams::Text,
     wait::{Outcome, SyscallResult},
 };
 
@@ -100,10 +103,10 @@ impl Kernel {
         }
         let path = match place {
             Place::Path(path) => path,
-            Place::Descriptor(number) if self.is_host_fd(number) => {
+            Place::Descriptor(number) if self.is_host_fd(Fd(number as i32)) => {
                 return Ok(Outcome::PassThrough);
             }
-            Place::Descriptor(number) => return self.reopen(number, flags),
+            Place::Descriptor(number) => return self.reopen(Fd(number as i32), flags as i32),
         };
         let writes = flags as i32 & (libc::O_WRONLY | libc::O_RDWR) != 0;
         if let Some(thread) = self.thread_named_by(&path) {
@@ -123,21 +126,21 @@ impl Kernel {
             Content::Real => {
                 let file = file.unwrap_or_else(|| self.sandbox.open(&path));
                 let found = file.ok().and_then(|file| file.metadata().ok());
-                if let Some(fifo) = found.as_ref().filter(|found| opens_fifo(found, flags)) {
+                if let Some(fifo) = found.as_ref().filter(|found| opens_fifo(found, flags as i32)) {
                     // A read-only mount does not protect a FIFO of the host.
                     if !self.sandbox.is_writable(&path) {
                         return Err(Errno(libc::EACCES));
                     }
-                    return self.open_fifo(fifo, flags);
+                    return self.open_fifo(fifo, flags as i32);
                 }
                 self.before_open(path, found.as_ref(), flags as i32);
                 Ok(Outcome::PassThrough)
             }
             Content::Missing => Err(Errno(libc::ENOENT)),
             _ if flags as i32 & libc::O_DIRECTORY != 0 => Err(Errno(libc::ENOTDIR)),
-            Content::Random => self.open_object(Object::Random, flags),
+            Content::Random => self.open_object(Object::Random, flags as i32),
             Content::Text(_) if writes => Err(Errno(libc::EACCES)),
-            Content::Text(text) => self.open_object(Object::Text(Text::new(text)), flags),
+            Content::Text(text) => self.open_object(Object::Text(Text::new(text)), flags as i32),
         }
     }
 
@@ -162,7 +165,7 @@ impl Kernel {
 
     /// Completes an open(2) with a file that this process has opened.
     fn install(&self, file: &fs::File, flags: u64) -> SyscallResult {
-        let call = self.files.call.as_ref().ok_or(Errno(libc::ESRCH))?;
+        let call = self.call()?;
         let closes_on_exec = flags as i32 & libc::O_CLOEXEC != 0;
         let number = self.supervisor.install_fd(call, file.as_fd(), closes_on_exec)?;
         Ok(Outcome::Return(number.into()))

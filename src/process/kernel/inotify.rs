@@ -17,16 +17,11 @@ use std::{
 };
 
 use retrial_env::Lock;
-use retrial_trap::Syscall;
 use rustix::fs::inotify::{self, CreateFlags, WatchFlags};
+use zerocopy::IntoBytes as _;
 
 use crate::{
-    descriptors::Object,
-    errno::Errno,
-    kernel::Kernel,
-    metadata::{FileRef, Found, OwnFile, link_to},
-    polling::Readiness,
-    wait::{Outcome, SyscallResult},
+    Observer, abi::poll::InotifyEvent, errno::Errno, metadata::link_to, polling::Readiness,
 };
 
 /// Linux's traditional limits on the instances of a user, the watches of an instance and its queue.
@@ -35,10 +30,10 @@ const MAX_WATCHES: usize = 8192;
 const MAX_EVENTS: usize = 16_384;
 
 /// The events of calls that change nothing.
-const READS: u32 = libc::IN_ACCESS | libc::IN_OPEN | libc::IN_CLOSE_NOWRITE;
+pub(crate) const READS: u32 = libc::IN_ACCESS | libc::IN_OPEN | libc::IN_CLOSE_NOWRITE;
 
 /// The size of `struct inotify_event` without its name, which is padded to a multiple of it.
-const HEADER_BYTES: usize = 16;
+const HEADER_BYTES: usize = size_of::<InotifyEvent>();
 
 /// The instances of a program.
 #[derive(Default)]
@@ -51,6 +46,47 @@ pub(crate) struct Instances {
 impl Instances {
     pub fn is_empty(&self) -> bool {
         self.list.is_empty()
+    }
+
+    pub fn create(&mut self) -> Result<Arc<Lock<Inotify>>, Errno> {
+        if self.list.len() == MAX_INSTANCES {
+            return Err(Errno(libc::EMFILE));
+        }
+        let instance = Arc::default();
+        self.list.push(Arc::downgrade(&instance));
+        Ok(instance)
+    }
+
+    /// Queues the events for what the program has done to its files. True if a queue has grown.
+    #[must_use]
+    pub fn collect_events(&mut self) -> bool {
+        let mut has_grown = self.take_events(true);
+        if let Some(file) = self.take_removed() {
+            for instance in self.list.iter().filter_map(Weak::upgrade) {
+                has_grown |= instance.lock().on_removal(&file);
+            }
+        }
+        has_grown
+    }
+
+    /// Makes a change to the program's files that it must not hear of.
+    pub fn unobserved<T>(&mut self, needs_retry: &mut bool, change: impl FnOnce() -> T) -> T {
+        *needs_retry |= self.take_events(true);
+        let result = change();
+        *needs_retry |= self.take_events(false);
+        result
+    }
+
+    /// Takes the events of the host, and queues them if they are `wanted`. True if a queue has grown.
+    #[must_use]
+    pub fn take_events(&mut self, wanted: bool) -> bool {
+        let mut has_grown = false;
+        self.list.retain(|instance| {
+            let Some(instance) = instance.upgrade() else { return false };
+            has_grown |= instance.lock().collect(wanted);
+            true
+        });
+        has_grown
     }
 
     /// Prepares for a call that removes or replaces a name of this file.
@@ -122,14 +158,51 @@ impl Inotify {
         }
     }
 
+    /// Adds or changes the watch on a file, and returns its number. Only a file that `is_own` to the machine can change.
+    pub fn add_watch(
+        &mut self,
+        file: &File,
+        real: &fs::Metadata,
+        is_own: bool,
+        mask: u32,
+        observer: &dyn Observer,
+    ) -> Result<i32, Errno> {
+        if self.watches.len() == MAX_WATCHES || self.last_number == i32::MAX {
+            return Err(Errno(libc::ENOSPC));
+        }
+        let watched = if is_own && mask & libc::IN_ALL_EVENTS & !READS != 0 {
+            self.watch_on_host(file, mask).inspect_err(|error| {
+                if matches!(error, Errno(libc::EMFILE | libc::ENOSPC)) {
+                    observer.on_escape(
+                        "has reached a limit of the host on inotify (sysctl fs.inotify)",
+                    );
+                }
+            })?
+        } else {
+            Watched::Constant(real.dev(), real.ino())
+        };
+        let known = self.watches.get(&watched);
+        let number = known.map_or(self.last_number + 1, |watch| watch.number);
+        let kept = known.filter(|_| mask & libc::IN_MASK_ADD != 0).map_or(0, |watch| watch.mask);
+        self.last_number = self.last_number.max(number);
+        self.watches.insert(watched, Watch { number, mask: mask | kept });
+        Ok(number)
+    }
+
+    pub fn remove_watch(&mut self, number: i32) -> Result<(), Errno> {
+        let found = self.watches.iter().find(|(_, watch)| watch.number == number);
+        self.remove(*found.ok_or(Errno(libc::EINVAL))?.0);
+        Ok(())
+    }
+
     fn push(&mut self, number: i32, mask: u32, cookie: u32, name: &[u8]) {
         if self.events.len() >= MAX_EVENTS && mask != libc::IN_Q_OVERFLOW {
             return self.push(-1, libc::IN_Q_OVERFLOW, 0, b"");
         }
         let length =
             if name.is_empty() { 0 } else { (name.len() + 1).next_multiple_of(HEADER_BYTES) };
-        let header = [number as u32, mask, cookie, length as u32].map(u32::to_ne_bytes);
-        let mut event = [header.as_flattened(), name].concat();
+        let header = InotifyEvent { wd: number, mask, cookie, len: length as u32 };
+        let mut event = [header.as_bytes(), name].concat();
         event.resize(HEADER_BYTES + length, 0);
         if self.events.back() != Some(&event) {
             self.events.push_back(event);
@@ -199,117 +272,13 @@ impl Inotify {
     }
 
     /// Has the host watch a file.
-    fn watch_on_host(&mut self, file: &OwnFile, mask: u32) -> Result<Watched, Errno> {
+    fn watch_on_host(&mut self, file: &File, mask: u32) -> Result<Watched, Errno> {
         let host = match self.host.take() {
             Some(host) => host,
             None => inotify::init(CreateFlags::CLOEXEC | CreateFlags::NONBLOCK)?,
         };
         let flags =
             WatchFlags::from_bits_retain(mask & !(READS | libc::IN_DONT_FOLLOW | libc::IN_ONESHOT));
-        Ok(Watched::Changing(inotify::add_watch(
-            self.host.insert(host),
-            link_to(&file.handle),
-            flags,
-        )?))
-    }
-}
-
-impl Kernel {
-    pub fn inotify_init(&mut self, flags: u64) -> SyscallResult {
-        if flags as i32 & !(libc::IN_CLOEXEC | libc::IN_NONBLOCK) != 0 {
-            return Err(Errno(libc::EINVAL));
-        }
-        if self.files.inotify.list.len() == MAX_INSTANCES {
-            return Err(Errno(libc::EMFILE));
-        }
-        let instance = Arc::default();
-        self.files.inotify.list.push(Arc::downgrade(&instance));
-        self.open_object(Object::Inotify(instance), flags)
-    }
-
-    fn inotify(&mut self, number: u64) -> Result<Arc<Lock<Inotify>>, Errno> {
-        let object = self.object(number)?;
-        match &self.opened(object).object {
-            Object::Inotify(instance) => Ok(Arc::clone(instance)),
-            _ => Err(Errno(libc::EINVAL)),
-        }
-    }
-
-    pub fn inotify_add_watch(&mut self, call: &Syscall) -> SyscallResult {
-        let (instance, mask) = (self.inotify(call.arguments[0])?, call.arguments[2] as u32);
-        if mask & libc::IN_ALL_EVENTS == 0 {
-            return Err(Errno(libc::EINVAL));
-        }
-        let flags = if mask & libc::IN_DONT_FOLLOW == 0 { 0 } else { libc::AT_SYMLINK_NOFOLLOW };
-        let target = FileRef::path(call.arguments[1], flags);
-        let Found::File(file) = self.find(target, &self.path(target)?)? else {
-            return Err(Errno(libc::EINVAL));
-        };
-        let real = file.handle.metadata()?;
-        if mask & libc::IN_ONLYDIR != 0 && !real.is_dir() {
-            return Err(Errno(libc::ENOTDIR));
-        }
-        if mask & READS != 0 {
-            self.unsupported("inotify_add_watch for reads and opens".to_owned(), libc::EINVAL);
-        }
-        let mut instance = instance.lock();
-        if instance.watches.len() == MAX_WATCHES || instance.last_number == i32::MAX {
-            return Err(Errno(libc::ENOSPC));
-        }
-        let watched = if self.sandbox.is_own(&file.path) && mask & libc::IN_ALL_EVENTS & !READS != 0
-        {
-            instance.watch_on_host(&file, mask).inspect_err(|error| {
-                if matches!(error, Errno(libc::EMFILE | libc::ENOSPC)) {
-                    self.observer.on_escape(
-                        "has reached a limit of the host on inotify (sysctl fs.inotify)",
-                    );
-                }
-            })?
-        } else {
-            Watched::Constant(real.dev(), real.ino())
-        };
-        let known = instance.watches.get(&watched);
-        let number = known.map_or(instance.last_number + 1, |watch| watch.number);
-        let kept = known.filter(|_| mask & libc::IN_MASK_ADD != 0).map_or(0, |watch| watch.mask);
-        instance.last_number = instance.last_number.max(number);
-        instance.watches.insert(watched, Watch { number, mask: mask | kept });
-        Ok(Outcome::Return(number.into()))
-    }
-
-    pub fn inotify_rm_watch(&mut self, call: &Syscall) -> SyscallResult {
-        let instance = self.inotify(call.arguments[0])?;
-        let mut instance = instance.lock();
-        let found = instance.watches.iter().find(|(_, it)| it.number == call.arguments[1] as i32);
-        let watched = *found.ok_or(Errno(libc::EINVAL))?.0;
-        instance.remove(watched);
-        self.tasks.needs_retry = true;
-        Ok(Outcome::Return(0))
-    }
-
-    /// Queues the events for what the program has done to its files.
-    pub fn collect_file_events(&mut self) {
-        self.take_file_events(true);
-        if let Some(file) = self.files.inotify.take_removed() {
-            for instance in self.files.inotify.list.iter().filter_map(Weak::upgrade) {
-                self.tasks.needs_retry |= instance.lock().on_removal(&file);
-            }
-        }
-    }
-
-    /// Makes a change to the program's files that it must not hear of.
-    pub fn without_file_events<T>(&mut self, change: impl FnOnce() -> T) -> T {
-        self.take_file_events(true);
-        let result = change();
-        self.take_file_events(false);
-        result
-    }
-
-    /// Takes the events of the host, and queues them if they are `wanted`.
-    pub fn take_file_events(&mut self, wanted: bool) {
-        self.files.inotify.list.retain(|instance| {
-            let Some(instance) = instance.upgrade() else { return false };
-            self.tasks.needs_retry |= instance.lock().collect(wanted);
-            true
-        });
+        Ok(Watched::Changing(inotify::add_watch(self.host.insert(host), link_to(file), flags)?))
     }
 }

@@ -17,17 +17,22 @@ use retrial_trap::{
 
 use crate::{
     FileObserver, Hosts, Observer, Output, OutputLimit, Program, Reaper, Termination, Writer,
+    abi::arguments::Fd,
     calls,
-    descriptors::Objects,
+    descriptors::ObjectId,
     disk::{Disk, SyncWait},
     errno::Errno,
+    fifos::Fifos,
     file_changes::FileChanges,
+    inotify::Instances,
     ipc::Ipc,
     limits::{FREE_CALLS, MAX_FILE_BYTES, Stop},
+    locks::Locks,
     memory::Memory,
     metadata::OwnFiles,
     noop::may_be_noop,
-    numbers::FileState,
+    numbers::{self, Numbers},
+    objects::Objects,
     policy::Reported,
     sandbox::Sandbox,
     sockets::Sockets,
@@ -62,7 +67,11 @@ pub(crate) struct Kernel {
     pub sockets: Sockets,
     pub clock: LocalClock,
     pub objects: Objects,
-    pub files: FileState,
+    pub fifos: Fifos,
+    pub locks: Locks,
+    pub inotify: Instances,
+    /// The call that is being handled, through which placeholders are installed.
+    pub call: Option<Syscall>,
     /// Wakes this future.
     pub waker: Waker,
     pub disk: Option<Disk>,
@@ -144,7 +153,10 @@ impl Kernel {
             sockets: Sockets::default(),
             clock: LocalClock::new(env.clock.as_ref()),
             objects: Objects::new(),
-            files: FileState::default(),
+            fifos: Fifos::default(),
+            locks: Locks::default(),
+            inotify: Instances::default(),
+            call: None,
             waker: Waker::noop().clone(),
             disk: program.disk.as_ref().map(|disk| disk.mount(&sandbox)).transpose()?,
             syncs: Vec::new(),
@@ -185,6 +197,32 @@ impl Kernel {
 
     pub fn memory(&self) -> Memory {
         self.tasks.memory()
+    }
+
+    pub fn call(&self) -> Result<&Syscall, Errno> {
+        self.call.as_ref().ok_or(Errno(libc::ESRCH))
+    }
+
+    pub fn numbers(&self) -> Numbers<'_> {
+        let process = self.process();
+        Numbers {
+            supervisor: &self.supervisor,
+            process: process.id,
+            descriptors: &process.descriptors,
+        }
+    }
+
+    /// Looks up a virtual descriptor; `EBADF` if it is not open.
+    pub fn object(&self, fd: Fd) -> Result<ObjectId, Errno> {
+        Ok(self.process().descriptors.get(fd).ok_or(Errno(libc::EBADF))?.object)
+    }
+
+    pub fn is_host_fd(&self, fd: Fd) -> bool {
+        self.numbers().is_host(fd)
+    }
+
+    pub fn is_open_on_host(&self, fd: Fd) -> bool {
+        self.numbers().is_open_on_host(fd)
     }
 
     /// Returns this future's waker, to be registered with whatever a thread blocks on.
@@ -258,7 +296,7 @@ impl Kernel {
         let mut transparent_calls = 0_u64;
         while self.exit.is_none() && self.is_running() {
             has_run = true;
-            let notification = self.next_notification()?;
+            let notification = numbers::next_notification(&mut self.supervisor, &self.tasks)?;
             if let Some(Notification::Syscall(call)) = &notification
                 && self.pass_transparently(call)?
             {
@@ -434,6 +472,20 @@ impl Kernel {
                 self.tasks.threads[index].unblock(wait.timeout_result);
             }
         }
+    }
+
+    /// Checks, just before a thread is resumed, that the lock which it is about to take is still free. If another has
+    /// taken it meanwhile, the thread blocks again, and the result is true.
+    fn has_lost_lock(&mut self, index: usize) -> bool {
+        let ThreadState::Runnable(call, Outcome::PassThrough) = self.tasks.threads[index].state
+        else {
+            return false;
+        };
+        if i64::from(call.number) != libc::SYS_fcntl || call.arguments[1] as i32 != libc::F_SETLKW {
+            return false;
+        }
+        self.handle_call(index, call);
+        matches!(self.tasks.threads[index].state, ThreadState::Blocked(..))
     }
 
     /// Picks a runnable thread at random.

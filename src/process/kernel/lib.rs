@@ -24,10 +24,11 @@
 //! | `futex`, `time` | futex(2); clocks and sleeps |
 //! | `slack` | wakes an event loop that ticks without work less often |
 //! | `noop` | calls without side effects, which a process handles on its fast path |
-//! | `descriptors` | the descriptor table: dup(2), close(2), fcntl(2) |
+//! | `descriptors`, `objects` | the descriptor table of a process; the open file descriptions |
 //! | `numbers` | the numbers of virtual descriptors, and `RLIMIT_NOFILE` |
 //! | `fifos`, `locks`, `inotify` | named pipes; file locks; inotify(7) |
-//! | `streams`, `polling` | read(2) and write(2) on pipes, eventfds and timerfds; poll(2), select(2), epoll(7) |
+//! | `pipes`, `streams` | pipes; eventfds and emulated files |
+//! | `polling`, `epoll` | readiness; epoll(7) |
 //! | `sockets`, `dns`, `splice` | TCP, UDP, Unix and netlink sockets; DNS; sendfile(2) and splice(2) |
 //! | `disk` | keeps files in step with the simulated disk: writes, syncs, faults and power losses |
 //! | `files`, `metadata` | the state of real processes; stat(2) and getdents(2) |
@@ -63,6 +64,9 @@ cfg_if::cfg_if! {
         mod disk;
         mod hardware;
         mod descriptors;
+        mod epoll;
+        mod objects;
+        mod pipes;
         mod errno;
         mod fifos;
         mod file_changes;

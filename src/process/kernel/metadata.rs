@@ -31,13 +31,14 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use self::times::Writes;
 use crate::{
-    descriptors::{Object, OpenFile},
+    abi::arguments::Fd,
     errno::Errno,
     files,
     hardware::Content,
     kernel::Kernel,
     limits::MAX_DIRECTORY_BYTES,
     machine_files::BOOT_TIME,
+    objects::{Object, OpenFile},
     paths::{PROC_SELF, Place, names_directory},
     sandbox::{Area, Sandbox},
     wait::{Outcome, SyscallResult},
@@ -406,8 +407,8 @@ impl Kernel {
     }
 
     fn status_of_object(&mut self, descriptor: u64) -> Result<Status, Errno> {
-        let object = self.object(descriptor)?;
-        let OpenFile { object, inode, permissions, .. } = self.opened(object);
+        let object = self.object(Fd(descriptor as i32))?;
+        let OpenFile { object, inode, permissions, .. } = &self.objects[object];
         let (mode, size) = match object {
             Object::Text(text) => (libc::S_IFREG | 0o444, text.content.len()),
             Object::Random => (libc::S_IFCHR | 0o666, 0),
@@ -440,7 +441,9 @@ impl Kernel {
             self.look_up(target.descriptor, path, flags & libc::AT_SYMLINK_NOFOLLOW == 0)?
         };
         let file = match place {
-            Place::Descriptor(number) if number as i32 >= 0 && !self.is_host_fd(number) => {
+            Place::Descriptor(number)
+                if number as i32 >= 0 && !self.is_host_fd(Fd(number as i32)) =>
+            {
                 return Ok(Found::Object(number));
             }
             Place::Descriptor(number) => {

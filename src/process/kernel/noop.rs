@@ -31,7 +31,7 @@ impl Kernel {
         let awaited =
             self.awaited().filter(|_| !self.tasks.needs_retry && self.observer.is_alive());
         // Events of inotify are collected only in intercepted calls.
-        let awaited = awaited.filter(|_| self.files.inotify.is_empty());
+        let awaited = awaited.filter(|_| self.inotify.is_empty());
         let is_quiet =
             |process: &Process| process.signals.is_empty() && !process.timers.has_other_deadlines();
         let awaited = awaited.filter(|_| self.tasks.processes.iter().all(is_quiet));

@@ -9,27 +9,20 @@
 //! thread and diverts it, and a close is noticed at the process's next intercepted call. That is slower, but only in
 //! real time and only for such a process.
 
-use std::{io, ops::Range, thread, time::Duration};
+use std::{io, thread, time::Duration};
 
-use retrial_trap::{Notification, Syscall};
-use rustix::process::{Pid, Resource, Rlimit, prlimit};
+use retrial_trap::{Notification, Pid, Supervisor, Syscall};
+use rustix::process::{Resource, Rlimit, prlimit};
 use syscalls::Sysno;
 
 use crate::{
-    calls::FIRST_VIRTUAL_FD,
+    abi::arguments::Fd,
+    descriptors::{Descriptors, FIRST_VIRTUAL_FD, UNWATCHED},
     errno::Errno,
-    fifos::Fifos,
     files,
-    inotify::Instances,
-    kernel::Kernel,
-    locks::{LockWaits, StandIns},
-    tasks::ThreadState,
-    wait::{Outcome, SyscallResult},
+    tasks::{Tasks, ThreadState},
     watchdog::WATCHDOG_INTERVAL,
 };
-
-/// The descriptors on which the filter does not intercept reads, writes and closes.
-pub(crate) const UNWATCHED: Range<i32> = 3..FIRST_VIRTUAL_FD;
 
 /// The calls that block on a placeholder.
 const DIVERTED: [Sysno; 4] = [Sysno::read, Sysno::readv, Sysno::write, Sysno::writev];
@@ -38,138 +31,133 @@ const DIVERTED: [Sysno; 4] = [Sysno::read, Sysno::readv, Sysno::write, Sysno::wr
 const EAGER_CHECKS: u128 = 8;
 const CHECK_INTERVAL: Duration = Duration::from_millis(1);
 
-/// What the kernel knows about a program's files beyond its descriptor tables.
-#[derive(Default)]
-pub(crate) struct FileState {
-    /// The call that is being handled, through which placeholders are installed.
-    pub call: Option<Syscall>,
-    pub fifos: Fifos,
-    pub lock_waits: LockWaits,
-    pub stand_ins: StandIns,
-    pub inotify: Instances,
+/// The descriptor numbers of a process: the virtual ones, and those of the host.
+#[derive(Clone, Copy)]
+pub(crate) struct Numbers<'a> {
+    pub supervisor: &'a Supervisor,
+    pub process: Pid,
+    pub descriptors: &'a Descriptors,
 }
 
-impl Kernel {
-    /// Accounts for what the caller has done to its files without being intercepted. Precedes every handler.
-    pub fn begin_call(&mut self, call: &Syscall) {
-        self.files.call = Some(*call);
-        self.collect_file_events();
-        if self.thread().previous_wait.is_some() {
-            return;
-        }
-        self.abandon_fifo_opens(call.thread);
-        self.retry_lock_waits(call.thread);
-        let process = self.process();
-        let mut closed = process.descriptors.unwatched();
-        closed.retain(|number| !self.supervisor.is_reserved(process.id, *number));
-        for number in closed {
-            self.forget_descriptor(number);
-        }
+impl Numbers<'_> {
+    /// True if the descriptor is not virtual, so that the host kernel knows whether it is open.
+    pub fn is_host(self, fd: Fd) -> bool {
+        // A placeholder outlives its descriptor until the thread that closes it runs again. A call on it would block.
+        let is_closing =
+            || fd.0 >= FIRST_VIRTUAL_FD && self.supervisor.is_reserved(self.process, fd.0);
+        fd.0 >= 0 && self.descriptors.get(fd).is_none() && !is_closing()
     }
 
-    /// Installs a placeholder as dup2(2) would, replacing whatever has that number.
-    pub fn reserve_at(&self, number: i32, closes_on_exec: bool) -> Result<(), Errno> {
-        self.reserve(Some(number), closes_on_exec).map(drop)
+    /// True if the descriptor belongs to the host kernel and is open there.
+    pub fn is_open_on_host(self, fd: Fd) -> bool {
+        self.is_host(fd) && self.supervisor.is_open(self.process, fd.0)
+    }
+
+    fn is_unused(self, number: i32) -> bool {
+        self.is_host(Fd(number)) && !self.supervisor.is_open(self.process, number)
+    }
+
+    /// Returns the first standard stream that is closed.
+    pub fn closed_stdio(self) -> Option<Fd> {
+        (0..=libc::STDERR_FILENO)
+            .find(|number| !self.supervisor.is_open(self.process, *number))
+            .map(Fd)
+    }
+
+    /// Returns the virtual descriptors that the process has closed without being intercepted.
+    pub fn closed_unwatched(self) -> Vec<Fd> {
+        let mut closed = self.descriptors.unwatched();
+        closed.retain(|fd| !self.supervisor.is_reserved(self.process, fd.0));
+        closed
     }
 
     /// Installs a placeholder under an unused number that is at least `from`, and returns that.
-    pub fn reserve_from(&self, from: i32, closes_on_exec: bool) -> Result<i32, Errno> {
+    pub fn reserve_from(
+        self,
+        call: &Syscall,
+        from: i32,
+        closes_on_exec: bool,
+    ) -> Result<Fd, Errno> {
+        let reserve = |number| Ok(Fd(self.supervisor.reserve(call, number, closes_on_exec)?));
         let is_unused = |number: &i32| self.is_unused(*number);
         let beyond_limit = Err(Errno(libc::EBADF));
         let watched = (from.max(FIRST_VIRTUAL_FD)..i32::MAX).find(is_unused);
-        let reserved = watched.map_or(beyond_limit, |it| self.reserve(Some(it), closes_on_exec));
+        let reserved = watched.map_or(beyond_limit, |it| reserve(Some(it)));
         if reserved != beyond_limit {
             return reserved;
         }
         if from == 0 {
-            return self.reserve(None, closes_on_exec);
+            return reserve(None);
         }
         let lower = (from..FIRST_VIRTUAL_FD).find(is_unused);
-        let reserved = lower.map_or(beyond_limit, |it| self.reserve(Some(it), closes_on_exec));
+        let reserved = lower.map_or(beyond_limit, |it| reserve(Some(it)));
         if reserved == beyond_limit { Err(Errno(libc::EMFILE)) } else { reserved }
     }
 
-    /// Fails with `EMFILE` unless the caller can open two more descriptors.
-    pub fn check_room_for_pair(&self) -> Result<(), Errno> {
-        let numbers = (0..self.descriptor_limit() as i32).rev();
+    /// Fails with `EMFILE` unless the process can open two more descriptors.
+    pub fn check_room_for_pair(self) -> Result<(), Errno> {
+        let numbers = (0..self.limit() as i32).rev();
         numbers.filter(|number| self.is_unused(*number)).nth(1).map(drop).ok_or(Errno(libc::EMFILE))
     }
 
-    fn is_unused(&self, number: i32) -> bool {
-        self.is_host_fd(number as u64) && !self.supervisor.is_open(self.process().id, number)
+    /// Returns the soft `RLIMIT_NOFILE`.
+    pub fn limit(self) -> u64 {
+        files::open_files_limit(self.process).0
     }
+}
 
-    fn reserve(&self, number: Option<i32>, closes_on_exec: bool) -> Result<i32, Errno> {
-        let call = self.files.call.as_ref().ok_or(Errno(libc::ESRCH))?;
-        Ok(self.supervisor.reserve(call, number, closes_on_exec)?)
+/// Sets the `RLIMIT_NOFILE` of a process whose hard limit is `hard` so far.
+pub(crate) fn set_limit(process: Pid, current: u64, maximum: u64, hard: u64) -> Result<(), Errno> {
+    if current > maximum {
+        return Err(Errno(libc::EINVAL));
     }
-
-    /// Returns the caller's soft `RLIMIT_NOFILE`.
-    pub fn descriptor_limit(&self) -> u64 {
-        files::open_files_limit(self.process().id).0
+    // This process may have the privilege to raise a hard limit, but the program has not.
+    if maximum > hard {
+        return Err(Errno(libc::EPERM));
     }
+    let process = rustix::process::Pid::from_raw(process).ok_or(Errno(libc::ESRCH))?;
+    let limit = Rlimit { current: Some(current), maximum: Some(maximum) };
+    prlimit(Some(process), Resource::Nofile, limit)?;
+    Ok(())
+}
 
-    /// prlimit(2) for the `RLIMIT_NOFILE` of a process of the machine, given by its virtual pid.
-    pub fn prlimit_open_files(&mut self, call: &Syscall) -> SyscallResult {
-        let [target, _, new, old, ..] = call.arguments;
-        let process = self.tasks.thread_by_tid(target as i32)?.process;
-        let (soft, hard) = files::open_files_limit(process);
-        if new != 0 {
-            let [current, maximum] = self.read_words(new)?;
-            if current > maximum {
-                return Err(Errno(libc::EINVAL));
-            }
-            // This process may have the privilege to raise a hard limit, but the program has not.
-            if maximum > hard {
-                return Err(Errno(libc::EPERM));
-            }
-            let process = Pid::from_raw(process).ok_or(Errno(libc::ESRCH))?;
-            let limit = Rlimit { current: Some(current), maximum: Some(maximum) };
-            prlimit(Some(process), Resource::Nofile, limit)?;
+/// Waits up to [`WATCHDOG_INTERVAL`] for the next notification, and diverts threads that block on a placeholder.
+pub(crate) fn next_notification(
+    supervisor: &mut Supervisor,
+    tasks: &Tasks,
+) -> io::Result<Option<Notification>> {
+    if !tasks.processes.iter().any(|process| process.descriptors.has_unwatched()) {
+        return supervisor.next(WATCHDOG_INTERVAL);
+    }
+    for check in 0..EAGER_CHECKS + WATCHDOG_INTERVAL.as_millis() / CHECK_INTERVAL.as_millis() {
+        thread::yield_now();
+        let blocked = blocked_on_placeholder(supervisor, tasks);
+        // An intercepted call looks the same, but has sent its notification by then.
+        let is_eager = blocked.is_some() || check < EAGER_CHECKS;
+        let wait = if is_eager { Duration::ZERO } else { CHECK_INTERVAL };
+        if let Some(notification) = supervisor.next(wait)? {
+            return Ok(Some(notification));
         }
-        if old != 0 {
-            self.write_words(old, &[soft, hard])?;
+        if let Some((thread, arguments)) = blocked {
+            supervisor.divert(thread, arguments)?;
         }
-        Ok(Outcome::Return(0))
     }
+    Ok(None)
+}
 
-    /// Waits up to [`WATCHDOG_INTERVAL`] for the next notification, and diverts threads that block on a placeholder.
-    pub fn next_notification(&mut self) -> io::Result<Option<Notification>> {
-        if !self.tasks.processes.iter().any(|process| process.descriptors.has_unwatched()) {
-            return self.supervisor.next(WATCHDOG_INTERVAL);
+/// Returns a running thread that sleeps in a read or write of an unwatched virtual descriptor, with its arguments.
+fn blocked_on_placeholder(supervisor: &Supervisor, tasks: &Tasks) -> Option<(Pid, [u64; 6])> {
+    let mut running = tasks.threads.iter().filter(|it| matches!(it.state, ThreadState::Running));
+    running.find_map(|thread| {
+        let process = tasks.processes.iter().find(|process| process.id == thread.process)?;
+        if !process.descriptors.has_unwatched() {
+            return None;
         }
-        for check in 0..EAGER_CHECKS + WATCHDOG_INTERVAL.as_millis() / CHECK_INTERVAL.as_millis() {
-            thread::yield_now();
-            let blocked = self.blocked_on_placeholder();
-            // An intercepted call looks the same, but has sent its notification by then.
-            let is_eager = blocked.is_some() || check < EAGER_CHECKS;
-            let wait = if is_eager { Duration::ZERO } else { CHECK_INTERVAL };
-            if let Some(notification) = self.supervisor.next(wait)? {
-                return Ok(Some(notification));
-            }
-            if let Some((thread, arguments)) = blocked {
-                self.supervisor.divert(thread, arguments)?;
-            }
-        }
-        Ok(None)
-    }
-
-    /// Returns a running thread that sleeps in a read or write of an unwatched virtual descriptor, with its arguments.
-    fn blocked_on_placeholder(&self) -> Option<(retrial_trap::Pid, [u64; 6])> {
-        let mut running =
-            self.tasks.threads.iter().filter(|it| matches!(it.state, ThreadState::Running));
-        running.find_map(|thread| {
-            let process =
-                self.tasks.processes.iter().find(|process| process.id == thread.process)?;
-            if !process.descriptors.has_unwatched() {
-                return None;
-            }
-            let (number, arguments) = files::sleeping_call(process.id, thread.id)?;
-            let descriptor = arguments[0] as i32;
-            let is_diverted = DIVERTED.iter().any(|call| call.id() as u32 == number)
-                && UNWATCHED.contains(&descriptor)
-                && self.supervisor.is_reserved(process.id, descriptor);
-            is_diverted.then_some((thread.id, arguments))
-        })
-    }
+        let (number, arguments) = files::sleeping_call(process.id, thread.id)?;
+        let descriptor = arguments[0] as i32;
+        let is_diverted = DIVERTED.iter().any(|call| call.id() as u32 == number)
+            && UNWATCHED.contains(&Fd(descriptor))
+            && supervisor.is_reserved(process.id, descriptor);
+        is_diverted.then_some((thread.id, arguments))
+    })
 }

@@ -15,11 +15,12 @@ use retrial_trap::{Pid, Syscall};
 use rustix::fs::OFlags;
 
 use crate::{
-    descriptors::Object,
+    abi::arguments::Fd,
     errno::Errno,
     hardware::Content,
     kernel::Kernel,
     metadata::FileRef,
+    objects::Object,
     sandbox::is_foreign,
     tasks::Process,
     wait::{Outcome, SyscallResult},
@@ -62,11 +63,7 @@ fn normalise(path: &Path) -> PathBuf {
 impl Kernel {
     /// Returns the host's `/proc` link for one of the program's descriptors, or for `AT_FDCWD`.
     pub fn proc_link(&self, descriptor: u64) -> PathBuf {
-        let process = self.process().id;
-        match descriptor as i32 {
-            libc::AT_FDCWD => format!("/proc/{process}/cwd").into(),
-            descriptor => format!("/proc/{process}/fd/{descriptor}").into(),
-        }
+        crate::files::proc_link(self.process().id, Fd(descriptor as i32))
     }
 
     /// Returns the process whose directory in `/proc` this descriptor refers to.
@@ -113,7 +110,7 @@ impl Kernel {
     fn starting_directory(&self, directory: u64) -> Result<PathBuf, Errno> {
         match fs::read_link(self.proc_link(directory)) {
             Ok(start) if start.is_absolute() => Ok(start),
-            Err(_) if directory as i32 <= 0 || self.is_host_fd(directory) => {
+            Err(_) if directory as i32 <= 0 || self.is_host_fd(Fd(directory as i32)) => {
                 Err(Errno(libc::EBADF))
             }
             _ => Err(Errno(libc::ENOTDIR)),
@@ -200,7 +197,9 @@ impl Kernel {
             }
             (Some("self"), _) => pid.to_string().into(),
             (Some("thread-self"), _) => format!("{pid}/task/{tid}").into(),
-            (_, Some(number)) if !self.is_host_fd(number) => self.object_name(number)?.into(),
+            (_, Some(number)) if !self.is_host_fd(Fd(number as i32)) => {
+                self.object_name(number)?.into()
+            }
             _ => {
                 self.open_place(&path)?;
                 self.without_host_numbers(self.link_target(&path).ok_or(Errno(libc::EINVAL))?)
@@ -313,9 +312,9 @@ impl Kernel {
 
     /// Returns what `/proc/self/fd` shows for a virtual descriptor.
     fn object_name(&mut self, descriptor: u64) -> Result<String, Errno> {
-        let object = self.object(descriptor).map_err(|_| Errno(libc::ENOENT))?;
-        let inode = self.opened(object).inode;
-        let name = match self.opened(object).object {
+        let object = self.object(Fd(descriptor as i32)).map_err(|_| Errno(libc::ENOENT))?;
+        let inode = self.objects[object].inode;
+        let name = match self.objects[object].object {
             Object::Output(_) | Object::Pipe(_) => return Ok(format!("pipe:[{inode}]")),
             Object::Socket(_) => return Ok(format!("socket:[{inode}]")),
             Object::Random => "/dev/urandom",

@@ -10,6 +10,7 @@ use retrial_trap::{Rule, Syscall};
 use syscalls::Sysno;
 
 use crate::{
+    abi::arguments::Fd,
     calls,
     errno::Errno,
     kernel::Kernel,
@@ -229,10 +230,18 @@ impl Kernel {
     pub fn screen(&mut self, name: Sysno, call: &Syscall) -> Result<(), Errno> {
         let [first, second, ..] = call.arguments;
         match name {
-            Sysno::ioctl if !IOCTLS.contains(&(second as u32)) && self.is_host_fd(first) => {
-                Err(Errno(if self.is_open_on_host(first) { libc::ENOTTY } else { libc::EBADF }))
+            Sysno::ioctl
+                if !IOCTLS.contains(&(second as u32)) && self.is_host_fd(Fd(first as i32)) =>
+            {
+                Err(Errno(if self.is_open_on_host(Fd(first as i32)) {
+                    libc::ENOTTY
+                } else {
+                    libc::EBADF
+                }))
             }
-            Sysno::fcntl if !FCNTLS.contains(&(second as u32)) && self.is_host_fd(first) => {
+            Sysno::fcntl
+                if !FCNTLS.contains(&(second as u32)) && self.is_host_fd(Fd(first as i32)) =>
+            {
                 Err(self.unsupported(format!("fcntl with command {}", second as i32), libc::EINVAL))
             }
             Sysno::clone => self.screen_clone(u64::from(first as u32 & !(libc::CSIGNAL as u32))),
@@ -350,7 +359,7 @@ impl Kernel {
         if flags as i32 & !libc::RWF_HIPRI != 0 {
             return Err(Errno(libc::EOPNOTSUPP));
         }
-        if plain == Sysno::readv && self.is_host_fd(descriptor) {
+        if plain == Sysno::readv && self.is_host_fd(Fd(descriptor as i32)) {
             return Ok(Outcome::PassThrough);
         }
         let mut older = *call;

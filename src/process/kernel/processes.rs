@@ -5,10 +5,10 @@ use retrial_trap::{ExitStatus, Pid, Spawned, Syscall};
 use crate::{
     Reaper,
     abi::process::Change,
-    descriptors::Object,
     errno::Errno,
     files,
     kernel::Kernel,
+    objects::Object,
     signals::{self, Mask},
     tasks::{Process, Thread, ThreadState},
     wait::{FutexKey, Outcome, PendingClone, SyscallResult},
@@ -109,7 +109,7 @@ impl Kernel {
         let store = pending.has(libc::CLONE_CHILD_SETTID).then_some((pending.child_tid, pid));
         let Spawned { child, call } = self.supervisor.spawn(call, arguments, store.as_slice())?;
         // The placeholder of a pidfd goes through the call in which the parent waits now.
-        self.files.call = Some(call);
+        self.call = Some(call);
         self.thread_mut().state = match child {
             Ok(child) => {
                 self.add_process(&pending, child);
@@ -141,7 +141,7 @@ impl Kernel {
         self.tasks.processes.push(child);
         self.tasks.threads.push(pending.thread(id, id, self.clock.now));
         let for_parent = if pending.has(libc::CLONE_PIDFD) {
-            match self.open_object(Object::Pidfd(pid), libc::O_CLOEXEC as u64) {
+            match self.open_object(Object::Pidfd(pid), libc::O_CLOEXEC) {
                 Ok(Outcome::Return(descriptor)) => Some(descriptor as i32),
                 _ => Some(-1),
             }

@@ -6,6 +6,7 @@
 use retrial_trap::{ExitStatus, Pid, Syscall};
 
 use crate::{
+    abi::poll::Pollfd,
     children::Family,
     descriptors::Descriptors,
     errno::Errno,
@@ -61,7 +62,7 @@ pub(crate) struct Thread {
     /// The previous wait, set while a blocked call is dispatched again, so that the call keeps its deadline.
     pub previous_wait: Option<Wait>,
     /// The `pollfd` array of its last poll(2), cached while it is blocked.
-    pub polled: Vec<u8>,
+    pub polled: Vec<Pollfd>,
     pub ticks: Ticks,
 }
 

@@ -3,10 +3,13 @@
 use retrial_trap::{Pid, Syscall};
 
 use crate::{
-    abi::time::{MICROSECOND, SECOND},
-    descriptors::{Object, Timerfd},
+    abi::{
+        arguments::Fd,
+        time::{MICROSECOND, SECOND},
+    },
     errno::Errno,
     kernel::Kernel,
+    objects::{Object, Timerfd},
     signals::{self, Siginfo, Signals},
     time::ClockId,
     wait::{Outcome, SyscallResult},
@@ -371,12 +374,15 @@ impl Kernel {
             }
             _ => return Err(Errno(libc::EINVAL)),
         };
-        self.open_object(Object::Timerfd(Timerfd { clock, countdown: Countdown::default() }), flags)
+        self.open_object(
+            Object::Timerfd(Timerfd { clock, countdown: Countdown::default() }),
+            flags as i32,
+        )
     }
 
     fn timerfd(&mut self, descriptor: u64) -> Result<&mut Timerfd, Errno> {
-        let object = self.object(descriptor)?;
-        match &mut self.opened(object).object {
+        let object = self.object(Fd(descriptor as i32))?;
+        match &mut self.objects[object].object {
             Object::Timerfd(timer) => Ok(timer),
             _ => Err(Errno(libc::EINVAL)),
         }

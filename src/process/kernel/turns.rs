@@ -12,7 +12,9 @@ use std::{
 use retrial_env::Lock;
 
 use crate::{
-    FileCall, FileObserver, Files, calls,
+    FileCall, FileObserver, Files,
+    abi::arguments::Fd,
+    calls,
     errno::Errno,
     files,
     kernel::Kernel,
@@ -41,9 +43,8 @@ impl Kernel {
         let (thread, call) =
             self.tasks.threads.get(self.tasks.current).map_or((0, FileCall::None), |thread| {
                 let call = match &thread.state {
-                    ThreadState::Intercepted(call) => {
-                        calls::on_file(call.number).filter(|_| self.is_host_fd(call.arguments[0]))
-                    }
+                    ThreadState::Intercepted(call) => calls::on_file(call.number)
+                        .filter(|_| self.is_host_fd(Fd(call.arguments[0] as i32))),
                     _ => None,
                 };
                 (thread.virtual_tid, call.unwrap_or(FileCall::None))
@@ -74,9 +75,9 @@ impl Kernel {
     pub fn show_files(&mut self, show: impl FnOnce(&dyn FileObserver, &dyn Files)) {
         if let Some(observer) = self.file_observer.clone().filter(|_| self.observer.is_alive()) {
             // The program must not hear of what the observer does.
-            self.take_file_events(true);
+            self.tasks.needs_retry |= self.inotify.take_events(true);
             show(&*observer, self);
-            self.take_file_events(false);
+            self.tasks.needs_retry |= self.inotify.take_events(false);
         }
     }
 }

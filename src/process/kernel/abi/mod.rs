@@ -2,6 +2,8 @@
 
 pub(crate) mod arguments;
 pub(crate) mod layout;
+pub(crate) mod lock;
+pub(crate) mod poll;
 pub(crate) mod process;
 pub(crate) mod socket;
 pub(crate) mod time;

@@ -1,6 +1,9 @@
 //! The structs and encodings of the calls on processes and threads.
 
+use linux_raw_sys::general;
 use retrial_trap::ExitStatus;
+
+use super::layout::layout;
 
 /// A change in the state of a process, which its parent can wait for.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -20,5 +23,12 @@ impl Change {
             Change::Stopped(signal) => (libc::WSTOPPED, signal << 8 | 0x7f),
             Change::Continued => (libc::WCONTINUED, 0xffff),
         }
+    }
+}
+
+layout! {
+    struct Rlimit = general::rlimit64 {
+        rlim_cur: u64,
+        rlim_max: u64,
     }
 }

@@ -24,6 +24,7 @@ use rustix::fs::{FallocateFlags, Mode, OFlags};
 
 use super::{Disk, Files, PAGE};
 use crate::{
+    abi::arguments::Fd,
     errno::Errno,
     files,
     kernel::Kernel,
@@ -115,7 +116,7 @@ impl Disk {
 impl Kernel {
     /// Returns the file behind a descriptor; `None` unless it is a regular file or a directory on the disk.
     pub fn disk_file(&mut self, number: u64) -> Result<Option<DiskFile>, Errno> {
-        let Some(disk) = self.disk.as_ref().filter(|_| self.is_host_fd(number)) else {
+        let Some(disk) = self.disk.as_ref().filter(|_| self.is_host_fd(Fd(number as i32))) else {
             return Ok(None);
         };
         let Ok(link) = fs::read_link(self.proc_link(number)) else { return Ok(None) };
@@ -285,7 +286,7 @@ impl Kernel {
     /// fsync(2) and fdatasync(2).
     pub fn fsync(&mut self, call: &Syscall) -> SyscallResult {
         let number = call.arguments[0];
-        if !self.is_host_fd(number) {
+        if !self.is_host_fd(Fd(number as i32)) {
             return Err(Errno(libc::EINVAL));
         }
         let Some(file) = self.disk_file(number)? else { return Ok(Outcome::PassThrough) };

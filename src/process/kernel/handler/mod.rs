@@ -3,15 +3,21 @@
 //! A handler is named after its call, and takes the arguments of the man page. It copies them in, calls the subsystems,
 //! and copies the results out.
 
+mod descriptors;
+mod inotify;
 mod invoke;
+mod polling;
 mod socket;
 mod socket_messages;
+mod splice;
+mod streams;
 mod untyped;
 
 use retrial_trap::Syscall;
 use syscalls::Sysno;
 
 use crate::{
+    abi::arguments::Fd,
     calls::{FSTATAT, ON_A_FILE, ON_NAMES},
     errno::Errno,
     kernel::Kernel,
@@ -106,29 +112,38 @@ impl Kernel {
             Sysno::sysinfo => self.sysinfo(call),
             Sysno::openat => self.open(FileRef::at(call, call.arguments[2])),
 
-            Sysno::flock if self.is_host_fd(call.arguments[0]) => self.flock(call),
-            Sysno::ftruncate if self.is_host_fd(call.arguments[0]) => self.ftruncate(call),
-            Sysno::fallocate if self.is_host_fd(call.arguments[0]) => self.fallocate(call),
-            _ if ON_A_FILE.contains(&name) && self.is_host_fd(call.arguments[0]) => {
+            Sysno::flock => self.invoke(Self::flock, call),
+            Sysno::ftruncate if self.is_host_fd(Fd(call.arguments[0] as i32)) => {
+                self.ftruncate(call)
+            }
+            Sysno::fallocate if self.is_host_fd(Fd(call.arguments[0] as i32)) => {
+                self.fallocate(call)
+            }
+            _ if ON_A_FILE.contains(&name) && self.is_host_fd(Fd(call.arguments[0] as i32)) => {
                 Ok(Outcome::PassThrough)
             }
             Sysno::prlimit64 if call.arguments[1] as u32 == libc::RLIMIT_NOFILE => {
-                self.prlimit_open_files(call)
+                self.invoke(Self::prlimit_open_files, call)
             }
             Sysno::prlimit64 if call.arguments[1] as u32 == libc::RLIMIT_CPU => {
                 self.cpu_limit(call.arguments[0], call.arguments[2], call.arguments[3])
             }
             Sysno::getrlimit => self.cpu_limit(0, 0, call.arguments[1]),
             Sysno::setrlimit => self.cpu_limit(0, call.arguments[1], 0),
-            Sysno::read | Sysno::readv => self.read(call),
-            Sysno::pread64 | Sysno::preadv => self.pread(call),
-            Sysno::write | Sysno::writev | Sysno::pwrite64 | Sysno::pwritev => self.write(call),
-            Sysno::close => self.close(call),
-            Sysno::close_range => self.close_range(call),
-            Sysno::dup => self.dup(call),
-            Sysno::dup3 => self.dup3(call),
-            Sysno::fcntl => self.fcntl(call),
-            Sysno::ioctl => self.ioctl(call),
+            Sysno::read => self.invoke(Self::read, call),
+            Sysno::readv => self.invoke(Self::readv, call),
+            Sysno::pread64 => self.invoke(Self::pread64, call),
+            Sysno::preadv => self.invoke(Self::preadv, call),
+            Sysno::write => self.invoke(Self::write, call),
+            Sysno::writev => self.invoke(Self::writev, call),
+            Sysno::pwrite64 => self.invoke(Self::pwrite64, call),
+            Sysno::pwritev => self.invoke(Self::pwritev, call),
+            Sysno::close => self.invoke(Self::close, call),
+            Sysno::close_range => self.invoke(Self::close_range, call),
+            Sysno::dup => self.invoke(Self::dup, call),
+            Sysno::dup3 => self.invoke(Self::dup3, call),
+            Sysno::fcntl => self.invoke(Self::fcntl, call),
+            Sysno::ioctl => self.invoke(Self::ioctl, call),
             Sysno::fstat => self.stat(FileRef::descriptor(call.arguments[0]), call.arguments[1]),
             FSTATAT => self.stat(FileRef::at(call, call.arguments[3]), call.arguments[2]),
             Sysno::readlinkat => self.readlink(FileRef::at(call, 0), &call.arguments[2..]),
@@ -153,28 +168,28 @@ impl Kernel {
             }
             Sysno::utimensat => self.utimensat(call),
             Sysno::getdents64 => self.getdents(call),
-            Sysno::lseek => self.lseek(call),
-            Sysno::pipe2 => self.pipe(call, call.arguments[1]),
-            Sysno::eventfd2 => self.eventfd(call, call.arguments[1]),
+            Sysno::lseek => self.invoke(Self::lseek, call),
+            Sysno::pipe2 => self.invoke(Self::pipe2, call),
+            Sysno::eventfd2 => self.invoke(Self::eventfd2, call),
             Sysno::timerfd_create => self.timerfd_create(call),
             Sysno::timerfd_settime => self.timerfd_settime(call),
             Sysno::timerfd_gettime => self.timerfd_gettime(call),
-            Sysno::inotify_init1 => self.inotify_init(call.arguments[0]),
-            Sysno::inotify_add_watch => self.inotify_add_watch(call),
-            Sysno::inotify_rm_watch => self.inotify_rm_watch(call),
-            Sysno::sendfile => self.sendfile(call),
+            Sysno::inotify_init1 => self.invoke(Self::inotify_init1, call),
+            Sysno::inotify_add_watch => self.invoke(Self::inotify_add_watch, call),
+            Sysno::inotify_rm_watch => self.invoke(Self::inotify_rm_watch, call),
+            Sysno::sendfile => self.invoke(Self::sendfile, call),
             Sysno::fsync | Sysno::fdatasync => self.fsync(call),
             Sysno::sync | Sysno::syncfs => self.sync_all(name == Sysno::syncfs),
-            Sysno::copy_file_range => self.copy_file_range(call),
+            Sysno::copy_file_range => self.invoke(Self::copy_file_range, call),
             Sysno::mmap => self.mmap(call),
             Sysno::msync => self.msync(call),
 
-            Sysno::epoll_create1 => self.epoll_create(call.arguments[0]),
-            Sysno::epoll_ctl => self.epoll_ctl(call),
-            Sysno::epoll_pwait => self.epoll_wait(call),
-            Sysno::epoll_pwait2 => self.epoll_pwait2(call),
-            Sysno::ppoll => self.ppoll(call),
-            Sysno::pselect6 => self.pselect(call),
+            Sysno::epoll_create1 => self.invoke(Self::epoll_create1, call),
+            Sysno::epoll_ctl => self.invoke(Self::epoll_ctl, call),
+            Sysno::epoll_pwait => self.invoke(Self::epoll_pwait, call),
+            Sysno::epoll_pwait2 => self.invoke(Self::epoll_pwait2, call),
+            Sysno::ppoll => self.invoke(Self::ppoll, call),
+            Sysno::pselect6 => self.invoke(Self::pselect6, call),
 
             Sysno::socket => self.invoke(Self::socket, call),
             Sysno::socketpair => self.invoke(Self::socketpair, call),
@@ -194,7 +209,7 @@ impl Kernel {
             Sysno::recvmsg => self.invoke(Self::recvmsg, call),
             Sysno::sendmmsg => self.invoke(Self::sendmmsg, call),
             Sysno::recvmmsg => self.invoke(Self::recvmmsg, call),
-            Sysno::splice => self.splice(call),
+            Sysno::splice => self.invoke(Self::splice, call),
             _ if ON_NAMES.contains(&name) => self.change_names(name, call),
             _ => self.dispatch_ipc(name, call).unwrap_or_else(|| self.dispatch_rare(name, call)),
         }
@@ -229,15 +244,14 @@ impl Kernel {
             Sysno::creat => {
                 self.open(FileRef::path(call.arguments[0], libc::O_WRONLY | libc::O_CREAT))
             }
-            Sysno::dup2 => self.dup2(call, 0),
-            Sysno::pipe => self.pipe(call, 0),
-            Sysno::eventfd => self.eventfd(call, 0),
-            Sysno::inotify_init => self.inotify_init(0),
-            Sysno::epoll_create if call.arguments[0] as i32 <= 0 => Err(Errno(libc::EINVAL)),
-            Sysno::epoll_create => self.epoll_create(0),
-            Sysno::epoll_wait => self.epoll_wait(call),
-            Sysno::poll => self.poll(call),
-            Sysno::select => self.select(call),
+            Sysno::dup2 => self.invoke(|it: &mut Self, from, to| it.dup2(from, to, 0), call),
+            Sysno::pipe => self.invoke(|it: &mut Self, fds| it.pipe2(fds, 0), call),
+            Sysno::eventfd => self.invoke(|it: &mut Self, value| it.eventfd2(value, 0), call),
+            Sysno::inotify_init => self.inotify_init1(0),
+            Sysno::epoll_create => self.invoke(Self::epoll_create, call),
+            Sysno::epoll_wait => self.invoke(Self::epoll_pwait, call),
+            Sysno::poll => self.invoke(Self::poll, call),
+            Sysno::select => self.invoke(Self::select, call),
             _ => return None,
         })
     }
@@ -270,11 +284,12 @@ impl Kernel {
             // As for a file that cannot be spliced. Callers then read and write.
             Sysno::tee | Sysno::vmsplice => Err(Errno(libc::EINVAL)),
             // These are intercepted only for virtual descriptors, none of which is a regular file.
-            Sysno::ftruncate | Sysno::readahead => self.object(first).and(Err(Errno(libc::EINVAL))),
-            Sysno::fallocate | Sysno::sync_file_range => {
-                self.object(first).and(Err(Errno(libc::ESPIPE)))
+            Sysno::ftruncate | Sysno::readahead => {
+                self.object(Fd(first as i32)).and(Err(Errno(libc::EINVAL)))
             }
-            Sysno::flock => self.object(first).map(|_| Outcome::Return(0)),
+            Sysno::fallocate | Sysno::sync_file_range => {
+                self.object(Fd(first as i32)).and(Err(Errno(libc::ESPIPE)))
+            }
 
             #[cfg(target_arch = "x86_64")]
             Sysno::utime | Sysno::utimes => {

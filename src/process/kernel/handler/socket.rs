@@ -5,10 +5,11 @@ use crate::{
         arguments::{Fd, Ptr},
         socket::Ucred,
     },
-    descriptors::{Object, ObjectId},
+    descriptors::ObjectId,
     errno::Errno,
     files,
     kernel::Kernel,
+    objects::Object,
     sockets::{
         Family, Name, Socket, SocketFile, SocketId, Stack, TYPE_FLAGS, family_and_kind,
         read_address, write_address,
@@ -33,21 +34,13 @@ impl Kernel {
         }
     }
 
-    /// Returns the socket that an object is, if it is one.
-    pub fn as_socket(&mut self, object: ObjectId) -> Option<SocketId> {
-        match self.opened(object).object {
-            Object::Socket(id) => Some(id),
-            _ => None,
-        }
-    }
-
     /// Looks up the socket of a descriptor; `EBADF` or `ENOTSOCK` if it has none.
     pub(super) fn socket_at(&mut self, fd: Fd) -> Result<(ObjectId, SocketId), Errno> {
-        if self.is_open_on_host(fd.0 as u64) {
+        if self.is_open_on_host(fd) {
             return Err(Errno(libc::ENOTSOCK));
         }
-        let object = self.object(fd.0 as u64)?;
-        Ok((object, self.as_socket(object).ok_or(Errno(libc::ENOTSOCK))?))
+        let object = self.object(fd)?;
+        Ok((object, self.objects.socket(object).ok_or(Errno(libc::ENOTSOCK))?))
     }
 
     /// Returns the credentials of the calling process, with virtual ids.
@@ -64,7 +57,7 @@ impl Kernel {
 
     /// Returns the first descriptor for a socket. A failure leaves the socket as it is.
     fn open_socket(&mut self, id: SocketId, flags: i32) -> SyscallResult {
-        let outcome = self.open_object(Object::Stub, (flags & TYPE_FLAGS) as u64)?;
+        let outcome = self.open_object(Object::Stub, flags & TYPE_FLAGS)?;
         if let Outcome::Return(number) = outcome {
             self.attach(Fd(number as i32), id)?;
         }
@@ -73,8 +66,8 @@ impl Kernel {
 
     /// Puts a socket behind a descriptor that was opened for a stub.
     fn attach(&mut self, fd: Fd, id: SocketId) -> Result<(), Errno> {
-        let object = self.object(fd.0 as u64)?;
-        self.opened(object).object = Object::Socket(id);
+        let object = self.object(fd)?;
+        self.objects[object].object = Object::Socket(id);
         Ok(())
     }
 
@@ -96,11 +89,7 @@ impl Kernel {
         };
         let (memory, credentials) = (self.memory(), self.credentials());
         let pair = self.net().add_pair(kind, credentials)?;
-        let opened = self.open_pair(
-            [Object::Stub, Object::Stub],
-            (flags & TYPE_FLAGS) as u64,
-            fds.address(),
-        );
+        let opened = self.open_pair([Object::Stub, Object::Stub], flags & TYPE_FLAGS, fds.cast());
         let fds = opened.and_then(|_| Ok([memory.read(fds)?, memory.read(fds.element(1))?]));
         let fds = fds.inspect_err(|_| pair.into_iter().for_each(|id| self.close_socket(id)))?;
         self.attach(fds[0], pair[0])?;
@@ -116,7 +105,7 @@ impl Kernel {
             _ if self.sockets[id].is_bound() => return Err(Errno(libc::EINVAL)),
             Name::Inet(address) => self.net().bind_inet(id, address)?,
             Name::Unix(name) => {
-                let permissions = self.opened(object).permissions.unwrap_or(0o777);
+                let permissions = self.objects[object].permissions.unwrap_or(0o777);
                 let mode = || permissions & !files::umask_of(self.process().id);
                 let file = SocketFile::create(&name, mode, |path| self.open_own_file(path))?;
                 self.sockets.bind_unix(id, name, file)?;
@@ -165,7 +154,7 @@ impl Kernel {
             self.sockets[id].disconnect();
             return Ok(Outcome::Return(0));
         }
-        let is_nonblocking = self.opened(object).is_nonblocking;
+        let is_nonblocking = self.objects[object].is_nonblocking;
         let (is_connected, unfinished) = match self.sockets[id].destination(&address)? {
             Name::Unix(name) => {
                 self.sockets.autobind_for_credentials(id)?;

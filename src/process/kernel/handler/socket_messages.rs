@@ -323,16 +323,16 @@ impl Kernel {
         self.sockets.check_room_for_rights(fds.len())?;
         let mut rights = Vec::new();
         for &fd in fds {
-            rights.push(if self.is_host_fd(fd.0 as u64) {
+            rights.push(if self.is_host_fd(fd) {
                 let copy = self.duplicate_from_program(fd.0 as u64).ok_or(Errno(libc::EBADF))?;
                 Right::Host(Arc::new(copy))
             } else {
-                Right::Virtual(self.object(fd.0 as u64)?)
+                Right::Virtual(self.object(fd)?)
             });
         }
         for right in &rights {
             if let Right::Virtual(object) = right {
-                self.opened(*object).references += 1;
+                self.objects.acquire(*object);
             }
         }
         Ok(rights)
@@ -349,9 +349,9 @@ impl Kernel {
     /// Gives the caller a descriptor for a right; `None` if it has too many.
     fn install_right(&mut self, right: &Right, closes_on_exec: bool) -> Option<Fd> {
         match right {
-            Right::Virtual(object) => self.allocate_fd(*object, closes_on_exec, 0).ok().map(Fd),
+            Right::Virtual(object) => self.allocate_fd(*object, closes_on_exec, 0).ok(),
             Right::Host(file) => {
-                let call = self.files.call.as_ref()?;
+                let call = self.call.as_ref()?;
                 self.supervisor.install_fd(call, file.as_fd(), closes_on_exec).ok().map(Fd)
             }
         }

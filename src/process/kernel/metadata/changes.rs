@@ -6,7 +6,7 @@ use rustix::fs::Timespec;
 
 use super::{FileRef, Found, OwnFile, times::timespec};
 use crate::{
-    abi::time::SECOND,
+    abi::{arguments::Fd, time::SECOND},
     errno::Errno,
     kernel::Kernel,
     sandbox::is_foreign,
@@ -58,8 +58,8 @@ impl Kernel {
 
     pub fn chmod(&mut self, target: FileRef, mode: u64) -> SyscallResult {
         if let Some(number) = self.object_to_change(target)? {
-            let object = self.object(number)?;
-            self.opened(object).permissions = Some(mode as u32 & 0o7777);
+            let object = self.object(Fd(number as i32))?;
+            self.objects[object].permissions = Some(mode as u32 & 0o7777);
             return Ok(Outcome::Return(0));
         }
         let path = self.file_to_change(target)?.path;

@@ -73,7 +73,7 @@ impl Kernel {
             Some(Change::Remove(named)) => {
                 if let Some((path, Some(file))) = self.own_entry(named, false)? {
                     self.before_change_of_entry(&path);
-                    self.files.inotify.before_removal(file);
+                    self.inotify.before_removal(file);
                 }
             }
             Some(Change::Truncate(named)) => {
@@ -92,7 +92,7 @@ impl Kernel {
                     self.before_move(&from, &moved, &to)?;
                     match replaced {
                         Some(other) if exchanges => self.before_move(&to, &other, &from)?,
-                        Some(replaced) => self.files.inotify.before_removal(replaced),
+                        Some(replaced) => self.inotify.before_removal(replaced),
                         None => {}
                     }
                 }
@@ -156,7 +156,9 @@ impl Kernel {
             self.status_of_file(OwnFile { handle: handle.try_clone()?, path: path.into() })?;
         if !real.is_symlink() {
             let mode = Permissions::from_mode(shown.mode);
-            self.without_file_events(|| fs::set_permissions(link_to(&handle), mode))?;
+            self.inotify.unobserved(&mut self.tasks.needs_retry, || {
+                fs::set_permissions(link_to(&handle), mode)
+            })?;
         }
         self.stamp(&handle, shown.mtime)?;
         self.inode_at(path.into()).map(drop)

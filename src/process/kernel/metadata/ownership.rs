@@ -22,7 +22,7 @@ impl Kernel {
             return;
         }
         let sandbox = std::sync::Arc::clone(&self.sandbox);
-        let copied = self.without_file_events(|| {
+        let copied = self.inotify.unobserved(&mut self.tasks.needs_retry, || {
             let source = sandbox.source_path(path).ok_or(Errno(libc::ENOENT))?;
             let directory = sandbox.open(path.parent().unwrap_or(path))?;
             let (before, link) = (real_mtime(&directory.metadata()?), link_to(&directory));

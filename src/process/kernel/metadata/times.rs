@@ -170,7 +170,9 @@ impl Kernel {
 
     pub(super) fn stamp(&mut self, handle: &File, time: Timespec) -> Result<(), Errno> {
         self.keep_mtime(time);
-        self.without_file_events(|| set_times(&link_to(handle), time, AtFlags::empty()))
+        self.inotify.unobserved(&mut self.tasks.needs_retry, || {
+            set_times(&link_to(handle), time, AtFlags::empty())
+        })
     }
 
     /// Makes sure that an mtime which a file is about to get is not taken for one of the host.

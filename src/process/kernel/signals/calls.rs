@@ -4,9 +4,10 @@ use retrial_trap::{Pid, Syscall};
 
 use super::{Effect, Siginfo, UNCATCHABLE, bit, faults::RESERVED, info::INFO_BYTES, number};
 use crate::{
-    descriptors::Object,
+    abi::arguments::Fd,
     errno::Errno,
     kernel::Kernel,
+    objects::Object,
     polling::Readiness,
     tasks::{INIT_PID, Process},
     wait::{On, Outcome, SyscallResult, Wait},
@@ -221,13 +222,13 @@ impl Kernel {
             return Err(Errno(libc::EINVAL));
         }
         if descriptor as i32 == -1 {
-            return self.open_object(Object::Signalfd(set), flags);
+            return self.open_object(Object::Signalfd(set), flags as i32);
         }
-        if self.is_host_fd(descriptor) {
+        if self.is_host_fd(Fd(descriptor as i32)) {
             return Err(Errno(libc::EINVAL));
         }
-        let object = self.object(descriptor)?;
-        let Object::Signalfd(accepted) = &mut self.opened(object).object else {
+        let object = self.object(Fd(descriptor as i32))?;
+        let Object::Signalfd(accepted) = &mut self.objects[object].object else {
             return Err(Errno(libc::EINVAL));
         };
         *accepted = set;
