@@ -1,6 +1,6 @@
 //! The system call table: which calls pass through to the host kernel, and which handler emulates each of the others.
 
-use retrial_trap::{Filter, Rule};
+use retrial_trap::{Filter, Rule, Syscall};
 use syscalls::Sysno;
 
 use crate::{FileCall, descriptors::FIRST_VIRTUAL_FD, policy};
@@ -207,4 +207,11 @@ const UNSUPPORTED: &[Sysno] = &[
 /// Returns the name of a call, for messages.
 pub(crate) fn name(number: u32) -> String {
     Sysno::new(number as usize).map_or_else(|| number.to_string(), |call| call.name().to_owned())
+}
+
+/// True if this call site may make no-op calls; see [`crate::noop`].
+pub(crate) fn may_be_noop(call: &Syscall) -> bool {
+    let wakes = call.arguments[1] as i32 == libc::FUTEX_WAKE | libc::FUTEX_PRIVATE_FLAG;
+    let number = call.number as i32;
+    number == Sysno::gettid.id() || number == Sysno::futex.id() && wakes
 }

@@ -201,7 +201,7 @@ impl Kernel {
     /// cache.
     fn proc_file(&self, file: &str) -> Content {
         let number = self.process().virtual_pid;
-        let parent = self.getppid();
+        let parent = self.tasks.parent_pid();
         let real = || {
             let bytes = fs::read(format!("/proc/{}/{file}", self.process().id));
             String::from_utf8_lossy(&bytes.unwrap_or_default()).into_owned()
@@ -273,7 +273,7 @@ impl Kernel {
         if size < 8 {
             return Err(Errno(libc::EINVAL));
         }
-        self.priority_of(thread).map_err(|_| Errno(libc::ESRCH))?;
+        self.tasks.priority_of(thread as i32).map_err(|_| Errno(libc::ESRCH))?;
         self.write_words(mask, &[1])?;
         Ok(Outcome::Return(8))
     }

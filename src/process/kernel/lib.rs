@@ -87,6 +87,7 @@ cfg_if::cfg_if! {
         mod processes;
         mod noop;
         mod run;
+        mod scheduler;
         mod signals;
         mod slack;
         mod sockets;

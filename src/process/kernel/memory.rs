@@ -78,6 +78,17 @@ impl Memory {
         Ok(value)
     }
 
+    /// Reads the first `length` bytes of a struct, which must have as many. The rest is zero.
+    pub fn read_prefix<T: FromBytes + IntoBytes>(
+        self,
+        address: Ptr<T>,
+        length: usize,
+    ) -> Result<T, Errno> {
+        let mut value = T::new_zeroed();
+        self.read_into(address.cast(), &mut value.as_mut_bytes()[..length])?;
+        Ok(value)
+    }
+
     /// Reads an argument that may be null.
     pub fn read_optional<T: FromBytes + IntoBytes>(
         self,

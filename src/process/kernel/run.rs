@@ -4,7 +4,9 @@ use std::sync::Arc;
 
 use retrial_env::{BoxFuture, Env};
 
-use crate::{Hosts, Observer, Program, Termination, kernel::Kernel, meter::metered};
+use crate::{
+    Hosts, Observer, Program, Termination, kernel::Kernel, meter::metered, scheduler::Scheduler,
+};
 
 /// Runs a program to completion. Dropping the future kills it. When `shutdown_signal` completes, the program gets `SIGTERM`.
 ///
@@ -17,11 +19,8 @@ pub async fn run(
     shutdown_signal: BoxFuture<'static, ()>,
 ) -> Termination {
     metered(async {
-        match Kernel::start(env.clone(), program, names, observer, shutdown_signal) {
-            Ok(mut kernel) => {
-                kernel.show_first_files();
-                kernel.await
-            }
+        match Kernel::start(env.clone(), program, names, observer) {
+            Ok(kernel) => Scheduler::new(kernel, shutdown_signal).await,
             Err(error) => {
                 let file = program.file.display();
                 Termination::Failed(format!("{file} could not be started: {error}"))
@@ -29,11 +28,4 @@ pub async fn run(
         }
     })
     .await
-}
-
-impl Drop for Kernel {
-    fn drop(&mut self) {
-        self.trace_last_mappings();
-        self.stamp_last_writes();
-    }
 }

@@ -267,7 +267,7 @@ impl Kernel {
                 // No shell would continue an orphaned group, so only `SIGSTOP` stops it (POSIX, "Signal Actions").
                 Effect::Stop
                     if signal == libc::SIGSTOP
-                        || !self.is_orphaned(self.tasks.processes[index].family.group) =>
+                        || !self.tasks.is_orphaned(self.tasks.processes[index].family.group) =>
                 {
                     self.stop_process(id, signal)
                 }

@@ -14,11 +14,7 @@
 
 use retrial_trap::Syscall;
 
-use crate::{
-    abi::time::SECOND,
-    tasks::{Thread, ThreadState},
-    wait::Outcome,
-};
+use crate::{abi::time::SECOND, wait::Outcome};
 
 /// The shortest timeout of epoll_wait(2).
 const TICK: u64 = SECOND / 1_000;
@@ -56,6 +52,35 @@ pub(crate) struct Ticks {
 }
 
 impl Ticks {
+    /// Must be called when a call has been handled. If that is an idle tick, extends it to at most `slack`.
+    pub fn apply_slack(
+        &mut self,
+        call: &Syscall,
+        outcome: &mut Outcome,
+        is_retry: bool,
+        now: u64,
+        cpu_time: u64,
+        slack: u64,
+    ) {
+        self.has_connected |= i64::from(call.number) == libc::SYS_connect && self.streak > 0;
+        if !is_epoll_wait(call) {
+            return;
+        }
+        match outcome {
+            Outcome::Return(1..) => {
+                (self.turn, self.short_timers) = (None, 0);
+            }
+            Outcome::Block(wait) if !is_retry => {
+                let is_tick = wait.deadline.is_some_and(|deadline| deadline <= now + TICK);
+                let length = self.on_wait(now, cpu_time, is_tick).min(slack);
+                // A turn during which the millisecond changes may take another path, and look like work.
+                let end = (now + length + TICK / 2) / TICK * TICK;
+                wait.deadline = wait.deadline.map(|deadline| deadline.max(end));
+            }
+            _ => {}
+        }
+    }
+
     /// Notes a new wait, and returns how long it may last whatever its timeout.
     fn on_wait(&mut self, now: u64, cpu_time: u64, is_tick: bool) -> u64 {
         let turn = cpu_time.saturating_sub(std::mem::replace(&mut self.cpu_time, cpu_time));
@@ -96,29 +121,5 @@ fn is_epoll_wait(call: &Syscall) -> bool {
         #[cfg(target_arch = "x86_64")]
         libc::SYS_epoll_wait => true,
         number => number == libc::SYS_epoll_pwait,
-    }
-}
-
-impl Thread {
-    /// Must be called when a call has been handled. If that is an idle tick, extends it to at most `slack`.
-    pub fn apply_slack(&mut self, call: &Syscall, now: u64, slack: u64) {
-        let ticks = &mut self.ticks;
-        ticks.has_connected |= i64::from(call.number) == libc::SYS_connect && ticks.streak > 0;
-        if !is_epoll_wait(call) {
-            return;
-        }
-        match &mut self.state {
-            ThreadState::Runnable(_, Outcome::Return(1..)) => {
-                (ticks.turn, ticks.short_timers) = (None, 0);
-            }
-            ThreadState::Blocked(_, wait) if self.previous_wait.is_none() => {
-                let is_tick = wait.deadline.is_some_and(|deadline| deadline <= now + TICK);
-                let length = ticks.on_wait(now, self.cpu_time, is_tick).min(slack);
-                // A turn during which the millisecond changes may take another path, and look like work.
-                let end = (now + length + TICK / 2) / TICK * TICK;
-                wait.deadline = wait.deadline.map(|deadline| deadline.max(end));
-            }
-            _ => {}
-        }
     }
 }

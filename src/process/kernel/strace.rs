@@ -10,6 +10,7 @@ use std::{
     fs,
     io::Read as _,
     path::Path,
+    sync::Arc,
 };
 
 use retrial_trap::{Pid, Syscall};
@@ -17,8 +18,12 @@ use syscalls::Sysno;
 use xxhash_rust::xxh3::{Xxh3, xxh3_64};
 
 use crate::{
-    abi::time::SECOND, calls, kernel::Kernel, memory::Iovec, noop::may_be_noop,
+    Observer,
+    abi::{arguments::Ptr, time::SECOND},
+    calls::{self, may_be_noop},
+    memory::{Iovec, Memory},
     streams::MAX_TRANSFER_BYTES,
+    tasks::{Tasks, Thread},
 };
 
 /// How much of the data of a write is shown. A hash stands for all of it.
@@ -29,8 +34,8 @@ const MAX_FILES: usize = 5_000;
 const MAX_FILE_BYTES: u64 = 1 << 30;
 
 /// The state of a program's tracing.
-#[derive(Default)]
 pub(crate) struct Strace {
+    observer: Arc<dyn Observer>,
     /// False until the first execve(2). Up to then the process is a copy of the supervisor, with its addresses.
     has_started: bool,
     /// The number of calls of each process since its last execve(2).
@@ -39,74 +44,43 @@ pub(crate) struct Strace {
     files: BTreeSet<String>,
 }
 
-impl Kernel {
-    /// Reports a call of the current thread, before it is handled.
-    pub fn trace(&mut self, call: &Syscall) {
-        let (Some(strace), Some(name)) = (&mut self.strace, Sysno::new(call.number as usize))
-        else {
+impl Strace {
+    pub fn new(observer: Arc<dyn Observer>) -> Self {
+        Strace { observer, has_started: false, calls: BTreeMap::new(), files: BTreeSet::new() }
+    }
+
+    /// Reports a call of a thread, before it is handled.
+    pub fn trace(&mut self, thread: &Thread, call: &Syscall, now: u64) {
+        let Some(name) = Sysno::new(call.number as usize) else {
             return;
         };
-        if !strace.has_started {
-            strace.has_started = name == Sysno::execve;
+        if !self.has_started {
+            self.has_started = name == Sysno::execve;
             return;
         }
         let [first, second, third, ..] = call.arguments;
         match name {
-            Sysno::openat if first as i32 == libc::AT_FDCWD => self.trace_open(second, third),
+            Sysno::openat if first as i32 == libc::AT_FDCWD => {
+                self.trace_open(thread.process, Ptr::new(second), third)
+            }
             #[cfg(target_arch = "x86_64")]
-            Sysno::open => self.trace_open(first, second),
+            Sysno::open => self.trace_open(thread.process, Ptr::new(first), second),
             _ if calls::is_free(call.number) || may_be_noop(call) => {}
             _ => {
-                self.observer.on_system_call(&self.describe(name, call));
-                self.sample_mappings(name);
+                self.observer.on_system_call(&describe(thread, name, call, now));
+                self.sample_mappings(thread.process, name);
             }
         }
-    }
-
-    /// Returns `1.204500000s thread 100 write(1, 0x4052a0, 3) "hi\n" #9a3f0c11`.
-    fn describe(&self, name: Sysno, call: &Syscall) -> String {
-        let shown = call.arguments[..arity(name)].iter().map(|argument| match *argument {
-            small @ ..0x1_0000 => small.to_string(),
-            large => format!("{large:#x}"),
-        });
-        let mut text = format!(
-            "{}.{:09}s thread {} {name}({})",
-            self.clock.now / SECOND,
-            self.clock.now % SECOND,
-            self.thread().virtual_tid,
-            shown.collect::<Vec<_>>().join(", ")
-        );
-        if let Some(data) = self.written_data(name, call) {
-            let start = data[..data.len().min(SHOWN_BYTES)].escape_ascii();
-            let _ = write!(text, " \"{start}\" #{:08x}", xxh3_64(&data) as u32);
-        }
-        text
-    }
-
-    /// Returns the bytes that a call sends; `None` if it sends none, or cannot.
-    fn written_data(&self, name: Sysno, call: &Syscall) -> Option<Vec<u8>> {
-        let [_, address, length, ..] = call.arguments;
-        let iovecs = match name {
-            Sysno::write | Sysno::pwrite64 | Sysno::sendto => {
-                vec![Iovec { address, length: length as usize }]
-            }
-            Sysno::writev | Sysno::pwritev => self.read_iovecs(address, length).ok()?,
-            Sysno::sendmsg => {
-                let [_, _, list, count] = self.read_words(address).ok()?;
-                self.read_iovecs(list, count).ok()?
-            }
-            _ => return None,
-        };
-        self.gather(&iovecs, MAX_TRANSFER_BYTES).ok()
     }
 
     /// Reports a file of the working directory that is opened before the program has written it: a script, a jar or a
     /// configuration that came with the scenario.
-    fn trace_open(&mut self, path: u64, flags: u64) {
-        let Some(path) = self.read_path(path).ok().and_then(|it| String::from_utf8(it).ok()) else {
+    fn trace_open(&mut self, process: Pid, path: Ptr<u8>, flags: u64) {
+        let path = Memory::of(process).read_path(path);
+        let Some(path) = path.ok().and_then(|it| String::from_utf8(it).ok()) else {
             return;
         };
-        let directory = format!("/proc/{}/cwd", self.process().id);
+        let directory = format!("/proc/{process}/cwd");
         let Ok(visible) = fs::read_link(&directory) else { return };
         let full = visible.join(path);
         let Some(path) = full.strip_prefix(&visible).ok().and_then(Path::to_str) else { return };
@@ -116,15 +90,13 @@ impl Kernel {
     }
 
     /// Looks for new libraries before a process loses them, and at intervals that double, in case a signal kills it.
-    fn sample_mappings(&mut self, name: Sysno) {
-        let process = self.process().id;
-        let Some(strace) = &mut self.strace else { return };
-        let calls = strace.calls.entry(process).or_default();
+    fn sample_mappings(&mut self, process: Pid, name: Sysno) {
+        let calls = self.calls.entry(process).or_default();
         *calls += 1;
         let is_due = calls.is_power_of_two();
         let is_last = matches!(name, Sysno::exit_group | Sysno::execve | Sysno::execveat);
         if is_last {
-            strace.calls.remove(&process);
+            self.calls.remove(&process);
         }
         if is_due || is_last {
             self.trace_mappings(process);
@@ -144,9 +116,8 @@ impl Kernel {
 
     /// Reports the content of `file` under the name `path`, unless that was seen before.
     fn trace_file(&mut self, path: &str, file: Option<&String>) {
-        let Some(Strace { files, .. }) = &mut self.strace else { return };
-        if files.len() < MAX_FILES
-            && files.insert(path.to_owned())
+        if self.files.len() < MAX_FILES
+            && self.files.insert(path.to_owned())
             && let Some(hash) = file.and_then(|file| content_hash(file))
         {
             self.observer.on_load(path, hash);
@@ -154,10 +125,9 @@ impl Kernel {
     }
 
     /// Reports the libraries of the processes that are about to be killed with their machine.
-    pub fn trace_last_mappings(&mut self) {
-        let processes = self.strace.as_mut().map(|strace| std::mem::take(&mut strace.calls));
-        for process in processes.unwrap_or_default().into_keys() {
-            if self.tasks.threads.iter().any(|thread| thread.process == process) {
+    pub fn trace_last_mappings(&mut self, tasks: &Tasks) {
+        for process in std::mem::take(&mut self.calls).into_keys() {
+            if tasks.threads.iter().any(|thread| thread.process == process) {
                 self.trace_mappings(process);
             }
         }
@@ -195,4 +165,41 @@ fn arity(name: Sysno) -> usize {
         | "getpriority" | "sched_getparam" | "rt_sigsuspend" | "arch_prctl" => 2,
         _ => 3,
     }
+}
+
+/// Returns `1.204500000s thread 100 write(1, 0x4052a0, 3) "hi\n" #9a3f0c11`.
+fn describe(thread: &Thread, name: Sysno, call: &Syscall, now: u64) -> String {
+    let shown = call.arguments[..arity(name)].iter().map(|argument| match *argument {
+        small @ ..0x1_0000 => small.to_string(),
+        large => format!("{large:#x}"),
+    });
+    let mut text = format!(
+        "{}.{:09}s thread {} {name}({})",
+        now / SECOND,
+        now % SECOND,
+        thread.virtual_tid,
+        shown.collect::<Vec<_>>().join(", ")
+    );
+    if let Some(data) = written_data(Memory::of(thread.process), name, call) {
+        let start = data[..data.len().min(SHOWN_BYTES)].escape_ascii();
+        let _ = write!(text, " \"{start}\" #{:08x}", xxh3_64(&data) as u32);
+    }
+    text
+}
+
+/// Returns the bytes that a call sends; `None` if it sends none, or cannot.
+fn written_data(memory: Memory, name: Sysno, call: &Syscall) -> Option<Vec<u8>> {
+    let [_, address, length, ..] = call.arguments;
+    let iovecs = match name {
+        Sysno::write | Sysno::pwrite64 | Sysno::sendto => {
+            vec![Iovec { address, length: length as usize }]
+        }
+        Sysno::writev | Sysno::pwritev => memory.read_iovecs(Ptr::new(address), length).ok()?,
+        Sysno::sendmsg => {
+            let [_, _, list, count]: [u64; 4] = memory.read(Ptr::new(address)).ok()?;
+            memory.read_iovecs(Ptr::new(list), count).ok()?
+        }
+        _ => return None,
+    };
+    memory.gather(&iovecs, MAX_TRANSFER_BYTES).ok()
 }

@@ -3,11 +3,12 @@
 //! They hold their own part of other subsystems, such as descriptor tables and pending signals. The modules that define
 //! those parts therefore do not import this one.
 
+use std::time::Duration;
+
 use retrial_trap::{ExitStatus, Pid, Syscall};
 
 use crate::{
-    abi::poll::Pollfd,
-    children::Family,
+    abi::{arguments::Ptr, poll::Pollfd, process::Change},
     descriptors::Descriptors,
     errno::Errno,
     memory::Memory,
@@ -51,8 +52,8 @@ pub(crate) struct Thread {
     pub priority: Priority,
     /// The head of its list of robust futexes; 0 if there is none.
     pub robust_list: u64,
-    /// The `clear_child_tid` address, which the kernel zeroes when the thread exits; 0 if there is none.
-    pub clear_child_tid: u64,
+    /// The `clear_child_tid` address, which the kernel zeroes when the thread exits; null if there is none.
+    pub clear_child_tid: Ptr<i32>,
     /// Its virtual CPU time, in nanoseconds.
     pub cpu_time: u64,
     /// The time of its last call, in nanoseconds on the machine's clock.
@@ -78,7 +79,7 @@ impl Thread {
             mask: Mask::default(),
             priority: Priority::default(),
             robust_list: 0,
-            clear_child_tid: 0,
+            clear_child_tid: Ptr::NULL,
             cpu_time: 0,
             called_at: 0,
             started_at: 0,
@@ -93,6 +94,50 @@ impl Thread {
         if let ThreadState::Blocked(call, _) = self.state {
             self.state = ThreadState::Runnable(call, Outcome::Return(result));
         }
+    }
+}
+
+/// A process's place among the others. Groups and sessions are named by virtual pids.
+#[derive(Debug)]
+pub(crate) struct Family {
+    pub group: i32,
+    pub session: i32,
+    pub is_stopped: bool,
+    /// The latest change that no wait has reported.
+    pub change: Option<Change>,
+    /// The signal that its exit sends to its parent.
+    pub exit_signal: Option<i32>,
+    pub has_called_execve: bool,
+    /// `PR_SET_PDEATHSIG` and `PR_SET_CHILD_SUBREAPER` (prctl(2)).
+    pub parent_death_signal: Option<i32>,
+    pub adopts_orphans: bool,
+    /// The CPU time of the children that it has waited for and of theirs, in nanoseconds.
+    pub children_cpu_time: u64,
+}
+
+impl Family {
+    /// The first process leads its session, as in a container.
+    pub fn first() -> Self {
+        Family {
+            group: FIRST_PID,
+            session: FIRST_PID,
+            is_stopped: false,
+            change: None,
+            exit_signal: None,
+            has_called_execve: false,
+            parent_death_signal: None,
+            adopts_orphans: false,
+            children_cpu_time: 0,
+        }
+    }
+
+    pub fn of_child(&self, exit_signal: Option<i32>) -> Self {
+        Family { group: self.group, session: self.session, exit_signal, ..Family::first() }
+    }
+
+    pub fn on_exec(&mut self) {
+        self.has_called_execve = true;
+        self.exit_signal = Some(libc::SIGCHLD);
     }
 }
 
@@ -149,11 +194,15 @@ pub(crate) struct Tasks {
     pub next_virtual_tid: i32,
     /// True if blocked calls must be retried because something they may wait for has changed.
     pub needs_retry: bool,
+    /// When all blocked calls were last retried. A timerfd that had expired by then is no reason to wake.
+    pub retried_at: u64,
+    /// [`crate::Program::timer_slack`], in nanoseconds.
+    pub timer_slack: Option<u64>,
 }
 
 impl Tasks {
     /// Starts with the initial process, which is running.
-    pub fn new(first: Pid) -> Self {
+    pub fn new(first: Pid, timer_slack: Option<Duration>) -> Self {
         Tasks {
             processes: vec![Process::first(first)],
             threads: vec![Thread::new(first, FIRST_PID, first)],
@@ -162,6 +211,8 @@ impl Tasks {
             new_thread: None,
             next_virtual_tid: FIRST_PID + 1,
             needs_retry: false,
+            retried_at: 0,
+            timer_slack: timer_slack.map(|it| it.as_nanos().try_into().unwrap_or(u64::MAX)),
         }
     }
 
@@ -210,5 +261,45 @@ impl Tasks {
         let process = self.processes.iter().find(|process| process.id == id);
         let threads = self.threads.iter().filter(|thread| thread.process == id);
         threads.map(|thread| thread.cpu_time).chain(process.map(|it| it.ending.cpu_time)).sum()
+    }
+
+    /// Returns the attributes of the thread with this virtual id, or with 0, of the caller.
+    pub fn priority_of(&mut self, id: i32) -> Result<Priority, Errno> {
+        if id == INIT_PID { Ok(Priority::default()) } else { self.priority(id).copied() }
+    }
+
+    /// Like [`Self::priority_of`], for a change. Init belongs to root.
+    pub fn priority(&mut self, id: i32) -> Result<&mut Priority, Errno> {
+        let id = match id {
+            ..0 => return Err(Errno(libc::EINVAL)),
+            INIT_PID => return Err(Errno(libc::EPERM)),
+            0 => self.thread().virtual_tid,
+            id => id,
+        };
+        let thread = self.threads.iter_mut().find(|thread| thread.virtual_tid == id);
+        Ok(&mut thread.ok_or(Errno(libc::ESRCH))?.priority)
+    }
+
+    /// Returns the attributes of the threads that `which` and `who` of setpriority(2) select.
+    pub fn priorities(&mut self, which: i32, who: i32) -> Result<Vec<&mut Priority>, Errno> {
+        const PROCESS: i32 = 0;
+        const GROUP: i32 = 1;
+        const USER: i32 = 2;
+
+        let group = match (which, who) {
+            (PROCESS, ..0) => return Err(Errno(libc::ESRCH)),
+            (PROCESS, _) => return Ok(vec![self.priority(who)?]),
+            (GROUP, 0) => Some(self.process().family.group),
+            (GROUP, group) => Some(group),
+            (USER, 0 | crate::signals::USER) => None,
+            (USER, _) => return Err(Errno(libc::ESRCH)),
+            _ => return Err(Errno(libc::EINVAL)),
+        };
+        let selected = self.threads.iter_mut().filter(|thread| {
+            let mut all = self.processes.iter();
+            all.any(|one| one.id == thread.process && group.is_none_or(|it| it == one.family.group))
+        });
+        let selected: Vec<_> = selected.map(|thread| &mut thread.priority).collect();
+        if selected.is_empty() { Err(Errno(libc::ESRCH)) } else { Ok(selected) }
     }
 }

@@ -2,7 +2,7 @@
 
 use retrial_trap::Pid;
 
-use crate::{errno::Errno, priorities::Priority};
+use crate::{abi::arguments::Ptr, errno::Errno, priorities::Priority};
 
 /// What the handler of a system call returns.
 pub(crate) type SyscallResult = Result<Outcome, Errno>;
@@ -81,6 +81,6 @@ pub(crate) struct PendingClone {
     pub parent: Pid,
     pub priority: Priority,
     /// The `parent_tid` and `child_tid` pointers of clone(2).
-    pub parent_tid: u64,
-    pub child_tid: u64,
+    pub parent_tid: Ptr<i32>,
+    pub child_tid: Ptr<i32>,
 }

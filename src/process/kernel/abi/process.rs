@@ -3,7 +3,7 @@
 use linux_raw_sys::general;
 use retrial_trap::ExitStatus;
 
-use super::layout::layout;
+use super::{arguments::Ptr, layout::layout};
 
 /// A change in the state of a process, which its parent can wait for.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -30,5 +30,31 @@ layout! {
     struct Rlimit = general::rlimit64 {
         rlim_cur: u64,
         rlim_max: u64,
+    }
+
+    struct CloneArgs = general::clone_args {
+        flags: u64,
+        pidfd: u64,
+        child_tid: Ptr<i32>,
+        parent_tid: Ptr<i32>,
+        exit_signal: u64,
+        stack: u64,
+        stack_size: u64,
+        tls: u64,
+        set_tid: u64,
+        set_tid_size: u64,
+        cgroup: u64,
+    }
+
+    /// The first version of `struct sched_attr`.
+    struct SchedAttr = libc::sched_attr {
+        size: u32,
+        sched_policy: i32,
+        sched_flags: u64,
+        sched_nice: i32,
+        sched_priority: i32,
+        sched_runtime: u64,
+        sched_deadline: u64,
+        sched_period: u64,
     }
 }

@@ -3,10 +3,14 @@
 //! A handler is named after its call, and takes the arguments of the man page. It copies them in, calls the subsystems,
 //! and copies the results out.
 
+mod children;
 mod descriptors;
 mod inotify;
 mod invoke;
+mod life_cycle;
 mod polling;
+mod process;
+mod sched;
 mod socket;
 mod socket_messages;
 mod splice;
@@ -18,14 +22,39 @@ use syscalls::Sysno;
 
 use crate::{
     abi::arguments::Fd,
-    calls::{FSTATAT, ON_A_FILE, ON_NAMES},
+    calls::{self, FSTATAT, ON_A_FILE, ON_NAMES},
     errno::Errno,
     kernel::Kernel,
     metadata::FileRef,
+    policy::{FCNTLS, IOCTLS},
+    tasks::ThreadState,
     wait::{Outcome, SyscallResult},
 };
 
 impl Kernel {
+    /// Dispatches the call of a thread, which becomes runnable or blocked.
+    pub fn handle_call(&mut self, index: usize, call: Syscall) {
+        self.tasks.current = index;
+        let mut outcome =
+            self.dispatch(&call).unwrap_or_else(|Errno(error)| Outcome::Return(-i64::from(error)));
+        let (now, thread) = (self.clock.now, &mut self.tasks.threads[index]);
+        tracing::trace!(
+            at = now,
+            thread = thread.virtual_tid,
+            call = calls::name(call.number),
+            arguments = ?call.arguments,
+            ?outcome,
+        );
+        if let Some(slack) = self.tasks.timer_slack {
+            let is_retry = thread.previous_wait.is_some();
+            thread.ticks.apply_slack(&call, &mut outcome, is_retry, now, thread.cpu_time, slack);
+        }
+        thread.state = match outcome {
+            Outcome::Block(wait) => ThreadState::Blocked(call, wait),
+            outcome => ThreadState::Runnable(call, outcome),
+        };
+    }
+
     /// Dispatches a system call of the current thread to its handler. A blocked call is dispatched again whenever it
     /// may be able to complete.
     #[allow(clippy::too_many_lines, reason = "a table: one line for each call")]
@@ -49,43 +78,43 @@ impl Kernel {
             Sysno::clock_nanosleep => self.clock_nanosleep(call),
             Sysno::times => self.times(call),
             Sysno::getrusage => self.getrusage(call),
-            Sysno::sched_yield => Ok(self.sched_yield()),
+            Sysno::sched_yield => self.invoke(Self::sched_yield, call),
             Sysno::sched_getaffinity => self.sched_getaffinity(call),
-            Sysno::sched_setaffinity => self.sched_setaffinity(call),
+            Sysno::sched_setaffinity => self.invoke(Self::sched_setaffinity, call),
             Sysno::getcpu => self.getcpu(call),
             Sysno::getrandom => self.getrandom(call),
 
-            Sysno::getpid => Ok(Outcome::Return(self.process().virtual_pid.into())),
-            Sysno::gettid => Ok(Outcome::Return(self.thread().virtual_tid.into())),
-            Sysno::getppid => Ok(Outcome::Return(self.getppid())),
-            Sysno::set_tid_address => self.set_tid_address(call),
+            Sysno::getpid => self.invoke(Self::getpid, call),
+            Sysno::gettid => self.invoke(Self::gettid, call),
+            Sysno::getppid => self.invoke(Self::getppid, call),
+            Sysno::set_tid_address => self.invoke(Self::set_tid_address, call),
             // These are a new thread's first calls. Intercepting them stops it from running concurrently with its
             // creator.
             Sysno::rt_sigprocmask => Ok(self.rt_sigprocmask(call)),
             Sysno::set_robust_list => self.set_robust_list(call),
             Sysno::get_robust_list => self.get_robust_list(call),
             Sysno::rseq => Err(Errno(libc::ENOSYS)),
-            Sysno::clone => self.clone_process(call),
-            Sysno::clone3 => self.clone3(call),
+            Sysno::clone => self.invoke(Self::clone, call),
+            Sysno::clone3 => self.invoke(Self::clone3, call),
             Sysno::execve => Ok(Outcome::Execve),
             Sysno::exit => Ok(Outcome::ExitThread),
             Sysno::exit_group => Ok(Outcome::ExitGroup),
-            Sysno::wait4 => self.wait4(call),
-            Sysno::waitid => self.waitid(call),
-            Sysno::pidfd_open => self.pidfd_open(call),
-            Sysno::getpgid => self.invoke(|it: &mut Self, pid| it.getpgid(pid), call),
-            Sysno::getsid => self.getsid(call.arguments[0]),
-            Sysno::setpgid => self.setpgid(call),
-            Sysno::setsid => self.setsid(),
-            Sysno::getpriority => self.getpriority(call),
-            Sysno::setpriority => self.setpriority(call),
-            Sysno::sched_getscheduler => self.sched_getscheduler(call),
-            Sysno::sched_setscheduler => self.sched_setscheduler(call),
-            Sysno::sched_getparam => self.sched_getparam(call),
-            Sysno::sched_setparam => self.sched_setparam(call),
-            Sysno::sched_getattr => self.sched_getattr(call),
-            Sysno::sched_setattr => self.sched_setattr(call),
-            Sysno::sched_rr_get_interval => self.sched_rr_get_interval(call),
+            Sysno::wait4 => self.invoke(Self::wait4, call),
+            Sysno::waitid => self.invoke(Self::waitid, call),
+            Sysno::pidfd_open => self.invoke(Self::pidfd_open, call),
+            Sysno::getpgid => self.invoke(Self::getpgid, call),
+            Sysno::getsid => self.invoke(Self::getsid, call),
+            Sysno::setpgid => self.invoke(Self::setpgid, call),
+            Sysno::setsid => self.invoke(Self::setsid, call),
+            Sysno::getpriority => self.invoke(Self::getpriority, call),
+            Sysno::setpriority => self.invoke(Self::setpriority, call),
+            Sysno::sched_getscheduler => self.invoke(Self::sched_getscheduler, call),
+            Sysno::sched_setscheduler => self.invoke(Self::sched_setscheduler, call),
+            Sysno::sched_getparam => self.invoke(Self::sched_getparam, call),
+            Sysno::sched_setparam => self.invoke(Self::sched_setparam, call),
+            Sysno::sched_getattr => self.invoke(Self::sched_getattr, call),
+            Sysno::sched_setattr => self.invoke(Self::sched_setattr, call),
+            Sysno::sched_rr_get_interval => self.invoke(Self::sched_rr_get_interval, call),
 
             Sysno::kill => self.kill(call),
             Sysno::tkill => self.tkill(call),
@@ -262,13 +291,13 @@ impl Kernel {
         let link = FileRef::path(first, libc::AT_SYMLINK_NOFOLLOW);
         match name {
             Sysno::execveat => Ok(Outcome::Execve),
-            Sysno::prctl => self.prctl(call),
+            Sysno::prctl => self.invoke(Self::prctl, call),
             Sysno::personality => Err(Errno(libc::EPERM)),
-            Sysno::prlimit64 => self.find_task(first).and(Err(Errno(libc::EPERM))),
+            Sysno::prlimit64 => self.find_task(first as i32).and(Err(Errno(libc::EPERM))),
             Sysno::setuid | Sysno::setgid => self.pass_own_ids(&[first]),
             Sysno::setreuid | Sysno::setregid => self.pass_own_ids(&[first, second]),
             Sysno::setresuid | Sysno::setresgid => self.pass_own_ids(&[first, second, third]),
-            Sysno::capget => self.capget(first, second),
+            Sysno::capget => self.invoke(Self::capget, call),
             // All of a machine's I/O has the default priority.
             Sysno::ioprio_get | Sysno::ioprio_set => Ok(Outcome::Return(0)),
 
@@ -303,6 +332,56 @@ impl Kernel {
             #[cfg(target_arch = "x86_64")]
             Sysno::arch_prctl => Err(Errno(libc::EINVAL)),
             _ => Err(self.unknown(call)),
+        }
+    }
+
+    /// Refuses the arguments with which a handler must not pass a call through.
+    fn screen(&mut self, name: Sysno, call: &Syscall) -> Result<(), Errno> {
+        let [first, second, ..] = call.arguments;
+        match name {
+            Sysno::ioctl
+                if !IOCTLS.contains(&(second as u32)) && self.is_host_fd(Fd(first as i32)) =>
+            {
+                Err(Errno(if self.is_open_on_host(Fd(first as i32)) {
+                    libc::ENOTTY
+                } else {
+                    libc::EBADF
+                }))
+            }
+            Sysno::fcntl
+                if !FCNTLS.contains(&(second as u32)) && self.is_host_fd(Fd(first as i32)) =>
+            {
+                Err(self.unsupported(format!("fcntl with command {}", second as i32), libc::EINVAL))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Reports a call that has neither a rule nor a handler, and returns `ENOSYS`.
+    fn unknown(&mut self, call: &Syscall) -> Errno {
+        self.unsupported(calls::name(call.number), libc::ENOSYS)
+    }
+
+    /// preadv2(2) and pwritev2(2), as the older call with or without an offset. Their flags are not supported: they
+    /// depend on the host's page cache, or would bypass the simulated disk.
+    fn vectored(&mut self, call: &Syscall, plain: Sysno, at: Sysno) -> SyscallResult {
+        let [descriptor, _, _, offset, _, flags] = call.arguments;
+        if flags as i32 & !libc::RWF_HIPRI != 0 {
+            return Err(Errno(libc::EOPNOTSUPP));
+        }
+        if plain == Sysno::readv && self.is_host_fd(Fd(descriptor as i32)) {
+            return Ok(Outcome::PassThrough);
+        }
+        let mut older = *call;
+        older.number = if offset as i64 == -1 { plain } else { at }.id() as u32;
+        self.dispatch(&older)
+    }
+
+    /// mknod(2). Landlock confines where the file is created, but a device file would open a device of the host.
+    fn mknod(&mut self, name: Sysno, call: &Syscall, mode: u64) -> SyscallResult {
+        match mode as u32 & libc::S_IFMT {
+            libc::S_IFCHR | libc::S_IFBLK => Err(Errno(libc::EPERM)),
+            _ => self.change_names(name, call),
         }
     }
 }
