@@ -46,8 +46,6 @@ pub(crate) struct Kernel {
     /// process dies.
     pub reaper: Option<Reaper>,
     pub tasks: Tasks,
-    /// The number of futex waits so far, which orders the waiters.
-    pub waits: u64,
     pub sockets: Sockets,
     pub clock: LocalClock,
     pub objects: Objects,
@@ -113,7 +111,6 @@ impl Kernel {
             supervisor,
             reaper: None,
             tasks: Tasks::new(first, program.timer_slack),
-            waits: 0,
             sockets: Sockets::default(),
             clock: LocalClock::new(env.clock.as_ref()),
             objects: Objects::new(),

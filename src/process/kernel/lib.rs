@@ -19,9 +19,9 @@
 //! | `policy` | limits on the arguments of calls that pass through; refused, rare and unknown calls |
 //! | `kernel` | the scheduler and the resource limits |
 //! | `processes`, `children` | clone(2), execve(2), exit(2); wait4(2), orphans, process groups and stops |
-//! | `signals`, `timers` | sending, routing and delivering signals; setitimer(2) and timer_create(2) |
+//! | `signals`, `routing`, `timers` | sending, routing and delivering signals; setitimer(2) and timer_create(2) |
 //! | `priorities` | nice values and scheduling policies |
-//! | `futex`, `time` | futex(2); clocks and sleeps |
+//! | `futex`, `time`, `clocks` | futex(2); the cost of calls; the clocks that a program can name |
 //! | `slack` | wakes an event loop that ticks without work less often |
 //! | `noop` | calls without side effects, which a process handles on its fast path |
 //! | `descriptors`, `objects` | the descriptor table of a process; the open file descriptions |
@@ -60,6 +60,7 @@ cfg_if::cfg_if! {
         mod tasks;
         mod wait;
         mod children;
+        mod clocks;
         mod deadlock;
         mod disk;
         mod hardware;
@@ -86,6 +87,7 @@ cfg_if::cfg_if! {
         mod priorities;
         mod processes;
         mod noop;
+        mod routing;
         mod run;
         mod scheduler;
         mod signals;

@@ -146,7 +146,7 @@ impl Tasks {
 
     /// Registers a child of the current process.
     pub fn add_child(&mut self, pending: &PendingClone, id: Pid, now: u64) {
-        let exit_signal = signals::number(pending.flags & libc::CSIGNAL as u64).ok().flatten();
+        let exit_signal = signals::number(pending.flags as i32 & libc::CSIGNAL).ok().flatten();
         let parent = self.process();
         let child = Process {
             virtual_pid: pending.virtual_tid,

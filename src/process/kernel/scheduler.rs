@@ -19,7 +19,7 @@ use crate::{
     errno::Errno,
     kernel::Kernel,
     limits::{FREE_CALLS, Stop},
-    noop, numbers,
+    noop, numbers, routing,
     strace::Strace,
     tasks::{Thread, ThreadState},
     time::{LocalClock, SYSCALL_COST},
@@ -181,7 +181,7 @@ impl Scheduler {
     fn keeps_turn(&self, call: &Syscall) -> bool {
         self.kernel.supervisor.free_calls() > 0
             && calls::is_free(call.number)
-            && !self.kernel.may_unblock_signal(call)
+            && !routing::may_unblock_signal(&self.kernel.tasks, call)
     }
 
     fn handle_free_call(&mut self, call: &Syscall) -> io::Result<()> {
@@ -323,8 +323,12 @@ impl Scheduler {
         kernel.supervisor.set_pid(kernel.process().virtual_pid);
         noop::allow_calls(kernel);
         match kernel.through_disk(&call, outcome) {
-            Outcome::Return(value) => kernel.respond(&call, Some(value))?,
-            Outcome::PassThrough => kernel.respond(&call, None)?,
+            Outcome::Return(value) => {
+                routing::respond(&mut kernel.tasks, &mut kernel.supervisor, &call, Some(value))?
+            }
+            Outcome::PassThrough => {
+                routing::respond(&mut kernel.tasks, &mut kernel.supervisor, &call, None)?
+            }
             Outcome::Clone(pending) => kernel.run_clone(pending, &call)?,
             Outcome::Execve => kernel.execve(&call)?,
             Outcome::SharedMemory => kernel.run_shm(&call)?,

@@ -1,28 +1,24 @@
-//! Signals (signal(7)): what is pending, which thread takes it, and what it does to a process.
+//! Signals (signal(7)): what is pending, and what it does to a process.
 //!
-//! Pending signals are state of this crate, and the host has none. [`Kernel::send_signal`] only queues a signal. Before
-//! each turn, [`Kernel::route_signals`] discards, stops, kills, or interrupts the blocked call of a thread that has a
-//! handler to run. The host learns of a signal only in `delivery`, when that thread is resumed.
+//! Pending signals are state of this crate, and the host has none. Sending only queues a signal. Before
+//! each turn, [`crate::routing`] discards, stops, kills, or interrupts the blocked call of a thread that has a
+//! handler to run. The host learns of a signal only when that thread is resumed.
 //!
 //! Actions are recorded from rt_sigaction(2). Masks stay with the host, which changes them around handlers, and are
 //! read from it only while a signal is pending.
 
-mod calls;
-mod delivery;
-mod faults;
-mod info;
+use retrial_trap::{HAS_VIRTUAL_TSC, Pid};
 
-use retrial_trap::{ExitStatus, Pid};
-
-use crate::{abi::process::Change, errno::Errno, kernel::Kernel};
-
-pub(crate) use self::{
-    delivery::Mask,
-    info::{Siginfo, USER},
+use crate::{
+    abi::{
+        process::Change,
+        signal::{Sigaction, Siginfo},
+    },
+    errno::Errno,
 };
 
 /// The highest signal number.
-const MAX_SIGNAL: i32 = 64;
+pub(crate) const MAX_SIGNAL: i32 = 64;
 
 /// The kernel's `SIGRTMIN`. From this number on, a signal that is already pending is queued again.
 const FIRST_REAL_TIME: i32 = 32;
@@ -31,7 +27,14 @@ const FIRST_REAL_TIME: i32 = 32;
 const MAX_PENDING: usize = 1024;
 
 /// The signals that no mask blocks and no handler catches.
-const UNCATCHABLE: u64 = bit(libc::SIGKILL) | bit(libc::SIGSTOP);
+pub(crate) const UNCATCHABLE: u64 = bit(libc::SIGKILL) | bit(libc::SIGSTOP);
+
+/// The signals that the host's mask never has.
+///
+/// `SIGSEGV` is kept for the virtual time stamp counter, whose handler in `trap` must always receive it.
+/// The program's own action is therefore only recorded, and that handler carries it out. The signal cannot be blocked,
+/// which changes little: Linux kills a process that faults while it is.
+pub(crate) const RESERVED: u64 = if HAS_VIRTUAL_TSC { bit(libc::SIGSEGV) } else { 0 };
 
 /// The signals whose default action is to stop the process, and to do nothing.
 const STOPPING: u64 =
@@ -40,13 +43,13 @@ const HARMLESS: u64 =
     bit(libc::SIGCHLD) | bit(libc::SIGCONT) | bit(libc::SIGURG) | bit(libc::SIGWINCH);
 
 /// Returns a signal's bit in a `sigset_t`.
-const fn bit(signal: i32) -> u64 {
+pub(crate) const fn bit(signal: i32) -> u64 {
     1 << (signal - 1)
 }
 
 /// Checks a signal number; `None` for 0, which only tests whether its target exists.
-pub(crate) fn number(argument: u64) -> Result<Option<i32>, Errno> {
-    match argument as i32 {
+pub(crate) fn number(argument: i32) -> Result<Option<i32>, Errno> {
+    match argument {
         0 => Ok(None),
         signal @ 1..=MAX_SIGNAL => Ok(Some(signal)),
         _ => Err(Errno(libc::EINVAL)),
@@ -55,7 +58,7 @@ pub(crate) fn number(argument: u64) -> Result<Option<i32>, Errno> {
 
 /// What a signal does when a thread takes it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Effect {
+pub(crate) enum Effect {
     Handler,
     Nothing,
     Stop,
@@ -71,12 +74,12 @@ pub(crate) struct Actions {
     caught_once: u64,
     /// The `sa_flags` of `SIGCHLD`.
     child_flags: i32,
-    /// The `struct sigaction` of `SIGSEGV`; see `faults`.
-    on_fault: [u64; 4],
+    /// The action of `SIGSEGV`; see [`RESERVED`].
+    on_fault: Sigaction,
 }
 
 impl Actions {
-    fn effect(&self, signal: i32) -> Effect {
+    pub fn effect(&self, signal: i32) -> Effect {
         let has = |set: u64| set & bit(signal) != 0;
         if has(self.caught) {
             Effect::Handler
@@ -89,9 +92,29 @@ impl Actions {
         }
     }
 
+    /// Returns the effect of a signal that is being delivered, and applies `SA_RESETHAND`.
+    pub fn on_delivery(&mut self, signal: i32) -> Effect {
+        let effect = self.effect(signal);
+        self.caught &= !(self.caught_once & bit(signal));
+        effect
+    }
+
+    /// Returns the action of `SIGSEGV`, and sets any new one. With `is_fault`, the caller is about to carry it out.
+    pub fn exchange_on_fault(&mut self, new: Option<Sigaction>, is_fault: bool) -> Sigaction {
+        let old = self.on_fault;
+        self.on_fault = new.unwrap_or(old);
+        if is_fault && old.sa_flags as i32 & libc::SA_RESETHAND != 0 {
+            self.on_fault.sa_handler = libc::SIG_DFL;
+            self.caught &= !RESERVED;
+        }
+        old
+    }
+
     /// execve(2) resets handlers, and leaves ignored signals ignored.
     pub fn on_exec(&mut self) {
-        let on_fault = [u64::from(self.ignored & bit(libc::SIGSEGV) != 0), 0, 0, 0];
+        let is_ignored = self.ignored & bit(libc::SIGSEGV) != 0;
+        let sa_handler = if is_ignored { libc::SIG_IGN } else { libc::SIG_DFL };
+        let on_fault = Sigaction { sa_handler, ..Sigaction::default() };
         *self = Actions { ignored: self.ignored, on_fault, ..Actions::default() };
     }
 
@@ -109,10 +132,10 @@ impl Actions {
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Pending {
-    info: Siginfo,
+pub(crate) struct Pending {
+    pub info: Siginfo,
     /// The thread that it is directed at; `None` for the whole process.
-    thread: Option<Pid>,
+    pub thread: Option<Pid>,
 }
 
 impl Pending {
@@ -141,15 +164,67 @@ impl Signals {
         self.pending.is_empty()
     }
 
+    pub fn pending(&self) -> &[Pending] {
+        &self.pending
+    }
+
+    pub fn queued(&self) -> u64 {
+        self.queued
+    }
+
+    pub fn set_action(&mut self, signal: i32, action: Sigaction) {
+        let (handler, flags) = (action.sa_handler, action.sa_flags as i32);
+        let actions = &mut self.actions;
+        for (set, has) in [
+            (&mut actions.caught, handler > libc::SIG_IGN),
+            (&mut actions.ignored, handler == libc::SIG_IGN),
+            (&mut actions.caught_once, flags & libc::SA_RESETHAND != 0),
+        ] {
+            *set = *set & !bit(signal) | if has { bit(signal) } else { 0 };
+        }
+        if signal == libc::SIGCHLD {
+            actions.child_flags = flags;
+        }
+        if actions.effect(signal) == Effect::Nothing {
+            self.discard(bit(signal));
+        }
+    }
+
+    /// Queues a signal for the process, or for one of its threads. Returns false if it merges with a pending one.
+    pub fn queue(&mut self, thread: Option<Pid>, info: Siginfo) -> Result<bool, Errno> {
+        let signal = info.signal;
+        if signal == libc::SIGCONT {
+            self.discard(STOPPING);
+        } else if STOPPING & bit(signal) != 0 {
+            self.discard(bit(libc::SIGCONT));
+        }
+        let mut pending = self.pending.iter();
+        if signal < FIRST_REAL_TIME {
+            if pending.any(|one| one.info.signal == signal && one.thread == thread) {
+                return Ok(false);
+            }
+        } else if pending.len() >= MAX_PENDING {
+            return Err(Errno(libc::EAGAIN));
+        }
+        self.pending.push(Pending { info, thread });
+        self.queued += 1;
+        Ok(true)
+    }
+
+    /// Removes the signal at this place of [`Self::pending`].
+    pub fn remove(&mut self, place: usize) -> Siginfo {
+        self.pending.remove(place).info
+    }
+
     /// Returns the set of signals that are pending for a thread or its process.
-    fn pending_for(&self, thread: Pid) -> u64 {
+    pub fn pending_for(&self, thread: Pid) -> u64 {
         let own = self.pending.iter().filter(|pending| pending.is_for(thread));
         own.fold(0, |set, pending| set | bit(pending.info.signal))
     }
 
     /// Returns the place of the signal of `set` that a thread takes first: its own before those of its process, and
     /// then the lowest number.
-    fn first_for(&self, thread: Pid, set: u64) -> Option<usize> {
+    pub fn first_for(&self, thread: Pid, set: u64) -> Option<usize> {
         let all = self.pending.iter().enumerate();
         let own = all.filter(|(_, one)| one.is_for(thread) && set & bit(one.info.signal) != 0);
         own.min_by_key(|(_, one)| (one.thread.is_none(), one.info.signal)).map(|(place, _)| place)
@@ -179,112 +254,16 @@ impl Signals {
     }
 }
 
-impl Kernel {
-    /// Queues a signal for a process, or for one of its threads. A zombie ignores it.
-    pub fn send_signal(
-        &mut self,
-        process: Pid,
-        thread: Option<Pid>,
-        info: Siginfo,
-    ) -> Result<(), Errno> {
-        let signal = info.signal;
-        if signal == libc::SIGCONT {
-            self.continue_process(process);
-        }
-        let target = self.tasks.find_process(process).filter(|target| !target.is_zombie);
-        let Some(signals) = target.map(|target| &mut target.signals) else { return Ok(()) };
-        if signal == libc::SIGCONT {
-            signals.discard(STOPPING);
-        } else if STOPPING & bit(signal) != 0 {
-            signals.discard(bit(libc::SIGCONT));
-        }
-        let mut pending = signals.pending.iter();
-        if signal < FIRST_REAL_TIME {
-            if pending.any(|one| one.info.signal == signal && one.thread == thread) {
-                return Ok(());
-            }
-        } else if pending.len() >= MAX_PENDING {
-            return Err(Errno(libc::EAGAIN));
-        }
-        signals.pending.push(Pending { info, thread });
-        signals.queued += 1;
-        // For sigtimedwait(2) and signalfd(2).
-        self.tasks.needs_retry = true;
-        Ok(())
-    }
+/// What is known of a thread's signal mask without asking the host.
+#[derive(Clone, Copy, Default, Debug)]
+pub(crate) struct Mask {
+    pub now: Option<u64>,
+    /// The mask that the return from the running handler restores.
+    pub after_handler: Option<u64>,
+}
 
-    /// Sends a signal to the calling thread, as the kernel does with `SIGPIPE`.
-    pub fn signal_caller(&mut self, signal: i32) -> Result<(), Errno> {
-        let info = Siginfo::sent(signal, libc::SI_USER, self.process().virtual_pid);
-        self.send_signal(self.thread().process, Some(self.thread().id), info)
-    }
-
-    /// Sends a process a signal from outside of its machine, as kill(1) does to a container.
-    pub fn signal_process(&mut self, process: Pid, signal: i32) -> Result<(), Errno> {
-        self.send_signal(process, None, Siginfo::sent(signal, libc::SI_USER, 0))
-    }
-
-    /// Removes and returns the first signal of `set` that is pending for the current thread.
-    fn take_signal(&mut self, set: u64) -> Option<Siginfo> {
-        let thread = self.thread().id;
-        let process = self.process_mut();
-        let place = process.signals.first_for(thread, set)?;
-        let info = process.signals.pending.remove(place).info;
-        process.timers.on_taken(&info);
-        Some(info)
-    }
-
-    /// Acts on the pending signals that a thread can take. Returns true if it has stopped a process, or has killed one,
-    /// whose exit must be awaited before anything else happens.
-    pub fn route_signals(&mut self) -> bool {
-        (0..self.tasks.processes.len()).any(|index| self.route_signals_of(index))
-    }
-
-    fn route_signals_of(&mut self, index: usize) -> bool {
-        let process = &self.tasks.processes[index];
-        let id = process.id;
-        if process.signals.pending.iter().any(|pending| pending.info.signal == libc::SIGKILL) {
-            self.kill_process(id, ExitStatus::Signal(libc::SIGKILL));
-            return true;
-        }
-        if process.signals.is_empty() || process.family.is_stopped {
-            return false;
-        }
-        let mut place = 0;
-        while let Some(pending) = self.tasks.processes[index].signals.pending.get(place).copied() {
-            place += 1;
-            let signal = pending.info.signal;
-            let Some(taker) = self.taker(id, pending.thread, signal) else { continue };
-            let effect = self.tasks.processes[index].signals.actions.effect(signal);
-            if effect == Effect::Handler {
-                self.interrupt(taker);
-                continue;
-            }
-            place -= 1;
-            self.tasks.processes[index].signals.pending.remove(place);
-            match effect {
-                Effect::Kill => self.kill_process(id, ExitStatus::Signal(signal)),
-                // No shell would continue an orphaned group, so only `SIGSTOP` stops it (POSIX, "Signal Actions").
-                Effect::Stop
-                    if signal == libc::SIGSTOP
-                        || !self.tasks.is_orphaned(self.tasks.processes[index].family.group) =>
-                {
-                    self.stop_process(id, signal)
-                }
-                _ => continue,
-            }
-            return true;
-        }
-        false
-    }
-
-    /// Returns the index of the thread that takes a signal: the oldest that it may go to and that does not block it.
-    fn taker(&mut self, process: Pid, target: Option<Pid>, signal: i32) -> Option<usize> {
-        (0..self.tasks.threads.len()).find(|index| {
-            let thread = &self.tasks.threads[*index];
-            thread.process == process
-                && target.is_none_or(|target| target == thread.id)
-                && self.mask_of(*index) & bit(signal) == 0
-        })
+impl Mask {
+    pub fn on_handler_return(&mut self) {
+        self.now = self.after_handler.take();
     }
 }

@@ -194,6 +194,8 @@ pub(crate) struct Tasks {
     pub next_virtual_tid: i32,
     /// True if blocked calls must be retried because something they may wait for has changed.
     pub needs_retry: bool,
+    /// The number of futex waits so far, which orders the waiters.
+    pub futex_waits: u64,
     /// When all blocked calls were last retried. A timerfd that had expired by then is no reason to wake.
     pub retried_at: u64,
     /// [`crate::Program::timer_slack`], in nanoseconds.
@@ -211,6 +213,7 @@ impl Tasks {
             new_thread: None,
             next_virtual_tid: FIRST_PID + 1,
             needs_retry: false,
+            futex_waits: 0,
             retried_at: 0,
             timer_slack: timer_slack.map(|it| it.as_nanos().try_into().unwrap_or(u64::MAX)),
         }
@@ -291,7 +294,7 @@ impl Tasks {
             (PROCESS, _) => return Ok(vec![self.priority(who)?]),
             (GROUP, 0) => Some(self.process().family.group),
             (GROUP, group) => Some(group),
-            (USER, 0 | crate::signals::USER) => None,
+            (USER, 0 | crate::abi::signal::USER) => None,
             (USER, _) => return Err(Errno(libc::ESRCH)),
             _ => return Err(Errno(libc::EINVAL)),
         };

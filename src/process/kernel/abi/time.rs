@@ -21,6 +21,34 @@ layout! {
         tv_sec: i64,
         tv_usec: i64,
     }
+
+    struct Itimerspec = general::__kernel_itimerspec {
+        it_interval: Timespec,
+        it_value: Timespec,
+    }
+
+    struct Itimerval = general::__kernel_old_itimerval {
+        it_interval: Timeval,
+        it_value: Timeval,
+    }
+
+    struct Timezone = general::timezone {
+        tz_minuteswest: i32,
+        tz_dsttime: i32,
+    }
+
+    struct Tms = libc::tms {
+        tms_utime: u64,
+        tms_stime: u64,
+        tms_cutime: u64,
+        tms_cstime: u64,
+    }
+
+    struct Rusage = general::rusage {
+        ru_utime: Timeval,
+        ru_stime: Timeval,
+        counters: [i64; 14] = ru_maxrss,
+    }
 }
 
 impl Timespec {
@@ -41,6 +69,13 @@ impl Timeval {
 
     pub fn to_nanos(self) -> Result<u64, Errno> {
         nanoseconds(self.tv_sec, self.tv_usec, MICROSECOND)
+    }
+}
+
+impl Rusage {
+    /// The other fields are zero, since they would depend on the host.
+    pub fn of(cpu_time: u64) -> Self {
+        Rusage { ru_utime: Timeval::from_nanos(cpu_time), ..Rusage::default() }
     }
 }
 

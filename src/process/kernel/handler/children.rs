@@ -6,13 +6,14 @@ use crate::{
     abi::{
         arguments::{Fd, Ptr},
         process::Change,
+        signal::{PaddedSiginfo, Siginfo},
+        time::Rusage,
     },
     children::Awaited,
     errno::Errno,
     kernel::Kernel,
     objects::Object,
     polling::Readiness,
-    signals::Siginfo,
     tasks::{Family, INIT_PID},
     wait::{On, Outcome, SyscallResult, Wait},
 };
@@ -48,7 +49,7 @@ impl Kernel {
         child: i32,
         status: Ptr<i32>,
         options: i32,
-        usage: u64,
+        usage: Ptr<Rusage>,
     ) -> SyscallResult {
         if options & !(libc::WNOHANG | libc::WUNTRACED | libc::WCONTINUED | KINDS) != 0 {
             return Err(Errno(libc::EINVAL));
@@ -65,9 +66,7 @@ impl Kernel {
             return Ok(wait_for_child(options));
         };
         self.memory().write_optional(status, &change.encode().1)?;
-        if usage != 0 {
-            self.write_usage(usage, cpu_time)?;
-        }
+        self.memory().write_optional(usage, &Rusage::of(cpu_time))?;
         Ok(Outcome::Return(pid.into()))
     }
 
@@ -75,9 +74,9 @@ impl Kernel {
         &mut self,
         kind: u32,
         id: i32,
-        info: u64,
+        info: Ptr<PaddedSiginfo>,
         options: i32,
-        usage: u64,
+        usage: Ptr<Rusage>,
     ) -> SyscallResult {
         let is_valid = options & !(libc::WNOHANG | libc::WNOWAIT | CHANGES | KINDS) == 0;
         let (awaited, is_nonblocking) = match (kind, id) {
@@ -87,7 +86,7 @@ impl Kernel {
             (libc::P_PGID, 0) => (Awaited::Group(self.process().family.group), false),
             (libc::P_PGID, group @ 1..) => (Awaited::Group(group), false),
             (libc::P_PIDFD, 0..) => {
-                let (pid, is_nonblocking) = self.pidfd(id as u64)?;
+                let (pid, is_nonblocking) = self.pidfd(Fd(id))?;
                 (Awaited::Process(pid), is_nonblocking)
             }
             _ => return Err(Errno(libc::EINVAL)),
@@ -96,16 +95,15 @@ impl Kernel {
             self.tasks.take_change(&mut self.supervisor, awaited, options)?
         else {
             if options & libc::WNOHANG != 0 {
-                self.write_siginfo(info, Siginfo::default())?;
+                self.memory().write_optional(info, &PaddedSiginfo::default())?;
             } else if is_nonblocking {
                 return Err(Errno(libc::EAGAIN));
             }
             return Ok(wait_for_child(options));
         };
-        self.write_siginfo(info, Siginfo::of_child(libc::SIGCHLD, pid, change, 0))?;
-        if usage != 0 {
-            self.write_usage(usage, cpu_time)?;
-        }
+        let news = Siginfo::of_child(libc::SIGCHLD, pid, change, 0);
+        self.memory().write_optional(info, &news.padded())?;
+        self.memory().write_optional(usage, &Rusage::of(cpu_time))?;
         Ok(Outcome::Return(0))
     }
 
@@ -118,8 +116,8 @@ impl Kernel {
     }
 
     /// Returns the virtual pid that a pidfd refers to, and whether the pidfd is non-blocking.
-    pub fn pidfd(&mut self, descriptor: u64) -> Result<(i32, bool), Errno> {
-        let object = self.object(Fd(descriptor as i32))?;
+    pub fn pidfd(&mut self, fd: Fd) -> Result<(i32, bool), Errno> {
+        let object = self.object(fd)?;
         let opened = &self.objects[object];
         match opened.object {
             Object::Pidfd(pid) => Ok((pid, opened.is_nonblocking)),

@@ -7,6 +7,7 @@ use crate::{
     Reaper,
     abi::process::Change,
     errno::Errno,
+    futex,
     kernel::Kernel,
     objects::Object,
     signals::Mask,
@@ -96,7 +97,8 @@ impl Kernel {
             self.kill_process(process, ExitStatus::Code(call.arguments[0] as i32 & 0xff));
             return Ok(());
         }
-        self.release_robust_futexes(self.tasks.current);
+        let current = self.tasks.current;
+        futex::release_robust(&mut self.tasks, current);
         if id != process {
             self.supervisor.pass_through(call)?;
             if !clear_child_tid.is_null() {
@@ -109,7 +111,7 @@ impl Kernel {
         }
         if !clear_child_tid.is_null() {
             let key = FutexKey { process, address: clear_child_tid.address(), may_be_shared: true };
-            self.futex_wake(key, u32::MAX, 1);
+            futex::wake(&mut self.tasks, key, futex::BITSET_MATCH_ANY, 1);
         }
         self.tasks.remove_threads(process, |thread| thread == id);
         Ok(())
@@ -138,7 +140,7 @@ impl Kernel {
         }
         for index in 0..self.tasks.threads.len() {
             if !is_alone && self.tasks.threads[index].process == process {
-                self.release_robust_futexes(index);
+                futex::release_robust(&mut self.tasks, index);
             }
         }
     }
@@ -159,7 +161,7 @@ impl Kernel {
         if id == self.supervisor.first() {
             return Ok(Some(status));
         }
-        self.undo_semaphores(pid);
+        self.ipc.sets.undo(&mut self.tasks, pid);
         self.tasks.resume_vfork_parent(id, pid);
         self.reparent_children(id);
         self.hang_up(jobs);

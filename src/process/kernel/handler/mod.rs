@@ -5,19 +5,24 @@
 
 mod children;
 mod descriptors;
+mod futex;
 mod inotify;
 mod invoke;
+mod ipc;
 mod life_cycle;
 mod polling;
 mod process;
 mod sched;
+mod signals;
 mod socket;
 mod socket_messages;
 mod splice;
 mod streams;
+mod time;
+mod timers;
 mod untyped;
 
-use retrial_trap::Syscall;
+use retrial_trap::{Syscall, is_fault_query};
 use syscalls::Sysno;
 
 use crate::{
@@ -70,14 +75,14 @@ impl Kernel {
             return outcome;
         }
         match name {
-            Sysno::futex => self.futex(call),
-            Sysno::clock_gettime => self.clock_gettime(call),
-            Sysno::clock_getres => self.clock_getres(call),
-            Sysno::gettimeofday => self.gettimeofday(call),
-            Sysno::nanosleep => self.nanosleep(call),
-            Sysno::clock_nanosleep => self.clock_nanosleep(call),
-            Sysno::times => self.times(call),
-            Sysno::getrusage => self.getrusage(call),
+            Sysno::futex => self.invoke(Self::futex, call),
+            Sysno::clock_gettime => self.invoke(Self::clock_gettime, call),
+            Sysno::clock_getres => self.invoke(Self::clock_getres, call),
+            Sysno::gettimeofday => self.invoke(Self::gettimeofday, call),
+            Sysno::nanosleep => self.invoke(Self::nanosleep, call),
+            Sysno::clock_nanosleep => self.invoke(Self::clock_nanosleep, call),
+            Sysno::times => self.invoke(Self::times, call),
+            Sysno::getrusage => self.invoke(Self::getrusage, call),
             Sysno::sched_yield => self.invoke(Self::sched_yield, call),
             Sysno::sched_getaffinity => self.sched_getaffinity(call),
             Sysno::sched_setaffinity => self.invoke(Self::sched_setaffinity, call),
@@ -90,9 +95,9 @@ impl Kernel {
             Sysno::set_tid_address => self.invoke(Self::set_tid_address, call),
             // These are a new thread's first calls. Intercepting them stops it from running concurrently with its
             // creator.
-            Sysno::rt_sigprocmask => Ok(self.rt_sigprocmask(call)),
-            Sysno::set_robust_list => self.set_robust_list(call),
-            Sysno::get_robust_list => self.get_robust_list(call),
+            Sysno::rt_sigprocmask => self.invoke(Self::rt_sigprocmask, call),
+            Sysno::set_robust_list => self.invoke(Self::set_robust_list, call),
+            Sysno::get_robust_list => self.invoke(Self::get_robust_list, call),
             Sysno::rseq => Err(Errno(libc::ENOSYS)),
             Sysno::clone => self.invoke(Self::clone, call),
             Sysno::clone3 => self.invoke(Self::clone3, call),
@@ -116,25 +121,42 @@ impl Kernel {
             Sysno::sched_setattr => self.invoke(Self::sched_setattr, call),
             Sysno::sched_rr_get_interval => self.invoke(Self::sched_rr_get_interval, call),
 
-            Sysno::kill => self.kill(call),
-            Sysno::tkill => self.tkill(call),
-            Sysno::tgkill => self.tgkill(call, None),
-            Sysno::rt_tgsigqueueinfo => self.tgkill(call, Some(call.arguments[3])),
-            Sysno::rt_sigqueueinfo => self.rt_sigqueueinfo(call),
-            Sysno::pidfd_send_signal => self.pidfd_send_signal(call),
-            Sysno::rt_sigaction => self.rt_sigaction(call),
+            Sysno::kill => self.invoke(Self::kill, call),
+            Sysno::tkill => self.invoke(Self::tkill, call),
+            Sysno::tgkill => self.invoke(Self::tgkill, call),
+            Sysno::rt_tgsigqueueinfo => self.invoke(Self::rt_tgsigqueueinfo, call),
+            Sysno::rt_sigqueueinfo => self.invoke(Self::rt_sigqueueinfo, call),
+            Sysno::pidfd_send_signal => self.invoke(Self::pidfd_send_signal, call),
+            Sysno::rt_sigaction => self.invoke(
+                |it: &mut Self, signal, new, old, size| {
+                    it.rt_sigaction(signal, new, old, size, is_fault_query(call))
+                },
+                call,
+            ),
             Sysno::rt_sigreturn => Ok(self.rt_sigreturn()),
-            Sysno::rt_sigpending => self.rt_sigpending(call),
-            Sysno::rt_sigtimedwait => self.rt_sigtimedwait(call),
-            Sysno::rt_sigsuspend => self.rt_sigsuspend(call),
-            Sysno::signalfd4 => self.signalfd(call, call.arguments[3]),
-            Sysno::setitimer => self.setitimer(call),
-            Sysno::getitimer => self.getitimer(call),
-            Sysno::timer_create => self.timer_create(call),
-            Sysno::timer_settime => self.timer_settime(call),
-            Sysno::timer_gettime => self.timer_gettime(call),
-            Sysno::timer_getoverrun => self.timer_getoverrun(call),
-            Sysno::timer_delete => self.timer_delete(call),
+            Sysno::rt_sigpending => self.invoke(Self::rt_sigpending, call),
+            Sysno::rt_sigtimedwait => self.invoke(Self::rt_sigtimedwait, call),
+            Sysno::rt_sigsuspend => self.invoke(Self::rt_sigsuspend, call),
+            Sysno::signalfd4 => self.invoke(Self::signalfd4, call),
+            Sysno::setitimer => self.invoke(Self::setitimer, call),
+            Sysno::getitimer => self.invoke(Self::getitimer, call),
+            Sysno::timer_create => self.invoke(Self::timer_create, call),
+            Sysno::timer_settime => self.invoke(Self::timer_settime, call),
+            Sysno::timer_gettime => self.invoke(Self::timer_gettime, call),
+            Sysno::timer_getoverrun => self.invoke(Self::timer_getoverrun, call),
+            Sysno::timer_delete => self.invoke(Self::timer_delete, call),
+
+            Sysno::semget => self.invoke(Self::semget, call),
+            Sysno::semop => self.invoke(Self::semop, call),
+            Sysno::semtimedop => self.invoke(Self::semtimedop, call),
+            Sysno::semctl => self.invoke(Self::semctl, call),
+            Sysno::msgget => self.invoke(Self::msgget, call),
+            Sysno::msgsnd => self.invoke(Self::msgsnd, call),
+            Sysno::msgrcv => self.invoke(Self::msgrcv, call),
+            Sysno::msgctl => self.invoke(Self::msgctl, call),
+            Sysno::shmget => self.invoke(Self::shmget, call),
+            Sysno::shmctl => self.invoke(Self::shmctl, call),
+            Sysno::shmat | Sysno::shmdt => self.screen_shm(name),
 
             Sysno::uname => self.uname(call),
             Sysno::getgroups => self.getgroups(call),
@@ -155,10 +177,10 @@ impl Kernel {
                 self.invoke(Self::prlimit_open_files, call)
             }
             Sysno::prlimit64 if call.arguments[1] as u32 == libc::RLIMIT_CPU => {
-                self.cpu_limit(call.arguments[0], call.arguments[2], call.arguments[3])
+                self.invoke(Self::prlimit_cpu, call)
             }
-            Sysno::getrlimit => self.cpu_limit(0, 0, call.arguments[1]),
-            Sysno::setrlimit => self.cpu_limit(0, call.arguments[1], 0),
+            Sysno::getrlimit => self.invoke(Self::getrlimit, call),
+            Sysno::setrlimit => self.invoke(Self::setrlimit, call),
             Sysno::read => self.invoke(Self::read, call),
             Sysno::readv => self.invoke(Self::readv, call),
             Sysno::pread64 => self.invoke(Self::pread64, call),
@@ -200,9 +222,9 @@ impl Kernel {
             Sysno::lseek => self.invoke(Self::lseek, call),
             Sysno::pipe2 => self.invoke(Self::pipe2, call),
             Sysno::eventfd2 => self.invoke(Self::eventfd2, call),
-            Sysno::timerfd_create => self.timerfd_create(call),
-            Sysno::timerfd_settime => self.timerfd_settime(call),
-            Sysno::timerfd_gettime => self.timerfd_gettime(call),
+            Sysno::timerfd_create => self.invoke(Self::timerfd_create, call),
+            Sysno::timerfd_settime => self.invoke(Self::timerfd_settime, call),
+            Sysno::timerfd_gettime => self.invoke(Self::timerfd_gettime, call),
             Sysno::inotify_init1 => self.invoke(Self::inotify_init1, call),
             Sysno::inotify_add_watch => self.invoke(Self::inotify_add_watch, call),
             Sysno::inotify_rm_watch => self.invoke(Self::inotify_rm_watch, call),
@@ -240,7 +262,7 @@ impl Kernel {
             Sysno::recvmmsg => self.invoke(Self::recvmmsg, call),
             Sysno::splice => self.invoke(Self::splice, call),
             _ if ON_NAMES.contains(&name) => self.change_names(name, call),
-            _ => self.dispatch_ipc(name, call).unwrap_or_else(|| self.dispatch_rare(name, call)),
+            _ => self.dispatch_rare(name, call),
         }
     }
 
@@ -248,12 +270,14 @@ impl Kernel {
     #[cfg(target_arch = "x86_64")]
     fn dispatch_legacy(&mut self, name: Sysno, call: &Syscall) -> Option<SyscallResult> {
         Some(match name {
-            Sysno::time => self.time(call),
+            Sysno::time => self.invoke(Self::time, call),
             Sysno::fork | Sysno::vfork => self.fork(name == Sysno::vfork),
             Sysno::getpgrp => self.getpgid(0),
-            Sysno::alarm => self.alarm(call),
+            Sysno::alarm => self.invoke(Self::alarm, call),
             Sysno::pause => Ok(self.pause()),
-            Sysno::signalfd => self.signalfd(call, 0),
+            Sysno::signalfd => {
+                self.invoke(|it: &mut Self, fd, set, size| it.signalfd4(fd, set, size, 0), call)
+            }
             Sysno::open => self.open(FileRef::path(call.arguments[0], call.arguments[1] as i32)),
             Sysno::stat => self.stat(FileRef::path(call.arguments[0], 0), call.arguments[1]),
             Sysno::readlink => {

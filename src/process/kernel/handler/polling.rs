@@ -25,7 +25,7 @@ const MAX_POLLED: usize = 1 << 16;
 impl Kernel {
     #[cfg(target_arch = "x86_64")]
     pub(super) fn poll(&mut self, fds: Ptr<Pollfd>, count: u32, timeout: i32) -> SyscallResult {
-        let deadline = self.deadline_in(timeout as u64);
+        let deadline = self.clock.deadline_in(timeout);
         self.poll_all(fds, count as usize, deadline)
     }
 
@@ -35,7 +35,7 @@ impl Kernel {
         count: u32,
         timeout: Ptr<Timespec>,
     ) -> SyscallResult {
-        let deadline = self.deadline(timeout.address())?;
+        let deadline = self.deadline(timeout)?;
         let outcome = self.poll_all(fds, count as usize, deadline)?;
         Ok(self.with_time_left(outcome, timeout, deadline, Timespec::from_nanos))
     }
@@ -96,7 +96,7 @@ impl Kernel {
         except: Ptr<u8>,
         timeout: Ptr<Timespec>,
     ) -> SyscallResult {
-        let deadline = self.deadline(timeout.address())?;
+        let deadline = self.deadline(timeout)?;
         let outcome = self.select_all(count, [read, write, except], deadline)?;
         Ok(self.with_time_left(outcome, timeout, deadline, Timespec::from_nanos))
     }
@@ -182,7 +182,7 @@ impl Kernel {
         max_events: i32,
         timeout: i32,
     ) -> SyscallResult {
-        let deadline = self.deadline_in(timeout as u64);
+        let deadline = self.clock.deadline_in(timeout);
         self.epoll_events(epoll, events, max_events, deadline)
     }
 
@@ -193,7 +193,7 @@ impl Kernel {
         max_events: i32,
         timeout: Ptr<Timespec>,
     ) -> SyscallResult {
-        let deadline = self.deadline(timeout.address())?;
+        let deadline = self.deadline(timeout)?;
         self.epoll_events(epoll, events, max_events, deadline)
     }
 
@@ -233,7 +233,10 @@ impl Kernel {
                 let edge = timer.countdown.deadline.unwrap_or(0);
                 Readiness { events: if has_ended { IN } else { 0 }, edge }
             }
-            &Object::Signalfd(set) => self.signalfd_readiness(set),
+            &Object::Signalfd(set) => {
+                let (is_ready, edge) = self.tasks.poll_signalfd(set);
+                Readiness { events: if is_ready { libc::EPOLLIN as u32 } else { 0 }, edge }
+            }
             &Object::Pidfd(pid) => self.pidfd_readiness(pid),
             Object::Output(_) => Readiness { events: OUT, edge: 0 },
             Object::Random | Object::Text(_) => Readiness { events: IN | OUT, edge: 0 },

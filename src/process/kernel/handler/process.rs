@@ -144,7 +144,9 @@ impl Kernel {
         let (memory, family) = (self.memory(), &mut self.process_mut().family);
         let result = Ptr::<i32>::new(argument);
         match option {
-            libc::PR_SET_PDEATHSIG => family.parent_death_signal = signals::number(argument)?,
+            libc::PR_SET_PDEATHSIG => {
+                family.parent_death_signal = signals::number(argument as i32)?
+            }
             libc::PR_GET_PDEATHSIG => {
                 memory.write(result, &family.parent_death_signal.unwrap_or(0))?
             }

@@ -181,7 +181,7 @@ impl Kernel {
                 timer.countdown.take_expirations(self.clock.now).map(to_bytes)
             }
             &mut Object::Socket(socket) => return self.read_socket(socket, limit, peeks),
-            &mut Object::Signalfd(set) => self.read_signalfd(set, limit)?,
+            &mut Object::Signalfd(set) => self.tasks.read_signalfd(set, limit)?,
             Object::Pidfd(_) => return Err(Errno(libc::EINVAL)),
             Object::Inotify(inotify) => inotify.lock().read(limit)?,
             Object::Stub => None,

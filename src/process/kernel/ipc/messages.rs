@@ -1,13 +1,11 @@
 //! Message queues: msgget(2), msgop(2) and msgctl(2).
 
-use std::collections::VecDeque;
+use std::{collections::VecDeque, mem::offset_of};
 
-use retrial_trap::Syscall;
-
-use super::{PERMISSIONS_BYTES, READ, WRITE, pids, wait};
+use super::table::{Caller, READ, Table, WRITE, read_mode, wait};
 use crate::{
+    abi::{arguments::Ptr, ipc::MsqidDs},
     errno::Errno,
-    kernel::Kernel,
     wait::{Outcome, SyscallResult},
 };
 
@@ -15,11 +13,8 @@ use crate::{
 const MAX_MESSAGE_BYTES: u64 = 8192;
 const MAX_QUEUE_BYTES: u64 = 16_384;
 
-/// The index of `msg_qbytes` among the words after `msg_perm`.
-const CAPACITY_WORD: u64 = 5;
-
 #[derive(Default)]
-pub(super) struct Queue {
+pub(crate) struct Queue {
     /// Each message's type and text.
     messages: VecDeque<(i64, Vec<u8>)>,
     /// Their total length.
@@ -46,47 +41,56 @@ impl Queue {
     }
 }
 
-impl Kernel {
-    pub(super) fn msgget(&mut self, call: &Syscall) -> SyscallResult {
-        let [key, flags, ..] = call.arguments;
-        let now = self.unix_seconds();
+impl Table<Queue> {
+    pub fn open(&mut self, key: i32, flags: i32, now: u64) -> SyscallResult {
         let create = || Ok(Queue { capacity: MAX_QUEUE_BYTES, ..Queue::default() });
-        Ok(Outcome::Return(self.ipc.queues.get([key, flags], now, create)?.into()))
+        Ok(Outcome::Return(self.get(key, flags, now, create)?.into()))
     }
 
-    pub(super) fn msgsnd(&mut self, call: &Syscall) -> SyscallResult {
-        let [id, address, length, flags, ..] = call.arguments;
-        self.ipc.queues.check_not_removed(id, self.thread().previous_wait.is_some())?;
-        let [kind] = self.read_words(address)?;
-        if length > MAX_MESSAGE_BYTES || (kind as i64) < 1 {
+    /// A message is its type, which its text follows.
+    pub fn send(
+        &mut self,
+        caller: &mut Caller<'_>,
+        id: i32,
+        message: Ptr<i64>,
+        length: u64,
+        flags: i32,
+    ) -> SyscallResult {
+        self.check_not_removed(id, caller)?;
+        let kind = caller.memory.read(message)?;
+        if length > MAX_MESSAGE_BYTES || kind < 1 {
             return Err(Errno(libc::EINVAL));
         }
-        let text = self.read_bytes(address + 8, length as usize)?;
-        let sent = (self.unix_seconds(), self.process().virtual_pid);
-        let queue = &mut self.ipc.queues.access(id, WRITE)?.object;
+        let text = caller.memory.read_bytes(message.element(1).cast(), length as usize)?;
+        let queue = &mut self.access(id, WRITE)?.object;
         if queue.bytes + length > queue.capacity || queue.messages.len() as u64 >= queue.capacity {
-            return wait(flags as i32, libc::EAGAIN, None);
+            return wait(flags, libc::EAGAIN, None);
         }
-        queue.messages.push_back((kind as i64, text));
+        queue.messages.push_back((kind, text));
         queue.bytes += length;
-        queue.sent = sent;
-        self.tasks.needs_retry = true;
+        queue.sent = (caller.now, caller.pid);
+        caller.tasks.needs_retry = true;
         Ok(Outcome::Return(0))
     }
 
-    pub(super) fn msgrcv(&mut self, call: &Syscall) -> SyscallResult {
-        let [id, address, capacity, wanted, flags, _] = call.arguments;
-        let flags = flags as i32;
-        self.ipc.queues.check_not_removed(id, self.thread().previous_wait.is_some())?;
+    pub fn receive(
+        &mut self,
+        caller: &mut Caller<'_>,
+        id: i32,
+        message: Ptr<i64>,
+        capacity: u64,
+        wanted: i64,
+        flags: i32,
+    ) -> SyscallResult {
+        self.check_not_removed(id, caller)?;
         if (capacity as i64) < 0 {
             return Err(Errno(libc::EINVAL));
         } else if flags & libc::MSG_COPY != 0 {
             // As on a kernel without `CONFIG_CHECKPOINT_RESTORE`.
             return Err(Errno(libc::ENOSYS));
         }
-        let received = (self.unix_seconds(), self.process().virtual_pid);
-        let queue = &mut self.ipc.queues.access(id, READ)?.object;
-        let Some(index) = queue.select(wanted as i64, flags) else {
+        let queue = &mut self.access(id, READ)?.object;
+        let Some(index) = queue.select(wanted, flags) else {
             return wait(flags, libc::ENOMSG, None);
         };
         if queue.messages[index].1.len() as u64 > capacity && flags & libc::MSG_NOERROR == 0 {
@@ -94,40 +98,55 @@ impl Kernel {
         }
         let (kind, mut text) = queue.messages.remove(index).unwrap_or_default();
         queue.bytes -= text.len() as u64;
-        queue.received = received;
-        self.tasks.needs_retry = true;
+        queue.received = (caller.now, caller.pid);
+        caller.tasks.needs_retry = true;
         text.truncate(capacity as usize);
-        self.write_bytes(address, &[&kind.to_ne_bytes()[..], &text].concat())?;
+        caller.memory.write_bytes(message.cast(), &[&kind.to_ne_bytes()[..], &text].concat())?;
         Ok(Outcome::Return(text.len() as i64))
     }
 
-    pub(super) fn msgctl(&mut self, call: &Syscall) -> SyscallResult {
-        let [id, command, address, ..] = call.arguments;
-        match command as i32 {
+    pub fn control(
+        &mut self,
+        caller: &mut Caller<'_>,
+        id: i32,
+        command: i32,
+        address: Ptr<MsqidDs>,
+        owner: impl FnOnce() -> (u32, u32),
+    ) -> SyscallResult {
+        match command {
             libc::IPC_STAT => {
-                let entry = self.ipc.queues.access(id, READ)?;
+                let entry = self.access(id, READ)?;
                 let Queue { ref messages, bytes, capacity, sent, received } = entry.object;
-                let (count, last) = (messages.len() as u64, pids(sent.1, received.1));
-                let words = [sent.0, received.0, entry.changed, bytes, count, capacity, last, 0, 0];
-                let status = entry.status(self.sandbox.user(), &words);
-                self.write_bytes(address, &status)?;
+                let status = MsqidDs {
+                    msg_perm: entry.permissions(owner()),
+                    msg_stime: sent.0,
+                    msg_rtime: received.0,
+                    msg_ctime: entry.changed,
+                    msg_cbytes: bytes,
+                    msg_qnum: messages.len(),
+                    msg_qbytes: capacity,
+                    msg_lspid: sent.1,
+                    msg_lrpid: received.1,
+                    ..MsqidDs::default()
+                };
+                caller.memory.write(address, &status)?;
             }
             libc::IPC_SET => {
-                let (mode, now) = (self.read_ipc_mode(address)?, self.unix_seconds());
-                let [capacity] =
-                    self.read_words(address + PERMISSIONS_BYTES + 8 * CAPACITY_WORD)?;
-                let entry = self.ipc.queues.access(id, 0)?;
+                let (mode, now) = (read_mode(caller.memory, address.cast())?, caller.now);
+                let capacity =
+                    caller.memory.read(address.field(offset_of!(MsqidDs, msg_qbytes)))?;
+                let entry = self.access(id, 0)?;
                 if capacity > MAX_QUEUE_BYTES {
                     return Err(Errno(libc::EPERM));
                 }
                 (entry.mode, entry.changed, entry.object.capacity) = (mode, now, capacity);
             }
             libc::IPC_RMID => {
-                self.ipc.queues.entries.remove(&(id as i32)).ok_or(Errno(libc::EINVAL))?;
+                self.entries.remove(&id).ok_or(Errno(libc::EINVAL))?;
             }
             _ => return Err(Errno(libc::EINVAL)),
         }
-        self.tasks.needs_retry = true;
+        caller.tasks.needs_retry = true;
         Ok(Outcome::Return(0))
     }
 }

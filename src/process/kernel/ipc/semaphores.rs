@@ -2,13 +2,16 @@
 
 use std::collections::BTreeMap;
 
-use retrial_trap::{Pid, Syscall};
-
-use super::{READ, WRITE, wait};
+use super::table::{Caller, READ, Table, WRITE, read_mode, wait};
 use crate::{
+    abi::{
+        arguments::Ptr,
+        ipc::{Sembuf, SemidDs},
+        time::Timespec,
+    },
     errno::Errno,
-    kernel::Kernel,
-    tasks::ThreadState,
+    memory::Memory,
+    tasks::{Tasks, ThreadState},
     wait::{Outcome, SyscallResult},
 };
 
@@ -18,7 +21,7 @@ const MAX_VALUE: i32 = 32_767;
 const MAX_OPERATIONS: u32 = 500;
 const MAX_SEMAPHORES: usize = 250;
 
-pub(super) struct Set {
+pub(crate) struct Set {
     semaphores: Vec<Semaphore>,
     /// The time of the last semop(2), in Unix seconds.
     operated: u64,
@@ -33,7 +36,7 @@ struct Semaphore {
     adjustments: BTreeMap<i32, i32>,
 }
 
-/// `struct sembuf`.
+/// A [`Sembuf`], widened.
 #[derive(Clone, Copy)]
 struct Operation {
     index: usize,
@@ -62,32 +65,58 @@ impl Set {
     }
 }
 
-impl Kernel {
-    pub(super) fn semget(&mut self, call: &Syscall) -> SyscallResult {
-        let [key, count, flags, ..] = call.arguments;
-        let (count, now) = (count as u32 as usize, self.unix_seconds());
-        let id = self.ipc.sets.get([key, flags], now, || match count {
+fn read_operations(
+    memory: Memory,
+    array: Ptr<Sembuf>,
+    count: u32,
+) -> Result<Vec<Operation>, Errno> {
+    let operations = match count {
+        0 => return Err(Errno(libc::EINVAL)),
+        1..=MAX_OPERATIONS => memory.read_array(array, count as usize)?,
+        _ => return Err(Errno(libc::E2BIG)),
+    };
+    let operations = operations.iter().map(|it| Operation {
+        index: it.sem_num.into(),
+        change: it.sem_op.into(),
+        flags: it.sem_flg.into(),
+    });
+    Ok(operations.collect())
+}
+
+impl Table<Set> {
+    pub fn open(&mut self, key: i32, count: usize, flags: i32, now: u64) -> SyscallResult {
+        let id = self.get(key, flags, now, || match count {
             1..=MAX_SEMAPHORES => {
                 Ok(Set { semaphores: vec![Semaphore::default(); count], operated: 0 })
             }
             _ => Err(Errno(libc::EINVAL)),
         })?;
-        if count > self.ipc.sets.access(id as u64, 0)?.object.semaphores.len() {
+        if count > self.access(id, 0)?.object.semaphores.len() {
             return Err(Errno(libc::EINVAL));
         }
         Ok(Outcome::Return(id.into()))
     }
 
-    /// semop(2) and semtimedop(2). `timeout` is the address of a `struct timespec`, or 0.
-    pub(super) fn semop(&mut self, call: &Syscall, timeout: u64) -> SyscallResult {
-        let id = call.arguments[0];
-        let operations = self.read_operations(self.thread().process, call)?;
-        let waited = self.thread().previous_wait.as_ref().map(|wait| wait.deadline);
-        self.ipc.sets.check_not_removed(id, waited.is_some())?;
-        let deadline = waited.map_or_else(|| self.deadline(timeout), Ok)?;
-        let (pid, now) = (self.process().virtual_pid, self.unix_seconds());
+    /// semtimedop(2). The timeout may be null, and counts from `start` on the machine's clock.
+    pub fn operate(
+        &mut self,
+        caller: &mut Caller<'_>,
+        id: i32,
+        operations: Ptr<Sembuf>,
+        count: u32,
+        timeout: Ptr<Timespec>,
+        start: u64,
+    ) -> SyscallResult {
+        let Caller { memory, pid, now, .. } = *caller;
+        let operations = read_operations(memory, operations, count)?;
+        self.check_not_removed(id, caller)?;
+        let deadline = match &caller.tasks.thread().previous_wait {
+            Some(earlier) => earlier.deadline,
+            None if timeout.is_null() => None,
+            None => Some(start.saturating_add(memory.read(timeout)?.to_nanos()?)),
+        };
         let alters = operations.iter().any(|operation| operation.change != 0);
-        let set = &mut self.ipc.sets.access(id, if alters { WRITE } else { READ })?.object;
+        let set = &mut self.access(id, if alters { WRITE } else { READ })?.object;
         if let Some(obstacle) = set.obstacle(&operations)? {
             return wait(obstacle.flags, libc::EAGAIN, deadline);
         }
@@ -100,89 +129,80 @@ impl Kernel {
             }
         }
         set.operated = now;
-        self.tasks.needs_retry |= alters;
+        caller.tasks.needs_retry |= alters;
         Ok(Outcome::Return(0))
     }
 
-    fn read_operations(&self, process: Pid, call: &Syscall) -> Result<Vec<Operation>, Errno> {
-        let mut bytes = match call.arguments[2] as u32 {
-            0 => return Err(Errno(libc::EINVAL)),
-            count @ ..=MAX_OPERATIONS => vec![0; 6 * count as usize],
-            _ => return Err(Errno(libc::E2BIG)),
-        };
-        if retrial_trap::memory::read(process, call.arguments[1], &mut bytes).ok()
-            != Some(bytes.len())
-        {
-            return Err(Errno(libc::EFAULT));
-        }
-        let operations = bytes.as_chunks::<2>().0.as_chunks::<3>().0.iter();
-        let operations = operations.map(|[index, change, flags]| Operation {
-            index: u16::from_ne_bytes(*index).into(),
-            change: i16::from_ne_bytes(*change).into(),
-            flags: i16::from_ne_bytes(*flags).into(),
-        });
-        Ok(operations.collect())
-    }
-
-    pub(super) fn semctl(&mut self, call: &Syscall) -> SyscallResult {
-        let [id, index, command, argument, ..] = call.arguments;
-        let (index, command) = (index as u32 as usize, command as i32);
+    /// semctl(2). `argument` is a `union semun`: a value or an address.
+    pub fn control(
+        &mut self,
+        caller: &mut Caller<'_>,
+        id: i32,
+        index: usize,
+        command: i32,
+        argument: u64,
+        owner: impl FnOnce() -> (u32, u32),
+    ) -> SyscallResult {
         match command {
             libc::GETVAL | libc::GETPID | libc::GETNCNT | libc::GETZCNT => {
-                let set = &self.ipc.sets.access(id, READ)?.object;
+                let set = &self.access(id, READ)?.object;
                 let semaphore = set.semaphores.get(index).ok_or(Errno(libc::EINVAL))?;
                 return Ok(Outcome::Return(match command {
                     libc::GETVAL => semaphore.value.into(),
                     libc::GETPID => semaphore.pid.into(),
-                    _ => self.count_waiters(id as i32, index, command == libc::GETZCNT),
+                    _ => self.count_waiters(caller.tasks, id, index, command == libc::GETZCNT),
                 }));
             }
             libc::GETALL => {
-                let all = self.ipc.sets.access(id, READ)?.object.semaphores.iter();
-                let values: Vec<u8> = all.flat_map(|it| (it.value as u16).to_ne_bytes()).collect();
-                self.write_bytes(argument, &values)?;
+                let all = self.access(id, READ)?.object.semaphores.iter();
+                let values: Vec<_> = all.map(|it| it.value as u16).collect();
+                caller.memory.write_array(Ptr::new(argument), &values)?;
             }
-            libc::SETVAL => self.set_semaphores(id, index, &[argument as i32])?,
+            libc::SETVAL => self.set_values(caller, id, index, &[argument as i32])?,
             libc::SETALL => {
-                let count = self.ipc.sets.access(id, WRITE)?.object.semaphores.len();
-                let bytes = self.read_bytes(argument, 2 * count)?;
-                let values =
-                    bytes.as_chunks::<2>().0.iter().map(|it| u16::from_ne_bytes(*it).into());
-                self.set_semaphores(id, 0, &values.collect::<Vec<_>>())?;
+                let count = self.access(id, WRITE)?.object.semaphores.len();
+                let values = caller.memory.read_array(Ptr::<u16>::new(argument), count)?;
+                let values = values.into_iter().map(i32::from);
+                self.set_values(caller, id, 0, &values.collect::<Vec<_>>())?;
             }
             libc::IPC_STAT => {
-                let entry = self.ipc.sets.access(id, READ)?;
-                let (operated, count) =
-                    (entry.object.operated, entry.object.semaphores.len() as u64);
-                let words: &[u64] = if cfg!(target_arch = "x86_64") {
-                    &[operated, 0, entry.changed, 0, count, 0, 0]
-                } else {
-                    &[operated, entry.changed, count, 0, 0]
+                let entry = self.access(id, READ)?;
+                let status = SemidDs {
+                    sem_perm: entry.permissions(owner()),
+                    sem_otime: entry.object.operated,
+                    sem_ctime: entry.changed,
+                    sem_nsems: entry.object.semaphores.len(),
+                    ..SemidDs::default()
                 };
-                let status = entry.status(self.sandbox.user(), words);
-                self.write_bytes(argument, &status)?;
+                caller.memory.write(Ptr::new(argument), &status)?;
             }
             libc::IPC_SET => {
-                let changed = (self.read_ipc_mode(argument)?, self.unix_seconds());
-                let entry = self.ipc.sets.access(id, 0)?;
+                let changed = (read_mode(caller.memory, Ptr::new(argument))?, caller.now);
+                let entry = self.access(id, 0)?;
                 (entry.mode, entry.changed) = changed;
             }
             libc::IPC_RMID => {
-                self.ipc.sets.entries.remove(&(id as i32)).ok_or(Errno(libc::EINVAL))?;
+                self.entries.remove(&id).ok_or(Errno(libc::EINVAL))?;
             }
             _ => return Err(Errno(libc::EINVAL)),
         }
-        self.tasks.needs_retry = true;
+        caller.tasks.needs_retry = true;
         Ok(Outcome::Return(0))
     }
 
     /// Sets the semaphores from index `first` on, and clears their adjustments.
-    fn set_semaphores(&mut self, id: u64, first: usize, values: &[i32]) -> Result<(), Errno> {
+    fn set_values(
+        &mut self,
+        caller: &Caller<'_>,
+        id: i32,
+        first: usize,
+        values: &[i32],
+    ) -> Result<(), Errno> {
         if values.iter().any(|value| !(0..=MAX_VALUE).contains(value)) {
             return Err(Errno(libc::ERANGE));
         }
-        let (pid, now) = (self.process().virtual_pid, self.unix_seconds());
-        let entry = self.ipc.sets.access(id, WRITE)?;
+        let (pid, now) = (caller.pid, caller.now);
+        let entry = self.access(id, WRITE)?;
         let chosen = entry.object.semaphores.get_mut(first..first + values.len());
         for (semaphore, value) in chosen.ok_or(Errno(libc::EINVAL))?.iter_mut().zip(values) {
             *semaphore = Semaphore { value: *value, pid, adjustments: BTreeMap::new() };
@@ -192,26 +212,29 @@ impl Kernel {
     }
 
     /// Counts the threads that wait for a semaphore to increase, or to become zero.
-    fn count_waiters(&self, id: i32, index: usize, for_zero: bool) -> i64 {
-        let obstacles = self.tasks.threads.iter().filter_map(|thread| {
+    fn count_waiters(&self, tasks: &Tasks, id: i32, index: usize, for_zero: bool) -> i64 {
+        let obstacles = tasks.threads.iter().filter_map(|thread| {
             let ThreadState::Blocked(call, _) = &thread.state else { return None };
             let is_semop = [libc::SYS_semop, libc::SYS_semtimedop].contains(&call.number.into());
-            let entry = self.ipc.sets.entries.get(&id);
-            let entry = entry.filter(|_| is_semop && call.arguments[0] as i32 == id)?;
-            entry.object.obstacle(&self.read_operations(thread.process, call).ok()?).ok()?
+            let entry = self.entries.get(&id);
+            let [set, array, count, ..] = call.arguments;
+            let entry = entry.filter(|_| is_semop && set as i32 == id)?;
+            let operations =
+                read_operations(Memory::of(thread.process), Ptr::new(array), count as u32);
+            entry.object.obstacle(&operations.ok()?).ok()?
         });
         obstacles.filter(|it| it.index == index && (it.change == 0) == for_zero).count() as i64
     }
 
     /// Undoes the operations that a process, which has exited, made with `SEM_UNDO`.
-    pub fn undo_semaphores(&mut self, pid: i32) {
-        for entry in self.ipc.sets.entries.values_mut() {
+    pub fn undo(&mut self, tasks: &mut Tasks, pid: i32) {
+        for entry in self.entries.values_mut() {
             for semaphore in &mut entry.object.semaphores {
                 if let Some(adjustment) = semaphore.adjustments.remove(&pid) {
                     semaphore.value =
                         semaphore.value.saturating_add(adjustment).clamp(0, MAX_VALUE);
                     semaphore.pid = pid;
-                    self.tasks.needs_retry = true;
+                    tasks.needs_retry = true;
                 }
             }
         }
