@@ -39,9 +39,9 @@ use retrial_sim::{DiskControl, Entry, Inode, Volume};
 use crate::{
     Program,
     errno::Errno,
+    files::link_to,
     limits::{MAX_DIRECTORY_BYTES, MAX_FILE_BYTES},
     machine_files::remove_tree,
-    metadata::link_to,
     sandbox::{Sandbox, clear_memory_file_systems},
     streams::CHUNK_BYTES,
 };

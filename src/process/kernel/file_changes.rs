@@ -12,12 +12,14 @@ use syscalls::Sysno;
 
 use crate::{
     FileChange, FileWrites,
-    abi::arguments::Fd,
+    abi::{
+        arguments::Fd,
+        file::{Named, PathCall},
+    },
     calls::WRITES,
     descriptors::FIRST_VIRTUAL_FD,
-    files,
+    files::{self, is_unnamed},
     kernel::Kernel,
-    metadata::{FileRef, is_unnamed},
     paths::Place,
 };
 
@@ -26,9 +28,6 @@ const MAX_PENDING: usize = 4096;
 
 const WHOLE: Range<u64> = 0..u64::MAX;
 const NOTHING: Range<u64> = 0..0;
-
-/// A `dirfd` and the address of a path.
-type Named = (u64, u64);
 
 /// The changes that the observer has not been shown yet, by the paths that it uses.
 #[derive(Default)]
@@ -76,33 +75,22 @@ impl Kernel {
         let name = self.file_observer.as_ref().and_then(|_| Sysno::new(call.number as usize));
         let Some(name) = name else { return };
         self.show_rename();
-        let [first, second, third, fourth, fifth, _] = call.arguments;
-        let here = |path| (libc::AT_FDCWD as u64, path);
-        match name {
-            Sysno::openat => self.note_open((first, second), third as i32),
-            Sysno::truncate => self.note_name(here(first), true, second..u64::MAX),
-            Sysno::unlinkat => self.note_name((first, second), false, WHOLE),
-            Sysno::linkat => self.note_name((third, fourth), false, WHOLE),
-            Sysno::symlinkat => self.note_name((second, third), false, WHOLE),
-            Sysno::renameat2 if fifth as u32 & libc::RENAME_EXCHANGE != 0 => {
-                let both = [(first, second), (third, fourth)].map(|it| self.prepare(it, false));
+        let Some(on_path) = PathCall::of(call) else {
+            return self.note_descriptor_call(self.process().id, name, call);
+        };
+        match on_path {
+            PathCall::Open(named, flags) => self.note_open(named, flags),
+            PathCall::Truncate(named, length) => self.note_name(named, true, length..u64::MAX),
+            PathCall::Unlink(named) | PathCall::Link(_, named, _) | PathCall::Symlink(named) => {
+                self.note_name(named, false, WHOLE);
+            }
+            PathCall::Rename(one, other, flags) if flags & libc::RENAME_EXCHANGE != 0 => {
+                let both = [one, other].map(|it| self.prepare(it, false));
                 let both = both.into_iter().flatten().map(|path| (path, FileWrites::whole()));
                 self.file_changes.written.extend(both);
             }
-            Sysno::renameat | Sysno::renameat2 => {
-                self.note_rename((first, second), (third, fourth));
-            }
-            #[cfg(target_arch = "x86_64")]
-            Sysno::open => self.note_open(here(first), second as i32),
-            #[cfg(target_arch = "x86_64")]
-            Sysno::creat => self.note_open(here(first), libc::O_TRUNC),
-            #[cfg(target_arch = "x86_64")]
-            Sysno::unlink => self.note_name(here(first), false, WHOLE),
-            #[cfg(target_arch = "x86_64")]
-            Sysno::link | Sysno::symlink => self.note_name(here(second), false, WHOLE),
-            #[cfg(target_arch = "x86_64")]
-            Sysno::rename => self.note_rename(here(first), here(second)),
-            _ => self.note_descriptor_call(self.process().id, name, call),
+            PathCall::Rename(from, to, _) => self.note_rename(from, to),
+            PathCall::Make(_) | PathCall::Rmdir(_) => {}
         }
     }
 
@@ -184,11 +172,12 @@ impl Kernel {
     }
 
     /// Resolves the name of a file that is about to change, and lets the observer see it first.
-    fn prepare(&mut self, (descriptor, path): Named, follows: bool) -> Option<PathBuf> {
-        let named = self.path(FileRef { descriptor, path, flags: 0 }).ok()?;
-        let path = match self.locate(descriptor, &named, follows).ok()? {
+    fn prepare(&mut self, named: Named, follows: bool) -> Option<PathBuf> {
+        let path = match self.paths().place(named, follows)? {
             Place::Path(path) => self.sandbox.to_observed(&path)?,
-            Place::Descriptor(number) => self.observed_descriptor(self.process().id, number)?,
+            Place::Descriptor(number) => {
+                self.observed_descriptor(self.process().id, number.0 as u64)?
+            }
         };
         if !self.file_changes.written.contains_key(&path) {
             self.show_files(|observer, files| {

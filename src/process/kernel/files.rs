@@ -5,9 +5,12 @@ use std::{
     fs,
     io::Read as _,
     ops::Range,
-    os::fd::OwnedFd,
+    os::{
+        fd::{AsRawFd, OwnedFd},
+        unix::ffi::OsStrExt as _,
+    },
     path::{Path, PathBuf},
-    time::Duration,
+    time::{Duration, UNIX_EPOCH},
 };
 
 use retrial_trap::Pid;
@@ -148,4 +151,19 @@ pub(crate) fn proc_link(process: Pid, fd: Fd) -> PathBuf {
         libc::AT_FDCWD => format!("/proc/{process}/cwd").into(),
         number => format!("/proc/{process}/fd/{number}").into(),
     }
+}
+
+/// Returns a file's birth time on the real clock; `None` if its file system does not record it.
+pub(crate) fn birth_time(real: &fs::Metadata) -> Option<Duration> {
+    real.created().ok()?.duration_since(UNIX_EPOCH).ok()
+}
+
+/// Returns the `/proc/self/fd` link for one of this process's descriptors.
+pub(crate) fn link_to(handle: &impl AsRawFd) -> PathBuf {
+    format!("/proc/self/fd/{}", handle.as_raw_fd()).into()
+}
+
+/// True for a file that has no name, such as a memfd or one that was opened with `O_TMPFILE`.
+pub(crate) fn is_unnamed(path: &Path) -> bool {
+    path.as_os_str().as_bytes().ends_with(b" (deleted)")
 }

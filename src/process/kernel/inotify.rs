@@ -20,9 +20,7 @@ use retrial_env::Lock;
 use rustix::fs::inotify::{self, CreateFlags, WatchFlags};
 use zerocopy::IntoBytes as _;
 
-use crate::{
-    Observer, abi::poll::InotifyEvent, errno::Errno, metadata::link_to, polling::Readiness,
-};
+use crate::{Observer, abi::poll::InotifyEvent, errno::Errno, files::link_to, polling::Readiness};
 
 /// Linux's traditional limits on the instances of a user, the watches of an instance and its queue.
 const MAX_INSTANCES: usize = 128;

@@ -21,9 +21,10 @@ use crate::{
     limits::MAX_FILE_BYTES,
     locks::Locks,
     memory::Memory,
-    metadata::OwnFiles,
+    metadata::{Metadata, OwnFiles},
     numbers::Numbers,
     objects::Objects,
+    paths::Paths,
     policy::Reported,
     sandbox::Sandbox,
     sockets::Sockets,
@@ -162,6 +163,18 @@ impl Kernel {
             process: process.id,
             descriptors: &process.descriptors,
         }
+    }
+
+    pub fn paths(&self) -> Paths<'_> {
+        let Kernel { sandbox, tasks, supervisor, own_files, .. } = self;
+        Paths { sandbox, tasks, supervisor, checks_search: own_files.checks_search() }
+    }
+
+    pub fn metadata(&mut self) -> Metadata<'_> {
+        let Kernel { own_files, sandbox, tasks, supervisor, inotify, clock, env, reported, .. } =
+            self;
+        let observer = &*self.observer;
+        Metadata { own_files, sandbox, tasks, supervisor, inotify, clock, env, observer, reported }
     }
 
     /// Looks up a virtual descriptor; `EBADF` if it is not open.

@@ -1,28 +1,35 @@
 //! Resolves a program's paths as its kernel would (path_resolution(7)), so that a file is recognised by whatever path
 //! it is reached.
 
+mod procfs;
+
 use std::{
     ffi::OsString,
     fs,
-    os::unix::{
-        ffi::{OsStrExt as _, OsStringExt as _},
-        fs::MetadataExt as _,
+    os::{
+        fd::{AsRawFd, OwnedFd},
+        unix::{
+            ffi::{OsStrExt as _, OsStringExt as _},
+            fs::MetadataExt as _,
+        },
     },
     path::{Component, Path, PathBuf},
 };
 
-use retrial_trap::{Pid, Syscall};
-use rustix::fs::OFlags;
+use retrial_trap::{Pid, Supervisor};
+use rustix::fs::{Mode, OFlags};
 
 use crate::{
-    abi::arguments::Fd,
+    abi::{
+        arguments::{Fd, Ptr},
+        file::{FileRef, Named},
+    },
     errno::Errno,
-    hardware::Content,
-    kernel::Kernel,
-    metadata::FileRef,
-    objects::Object,
-    sandbox::is_foreign,
-    tasks::Process,
+    files::{self, link_to},
+    hardware::{Content, content, is_missing},
+    numbers::Numbers,
+    sandbox::{Sandbox, is_foreign},
+    tasks::{Process, Tasks},
     wait::{Outcome, SyscallResult},
 };
 
@@ -38,7 +45,7 @@ pub(crate) enum Place {
     /// A canonical machine path. The file need not exist.
     Path(PathBuf),
     /// One of the caller's descriptors, through a path such as `/dev/stdout`.
-    Descriptor(u64),
+    Descriptor(Fd),
 }
 
 /// True if the path can only name a directory.
@@ -60,28 +67,65 @@ fn normalise(path: &Path) -> PathBuf {
     normal
 }
 
-impl Kernel {
+/// A file that a program has named.
+pub(crate) struct OwnFile {
+    /// Opened with `O_PATH`.
+    pub handle: fs::File,
+    /// Its canonical machine path.
+    pub path: PathBuf,
+}
+
+/// What a [`FileRef`] refers to.
+pub(crate) enum Found {
+    File(OwnFile),
+    /// A virtual descriptor.
+    Object(Fd),
+}
+
+/// The file system as the current thread sees it.
+#[derive(Clone, Copy)]
+pub(crate) struct Paths<'a> {
+    pub sandbox: &'a Sandbox,
+    pub tasks: &'a Tasks,
+    pub supervisor: &'a Supervisor,
+    /// True if the host does not check search permission for this process, and the program may have removed it.
+    pub checks_search: bool,
+}
+
+impl<'a> Paths<'a> {
+    /// Reads a call's path argument; empty if it has none.
+    pub fn read(&self, address: Ptr<u8>) -> Result<PathBuf, Errno> {
+        let path =
+            if address.is_null() { Vec::new() } else { self.tasks.memory().read_path(address)? };
+        Ok(OsString::from_vec(path).into())
+    }
+
+    pub fn is_host_fd(&self, fd: Fd) -> bool {
+        let Process { id, descriptors, .. } = self.tasks.process();
+        Numbers { supervisor: self.supervisor, process: *id, descriptors }.is_host(fd)
+    }
+
     /// Returns the host's `/proc` link for one of the program's descriptors, or for `AT_FDCWD`.
-    pub fn proc_link(&self, descriptor: u64) -> PathBuf {
-        crate::files::proc_link(self.process().id, Fd(descriptor as i32))
+    pub fn proc_link(&self, descriptor: Fd) -> PathBuf {
+        files::proc_link(self.tasks.process().id, descriptor)
     }
 
     /// Returns the process whose directory in `/proc` this descriptor refers to.
-    pub fn process_of_directory(&self, descriptor: u64) -> Option<&Process> {
+    pub fn process_of_directory(&self, descriptor: Fd) -> Option<&'a Process> {
         let path = fs::read_link(self.proc_link(descriptor)).ok()?;
         let id = path.strip_prefix(self.sandbox.host_proc()).ok()?.to_str()?.parse().ok();
         self.tasks.processes.iter().find(|process| Some(process.id) == id)
     }
 
     /// Resolves a path relative to a directory descriptor or `AT_FDCWD`. A final link is resolved only if `follows`.
-    pub fn locate(&self, directory: u64, path: &Path, follows: bool) -> Result<Place, Errno> {
+    pub fn locate(&self, directory: Fd, path: &Path, follows: bool) -> Result<Place, Errno> {
         Ok(self.look_up(directory, path, follows)?.0)
     }
 
     /// Like [`Self::locate`], but also returns the result of opening the file with `O_PATH`, if that was tried.
     pub fn look_up(
         &self,
-        directory: u64,
+        directory: Fd,
         path: &Path,
         follows: bool,
     ) -> Result<(Place, Option<Result<fs::File, Errno>>), Errno> {
@@ -107,12 +151,10 @@ impl Kernel {
     }
 
     /// Returns the path of the directory at which a relative path starts.
-    fn starting_directory(&self, directory: u64) -> Result<PathBuf, Errno> {
+    fn starting_directory(&self, directory: Fd) -> Result<PathBuf, Errno> {
         match fs::read_link(self.proc_link(directory)) {
             Ok(start) if start.is_absolute() => Ok(start),
-            Err(_) if directory as i32 <= 0 || self.is_host_fd(Fd(directory as i32)) => {
-                Err(Errno(libc::EBADF))
-            }
+            Err(_) if directory.0 <= 0 || self.is_host_fd(directory) => Err(Errno(libc::EBADF)),
             _ => Err(Errno(libc::ENOTDIR)),
         }
     }
@@ -122,10 +164,10 @@ impl Kernel {
     pub fn walk(&self, path: &Path, follows: bool) -> Result<Place, Errno> {
         let host_proc = Path::new(self.sandbox.host_proc());
         let aliases = [
-            PathBuf::from(format!("/proc/{}", self.process().virtual_pid)),
+            PathBuf::from(format!("/proc/{}", self.tasks.process().virtual_pid)),
             PathBuf::from("/proc/thread-self"),
             host_proc.join("self"),
-            host_proc.join(self.process().id.to_string()),
+            host_proc.join(self.tasks.process().id.to_string()),
         ];
         let mut left: Vec<OsString> = path.iter().rev().map(Into::into).collect();
         let mut done = PathBuf::new();
@@ -163,7 +205,7 @@ impl Kernel {
             if let Some(number) =
                 number.and_then(|it| it.parse::<u16>().ok()).filter(|_| left.is_empty())
             {
-                return Ok(Place::Descriptor(number.into()));
+                return Ok(Place::Descriptor(Fd(number.into())));
             }
             let Some(target) = self.link_target(&done) else { continue };
             links += 1;
@@ -177,52 +219,17 @@ impl Kernel {
         Ok(Place::Path(done))
     }
 
-    /// readlink(2) and readlinkat(2). `buffer` begins with an address and a capacity. Only the links in `/proc` differ
-    /// from the host's.
-    pub fn readlink(&mut self, link: FileRef, buffer: &[u64]) -> SyscallResult {
-        let named = self.path(link)?;
-        let path = match self.locate(link.descriptor, &named, false) {
-            Ok(Place::Path(path)) if path.starts_with("/proc") => path,
-            Err(missing @ Errno(libc::ENOENT)) if !named.as_os_str().is_empty() => {
-                return Err(missing);
-            }
-            _ => return Ok(Outcome::PassThrough),
-        };
-        let (pid, tid) = (self.process().virtual_pid, self.thread().virtual_tid);
-        let number =
-            path.strip_prefix("/proc/self/fd").ok().and_then(|it| it.to_str()?.parse().ok());
-        let target = match (named.file_name().and_then(|name| name.to_str()), number) {
-            _ if matches!(self.content(&path), Content::Missing) => {
-                return Err(Errno(libc::ENOENT));
-            }
-            (Some("self"), _) => pid.to_string().into(),
-            (Some("thread-self"), _) => format!("{pid}/task/{tid}").into(),
-            (_, Some(number)) if !self.is_host_fd(Fd(number as i32)) => {
-                self.object_name(number)?.into()
-            }
-            _ => {
-                self.open_place(&path)?;
-                self.without_host_numbers(self.link_target(&path).ok_or(Errno(libc::EINVAL))?)
-            }
-        };
-        let capacity = usize::try_from(buffer[1] as i32).ok().filter(|capacity| *capacity > 0);
-        let mut bytes = target.into_os_string().into_vec();
-        bytes.truncate(capacity.ok_or(Errno(libc::EINVAL))?);
-        self.write_bytes(buffer[0], &bytes)?;
-        Ok(Outcome::Return(bytes.len() as i64))
-    }
-
     /// access(2) and its kin. The host answers, unless it has another view of the file than the program.
-    pub fn access(&mut self, target: FileRef, mode: u64) -> SyscallResult {
-        let (named, mode) = (self.path(target)?, mode as u32);
-        let follows = target.flags as i32 & libc::AT_SYMLINK_NOFOLLOW == 0;
+    pub fn access(&self, target: FileRef, mode: u32) -> SyscallResult {
+        let named = self.read(target.path)?;
+        let follows = target.flags & libc::AT_SYMLINK_NOFOLLOW == 0;
         let (path, file) = match self.look_up(target.descriptor, &named, follows) {
             _ if mode > 0o7 || named.as_os_str().is_empty() => return Ok(Outcome::PassThrough),
             Ok((Place::Path(path), file)) => (path, file),
             Err(missing @ Errno(libc::ENOENT)) => return Err(missing),
             _ => return Ok(Outcome::PassThrough),
         };
-        let permitted = match self.content(&path) {
+        let permitted = match content(&path) {
             Content::Missing => return Err(Errno(libc::ENOENT)),
             Content::Text(_) => 0o4,
             Content::Real if follows && self.is_executable_by_pid(&named) => 0o5,
@@ -244,35 +251,7 @@ impl Kernel {
     /// True for `/proc/PID/exe` with the caller's virtual pid, a link that the host cannot follow.
     pub fn is_executable_by_pid(&self, named: &Path) -> bool {
         named.ends_with("exe")
-            && named == Path::new(&format!("/proc/{}/exe", self.process().virtual_pid))
-    }
-
-    /// chdir(2), which must not enter what the machine lacks.
-    pub fn chdir(&mut self, call: &Syscall) -> SyscallResult {
-        let target = FileRef::path(call.arguments[0], 0);
-        match self.locate(target.descriptor, &self.path(target)?, true) {
-            Ok(Place::Path(path)) if matches!(self.content(&path), Content::Missing) => {
-                Err(Errno(libc::ENOENT))
-            }
-            Err(missing @ Errno(libc::ENOENT)) => Err(missing),
-            _ => Ok(Outcome::PassThrough),
-        }
-    }
-
-    /// getcwd(2). Only a directory in `/proc` has another path than the host gives.
-    pub fn getcwd(&mut self, call: &Syscall) -> SyscallResult {
-        let [address, capacity, ..] = call.arguments;
-        let path = fs::read_link(self.proc_link(libc::AT_FDCWD as u64)).ok();
-        let Some(path) = path.filter(|path| path.starts_with("/proc")) else {
-            return Ok(Outcome::PassThrough);
-        };
-        let mut bytes = self.with_virtual_ids(path).into_os_string().into_vec();
-        bytes.push(0);
-        if bytes.len() as u64 > capacity {
-            return Err(Errno(libc::ERANGE));
-        }
-        self.write_bytes(address, &bytes)?;
-        Ok(Outcome::Return(bytes.len() as i64))
+            && named == Path::new(&format!("/proc/{}/exe", self.tasks.process().virtual_pid))
     }
 
     /// Converts a path in the host's procfs to the one that the program knows. A process that is gone gets the id 0.
@@ -300,33 +279,6 @@ impl Kernel {
         converted
     }
 
-    /// Replaces the host's ids in the path of an open file, or the inode number that names an `O_TMPFILE`.
-    fn without_host_numbers(&self, path: PathBuf) -> PathBuf {
-        let path = self.with_virtual_ids(path);
-        let name = path.file_name().unwrap_or_default().as_bytes();
-        if name.starts_with(b"#") && name.ends_with(b" (deleted)") {
-            return path.with_file_name("#0 (deleted)");
-        }
-        path
-    }
-
-    /// Returns what `/proc/self/fd` shows for a virtual descriptor.
-    fn object_name(&mut self, descriptor: u64) -> Result<String, Errno> {
-        let object = self.object(Fd(descriptor as i32)).map_err(|_| Errno(libc::ENOENT))?;
-        let inode = self.objects[object].inode;
-        let name = match self.objects[object].object {
-            Object::Output(_) | Object::Pipe(_) => return Ok(format!("pipe:[{inode}]")),
-            Object::Socket(_) => return Ok(format!("socket:[{inode}]")),
-            Object::Random => "/dev/urandom",
-            Object::Eventfd(_) => "anon_inode:[eventfd]",
-            Object::Timerfd(_) => "anon_inode:[timerfd]",
-            Object::Epoll(_) => "anon_inode:[eventpoll]",
-            Object::Inotify(_) => "anon_inode:inotify",
-            _ => "anon_inode:[file]",
-        };
-        Ok(name.into())
-    }
-
     fn link_target(&self, path: &Path) -> Option<PathBuf> {
         // The links of other processes are not the program's business.
         if path.starts_with("/proc") && !path.starts_with(PROC_SELF) {
@@ -339,8 +291,99 @@ impl Kernel {
     /// Opens a canonical machine path with `O_PATH`, without following it if it is a link.
     pub fn open_place(&self, path: &Path) -> Result<fs::File, Errno> {
         let Ok(rest) = path.strip_prefix(PROC_SELF) else { return self.sandbox.open(path) };
-        let real = Path::new("/proc").join(self.process().id.to_string()).join(rest);
+        let real = Path::new("/proc").join(self.tasks.process().id.to_string()).join(rest);
         let flags = OFlags::PATH | OFlags::NOFOLLOW | OFlags::CLOEXEC;
-        Ok(rustix::fs::open(real, flags, rustix::fs::Mode::empty())?.into())
+        Ok(rustix::fs::open(real, flags, Mode::empty())?.into())
+    }
+
+    /// Resolves a path argument; `None` if it is invalid, which the host will report.
+    pub fn place(&self, (directory, path): Named, follows: bool) -> Option<Place> {
+        self.locate(directory, &self.read(path).ok()?, follows).ok()
+    }
+
+    /// Looks up the file that a call names.
+    pub fn find(&self, target: FileRef) -> Result<Found, Errno> {
+        self.find_path(target, &self.read(target.path)?)
+    }
+
+    /// Like [`Self::find`], when the path has been read.
+    fn find_path(&self, target: FileRef, path: &Path) -> Result<Found, Errno> {
+        let flags = target.flags;
+        let is_meant = target.path.is_null() || flags & libc::AT_EMPTY_PATH != 0;
+        let (place, opened) = if is_meant && path.as_os_str().is_empty() {
+            (Place::Descriptor(target.descriptor), None)
+        } else {
+            self.look_up(target.descriptor, path, flags & libc::AT_SYMLINK_NOFOLLOW == 0)?
+        };
+        let file = match place {
+            Place::Descriptor(number) if number.0 >= 0 && !self.is_host_fd(number) => {
+                return Ok(Found::Object(number));
+            }
+            Place::Descriptor(number) => {
+                let missing = if path.as_os_str().is_empty() { libc::EBADF } else { libc::ENOENT };
+                let flags = OFlags::PATH | OFlags::CLOEXEC;
+                let opened = rustix::fs::open(self.proc_link(number), flags, Mode::empty());
+                let handle = fs::File::from(opened.map_err(|_| Errno(missing))?);
+                OwnFile { path: self.path_behind(&handle)?, handle }
+            }
+            Place::Path(path) if path.starts_with("/proc") && is_missing(&path) => {
+                return Err(Errno(libc::ENOENT));
+            }
+            Place::Path(path) if self.checks_search && self.is_closed(&path) => {
+                return Err(Errno(libc::EACCES));
+            }
+            Place::Path(path) => {
+                OwnFile { handle: opened.unwrap_or_else(|| self.open_place(&path))?, path }
+            }
+        };
+        if names_directory(path) && !file.handle.metadata()?.is_dir() {
+            return Err(Errno(libc::ENOTDIR));
+        }
+        Ok(Found::File(file))
+    }
+
+    /// True if one of the program's own directories on the way to this path denies it search permission.
+    fn is_closed(&self, path: &Path) -> bool {
+        let parents = path.ancestors().skip(1).take_while(|it| self.sandbox.is_writable(it));
+        let mut found = parents.filter_map(|it| self.sandbox.open(it).ok()?.metadata().ok());
+        found.any(|it| it.is_dir() && it.mode() & libc::S_IXUSR == 0)
+    }
+
+    /// Returns the canonical machine path of a file that this process has taken from the program.
+    pub fn path_behind(&self, handle: &impl AsRawFd) -> Result<PathBuf, Errno> {
+        let path = self.with_virtual_ids(fs::read_link(link_to(handle))?);
+        match path.starts_with("/proc").then(|| self.walk(&path, false)) {
+            Some(Ok(Place::Path(canonical))) => Ok(canonical),
+            _ => Ok(path),
+        }
+    }
+
+    /// Opens what the program finds at a path with `O_PATH`; `None` unless that is where it may write.
+    pub fn open_own_file(&self, path: &Path) -> Result<Option<fs::File>, Errno> {
+        Ok(self.own_file(FileRef::path(Ptr::NULL, 0), path)?.map(|file| file.handle))
+    }
+
+    /// Opens a file with `O_PATH`; `None` if it is outside the directories that the program may write to.
+    pub fn own_file(&self, target: FileRef, path: &Path) -> Result<Option<OwnFile>, Errno> {
+        let Found::File(file) = self.find_path(target, path)? else { return Ok(None) };
+        Ok(self.sandbox.is_own(&file.path).then_some(file))
+    }
+
+    /// Duplicates one of the program's descriptors into this process (pidfd_getfd(2)). Both share the file offset.
+    pub fn duplicate_from_program(&self, descriptor: Fd) -> Option<OwnedFd> {
+        files::duplicate(self.tasks.process().id, descriptor.0 as u64)
+    }
+
+    /// Fails with `EACCES` if the path leads to a regular file that is not the machine's own. Before Linux 6.2, Landlock lets
+    /// a program truncate any file that it does not open for writing.
+    pub fn check_truncation(&self, (descriptor, path): Named) -> Result<(), Errno> {
+        match self.find(FileRef::at(descriptor, path, 0))? {
+            Found::File(file)
+                if file.handle.metadata()?.is_file() && !self.sandbox.is_own(&file.path) =>
+            {
+                Err(Errno(libc::EACCES))
+            }
+            _ => Ok(()),
+        }
     }
 }

@@ -29,9 +29,9 @@ pub(crate) use self::{foreign::is_foreign, layout::clear_memory_file_systems};
 use crate::{
     Program,
     errno::Errno,
+    files::birth_time,
     hardware::{EMULATED_PREFIXES, HSPERFDATA},
     machine_files::Checkout,
-    metadata::birth_time,
 };
 
 /// The id of a machine's user and of its group.

@@ -403,7 +403,7 @@ impl Future for Scheduler {
         kernel.waker = context.waker().clone();
         // Whatever woke this future may have made a descriptor ready.
         kernel.tasks.needs_retry = true;
-        kernel.stamp_written_files();
+        kernel.metadata().stamp_written_files();
         kernel.clock.catch_up(kernel.env.clock.as_ref());
         self.run_until_blocked().unwrap_or_else(|stop| {
             Poll::Ready(Termination::Failed(match stop {
@@ -419,6 +419,6 @@ impl Drop for Scheduler {
         if let Some(strace) = &mut self.strace {
             strace.trace_last_mappings(&self.kernel.tasks);
         }
-        self.kernel.stamp_last_writes();
+        self.kernel.metadata().stamp_last_writes();
     }
 }

@@ -16,10 +16,9 @@ use crate::{
     abi::arguments::Fd,
     calls,
     errno::Errno,
-    files,
+    files::{self, link_to},
     kernel::Kernel,
     limits::{MAX_DIRECTORY_BYTES, Stop},
-    metadata::link_to,
     sandbox::Sandbox,
     tasks::ThreadState,
 };

@@ -7,15 +7,16 @@ use std::{fs, io, os::unix::fs::MetadataExt as _};
 
 use retrial_sim::Inode;
 use retrial_trap::Syscall;
-use syscalls::Sysno;
 
 use super::Files;
 use crate::{
-    errno::Errno, kernel::Kernel, limits::MAX_DIRECTORY_BYTES, metadata::FileRef, paths::Place,
+    abi::file::{Named, PathCall},
+    errno::Errno,
+    kernel::Kernel,
+    limits::MAX_DIRECTORY_BYTES,
+    paths::Place,
     wait::Outcome,
 };
-
-const WORKING_DIRECTORY: u64 = libc::AT_FDCWD as u64;
 
 /// What a call will have done if it succeeds. Paths are disk paths.
 pub(super) enum Change {
@@ -27,9 +28,6 @@ pub(super) enum Change {
     /// With the host's inode number at the first path, before the call.
     Exchange(String, String, u64),
 }
-
-/// A `dirfd` and the address of a path.
-type Named = (u64, u64);
 
 impl Kernel {
     /// Prepares for an outcome that takes effect now. Returns it, or an error if the disk refuses the call.
@@ -45,36 +43,17 @@ impl Kernel {
     }
 
     fn before_pass_through(&mut self, call: &Syscall) -> Result<(), Errno> {
-        let Some(name) = self.disk.as_ref().and_then(|_| Sysno::new(call.number as usize)) else {
+        let Some(call) = self.disk.as_ref().and_then(|_| PathCall::of(call)) else {
             return Ok(());
         };
-        let [first, second, third, fourth, fifth, _] = call.arguments;
-        let here = |path| (WORKING_DIRECTORY, path);
-        let change = match name {
-            Sysno::openat => self.opening((first, second), third as i32),
-            Sysno::truncate => self.opening(here(first), libc::O_TRUNC),
-            Sysno::mkdirat | Sysno::mknodat => Ok(self.creating((first, second))),
-            Sysno::symlinkat => Ok(self.creating((second, third))),
-            Sysno::linkat => self.linking((first, second), (third, fourth), fifth as i32),
-            Sysno::unlinkat => Ok(self.removing((first, second))),
-            Sysno::renameat => self.renaming((first, second), (third, fourth), 0),
-            Sysno::renameat2 => self.renaming((first, second), (third, fourth), fifth as u32),
-            #[cfg(target_arch = "x86_64")]
-            Sysno::open => self.opening(here(first), second as i32),
-            #[cfg(target_arch = "x86_64")]
-            Sysno::creat => self.opening(here(first), libc::O_CREAT | libc::O_TRUNC),
-            #[cfg(target_arch = "x86_64")]
-            Sysno::mkdir | Sysno::mknod => Ok(self.creating(here(first))),
-            #[cfg(target_arch = "x86_64")]
-            Sysno::symlink => Ok(self.creating(here(second))),
-            #[cfg(target_arch = "x86_64")]
-            Sysno::link => self.linking(here(first), here(second), 0),
-            #[cfg(target_arch = "x86_64")]
-            Sysno::unlink | Sysno::rmdir => Ok(self.removing(here(first))),
-            #[cfg(target_arch = "x86_64")]
-            Sysno::rename => self.renaming(here(first), here(second), 0),
-            _ => return Ok(()),
-        }?;
+        let change = match call {
+            PathCall::Open(named, flags) => self.opening(named, flags)?,
+            PathCall::Truncate(named, _) => self.opening(named, libc::O_TRUNC)?,
+            PathCall::Make(named) | PathCall::Symlink(named) => self.creating(named),
+            PathCall::Link(from, to, flags) => self.linking(from, to, flags)?,
+            PathCall::Unlink(named) | PathCall::Rmdir(named) => self.removing(named),
+            PathCall::Rename(from, to, flags) => self.renaming(from, to, flags)?,
+        };
         if let Some(disk) = &mut self.disk {
             disk.pending = change;
         }
@@ -87,18 +66,12 @@ impl Kernel {
         disk.pending.take().map_or(Ok(()), |change| disk.files.apply(change))
     }
 
-    /// Resolves a path; `None` if it is invalid, which the host will report.
-    fn place(&self, (descriptor, path): Named, follows: bool) -> Option<Place> {
-        let path = self.path(FileRef { descriptor, path, flags: 0 }).ok()?;
-        self.locate(descriptor, &path, follows).ok()
-    }
-
     /// Returns the disk path of a name, and the metadata of what is there; `None` unless it is on the disk.
     fn entry(&self, named: Named, follows: bool) -> Option<(&Files, String, Option<fs::Metadata>)> {
         let files = &self.disk.as_ref()?.files;
-        let path = match self.place(named, follows)? {
+        let path = match self.paths().place(named, follows)? {
             Place::Path(path) => path,
-            Place::Descriptor(number) => fs::read_link(self.proc_link(number)).ok()?,
+            Place::Descriptor(number) => fs::read_link(self.paths().proc_link(number)).ok()?,
         };
         let path = files.disk_path(&path)?;
         let found = files.status(&path);
@@ -132,13 +105,13 @@ impl Kernel {
     fn linking(&mut self, from: Named, to: Named, flags: i32) -> Result<Option<Change>, Errno> {
         let Some((_, to, None)) = self.entry(to, false) else { return Ok(None) };
         let follows = flags & libc::AT_SYMLINK_FOLLOW != 0;
-        let descriptor = match self.place(from, follows) {
+        let descriptor = match self.paths().place(from, follows) {
             Some(Place::Descriptor(number)) => Some(number),
             None if flags & libc::AT_EMPTY_PATH != 0 => Some(from.0),
             _ => None,
         };
         let inode = match (descriptor, self.entry(from, follows)) {
-            (Some(number), _) => self.disk_file(number)?.map(|file| file.inode),
+            (Some(number), _) => self.disk_file(number.0 as u64)?.map(|file| file.inode),
             (None, Some((files, from, Some(_)))) => Some(files.inode(&from)?),
             (None, _) => None,
         };

@@ -19,7 +19,7 @@ use retrial_sim::{Entry, Inode};
 use rustix::fs::{CWD, FileType, Mode};
 
 use super::{Files, as_owner, compare, reopen};
-use crate::{machine_files::remove_tree, metadata::link_to};
+use crate::{files::link_to, machine_files::remove_tree};
 
 /// The prefix of the names under which entries wait, at the top of their file system, for their final place.
 const DISPLACED: &str = ".retrial-displaced-";

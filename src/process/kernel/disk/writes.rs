@@ -26,11 +26,10 @@ use super::{Disk, Files, PAGE};
 use crate::{
     abi::arguments::Fd,
     errno::Errno,
-    files,
+    files::{self, is_unnamed, link_to},
     kernel::Kernel,
     limits::{MAX_DIRECTORY_BYTES, MAX_FILE_BYTES},
     memory::{Iovec, total_length, without_first},
-    metadata::{is_unnamed, link_to},
     streams::MAX_TRANSFER_BYTES,
     wait::{On, Outcome, SyscallResult, Wait},
 };
@@ -119,9 +118,12 @@ impl Kernel {
         let Some(disk) = self.disk.as_ref().filter(|_| self.is_host_fd(Fd(number as i32))) else {
             return Ok(None);
         };
-        let Ok(link) = fs::read_link(self.proc_link(number)) else { return Ok(None) };
+        let Ok(link) = fs::read_link(self.paths().proc_link(Fd(number as i32))) else {
+            return Ok(None);
+        };
         let Some(path) = disk.files.disk_path(&link) else { return Ok(None) };
-        let Some(real) = self.duplicate_from_program(number).map(File::from) else {
+        let Some(real) = self.paths().duplicate_from_program(Fd(number as i32)).map(File::from)
+        else {
             let what = "write to a simulated disk, where pidfd_getfd is forbidden";
             return Err(self.unsupported(what.to_owned(), libc::EIO));
         };

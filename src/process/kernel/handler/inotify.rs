@@ -5,12 +5,15 @@ use std::sync::Arc;
 use retrial_env::Lock;
 
 use crate::{
-    abi::arguments::{Fd, Ptr},
+    abi::{
+        arguments::{Fd, Ptr},
+        file::FileRef,
+    },
     errno::Errno,
     inotify::{Inotify, READS},
     kernel::Kernel,
-    metadata::{FileRef, Found},
     objects::Object,
+    paths::Found,
     wait::{Outcome, SyscallResult},
 };
 
@@ -29,8 +32,8 @@ impl Kernel {
             return Err(Errno(libc::EINVAL));
         }
         let flags = if mask & libc::IN_DONT_FOLLOW == 0 { 0 } else { libc::AT_SYMLINK_NOFOLLOW };
-        let target = FileRef::path(path.address(), flags);
-        let Found::File(file) = self.find(target, &self.path(target)?)? else {
+        let target = FileRef::path(path, flags);
+        let Found::File(file) = self.paths().find(target)? else {
             return Err(Errno(libc::EINVAL));
         };
         let real = file.handle.metadata()?;

@@ -6,10 +6,13 @@
 mod children;
 mod descriptors;
 mod futex;
+mod hardware;
 mod inotify;
 mod invoke;
 mod ipc;
 mod life_cycle;
+mod metadata;
+mod paths;
 mod polling;
 mod process;
 mod sched;
@@ -25,12 +28,13 @@ mod untyped;
 use retrial_trap::{Syscall, is_fault_query};
 use syscalls::Sysno;
 
+#[cfg(target_arch = "x86_64")]
+use crate::abi::file::AT_FDCWD;
 use crate::{
     abi::arguments::Fd,
     calls::{self, FSTATAT, ON_A_FILE, ON_NAMES},
     errno::Errno,
     kernel::Kernel,
-    metadata::FileRef,
     policy::{FCNTLS, IOCTLS},
     tasks::ThreadState,
     wait::{Outcome, SyscallResult},
@@ -84,10 +88,10 @@ impl Kernel {
             Sysno::times => self.invoke(Self::times, call),
             Sysno::getrusage => self.invoke(Self::getrusage, call),
             Sysno::sched_yield => self.invoke(Self::sched_yield, call),
-            Sysno::sched_getaffinity => self.sched_getaffinity(call),
+            Sysno::sched_getaffinity => self.invoke(Self::sched_getaffinity, call),
             Sysno::sched_setaffinity => self.invoke(Self::sched_setaffinity, call),
-            Sysno::getcpu => self.getcpu(call),
-            Sysno::getrandom => self.getrandom(call),
+            Sysno::getcpu => self.invoke(Self::getcpu, call),
+            Sysno::getrandom => self.invoke(Self::getrandom, call),
 
             Sysno::getpid => self.invoke(Self::getpid, call),
             Sysno::gettid => self.invoke(Self::gettid, call),
@@ -158,10 +162,10 @@ impl Kernel {
             Sysno::shmctl => self.invoke(Self::shmctl, call),
             Sysno::shmat | Sysno::shmdt => self.screen_shm(name),
 
-            Sysno::uname => self.uname(call),
-            Sysno::getgroups => self.getgroups(call),
-            Sysno::sysinfo => self.sysinfo(call),
-            Sysno::openat => self.open(FileRef::at(call, call.arguments[2])),
+            Sysno::uname => self.invoke(Self::uname, call),
+            Sysno::getgroups => self.invoke(Self::getgroups, call),
+            Sysno::sysinfo => self.invoke(Self::sysinfo, call),
+            Sysno::openat => self.invoke(Self::openat, call),
 
             Sysno::flock => self.invoke(Self::flock, call),
             Sysno::ftruncate if self.is_host_fd(Fd(call.arguments[0] as i32)) => {
@@ -195,30 +199,22 @@ impl Kernel {
             Sysno::dup3 => self.invoke(Self::dup3, call),
             Sysno::fcntl => self.invoke(Self::fcntl, call),
             Sysno::ioctl => self.invoke(Self::ioctl, call),
-            Sysno::fstat => self.stat(FileRef::descriptor(call.arguments[0]), call.arguments[1]),
-            FSTATAT => self.stat(FileRef::at(call, call.arguments[3]), call.arguments[2]),
-            Sysno::readlinkat => self.readlink(FileRef::at(call, 0), &call.arguments[2..]),
-            Sysno::faccessat => self.access(FileRef::at(call, 0), call.arguments[2]),
-            Sysno::faccessat2 => {
-                self.access(FileRef::at(call, call.arguments[3]), call.arguments[2])
-            }
-            Sysno::chdir => self.chdir(call),
-            Sysno::getcwd => self.getcwd(call),
-            Sysno::statx => self.statx(call),
-            Sysno::statfs => self.statfs(FileRef::path(call.arguments[0], 0), call.arguments[1]),
-            Sysno::fstatfs => {
-                self.statfs(FileRef::descriptor(call.arguments[0]), call.arguments[1])
-            }
-            Sysno::fchmod => self.chmod(FileRef::descriptor(call.arguments[0]), call.arguments[1]),
-            Sysno::fchmodat => self.chmod(FileRef::at(call, 0), call.arguments[2]),
-            Sysno::fchown => {
-                self.chown(FileRef::descriptor(call.arguments[0]), &call.arguments[1..])
-            }
-            Sysno::fchownat => {
-                self.chown(FileRef::at(call, call.arguments[4]), &call.arguments[2..])
-            }
-            Sysno::utimensat => self.utimensat(call),
-            Sysno::getdents64 => self.getdents(call),
+            Sysno::fstat => self.invoke(Self::fstat, call),
+            FSTATAT => self.invoke(Self::fstatat, call),
+            Sysno::readlinkat => self.invoke(Self::readlinkat, call),
+            Sysno::faccessat => self.invoke(Self::faccessat, call),
+            Sysno::faccessat2 => self.invoke(Self::faccessat2, call),
+            Sysno::chdir => self.invoke(Self::chdir, call),
+            Sysno::getcwd => self.invoke(Self::getcwd, call),
+            Sysno::statx => self.invoke(Self::statx, call),
+            Sysno::statfs => self.invoke(Self::statfs, call),
+            Sysno::fstatfs => self.invoke(Self::fstatfs, call),
+            Sysno::fchmod => self.invoke(Self::fchmod, call),
+            Sysno::fchmodat => self.invoke(Self::fchmodat, call),
+            Sysno::fchown => self.invoke(Self::fchown, call),
+            Sysno::fchownat => self.invoke(Self::fchownat, call),
+            Sysno::utimensat => self.invoke(Self::utimensat, call),
+            Sysno::getdents64 => self.invoke(Self::getdents64, call),
             Sysno::lseek => self.invoke(Self::lseek, call),
             Sysno::pipe2 => self.invoke(Self::pipe2, call),
             Sysno::eventfd2 => self.invoke(Self::eventfd2, call),
@@ -261,7 +257,7 @@ impl Kernel {
             Sysno::sendmmsg => self.invoke(Self::sendmmsg, call),
             Sysno::recvmmsg => self.invoke(Self::recvmmsg, call),
             Sysno::splice => self.invoke(Self::splice, call),
-            _ if ON_NAMES.contains(&name) => self.change_names(name, call),
+            _ if ON_NAMES.contains(&name) => self.change_names(call),
             _ => self.dispatch_rare(name, call),
         }
     }
@@ -278,25 +274,40 @@ impl Kernel {
             Sysno::signalfd => {
                 self.invoke(|it: &mut Self, fd, set, size| it.signalfd4(fd, set, size, 0), call)
             }
-            Sysno::open => self.open(FileRef::path(call.arguments[0], call.arguments[1] as i32)),
-            Sysno::stat => self.stat(FileRef::path(call.arguments[0], 0), call.arguments[1]),
-            Sysno::readlink => {
-                self.readlink(FileRef::path(call.arguments[0], 0), &call.arguments[1..])
+            Sysno::open => {
+                self.invoke(|it: &mut Self, path, flags| it.openat(AT_FDCWD, path, flags), call)
             }
-            Sysno::lstat => {
-                let link = FileRef::path(call.arguments[0], libc::AT_SYMLINK_NOFOLLOW);
-                self.stat(link, call.arguments[1])
+            Sysno::stat => {
+                self.invoke(|it: &mut Self, path, to| it.fstatat(AT_FDCWD, path, to, 0), call)
             }
-            Sysno::access => self.access(FileRef::path(call.arguments[0], 0), call.arguments[1]),
-            Sysno::chmod => self.chmod(FileRef::path(call.arguments[0], 0), call.arguments[1]),
-            Sysno::chown => self.chown(FileRef::path(call.arguments[0], 0), &call.arguments[1..]),
-            Sysno::lchown => {
-                let link = FileRef::path(call.arguments[0], libc::AT_SYMLINK_NOFOLLOW);
-                self.chown(link, &call.arguments[1..])
+            Sysno::readlink => self.invoke(
+                |it: &mut Self, path, to, size| it.readlinkat(AT_FDCWD, path, to, size),
+                call,
+            ),
+            Sysno::lstat => self.invoke(
+                |it: &mut Self, path, to| it.fstatat(AT_FDCWD, path, to, libc::AT_SYMLINK_NOFOLLOW),
+                call,
+            ),
+            Sysno::access => {
+                self.invoke(|it: &mut Self, path, mode| it.faccessat(AT_FDCWD, path, mode), call)
             }
-            Sysno::creat => {
-                self.open(FileRef::path(call.arguments[0], libc::O_WRONLY | libc::O_CREAT))
+            Sysno::chmod => {
+                self.invoke(|it: &mut Self, path, mode| it.fchmodat(AT_FDCWD, path, mode), call)
             }
+            Sysno::chown => self.invoke(
+                |it: &mut Self, path, uid, gid| it.fchownat(AT_FDCWD, path, uid, gid, 0),
+                call,
+            ),
+            Sysno::lchown => self.invoke(
+                |it: &mut Self, path, uid, gid| {
+                    it.fchownat(AT_FDCWD, path, uid, gid, libc::AT_SYMLINK_NOFOLLOW)
+                },
+                call,
+            ),
+            Sysno::creat => self.invoke(
+                |it: &mut Self, path| it.openat(AT_FDCWD, path, libc::O_WRONLY | libc::O_CREAT),
+                call,
+            ),
             Sysno::dup2 => self.invoke(|it: &mut Self, from, to| it.dup2(from, to, 0), call),
             Sysno::pipe => self.invoke(|it: &mut Self, fds| it.pipe2(fds, 0), call),
             Sysno::eventfd => self.invoke(|it: &mut Self, value| it.eventfd2(value, 0), call),
@@ -311,8 +322,7 @@ impl Kernel {
 
     /// Handles the calls that the table does not dispatch: rare ones that need little or no state.
     fn dispatch_rare(&mut self, name: Sysno, call: &Syscall) -> SyscallResult {
-        let [first, second, third, fourth, ..] = call.arguments;
-        let link = FileRef::path(first, libc::AT_SYMLINK_NOFOLLOW);
+        let [first, second, third, ..] = call.arguments;
         match name {
             Sysno::execveat => Ok(Outcome::Execve),
             Sysno::prctl => self.invoke(Self::prctl, call),
@@ -325,13 +335,11 @@ impl Kernel {
             // All of a machine's I/O has the default priority.
             Sysno::ioprio_get | Sysno::ioprio_set => Ok(Outcome::Return(0)),
 
-            Sysno::setxattr | Sysno::removexattr => self.change_metadata(FileRef::path(first, 0)),
-            Sysno::lsetxattr | Sysno::lremovexattr => self.change_metadata(link),
-            Sysno::fsetxattr | Sysno::fremovexattr => {
-                self.change_metadata(FileRef::descriptor(first))
-            }
-            Sysno::fchmodat2 => self.chmod(FileRef::at(call, fourth), third),
-            Sysno::mknodat => self.mknod(name, call, third),
+            Sysno::setxattr | Sysno::removexattr => self.invoke(Self::setxattr, call),
+            Sysno::lsetxattr | Sysno::lremovexattr => self.invoke(Self::lsetxattr, call),
+            Sysno::fsetxattr | Sysno::fremovexattr => self.invoke(Self::fsetxattr, call),
+            Sysno::fchmodat2 => self.invoke(Self::fchmodat2, call),
+            Sysno::mknodat => self.mknod(call, third),
             Sysno::preadv2 => self.vectored(call, Sysno::readv, Sysno::preadv),
             Sysno::pwritev2 => self.vectored(call, Sysno::writev, Sysno::pwritev),
             // As for a file that cannot be spliced. Callers then read and write.
@@ -345,13 +353,15 @@ impl Kernel {
             }
 
             #[cfg(target_arch = "x86_64")]
-            Sysno::utime | Sysno::utimes => {
-                self.utimes(FileRef::path(first, 0), second, name == Sysno::utimes)
+            Sysno::utime => self.invoke(Self::utime, call),
+            #[cfg(target_arch = "x86_64")]
+            Sysno::utimes => {
+                self.invoke(|it: &mut Self, path, times| it.futimesat(AT_FDCWD, path, times), call)
             }
             #[cfg(target_arch = "x86_64")]
-            Sysno::futimesat => self.utimes(FileRef::at(call, 0), third, true),
+            Sysno::futimesat => self.invoke(Self::futimesat, call),
             #[cfg(target_arch = "x86_64")]
-            Sysno::mknod => self.mknod(name, call, second),
+            Sysno::mknod => self.mknod(call, second),
             // As on a processor without shadow stacks, AMX and CPUID faulting.
             #[cfg(target_arch = "x86_64")]
             Sysno::arch_prctl => Err(Errno(libc::EINVAL)),
@@ -402,10 +412,10 @@ impl Kernel {
     }
 
     /// mknod(2). Landlock confines where the file is created, but a device file would open a device of the host.
-    fn mknod(&mut self, name: Sysno, call: &Syscall, mode: u64) -> SyscallResult {
+    fn mknod(&mut self, call: &Syscall, mode: u64) -> SyscallResult {
         match mode as u32 & libc::S_IFMT {
             libc::S_IFCHR | libc::S_IFBLK => Err(Errno(libc::EPERM)),
-            _ => self.change_names(name, call),
+            _ => self.change_names(call),
         }
     }
 }

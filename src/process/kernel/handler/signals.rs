@@ -284,7 +284,7 @@ impl Kernel {
         if flags != 0 {
             return Err(Errno(libc::EINVAL));
         }
-        let target = match self.process_of_directory(fd.0 as u64) {
+        let target = match self.paths().process_of_directory(fd) {
             Some(process) => process.virtual_pid,
             None => self.pidfd(fd)?.0,
         };

@@ -107,7 +107,8 @@ impl Kernel {
             Name::Unix(name) => {
                 let permissions = self.objects[object].permissions.unwrap_or(0o777);
                 let mode = || permissions & !files::umask_of(self.process().id);
-                let file = SocketFile::create(&name, mode, |path| self.open_own_file(path))?;
+                let file =
+                    SocketFile::create(&name, mode, |path| self.paths().open_own_file(path))?;
                 self.sockets.bind_unix(id, name, file)?;
             }
             Name::Netlink(port) => drop(self.sockets[id].bind_netlink(port, pid)),
@@ -158,7 +159,8 @@ impl Kernel {
         let (is_connected, unfinished) = match self.sockets[id].destination(&address)? {
             Name::Unix(name) => {
                 self.sockets.autobind_for_credentials(id)?;
-                let peer = self.sockets.find_unix(id, &name, |path| self.open_own_file(path))?;
+                let peer =
+                    self.sockets.find_unix(id, &name, |path| self.paths().open_own_file(path))?;
                 let credentials = self.credentials();
                 (self.net().connect_unix(id, peer, credentials)?, libc::EAGAIN)
             }

@@ -240,7 +240,7 @@ impl Kernel {
         let to = match self.sockets.unix_recipient(id, bytes.len(), sending.to.as_ref())? {
             Recipient::Peer(peer) => peer,
             Recipient::Named(name) => {
-                self.sockets.find_unix(id, name, |path| self.open_own_file(path))?
+                self.sockets.find_unix(id, name, |path| self.paths().open_own_file(path))?
             }
         };
         let Some(length) = self.sockets.unix_room(id, to, bytes.len())? else { return Ok(None) };
@@ -324,7 +324,7 @@ impl Kernel {
         let mut rights = Vec::new();
         for &fd in fds {
             rights.push(if self.is_host_fd(fd) {
-                let copy = self.duplicate_from_program(fd.0 as u64).ok_or(Errno(libc::EBADF))?;
+                let copy = self.paths().duplicate_from_program(fd).ok_or(Errno(libc::EBADF))?;
                 Right::Host(Arc::new(copy))
             } else {
                 Right::Virtual(self.object(fd)?)

@@ -15,7 +15,11 @@ use rustix::fs::{MemfdFlags, OFlags, fcntl_getfl, fcntl_setfl};
 
 use super::records::{Identity, descriptors_for, identity, record_locks};
 use crate::{
-    Observer, abi::arguments::Fd, errno::Errno, files, metadata::link_to, sandbox::Sandbox,
+    Observer,
+    abi::arguments::Fd,
+    errno::Errno,
+    files::{self, link_to},
+    sandbox::Sandbox,
     tasks::Tasks,
 };
 

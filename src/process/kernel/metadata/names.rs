@@ -6,100 +6,66 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use retrial_trap::Syscall;
-use syscalls::Sysno;
-
-use super::{FileRef, OwnFile, link_to};
+use super::Metadata;
 use crate::{
+    abi::file::{Named, PathCall},
     errno::Errno,
-    hardware::Content,
-    kernel::Kernel,
-    paths::Place,
-    wait::{Outcome, SyscallResult},
+    files::link_to,
+    hardware::is_missing,
+    paths::{OwnFile, Place},
 };
-
-/// A `dirfd` and the address of a path.
-type Named = (u64, u64);
-
-/// What a call does to the names that it is given.
-enum Change {
-    Create(Named),
-    Remove(Named),
-    Truncate(Named),
-    /// The file at the first name gets the second. With `true`, the file at that may get the first.
-    Move(Named, Named, bool),
-}
-
-impl Change {
-    fn of(name: Sysno, call: &Syscall) -> Option<Change> {
-        let [first, second, third, fourth, fifth, _] = call.arguments;
-        let here = |path| (libc::AT_FDCWD as u64, path);
-        Some(match name {
-            Sysno::truncate => Change::Truncate(here(first)),
-            Sysno::mkdirat | Sysno::mknodat => Change::Create((first, second)),
-            Sysno::symlinkat => Change::Create((second, third)),
-            Sysno::unlinkat => Change::Remove((first, second)),
-            Sysno::linkat | Sysno::renameat | Sysno::renameat2 => {
-                let exchanges =
-                    name == Sysno::renameat2 && fifth as u32 & libc::RENAME_EXCHANGE != 0;
-                Change::Move((first, second), (third, fourth), exchanges)
-            }
-            #[cfg(target_arch = "x86_64")]
-            Sysno::mkdir | Sysno::mknod => Change::Create(here(first)),
-            #[cfg(target_arch = "x86_64")]
-            Sysno::symlink => Change::Create(here(second)),
-            #[cfg(target_arch = "x86_64")]
-            Sysno::unlink | Sysno::rmdir => Change::Remove(here(first)),
-            #[cfg(target_arch = "x86_64")]
-            Sysno::link | Sysno::rename => Change::Move(here(first), here(second), false),
-            _ => return None,
-        })
-    }
-}
 
 /// A canonical machine path that the program may write to, and what is there, opened with `O_PATH`.
 type Entry = (PathBuf, Option<File>);
 
-impl Kernel {
-    /// mkdir(2), unlink(2), rename(2) and their kin.
-    pub fn change_names(&mut self, name: Sysno, call: &Syscall) -> SyscallResult {
-        match Change::of(name, call) {
-            Some(Change::Create(named)) => {
+impl Metadata<'_> {
+    /// Prepares for mkdir(2), unlink(2), rename(2) and their kin.
+    pub fn before_change(&mut self, call: PathCall) -> Result<(), Errno> {
+        match call {
+            PathCall::Make(named) | PathCall::Symlink(named) => {
                 if let Some((path, None)) = self.own_entry(named, false)? {
                     self.before_change_of_entry(&path);
                     self.track_change(&path);
                 }
             }
-            Some(Change::Remove(named)) => {
+            PathCall::Unlink(named) | PathCall::Rmdir(named) => {
                 if let Some((path, Some(file))) = self.own_entry(named, false)? {
                     self.before_change_of_entry(&path);
                     self.inotify.before_removal(file);
                 }
             }
-            Some(Change::Truncate(named)) => {
-                self.check_truncation(named.0, named.1)?;
+            PathCall::Truncate(named, _) => {
+                self.paths().check_truncation(named)?;
                 if let Some((path, Some(file))) = self.own_entry(named, true)? {
                     self.take_over(&path, &file.metadata()?);
                     self.track_change(&path);
                 }
             }
-            Some(Change::Move(from, to, exchanges)) => {
-                let (from, to) = (self.own_entry(from, false)?, self.own_entry(to, false)?);
-                let Some((to, replaced)) = to else { return Ok(Outcome::PassThrough) };
-                self.before_change_of_entry(&to);
-                if let Some((from, Some(moved))) = from {
-                    self.before_change_of_entry(&from);
-                    self.before_move(&from, &moved, &to)?;
-                    match replaced {
-                        Some(other) if exchanges => self.before_move(&to, &other, &from)?,
-                        Some(replaced) => self.inotify.before_removal(replaced),
-                        None => {}
-                    }
-                }
+            PathCall::Link(from, to, _) => self.before_new_name(from, to, false)?,
+            PathCall::Rename(from, to, flags) => {
+                self.before_new_name(from, to, flags & libc::RENAME_EXCHANGE != 0)?;
             }
-            None => {}
+            // Its handler has looked up the file already, and calls `before_open`.
+            PathCall::Open(..) => {}
         }
-        Ok(Outcome::PassThrough)
+        Ok(())
+    }
+
+    /// The file at the first name gets the second. If the call `exchanges`, the file at that may get the first.
+    fn before_new_name(&mut self, from: Named, to: Named, exchanges: bool) -> Result<(), Errno> {
+        let (from, to) = (self.own_entry(from, false)?, self.own_entry(to, false)?);
+        let Some((to, replaced)) = to else { return Ok(()) };
+        self.before_change_of_entry(&to);
+        if let Some((from, Some(moved))) = from {
+            self.before_change_of_entry(&from);
+            self.before_move(&from, &moved, &to)?;
+            match replaced {
+                Some(other) if exchanges => self.before_move(&to, &other, &from)?,
+                Some(replaced) => self.inotify.before_removal(replaced),
+                None => {}
+            }
+        }
+        Ok(())
     }
 
     /// Prepares for an open(2) with these flags of a real file, which has this metadata if it exists.
@@ -121,15 +87,13 @@ impl Kernel {
 
     /// Looks up a name; `None` if the host is going to refuse the change.
     fn own_entry(&self, (descriptor, path): Named, follows: bool) -> Result<Option<Entry>, Errno> {
-        let named = self.path(FileRef { descriptor, path, flags: 0 });
-        match named.and_then(|named| self.look_up(descriptor, &named, follows)) {
+        let named = self.paths().read(path);
+        match named.and_then(|named| self.paths().look_up(descriptor, &named, follows)) {
             Ok((Place::Path(path), file)) if self.sandbox.is_writable(&path) => {
                 let file = file.unwrap_or_else(|| self.sandbox.open(&path)).ok();
                 Ok(Some((path, file)))
             }
-            Ok((Place::Path(path), _)) if matches!(self.content(&path), Content::Missing) => {
-                Err(Errno(libc::ENOENT))
-            }
+            Ok((Place::Path(path), _)) if is_missing(&path) => Err(Errno(libc::ENOENT)),
             _ => Ok(None),
         }
     }
@@ -156,9 +120,7 @@ impl Kernel {
             self.status_of_file(OwnFile { handle: handle.try_clone()?, path: path.into() })?;
         if !real.is_symlink() {
             let mode = Permissions::from_mode(shown.mode);
-            self.inotify.unobserved(&mut self.tasks.needs_retry, || {
-                fs::set_permissions(link_to(&handle), mode)
-            })?;
+            self.without_file_events(|| fs::set_permissions(link_to(&handle), mode))?;
         }
         self.stamp(&handle, shown.mtime)?;
         self.inode_at(path.into()).map(drop)

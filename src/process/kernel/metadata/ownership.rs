@@ -8,21 +8,21 @@ use std::{fs, io, os::unix::fs::symlink, path::Path};
 
 use rustix::fs::AtFlags;
 
-use super::{link_to, real_mtime, times::set_times};
-use crate::{errno::Errno, kernel::Kernel, limits::MAX_FILE_BYTES, sandbox::is_foreign};
+use super::{Metadata, real_mtime, times::set_times};
+use crate::{errno::Errno, files::link_to, limits::MAX_FILE_BYTES, sandbox::is_foreign};
 
 /// The start of the name of a copy until it is complete.
 const INCOMPLETE: &str = ".retrial-copy";
 
-impl Kernel {
+impl Metadata<'_> {
     /// Makes the file at this canonical machine path the machine's own, if it is another user's. Nothing that the program
     /// can see of it changes.
     pub(super) fn take_over(&mut self, path: &Path, real: &fs::Metadata) {
         if !is_foreign(real) || !self.is_original(path, real) {
             return;
         }
-        let sandbox = std::sync::Arc::clone(&self.sandbox);
-        let copied = self.inotify.unobserved(&mut self.tasks.needs_retry, || {
+        let sandbox = self.sandbox;
+        let copied = self.without_file_events(|| {
             let source = sandbox.source_path(path).ok_or(Errno(libc::ENOENT))?;
             let directory = sandbox.open(path.parent().unwrap_or(path))?;
             let (before, link) = (real_mtime(&directory.metadata()?), link_to(&directory));
@@ -63,7 +63,8 @@ impl Kernel {
     }
 
     fn report_foreign(&mut self, path: &Path) {
-        self.unsupported(
+        self.reported.unsupported(
+            self.observer,
             format!("access to {}, which another user owns", path.display()),
             libc::EACCES,
         );

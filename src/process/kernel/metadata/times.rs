@@ -18,8 +18,12 @@ use rustix::{
     time::{ClockId, clock_gettime},
 };
 
-use super::{link_to, real_mtime};
-use crate::{abi::time::SECOND, errno::Errno, files, kernel::Kernel};
+use super::{Metadata, real_mtime};
+use crate::{
+    abi::time::SECOND,
+    errno::Errno,
+    files::{self, link_to},
+};
 
 /// An mtime that is at least this many seconds from the ctime is the machine's.
 const GAP: u64 = 24 * 60 * 60;
@@ -27,10 +31,10 @@ const GAP: u64 = 24 * 60 * 60;
 /// The granularity of modification times, in nanoseconds.
 const GRANULARITY: u64 = SECOND / 10;
 
-/// The limit on [`Writes::changed`]. When it is reached, those files are stamped at once.
+/// The limit on [`super::Writes::changed`]. When it is reached, those files are stamped at once.
 const MAX_CHANGED: usize = 1024;
 
-/// Renames add nothing to [`Writes::open`] beyond this size. Opens are limited by the program's descriptors.
+/// Renames add nothing to [`super::Writes::open`] beyond this size. Opens are limited by the program's descriptors.
 const MAX_OPEN: usize = 4096;
 
 /// Up to this many files count as open without a look at the program's descriptors.
@@ -40,23 +44,6 @@ const ASSUMED_OPEN: usize = 16;
 /// them. It outlasts a restart, as those mtimes do.
 const LOOKALIKES: &str = "mtimes";
 const MAX_LOOKALIKES: usize = 100_000;
-
-/// The files that may have a time of the host, by their canonical machine paths.
-#[derive(Default)]
-pub(super) struct Writes {
-    /// The files and directories that calls have named since the last stamping.
-    changed: BTreeSet<PathBuf>,
-    /// The files that have been opened for writing, and may still be open.
-    open: BTreeSet<PathBuf>,
-    /// How many were open at the last look.
-    found_open: usize,
-    /// When the last stamping was, on the machine's clock.
-    stamped_at: Option<u64>,
-    /// The difference between the wall clock and that clock, when it was last read.
-    wall_offset: u64,
-    /// The content of [`LOOKALIKES`]; `None` until it is needed.
-    lookalikes: Option<BTreeSet<Timespec>>,
-}
 
 pub(super) fn timespec(nanoseconds: u64) -> Timespec {
     Timespec { tv_sec: (nanoseconds / SECOND) as i64, tv_nsec: (nanoseconds % SECOND) as i64 }
@@ -68,9 +55,9 @@ pub(super) fn set_times(path: &Path, time: Timespec, flags: AtFlags) -> Result<(
     Ok(rustix::fs::utimensat(CWD, path, &times, flags)?)
 }
 
-impl Kernel {
+impl Metadata<'_> {
     /// Records that the current call may change the file or directory at this path.
-    pub fn track_change(&mut self, path: &Path) {
+    pub(super) fn track_change(&mut self, path: &Path) {
         if !self.sandbox.is_writable(path) || self.own_files.writes.changed.contains(path) {
             return;
         }
@@ -82,7 +69,7 @@ impl Kernel {
     }
 
     /// Records that the program is opening the file at this path for writing.
-    pub fn track_open_file(&mut self, path: PathBuf) {
+    pub(super) fn track_open_file(&mut self, path: PathBuf) {
         if !self.sandbox.is_writable(&path) {
             return;
         }
@@ -170,9 +157,7 @@ impl Kernel {
 
     pub(super) fn stamp(&mut self, handle: &File, time: Timespec) -> Result<(), Errno> {
         self.keep_mtime(time);
-        self.inotify.unobserved(&mut self.tasks.needs_retry, || {
-            set_times(&link_to(handle), time, AtFlags::empty())
-        })
+        self.without_file_events(|| set_times(&link_to(handle), time, AtFlags::empty()))
     }
 
     /// Makes sure that an mtime which a file is about to get is not taken for one of the host.
