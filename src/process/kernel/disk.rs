@@ -19,9 +19,8 @@ mod restore;
 mod writes;
 
 use std::{
-    collections::{BTreeMap, BTreeSet, VecDeque},
+    collections::{BTreeSet, VecDeque},
     ffi::OsString,
-    fmt,
     fs::{self, File, Permissions},
     io::{self, Read as _},
     ops::Range,
@@ -30,83 +29,30 @@ use std::{
         fs::{FileExt as _, MetadataExt as _, PermissionsExt as _},
     },
     path::{Path, PathBuf},
-    sync::{Arc, Weak},
+    sync::Arc,
 };
 
-use retrial_env::Lock;
-use retrial_sim::{DiskControl, Entry, Inode, Volume};
+use retrial_env::BoxFuture;
+use retrial_sim::{Inode, Volume};
 
 use crate::{
-    Program,
+    Observer, Program,
     errno::Errno,
     files::link_to,
     limits::{MAX_DIRECTORY_BYTES, MAX_FILE_BYTES},
-    machine_files::remove_tree,
+    machine_disk::{MachineDisk, Mounted},
+    paths::Paths,
+    policy::Reported,
     sandbox::{Sandbox, clear_memory_file_systems},
     streams::CHUNK_BYTES,
 };
 
-pub(crate) use self::writes::SyncWait;
+pub(crate) use self::writes::DiskFile;
 
 /// The unit in which real and simulated contents are compared.
 const PAGE: usize = 4096;
 
-/// The simulated disk behind a machine's files. It outlives the machine's processes, and is cheap to clone.
-#[derive(Clone)]
-pub struct MachineDisk {
-    volume: Volume,
-    /// The only directory that is on it, relative to the working directory.
-    mount_point: Option<PathBuf>,
-    state: Arc<Lock<State>>,
-}
-
-#[derive(Default)]
-struct State {
-    /// The ids of the files that have been mapped for writing, and may therefore change unobserved.
-    mapped: BTreeSet<u64>,
-    /// The type and permissions of the inodes that a rename has replaced, by id. A power loss may bring them back.
-    replaced: BTreeMap<u64, u32>,
-    /// The entries that the real directories have, from a power loss until the next start.
-    stale: Option<Vec<Entry>>,
-    /// The file system of the running program.
-    files: Weak<Files>,
-    /// The host's directories that hold all of the machine's files.
-    stores: Vec<PathBuf>,
-}
-
-impl fmt::Debug for MachineDisk {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("MachineDisk").field("mount_point", &self.mount_point).finish()
-    }
-}
-
 impl MachineDisk {
-    /// Puts everything that a program can write on this disk, except for `/dev/shm` and `/run`. With a `mount_point`,
-    /// only that subdirectory of the working directory is, and it is the disk's root.
-    pub fn new(disk: &DiskControl, mount_point: Option<&str>) -> Self {
-        let mount_point = mount_point.map(PathBuf::from);
-        MachineDisk { volume: disk.volume(), mount_point, state: Arc::default() }
-    }
-
-    /// Must be called just before the simulated disk loses its power.
-    pub fn before_power_loss(&self) {
-        let files = self.state.lock().files.upgrade();
-        if let Some(files) = files {
-            // A store that is not copied is lost, which the power loss may do to it anyway.
-            let _ = self.copy_mapped(&files);
-        }
-        self.state.lock().stale.get_or_insert_with(|| self.volume.entries());
-    }
-
-    /// Must be called when the simulated disk has been wiped. Removes the real files too.
-    ///
-    /// # Errors
-    /// Fails if they cannot be removed.
-    pub fn after_wipe(&self) -> io::Result<()> {
-        let state = std::mem::take(&mut *self.state.lock());
-        state.stores.iter().try_for_each(|store| remove_tree(store))
-    }
-
     /// Empties what is only in memory, if the machine has lost its power. Precedes [`Sandbox::start`].
     pub(crate) fn boot(&self, program: &Program) -> io::Result<()> {
         let mut state = self.state.lock();
@@ -128,7 +74,7 @@ impl MachineDisk {
         let files = Files { volume: self.volume.clone(), sandbox: Arc::clone(sandbox), roots };
         let files = Arc::new(files);
         let mut state = self.state.lock();
-        state.files = Arc::downgrade(&files);
+        state.files = Some(Arc::<Files>::downgrade(&files));
         if let Some(stale) = state.stale.take() {
             files.restore(&stale, &std::mem::take(&mut state.replaced)).map_err(|error| {
                 io::Error::other(format!(
@@ -136,21 +82,36 @@ impl MachineDisk {
                 ))
             })?;
         }
-        Ok(Disk { machine: self.clone(), files, pending: None, unnamed: VecDeque::new() })
-    }
-
-    /// Copies what has been stored through shared mappings to the simulated disk.
-    fn copy_mapped(&self, files: &Files) -> io::Result<()> {
-        let mapped = &self.state.lock().mapped;
-        if mapped.is_empty() {
-            return Ok(());
-        }
-        let mut entries = self.volume.entries();
-        entries.retain(|entry| mapped.contains(&entry.inode.id()));
-        entries.iter().try_for_each(|entry| {
-            files.copy(&files.open(&entry.path)?, &entry.inode, 0..MAX_FILE_BYTES)
+        Ok(Disk {
+            machine: self.clone(),
+            files,
+            pending: None,
+            unnamed: VecDeque::new(),
+            syncs: Vec::new(),
         })
     }
+}
+
+/// What a call will have done if it succeeds. Paths are disk paths.
+enum Change {
+    Create(String),
+    Link(String, Inode),
+    Truncate(String, Inode),
+    Remove(String),
+    Rename(String, String),
+    /// With the host's inode number at the first path, before the call.
+    Exchange(String, String, u64),
+}
+
+/// A sync that is under way.
+pub(crate) type Syncing = BoxFuture<'static, io::Result<()>>;
+
+/// A thread that waits for the disk. No signal handler interrupts it.
+struct SyncWait {
+    virtual_tid: i32,
+    syncing: Syncing,
+    /// The result of its call, unless the sync fails.
+    result: i64,
 }
 
 /// The disk of a running program.
@@ -158,9 +119,18 @@ pub(crate) struct Disk {
     machine: MachineDisk,
     files: Arc<Files>,
     /// The change that the call which is being passed through may make.
-    pending: Option<names::Change>,
+    pending: Option<Change>,
     /// The most recently used files that have no name. The handle keeps the host from reusing the inode number.
     unnamed: VecDeque<(File, Inode)>,
+    syncs: Vec<SyncWait>,
+}
+
+/// The disk, as the current thread reaches it through its paths and descriptors.
+pub(crate) struct DiskAccess<'a> {
+    pub disk: &'a mut Disk,
+    pub paths: Paths<'a>,
+    pub observer: &'a dyn Observer,
+    pub reported: &'a mut Reported,
 }
 
 impl Disk {
@@ -254,6 +224,19 @@ impl Files {
         compare(&reopen(real, false)?, inode, range, |position, page, _| {
             self.volume.write_at(inode, position, page);
             Ok(())
+        })
+    }
+}
+
+impl Mounted for Files {
+    fn copy_mapped(&self, mapped: &BTreeSet<u64>) -> io::Result<()> {
+        if mapped.is_empty() {
+            return Ok(());
+        }
+        let mut entries = self.volume.entries();
+        entries.retain(|entry| mapped.contains(&entry.inode.id()));
+        entries.iter().try_for_each(|entry| {
+            self.copy(&self.open(&entry.path)?, &entry.inode, 0..MAX_FILE_BYTES)
         })
     }
 }

@@ -5,7 +5,7 @@
 //! file pays nothing. The results of calls are not visible here, so a change says only what may have changed.
 #![allow(clippy::disallowed_methods, reason = "these are the host's files")]
 
-use std::{collections::BTreeMap, fs, io, ops::Range, path::PathBuf};
+use std::{fs, io, ops::Range, path::PathBuf};
 
 use retrial_trap::{Pid, Syscall};
 use syscalls::Sysno;
@@ -19,35 +19,20 @@ use crate::{
     calls::WRITES,
     descriptors::FIRST_VIRTUAL_FD,
     files::{self, is_unnamed},
-    kernel::Kernel,
     paths::Place,
+    turns::Observation,
 };
 
-/// The limit on the files in [`FileChanges::written`], and on the ranges of each. When it is reached, they are shown.
+/// The limit on the written files that are pending, and on the ranges of each. When it is reached, they are shown.
 const MAX_PENDING: usize = 4096;
 
 const WHOLE: Range<u64> = 0..u64::MAX;
 const NOTHING: Range<u64> = 0..0;
 
-/// The changes that the observer has not been shown yet, by the paths that it uses.
-#[derive(Default)]
-pub(crate) struct FileChanges {
-    written: BTreeMap<PathBuf, FileWrites>,
-    /// The rename that the last call may have made.
-    renaming: Option<(PathBuf, PathBuf)>,
-}
-
-impl FileChanges {
-    pub fn is_empty(&self) -> bool {
-        self.written.is_empty()
-    }
-}
-
-impl Kernel {
+impl Observation<'_> {
     /// Passes a call through if only the observer needs it intercepted. Returns false for any other call.
     pub fn pass_transparently(&mut self, call: &Syscall) -> io::Result<bool> {
-        let name = self.file_observer.as_ref().and_then(|_| Sysno::new(call.number as usize));
-        let Some(name) = name.filter(|_| self.disk.is_none()) else { return Ok(false) };
+        let Some(name) = Sysno::new(call.number as usize) else { return Ok(false) };
         let number = call.arguments[0] as i32;
         let lowest = match name {
             Sysno::mmap | Sysno::copy_file_range => None,
@@ -72,11 +57,10 @@ impl Kernel {
 
     /// Must be called just before a call of the current thread passes through.
     pub fn note_pass_through(&mut self, call: &Syscall) {
-        let name = self.file_observer.as_ref().and_then(|_| Sysno::new(call.number as usize));
-        let Some(name) = name else { return };
+        let Some(name) = Sysno::new(call.number as usize) else { return };
         self.show_rename();
         let Some(on_path) = PathCall::of(call) else {
-            return self.note_descriptor_call(self.process().id, name, call);
+            return self.note_descriptor_call(self.tasks.process().id, name, call);
         };
         match on_path {
             PathCall::Open(named, flags) => self.note_open(named, flags),
@@ -87,24 +71,18 @@ impl Kernel {
             PathCall::Rename(one, other, flags) if flags & libc::RENAME_EXCHANGE != 0 => {
                 let both = [one, other].map(|it| self.prepare(it, false));
                 let both = both.into_iter().flatten().map(|path| (path, FileWrites::whole()));
-                self.file_changes.written.extend(both);
+                self.changes.written.extend(both);
             }
             PathCall::Rename(from, to, _) => self.note_rename(from, to),
             PathCall::Make(_) | PathCall::Rmdir(_) => {}
         }
     }
 
-    /// Must be called just before this process changes a range of a file for the current thread.
-    pub fn note_write(&mut self, number: u64, range: Range<u64>) {
-        if self.file_observer.is_some() {
-            self.note_descriptor(self.process().id, number, |_, _| range);
-        }
-    }
-
     fn note_descriptor_call(&mut self, process: Pid, name: Sysno, call: &Syscall) {
         let [first, second, third, fourth, fifth, _] = call.arguments;
+        let fd = Fd(first as i32);
         let mut write = |offset: Option<u64>, length: u64| {
-            self.note_descriptor(process, first, |position, appends| {
+            self.note_descriptor(process, fd, |position, appends| {
                 let start = offset.unwrap_or(position);
                 if appends { NOTHING } else { start..start.saturating_add(length) }
             });
@@ -116,16 +94,18 @@ impl Kernel {
             Sysno::pwrite64 => write(Some(fourth), third),
             Sysno::writev | Sysno::sendfile => write(None, rest),
             Sysno::pwritev | Sysno::pwritev2 => write((fourth as i64 >= 0).then_some(fourth), rest),
-            Sysno::ftruncate => self.note_descriptor(process, first, |_, _| second..u64::MAX),
-            Sysno::fallocate => self.note_descriptor(process, first, |_, _| third..rest),
-            Sysno::copy_file_range => self.note_descriptor(process, third, |position, _| {
-                if fourth == 0 { position..rest } else { 0..rest }
-            }),
+            Sysno::ftruncate => self.note_descriptor(process, fd, |_, _| second..u64::MAX),
+            Sysno::fallocate => self.note_descriptor(process, fd, |_, _| third..rest),
+            Sysno::copy_file_range => {
+                self.note_descriptor(process, Fd(third as i32), |position, _| {
+                    if fourth == 0 { position..rest } else { 0..rest }
+                })
+            }
             Sysno::mmap
                 if third as i32 & libc::PROT_WRITE != 0
                     && fourth as i32 & libc::MAP_ANONYMOUS == 0 =>
             {
-                if let Some(path) = self.observed_descriptor(process, fifth) {
+                if let Some(path) = self.observed_descriptor(process, Fd(fifth as i32)) {
                     self.note(path, NOTHING).is_mapped = true;
                 }
             }
@@ -133,20 +113,20 @@ impl Kernel {
         }
     }
 
-    fn observed_descriptor(&self, process: Pid, number: u64) -> Option<PathBuf> {
-        let path = fs::read_link(format!("/proc/{process}/fd/{}", number as i32)).ok()?;
+    fn observed_descriptor(&self, process: Pid, fd: Fd) -> Option<PathBuf> {
+        let path = fs::read_link(files::proc_link(process, fd)).ok()?;
         self.sandbox.to_observed(&path).filter(|_| !is_unnamed(&path))
     }
 
     /// `range` is given the descriptor's offset, and whether it appends.
-    fn note_descriptor(
+    pub fn note_descriptor(
         &mut self,
         process: Pid,
-        number: u64,
+        fd: Fd,
         range: impl FnOnce(u64, bool) -> Range<u64>,
     ) {
-        let Some(path) = self.observed_descriptor(process, number) else { return };
-        let Some((position, flags)) = files::offset_and_flags(process, number) else { return };
+        let Some(path) = self.observed_descriptor(process, fd) else { return };
+        let Some((position, flags)) = files::offset_and_flags(process, fd) else { return };
         let appends = flags & libc::O_APPEND != 0;
         self.note(path, range(position, appends)).appends |= appends;
     }
@@ -168,7 +148,7 @@ impl Kernel {
     fn note_rename(&mut self, from: Named, to: Named) {
         self.show_changes();
         let paths = self.prepare(from, false).zip(self.prepare(to, false));
-        self.file_changes.renaming = paths.filter(|(from, _)| self.sandbox.open_own(from).is_ok());
+        self.changes.renaming = paths.filter(|(from, _)| self.sandbox.open_own(from).is_ok());
     }
 
     /// Resolves the name of a file that is about to change, and lets the observer see it first.
@@ -176,10 +156,10 @@ impl Kernel {
         let path = match self.paths().place(named, follows)? {
             Place::Path(path) => self.sandbox.to_observed(&path)?,
             Place::Descriptor(number) => {
-                self.observed_descriptor(self.process().id, number.0 as u64)?
+                self.observed_descriptor(self.tasks.process().id, number)?
             }
         };
-        if !self.file_changes.written.contains_key(&path) {
+        if !self.changes.written.contains_key(&path) {
             self.show_files(|observer, files| {
                 observer.on_change(files, &path, FileChange::Imminent)
             });
@@ -189,13 +169,13 @@ impl Kernel {
 
     fn note(&mut self, path: PathBuf, range: Range<u64>) -> &mut FileWrites {
         self.show_rename();
-        let written = &self.file_changes.written;
+        let written = &self.changes.written;
         // What is about to be discarded was an output all the same.
         let is_due = |it: &FileWrites| range == WHOLE || it.ranges.len() >= MAX_PENDING;
         if written.len() >= MAX_PENDING || written.get(&path).is_some_and(is_due) {
             self.show_changes();
         }
-        let writes = self.file_changes.written.entry(path).or_default();
+        let writes = self.changes.written.entry(path).or_default();
         match writes.ranges.last_mut() {
             _ if range.is_empty() => {}
             Some(last)
@@ -206,23 +186,5 @@ impl Kernel {
             _ => writes.ranges.push(range),
         }
         writes
-    }
-
-    /// Shows all changes. The calls that made them must have returned.
-    pub fn show_changes(&mut self) {
-        self.show_rename();
-        for (path, writes) in std::mem::take(&mut self.file_changes.written) {
-            let change = FileChange::Written(&writes);
-            self.show_files(|observer, files| observer.on_change(files, &path, change));
-        }
-    }
-
-    fn show_rename(&mut self) {
-        if let Some((from, to)) = self.file_changes.renaming.take()
-            && self.sandbox.open_own(&from).is_err()
-        {
-            let change = FileChange::Renamed(&to);
-            self.show_files(|observer, files| observer.on_change(files, &from, change));
-        }
     }
 }

@@ -124,14 +124,14 @@ pub(crate) fn threads_of(process: Pid) -> impl Iterator<Item = Pid> {
 }
 
 /// Returns the host's `/proc` links for the descriptors of a process, with their numbers.
-pub(crate) fn descriptors_of(process: Pid) -> impl Iterator<Item = (u64, PathBuf)> {
+pub(crate) fn descriptors_of(process: Pid) -> impl Iterator<Item = (Fd, PathBuf)> {
     let entries = fs::read_dir(format!("/proc/{process}/fd")).into_iter().flatten().flatten();
-    entries.filter_map(|entry| Some((entry.file_name().to_str()?.parse().ok()?, entry.path())))
+    entries.filter_map(|entry| Some((Fd(entry.file_name().to_str()?.parse().ok()?), entry.path())))
 }
 
 /// Returns the file offset and the status flags of a descriptor of a process.
-pub(crate) fn offset_and_flags(process: Pid, descriptor: u64) -> Option<(u64, i32)> {
-    let mut file = fs::File::open(format!("/proc/{process}/fdinfo/{}", descriptor as i32)).ok()?;
+pub(crate) fn offset_and_flags(process: Pid, fd: Fd) -> Option<(u64, i32)> {
+    let mut file = fs::File::open(format!("/proc/{process}/fdinfo/{}", fd.0)).ok()?;
     let mut start = [0; 64];
     let length = file.read(&mut start).ok()?;
     // `pos: 12 flags: 0102001`
@@ -140,9 +140,9 @@ pub(crate) fn offset_and_flags(process: Pid, descriptor: u64) -> Option<(u64, i3
 }
 
 /// Duplicates a descriptor of a process into this one (pidfd_getfd(2)). Both share the open file description.
-pub(crate) fn duplicate(process: Pid, descriptor: u64) -> Option<OwnedFd> {
+pub(crate) fn duplicate(process: Pid, fd: Fd) -> Option<OwnedFd> {
     let process = pidfd_open(rustix::process::Pid::from_raw(process)?, PidfdFlags::empty()).ok()?;
-    pidfd_getfd(process, descriptor as i32, PidfdGetfdFlags::empty()).ok()
+    pidfd_getfd(process, fd.0, PidfdGetfdFlags::empty()).ok()
 }
 
 /// Returns the host's `/proc` link for a descriptor of a process, or for its working directory.

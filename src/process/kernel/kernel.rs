@@ -8,14 +8,13 @@ use retrial_env::Env;
 use retrial_trap::{ClockPage, Launch, Supervisor, Syscall};
 
 use crate::{
-    FileObserver, Hosts, Observer, Output, OutputLimit, Program, Reaper, Writer,
+    Hosts, Observer, Output, OutputLimit, Program, Reaper, Writer,
     abi::arguments::Fd,
     calls,
     descriptors::ObjectId,
-    disk::{Disk, SyncWait},
+    disk::Disk,
     errno::Errno,
     fifos::Fifos,
-    file_changes::FileChanges,
     inotify::Instances,
     ipc::Ipc,
     limits::MAX_FILE_BYTES,
@@ -30,7 +29,7 @@ use crate::{
     sockets::Sockets,
     tasks::{Process, Tasks, Thread, ThreadState},
     time::LocalClock,
-    turns::Writers,
+    turns::{FileChanges, Observation},
 };
 
 /// The simulated kernel of one program: handles its system calls in the time of its machine.
@@ -39,9 +38,8 @@ pub(crate) struct Kernel {
     pub host: String,
     pub hosts: Arc<Hosts>,
     pub observer: Arc<dyn Observer>,
-    pub file_observer: Option<Arc<dyn FileObserver>>,
-    pub file_changes: FileChanges,
-    pub writers: Writers,
+    /// `None` without a file observer.
+    pub file_changes: Option<FileChanges>,
     pub supervisor: Supervisor,
     /// Started with the first child process. Until then, `PR_SET_PDEATHSIG` is enough to kill the program when this
     /// process dies.
@@ -58,7 +56,6 @@ pub(crate) struct Kernel {
     /// Wakes the scheduler.
     pub waker: Waker,
     pub disk: Option<Disk>,
-    pub syncs: Vec<SyncWait>,
     /// The source of the program's random bytes.
     pub random: ChaCha8Rng,
     pub sandbox: Arc<Sandbox>,
@@ -105,9 +102,7 @@ impl Kernel {
         Ok(Kernel {
             host: program.host.clone(),
             hosts: names,
-            file_observer,
-            file_changes: FileChanges::default(),
-            writers: Writers::default(),
+            file_changes: file_observer.map(FileChanges::new),
             observer,
             supervisor,
             reaper: None,
@@ -121,7 +116,6 @@ impl Kernel {
             call: None,
             waker: Waker::noop().clone(),
             disk: program.disk.as_ref().map(|disk| disk.mount(&sandbox)).transpose()?,
-            syncs: Vec::new(),
             random: env.rng.stream("program/random"),
             env,
             sandbox,
@@ -177,6 +171,13 @@ impl Kernel {
         Metadata { own_files, sandbox, tasks, supervisor, inotify, clock, env, observer, reported }
     }
 
+    /// Calls `act` if the program has a file observer.
+    pub fn observe_files<T>(&mut self, act: impl FnOnce(&mut Observation) -> T) -> Option<T> {
+        let Kernel { sandbox, tasks, supervisor, inotify, .. } = self;
+        let (changes, observer) = (self.file_changes.as_mut()?, &*self.observer);
+        Some(act(&mut Observation { changes, sandbox, tasks, supervisor, inotify, observer }))
+    }
+
     /// Looks up a virtual descriptor; `EBADF` if it is not open.
     pub fn object(&self, fd: Fd) -> Result<ObjectId, Errno> {
         Ok(self.process().descriptors.get(fd).ok_or(Errno(libc::EBADF))?.object)
@@ -188,11 +189,6 @@ impl Kernel {
 
     pub fn is_open_on_host(&self, fd: Fd) -> bool {
         self.numbers().is_open_on_host(fd)
-    }
-
-    /// Returns the scheduler's waker, to be registered with whatever a thread blocks on.
-    pub fn waker(&self) -> Waker {
-        self.waker.clone()
     }
 
     /// See [`Reported::unsupported`].

@@ -30,11 +30,11 @@
 //! | `pipes`, `streams` | pipes; eventfds and emulated files |
 //! | `polling`, `epoll` | readiness; epoll(7) |
 //! | `sockets`, `dns`, `splice` | TCP, UDP, Unix and netlink sockets; DNS; sendfile(2) and splice(2) |
-//! | `disk` | keeps files in step with the simulated disk: writes, syncs, faults and power losses |
+//! | `disk`, `machine_disk` | keeps files in step with the simulated disk: writes, syncs, faults and power losses |
 //! | `files`, `metadata` | the state of real processes; stat(2) and getdents(2) |
 //! | `sandbox`, `machine_files`, `paths` | a machine's mounts, user and environment; the host's files behind them; path lookup |
 //! | `ipc` | System V semaphores, message queues and shared memory |
-//! | `hardware` | open(2), uname(2) and the emulated files in `/proc`, `/sys` and `/etc` |
+//! | `hardware` | uname(2) and the emulated files in `/proc`, `/sys` and `/etc` |
 //! | `memory`, `errno` | access to the caller's memory; error numbers |
 //! | `file_changes` | notes which files a program changes, and where |
 //! | `turns` | examines the files between turns, also for a [`FileObserver`] |
@@ -63,6 +63,7 @@ cfg_if::cfg_if! {
         mod clocks;
         mod deadlock;
         mod disk;
+        mod machine_disk;
         mod hardware;
         mod descriptors;
         mod epoll;
@@ -104,7 +105,7 @@ cfg_if::cfg_if! {
         mod turns;
         mod watchdog;
 
-        pub use disk::MachineDisk;
+        pub use machine_disk::MachineDisk;
         pub use run::run;
         pub use sandbox::{allow_unconfined, check_confinement, missing_namespaces};
     } else {

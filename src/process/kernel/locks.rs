@@ -85,7 +85,7 @@ impl Locks {
             libc::LOCK_EX => FlockOperation::NonBlockingLockExclusive,
             _ => return Ok(Outcome::PassThrough),
         };
-        let Some(file) = files::duplicate(tasks.process().id, fd.0 as u64) else {
+        let Some(file) = files::duplicate(tasks.process().id, fd) else {
             return Ok(Outcome::PassThrough);
         };
         self.return_or_wait(tasks, rustix::fs::flock(file, operation).map_err(Into::into))
@@ -108,7 +108,7 @@ impl Locks {
         if matches!(command, libc::F_SETLK | libc::F_OFD_SETLK) {
             return Ok(Outcome::PassThrough);
         }
-        let Some(file) = files::duplicate(tasks.process().id, fd.0 as u64).map(File::from) else {
+        let Some(file) = files::duplicate(tasks.process().id, fd).map(File::from) else {
             return Ok(Outcome::PassThrough);
         };
         let wanted = read_lock(tasks, address)?;

@@ -371,7 +371,7 @@ impl<'a> Paths<'a> {
 
     /// Duplicates one of the program's descriptors into this process (pidfd_getfd(2)). Both share the file offset.
     pub fn duplicate_from_program(&self, descriptor: Fd) -> Option<OwnedFd> {
-        files::duplicate(self.tasks.process().id, descriptor.0 as u64)
+        files::duplicate(self.tasks.process().id, descriptor)
     }
 
     /// Fails with `EACCES` if the path leads to a regular file that is not the machine's own. Before Linux 6.2, Landlock lets

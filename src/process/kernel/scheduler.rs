@@ -49,7 +49,7 @@ pub(crate) struct Scheduler {
 
 impl Scheduler {
     pub fn new(mut kernel: Kernel, shutdown_signal: BoxFuture<'static, ()>) -> Self {
-        kernel.show_first_files();
+        kernel.observe_files(|it| it.show_first_files());
         Scheduler {
             deadlocks: Deadlocks::default(),
             schedule: kernel.env.rng.stream("program/threads"),
@@ -68,7 +68,7 @@ impl Scheduler {
     fn run_until_blocked(&mut self) -> Result<Poll<Termination>, Stop> {
         loop {
             let has_run = self.wait_until_stopped()?;
-            let writer = has_run.then(|| self.kernel.show_turn()).flatten();
+            let writer = has_run.then(|| self.kernel.observe_files(|it| it.show_turn())?).flatten();
             if let Some(exit) = self.exit {
                 return Ok(Poll::Ready(self.termination(exit)));
             }
@@ -77,13 +77,13 @@ impl Scheduler {
                 return Ok(Poll::Pending);
             }
             self.handle_new_calls();
-            self.kernel.show_write(writer);
+            self.kernel.observe_files(|it| it.show_write(writer));
             if let Some(excess) = self.kernel.printed.excess() {
                 return Err(Stop::Limit(excess));
             }
             self.calls += 1;
             if self.calls.is_multiple_of(CALLS_BETWEEN_SIZE_CHECKS) {
-                self.kernel.check_directory_size()?;
+                self.kernel.sandbox.check_directory_size()?;
             }
             self.poll_shutdown()?;
             self.kernel.expire_timers();
@@ -174,7 +174,7 @@ impl Scheduler {
         if running.is_none() {
             kernel.tasks.forget_failed_clone();
         }
-        kernel.check_directory_size()
+        kernel.sandbox.check_directory_size()
     }
 
     /// True if this is a free call within the turn's budget, so that its thread continues without rescheduling.

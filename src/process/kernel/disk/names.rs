@@ -5,48 +5,23 @@
 
 use std::{fs, io, os::unix::fs::MetadataExt as _};
 
-use retrial_sim::Inode;
 use retrial_trap::Syscall;
 
-use super::Files;
+use super::{Change, Disk, DiskAccess, Files};
 use crate::{
     abi::file::{Named, PathCall},
     errno::Errno,
-    kernel::Kernel,
     limits::MAX_DIRECTORY_BYTES,
     paths::Place,
-    wait::Outcome,
 };
 
-/// What a call will have done if it succeeds. Paths are disk paths.
-pub(super) enum Change {
-    Create(String),
-    Link(String, Inode),
-    Truncate(String, Inode),
-    Remove(String),
-    Rename(String, String),
-    /// With the host's inode number at the first path, before the call.
-    Exchange(String, String, u64),
-}
-
-impl Kernel {
-    /// Prepares for an outcome that takes effect now. Returns it, or an error if the disk refuses the call.
-    pub fn through_disk(&mut self, call: &Syscall, outcome: Outcome) -> Outcome {
-        match matches!(outcome, Outcome::PassThrough).then(|| self.before_pass_through(call)) {
-            Some(Err(Errno(error))) => Outcome::Return(-i64::from(error)),
-            Some(Ok(())) => {
-                self.note_pass_through(call);
-                outcome
-            }
-            None => outcome,
-        }
-    }
-
-    fn before_pass_through(&mut self, call: &Syscall) -> Result<(), Errno> {
-        let Some(call) = self.disk.as_ref().and_then(|_| PathCall::of(call)) else {
+impl DiskAccess<'_> {
+    /// Examines what a call is about to change. Fails if the disk refuses that.
+    pub fn before_pass_through(&mut self, call: &Syscall) -> Result<(), Errno> {
+        let Some(call) = PathCall::of(call) else {
             return Ok(());
         };
-        let change = match call {
+        self.disk.pending = match call {
             PathCall::Open(named, flags) => self.opening(named, flags)?,
             PathCall::Truncate(named, _) => self.opening(named, libc::O_TRUNC)?,
             PathCall::Make(named) | PathCall::Symlink(named) => self.creating(named),
@@ -54,24 +29,15 @@ impl Kernel {
             PathCall::Unlink(named) | PathCall::Rmdir(named) => self.removing(named),
             PathCall::Rename(from, to, flags) => self.renaming(from, to, flags)?,
         };
-        if let Some(disk) = &mut self.disk {
-            disk.pending = change;
-        }
         Ok(())
-    }
-
-    /// Makes on the simulated disk the change that the last call has made, now that it has returned.
-    pub fn after_pass_through(&mut self) -> io::Result<()> {
-        let Some(disk) = &mut self.disk else { return Ok(()) };
-        disk.pending.take().map_or(Ok(()), |change| disk.files.apply(change))
     }
 
     /// Returns the disk path of a name, and the metadata of what is there; `None` unless it is on the disk.
     fn entry(&self, named: Named, follows: bool) -> Option<(&Files, String, Option<fs::Metadata>)> {
-        let files = &self.disk.as_ref()?.files;
-        let path = match self.paths().place(named, follows)? {
+        let files = &self.disk.files;
+        let path = match self.paths.place(named, follows)? {
             Place::Path(path) => path,
-            Place::Descriptor(number) => fs::read_link(self.paths().proc_link(number)).ok()?,
+            Place::Descriptor(number) => fs::read_link(self.paths.proc_link(number)).ok()?,
         };
         let path = files.disk_path(&path)?;
         let found = files.status(&path);
@@ -105,13 +71,13 @@ impl Kernel {
     fn linking(&mut self, from: Named, to: Named, flags: i32) -> Result<Option<Change>, Errno> {
         let Some((_, to, None)) = self.entry(to, false) else { return Ok(None) };
         let follows = flags & libc::AT_SYMLINK_FOLLOW != 0;
-        let descriptor = match self.paths().place(from, follows) {
+        let descriptor = match self.paths.place(from, follows) {
             Some(Place::Descriptor(number)) => Some(number),
             None if flags & libc::AT_EMPTY_PATH != 0 => Some(from.0),
             _ => None,
         };
         let inode = match (descriptor, self.entry(from, follows)) {
-            (Some(number), _) => self.disk_file(number.0 as u64)?.map(|file| file.inode),
+            (Some(number), _) => self.file(number)?.map(|file| file.inode),
             (None, Some((files, from, Some(_)))) => Some(files.inode(&from)?),
             (None, _) => None,
         };
@@ -130,14 +96,21 @@ impl Kernel {
             return Ok(Some(Change::Remove(from)));
         };
         files.inode(&from)?;
-        if let Some((replaced, disk)) = replaced.zip(self.disk.as_ref()) {
+        if let Some(replaced) = replaced {
             let id = files.inode(&to)?.id();
-            disk.machine.state.lock().replaced.insert(id, replaced.mode());
+            self.disk.machine.state.lock().replaced.insert(id, replaced.mode());
         }
         Ok(Some(match flags & libc::RENAME_EXCHANGE {
             0 => Change::Rename(from, to),
             _ => Change::Exchange(from, to, moved.ino()),
         }))
+    }
+}
+
+impl Disk {
+    /// Makes on the simulated disk the change that the last call has made, now that it has returned.
+    pub fn after_pass_through(&mut self) -> io::Result<()> {
+        self.pending.take().map_or(Ok(()), |change| self.files.apply(change))
     }
 }
 

@@ -8,46 +8,38 @@ use std::{
     ffi::OsStr,
     fs::{self, File},
     io::{self, Seek as _, SeekFrom},
+    ops::Range,
     os::unix::{
         ffi::OsStrExt as _,
         fs::{FileExt as _, MetadataExt as _},
     },
     path::Path,
     sync::Arc,
-    task::{Context, Poll},
+    task::{Context, Poll, Waker},
 };
 
-use retrial_env::BoxFuture;
 use retrial_sim::Inode;
-use retrial_trap::Syscall;
+use retrial_trap::Pid;
 use rustix::fs::{FallocateFlags, Mode, OFlags};
 
-use super::{Disk, Files, PAGE};
+use super::{Disk, DiskAccess, Files, PAGE, SyncWait, Syncing};
 use crate::{
+    Observer,
     abi::arguments::Fd,
     errno::Errno,
     files::{self, is_unnamed, link_to},
-    kernel::Kernel,
     limits::{MAX_DIRECTORY_BYTES, MAX_FILE_BYTES},
-    memory::{Iovec, total_length, without_first},
+    machine_disk::Mounted as _,
+    memory::{Iovec, Memory, without_first},
     streams::MAX_TRANSFER_BYTES,
+    tasks::Tasks,
     wait::{On, Outcome, SyscallResult, Wait},
 };
 
 /// The limit on [`Disk::unnamed`]. A file that has been dropped from it is adopted again.
 const MAX_UNNAMED: usize = 16;
 
-type Syncing = BoxFuture<'static, io::Result<()>>;
-
-/// A thread that waits for the disk. No signal handler interrupts it.
-pub(crate) struct SyncWait {
-    pub virtual_tid: i32,
-    syncing: Syncing,
-    /// The result of its call, unless the sync fails.
-    result: i64,
-}
-
-/// An open file or directory on the disk.
+/// An open file or directory on the disk. Methods `announce` the range that they are about to change.
 pub(crate) struct DiskFile {
     files: Arc<Files>,
     /// Shares its offset and flags with the program's descriptor.
@@ -60,8 +52,13 @@ pub(crate) struct DiskFile {
 
 impl DiskFile {
     /// False if the host refuses every write.
-    fn is_writable(&self) -> bool {
+    pub fn is_writable(&self) -> bool {
         self.flags.intersects(OFlags::WRONLY | OFlags::RDWR)
+    }
+
+    /// True with `O_SYNC` or `O_DSYNC`.
+    pub fn is_synchronous(&self) -> bool {
+        self.flags.bits() as i32 & libc::O_DSYNC != 0
     }
 
     fn admit(&self, position: u64, length: u64) -> io::Result<u64> {
@@ -84,6 +81,100 @@ impl DiskFile {
         };
         self.files.volume.write_at(&self.inode, position, &bytes[..written]);
         Ok(written)
+    }
+
+    /// write(2) and its relatives; `None` if it is left to the host. `offset` is that of pwrite(2).
+    pub fn write(
+        &mut self,
+        memory: Memory,
+        iovecs: &[Iovec],
+        length: usize,
+        offset: Option<u64>,
+        announce: impl FnOnce(Range<u64>),
+    ) -> Result<Option<usize>, Errno> {
+        let position = match offset {
+            Some(offset) if i64::try_from(offset).is_err() => return Err(Errno(libc::EINVAL)),
+            _ if self.flags.contains(OFlags::APPEND) => self.inode.size(),
+            Some(offset) => offset,
+            None => self.real.stream_position()?,
+        };
+        let length = length.min(MAX_FILE_BYTES.saturating_sub(position) as usize);
+        // The host writes nothing either, and raises `SIGXFSZ` at the limit.
+        if length == 0 {
+            return Ok(None);
+        }
+        announce(position..position + length as u64);
+        let mut done = 0;
+        while done < length {
+            let wanted = (length - done).min(MAX_TRANSFER_BYTES);
+            let bytes = memory.gather(&without_first(iovecs, done), wanted);
+            match bytes.and_then(|bytes| Ok(self.write_at(&bytes, position + done as u64)?)) {
+                Err(error) if done == 0 => return Err(error),
+                Ok(0) | Err(_) => break,
+                Ok(written) => done += written,
+            }
+        }
+        if offset.is_none() {
+            self.real.seek(SeekFrom::Start(position + done as u64))?;
+        }
+        Ok(Some(done))
+    }
+
+    pub fn truncate(&self, length: u64, announce: impl FnOnce(Range<u64>)) -> io::Result<()> {
+        self.admit(0, 0)?;
+        announce(length..u64::MAX);
+        self.real.set_len(length)?;
+        self.files.volume.set_len(&self.inode, length);
+        Ok(())
+    }
+
+    /// fallocate(2). As on btrfs, ranges can be neither inserted nor collapsed.
+    pub fn allocate(
+        &self,
+        mode: u32,
+        start: u64,
+        length: u64,
+        announce: impl FnOnce(Range<u64>),
+    ) -> Result<(), Errno> {
+        let (mode, end) = (FallocateFlags::from_bits_retain(mode), start + length);
+        let zeroes = FallocateFlags::PUNCH_HOLE | FallocateFlags::ZERO_RANGE;
+        if !(zeroes | FallocateFlags::KEEP_SIZE).contains(mode) {
+            return Err(Errno(libc::EOPNOTSUPP));
+        }
+        let needed = if mode.contains(FallocateFlags::PUNCH_HOLE) { 0 } else { length };
+        if needed > 0 && end > MAX_FILE_BYTES {
+            return Err(Errno(libc::EFBIG));
+        }
+        if self.admit(start, needed)? < needed {
+            return Err(Errno(libc::ENOSPC));
+        }
+        announce(start..end);
+        rustix::fs::fallocate(&self.real, mode, start, length)?;
+        let DiskFile { files, real, inode, .. } = self;
+        files.volume.set_len(inode, real.metadata()?.len());
+        if mode.intersects(zeroes) {
+            files.copy(real, inode, start..end)?;
+        }
+        // A simulated file takes the space up to its last written byte.
+        let mut last = [0];
+        if needed > 0 && inode.read_at(end - 1, &mut last) == 1 {
+            files.volume.write_at(inode, end - 1, &last);
+        }
+        Ok(())
+    }
+
+    pub fn sync(&self, observer: &dyn Observer) -> Result<Syncing, Errno> {
+        let on_success = observer.on_fsync(&self.path);
+        if !observer.is_alive() {
+            return Err(Errno(libc::EIO));
+        }
+        let syncing = self.files.volume.sync(&self.inode, &self.path);
+        let reported = async move {
+            syncing.await?;
+            on_success.into_iter().for_each(|report| report());
+            Ok(())
+        };
+        Ok(Box::pin(reported))
     }
 }
 
@@ -110,159 +201,37 @@ impl Disk {
         self.unnamed.push_front((handle, inode.clone()));
         Ok(inode)
     }
-}
 
-impl Kernel {
-    /// Returns the file behind a descriptor; `None` unless it is a regular file or a directory on the disk.
-    pub fn disk_file(&mut self, number: u64) -> Result<Option<DiskFile>, Errno> {
-        let Some(disk) = self.disk.as_ref().filter(|_| self.is_host_fd(Fd(number as i32))) else {
-            return Ok(None);
-        };
-        let Ok(link) = fs::read_link(self.paths().proc_link(Fd(number as i32))) else {
-            return Ok(None);
-        };
-        let Some(path) = disk.files.disk_path(&link) else { return Ok(None) };
-        let Some(real) = self.paths().duplicate_from_program(Fd(number as i32)).map(File::from)
-        else {
-            let what = "write to a simulated disk, where pidfd_getfd is forbidden";
-            return Err(self.unsupported(what.to_owned(), libc::EIO));
-        };
-        // A step may have stopped the machine while its other calls are still being handled.
-        let Some(disk) = self.disk.as_mut().filter(|_| self.observer.is_alive()) else {
-            return Err(Errno(libc::EIO));
-        };
-        let (found, flags) = (real.metadata()?, rustix::fs::fcntl_getfl(&real)?);
-        if !(found.is_file() || found.is_dir()) || flags.contains(OFlags::PATH) {
-            return Ok(None);
-        }
-        let inode = match is_unnamed(&link) && disk.files.status(&path).is_none() {
-            true => disk.unnamed_inode(&real)?,
-            false => disk.files.inode(&path)?,
-        };
-        Ok(Some(DiskFile { files: Arc::clone(&disk.files), real, flags, inode, path }))
+    /// Records that a file may change unobserved from now on.
+    pub fn on_shared_mapping(&self, file: &DiskFile) {
+        self.machine.state.lock().mapped.insert(file.inode.id());
     }
 
-    /// Like [`Self::disk_file`], but also `None` if the descriptor is not open for writing.
-    pub fn writable_disk_file(&mut self, number: u64) -> Result<Option<DiskFile>, Errno> {
-        Ok(self.disk_file(number)?.filter(DiskFile::is_writable))
+    /// Like [`DiskFile::sync`], but includes the stores through shared mappings.
+    pub fn fsync(&self, file: &DiskFile, observer: &dyn Observer) -> Result<Syncing, Errno> {
+        if self.machine.state.lock().mapped.contains(&file.inode.id()) {
+            self.files.copy(&file.real, &file.inode, 0..MAX_FILE_BYTES)?;
+        }
+        file.sync(observer)
     }
 
-    /// write(2) and its relatives on a descriptor of the host. `offset` is that of pwrite(2).
-    pub fn write_file(
-        &mut self,
-        number: u64,
-        iovecs: &[Iovec],
-        offset: Option<u64>,
-    ) -> SyscallResult {
-        let length = total_length(iovecs)?;
-        let Some(mut file) = self.writable_disk_file(number)? else {
-            return Ok(Outcome::PassThrough);
-        };
-        let position = match offset {
-            Some(offset) if i64::try_from(offset).is_err() => return Err(Errno(libc::EINVAL)),
-            _ if file.flags.contains(OFlags::APPEND) => file.inode.size(),
-            Some(offset) => offset,
-            None => file.real.stream_position()?,
-        };
-        let length = length.min(MAX_FILE_BYTES.saturating_sub(position) as usize);
-        // The host writes nothing either, and raises `SIGXFSZ` at the limit.
-        if length == 0 {
-            return Ok(Outcome::PassThrough);
-        }
-        self.note_write(number, position..position + length as u64);
-        let mut done = 0;
-        while done < length {
-            let wanted = (length - done).min(MAX_TRANSFER_BYTES);
-            let bytes = self.gather(&without_first(iovecs, done), wanted);
-            match bytes.and_then(|bytes| Ok(file.write_at(&bytes, position + done as u64)?)) {
-                Err(error) if done == 0 => return Err(error),
-                Ok(0) | Err(_) => break,
-                Ok(written) => done += written,
-            }
-        }
-        if offset.is_none() {
-            file.real.seek(SeekFrom::Start(position + done as u64))?;
-        }
-        self.finish_write(&file, done as i64)
-    }
-
-    /// Completes a call that has written `result` bytes: at once, or after a sync for `O_SYNC` and `O_DSYNC`.
-    pub fn finish_write(&mut self, file: &DiskFile, result: i64) -> SyscallResult {
-        match file.flags.bits() as i32 & libc::O_DSYNC {
-            0 => Ok(Outcome::Return(result)),
-            _ => self.sync_file(file, result),
-        }
-    }
-
-    /// ftruncate(2) on a descriptor of the host.
-    pub fn ftruncate(&mut self, call: &Syscall) -> SyscallResult {
-        let [number, length, ..] = call.arguments;
-        let file = self.writable_disk_file(number)?.filter(|_| length <= MAX_FILE_BYTES);
-        let Some(file) = file else { return Ok(Outcome::PassThrough) };
-        file.admit(0, 0)?;
-        self.note_write(number, length..u64::MAX);
-        file.real.set_len(length)?;
-        file.files.volume.set_len(&file.inode, length);
-        Ok(Outcome::Return(0))
-    }
-
-    /// fallocate(2) on a descriptor of the host. As on btrfs, ranges can be neither inserted nor collapsed.
-    pub fn fallocate(&mut self, call: &Syscall) -> SyscallResult {
-        let [number, mode, start, length, ..] = call.arguments;
-        let is_valid = start as i64 >= 0 && length as i64 > 0;
-        let Some(file) = self.writable_disk_file(number)?.filter(|_| is_valid) else {
-            return Ok(Outcome::PassThrough);
-        };
-        let (mode, end) = (FallocateFlags::from_bits_retain(mode as u32), start + length);
-        let zeroes = FallocateFlags::PUNCH_HOLE | FallocateFlags::ZERO_RANGE;
-        if !(zeroes | FallocateFlags::KEEP_SIZE).contains(mode) {
-            return Err(Errno(libc::EOPNOTSUPP));
-        }
-        let needed = if mode.contains(FallocateFlags::PUNCH_HOLE) { 0 } else { length };
-        if needed > 0 && end > MAX_FILE_BYTES {
-            return Err(Errno(libc::EFBIG));
-        }
-        if file.admit(start, needed)? < needed {
-            return Err(Errno(libc::ENOSPC));
-        }
-        self.note_write(number, start..end);
-        rustix::fs::fallocate(&file.real, mode, start, length)?;
-        let DiskFile { files, real, inode, .. } = &file;
-        files.volume.set_len(inode, real.metadata()?.len());
-        if mode.intersects(zeroes) {
-            files.copy(real, inode, start..end)?;
-        }
-        // A simulated file takes the space up to its last written byte.
-        let mut last = [0];
-        if needed > 0 && inode.read_at(end - 1, &mut last) == 1 {
-            files.volume.write_at(inode, end - 1, &last);
-        }
-        Ok(Outcome::Return(0))
-    }
-
-    /// mmap(2) with `MAP_SHARED`. The protection does not matter, because mprotect(2) can change it.
-    pub fn mmap(&mut self, call: &Syscall) -> SyscallResult {
-        let [_, _, _, flags, number, _] = call.arguments;
-        if flags as i32 & libc::MAP_ANONYMOUS == 0
-            && let Some(file) = self.writable_disk_file(number)?
-            && let Some(disk) = &self.disk
-        {
-            disk.machine.state.lock().mapped.insert(file.inode.id());
-        }
-        Ok(Outcome::PassThrough)
-    }
-
-    /// msync(2) with `MS_SYNC`. Stores outside of its range stay unsynced.
-    pub fn msync(&mut self, call: &Syscall) -> SyscallResult {
-        let [start, length, flags, ..] = call.arguments;
-        let is_valid = flags as i32 & !libc::MS_INVALIDATE == libc::MS_SYNC
-            && start.is_multiple_of(PAGE as u64);
+    /// msync(2) with `MS_SYNC`; `None` if it is left to the host. Stores outside of its range stay unsynced.
+    pub fn sync_mappings(
+        &self,
+        process: Pid,
+        start: u64,
+        length: u64,
+        flags: i32,
+    ) -> io::Result<Option<Syncing>> {
+        let is_valid =
+            flags & !libc::MS_INVALIDATE == libc::MS_SYNC && start.is_multiple_of(PAGE as u64);
         let end = start.checked_add(length).and_then(|it| it.checked_next_multiple_of(PAGE as u64));
-        let (Some(Disk { files, .. }), Some(end), true) = (&self.disk, end, is_valid) else {
-            return Ok(Outcome::PassThrough);
+        let Some(end) = end.filter(|_| is_valid) else {
+            return Ok(None);
         };
+        let files = &self.files;
         let mut syncs = Vec::new();
-        for mapping in files::shared_mappings(self.process().id) {
+        for mapping in files::shared_mappings(process) {
             let (from, to) = (start.max(mapping.addresses.start), end.min(mapping.addresses.end));
             let path = files.disk_path(Path::new(OsStr::from_bytes(&mapping.path)));
             let Some(path) = path.filter(|_| from < to) else { continue };
@@ -274,7 +243,7 @@ impl Kernel {
             syncs.push(files.volume.sync(&inode, &path));
         }
         if syncs.is_empty() {
-            return Ok(Outcome::PassThrough);
+            return Ok(None);
         }
         let all = async move {
             for syncing in syncs {
@@ -282,58 +251,35 @@ impl Kernel {
             }
             Ok(())
         };
-        self.wait_for_disk(Box::pin(all), 0)
+        Ok(Some(Box::pin(all)))
     }
 
-    /// fsync(2) and fdatasync(2).
-    pub fn fsync(&mut self, call: &Syscall) -> SyscallResult {
-        let number = call.arguments[0];
-        if !self.is_host_fd(Fd(number as i32)) {
-            return Err(Errno(libc::EINVAL));
-        }
-        let Some(file) = self.disk_file(number)? else { return Ok(Outcome::PassThrough) };
-        let disk = self.disk.as_ref();
-        if disk.is_some_and(|it| it.machine.state.lock().mapped.contains(&file.inode.id())) {
-            file.files.copy(&file.real, &file.inode, 0..MAX_FILE_BYTES)?;
-        }
-        self.sync_file(&file, 0)
-    }
-
-    fn sync_file(&mut self, file: &DiskFile, result: i64) -> SyscallResult {
-        let on_success = self.observer.on_fsync(&file.path);
-        if !self.observer.is_alive() {
-            return Err(Errno(libc::EIO));
-        }
-        let syncing = file.files.volume.sync(&file.inode, &file.path);
-        let reported = async move {
-            syncing.await?;
-            on_success.into_iter().for_each(|report| report());
-            Ok(())
-        };
-        self.wait_for_disk(Box::pin(reported), result)
-    }
-
-    /// sync(2), and syncfs(2), which `reports_errors`. The host's disks are not the machine's.
-    pub fn sync_all(&mut self, reports_errors: bool) -> SyscallResult {
-        let Some(disk) = &self.disk else { return Ok(Outcome::Return(0)) };
-        disk.machine.copy_mapped(&disk.files)?;
-        let syncing = disk.files.volume.sync_all();
+    /// sync(2), and syncfs(2), which `reports_errors`.
+    pub fn sync_all(&self, reports_errors: bool) -> io::Result<Syncing> {
+        self.files.copy_mapped(&self.machine.state.lock().mapped)?;
+        let syncing = self.files.volume.sync_all();
         let ended = async move {
             syncing.await.or_else(|it| if reports_errors { Err(it) } else { Ok(()) })
         };
-        self.wait_for_disk(Box::pin(ended), 0)
+        Ok(Box::pin(ended))
     }
 
     /// Blocks the current call until a sync has ended.
-    fn wait_for_disk(&mut self, mut syncing: Syncing, result: i64) -> SyscallResult {
-        match syncing.as_mut().poll(&mut Context::from_waker(&self.waker())) {
+    pub fn wait(
+        &mut self,
+        tasks: &Tasks,
+        waker: &Waker,
+        mut syncing: Syncing,
+        result: i64,
+    ) -> SyscallResult {
+        match syncing.as_mut().poll(&mut Context::from_waker(waker)) {
             Poll::Ready(ended) => Ok(ended.map(|()| Outcome::Return(result))?),
             Poll::Pending => {
-                let threads = &self.tasks.threads;
+                let threads = &tasks.threads;
                 self.syncs
                     .retain(|wait| threads.iter().any(|it| it.virtual_tid == wait.virtual_tid));
                 self.syncs.push(SyncWait {
-                    virtual_tid: self.thread().virtual_tid,
+                    virtual_tid: tasks.thread().virtual_tid,
                     syncing,
                     result,
                 });
@@ -343,11 +289,46 @@ impl Kernel {
     }
 
     /// Continues the current call if it waits for the disk, instead of dispatching it again.
-    pub fn continue_sync(&mut self) -> Option<SyscallResult> {
-        let thread = self.thread();
+    pub fn continue_sync(&mut self, tasks: &Tasks, waker: &Waker) -> Option<SyscallResult> {
+        let thread = tasks.thread();
         let is_own = |wait: &SyncWait| wait.virtual_tid == thread.virtual_tid;
         let index = thread.previous_wait.as_ref().and(self.syncs.iter().position(is_own))?;
         let SyncWait { syncing, result, .. } = self.syncs.swap_remove(index);
-        Some(self.wait_for_disk(syncing, result))
+        Some(self.wait(tasks, waker, syncing, result))
+    }
+
+    pub fn is_syncing(&self, virtual_tid: i32) -> bool {
+        self.syncs.iter().any(|wait| wait.virtual_tid == virtual_tid)
+    }
+}
+
+impl DiskAccess<'_> {
+    /// Returns the file behind a descriptor; `None` unless it is a regular file or a directory on the disk.
+    pub fn file(&mut self, fd: Fd) -> Result<Option<DiskFile>, Errno> {
+        let disk = &mut *self.disk;
+        if !self.paths.is_host_fd(fd) {
+            return Ok(None);
+        }
+        let Ok(link) = fs::read_link(self.paths.proc_link(fd)) else {
+            return Ok(None);
+        };
+        let Some(path) = disk.files.disk_path(&link) else { return Ok(None) };
+        let Some(real) = self.paths.duplicate_from_program(fd).map(File::from) else {
+            let what = "write to a simulated disk, where pidfd_getfd is forbidden";
+            return Err(self.reported.unsupported(self.observer, what.to_owned(), libc::EIO));
+        };
+        // A step may have stopped the machine while its other calls are still being handled.
+        if !self.observer.is_alive() {
+            return Err(Errno(libc::EIO));
+        }
+        let (found, flags) = (real.metadata()?, rustix::fs::fcntl_getfl(&real)?);
+        if !(found.is_file() || found.is_dir()) || flags.contains(OFlags::PATH) {
+            return Ok(None);
+        }
+        let inode = match is_unnamed(&link) && disk.files.status(&path).is_none() {
+            true => disk.unnamed_inode(&real)?,
+            false => disk.files.inode(&path)?,
+        };
+        Ok(Some(DiskFile { files: Arc::clone(&disk.files), real, flags, inode, path }))
     }
 }

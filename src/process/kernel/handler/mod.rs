@@ -5,6 +5,7 @@
 
 mod children;
 mod descriptors;
+mod disk;
 mod futex;
 mod hardware;
 mod inotify;
@@ -168,12 +169,8 @@ impl Kernel {
             Sysno::openat => self.invoke(Self::openat, call),
 
             Sysno::flock => self.invoke(Self::flock, call),
-            Sysno::ftruncate if self.is_host_fd(Fd(call.arguments[0] as i32)) => {
-                self.ftruncate(call)
-            }
-            Sysno::fallocate if self.is_host_fd(Fd(call.arguments[0] as i32)) => {
-                self.fallocate(call)
-            }
+            Sysno::ftruncate => self.invoke(Self::ftruncate, call),
+            Sysno::fallocate => self.invoke(Self::fallocate, call),
             _ if ON_A_FILE.contains(&name) && self.is_host_fd(Fd(call.arguments[0] as i32)) => {
                 Ok(Outcome::PassThrough)
             }
@@ -225,11 +222,11 @@ impl Kernel {
             Sysno::inotify_add_watch => self.invoke(Self::inotify_add_watch, call),
             Sysno::inotify_rm_watch => self.invoke(Self::inotify_rm_watch, call),
             Sysno::sendfile => self.invoke(Self::sendfile, call),
-            Sysno::fsync | Sysno::fdatasync => self.fsync(call),
+            Sysno::fsync | Sysno::fdatasync => self.invoke(Self::fsync, call),
             Sysno::sync | Sysno::syncfs => self.sync_all(name == Sysno::syncfs),
             Sysno::copy_file_range => self.invoke(Self::copy_file_range, call),
-            Sysno::mmap => self.mmap(call),
-            Sysno::msync => self.msync(call),
+            Sysno::mmap => self.invoke(Self::mmap, call),
+            Sysno::msync => self.invoke(Self::msync, call),
 
             Sysno::epoll_create1 => self.invoke(Self::epoll_create1, call),
             Sysno::epoll_ctl => self.invoke(Self::epoll_ctl, call),
@@ -345,12 +342,8 @@ impl Kernel {
             // As for a file that cannot be spliced. Callers then read and write.
             Sysno::tee | Sysno::vmsplice => Err(Errno(libc::EINVAL)),
             // These are intercepted only for virtual descriptors, none of which is a regular file.
-            Sysno::ftruncate | Sysno::readahead => {
-                self.object(Fd(first as i32)).and(Err(Errno(libc::EINVAL)))
-            }
-            Sysno::fallocate | Sysno::sync_file_range => {
-                self.object(Fd(first as i32)).and(Err(Errno(libc::ESPIPE)))
-            }
+            Sysno::readahead => self.object(Fd(first as i32)).and(Err(Errno(libc::EINVAL))),
+            Sysno::sync_file_range => self.object(Fd(first as i32)).and(Err(Errno(libc::ESPIPE))),
 
             #[cfg(target_arch = "x86_64")]
             Sysno::utime => self.invoke(Self::utime, call),

@@ -54,7 +54,7 @@ impl Kernel {
     pub fn route_signals(&mut self) -> bool {
         (0..self.tasks.processes.len()).any(|index| {
             let id = self.tasks.processes[index].id;
-            let is_syncing = |tid| self.syncs.iter().any(|wait| wait.virtual_tid == tid);
+            let is_syncing = |tid| self.disk.as_ref().is_some_and(|it| it.is_syncing(tid));
             match routing::route(&mut self.tasks, index, self.clock.now, is_syncing) {
                 Some((Effect::Stop, signal)) => self.stop_process(id, signal),
                 Some((_, signal)) => self.kill_process(id, ExitStatus::Signal(signal)),

@@ -29,10 +29,7 @@ impl Kernel {
         offset: Ptr<u64>,
         length: usize,
     ) -> SyscallResult {
-        if self.is_host_fd(to)
-            && self.is_host_fd(from)
-            && self.writable_disk_file(to.0 as u64)?.is_none()
-        {
+        if self.is_host_fd(to) && self.is_host_fd(from) && self.writable_disk_file(to)?.is_none() {
             return Ok(Outcome::PassThrough);
         }
         let (from, to) = (self.end(from, offset)?, self.end(to, Ptr::NULL)?);
@@ -52,7 +49,7 @@ impl Kernel {
         length: u64,
         flags: u32,
     ) -> SyscallResult {
-        if self.writable_disk_file(to.0 as u64)?.is_none() {
+        if self.writable_disk_file(to)?.is_none() {
             return Ok(Outcome::PassThrough);
         }
         let (from, to) = (self.end(from, from_offset)?, self.end(to, to_offset)?);
@@ -112,7 +109,7 @@ impl Kernel {
 
     fn finish_move(&mut self, to: &End, moved: usize) -> SyscallResult {
         let End::File(end) = to else { return Ok(Outcome::Return(moved as i64)) };
-        match self.writable_disk_file(end.fd.0 as u64)? {
+        match self.writable_disk_file(end.fd)? {
             Some(file) => self.finish_write(&file, moved as i64),
             None => Ok(Outcome::Return(moved as i64)),
         }
@@ -132,7 +129,7 @@ impl Kernel {
                 _ => Err(Errno(libc::EINVAL)),
             };
         }
-        let file = files::duplicate(self.process().id, fd.0 as u64).ok_or(Errno(libc::EBADF))?;
+        let file = files::duplicate(self.process().id, fd).ok_or(Errno(libc::EBADF))?;
         Ok(End::File(FileEnd::new(fd, file.into(), offset, self.memory())?))
     }
 
@@ -180,8 +177,8 @@ impl Kernel {
     /// Writes on the program's behalf, subject to its simulated disk and its limit on the size of a file.
     fn write_to_file(&mut self, end: &mut FileEnd, bytes: &[u8]) -> Result<usize, Errno> {
         let position = end.check_write(bytes.len())?;
-        self.note_write(end.fd.0 as u64, position..position + bytes.len() as u64);
-        let written = match self.writable_disk_file(end.fd.0 as u64)? {
+        self.note_write(end.fd, position..position + bytes.len() as u64);
+        let written = match self.writable_disk_file(end.fd)? {
             Some(file) => file.write_at(bytes, position)?,
             None => end.write(bytes)?,
         };

@@ -139,7 +139,7 @@ impl Kernel {
 
     fn write_buffers(&mut self, fd: Fd, buffers: Buffers, offset: Option<u64>) -> SyscallResult {
         if self.is_host_fd(fd) {
-            return self.write_file(fd.0 as u64, &buffers.iovecs(self.memory())?, offset);
+            return self.write_file(fd, &buffers.iovecs(self.memory())?, offset);
         }
         let object = self.object(fd)?;
         let iovecs = buffers.iovecs(self.memory())?;

@@ -10,6 +10,7 @@ use retrial_trap::{FileLock, Pid};
 use zerocopy::IntoBytes as _;
 
 use crate::{
+    abi::arguments::Fd,
     abi::{arguments::Ptr, lock::Flock},
     errno::Errno,
     files,
@@ -106,14 +107,14 @@ pub(super) fn identity(found: &fs::Metadata) -> Identity {
 }
 
 /// Returns the descriptors that a process has for a file.
-pub(super) fn descriptors_for(process: Pid, file: Identity) -> impl Iterator<Item = u64> {
+pub(super) fn descriptors_for(process: Pid, file: Identity) -> impl Iterator<Item = Fd> {
     files::descriptors_of(process).filter_map(move |(number, link)| {
         fs::metadata(link).is_ok_and(|found| identity(&found) == file).then_some(number)
     })
 }
 
 /// Returns the record locks that a process holds through a descriptor (proc_pid_fdinfo(5)).
-pub(super) fn record_locks(process: Pid, descriptor: u64) -> Vec<FileLock> {
+pub(super) fn record_locks(process: Pid, Fd(descriptor): Fd) -> Vec<FileLock> {
     let text = fs::read_to_string(format!("/proc/{process}/fdinfo/{descriptor}"));
     text.unwrap_or_default().lines().filter_map(|line| parse_lock(line, process)).collect()
 }

@@ -76,7 +76,7 @@ impl StandIns {
         observer: &dyn Observer,
     ) -> Option<File> {
         fs::read_link(files::proc_link(process, fd)).ok().filter(|path| !sandbox.is_own(path))?;
-        let file = files::duplicate(process, fd.0 as u64).map(File::from);
+        let file = files::duplicate(process, fd).map(File::from);
         if file.is_none() && !std::mem::replace(&mut self.has_escaped, true) {
             observer
                 .on_escape("locks a file of the host, because this container forbids pidfd_getfd");
@@ -91,7 +91,7 @@ impl StandIns {
         let mut others = all.filter(|it| it.file == file && !Arc::ptr_eq(&it.description, asker));
         let holder = others.find_map(|it| {
             let Owner::Process(process) = it.owner else { return None };
-            let locks = record_locks(std::process::id() as Pid, it.description.as_raw_fd() as u64);
+            let locks = record_locks(std::process::id() as Pid, Fd(it.description.as_raw_fd()));
             let is_same = |it: &FileLock| (it.start, it.length) == (held.start, held.length);
             locks.iter().any(is_same).then_some(process)
         });
