@@ -1,4 +1,4 @@
-//! The system call table: which calls pass through to the host kernel, and which handler emulates each of the others.
+//! Which system calls pass through to the host kernel, and which are intercepted for [`crate::handler`].
 
 use retrial_trap::{Filter, Rule, Syscall};
 use syscalls::Sysno;

@@ -36,13 +36,13 @@ use retrial_env::BoxFuture;
 use retrial_sim::{Inode, Volume};
 
 use crate::{
-    Observer, Program,
+    Program,
     errno::Errno,
     files::link_to,
     limits::{MAX_DIRECTORY_BYTES, MAX_FILE_BYTES},
     machine_disk::{MachineDisk, Mounted},
     paths::Paths,
-    policy::Reported,
+    reporter::Reporter,
     sandbox::{Sandbox, clear_memory_file_systems},
     streams::CHUNK_BYTES,
 };
@@ -129,8 +129,7 @@ pub(crate) struct Disk {
 pub(crate) struct DiskAccess<'a> {
     pub disk: &'a mut Disk,
     pub paths: Paths<'a>,
-    pub observer: &'a dyn Observer,
-    pub reported: &'a mut Reported,
+    pub reporter: &'a mut Reporter,
 }
 
 impl Disk {

@@ -1,16 +1,15 @@
 //! The state of the simulated kernel: its subsystems, and how a program starts.
 
-use std::{io, sync::Arc, task::Waker};
+use std::{io, sync::Arc};
 
-use rand::Rng as _;
-use rand_chacha::ChaCha8Rng;
 use retrial_env::Env;
 use retrial_trap::{ClockPage, Launch, Supervisor, Syscall};
 
 use crate::{
-    Hosts, Observer, Output, OutputLimit, Program, Reaper, Writer,
+    Hosts, Observer, Program, Reaper,
     abi::arguments::Fd,
     calls,
+    clocks::Clocks,
     descriptors::ObjectId,
     disk::Disk,
     errno::Errno,
@@ -19,27 +18,26 @@ use crate::{
     ipc::Ipc,
     limits::MAX_FILE_BYTES,
     locks::Locks,
+    machine::Machine,
     memory::Memory,
     metadata::{Metadata, OwnFiles},
     numbers::Numbers,
     objects::Objects,
     paths::Paths,
-    policy::Reported,
+    reporter::Reporter,
     sandbox::Sandbox,
-    sockets::Sockets,
+    sockets::{Sockets, Stack},
     tasks::{Process, Tasks, Thread, ThreadState},
     time::LocalClock,
     turns::{FileChanges, Observation},
 };
 
 /// The simulated kernel of one program: handles its system calls in the time of its machine.
+///
+/// The fields are dropped in order: the program is killed before its connections and files are released.
 pub(crate) struct Kernel {
-    pub env: Env,
-    pub host: String,
-    pub hosts: Arc<Hosts>,
-    pub observer: Arc<dyn Observer>,
-    /// `None` without a file observer.
-    pub file_changes: Option<FileChanges>,
+    pub machine: Machine,
+    pub reporter: Reporter,
     pub supervisor: Supervisor,
     /// Started with the first child process. Until then, `PR_SET_PDEATHSIG` is enough to kill the program when this
     /// process dies.
@@ -48,21 +46,21 @@ pub(crate) struct Kernel {
     pub sockets: Sockets,
     pub clock: LocalClock,
     pub objects: Objects,
+    pub fs: FileSystem,
+    pub sandbox: Arc<Sandbox>,
+    pub ipc: Ipc,
+}
+
+/// What the simulation adds to the real files of the [`Sandbox`].
+#[derive(Default)]
+pub(crate) struct FileSystem {
+    /// `None` without a file observer.
+    pub changes: Option<FileChanges>,
     pub fifos: Fifos,
     pub locks: Locks,
     pub inotify: Instances,
-    /// The call that is being handled, through which placeholders are installed.
-    pub call: Option<Syscall>,
-    /// Wakes the scheduler.
-    pub waker: Waker,
     pub disk: Option<Disk>,
-    /// The source of the program's random bytes.
-    pub random: ChaCha8Rng,
-    pub sandbox: Arc<Sandbox>,
-    pub ipc: Ipc,
     pub own_files: OwnFiles,
-    pub reported: Reported,
-    pub printed: OutputLimit,
 }
 
 /// Reported if address space layout randomisation cannot be disabled, which Docker's default profile forbids.
@@ -100,29 +98,21 @@ impl Kernel {
         }
         let first = supervisor.first();
         Ok(Kernel {
-            host: program.host.clone(),
-            hosts: names,
-            file_changes: file_observer.map(FileChanges::new),
-            observer,
+            reporter: Reporter::new(observer),
             supervisor,
             reaper: None,
             tasks: Tasks::new(first, program.timer_slack),
             sockets: Sockets::default(),
             clock: LocalClock::new(env.clock.as_ref()),
             objects: Objects::new(),
-            fifos: Fifos::default(),
-            locks: Locks::default(),
-            inotify: Instances::default(),
-            call: None,
-            waker: Waker::noop().clone(),
-            disk: program.disk.as_ref().map(|disk| disk.mount(&sandbox)).transpose()?,
-            random: env.rng.stream("program/random"),
-            env,
+            fs: FileSystem {
+                changes: file_observer.map(FileChanges::new),
+                disk: program.disk.as_ref().map(|disk| disk.mount(&sandbox)).transpose()?,
+                ..FileSystem::default()
+            },
+            machine: Machine::new(env, program.host.clone(), names),
             sandbox,
             ipc: Ipc::default(),
-            own_files: OwnFiles::default(),
-            reported: Reported::default(),
-            printed: OutputLimit::default(),
         })
     }
 
@@ -147,7 +137,7 @@ impl Kernel {
     }
 
     pub fn call(&self) -> Result<&Syscall, Errno> {
-        self.call.as_ref().ok_or(Errno(libc::ESRCH))
+        self.tasks.call.as_ref().ok_or(Errno(libc::ESRCH))
     }
 
     pub fn numbers(&self) -> Numbers<'_> {
@@ -159,22 +149,38 @@ impl Kernel {
         }
     }
 
+    pub fn clocks(&self) -> Clocks<'_> {
+        Clocks { local: &self.clock, machine: self.machine.env.clock.as_ref(), tasks: &self.tasks }
+    }
+
+    pub fn net(&mut self) -> Stack<'_> {
+        Stack {
+            sockets: &mut self.sockets,
+            host: &self.machine.host,
+            hosts: &self.machine.hosts,
+            network: &*self.machine.env.network,
+            observer: &*self.reporter.observer,
+            waker: &self.machine.waker,
+            needs_retry: &mut self.tasks.needs_retry,
+        }
+    }
+
     pub fn paths(&self) -> Paths<'_> {
-        let Kernel { sandbox, tasks, supervisor, own_files, .. } = self;
-        Paths { sandbox, tasks, supervisor, checks_search: own_files.checks_search() }
+        let Kernel { sandbox, tasks, supervisor, fs, .. } = self;
+        Paths { sandbox, tasks, supervisor, checks_search: fs.own_files.checks_search() }
     }
 
     pub fn metadata(&mut self) -> Metadata<'_> {
-        let Kernel { own_files, sandbox, tasks, supervisor, inotify, clock, env, reported, .. } =
-            self;
-        let observer = &*self.observer;
-        Metadata { own_files, sandbox, tasks, supervisor, inotify, clock, env, observer, reported }
+        let Kernel { sandbox, tasks, supervisor, clock, reporter, .. } = self;
+        let (FileSystem { own_files, inotify, .. }, env) = (&mut self.fs, &self.machine.env);
+        Metadata { own_files, sandbox, tasks, supervisor, inotify, clock, env, reporter }
     }
 
     /// Calls `act` if the program has a file observer.
     pub fn observe_files<T>(&mut self, act: impl FnOnce(&mut Observation) -> T) -> Option<T> {
-        let Kernel { sandbox, tasks, supervisor, inotify, .. } = self;
-        let (changes, observer) = (self.file_changes.as_mut()?, &*self.observer);
+        let Kernel { sandbox, tasks, supervisor, fs: FileSystem { changes, inotify, .. }, .. } =
+            self;
+        let (changes, observer) = (changes.as_mut()?, &*self.reporter.observer);
         Some(act(&mut Observation { changes, sandbox, tasks, supervisor, inotify, observer }))
     }
 
@@ -191,27 +197,10 @@ impl Kernel {
         self.numbers().is_open_on_host(fd)
     }
 
-    /// See [`Reported::unsupported`].
-    pub fn unsupported(&mut self, what: String, error: i32) -> Errno {
-        self.reported.unsupported(&*self.observer, what, error)
-    }
-
-    /// True once the program has exceeded the limits on its output, so that it will be stopped.
-    pub fn has_printed_too_much(&self) -> bool {
-        self.printed.excess().is_some()
-    }
-
-    /// Forwards the program's output to the observer.
-    pub fn print(&mut self, output: Output, bytes: &[u8]) {
-        self.printed.add(bytes);
-        let by = Writer { process: self.process().virtual_pid, thread: self.thread().virtual_tid };
-        self.observer.on_output(by, output, bytes);
-    }
-
     /// Returns the current state of the program's clocks.
     pub fn clock_page(&self) -> ClockPage {
         self.clock.page(
-            self.env.clock.as_ref(),
+            self.machine.env.clock.as_ref(),
             self.tasks.threads.get(self.tasks.current).map(|it| it.id),
         )
     }
@@ -224,12 +213,5 @@ impl Kernel {
         });
         let timers = self.tasks.processes.iter().flat_map(|process| process.timers.deadlines());
         deadlines.chain(self.objects.next_timer(self.tasks.retried_at)).chain(timers).min()
-    }
-
-    /// Returns `length` bytes from the program's random stream.
-    pub fn random_bytes(&mut self, length: usize) -> Vec<u8> {
-        let mut bytes = vec![0; length];
-        self.random.fill_bytes(&mut bytes);
-        bytes
     }
 }

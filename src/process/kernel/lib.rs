@@ -11,38 +11,42 @@
 //!   order are virtualised. Files that would reveal the host, such as `/proc/meminfo`, are emulated.
 //! - **IP addresses are virtual**: each machine has one, and a built-in DNS server resolves host names.
 //!
-//! | module | contents |
-//! |---|---|
-//! | `program` | the public types: what to run, how it ended, and the [`Observer`] |
-//! | `run`, `unsupported` | the entry point on Linux, and the stub for other platforms |
-//! | `calls` | the system call table: filter rules and dispatch |
-//! | `policy` | limits on the arguments of calls that pass through; refused, rare and unknown calls |
-//! | `kernel` | the scheduler and the resource limits |
-//! | `processes`, `children` | clone(2), execve(2), exit(2); wait4(2), orphans, process groups and stops |
-//! | `signals`, `routing`, `timers` | sending, routing and delivering signals; setitimer(2) and timer_create(2) |
-//! | `priorities` | nice values and scheduling policies |
-//! | `futex`, `time`, `clocks` | futex(2); the cost of calls; the clocks that a program can name |
-//! | `slack` | wakes an event loop that ticks without work less often |
-//! | `noop` | calls without side effects, which a process handles on its fast path |
-//! | `descriptors`, `objects` | the descriptor table of a process; the open file descriptions |
-//! | `numbers` | the numbers of virtual descriptors, and `RLIMIT_NOFILE` |
-//! | `fifos`, `locks`, `inotify` | named pipes; file locks; inotify(7) |
-//! | `pipes`, `streams` | pipes; eventfds and emulated files |
-//! | `polling`, `epoll` | readiness; epoll(7) |
-//! | `sockets`, `dns`, `splice` | TCP, UDP, Unix and netlink sockets; DNS; sendfile(2) and splice(2) |
-//! | `disk`, `machine_disk` | keeps files in step with the simulated disk: writes, syncs, faults and power losses |
-//! | `files`, `metadata` | the state of real processes; stat(2) and getdents(2) |
-//! | `sandbox`, `machine_files`, `paths` | a machine's mounts, user and environment; the host's files behind them; path lookup |
-//! | `ipc` | System V semaphores, message queues and shared memory |
-//! | `hardware` | uname(2) and the emulated files in `/proc`, `/sys` and `/etc` |
-//! | `memory`, `errno` | access to the caller's memory; error numbers |
-//! | `file_changes` | notes which files a program changes, and where |
-//! | `turns` | examines the files between turns, also for a [`FileObserver`] |
-//! | `strace` | describes calls and loaded files, for traces |
-//! | `watchdog` | detects a program that spins or blocks outside the simulation |
-//! | `deadlock` | detects a program whose threads all wait for each other |
-//! | `reaper` | starts ordinary processes; kills the program if this process dies |
-//! | `meter` | measures the overhead of supervision |
+//! The modules form layers, each of which imports only those before it:
+//!
+//! 1. **The interface to a program** has no state.
+//! 2. **Subsystems** own the state and the logic. They borrow what else they need, and never name `Kernel`.
+//! 3. **`Kernel`** holds the subsystems.
+//! 4. **Handlers**, one for each system call, copy arguments in, call subsystems and copy results out.
+//! 5. **The scheduler** decides which thread runs.
+//!
+//! | layer | module | contents |
+//! |---|---|---|
+//! | 1 | `abi` | the types of arguments; C structs, whose layouts the compiler checks |
+//! | 1 | `memory`, `errno` | access to a process's memory; error numbers |
+//! | 1 | `wait`, `priorities`, `limits` | the outcomes of calls; nice values and scheduling policies; the limits on a program |
+//! | 2 | `program` | the public types: what to run, how it ended, and the [`Observer`] |
+//! | 2 | `calls`, `policy` | the rules of the filter: which calls pass through, with which arguments, and which are refused |
+//! | 2 | `machine`, `reporter` | the machine's name, `Env` and random bytes; reports of output and unsupported calls |
+//! | 2 | `tasks`, `processes`, `children` | threads and processes; their life cycle; wait4(2), orphans, groups and stops |
+//! | 2 | `signals`, `routing`, `timers` | actions and pending signals; their delivery; setitimer(2) and timer_create(2) |
+//! | 2 | `time`, `clocks`, `slack` | the local clock; `clockid_t`; wakes an event loop that ticks without work less often |
+//! | 2 | `futex`, `ipc` | futex(2); System V semaphores, message queues and shared memory |
+//! | 2 | `descriptors`, `numbers`, `objects` | the table of virtual descriptors; their numbers; what they refer to |
+//! | 2 | `streams`, `pipes`, `splice` | eventfds and emulated files; pipes; real files in sendfile(2) and splice(2) |
+//! | 2 | `polling`, `epoll` | the readiness of objects; epoll(7) |
+//! | 2 | `sockets`, `dns` | TCP, UDP, Unix and netlink sockets; DNS |
+//! | 2 | `sandbox`, `machine_files` | a machine's mounts, user and environment; the host's files behind them |
+//! | 2 | `paths`, `metadata`, `hardware` | path lookup; stat(2) and getdents(2); the emulated `/proc` and `/sys` |
+//! | 2 | `fifos`, `locks`, `inotify` | named pipes; file locks; inotify(7) |
+//! | 2 | `disk`, `machine_disk` | keeps files in step with the simulated disk: writes, syncs, faults and power losses |
+//! | 2 | `file_changes`, `turns` | notes which files a program changes; shows them to a [`FileObserver`] between turns |
+//! | 2 | `files`, `reaper` | the state of real processes; starts ordinary ones, and kills the program if this process dies |
+//! | 2 | `watchdog`, `deadlock` | detect a program that spins or blocks outside the simulation, or waits for itself |
+//! | 2 | `strace` | describes calls and loaded files, for traces |
+//! | 3 | `kernel` | `Kernel`, and the start of a program |
+//! | 4 | `handler` | the dispatch table, and a file of handlers for each area |
+//! | 5 | `scheduler`, `noop` | the run loop; calls without side effects, which a process handles on its fast path |
+//! | 5 | `run`, `unsupported`, `meter` | the entry point on Linux; the stub for other platforms; the overhead of supervision |
 
 #[cfg_attr(not(target_os = "linux"), allow(dead_code, reason = "only Linux resolves names"))]
 mod dns;
@@ -90,6 +94,8 @@ cfg_if::cfg_if! {
         mod noop;
         mod routing;
         mod run;
+        mod machine;
+        mod reporter;
         mod scheduler;
         mod signals;
         mod slack;

@@ -24,18 +24,18 @@ use retrial_trap::Supervisor;
 use rustix::fs::Timespec;
 use xxhash_rust::xxh3::xxh3_64;
 
-pub(crate) use self::status::{Status, file_system};
 use crate::{
-    Observer,
     clocks::Clocks,
     files::birth_time,
     inotify::Instances,
     paths::{OwnFile, Paths},
-    policy::Reported,
+    reporter::Reporter,
     sandbox::Sandbox,
     tasks::Tasks,
     time::{ClockId, LocalClock},
 };
+
+pub(crate) use self::status::{Status, file_system};
 
 /// How many of the most recently numbered files are kept open.
 const RECENT_FILES: usize = 16;
@@ -126,8 +126,7 @@ pub(crate) struct Metadata<'a> {
     pub inotify: &'a mut Instances,
     pub clock: &'a LocalClock,
     pub env: &'a Env,
-    pub observer: &'a dyn Observer,
-    pub reported: &'a mut Reported,
+    pub reporter: &'a mut Reporter,
 }
 
 impl Metadata<'_> {

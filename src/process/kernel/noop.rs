@@ -19,15 +19,15 @@ pub(crate) fn allow_calls(kernel: &Kernel) {
     if !kernel.supervisor.has_fast_path() {
         return;
     }
-    let awaited =
-        awaited(kernel).filter(|_| !kernel.tasks.needs_retry && kernel.observer.is_alive());
+    let awaited = awaited(kernel)
+        .filter(|_| !kernel.tasks.needs_retry && kernel.reporter.observer.is_alive());
     // Events of inotify are collected only in intercepted calls.
-    let awaited = awaited.filter(|_| kernel.inotify.is_empty());
+    let awaited = awaited.filter(|_| kernel.fs.inotify.is_empty());
     let is_quiet =
         |process: &Process| process.signals.is_empty() && !process.timers.has_other_deadlines();
     let awaited = awaited.filter(|_| kernel.tasks.processes.iter().all(is_quiet));
     let conditions = awaited.as_deref().map(|awaited| {
-        let steady = kernel.clock.steady_until(kernel.env.clock.as_ref());
+        let steady = kernel.clock.steady_until(kernel.machine.env.clock.as_ref());
         let undisturbed = kernel.next_deadline().unwrap_or(u64::MAX);
         NoopConditions {
             until: LocalClock::for_program(steady.min(undisturbed)),

@@ -4,15 +4,8 @@
 //! are many calls in one, so [`GUARDS`] lists the operations that may pass. Any call that is not mentioned anywhere
 //! fails with `ENOSYS`, and is reported.
 
-use std::collections::BTreeSet;
-
 use retrial_trap::Rule;
 use syscalls::Sysno;
-
-use crate::{Observer, errno::Errno};
-
-/// The most unsupported calls that are reported for one program, which can invent call numbers.
-const MAX_REPORTS: usize = 32;
 
 /// The requests of ioctl(2) that read or change only the state of the descriptor. Others control terminals, devices and
 /// file systems of the host, even through a descriptor that is open for reading.
@@ -181,19 +174,3 @@ pub(crate) const OPTIONAL: &[Sysno] = &[
     Sysno::listxattrat,
     Sysno::removexattrat,
 ];
-
-/// The unsupported calls that have been reported.
-#[derive(Default)]
-pub(crate) struct Reported(BTreeSet<String>);
-
-impl Reported {
-    /// Reports, once, that Linux has this call or operation and the simulation does not. Returns the error.
-    pub fn unsupported(&mut self, observer: &dyn Observer, what: String, error: i32) -> Errno {
-        let Reported(reported) = self;
-        if reported.len() < MAX_REPORTS && !reported.contains(&what) {
-            observer.on_unsupported(&what);
-            reported.insert(what);
-        }
-        Errno(error)
-    }
-}

@@ -52,14 +52,18 @@ impl Scheduler {
         kernel.observe_files(|it| it.show_first_files());
         Scheduler {
             deadlocks: Deadlocks::default(),
-            schedule: kernel.env.rng.stream("program/threads"),
+            schedule: kernel.machine.env.rng.stream("program/threads"),
             pause: None,
             shutdown_signal: Some(shutdown_signal),
             is_shutting_down: false,
             exit: None,
-            strace: kernel.observer.traces().then(|| Strace::new(kernel.observer.clone())),
+            strace: kernel
+                .reporter
+                .observer
+                .traces()
+                .then(|| Strace::new(kernel.reporter.observer.clone())),
             calls: 0,
-            runs_on_after_wake: kernel.observer.runs_on_after_wake(),
+            runs_on_after_wake: kernel.reporter.observer.runs_on_after_wake(),
             kernel,
         }
     }
@@ -72,13 +76,13 @@ impl Scheduler {
             if let Some(exit) = self.exit {
                 return Ok(Poll::Ready(self.termination(exit)));
             }
-            if !self.kernel.observer.is_alive() {
+            if !self.kernel.reporter.observer.is_alive() {
                 // The machine has stopped and will drop this future shortly.
                 return Ok(Poll::Pending);
             }
             self.handle_new_calls();
             self.kernel.observe_files(|it| it.show_write(writer));
-            if let Some(excess) = self.kernel.printed.excess() {
+            if let Some(excess) = self.kernel.reporter.excess() {
                 return Err(Stop::Limit(excess));
             }
             self.calls += 1;
@@ -87,7 +91,7 @@ impl Scheduler {
             }
             self.poll_shutdown()?;
             self.kernel.expire_timers();
-            if let Some(time) = self.kernel.clock.is_ahead(self.kernel.env.clock.as_ref()) {
+            if let Some(time) = self.kernel.clock.is_ahead(self.kernel.machine.env.clock.as_ref()) {
                 if self.pause_until(time).is_pending() {
                     return Ok(Poll::Pending);
                 }
@@ -99,7 +103,9 @@ impl Scheduler {
             }
             match self.pick_runnable() {
                 // Its next change of a directory would reach a disk that has already lost its power.
-                Some(_) if self.kernel.disk.is_some() && !self.kernel.observer.is_alive() => {}
+                Some(_)
+                    if self.kernel.fs.disk.is_some()
+                        && !self.kernel.reporter.observer.is_alive() => {}
                 Some(thread) if self.has_lost_lock(thread) => {}
                 Some(thread) => self.resume(thread)?,
                 None => {
@@ -347,13 +353,14 @@ impl Scheduler {
         let now = self.kernel.clock.now;
         self.kernel.clock.spinner = None;
         self.kernel
+            .reporter
             .observer
             .on_idle(&mut self.kernel.tasks.threads.iter().filter_map(|thread| thread.timer(now)));
         let deadline = self.kernel.next_deadline();
         if deadline.is_none()
             && let Some(message) = self.deadlocks.check(&self.kernel.tasks, &self.kernel.objects)
         {
-            self.kernel.observer.on_deadlock(&message);
+            self.kernel.reporter.observer.on_deadlock(&message);
         }
         // Each blocked call registered the waker when it was handled.
         self.pause_until(deadline.unwrap_or(u64::MAX))
@@ -361,18 +368,18 @@ impl Scheduler {
 
     /// Yields to the simulation until `time` on the machine's clock.
     fn pause_until(&mut self, time: u64) -> Poll<()> {
-        self.kernel.clock.catch_up(self.kernel.env.clock.as_ref());
-        if self.kernel.env.clock.now().as_nanos() >= time {
+        self.kernel.clock.catch_up(self.kernel.machine.env.clock.as_ref());
+        if self.kernel.machine.env.clock.now().as_nanos() >= time {
             self.pause = None;
             self.kernel.tasks.needs_retry = true;
             return Poll::Ready(());
         }
         let deadline = retrial_env::Instant::from_nanos(time);
-        let mut pause = self.kernel.env.clock.sleep_until(deadline);
-        let result = pause.as_mut().poll(&mut Context::from_waker(&self.kernel.waker));
+        let mut pause = self.kernel.machine.env.clock.sleep_until(deadline);
+        let result = pause.as_mut().poll(&mut Context::from_waker(&self.kernel.machine.waker));
         self.pause = Some(pause);
         if result.is_ready() {
-            self.kernel.clock.catch_up(self.kernel.env.clock.as_ref());
+            self.kernel.clock.catch_up(self.kernel.machine.env.clock.as_ref());
         }
         result
     }
@@ -380,10 +387,14 @@ impl Scheduler {
     /// Sends `SIGTERM` once the machine has requested a shutdown.
     fn poll_shutdown(&mut self) -> Result<(), Errno> {
         let Some(shutdown_signal) = &mut self.shutdown_signal else { return Ok(()) };
-        if shutdown_signal.as_mut().poll(&mut Context::from_waker(&self.kernel.waker)).is_ready() {
+        if shutdown_signal
+            .as_mut()
+            .poll(&mut Context::from_waker(&self.kernel.machine.waker))
+            .is_ready()
+        {
             self.shutdown_signal = None;
             self.is_shutting_down = true;
-            self.kernel.signal_process(self.kernel.supervisor.first(), libc::SIGTERM)?;
+            self.kernel.tasks.signal_process(self.kernel.supervisor.first(), libc::SIGTERM)?;
         }
         Ok(())
     }
@@ -400,11 +411,11 @@ impl Future for Scheduler {
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Termination> {
         let kernel = &mut self.kernel;
-        kernel.waker = context.waker().clone();
+        kernel.machine.waker = context.waker().clone();
         // Whatever woke this future may have made a descriptor ready.
         kernel.tasks.needs_retry = true;
         kernel.metadata().stamp_written_files();
-        kernel.clock.catch_up(kernel.env.clock.as_ref());
+        kernel.clock.catch_up(kernel.machine.env.clock.as_ref());
         self.run_until_blocked().unwrap_or_else(|stop| {
             Poll::Ready(Termination::Failed(match stop {
                 Stop::Limit(sentence) => sentence,

@@ -9,6 +9,7 @@ use std::{
     fmt::Write as _,
     fs,
     io::Read as _,
+    mem::offset_of,
     path::Path,
     sync::Arc,
 };
@@ -19,7 +20,7 @@ use xxhash_rust::xxh3::{Xxh3, xxh3_64};
 
 use crate::{
     Observer,
-    abi::{arguments::Ptr, time::SECOND},
+    abi::{arguments::Ptr, socket::Msghdr, time::SECOND},
     calls::{self, may_be_noop},
     memory::{Iovec, Memory},
     streams::MAX_TRANSFER_BYTES,
@@ -196,8 +197,9 @@ fn written_data(memory: Memory, name: Sysno, call: &Syscall) -> Option<Vec<u8>> 
         }
         Sysno::writev | Sysno::pwritev => memory.read_iovecs(Ptr::new(address), length).ok()?,
         Sysno::sendmsg => {
-            let [_, _, list, count]: [u64; 4] = memory.read(Ptr::new(address)).ok()?;
-            memory.read_iovecs(Ptr::new(list), count).ok()?
+            let length = offset_of!(Msghdr, msg_control);
+            let header: Msghdr = memory.read_prefix(Ptr::new(address), length).ok()?;
+            memory.read_iovecs(header.msg_iov.cast(), header.msg_iovlen as u64).ok()?
         }
         _ => return None,
     };

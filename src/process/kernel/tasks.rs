@@ -187,6 +187,8 @@ pub(crate) struct Tasks {
     pub threads: Vec<Thread>,
     /// The index of the current thread, whose call is being handled.
     pub current: usize,
+    /// The call that is being handled, through which placeholders are installed.
+    pub call: Option<Syscall>,
     /// Threads that have been cloned but have not made a call yet.
     pub pending_clones: Vec<PendingClone>,
     /// The host's and the virtual id of a new thread, until its creator has made a call.
@@ -209,6 +211,7 @@ impl Tasks {
             processes: vec![Process::first(first)],
             threads: vec![Thread::new(first, FIRST_PID, first)],
             current: 0,
+            call: None,
             pending_clones: Vec::new(),
             new_thread: None,
             next_virtual_tid: FIRST_PID + 1,

@@ -315,10 +315,10 @@ impl DiskAccess<'_> {
         let Some(path) = disk.files.disk_path(&link) else { return Ok(None) };
         let Some(real) = self.paths.duplicate_from_program(fd).map(File::from) else {
             let what = "write to a simulated disk, where pidfd_getfd is forbidden";
-            return Err(self.reported.unsupported(self.observer, what.to_owned(), libc::EIO));
+            return Err(self.reporter.unsupported(what.to_owned(), libc::EIO));
         };
         // A step may have stopped the machine while its other calls are still being handled.
-        if !self.observer.is_alive() {
+        if !self.reporter.observer.is_alive() {
             return Err(Errno(libc::EIO));
         }
         let (found, flags) = (real.metadata()?, rustix::fs::fcntl_getfl(&real)?);

@@ -1,11 +1,8 @@
 //! Process groups and sessions, wait(2) and pidfds.
 
-use retrial_trap::Pid;
-
 use crate::{
     abi::{
         arguments::{Fd, Ptr},
-        process::Change,
         signal::{PaddedSiginfo, Siginfo},
         time::Rusage,
     },
@@ -14,7 +11,6 @@ use crate::{
     kernel::Kernel,
     objects::Object,
     polling::Readiness,
-    tasks::{Family, INIT_PID},
     wait::{On, Outcome, SyscallResult, Wait},
 };
 
@@ -116,7 +112,7 @@ impl Kernel {
     }
 
     /// Returns the virtual pid that a pidfd refers to, and whether the pidfd is non-blocking.
-    pub fn pidfd(&mut self, fd: Fd) -> Result<(i32, bool), Errno> {
+    pub(super) fn pidfd(&mut self, fd: Fd) -> Result<(i32, bool), Errno> {
         let object = self.object(fd)?;
         let opened = &self.objects[object];
         match opened.object {
@@ -126,79 +122,9 @@ impl Kernel {
     }
 
     /// A pidfd is readable once its process has exited.
-    pub fn pidfd_readiness(&self, pid: i32) -> Readiness {
+    pub(super) fn pidfd_readiness(&self, pid: i32) -> Readiness {
         let is_alive = self.tasks.process_by_pid(pid).is_ok_and(|process| !process.is_zombie);
         Readiness { events: if is_alive { 0 } else { libc::EPOLLIN as u32 }, edge: 0 }
-    }
-
-    /// Sends `SIGHUP` and `SIGCONT` to those of the stopped jobs that an exit has orphaned (exit(3)).
-    pub fn hang_up(&mut self, mut jobs: Vec<i32>) {
-        jobs.retain(|group| self.tasks.is_orphaned(*group));
-        let members = jobs.iter().flat_map(|group| self.tasks.members(*group));
-        for member in members.map(|member| member.id).collect::<Vec<_>>() {
-            for signal in [libc::SIGHUP, libc::SIGCONT] {
-                self.raise(member, Siginfo::of_kernel(signal));
-            }
-        }
-    }
-
-    /// Sends a signal that is lost if the process's queue is full.
-    fn raise(&mut self, process: Pid, info: Siginfo) {
-        let _ = self.send_signal(process, None, info);
-    }
-
-    /// Stops a process: its threads get no turn, and their calls do not proceed.
-    pub fn stop_process(&mut self, id: Pid, signal: i32) {
-        self.tasks.set_stopped(id, true);
-        self.announce(id, Change::Stopped(signal));
-    }
-
-    pub fn continue_process(&mut self, id: Pid) {
-        if self.tasks.find_process(id).is_some_and(|process| process.family.is_stopped) {
-            self.tasks.set_stopped(id, false);
-            self.announce(id, Change::Continued);
-        }
-    }
-
-    /// Tells a process's parent of a change. A zombie that nobody will wait for is reaped.
-    pub fn announce(&mut self, id: Pid, change: Change) {
-        self.tasks.needs_retry = true;
-        let cpu_time = self.tasks.cpu_time_of(id);
-        let Some(child) = self.tasks.find_process(id) else { return };
-        child.family.change = Some(change);
-        let is_exit = matches!(change, Change::Exited(_));
-        let signal = if is_exit { child.family.exit_signal } else { Some(libc::SIGCHLD) };
-        let (pid, parent) = (child.virtual_pid, child.parent);
-        let parent = parent.and_then(|parent| self.tasks.find_process(parent));
-        let parent = parent.map(|parent| (parent.id, parent.signals.actions));
-        let is_ordinary = signal == Some(libc::SIGCHLD);
-        if let (Some((parent, actions)), Some(signal)) = (parent, signal)
-            && !(is_ordinary && actions.is_deaf_to(change))
-        {
-            self.raise(parent, Siginfo::of_child(signal, pid, change, cpu_time));
-        }
-        if is_exit && parent.is_none_or(|(_, actions)| is_ordinary && actions.discards_zombies()) {
-            self.tasks.reap(&mut self.supervisor, id);
-        }
-    }
-
-    /// Gives the children of a process that has exited to the nearest ancestor that adopts orphans, or to init.
-    pub fn reparent_children(&mut self, id: Pid) {
-        let process = self.tasks.processes.iter().find(|process| process.id == id);
-        let pid = process.map_or(INIT_PID, |process| process.virtual_pid);
-        let mut ancestors = std::iter::successors(process, |one| self.tasks.parent_of(one)).skip(1);
-        let adopter = ancestors.find(|one| one.family.adopts_orphans).map(|one| one.id);
-        while let Some(child) = self.tasks.processes.iter_mut().find(|one| one.parent == Some(id)) {
-            child.parent = adopter;
-            child.family.exit_signal = Some(libc::SIGCHLD);
-            let Family { change, parent_death_signal, .. } = child.family;
-            let child = child.id;
-            match (change, parent_death_signal) {
-                (Some(exit @ Change::Exited(_)), _) => self.announce(child, exit),
-                (_, Some(signal)) => self.raise(child, Siginfo::sent(signal, libc::SI_USER, pid)),
-                _ => {}
-            }
-        }
     }
 }
 

@@ -17,6 +17,7 @@ use crate::{
     numbers,
     objects::Object,
     pipes::PIPE_BYTES,
+    policy::{FCNTLS, IOCTLS},
     wait::{On, Outcome, SyscallResult, Wait},
 };
 
@@ -85,10 +86,22 @@ impl Kernel {
 
     pub(super) fn fcntl(&mut self, fd: Fd, command: i32, argument: u64) -> SyscallResult {
         if self.is_host_fd(fd) {
+            if !FCNTLS.contains(&(command as u32)) {
+                return Err(self
+                    .reporter
+                    .unsupported(format!("fcntl with command {command}"), libc::EINVAL));
+            }
             if LOCK_COMMANDS.contains(&command) {
-                let Kernel { locks, tasks, sandbox, observer, .. } = self;
+                let Kernel { fs, tasks, sandbox, reporter, .. } = self;
                 let lock = Ptr::new(argument);
-                return locks.lock_record(tasks, sandbox, &**observer, fd, command, lock);
+                return fs.locks.lock_record(
+                    tasks,
+                    sandbox,
+                    &*reporter.observer,
+                    fd,
+                    command,
+                    lock,
+                );
             }
             return Ok(Outcome::PassThrough);
         }
@@ -123,7 +136,7 @@ impl Kernel {
         if !self.is_host_fd(fd) {
             return self.object(fd).map(|_| Outcome::Return(0));
         }
-        self.locks.flock(&self.tasks, &self.sandbox, &*self.observer, fd, operation)
+        self.fs.locks.flock(&self.tasks, &self.sandbox, &*self.reporter.observer, fd, operation)
     }
 
     fn set_close_on_exec(&mut self, fd: Fd, closes_on_exec: bool) -> SyscallResult {
@@ -148,7 +161,10 @@ impl Kernel {
 
     pub(super) fn ioctl(&mut self, fd: Fd, request: u64, argument: Ptr<i32>) -> SyscallResult {
         if self.is_host_fd(fd) {
-            return Ok(Outcome::PassThrough);
+            if IOCTLS.contains(&(request as u32)) {
+                return Ok(Outcome::PassThrough);
+            }
+            return Err(Errno(if self.is_open_on_host(fd) { libc::ENOTTY } else { libc::EBADF }));
         }
         let object = self.object(fd)?;
         match request as libc::Ioctl {
@@ -201,24 +217,24 @@ impl Kernel {
 
     /// Accounts for what the caller has done to its files without being intercepted. Precedes every handler.
     pub(super) fn begin_call(&mut self, call: &Syscall) {
-        self.call = Some(*call);
-        self.tasks.needs_retry |= self.inotify.collect_events();
+        self.tasks.call = Some(*call);
+        self.tasks.needs_retry |= self.fs.inotify.collect_events();
         if self.thread().previous_wait.is_some() {
             return;
         }
-        self.fifos.abandon_opens(&mut self.tasks, call.thread);
-        self.locks.retry_waits(&mut self.tasks, call.thread);
+        self.fs.fifos.abandon_opens(&mut self.tasks, call.thread);
+        self.fs.locks.retry_waits(&mut self.tasks, call.thread);
         for fd in self.numbers().closed_unwatched() {
             self.forget_descriptor(fd);
         }
     }
 
     /// Adds an object and returns a new descriptor for it. `flags` are those of open(2).
-    pub fn open_object(&mut self, object: Object, flags: i32) -> SyscallResult {
+    pub(super) fn open_object(&mut self, object: Object, flags: i32) -> SyscallResult {
         Ok(Outcome::Return(self.add_descriptor(object, flags)?.0.into()))
     }
 
-    pub fn add_descriptor(&mut self, object: Object, flags: i32) -> Result<Fd, Errno> {
+    fn add_descriptor(&mut self, object: Object, flags: i32) -> Result<Fd, Errno> {
         let id = self.objects.add(object, flags & libc::O_NONBLOCK != 0)?;
         self.allocate_fd(id, flags & libc::O_CLOEXEC != 0, 0).inspect_err(|_| {
             self.objects.acquire(id);
@@ -227,22 +243,22 @@ impl Kernel {
     }
 
     /// Returns a new descriptor for the object of an existing one. `flags` are those of open(2).
-    pub fn reopen(&mut self, fd: Fd, flags: i32) -> SyscallResult {
+    pub(super) fn reopen(&mut self, fd: Fd, flags: i32) -> SyscallResult {
         let object = self.object(fd)?;
         let closes_on_exec = flags & libc::O_CLOEXEC != 0;
         Ok(Outcome::Return(self.allocate_fd(object, closes_on_exec, 0)?.0.into()))
     }
 
     /// Opens the FIFO with this metadata, which may wait for its other end.
-    pub fn open_fifo(&mut self, found: &fs::Metadata, flags: i32) -> SyscallResult {
-        match self.fifos.open(&mut self.tasks, found, flags)? {
+    pub(super) fn open_fifo(&mut self, found: &fs::Metadata, flags: i32) -> SyscallResult {
+        match self.fs.fifos.open(&mut self.tasks, found, flags)? {
             Some(end) => self.open_object(Object::Pipe(end), flags),
             None => Ok(Outcome::Block(Wait { on: On::Io, deadline: None, timeout_result: 0 })),
         }
     }
 
     /// Allocates an unused descriptor that is at least `from` for the object; `EMFILE` at the limit.
-    pub fn allocate_fd(
+    pub(super) fn allocate_fd(
         &mut self,
         object: ObjectId,
         closes_on_exec: bool,
@@ -262,7 +278,12 @@ impl Kernel {
     }
 
     /// Opens two objects and stores their descriptors at `at`, as pipe(2) and socketpair(2) do.
-    pub fn open_pair(&mut self, ends: [Object; 2], flags: i32, at: Ptr<i32>) -> SyscallResult {
+    pub(super) fn open_pair(
+        &mut self,
+        ends: [Object; 2],
+        flags: i32,
+        at: Ptr<i32>,
+    ) -> SyscallResult {
         // Only the program can close a placeholder, so what can fail is checked before the first is installed.
         self.memory().write_array(at, &self.memory().read_array(at, 2)?)?;
         self.numbers().check_room_for_pair()?;
@@ -273,7 +294,7 @@ impl Kernel {
         Ok(Outcome::Return(0))
     }
 
-    pub fn release_all(&mut self, objects: Vec<ObjectId>) {
+    pub(super) fn release_all(&mut self, objects: Vec<ObjectId>) {
         for object in objects {
             if let Some(Object::Socket(socket)) = self.objects.release(object) {
                 self.close_socket(socket);

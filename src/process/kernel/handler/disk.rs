@@ -54,7 +54,7 @@ impl Kernel {
     ) -> SyscallResult {
         if flags & libc::MAP_ANONYMOUS == 0
             && let Some(file) = self.writable_disk_file(fd)?
-            && let Some(disk) = &self.disk
+            && let Some(disk) = &self.fs.disk
         {
             disk.on_shared_mapping(&file);
         }
@@ -62,7 +62,7 @@ impl Kernel {
     }
 
     pub(super) fn msync(&mut self, start: Ptr<u8>, length: u64, flags: i32) -> SyscallResult {
-        let Some(disk) = &self.disk else { return Ok(Outcome::PassThrough) };
+        let Some(disk) = &self.fs.disk else { return Ok(Outcome::PassThrough) };
         let syncing = disk.sync_mappings(self.process().id, start.address(), length, flags)?;
         syncing.map_or(Ok(Outcome::PassThrough), |syncing| self.wait_for_disk(syncing, 0))
     }
@@ -72,15 +72,15 @@ impl Kernel {
         if !self.is_host_fd(fd) {
             return Err(Errno(libc::EINVAL));
         }
-        let (Some(file), Some(disk)) = (self.disk_file(fd)?, &self.disk) else {
+        let (Some(file), Some(disk)) = (self.disk_file(fd)?, &self.fs.disk) else {
             return Ok(Outcome::PassThrough);
         };
-        self.wait_for_disk(disk.fsync(&file, &*self.observer)?, 0)
+        self.wait_for_disk(disk.fsync(&file, &*self.reporter.observer)?, 0)
     }
 
     /// sync(2), and syncfs(2), which `reports_errors`. The host's disks are not the machine's.
     pub(super) fn sync_all(&mut self, reports_errors: bool) -> SyscallResult {
-        let Some(disk) = &self.disk else { return Ok(Outcome::Return(0)) };
+        let Some(disk) = &self.fs.disk else { return Ok(Outcome::Return(0)) };
         self.wait_for_disk(disk.sync_all(reports_errors)?, 0)
     }
 
@@ -103,22 +103,23 @@ impl Kernel {
         if !file.is_synchronous() {
             return Ok(Outcome::Return(result));
         }
-        self.wait_for_disk(file.sync(&*self.observer)?, result)
+        self.wait_for_disk(file.sync(&*self.reporter.observer)?, result)
     }
 
     fn wait_for_disk(&mut self, syncing: Syncing, result: i64) -> SyscallResult {
-        let disk = self.disk.as_mut().expect("only a disk starts a sync");
-        disk.wait(&self.tasks, &self.waker, syncing, result)
+        let disk = self.fs.disk.as_mut().expect("only a disk starts a sync");
+        disk.wait(&self.tasks, &self.machine.waker, syncing, result)
     }
 
     pub(super) fn continue_sync(&mut self) -> Option<SyscallResult> {
-        self.disk.as_mut()?.continue_sync(&self.tasks, &self.waker)
+        self.fs.disk.as_mut()?.continue_sync(&self.tasks, &self.machine.waker)
     }
 
     fn disk_access(&mut self) -> Option<DiskAccess<'_>> {
-        let Kernel { sandbox, tasks, supervisor, own_files, reported, .. } = self;
-        let paths = Paths { sandbox, tasks, supervisor, checks_search: own_files.checks_search() };
-        Some(DiskAccess { disk: self.disk.as_mut()?, paths, observer: &*self.observer, reported })
+        let Kernel { sandbox, tasks, supervisor, fs, reporter, .. } = self;
+        let paths =
+            Paths { sandbox, tasks, supervisor, checks_search: fs.own_files.checks_search() };
+        Some(DiskAccess { disk: fs.disk.as_mut()?, paths, reporter })
     }
 
     fn disk_file(&mut self, fd: Fd) -> Result<Option<DiskFile>, Errno> {
@@ -137,7 +138,7 @@ impl Kernel {
 
     /// Passes a call through if only the file observer needs it intercepted. Returns false for any other call.
     pub fn pass_transparently(&mut self, call: &Syscall) -> io::Result<bool> {
-        if self.disk.is_some() {
+        if self.fs.disk.is_some() {
             return Ok(false);
         }
         self.observe_files(|it| it.pass_transparently(call)).unwrap_or(Ok(false))
@@ -157,6 +158,6 @@ impl Kernel {
     }
 
     pub fn after_pass_through(&mut self) -> io::Result<()> {
-        self.disk.as_mut().map_or(Ok(()), Disk::after_pass_through)
+        self.fs.disk.as_mut().map_or(Ok(()), Disk::after_pass_through)
     }
 }

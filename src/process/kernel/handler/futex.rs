@@ -105,7 +105,9 @@ impl Kernel {
             libc::FUTEX_UNLOCK_PI => futex::unlock_pi(tasks, key).map(|()| 0)?,
             // Such as requeueing to a priority-inheritance futex, which neither glibc nor musl uses.
             other => {
-                return Err(self.unsupported(format!("futex with operation {other}"), libc::ENOSYS));
+                return Err(self
+                    .reporter
+                    .unsupported(format!("futex with operation {other}"), libc::ENOSYS));
             }
         };
         Ok(Outcome::Return(number as i64))

@@ -14,7 +14,7 @@ use crate::{
 
 impl Kernel {
     pub(super) fn uname(&mut self, names: Ptr<Utsname>) -> SyscallResult {
-        self.memory().write(names, &hardware::utsname(&self.host))?;
+        self.memory().write(names, &hardware::utsname(&self.machine.host))?;
         Ok(Outcome::Return(0))
     }
 
@@ -56,7 +56,7 @@ impl Kernel {
     }
 
     pub(super) fn getrandom(&mut self, buffer: Ptr<u8>, length: usize) -> SyscallResult {
-        let bytes = self.random_bytes(length.min(1 << 20));
+        let bytes = self.machine.random_bytes(length.min(1 << 20));
         self.memory().write_bytes(buffer, &bytes)?;
         Ok(Outcome::Return(bytes.len() as i64))
     }

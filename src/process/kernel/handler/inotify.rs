@@ -22,7 +22,7 @@ impl Kernel {
         if flags & !(libc::IN_CLOEXEC | libc::IN_NONBLOCK) != 0 {
             return Err(Errno(libc::EINVAL));
         }
-        let instance = self.inotify.create()?;
+        let instance = self.fs.inotify.create()?;
         self.open_object(Object::Inotify(instance), flags)
     }
 
@@ -41,11 +41,17 @@ impl Kernel {
             return Err(Errno(libc::ENOTDIR));
         }
         if mask & READS != 0 {
-            self.unsupported("inotify_add_watch for reads and opens".to_owned(), libc::EINVAL);
+            self.reporter
+                .unsupported("inotify_add_watch for reads and opens".to_owned(), libc::EINVAL);
         }
         let is_own = self.sandbox.is_own(&file.path);
-        let number =
-            instance.lock().add_watch(&file.handle, &real, is_own, mask, &*self.observer)?;
+        let number = instance.lock().add_watch(
+            &file.handle,
+            &real,
+            is_own,
+            mask,
+            &*self.reporter.observer,
+        )?;
         Ok(Outcome::Return(number.into()))
     }
 

@@ -93,7 +93,9 @@ impl Kernel {
     /// Refuses the calls that would reach the host's segments.
     pub(super) fn screen_shm(&mut self, name: Sysno) -> SyscallResult {
         if !self.sandbox.has_namespaces() {
-            return Err(self.unsupported(format!("{name} without user namespaces"), libc::ENOSYS));
+            return Err(self
+                .reporter
+                .unsupported(format!("{name} without user namespaces"), libc::ENOSYS));
         }
         Ok(Outcome::SharedMemory)
     }

@@ -5,7 +5,6 @@ use retrial_trap::{ExitStatus, Pid, Spawned, Syscall};
 
 use crate::{
     Reaper,
-    abi::process::Change,
     errno::Errno,
     futex,
     kernel::Kernel,
@@ -36,7 +35,7 @@ impl Kernel {
             pending.has(libc::CLONE_CHILD_SETTID).then_some((pending.child_tid.address(), pid));
         let Spawned { child, call } = self.supervisor.spawn(call, arguments, store.as_slice())?;
         // The placeholder of a pidfd goes through the call in which the parent waits now.
-        self.call = Some(call);
+        self.tasks.call = Some(call);
         self.thread_mut().state = match child {
             Ok(child) => {
                 self.add_process(&pending, child);
@@ -72,7 +71,7 @@ impl Kernel {
     /// execve(2). On success the process loses its other threads, its handlers and its close-on-exec descriptors.
     pub fn execve(&mut self, call: &Syscall) -> Result<(), Errno> {
         let id = self.thread().process;
-        let seeds = self.random_bytes(16).try_into().expect("16 bytes were requested");
+        let seeds = self.machine.random_bytes(16).try_into().expect("16 bytes were requested");
         self.thread_mut().mask = Mask::default();
         match self.supervisor.execve(call, id, seeds).map_err(Errno::from) {
             Ok(true) => {}
@@ -124,7 +123,7 @@ impl Kernel {
     }
 
     /// Ends a process, with this status for its parent.
-    pub fn kill_process(&mut self, id: Pid, status: ExitStatus) {
+    pub(super) fn kill_process(&mut self, id: Pid, status: ExitStatus) {
         self.before_exit(id);
         if let Some(process) = self.tasks.find_process(id) {
             process.ending.status = Some(status);
@@ -163,9 +162,9 @@ impl Kernel {
         }
         self.ipc.sets.undo(&mut self.tasks, pid);
         self.tasks.resume_vfork_parent(id, pid);
-        self.reparent_children(id);
-        self.hang_up(jobs);
-        self.announce(id, Change::Exited(status));
+        self.tasks.reparent_children(&mut self.supervisor, id);
+        self.tasks.hang_up(jobs);
+        self.tasks.announce_exit(&mut self.supervisor, id, status);
         Ok(None)
     }
 }

@@ -76,7 +76,7 @@ impl Kernel {
             Found::File(file) => file.path,
             Found::Object(_) => PathBuf::from("/dev"),
         };
-        let free = self.disk.as_ref().and_then(|it| it.free(&path));
+        let free = self.fs.disk.as_ref().and_then(|it| it.free(&path));
         let found = file_system(&self.sandbox, &path, free);
         self.memory()
             .write_bytes(buffer.cast(), &found.as_bytes()[..offset_of!(Statfs, f_spare)])?;

@@ -24,22 +24,21 @@ mod splice;
 mod streams;
 mod time;
 mod timers;
-mod untyped;
 
 use retrial_trap::{Syscall, is_fault_query};
 use syscalls::Sysno;
 
-#[cfg(target_arch = "x86_64")]
-use crate::abi::file::AT_FDCWD;
 use crate::{
     abi::arguments::Fd,
     calls::{self, FSTATAT, ON_A_FILE, ON_NAMES},
     errno::Errno,
     kernel::Kernel,
-    policy::{FCNTLS, IOCTLS},
     tasks::ThreadState,
     wait::{Outcome, SyscallResult},
 };
+
+#[cfg(target_arch = "x86_64")]
+use crate::abi::file::AT_FDCWD;
 
 impl Kernel {
     /// Dispatches the call of a thread, which becomes runnable or blocked.
@@ -68,13 +67,12 @@ impl Kernel {
     /// Dispatches a system call of the current thread to its handler. A blocked call is dispatched again whenever it
     /// may be able to complete.
     #[allow(clippy::too_many_lines, reason = "a table: one line for each call")]
-    pub(crate) fn dispatch(&mut self, call: &Syscall) -> SyscallResult {
+    pub fn dispatch(&mut self, call: &Syscall) -> SyscallResult {
         let Some(name) = Sysno::new(call.number as usize) else { return Err(self.unknown(call)) };
         self.begin_call(call);
         if let Some(outcome) = self.continue_sync() {
             return outcome;
         }
-        self.screen(name, call)?;
         #[cfg(target_arch = "x86_64")]
         if let Some(outcome) = self.dispatch_legacy(name, call) {
             return outcome;
@@ -362,31 +360,9 @@ impl Kernel {
         }
     }
 
-    /// Refuses the arguments with which a handler must not pass a call through.
-    fn screen(&mut self, name: Sysno, call: &Syscall) -> Result<(), Errno> {
-        let [first, second, ..] = call.arguments;
-        match name {
-            Sysno::ioctl
-                if !IOCTLS.contains(&(second as u32)) && self.is_host_fd(Fd(first as i32)) =>
-            {
-                Err(Errno(if self.is_open_on_host(Fd(first as i32)) {
-                    libc::ENOTTY
-                } else {
-                    libc::EBADF
-                }))
-            }
-            Sysno::fcntl
-                if !FCNTLS.contains(&(second as u32)) && self.is_host_fd(Fd(first as i32)) =>
-            {
-                Err(self.unsupported(format!("fcntl with command {}", second as i32), libc::EINVAL))
-            }
-            _ => Ok(()),
-        }
-    }
-
     /// Reports a call that has neither a rule nor a handler, and returns `ENOSYS`.
     fn unknown(&mut self, call: &Syscall) -> Errno {
-        self.unsupported(calls::name(call.number), libc::ENOSYS)
+        self.reporter.unsupported(calls::name(call.number), libc::ENOSYS)
     }
 
     /// preadv2(2) and pwritev2(2), as the older call with or without an offset. Their flags are not supported: they

@@ -107,9 +107,9 @@ impl Kernel {
     fn text_of(&self, file: Emulated) -> String {
         match file {
             Emulated::Fixed(text) => text.into(),
-            Emulated::Hosts => {
-                self.hosts.hosts_file(Some(&*self.host).filter(|_| self.observer.fails_lookups()))
-            }
+            Emulated::Hosts => self.machine.hosts.hosts_file(
+                Some(&*self.machine.host).filter(|_| self.reporter.observer.fails_lookups()),
+            ),
             Emulated::Process(name) => self.paths().proc_file(name),
         }
     }

@@ -222,7 +222,7 @@ impl Kernel {
     }
 
     /// Returns the object's readiness, and registers the kernel's waker for changes to it.
-    pub fn readiness(&mut self, id: ObjectId) -> Readiness {
+    pub(super) fn readiness(&mut self, id: ObjectId) -> Readiness {
         let now = self.clock.now;
         match &self.objects[id].object {
             &Object::Socket(socket) => self.net().readiness(socket),

@@ -62,7 +62,7 @@ impl Kernel {
     }
 
     /// On x86-64 the `child_tid` argument precedes `tls`; on ARM it follows.
-    pub(super) fn clone(
+    pub fn clone(
         &mut self,
         flags: u32,
         _stack: u64,
@@ -99,7 +99,7 @@ impl Kernel {
     }
 
     #[cfg(target_arch = "x86_64")]
-    pub fn fork(&mut self, is_vfork: bool) -> SyscallResult {
+    pub(super) fn fork(&mut self, is_vfork: bool) -> SyscallResult {
         let shares = if is_vfork { libc::CLONE_VFORK | libc::CLONE_VM } else { 0 };
         self.tasks.prepare_clone((shares | libc::SIGCHLD) as u64, Ptr::NULL, Ptr::NULL)
     }
@@ -118,19 +118,21 @@ impl Kernel {
         }
         // Each process has one table of virtual descriptors.
         if flags & !CLONE_FLAGS != 0 || has(libc::CLONE_THREAD) != has(libc::CLONE_FILES) {
-            return Err(self.unsupported(format!("clone with flags {flags:#x}"), libc::EINVAL));
+            return Err(self
+                .reporter
+                .unsupported(format!("clone with flags {flags:#x}"), libc::EINVAL));
         }
         Ok(())
     }
 
     /// Fails with `ESRCH` unless this is 0, for the caller, or the id of one of the machine's threads.
-    pub fn find_task(&self, id: i32) -> Result<(), Errno> {
+    pub(super) fn find_task(&self, id: i32) -> Result<(), Errno> {
         if id == 0 { Ok(()) } else { self.tasks.thread_by_tid(id).map(drop) }
     }
 
     /// Passes a call through unless it names another user or group than the machine's, which an ordinary user may not.
     /// The host would say `EINVAL`, because the user namespace knows no others.
-    pub fn pass_own_ids(&self, ids: &[u64]) -> SyscallResult {
+    pub(super) fn pass_own_ids(&self, ids: &[u64]) -> SyscallResult {
         let (own, _) = self.sandbox.user();
         let is_other = ids.iter().any(|id| ![own, u32::MAX].contains(&(*id as u32)));
         if is_other && self.sandbox.has_namespaces() {
@@ -162,7 +164,11 @@ impl Kernel {
             }
             // As in a kernel without seccomp; see `policy::OPTIONAL`.
             libc::PR_SET_SECCOMP => return Err(Errno(libc::EINVAL)),
-            _ => return Err(self.unsupported(format!("prctl with option {option}"), libc::EINVAL)),
+            _ => {
+                return Err(self
+                    .reporter
+                    .unsupported(format!("prctl with option {option}"), libc::EINVAL));
+            }
         }
         Ok(Outcome::Return(0))
     }

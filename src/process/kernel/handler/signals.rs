@@ -20,43 +20,14 @@ use crate::{
 };
 
 impl Kernel {
-    /// Queues a signal for a process, or for one of its threads. A zombie ignores it.
-    pub fn send_signal(
-        &mut self,
-        process: Pid,
-        thread: Option<Pid>,
-        info: Siginfo,
-    ) -> Result<(), Errno> {
-        let signal = info.signal;
-        if signal == libc::SIGCONT {
-            self.continue_process(process);
-        }
-        let target = self.tasks.find_process(process).filter(|target| !target.is_zombie);
-        let Some(signals) = target.map(|target| &mut target.signals) else { return Ok(()) };
-        // For sigtimedwait(2) and signalfd(2).
-        self.tasks.needs_retry |= signals.queue(thread, info)?;
-        Ok(())
-    }
-
-    /// Sends a signal to the calling thread, as the kernel does with `SIGPIPE`.
-    pub fn signal_caller(&mut self, signal: i32) -> Result<(), Errno> {
-        let info = Siginfo::sent(signal, libc::SI_USER, self.process().virtual_pid);
-        self.send_signal(self.thread().process, Some(self.thread().id), info)
-    }
-
-    /// Sends a process a signal from outside of its machine, as kill(1) does to a container.
-    pub fn signal_process(&mut self, process: Pid, signal: i32) -> Result<(), Errno> {
-        self.send_signal(process, None, Siginfo::sent(signal, libc::SI_USER, 0))
-    }
-
     /// Acts on the pending signals that a thread can take. Returns true if it has stopped a process, or has killed one,
     /// whose exit must be awaited before anything else happens.
     pub fn route_signals(&mut self) -> bool {
         (0..self.tasks.processes.len()).any(|index| {
             let id = self.tasks.processes[index].id;
-            let is_syncing = |tid| self.disk.as_ref().is_some_and(|it| it.is_syncing(tid));
+            let is_syncing = |tid| self.fs.disk.as_ref().is_some_and(|it| it.is_syncing(tid));
             match routing::route(&mut self.tasks, index, self.clock.now, is_syncing) {
-                Some((Effect::Stop, signal)) => self.stop_process(id, signal),
+                Some((Effect::Stop, signal)) => self.tasks.stop_process(id, signal),
                 Some((_, signal)) => self.kill_process(id, ExitStatus::Signal(signal)),
                 None => return false,
             }
@@ -167,7 +138,7 @@ impl Kernel {
     }
 
     /// pause(2).
-    pub(super) fn pause(&self) -> Outcome {
+    pub fn pause(&self) -> Outcome {
         Outcome::Block(Wait { on: On::Signal, deadline: None, timeout_result: 0 })
     }
 
@@ -209,7 +180,7 @@ impl Kernel {
     ) -> SyscallResult {
         if let Some(signal) = number(signal)? {
             info.signal = signal;
-            self.send_signal(process, thread, info)?;
+            self.tasks.send_signal(process, thread, info)?;
         }
         Ok(Outcome::Return(0))
     }

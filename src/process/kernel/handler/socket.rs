@@ -11,8 +11,8 @@ use crate::{
     kernel::Kernel,
     objects::Object,
     sockets::{
-        Family, Name, Socket, SocketFile, SocketId, Stack, TYPE_FLAGS, family_and_kind,
-        read_address, write_address,
+        Family, Name, Socket, SocketFile, SocketId, TYPE_FLAGS, family_and_kind, read_address,
+        write_address,
     },
     streams::Direction,
     wait::{Outcome, SyscallResult},
@@ -22,18 +22,6 @@ use crate::{
 const MAX_VALUE_BYTES: usize = 256;
 
 impl Kernel {
-    pub fn net(&mut self) -> Stack<'_> {
-        Stack {
-            sockets: &mut self.sockets,
-            host: &self.host,
-            hosts: &self.hosts,
-            network: &*self.env.network,
-            observer: &*self.observer,
-            waker: &self.waker,
-            needs_retry: &mut self.tasks.needs_retry,
-        }
-    }
-
     /// Looks up the socket of a descriptor; `EBADF` or `ENOTSOCK` if it has none.
     pub(super) fn socket_at(&mut self, fd: Fd) -> Result<(ObjectId, SocketId), Errno> {
         if self.is_open_on_host(fd) {
@@ -50,7 +38,7 @@ impl Kernel {
     }
 
     /// Closes a socket whose last descriptor is gone.
-    pub fn close_socket(&mut self, id: SocketId) {
+    pub(super) fn close_socket(&mut self, id: SocketId) {
         let rights = self.net().close(id);
         self.release_rights(rights);
     }

@@ -111,18 +111,22 @@ impl Kernel {
     }
 
     /// write(2) and writev(2) on a socket.
-    pub fn send_plain(&mut self, fd: Fd, iovecs: &[Iovec]) -> SyscallResult {
+    pub(super) fn send_plain(&mut self, fd: Fd, iovecs: &[Iovec]) -> SyscallResult {
         let transfer = self.transfer(fd, 0)?;
         self.send(transfer, iovecs, Sending::default())
     }
 
     /// Writes to a socket, as a pipe's writer would; see [`Self::try_send`].
-    pub fn write_socket(&mut self, id: SocketId, bytes: &[u8]) -> Result<Option<usize>, Errno> {
+    pub(super) fn write_socket(
+        &mut self,
+        id: SocketId,
+        bytes: &[u8],
+    ) -> Result<Option<usize>, Errno> {
         self.try_send(id, bytes, &Sending::default())
     }
 
     /// Reads from a socket, and discards any ancillary data. Returns no bytes at the end; `None` if it would block.
-    pub fn read_socket(
+    pub(super) fn read_socket(
         &mut self,
         id: SocketId,
         limit: usize,
@@ -351,7 +355,7 @@ impl Kernel {
         match right {
             Right::Virtual(object) => self.allocate_fd(*object, closes_on_exec, 0).ok(),
             Right::Host(file) => {
-                let call = self.call.as_ref()?;
+                let call = self.tasks.call.as_ref()?;
                 self.supervisor.install_fd(call, file.as_fd(), closes_on_exec).ok().map(Fd)
             }
         }

@@ -100,7 +100,7 @@ impl Kernel {
                 Err(_) => break,
             }
             // An endless source, such as `/dev/zero`, must not keep this process here.
-            if done >= MAX_FILE_BYTES as usize || self.has_printed_too_much() {
+            if done >= MAX_FILE_BYTES as usize || self.reporter.excess().is_some() {
                 break;
             }
         }

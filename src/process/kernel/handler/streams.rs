@@ -162,7 +162,7 @@ impl Kernel {
     }
 
     /// Reads up to `limit` bytes from an object. Returns no bytes at end of file, and `None` if the read would block.
-    pub fn try_read(
+    pub(super) fn try_read(
         &mut self,
         id: ObjectId,
         limit: usize,
@@ -170,7 +170,7 @@ impl Kernel {
     ) -> Result<Option<Vec<u8>>, Errno> {
         let to_bytes = |count: u64| count.to_ne_bytes().to_vec();
         let taken = match &mut self.objects[id].object {
-            Object::Random => return Ok(Some(self.random_bytes(limit))),
+            Object::Random => return Ok(Some(self.machine.random_bytes(limit))),
             Object::Text(text) => Some(text.read(limit)),
             Object::Pipe(end) => end.read(limit, peeks)?,
             Object::Eventfd(_) | Object::Timerfd(_) if limit < size_of::<u64>() => {
@@ -194,11 +194,11 @@ impl Kernel {
     }
 
     /// Writes to an object and returns the number of bytes written; `None` if the write would block.
-    pub fn try_write(&mut self, id: ObjectId, bytes: &[u8]) -> Result<Option<usize>, Errno> {
+    pub(super) fn try_write(&mut self, id: ObjectId, bytes: &[u8]) -> Result<Option<usize>, Errno> {
         let put = match &mut self.objects[id].object {
             Object::Output(output) => {
                 let output = *output;
-                self.print(output, bytes);
+                self.reporter.print(&self.tasks, output, bytes);
                 Some(bytes.len())
             }
             Object::Pipe(end) => end.write(bytes)?,
@@ -218,7 +218,7 @@ impl Kernel {
 
     /// Writes all that follows the first `done` bytes to a byte stream, blocking as often as it takes. `flags` are
     /// those of send(2), and `write` behaves as [`Self::try_write`].
-    pub fn write_whole(
+    pub(super) fn write_whole(
         &mut self,
         object: ObjectId,
         iovecs: &[Iovec],
@@ -248,7 +248,7 @@ impl Kernel {
                     return Ok(Outcome::Return(done as i64));
                 }
             }
-            if done >= total || self.has_printed_too_much() {
+            if done >= total || self.reporter.excess().is_some() {
                 return Ok(Outcome::Return(done as i64));
             }
         }
@@ -256,22 +256,22 @@ impl Kernel {
     }
 
     /// True if the current call is a blocked write that need not try again yet, which saves copying its data.
-    pub fn is_still_full(&mut self, object: ObjectId) -> bool {
+    pub(super) fn is_still_full(&mut self, object: ObjectId) -> bool {
         self.thread().previous_wait.is_some()
             && self.readiness(object).events & (OUT | ERROR | HANG_UP) == 0
     }
 
     /// Returns the error of a write, and raises `SIGPIPE` if that is `EPIPE`. `flags` are those of send(2).
-    pub fn fail_write<T>(&mut self, error: Errno, flags: i32) -> Result<T, Errno> {
+    pub(super) fn fail_write<T>(&mut self, error: Errno, flags: i32) -> Result<T, Errno> {
         if error == Errno(libc::EPIPE) && flags & libc::MSG_NOSIGNAL == 0 {
-            self.signal_caller(libc::SIGPIPE)?;
+            self.tasks.signal_caller(libc::SIGPIPE)?;
         }
         Err(error)
     }
 
     /// Blocks until the object may be ready, unless the descriptor or the call's `MSG_*` flags forbid that or the
     /// socket's timeout has passed. A call that ends so returns `done`, what it has transferred, or else `EAGAIN`.
-    pub fn wait_for(
+    pub(super) fn wait_for(
         &mut self,
         object: ObjectId,
         direction: Direction,
@@ -297,7 +297,7 @@ impl Kernel {
     }
 
     /// Returns what the current call had transferred when it blocked in [`Self::wait_for`].
-    pub fn transferred(&self) -> usize {
+    pub(super) fn transferred(&self) -> usize {
         let wait = self.thread().previous_wait.as_ref();
         wait.map_or(0, |wait| wait.timeout_result.max(0) as usize)
     }

@@ -5,7 +5,6 @@ use crate::{
         arguments::Ptr,
         time::{Rusage, TICK, Timespec, Timeval, Timezone, Tms},
     },
-    clocks::Clocks,
     errno::Errno,
     kernel::Kernel,
     time::{ClockId, TIMER_SLACK},
@@ -20,12 +19,8 @@ fn sleep_until(deadline: u64) -> Outcome {
 }
 
 impl Kernel {
-    pub fn clocks(&self) -> Clocks<'_> {
-        Clocks { local: &self.clock, machine: self.env.clock.as_ref(), tasks: &self.tasks }
-    }
-
     /// Returns the time on the machine's wall clock, in nanoseconds.
-    pub fn wall_time(&self) -> u64 {
+    pub(super) fn wall_time(&self) -> u64 {
         self.clocks().time_on(ClockId::Wall)
     }
 
@@ -103,7 +98,7 @@ impl Kernel {
             ClockId::Thread(id) if id == self.thread().id => return Err(Errno(libc::EINVAL)),
             _ if clock.is_cpu_time() => {
                 let what = "clock_nanosleep on a CPU-time clock".to_owned();
-                return Err(self.unsupported(what, libc::EOPNOTSUPP));
+                return Err(self.reporter.unsupported(what, libc::EOPNOTSUPP));
             }
             _ => {}
         }

@@ -55,7 +55,7 @@ impl Kernel {
                 let expired = process.timers.expire(place, now, &mut process.signals);
                 if let (id, Some((thread, info))) = (process.id, expired) {
                     // The signal is lost if the queue is full.
-                    let _ = self.send_signal(id, thread, info);
+                    let _ = self.tasks.send_signal(id, thread, info);
                 }
             }
         }

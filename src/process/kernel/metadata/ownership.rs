@@ -63,8 +63,7 @@ impl Metadata<'_> {
     }
 
     fn report_foreign(&mut self, path: &Path) {
-        self.reported.unsupported(
-            self.observer,
+        self.reporter.unsupported(
             format!("access to {}, which another user owns", path.display()),
             libc::EACCES,
         );
