@@ -5,10 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{Source, Violation, assert_none, source};
 
 /// The permitted cycles, identified by their first file, each with its reason.
-const ALLOWED: [(&str, &str); 12] = [
+const ALLOWED: [(&str, &str); 11] = [
     ("controller/elections", "`Controller` is one state machine in several files"),
     ("invariants/replicas/divergence", "`Partition` is one type in several files"),
-    ("kernel/calls", "`Kernel` is one state machine in several files"),
     ("log/append", "`Log` is one type in several files"),
     ("plan/action", "a plan is one type, whose parts name each other"),
     ("raft/candidate", "each role turns into the others"),

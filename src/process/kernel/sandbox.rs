@@ -24,7 +24,10 @@ use std::{
 use retrial_trap::{ExternalFiles, Root, Step, Supervisor, has_landlock};
 use rustix::fs::{AtFlags, Mode, OFlags, ResolveFlags};
 
-use self::layout::{ANCESTORS, HOST_PROC, IN_MEMORY, Layout, WORKDIR};
+use self::{
+    environment::WORKDIR,
+    layout::{ANCESTORS, HOST_PROC, IN_MEMORY, Layout, USER},
+};
 pub(crate) use self::{foreign::is_foreign, layout::clear_memory_file_systems};
 use crate::{
     Program,
@@ -33,9 +36,6 @@ use crate::{
     hardware::{EMULATED_PREFIXES, HSPERFDATA},
     machine_files::Checkout,
 };
-
-/// The id of a machine's user and of its group.
-const USER: u32 = 1000;
 
 /// The devices that discard what is written to them.
 const SINKS: [&str; 3] = ["/dev/null", "/dev/full", "/dev/zero"];
@@ -103,20 +103,6 @@ pub(crate) enum Area {
     System,
     /// The host's own files, which do not change.
     External,
-}
-
-/// A directory of the host at a machine path.
-#[derive(Clone, Debug)]
-struct Mount {
-    path: PathBuf,
-    host: PathBuf,
-}
-
-impl Mount {
-    fn host_path(&self, path: &Path) -> Option<PathBuf> {
-        // Unlike `join`, this adds no slash for an empty rest.
-        Some(self.host.iter().chain(path.strip_prefix(&self.path).ok()?).collect())
-    }
 }
 
 /// The file system of a running program.
@@ -345,8 +331,4 @@ fn create_hsperfdata_directory() {
         // It already exists if the user has ever run a JVM.
         let _ = fs::create_dir(format!("{HSPERFDATA}{user}"));
     }
-}
-
-fn is_executable(file: &Path) -> bool {
-    fs::metadata(file).is_ok_and(|found| found.is_file() && found.mode() & 0o111 != 0)
 }

@@ -10,14 +10,22 @@ use std::{
     ffi::{OsStr, OsString},
     fs,
     io::Read as _,
+    os::unix::fs::MetadataExt as _,
     path::{Path, PathBuf},
 };
 
-use super::{
-    is_executable,
-    layout::{COMMANDS, HOME, VENV, WORKDIR},
-};
 use crate::{Program, machine_files::INHERITED_VARIABLES};
+
+/// The working directory of every program.
+pub(super) const WORKDIR: &str = "/retrial/up3/up2/up1/workdir";
+
+pub(super) const HOME: &str = "/retrial/home";
+
+/// The caller's Python virtual environment.
+pub(super) const VENV: &str = "/retrial/venv";
+
+/// Links to the commands in the rest of the caller's `PATH`.
+pub(super) const COMMANDS: &str = "/retrial/bin";
 
 /// The `PATH` of Docker and systemd.
 const STANDARD_PATH: [&str; 6] =
@@ -199,4 +207,8 @@ impl<'a> Search<'a> {
         // No entry has a colon, since each was split off at one.
         join_paths(path).unwrap_or_default()
     }
+}
+
+pub(super) fn is_executable(file: &Path) -> bool {
+    fs::metadata(file).is_ok_and(|found| found.is_file() && found.mode() & 0o111 != 0)
 }

@@ -21,27 +21,22 @@ use std::{
 
 use retrial_trap::{Root, Step};
 
-use super::{Mount, USER, environment::Tools, foreign, is_executable};
+use super::{
+    environment::{COMMANDS, HOME, Tools, VENV, WORKDIR, is_executable},
+    foreign,
+};
 use crate::{
     Program,
     hardware::fixed_files,
     machine_files::{create_directory, remove_tree},
 };
 
-/// The working directory of every program.
-pub(super) const WORKDIR: &str = "/retrial/up3/up2/up1/workdir";
+/// The id of a machine's user and of its group.
+pub(super) const USER: u32 = 1000;
 
 /// The parents of [`WORKDIR`], nearest first.
 pub(super) const ANCESTORS: [&str; 3] =
     ["/retrial/up3/up2/up1", "/retrial/up3/up2", "/retrial/up3"];
-
-pub(super) const HOME: &str = "/retrial/home";
-
-/// The caller's Python virtual environment.
-pub(super) const VENV: &str = "/retrial/venv";
-
-/// Links to the commands in the rest of the caller's `PATH`.
-pub(super) const COMMANDS: &str = "/retrial/bin";
 
 /// The host's procfs. `/proc/self` leads there, because only procfs has links such as `exe` and `fd/3`.
 pub(super) const HOST_PROC: &str = "/proc/.host";
@@ -80,6 +75,20 @@ const MAX_LINKS: usize = 256;
 
 /// The limit on [`Layout::borrowed`].
 const MAX_BORROWED: usize = 64;
+
+/// A directory of the host at a machine path.
+#[derive(Clone, Debug)]
+pub(super) struct Mount {
+    pub path: PathBuf,
+    pub host: PathBuf,
+}
+
+impl Mount {
+    pub fn host_path(&self, path: &Path) -> Option<PathBuf> {
+        // Unlike `join`, this adds no slash for an empty rest.
+        Some(self.host.iter().chain(path.strip_prefix(&self.path).ok()?).collect())
+    }
+}
 
 /// Where the host's directories appear on a machine.
 #[derive(Default)]
