@@ -36,7 +36,7 @@ impl Consent {
         Consent { real_time, real_services: real_time || args.real_services, kafka }
     }
 
-    /// Fails if the plan needs a permission that was not given.
+    /// Fails if the plan needs a permission that was not given, or something that this host lacks.
     pub(super) fn check(&self, plan: &Plan) -> anyhow::Result<()> {
         let name = &plan.name;
         if plan.run.real_time && !self.real_time {
@@ -63,7 +63,15 @@ impl Consent {
                  = help: if you trust them, pass --kafka {release}"
             );
         }
+        if !plan.run.real_time && (plan.has_programs() || plan.run.apache_kafka.is_some()) {
+            retrial_trial::check_host()?;
+        }
         Ok(())
+    }
+
+    /// True if the command line asks for Apache Kafka's own brokers in virtual time.
+    pub(super) fn simulates_apache_kafka(&self) -> bool {
+        self.kafka.is_some() && !self.real_time
     }
 
     /// Checks a scenario and all of its variants.

@@ -56,6 +56,14 @@ fn dispatch<A: Into<OsString> + Clone>(
         retrial_trial::allow_unconfined();
     }
     streams.consent = Consent::of(&args);
+    // These start programs before they have a plan.
+    let discovers =
+        matches!(&args.subcommand, Subcommands::Check(check) if !check.program.is_empty());
+    if (discovers || streams.consent.simulates_apache_kafka())
+        && let Err(error) = retrial_trial::check_host()
+    {
+        return report_error(&error.into(), &mut streams);
+    }
     let ended = match &args.subcommand {
         Subcommands::Check(check) => check::check(check, &mut streams),
         Subcommands::Run(run) => run::run(run, &mut streams),

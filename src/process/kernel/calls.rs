@@ -8,7 +8,7 @@ use crate::{FileCall, descriptors::FIRST_VIRTUAL_FD, policy};
 /// Builds the rules of the seccomp filter. A call that is in no list is intercepted, and fails with `ENOSYS` if it has
 /// no handler; see [`policy`]. With `has_disk`, so is every call that changes a file or makes it durable. With
 /// `has_file_observer`, so is every call that changes one; see [`crate::file_changes`].
-pub(crate) fn filter(has_disk: bool, has_file_observer: bool) -> Filter {
+pub(crate) fn filter(has_disk: bool, has_file_observer: bool, has_namespaces: bool) -> Filter {
     let mut rules: Vec<_> =
         policy::GUARDS.iter().map(|(call, rule)| (call.id() as u32, *rule)).collect();
     // The other commands concern locks, or need the state of a virtual descriptor.
@@ -27,6 +27,7 @@ pub(crate) fn filter(has_disk: bool, has_file_observer: bool) -> Filter {
     }
     for (calls, rule) in [
         (PASS_THROUGH, Rule::Allow),
+        (ON_NAMESPACES, if has_namespaces { Rule::Allow } else { Rule::Intercept }),
         (ON_A_DESCRIPTOR, Rule::InterceptVirtualOrStdio(0)),
         (ON_A_FILE, Rule::InterceptVirtual(0)),
         (UNSUPPORTED, Rule::Errno(libc::ENOSYS as u16)),
@@ -68,21 +69,9 @@ const PASS_THROUGH: &[Sysno] = &[
     Sysno::umask,
     Sysno::copy_file_range,
     // Attributes of files, which are only read.
-    Sysno::getxattr,
-    Sysno::lgetxattr,
     Sysno::fgetxattr,
-    Sysno::listxattr,
-    Sysno::llistxattr,
     Sysno::flistxattr,
-    // The caller's credentials, which its user namespace fixes and `PR_SET_NO_NEW_PRIVS` keeps it from raising.
-    Sysno::getuid,
-    Sysno::geteuid,
-    Sysno::getgid,
-    Sysno::getegid,
-    Sysno::getresuid,
-    Sysno::getresgid,
-    Sysno::setfsuid,
-    Sysno::setfsgid,
+    // The caller's credentials, which `PR_SET_NO_NEW_PRIVS` keeps it from raising.
     Sysno::setgroups,
     Sysno::capset,
     // Constants of Linux, and the caller's own limits.
@@ -96,6 +85,23 @@ const PASS_THROUGH: &[Sysno] = &[
 
 #[cfg(target_arch = "x86_64")]
 const PASS_THROUGH_ON_X86: &[Sysno] = &[Sysno::arch_prctl];
+
+/// These only read attributes of files and the ids of the user. The host has the right answer if the program has its own
+/// namespaces; otherwise see [`crate::translation`].
+pub(crate) const ON_NAMESPACES: &[Sysno] = &[
+    Sysno::getxattr,
+    Sysno::lgetxattr,
+    Sysno::listxattr,
+    Sysno::llistxattr,
+    Sysno::getuid,
+    Sysno::geteuid,
+    Sysno::getgid,
+    Sysno::getegid,
+    Sysno::getresuid,
+    Sysno::getresgid,
+    Sysno::setfsuid,
+    Sysno::setfsgid,
+];
 
 /// Changes of files by their names. They never block, and Landlock and the read-only mounts confine them, so they are
 /// passed through. Modification times and a simulated disk take note of them on the way.

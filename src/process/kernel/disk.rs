@@ -175,7 +175,9 @@ impl Files {
     /// Opens a real file with `O_PATH`, without following any link.
     fn open(&self, path: &str) -> io::Result<File> {
         let (root, rest) = self.split(path)?;
-        let opened = self.sandbox.open(&root.join(rest));
+        let path = root.join(rest);
+        self.sandbox.copy_up(&path)?;
+        let opened = self.sandbox.open(&path);
         opened.map_err(|Errno(error)| io::Error::from_raw_os_error(error))
     }
 

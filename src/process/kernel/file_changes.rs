@@ -5,7 +5,7 @@
 //! file pays nothing. The results of calls are not visible here, so a change says only what may have changed.
 #![allow(clippy::disallowed_methods, reason = "these are the host's files")]
 
-use std::{fs, io, ops::Range, path::PathBuf};
+use std::{io, ops::Range, path::PathBuf};
 
 use retrial_trap::{Pid, Syscall};
 use syscalls::Sysno;
@@ -114,7 +114,7 @@ impl Observation<'_> {
     }
 
     fn observed_descriptor(&self, process: Pid, fd: Fd) -> Option<PathBuf> {
-        let path = fs::read_link(files::proc_link(process, fd)).ok()?;
+        let path = self.sandbox.path_of(&files::proc_link(process, fd)).ok()?;
         self.sandbox.to_observed(&path).filter(|_| !is_unnamed(&path))
     }
 

@@ -5,16 +5,12 @@ use std::{
     fs,
     io::Read as _,
     ops::Range,
-    os::{
-        fd::{AsRawFd, OwnedFd},
-        unix::ffi::OsStrExt as _,
-    },
+    os::{fd::AsRawFd, unix::ffi::OsStrExt as _},
     path::{Path, PathBuf},
     time::{Duration, UNIX_EPOCH},
 };
 
 use retrial_trap::Pid;
-use rustix::process::{PidfdFlags, PidfdGetfdFlags, pidfd_getfd, pidfd_open};
 
 use crate::abi::arguments::Fd;
 
@@ -137,12 +133,6 @@ pub(crate) fn offset_and_flags(process: Pid, fd: Fd) -> Option<(u64, i32)> {
     // `pos: 12 flags: 0102001`
     let mut words = std::str::from_utf8(&start[..length]).ok()?.split_ascii_whitespace();
     Some((words.nth(1)?.parse().ok()?, i32::from_str_radix(words.nth(1)?, 8).ok()?))
-}
-
-/// Duplicates a descriptor of a process into this one (pidfd_getfd(2)). Both share the open file description.
-pub(crate) fn duplicate(process: Pid, fd: Fd) -> Option<OwnedFd> {
-    let process = pidfd_open(rustix::process::Pid::from_raw(process)?, PidfdFlags::empty()).ok()?;
-    pidfd_getfd(process, fd.0, PidfdGetfdFlags::empty()).ok()
 }
 
 /// Returns the host's `/proc` link for a descriptor of a process, or for its working directory.

@@ -20,7 +20,7 @@ const PROC_SELF_EMULATED: [&str; 8] =
 
 /// The prefix of the per-user directory in which JVMs publish performance data for tools such as `jps`. Nothing reads
 /// it on a machine, and on the host a starting JVM would find other JVMs there.
-pub(crate) const HSPERFDATA: &str = "/tmp/hsperfdata_";
+const HSPERFDATA: &str = "/tmp/hsperfdata_";
 
 /// The prefixes of all paths that may be emulated.
 pub(crate) const EMULATED_PREFIXES: [&str; 5] = ["/dev/", "/etc/", "/proc", "/sys", HSPERFDATA];

@@ -1,7 +1,4 @@
 //! System V IPC (sysvipc(7)). Its objects belong to one run of a program, as they do to a container.
-//!
-//! Semaphores and message queues are emulated, because their calls block. Shared memory is real, in the program's own
-//! IPC namespace.
 
 mod messages;
 mod semaphores;
@@ -9,12 +6,12 @@ mod shared_memory;
 mod table;
 
 pub(crate) use self::table::Caller;
-use self::{messages::Queue, semaphores::Set, shared_memory::Segments, table::Table};
+use self::{messages::Queue, semaphores::Set, shared_memory::Segment, table::Table};
 
 /// All System V objects of a program.
 #[derive(Default)]
 pub(crate) struct Ipc {
     pub sets: Table<Set>,
     pub queues: Table<Queue>,
-    pub segments: Segments,
+    pub segments: Table<Segment>,
 }

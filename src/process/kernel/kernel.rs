@@ -14,6 +14,7 @@ use crate::{
     disk::Disk,
     errno::Errno,
     fifos::Fifos,
+    host::check_host,
     inotify::Instances,
     ipc::Ipc,
     limits::MAX_FILE_BYTES,
@@ -63,10 +64,6 @@ pub(crate) struct FileSystem {
     pub own_files: OwnFiles,
 }
 
-/// Reported if address space layout randomisation cannot be disabled, which Docker's default profile forbids.
-const ASLR_WARNING: &str = "has other addresses in each run, because this container forbids the system call \
-                               personality (docker run --security-opt seccomp=unconfined allows it)";
-
 impl Kernel {
     /// Starts the program.
     pub fn start(
@@ -78,7 +75,7 @@ impl Kernel {
         let mut arguments = vec![program.file.clone().into_os_string()];
         arguments.extend(program.arguments.iter().map(Into::into));
         let file_observer = observer.file_observer();
-        let filter = calls::filter(program.disk.is_some(), file_observer.is_some());
+        check_host().map_err(io::Error::other)?;
         program.disk.iter().try_for_each(|disk| disk.boot(program))?;
         let (supervisor, sandbox) = Sandbox::start(program, &names.hosts_file(None), |confined| {
             Supervisor::start(&Launch {
@@ -89,13 +86,14 @@ impl Kernel {
                 directory: confined.directory,
                 writable: confined.writable,
                 max_file_bytes: MAX_FILE_BYTES,
-                filter: &filter,
+                filter: &calls::filter(
+                    program.disk.is_some(),
+                    file_observer.is_some(),
+                    confined.root.is_some(),
+                ),
             })
         })?;
         let sandbox = Arc::new(sandbox);
-        if !supervisor.is_aslr_disabled() {
-            observer.on_escape(ASLR_WARNING);
-        }
         let first = supervisor.first();
         Ok(Kernel {
             reporter: Reporter::new(observer),
@@ -168,6 +166,14 @@ impl Kernel {
     pub fn paths(&self) -> Paths<'_> {
         let Kernel { sandbox, tasks, supervisor, fs, .. } = self;
         Paths { sandbox, tasks, supervisor, checks_search: fs.own_files.checks_search() }
+    }
+
+    pub fn locks(&mut self) -> (&mut Locks, Paths<'_>) {
+        let Kernel { sandbox, tasks, supervisor, fs, .. } = self;
+        (
+            &mut fs.locks,
+            Paths { sandbox, tasks, supervisor, checks_search: fs.own_files.checks_search() },
+        )
     }
 
     pub fn metadata(&mut self) -> Metadata<'_> {

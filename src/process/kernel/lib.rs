@@ -37,6 +37,7 @@
 //! | 2 | `sockets`, `dns` | TCP, UDP, Unix and netlink sockets; DNS |
 //! | 2 | `sandbox`, `machine_files` | a machine's mounts, user and environment; the host's files behind them |
 //! | 2 | `paths`, `metadata`, `hardware` | path lookup; stat(2) and getdents(2); the emulated `/proc` and `/sys` |
+//! | 2 | `host`, `translation` | what the host allows; the paths and the user of a machine without namespaces |
 //! | 2 | `fifos`, `locks`, `inotify` | named pipes; file locks; inotify(7) |
 //! | 2 | `disk`, `machine_disk` | keeps files in step with the simulated disk: writes, syncs, faults and power losses |
 //! | 2 | `file_changes`, `turns` | notes which files a program changes; shows them to a [`FileObserver`] between turns |
@@ -57,74 +58,76 @@ mod reaper;
 
 cfg_if::cfg_if! {
     if #[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))] {
-        mod calls;
         mod abi;
-        mod handler;
-        mod limits;
-        mod tasks;
-        mod wait;
+        mod calls;
         mod children;
         mod clocks;
         mod deadlock;
-        mod disk;
-        mod machine_disk;
-        mod hardware;
         mod descriptors;
+        mod disk;
         mod epoll;
-        mod objects;
-        mod pipes;
         mod errno;
         mod fifos;
         mod file_changes;
         mod files;
-        mod locks;
-        mod numbers;
         mod futex;
+        mod handler;
+        mod hardware;
+        mod host;
         mod inotify;
         mod ipc;
         mod kernel;
+        mod limits;
+        mod locks;
+        mod machine;
+        mod machine_disk;
         mod memory;
+        mod metadata;
         mod meter;
-        mod policy;
+        mod noop;
+        mod numbers;
+        mod objects;
         mod paths;
-        mod sandbox;
+        mod pipes;
+        mod policy;
         mod polling;
         mod priorities;
         mod processes;
-        mod noop;
+        mod reporter;
         mod routing;
         mod run;
-        mod machine;
-        mod reporter;
+        mod sandbox;
         mod scheduler;
         mod signals;
         mod slack;
         mod sockets;
         mod splice;
-        mod metadata;
         mod strace;
         mod streams;
+        mod tasks;
         #[cfg(test)]
         mod tests;
         mod time;
         mod timers;
+        mod translation;
         mod turns;
+        mod wait;
         mod watchdog;
 
         pub use machine_disk::MachineDisk;
         pub use run::run;
-        pub use sandbox::{allow_unconfined, check_confinement, missing_namespaces};
+        pub use host::{allow_unconfined, check_host};
     } else {
         mod unsupported;
 
-        pub use unsupported::{MachineDisk, allow_unconfined, check_confinement, missing_namespaces, run};
+        pub use unsupported::{MachineDisk, allow_unconfined, check_host, run};
     }
 }
 
 pub use dns::Hosts;
 pub use machine_files::{copy_tree, remove_tree};
 pub use program::{
-    FileCall, FileChange, FileObserver, FileWrites, Files, MachineFiles, Observer, Output,
-    OutputLimit, Program, Termination, Timer, Writer,
+    FileCall, FileChange, FileObserver, FileWrites, Files, HostError, MachineFiles, Observer,
+    Output, OutputLimit, Program, Repeatability, Termination, Timer, Writer,
 };
 pub use reaper::{Reaper, host_command};

@@ -20,14 +20,12 @@ use self::{
     stand_ins::StandIns,
 };
 use crate::{
-    Observer,
     abi::{
         arguments::{Fd, Ptr},
         lock::Flock,
     },
     errno::Errno,
-    files,
-    sandbox::Sandbox,
+    paths::Paths,
     tasks::Tasks,
     wait::{On, Outcome, SyscallResult, Wait},
 };
@@ -70,22 +68,20 @@ impl Locks {
     /// flock(2) on a host file.
     pub fn flock(
         &mut self,
-        tasks: &Tasks,
-        sandbox: &Sandbox,
-        observer: &dyn Observer,
+        paths @ Paths { tasks, .. }: Paths,
         fd: Fd,
         operation: i32,
     ) -> SyscallResult {
         self.stop_waiting_for_lock(tasks);
-        if let Some(file) = self.stand_ins.shared_file(tasks.process().id, fd, sandbox, observer) {
-            return self.flock_stand_in(tasks, file, operation);
+        if let Some(file) = StandIns::shared_file(paths, fd) {
+            return self.flock_stand_in(paths, file, operation);
         }
         let operation = match operation {
             libc::LOCK_SH => FlockOperation::NonBlockingLockShared,
             libc::LOCK_EX => FlockOperation::NonBlockingLockExclusive,
             _ => return Ok(Outcome::PassThrough),
         };
-        let Some(file) = files::duplicate(tasks.process().id, fd) else {
+        let Some(file) = paths.duplicate_from_program(fd) else {
             return Ok(Outcome::PassThrough);
         };
         self.return_or_wait(tasks, rustix::fs::flock(file, operation).map_err(Into::into))
@@ -94,21 +90,19 @@ impl Locks {
     /// fcntl(2) on a host file, with one of [`LOCK_COMMANDS`].
     pub fn lock_record(
         &mut self,
-        tasks: &Tasks,
-        sandbox: &Sandbox,
-        observer: &dyn Observer,
+        paths @ Paths { tasks, .. }: Paths,
         fd: Fd,
         command: i32,
         address: Ptr<Flock>,
     ) -> SyscallResult {
         self.stop_waiting_for_lock(tasks);
-        if let Some(file) = self.stand_ins.shared_file(tasks.process().id, fd, sandbox, observer) {
-            return self.lock_stand_in(tasks, file, command, address);
+        if let Some(file) = StandIns::shared_file(paths, fd) {
+            return self.lock_stand_in(paths, file, command, address);
         }
         if matches!(command, libc::F_SETLK | libc::F_OFD_SETLK) {
             return Ok(Outcome::PassThrough);
         }
-        let Some(file) = files::duplicate(tasks.process().id, fd).map(File::from) else {
+        let Some(file) = paths.duplicate_from_program(fd).map(File::from) else {
             return Ok(Outcome::PassThrough);
         };
         let wanted = read_lock(tasks, address)?;
@@ -138,14 +132,19 @@ impl Locks {
     }
 
     /// flock(2) on a shared file.
-    fn flock_stand_in(&mut self, tasks: &Tasks, file: File, operation: i32) -> SyscallResult {
+    fn flock_stand_in(
+        &mut self,
+        paths @ Paths { tasks, .. }: Paths,
+        file: File,
+        operation: i32,
+    ) -> SyscallResult {
         let at_once = match operation & !libc::LOCK_NB {
             libc::LOCK_SH => FlockOperation::NonBlockingLockShared,
             libc::LOCK_EX => FlockOperation::NonBlockingLockExclusive,
             libc::LOCK_UN => FlockOperation::Unlock,
             _ => return Err(Errno(libc::EINVAL)),
         };
-        let attempt = rustix::fs::flock(self.stand_ins.description(tasks, file, false)?, at_once);
+        let attempt = rustix::fs::flock(self.stand_ins.description(paths, file, false)?, at_once);
         if operation & libc::LOCK_NB == 0 {
             return self.return_or_wait(tasks, attempt.map_err(Into::into));
         }
@@ -155,7 +154,7 @@ impl Locks {
     /// The lock commands of fcntl(2) on a shared file.
     fn lock_stand_in(
         &mut self,
-        tasks: &Tasks,
+        paths @ Paths { tasks, .. }: Paths,
         file: File,
         command: i32,
         address: Ptr<Flock>,
@@ -170,7 +169,7 @@ impl Locks {
             check_access(&file, wanted)?;
         }
         let file_id = identity(&file.metadata()?);
-        let description = self.stand_ins.description(tasks, file, is_of_process)?;
+        let description = self.stand_ins.description(paths, file, is_of_process)?;
         if is_query {
             let held = wanted.conflict_of_description(description.as_fd())?;
             write_lock(

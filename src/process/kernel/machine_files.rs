@@ -78,7 +78,7 @@ impl MachineFiles {
 }
 
 impl Program {
-    /// Prepares the program to run on the host's paths, without namespaces: copies its source, and adds the inherited
+    /// Prepares the program to run on the host's paths, in real time: copies its source, and adds the inherited
     /// variables, `HOME` and `TMPDIR` to its environment.
     ///
     /// # Errors

@@ -8,10 +8,7 @@ use std::{
     fs,
     os::{
         fd::{AsRawFd, OwnedFd},
-        unix::{
-            ffi::{OsStrExt as _, OsStringExt as _},
-            fs::MetadataExt as _,
-        },
+        unix::{ffi::OsStringExt as _, fs::MetadataExt as _},
     },
     path::{Component, Path, PathBuf},
 };
@@ -28,7 +25,7 @@ use crate::{
     files::{self, link_to},
     hardware::{Content, content, is_missing},
     numbers::Numbers,
-    sandbox::{Sandbox, is_foreign},
+    sandbox::{HOST_PROC, Sandbox, is_foreign, names_directory},
     tasks::{Process, Tasks},
     wait::{Outcome, SyscallResult},
 };
@@ -46,12 +43,6 @@ pub(crate) enum Place {
     Path(PathBuf),
     /// One of the caller's descriptors, through a path such as `/dev/stdout`.
     Descriptor(Fd),
-}
-
-/// True if the path can only name a directory.
-pub(crate) fn names_directory(path: &Path) -> bool {
-    let bytes = path.as_os_str().as_bytes();
-    bytes.ends_with(b"/") || bytes.ends_with(b"/.")
 }
 
 /// Removes `.` and `..` from an absolute path that has no symbolic links.
@@ -112,8 +103,8 @@ impl<'a> Paths<'a> {
 
     /// Returns the process whose directory in `/proc` this descriptor refers to.
     pub fn process_of_directory(&self, descriptor: Fd) -> Option<&'a Process> {
-        let path = fs::read_link(self.proc_link(descriptor)).ok()?;
-        let id = path.strip_prefix(self.sandbox.host_proc()).ok()?.to_str()?.parse().ok();
+        let path = self.sandbox.path_of(&self.proc_link(descriptor)).ok()?;
+        let id = path.strip_prefix(HOST_PROC).ok()?.to_str()?.parse().ok();
         self.tasks.processes.iter().find(|process| Some(process.id) == id)
     }
 
@@ -152,7 +143,7 @@ impl<'a> Paths<'a> {
 
     /// Returns the path of the directory at which a relative path starts.
     fn starting_directory(&self, directory: Fd) -> Result<PathBuf, Errno> {
-        match fs::read_link(self.proc_link(directory)) {
+        match self.sandbox.path_of(&self.proc_link(directory)) {
             Ok(start) if start.is_absolute() => Ok(start),
             Err(_) if directory.0 <= 0 || self.is_host_fd(directory) => Err(Errno(libc::EBADF)),
             _ => Err(Errno(libc::ENOTDIR)),
@@ -162,7 +153,7 @@ impl<'a> Paths<'a> {
     /// Resolves an absolute path one component at a time. The host cannot do that for the program, because
     /// `/proc/self` would lead to this process.
     pub fn walk(&self, path: &Path, follows: bool) -> Result<Place, Errno> {
-        let host_proc = Path::new(self.sandbox.host_proc());
+        let host_proc = Path::new(HOST_PROC);
         let aliases = [
             PathBuf::from(format!("/proc/{}", self.tasks.process().virtual_pid)),
             PathBuf::from("/proc/thread-self"),
@@ -195,7 +186,7 @@ impl<'a> Paths<'a> {
             done.push(name);
             if aliases.contains(&done) {
                 done = PROC_SELF.into();
-            } else if self.sandbox.has_namespaces() && done.parent() == Some(host_proc) {
+            } else if done.parent() == Some(host_proc) {
                 return Err(Errno(libc::ENOENT));
             }
             if left.is_empty() && !follows {
@@ -256,8 +247,7 @@ impl<'a> Paths<'a> {
 
     /// Converts a path in the host's procfs to the one that the program knows. A process that is gone gets the id 0.
     pub fn with_virtual_ids(&self, path: PathBuf) -> PathBuf {
-        let rest =
-            path.strip_prefix(self.sandbox.host_proc()).or_else(|_| path.strip_prefix("/proc"));
+        let rest = path.strip_prefix(HOST_PROC).or_else(|_| path.strip_prefix("/proc"));
         let Ok(rest) = rest else { return path };
         let mut converted = PathBuf::from("/proc");
         for name in rest {
@@ -285,7 +275,8 @@ impl<'a> Paths<'a> {
             return None;
         }
         let target = rustix::fs::readlinkat(self.open_place(path).ok()?, "", Vec::new()).ok()?;
-        Some(OsString::from_vec(target.into_bytes()).into())
+        let target = OsString::from_vec(target.into_bytes()).into();
+        Some(if path.starts_with(PROC_SELF) { self.sandbox.machine_path(target) } else { target })
     }
 
     /// Opens a canonical machine path with `O_PATH`, without following it if it is a link.
@@ -351,7 +342,7 @@ impl<'a> Paths<'a> {
 
     /// Returns the canonical machine path of a file that this process has taken from the program.
     pub fn path_behind(&self, handle: &impl AsRawFd) -> Result<PathBuf, Errno> {
-        let path = self.with_virtual_ids(fs::read_link(link_to(handle))?);
+        let path = self.with_virtual_ids(self.sandbox.path_of(&link_to(handle))?);
         match path.starts_with("/proc").then(|| self.walk(&path, false)) {
             Some(Ok(Place::Path(canonical))) => Ok(canonical),
             _ => Ok(path),
@@ -360,7 +351,12 @@ impl<'a> Paths<'a> {
 
     /// Opens what the program finds at a path with `O_PATH`; `None` unless that is where it may write.
     pub fn open_own_file(&self, path: &Path) -> Result<Option<fs::File>, Errno> {
-        Ok(self.own_file(FileRef::path(Ptr::NULL, 0), path)?.map(|file| file.handle))
+        let Some(file) = self.own_file(FileRef::path(Ptr::NULL, 0), path)? else { return Ok(None) };
+        if self.sandbox.stores(&link_to(&file.handle)) {
+            return Ok(Some(file.handle));
+        }
+        self.sandbox.copy_up(&file.path)?;
+        self.sandbox.open(&file.path).map(Some)
     }
 
     /// Opens a file with `O_PATH`; `None` if it is outside the directories that the program may write to.
@@ -369,21 +365,8 @@ impl<'a> Paths<'a> {
         Ok(self.sandbox.is_own(&file.path).then_some(file))
     }
 
-    /// Duplicates one of the program's descriptors into this process (pidfd_getfd(2)). Both share the file offset.
+    /// Duplicates one of the program's descriptors into this process. Both share the file offset.
     pub fn duplicate_from_program(&self, descriptor: Fd) -> Option<OwnedFd> {
-        files::duplicate(self.tasks.process().id, descriptor)
-    }
-
-    /// Fails with `EACCES` if the path leads to a regular file that is not the machine's own. Before Linux 6.2, Landlock lets
-    /// a program truncate any file that it does not open for writing.
-    pub fn check_truncation(&self, (descriptor, path): Named) -> Result<(), Errno> {
-        match self.find(FileRef::at(descriptor, path, 0))? {
-            Found::File(file)
-                if file.handle.metadata()?.is_file() && !self.sandbox.is_own(&file.path) =>
-            {
-                Err(Errno(libc::EACCES))
-            }
-            _ => Ok(()),
-        }
+        self.supervisor.duplicate(self.tasks.process().id, descriptor.0)
     }
 }

@@ -287,3 +287,34 @@ pub trait Observer: Send + Sync {
     /// is the program.
     fn on_escape(&self, how: &str);
 }
+
+/// Whether a seed gives the same run again on this host.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Repeatability {
+    /// It does.
+    Exact,
+    /// Only if nothing depends on the program's addresses, whose randomisation cannot be disabled.
+    RandomAddresses,
+}
+
+/// Why this host cannot run programs in virtual time. The message has the remedy.
+#[derive(Clone, Debug, thiserror::Error)]
+#[allow(missing_docs, reason = "the messages describe the variants")]
+pub enum HostError {
+    #[error(
+        "programs run in virtual time only on Linux, on x86-64 or ARM. Use a container, or --real-time"
+    )]
+    Platform,
+    #[error("this host cannot run programs in virtual time: {0}")]
+    Launch(String),
+    #[error(
+        "this host cannot run programs in virtual time: ptrace(2) fails ({0}). Run Retrial outside of a debugger, with \
+         kernel.yama.ptrace_scope at 0 or 1, or in a container with --cap-add SYS_PTRACE"
+    )]
+    Ptrace(String),
+    #[error(
+        "this kernel has no Landlock, which confines a program to its machine. Enable it (add landlock to the boot \
+         parameter lsm=), or pass --unconfined if you trust the program"
+    )]
+    Landlock,
+}

@@ -1,92 +1,65 @@
 //! The file system and the user of a machine, which look the same on every host.
 //!
 //! A program starts in user, mount and IPC namespaces of its own ([`layout`]), with an environment that does not depend
-//! on the caller's ([`environment`]). Where the host forbids namespaces, it sees the host's paths and user instead, and
-//! only Landlock confines it.
+//! on the caller's ([`environment`]). Where the host forbids namespaces or overlays, the same layout is emulated
+//! ([`mounts`]).
 //!
-//! A *machine path* is one that the program sees. The links in the host's `/proc/PID` give machine paths too.
+//! A *machine path* is one that the program sees.
 #![allow(clippy::disallowed_methods, reason = "these are the host's files")]
 
 mod environment;
 mod foreign;
 mod layout;
+mod mounts;
 
 use std::{
     fs, io,
     os::unix::fs::{MetadataExt as _, PermissionsExt as _},
     path::{Path, PathBuf},
-    sync::{
-        LazyLock,
-        atomic::{AtomicBool, Ordering},
-    },
+    sync::LazyLock,
 };
 
-use retrial_trap::{ExternalFiles, Root, Step, Supervisor, has_landlock};
+use retrial_trap::{ExternalFiles, Root, Step, Supervisor, allows_reparenting};
 use rustix::fs::{AtFlags, Mode, OFlags, ResolveFlags};
 
 use self::{
     environment::WORKDIR,
-    layout::{ANCESTORS, HOST_PROC, IN_MEMORY, Layout, USER},
+    layout::{ANCESTORS, IN_MEMORY, Layout},
+    mounts::Mount,
 };
-pub(crate) use self::{foreign::is_foreign, layout::clear_memory_file_systems};
+pub(crate) use self::{
+    foreign::is_foreign,
+    layout::{HOST_PROC, clear_memory_file_systems},
+    mounts::Mounts,
+};
 use crate::{
     Program,
+    abi::USER,
     errno::Errno,
-    files::birth_time,
-    hardware::{EMULATED_PREFIXES, HSPERFDATA},
+    files::{birth_time, is_unnamed},
+    hardware::EMULATED_PREFIXES,
     machine_files::Checkout,
 };
 
 /// The devices that discard what is written to them.
-const SINKS: [&str; 3] = ["/dev/null", "/dev/full", "/dev/zero"];
+pub(crate) const SINKS: [&str; 3] = ["/dev/null", "/dev/full", "/dev/zero"];
 
 /// How many seconds older than the machine a file must be to count as external. The margin allows for the real clock
 /// being set back.
 const EXTERNAL_AGE_MARGIN: u64 = 10;
 
-static IS_UNCONFINED_ALLOWED: AtomicBool = AtomicBool::new(false);
-
-/// Why the host forbids namespaces; `None` if it allows them.
-static NO_NAMESPACES: LazyLock<Option<io::Error>> = LazyLock::new(|| {
+static HAS_NAMESPACES: LazyLock<bool> = LazyLock::new(|| {
     let root = Root { stage: "/dev".into(), steps: vec![Step::ReadOnly("/".into())], user: USER };
-    root.probe().err()
+    root.probe().is_ok()
 });
-
-/// Lets this process run programs even if the kernel lacks Landlock. Only a flag on the command line may cause this.
-pub fn allow_unconfined() {
-    IS_UNCONFINED_ALLOWED.store(true, Ordering::Relaxed);
-}
-
-/// Checks that programs can be confined in virtual time.
-///
-/// # Errors
-/// Fails if the kernel lacks Landlock, unless [`allow_unconfined`] was called. The message has the remedy.
-pub fn check_confinement() -> Result<(), String> {
-    if has_landlock() || IS_UNCONFINED_ALLOWED.load(Ordering::Relaxed) {
-        return Ok(());
-    }
-    let message = "this kernel has no Landlock, which confines a program to its machine. Enable it (add landlock to \
-                   the boot parameter lsm=), or pass --unconfined if you trust the program";
-    Err(message.to_owned())
-}
-
-/// Says what is lost because the host forbids user namespaces, and how to allow them; `None` if it allows them.
-pub fn missing_namespaces() -> Option<String> {
-    let error = NO_NAMESPACES.as_ref()?;
-    Some(format!(
-        "user namespaces are not available: {error}. Programs therefore see this computer's paths and user, cannot \
-         write to /tmp or /dev/shm, and have no System V shared memory; a seed may give another run elsewhere. On \
-         Ubuntu, allow them with `sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0`; in Docker, with \
-         `--security-opt seccomp=unconfined --security-opt apparmor=unconfined`"
-    ))
-}
 
 /// What [`Sandbox::start`] decides about a launch.
 pub(crate) struct Confined<'a> {
     /// The program, with its final environment.
     pub program: &'a Program,
-    /// The machine paths of its executable and its working directory, and those that it may write to.
+    /// The machine path of its executable.
     pub file: &'a Path,
+    /// Its working directory and the paths that it may write to: in `root`, or else on the host.
     pub directory: &'a Path,
     pub writable: &'a [PathBuf],
     pub root: Option<&'a Root>,
@@ -109,9 +82,12 @@ pub(crate) enum Area {
 pub(crate) struct Sandbox {
     root: fs::File,
     /// Keeps the mounts below the root after the program has exited.
-    _mounts: Option<fs::File>,
-    /// The device of the root; `None` if it is the host's.
-    root_device: Option<u64>,
+    _namespace: Option<fs::File>,
+    root_device: u64,
+    /// `None` if the program has a mount namespace.
+    pub mounts: Option<Mounts>,
+    /// False if the host does not let the program move a file to another directory.
+    pub allows_reparenting: bool,
     layout: Layout,
     pub checkout: Checkout,
     /// The host's directory for what the machine keeps across restarts.
@@ -125,36 +101,37 @@ impl Sandbox {
         hosts_file: &str,
         launch: impl Fn(&Confined) -> io::Result<Supervisor>,
     ) -> io::Result<(Supervisor, Sandbox)> {
-        check_confinement().map_err(io::Error::other)?;
         let mut program = program.clone();
         program.directory = program.directory.canonicalize()?;
         crate::machine_files::create_directory(&program.files.private, 0o700)?;
         program.files.private = program.files.private.canonicalize()?;
-        let mut layout = if NO_NAMESPACES.is_some() {
-            create_hsperfdata_directory();
-            program.use_host_paths()?;
-            Layout::on_host(&program)
-        } else {
-            let tools = environment::complete(&mut program);
-            Layout::in_namespaces(&program, tools)?
-        };
+        let tools = environment::complete(&mut program);
+        let mut layout = Layout::new(&program, tools)?;
         let directory = layout.writable[0].path.clone();
         layout.hidden.extend(program.files.unlisted.iter().map(|name| directory.join(name)));
         let file = layout.find_executable(&program)?;
-        let mut writable: Vec<PathBuf> = SINKS.map(PathBuf::from).into();
-        writable.extend(layout.writable.iter().map(|mount| mount.path.clone()));
+        let root = layout.root(&program, hosts_file)?;
         let launch_in = |root: Option<&Root>| {
-            let (program, file) = (&program, &file);
-            launch(&Confined { program, file, directory: &directory, writable: &writable, root })
+            let paths =
+                layout.writable.iter().map(|it| if root.is_some() { &it.path } else { &it.host });
+            let writable: Vec<PathBuf> = paths.cloned().chain(SINKS.map(PathBuf::from)).collect();
+            launch(&Confined {
+                program: &program,
+                file: &file,
+                directory: &writable[0],
+                writable: &writable,
+                root,
+            })
         };
-        let supervisor = if NO_NAMESPACES.is_some() {
-            launch_in(None)?
-        } else {
-            // Whether overlayfs accepts these file systems shows only when it is mounted.
-            let with_overlays = layout.root(&program, hosts_file, true);
-            match with_overlays.and_then(|root| launch_in(Some(&root))) {
-                Ok(supervisor) => supervisor,
-                Err(_) => launch_in(Some(&layout.root(&program, hosts_file, false)?))?,
+        // Whether overlayfs accepts these file systems shows only when it is mounted.
+        let may_mount = *HAS_NAMESPACES && layout.can_mount(&program);
+        let (supervisor, mounts) = match may_mount.then(|| launch_in(Some(&root))) {
+            Some(Ok(supervisor)) => (supervisor, None),
+            _ => {
+                let procfs = Mount { path: HOST_PROC.into(), host: "/proc".into() };
+                let exclusive = layout.writable.iter().cloned().chain([procfs]).collect();
+                let mounts = Mounts::new(&root.steps, &program.files.private, exclusive)?;
+                (launch_in(None)?, Some(mounts))
             }
         };
         // Overlayfs leaves a directory that not even its owner may list or remove.
@@ -163,12 +140,14 @@ impl Sandbox {
             fs::Permissions::from_mode(0o700),
         );
         let root = fs::File::open(format!("/proc/{}/root", supervisor.first()))?;
-        let _mounts = fs::File::open(format!("/proc/{}/ns/mnt", supervisor.first())).ok();
-        let root_device = NO_NAMESPACES.is_none().then_some(root.metadata()?.dev());
+        let _namespace = fs::File::open(format!("/proc/{}/ns/mnt", supervisor.first())).ok();
+        let root_device = root.metadata()?.dev();
         let checkout = program.files.source.as_deref().map(Checkout::of).unwrap_or_default();
         let sandbox = Sandbox {
             root,
-            _mounts,
+            _namespace,
+            mounts,
+            allows_reparenting: allows_reparenting(),
             root_device,
             layout,
             checkout,
@@ -181,9 +160,16 @@ impl Sandbox {
     /// Tells the fast path which files are [`Area::External`].
     fn configure_fast_path(&self, supervisor: &Supervisor, program: &Program) -> io::Result<()> {
         let mut except = EMULATED_PREFIXES.map(Path::new).to_vec();
-        if self.has_namespaces() {
-            except.push(Path::new(ANCESTORS[ANCESTORS.len() - 1]));
+        if self.mounts.is_some() {
+            // The host's answer counts only where its paths are the machine's, and no device tells its files from the source's.
+            except.extend(["/dev", "/retrial", "/run", "/tmp", "/var/"].map(Path::new));
+            return supervisor.set_external(&ExternalFiles {
+                except: &except,
+                devices: &[],
+                before: 0,
+            });
         }
+        except.push(Path::new(ANCESTORS[ANCESTORS.len() - 1]));
         for mount in &self.layout.writable {
             if !except.iter().any(|known| mount.path.starts_with(known)) {
                 except.push(&mount.path);
@@ -191,7 +177,7 @@ impl Sandbox {
         }
         // Files in these file systems are old, but not external.
         let overlays = self.layout.overlays.iter().copied();
-        let devices = overlays.chain([self.host_proc(), "/sys", "/dev"]);
+        let devices = overlays.chain([HOST_PROC, "/sys", "/dev"]);
         let devices = devices.filter_map(|path| self.open(Path::new(path)).ok()?.metadata().ok());
         let devices: Vec<u64> = devices.map(|found| found.dev()).collect();
         let made = birth_time(&fs::metadata(&program.files.private)?).unwrap_or_default();
@@ -199,21 +185,36 @@ impl Sandbox {
         supervisor.set_external(&ExternalFiles { except: &except, devices: &devices, before })
     }
 
-    pub fn has_namespaces(&self) -> bool {
-        self.root_device.is_some()
-    }
-
-    /// Returns the user id and group id that the program sees as its own.
-    pub fn user(&self) -> (u32, u32) {
-        if self.has_namespaces() {
-            return (USER, USER);
+    /// Converts a path that the host's procfs gives for one of the program's files.
+    pub fn machine_path(&self, shown: PathBuf) -> PathBuf {
+        match &self.mounts {
+            Some(mounts) => mounts.to_machine(shown),
+            None => shown,
         }
-        (rustix::process::geteuid().as_raw(), rustix::process::getegid().as_raw())
     }
 
-    /// Returns the machine path of the host's procfs.
-    pub fn host_proc(&self) -> &'static str {
-        if self.has_namespaces() { HOST_PROC } else { "/proc" }
+    /// Returns the machine path of the file behind a link in the host's procfs.
+    pub fn path_of(&self, link: &Path) -> io::Result<PathBuf> {
+        Ok(self.machine_path(fs::read_link(link)?))
+    }
+
+    /// True if a change through this link in the host's procfs stays on the machine. With emulated mounts, a file that was
+    /// opened before its copy was made has a writable path, but is the user's.
+    pub fn stores(&self, link: &Path) -> bool {
+        fs::read_link(link).is_ok_and(|shown| match self.mounts {
+            Some(_) => is_memfd(&shown) || self.host_directories().any(|it| shown.starts_with(it)),
+            None => self.is_own(&shown),
+        })
+    }
+
+    /// True if emulated mounts show the user's own file at this canonical machine path.
+    pub fn is_in_source(&self, path: &Path) -> bool {
+        self.mounts.as_ref().is_some_and(|mounts| mounts.is_in_source(path))
+    }
+
+    /// Must precede this process's changes to the file at a canonical machine path; see [`Mounts::copy_up`].
+    pub fn copy_up(&self, path: &Path) -> io::Result<()> {
+        self.mounts.as_ref().map_or(Ok(()), |mounts| mounts.copy_up(path))
     }
 
     /// Opens a machine path with `O_PATH`. Fails with `ELOOP` if it leads through a symbolic link; if it ends in one,
@@ -224,6 +225,25 @@ impl Sandbox {
 
     /// Like [`Self::open`], with other flags than `O_NOFOLLOW`.
     pub fn open_with(&self, path: &Path, flags: OFlags) -> Result<fs::File, Errno> {
+        let Some(mounts) = &self.mounts else { return self.open_in_root(path, flags) };
+        let mut normal = PathBuf::from("/");
+        for name in path {
+            if name == ".." {
+                self.open_in_root(&mounts.to_host(&normal), OFlags::DIRECTORY)?;
+                normal.pop();
+            } else {
+                normal.push(name);
+            }
+        }
+        let flags = if names_directory(path) {
+            flags.difference(OFlags::NOFOLLOW) | OFlags::DIRECTORY
+        } else {
+            flags
+        };
+        self.open_in_root(&mounts.to_host(&normal), flags)
+    }
+
+    fn open_in_root(&self, path: &Path, flags: OFlags) -> Result<fs::File, Errno> {
         let flags = flags | OFlags::PATH | OFlags::CLOEXEC;
         let resolve = ResolveFlags::IN_ROOT | ResolveFlags::NO_SYMLINKS;
         loop {
@@ -238,7 +258,8 @@ impl Sandbox {
     /// Returns the seconds between the mtime and the ctime of the file at a machine path. It takes only one call, but may
     /// follow a link to the wrong file.
     pub fn age_at_last_change(&self, path: &Path) -> Option<u64> {
-        let path = path.strip_prefix("/").ok()?;
+        let host = self.mounts.as_ref().map(|mounts| mounts.to_host(path));
+        let path = host.as_deref().unwrap_or(path).strip_prefix("/").ok()?;
         let found = rustix::fs::statat(&self.root, path, AtFlags::SYMLINK_NOFOLLOW).ok()?;
         Some(found.st_ctime.abs_diff(found.st_mtime))
     }
@@ -254,9 +275,9 @@ impl Sandbox {
             Area::Writable(index)
         } else if self.is_borrowed(path) {
             Area::External
-        } else if self.has_namespaces() && path.starts_with(ANCESTORS[ANCESTORS.len() - 1]) {
+        } else if path.starts_with(ANCESTORS[ANCESTORS.len() - 1]) {
             Area::Project
-        } else if self.root_device == Some(device)
+        } else if self.mounts.as_ref().map_or(self.root_device == device, |it| it.is_in_root(path))
             || ["/proc", "/sys", "/dev"].iter().any(|top| path.starts_with(top))
         {
             Area::System
@@ -265,7 +286,8 @@ impl Sandbox {
         }
     }
 
-    fn writable_index(&self, path: &Path) -> Option<usize> {
+    /// Returns which of the writable mounts has this canonical machine path.
+    pub fn writable_index(&self, path: &Path) -> Option<usize> {
         let index = self.layout.writable.iter().position(|mount| path.starts_with(&mount.path));
         index.filter(|_| !self.is_borrowed(path))
     }
@@ -277,7 +299,7 @@ impl Sandbox {
 
     /// True if only this machine has the file with this canonical machine path: it is writable, or a memfd.
     pub fn is_own(&self, path: &Path) -> bool {
-        path.as_os_str().as_encoded_bytes().starts_with(b"/memfd:") || self.is_writable(path)
+        is_memfd(path) || self.is_writable(path)
     }
 
     fn is_borrowed(&self, path: &Path) -> bool {
@@ -320,15 +342,12 @@ impl Sandbox {
     }
 }
 
-/// Creates the host's [`HSPERFDATA`] directory, because a JVM takes another code path if it is missing.
-fn create_hsperfdata_directory() {
-    let users = fs::read_to_string("/etc/passwd").unwrap_or_default();
-    let own = rustix::process::geteuid().as_raw().to_string();
-    // `anna:x:1000:1000::/home/anna:/bin/bash`
-    let mut lines = users.lines().map(|line| line.split(':').collect::<Vec<_>>());
-    let user = lines.find(|fields| fields.get(2) == Some(&&*own));
-    if let Some(user) = user.and_then(|fields| fields.first().copied()) {
-        // It already exists if the user has ever run a JVM.
-        let _ = fs::create_dir(format!("{HSPERFDATA}{user}"));
-    }
+/// True if the path can only name a directory.
+pub(crate) fn names_directory(path: &Path) -> bool {
+    let bytes = path.as_os_str().as_encoded_bytes();
+    bytes.ends_with(b"/") || bytes.ends_with(b"/.")
+}
+
+fn is_memfd(path: &Path) -> bool {
+    path.as_os_str().as_encoded_bytes().starts_with(b"/memfd:") && is_unnamed(path)
 }

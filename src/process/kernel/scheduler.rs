@@ -61,7 +61,7 @@ impl Scheduler {
                 .reporter
                 .observer
                 .traces()
-                .then(|| Strace::new(kernel.reporter.observer.clone())),
+                .then(|| Strace::new(kernel.sandbox.clone(), kernel.reporter.observer.clone())),
             calls: 0,
             runs_on_after_wake: kernel.reporter.observer.runs_on_after_wake(),
             kernel,
@@ -200,7 +200,7 @@ impl Scheduler {
         self.kernel.supervisor.patch_call_site(self.kernel.thread().process, call);
         self.trace(call);
         let outcome =
-            self.kernel.dispatch(call).map(|outcome| self.kernel.through_disk(call, outcome));
+            self.kernel.dispatch(call).map(|outcome| self.kernel.take_effect(call, outcome));
         noop::allow_calls(&self.kernel);
         match outcome {
             Ok(Outcome::Return(value)) => self.kernel.supervisor.complete(call, value),
@@ -328,7 +328,7 @@ impl Scheduler {
         kernel.supervisor.set_free_calls(if runs_alone { FREE_CALLS } else { 0 });
         kernel.supervisor.set_pid(kernel.process().virtual_pid);
         noop::allow_calls(kernel);
-        match kernel.through_disk(&call, outcome) {
+        match kernel.take_effect(&call, outcome) {
             Outcome::Return(value) => {
                 routing::respond(&mut kernel.tasks, &mut kernel.supervisor, &call, Some(value))?
             }
@@ -337,7 +337,6 @@ impl Scheduler {
             }
             Outcome::Clone(pending) => kernel.run_clone(pending, &call)?,
             Outcome::Execve => kernel.execve(&call)?,
-            Outcome::SharedMemory => kernel.run_shm(&call)?,
             Outcome::ExitThread => kernel.exit_thread(&call)?,
             Outcome::ExitGroup => kernel.exit_group(&call)?,
             Outcome::Block(_) => unreachable!("a blocked thread is not runnable"),

@@ -23,6 +23,7 @@ use crate::{
     abi::{arguments::Ptr, socket::Msghdr, time::SECOND},
     calls::{self, may_be_noop},
     memory::{Iovec, Memory},
+    sandbox::Sandbox,
     streams::MAX_TRANSFER_BYTES,
     tasks::{Tasks, Thread},
 };
@@ -36,6 +37,7 @@ const MAX_FILE_BYTES: u64 = 1 << 30;
 
 /// The state of a program's tracing.
 pub(crate) struct Strace {
+    sandbox: Arc<Sandbox>,
     observer: Arc<dyn Observer>,
     /// False until the first execve(2). Up to then the process is a copy of the supervisor, with its addresses.
     has_started: bool,
@@ -46,8 +48,14 @@ pub(crate) struct Strace {
 }
 
 impl Strace {
-    pub fn new(observer: Arc<dyn Observer>) -> Self {
-        Strace { observer, has_started: false, calls: BTreeMap::new(), files: BTreeSet::new() }
+    pub fn new(sandbox: Arc<Sandbox>, observer: Arc<dyn Observer>) -> Self {
+        Strace {
+            sandbox,
+            observer,
+            has_started: false,
+            calls: BTreeMap::new(),
+            files: BTreeSet::new(),
+        }
     }
 
     /// Reports a call of a thread, before it is handled.
@@ -82,7 +90,7 @@ impl Strace {
             return;
         };
         let directory = format!("/proc/{process}/cwd");
-        let Ok(visible) = fs::read_link(&directory) else { return };
+        let Ok(visible) = self.sandbox.path_of(directory.as_ref()) else { return };
         let full = visible.join(path);
         let Some(path) = full.strip_prefix(&visible).ok().and_then(Path::to_str) else { return };
         let is_input = flags as i32 & libc::O_ACCMODE == libc::O_RDONLY;
@@ -110,7 +118,11 @@ impl Strace {
         // `7f20a000-7f20b000 r-xp 00026000 fe:00 42    /usr/lib/libc.so.6`
         for line in maps.lines().filter(|line| line.contains(" r-xp ")) {
             if let Some(path) = line.find('/').map(|start| &line[start..]) {
-                self.trace_file(path, Some(&format!("/proc/{process}/root{path}")));
+                let name = self.sandbox.machine_path(path.into());
+                self.trace_file(
+                    &name.to_string_lossy(),
+                    Some(&format!("/proc/{process}/root{path}")),
+                );
             }
         }
     }

@@ -61,10 +61,7 @@ impl Observer for Printed {
     }
 
     fn on_escape(&self, how: &str) {
-        // A container may forbid disabling address space layout randomisation.
-        if !how.contains("other addresses") {
-            self.0.lock().unwrap().extend(format!("[escaped: {how}]").bytes());
-        }
+        self.0.lock().unwrap().extend(format!("[escaped: {how}]").bytes());
     }
 }
 

@@ -3,7 +3,7 @@
 
 use std::{
     collections::BTreeMap,
-    fs::{self, File},
+    fs::File,
     io,
     os::unix::fs::MetadataExt as _,
     path::{Path, PathBuf},
@@ -134,24 +134,12 @@ impl Sandbox {
     /// Converts a canonical machine path to the one that an observer uses; `None` if the program cannot write there.
     pub fn to_observed(&self, path: &Path) -> Option<PathBuf> {
         let directory = self.disk_directories().next().filter(|_| self.is_writable(path))?;
-        Some(match (path.strip_prefix(directory), path.strip_prefix(&self.private)) {
-            (Ok(rest), _) => rest.into(),
-            // These are the paths that `TMPDIR` and `HOME` have in namespaces.
-            (_, Ok(rest)) if !self.has_namespaces() => {
-                Path::new(if rest.starts_with("tmp") { "/" } else { "/retrial" }).join(rest)
-            }
-            _ => path.into(),
-        })
+        Some(path.strip_prefix(directory).unwrap_or(path).into())
     }
 
     /// The inverse of [`Self::to_observed`].
     fn to_machine(&self, path: &Path) -> PathBuf {
-        match path.strip_prefix("/retrial").or_else(|_| path.strip_prefix("/")) {
-            Ok(rest) if !self.has_namespaces() && !self.is_writable(path) => {
-                self.private.join(rest)
-            }
-            _ => self.disk_directories().next().unwrap_or(path).join(path),
-        }
+        self.disk_directories().next().unwrap_or(path).join(path)
     }
 
     /// Opens a file of the machine's own with `O_PATH`, by the path that an observer uses.
@@ -172,7 +160,7 @@ impl Files for Observation<'_> {
         let path = self.sandbox.to_machine(path);
         // The permissions of such a link show how its file is open.
         let writes = |link: &PathBuf| {
-            fs::read_link(link).is_ok_and(|it| it == path)
+            self.sandbox.path_of(link).is_ok_and(|it| it == path)
                 && link.symlink_metadata().is_ok_and(|it| it.mode() & libc::S_IWUSR != 0)
         };
         let mut writers = self.changes.writers.lock();

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use retrial_env::{BoxFuture, Env};
 
-use crate::{Hosts, Observer, Program, Termination};
+use crate::{HostError, Hosts, Observer, Program, Repeatability, Termination};
 
 /// Fails immediately: intercepting system calls requires Linux on x86-64 or ARM.
 #[expect(clippy::unused_async, reason = "it is async on Linux")]
@@ -16,8 +16,7 @@ pub async fn run(
     _shutdown_signal: BoxFuture<'static, ()>,
 ) -> Termination {
     let file = program.file.display();
-    let needed = "in virtual time programs run only on Linux, on x86-64 or ARM";
-    Termination::Failed(format!("{file} could not be started: {needed}. Try --real-time"))
+    Termination::Failed(format!("{file} could not be started: {}", HostError::Platform))
 }
 
 /// A disk without effect: no program runs in virtual time here.
@@ -45,15 +44,10 @@ impl MachineDisk {
 /// Does nothing: no program runs in virtual time here.
 pub fn allow_unconfined() {}
 
-/// Always succeeds: [`run`] reports that no program runs in virtual time here.
+/// Checks that this host can run programs in virtual time.
 ///
 /// # Errors
-/// None on this platform.
-pub fn check_confinement() -> Result<(), String> {
-    Ok(())
-}
-
-/// Always `None`: no program runs in virtual time here.
-pub fn missing_namespaces() -> Option<String> {
-    None
+/// Always, on this platform.
+pub fn check_host() -> Result<Repeatability, HostError> {
+    Err(HostError::Platform)
 }

@@ -18,8 +18,6 @@ pub(crate) enum Outcome {
     Clone(PendingClone),
     /// Pass `execve` through and prepare the new image.
     Execve,
-    /// Run a call on System V shared memory in the host kernel, and correct its result.
-    SharedMemory,
     /// Terminate the thread (`exit`).
     ExitThread,
     /// Terminate the process (`exit_group`).

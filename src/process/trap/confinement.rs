@@ -37,6 +37,11 @@ pub fn has_landlock() -> bool {
     landlock_version() > 0
 }
 
+/// False if Landlock refuses every rename(2) and link(2) from one directory to another, as it does before Linux 5.19.
+pub fn allows_reparenting() -> bool {
+    landlock_version() != 1
+}
+
 /// A ruleset and its paths. The child adds the rules, because only it can see its mounts.
 pub(crate) struct Confinement {
     ruleset: OwnedFd,

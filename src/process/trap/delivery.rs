@@ -36,11 +36,17 @@ impl Supervisor {
     /// # Errors
     /// This and the methods of its result fail if the thread cannot be traced, for example because it has died.
     pub fn hold(&self, call: &Syscall, process: Pid, result: Option<i64>) -> io::Result<Held> {
-        ptrace(libc::PTRACE_SEIZE, call.thread, 0, 0)?;
-        ptrace(libc::PTRACE_INTERRUPT, call.thread, 0, 0)?;
-        match result {
-            Some(result) => self.complete(call, result)?,
-            None => self.pass_through(call)?,
+        if self.features.has_killable_waits {
+            ptrace(libc::PTRACE_SEIZE, call.thread, 0, 0)?;
+            ptrace(libc::PTRACE_INTERRUPT, call.thread, 0, 0)?;
+            self.listener.respond(call, result)?;
+        } else {
+            // The interrupt would cancel the call, so it has to follow the call's end.
+            self.trace(call, 0)?.restore_traced()?;
+            self.listener.respond(call, result)?;
+            wait_for_stop(call.thread)?;
+            ptrace(libc::PTRACE_INTERRUPT, call.thread, 0, 0)?;
+            ptrace(libc::PTRACE_CONT, call.thread, 0, 0)?;
         }
         wait_for_stop(call.thread)?;
         Ok(Held { process, thread: call.thread, deferred: Vec::new() })

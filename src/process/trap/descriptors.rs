@@ -2,13 +2,26 @@
 
 use std::{
     io,
-    os::fd::{AsFd, AsRawFd, BorrowedFd},
+    mem::MaybeUninit,
+    os::{
+        fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd},
+        unix::net::UnixStream,
+    },
+};
+
+use libc::{cmsghdr, msghdr};
+use rustix::{
+    io::Errno,
+    process::{PidfdGetfdFlags, pidfd_getfd},
 };
 
 use crate::{
     Pid, Supervisor, Syscall,
-    filter::DIVERTED,
+    filter::{DIVERTED, REPORT_FLAGS},
     image::{detach, wait_for_stop},
+    inject::Injected,
+    launch::receive_fd,
+    memory::Iovec,
     placeholder::link,
     registers::{Registers, ptrace},
 };
@@ -25,7 +38,47 @@ impl Supervisor {
         number: Option<i32>,
         closes_on_exec: bool,
     ) -> io::Result<i32> {
-        self.add_fd(call, self.placeholder.socket.as_fd(), number, closes_on_exec)
+        self.listener.add_fd(call, self.placeholder.socket.as_fd(), number, closes_on_exec)
+    }
+
+    /// Duplicates a descriptor of a process into this one, so that both share the open file description; `None` if it
+    /// is not open. A thread of the process must be waiting in a call.
+    pub fn duplicate(&self, process: Pid, number: i32) -> Option<OwnedFd> {
+        match pidfd_getfd(self.processes.get(&process)?, number, PidfdGetfdFlags::empty()) {
+            Err(Errno::PERM | Errno::NOSYS) => {
+                self.request_fd(&self.listener.call_of(process)?, number).ok()?
+            }
+            result => result.ok(),
+        }
+    }
+
+    /// Makes the caller send a descriptor (`SCM_RIGHTS`), because Docker forbids pidfd_getfd(2).
+    fn request_fd(&self, call: &Syscall, number: i32) -> io::Result<Option<OwnedFd>> {
+        let (ours, theirs) = UnixStream::pair()?;
+        let socket = self.install_fd(call, theirs.as_fd(), true)?;
+        let mut send =
+            Injected::new(libc::SYS_sendmsg, [socket as u64, 0, REPORT_FLAGS.into(), 0, 0, 0]);
+        let length = size_of::<cmsghdr>() + size_of_val(&number);
+        let header =
+            cmsghdr { cmsg_len: length, cmsg_level: libc::SOL_SOCKET, cmsg_type: libc::SCM_RIGHTS };
+        let number_bytes = number.to_ne_bytes();
+        let data = Iovec { address: send.place(&number_bytes), length: number_bytes.len() };
+        let mut message = MaybeUninit::<msghdr>::zeroed();
+        // SAFETY: zeros are valid in all fields. `cmsghdr` and `Iovec` have no padding, and that of `message` stays zero.
+        unsafe {
+            let fields = message.assume_init_mut();
+            fields.msg_iov = send.place(bytes_of(&data)) as _;
+            fields.msg_iovlen = 1;
+            fields.msg_control = send.place(&[bytes_of(&header), &number_bytes].concat()) as _;
+            fields.msg_controllen = length;
+            send.arguments[1] = send.place(bytes_of(&message));
+        }
+        let tracee = self.trace(call, 0)?;
+        let sent = tracee.run(&send);
+        tracee.close(socket)?;
+        tracee.restore()?;
+        // If the socket has got the very number, that was not open.
+        Ok(if sent? > 0 && socket != number { receive_fd(&ours)?.1 } else { None })
     }
 
     /// True if the process has a placeholder with this number.
@@ -46,6 +99,13 @@ impl Supervisor {
         registers.write(thread)?;
         detach(thread)
     }
+}
+
+/// # Safety
+/// All bytes of the value must be initialised.
+unsafe fn bytes_of<T>(value: &T) -> &[u8] {
+    // SAFETY: the slice covers exactly the value, and the caller guarantees the rest.
+    unsafe { std::slice::from_raw_parts(std::ptr::from_ref(value).cast(), size_of::<T>()) }
 }
 
 /// A lock on a range of a file (`struct flock`, fcntl(2)).

@@ -206,43 +206,33 @@ impl Filter {
     }
 }
 
+/// True if the BPF program sends this call to the supervisor.
+pub(crate) fn intercepts(program: &[Instruction], number: u32, arguments: [u64; 6]) -> bool {
+    decide(program, number, arguments) == INTERCEPT.k
+}
+
+/// Interprets the BPF program for a call of the native architecture.
+fn decide(program: &[Instruction], number: u32, arguments: [u64; 6]) -> u32 {
+    let (mut at, mut value) = (0, 0);
+    loop {
+        let Instruction { code, jt, jf, k } = program[at];
+        at += 1;
+        let skipped = |holds| usize::from(if holds { jt } else { jf });
+        match (code, k) {
+            (RETURN, _) => return k,
+            (LOAD, NUMBER) => value = number,
+            (LOAD, ARCHITECTURE) => value = THIS_ARCHITECTURE,
+            (LOAD, _) => value = (arguments[(k - ARGUMENTS) as usize / 8] >> (k % 8 * 8)) as u32,
+            (IS_EQUAL, _) => at += skipped(value == k),
+            (HAS_BITS, _) => at += skipped(value & k != 0),
+            _ => at += skipped(value >= k),
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    const UPPER_HALF: u32 = ARGUMENTS + 4;
-    const SIXTH: u32 = ARGUMENTS + 8 * 5;
-
-    /// Interprets the BPF program for a call of the native architecture.
-    fn decide(program: &[Instruction], number: u32, first_argument: i64) -> u32 {
-        let mut at = 0;
-        let mut value = 0;
-        loop {
-            let instruction = &program[at];
-            at += 1;
-            match instruction.code {
-                LOAD => {
-                    value = match instruction.k {
-                        NUMBER => number,
-                        ARCHITECTURE => THIS_ARCHITECTURE,
-                        ARGUMENTS => first_argument as u32,
-                        UPPER_HALF => (first_argument >> 32) as u32,
-                        SIXTH => 0,
-                        other => panic!("nothing is at {other}"),
-                    }
-                }
-                RETURN => return instruction.k,
-                code => {
-                    let holds = match code {
-                        IS_EQUAL => value == instruction.k,
-                        HAS_BITS => value & instruction.k != 0,
-                        _ => value >= instruction.k,
-                    };
-                    at += usize::from(if holds { instruction.jt } else { instruction.jf });
-                }
-            }
-        }
-    }
 
     #[test]
     fn a_call_is_intercepted_by_its_number_and_its_descriptor() {
@@ -281,7 +271,8 @@ mod tests {
             (7, 5, intercepted),
         ];
         for (number, argument, expected) in cases {
-            assert_eq!(decide(&program, number, argument), expected, "call {number}({argument})");
+            let arguments = [argument as u64, 0, 0, 0, 0, 0];
+            assert_eq!(decide(&program, number, arguments), expected, "call {number}({argument})");
         }
     }
 }

@@ -57,7 +57,7 @@ pub(crate) fn prepare(process: Pid, shared: i32, random: [u8; 16]) -> io::Result
 }
 
 /// Makes a stopped process close a descriptor.
-pub(crate) fn close(process: Pid, descriptor: i32) -> io::Result<()> {
+fn close(process: Pid, descriptor: i32) -> io::Result<()> {
     let before = Registers::read(process)?;
     inject_syscall(process, &before, libc::SYS_close, [descriptor as u64, 0, 0, 0, 0, 0])?;
     before.write(process)

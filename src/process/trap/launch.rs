@@ -37,6 +37,9 @@ const STACK_BYTES: u64 = 8 << 20;
 /// `RLIMIT_NPROC`. It is set only in a user namespace, where it does not count the user's other threads.
 const MAX_TASKS: u64 = 4096;
 
+/// `_LINUX_CAPABILITY_VERSION_3` (capset(2)).
+const CAPABILITY_VERSION: u32 = 0x2008_0522;
+
 /// The highest signal number.
 const LAST_SIGNAL: libc::c_int = 64;
 
@@ -64,13 +67,21 @@ pub struct Launch<'a> {
     pub filter: &'a Filter,
 }
 
+/// What the host has granted a program.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Features {
+    /// Docker forbids disabling address space layout randomisation.
+    pub is_aslr_disabled: bool,
+    /// From Linux 5.19, only a fatal signal interrupts an intercepted call.
+    pub has_killable_waits: bool,
+}
+
 /// The parent's handles for a started program.
 pub(crate) struct Launched {
     pub process: Pid,
     /// The seccomp notification descriptor.
     pub listener: OwnedFd,
-    /// False if address space layout randomisation could not be disabled.
-    pub is_aslr_disabled: bool,
+    pub features: Features,
     pub pidfd: OwnedFd,
     /// The read end of the program's stdout and stderr, held so that the pipe stays open. Writes are intercepted and
     /// never reach it.
@@ -109,7 +120,7 @@ impl Pointers {
 
 impl Launch<'_> {
     /// Starts the process. Its first intercepted call is the `execve` of the program.
-    pub(crate) fn start(&self) -> io::Result<Launched> {
+    pub(crate) fn start(&self, filter: &[Instruction]) -> io::Result<Launched> {
         let (output, program_output) = io::pipe()?;
         let (socket, report) = UnixStream::pair()?;
         let arguments: io::Result<_> = self.arguments.iter().map(|one| c_string(one)).collect();
@@ -129,7 +140,7 @@ impl Launch<'_> {
             report,
             root: self.root.map(Root::prepare).transpose()?,
             confinement: Confinement::new(self.writable)?,
-            filter: self.filter.compile(),
+            filter: filter.to_vec(),
             max_file_bytes: self.max_file_bytes,
         };
         // SAFETY: the child calls only async-signal-safe functions, as required after `fork` in a multithreaded
@@ -142,11 +153,11 @@ impl Launch<'_> {
         };
         let handle = open_pidfd(process)?;
         drop(prepared);
-        let (listener, is_aslr_disabled) = take_listener(&socket, self.root).inspect_err(|_| {
+        let (listener, features) = take_listener(&socket, self.root).inspect_err(|_| {
             kill(&handle);
             wait_for_exit(process);
         })?;
-        Ok(Launched { process, listener, is_aslr_disabled, pidfd: handle, output: output.into() })
+        Ok(Launched { process, listener, features, pidfd: handle, output: output.into() })
     }
 }
 
@@ -170,19 +181,22 @@ impl Prepared {
                 len: self.filter.len() as u16,
                 filter: self.filter.as_ptr().cast_mut(),
             };
-            // `WAIT_KILLABLE_RECV` keeps signals from interrupting an intercepted call: the supervisor decides that.
-            let flags = libc::SECCOMP_FILTER_FLAG_NEW_LISTENER
-                | libc::SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV
-                // Older kernels otherwise enable a slow speculation mitigation for filtered processes.
-                | libc::SECCOMP_FILTER_FLAG_SPEC_ALLOW;
+            // Without `SPEC_ALLOW`, older kernels enable a slow speculation mitigation for filtered processes.
+            let flags =
+                libc::SECCOMP_FILTER_FLAG_NEW_LISTENER | libc::SECCOMP_FILTER_FLAG_SPEC_ALLOW;
+            let killable = flags | libc::SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV;
             let filter = &raw mut filter;
             let mode = libc::SECCOMP_SET_MODE_FILTER;
-            let listener = libc::syscall(libc::SYS_seccomp, mode, flags, filter);
+            let mut listener = libc::syscall(libc::SYS_seccomp, mode, killable, filter);
+            let features = i32::from(is_aslr_disabled) | i32::from(listener >= 0) << 1;
+            if listener < 0 {
+                listener = libc::syscall(libc::SYS_seccomp, mode, flags, filter);
+            }
             if listener < 0 {
                 report_to_parent(REPORT_FD, -*libc::__errno_location(), None);
                 libc::_exit(127);
             }
-            report_to_parent(REPORT_FD, i32::from(is_aslr_disabled), Some(listener as RawFd));
+            report_to_parent(REPORT_FD, features, Some(listener as RawFd));
             let arguments = &self.arguments.list;
             let environment = &self.environment.list;
             libc::execve(self.program.as_ptr(), arguments.as_ptr(), environment.as_ptr());
@@ -259,6 +273,14 @@ impl Prepared {
             if let Some(confinement) = &self.confinement {
                 confinement.enforce()?;
             }
+            // Outside of a user namespace, root's programs would keep its capabilities. `PR_SET_NO_NEW_PRIVS` keeps
+            // execve(2) from granting them again.
+            let (header, none) = ([CAPABILITY_VERSION, 0], [0_u32; 6]);
+            if self.root.is_none() {
+                check(
+                    libc::syscall(libc::SYS_capset, header.as_ptr(), none.as_ptr()) as libc::c_int
+                )?;
+            }
             Ok(libc::personality(NO_ASLR) != -1)
         }
     }
@@ -295,17 +317,26 @@ fn open_null() -> io::Result<OwnedFd> {
     Ok(std::fs::File::open("/dev/null")?.into())
 }
 
-/// Receives the child's seccomp listener, and whether address space layout randomisation is disabled.
-fn take_listener(socket: &UnixStream, root: Option<&Root>) -> io::Result<(OwnedFd, bool)> {
+/// Receives a number, and the descriptor that was sent with it.
+pub(crate) fn receive_fd(socket: &UnixStream) -> io::Result<(i32, Option<OwnedFd>)> {
     let mut number = [0; 4];
     let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(1))];
     let mut control = RecvAncillaryBuffer::new(&mut space);
     let flags = RecvFlags::CMSG_CLOEXEC;
     let received = recvmsg(socket, &mut [io::IoSliceMut::new(&mut number)], &mut control, flags)?;
-    let number = i32::from_ne_bytes(number);
     if received.bytes != 4 {
         return Err(io::Error::other("the child exited before it could execute the program"));
     }
+    let descriptor = control.drain().find_map(|message| match message {
+        RecvAncillaryMessage::ScmRights(mut descriptors) => descriptors.next(),
+        _ => None,
+    });
+    Ok((i32::from_ne_bytes(number), descriptor))
+}
+
+/// Receives the child's seccomp listener.
+fn take_listener(socket: &UnixStream, root: Option<&Root>) -> io::Result<(OwnedFd, Features)> {
+    let (number, listener) = receive_fd(socket)?;
     if number < 0 {
         let error = io::Error::from_raw_os_error(-number % STEP);
         let step = usize::try_from(-number / STEP - 1).ok();
@@ -313,18 +344,16 @@ fn take_listener(socket: &UnixStream, root: Option<&Root>) -> io::Result<(OwnedF
             return Err(io::Error::other(format!("its root cannot be built: {step:?}: {error}")));
         }
         let needed =
-            "Linux 5.19, a container that allows it, and a stack limit (ulimit -Hs) of 8 MiB";
+            "Linux 5.15, a container that allows it, and a stack limit (ulimit -Hs) of 8 MiB";
         return Err(io::Error::other(format!(
-            "its system calls cannot be intercepted ({error}): this needs {needed}"
+            "system calls cannot be intercepted ({error}): this needs {needed}"
         )));
     }
-    let descriptors = control.drain().filter_map(|message| match message {
-        RecvAncillaryMessage::ScmRights(descriptors) => Some(descriptors),
-        _ => None,
-    });
-    let listener = descriptors.flatten().next();
     let listener = listener.ok_or_else(|| io::Error::other("the new process sent no listener"))?;
-    Ok((listener, number == 1))
+    Ok((
+        listener,
+        Features { is_aslr_disabled: number & 1 != 0, has_killable_waits: number & 2 != 0 },
+    ))
 }
 
 /// Opens a pidfd, which refers to the process even if its pid is reused (pidfd_open(2)).

@@ -14,11 +14,11 @@
 //!
 //! | module | contents |
 //! |---|---|
-//! | `supervisor`, `syscall` | receives intercepted calls and responds to them |
+//! | `supervisor`, `listener`, `syscall` | receives intercepted calls and responds to them |
 //! | `launch` | fork, resource limits and exec |
 //! | `namespaces`, `confinement` | the program's own root directory and user; Landlock |
 //! | `filter` | compiles the seccomp BPF filter |
-//! | `restart` | runs a call with different arguments, using ptrace(2) |
+//! | `inject` | makes a waiting thread run other calls, using ptrace(2) |
 //! | `spawn`, `delivery` | creates processes and delivers signals, with the ids that the supervisor chooses |
 //! | `placeholder`, `descriptors` | placeholders for emulated descriptors; file locks |
 //! | `image` | patches a process after `execve` |
@@ -39,7 +39,9 @@ mod fast_path;
 mod ffi;
 mod filter;
 mod image;
+mod inject;
 mod launch;
+mod listener;
 pub mod memory;
 mod namespaces;
 mod noop;
@@ -47,7 +49,6 @@ mod own_tsc;
 mod pages;
 mod placeholder;
 mod registers;
-mod restart;
 mod spawn;
 mod supervisor;
 mod syscall;
@@ -56,17 +57,17 @@ mod tests;
 mod tsc;
 
 pub use clock::{ClockPage, MAX_CLOCK_SPIN};
-pub use confinement::has_landlock;
+pub use confinement::{allows_reparenting, has_landlock};
 pub use delivery::RawSiginfo;
 pub use descriptors::FileLock;
 pub use fast_path::ExternalFiles;
 pub use filter::{Filter, Rule};
+pub use inject::{Injected, SCRATCH};
 pub use launch::Launch;
 pub use namespaces::{Root, Step};
 pub use noop::{NoopCalls, NoopConditions};
 pub use own_tsc::release_tsc;
 pub use placeholder::OPEN_FILES;
-pub use spawn::Spawned;
 pub use supervisor::{ExitStatus, Notification, Supervisor};
 pub use syscall::Syscall;
 pub use tsc::{HAS_VIRTUAL_TSC, is_fault_query};

@@ -2,7 +2,7 @@
 
 use std::{io, mem::MaybeUninit};
 
-use crate::{Pid, Syscall};
+use crate::Pid;
 
 /// Calls `ptrace` for a thread that this thread traces.
 pub(crate) fn ptrace(
@@ -49,13 +49,6 @@ impl Registers {
         };
         ptrace(libc::PTRACE_SETREGSET, thread, NT_PRSTATUS, &raw mut vector as usize)
     }
-
-    /// Changes the registers with which a thread entered a call into those with which it makes the call again.
-    pub fn repeating(mut self, call: &Syscall) -> Self {
-        self.set_call(call.number.into(), call.arguments);
-        self.step_back(SYSTEM_CALL.len() as u64);
-        self
-    }
 }
 
 #[cfg(target_arch = "x86_64")]
@@ -68,19 +61,14 @@ impl Registers {
         self.0.rip
     }
 
-    fn step_back(&mut self, bytes: u64) {
-        self.0.rip -= bytes;
+    /// Moves to the system call instruction that ends at this address.
+    pub fn rewind(&mut self, return_address: u64) {
+        self.0.rip = return_address - SYSTEM_CALL.len() as u64;
     }
 
     /// At the first instruction of a signal handler: the address of its `ucontext_t`, which follows the return address.
     pub fn signal_context(&self) -> u64 {
         self.0.rsp.wrapping_add(8)
-    }
-
-    /// At a syscall-enter-stop: changes the call that is about to run.
-    pub fn replace_call(&mut self, number: i64, arguments: [u64; 6]) {
-        self.0.orig_rax = number as u64;
-        self.set_arguments(arguments);
     }
 
     /// Sets up the registers so that executing [`SYSTEM_CALL`] makes this call.
@@ -114,18 +102,14 @@ impl Registers {
         self.0.pc
     }
 
-    fn step_back(&mut self, bytes: u64) {
-        self.0.pc -= bytes;
+    /// Moves to the system call instruction that ends at this address.
+    pub fn rewind(&mut self, return_address: u64) {
+        self.0.pc = return_address - SYSTEM_CALL.len() as u64;
     }
 
     /// At the first instruction of a signal handler: the address of its `ucontext_t`, which follows the `siginfo_t`.
     pub fn signal_context(&self) -> u64 {
         self.0.sp.wrapping_add(size_of::<libc::siginfo_t>() as u64)
-    }
-
-    /// At a syscall-enter-stop: changes the arguments of the call that is about to run. Its number stays.
-    pub fn replace_call(&mut self, _number: i64, arguments: [u64; 6]) {
-        self.set_arguments(arguments);
     }
 
     /// Sets up the registers so that executing [`SYSTEM_CALL`] makes this call.

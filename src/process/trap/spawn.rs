@@ -8,24 +8,16 @@ use std::io;
 use crate::{
     Pid, Supervisor, Syscall,
     image::{detach, wait_for_stop},
+    inject::{Injected, SYSCALL_STOP},
+    launch::open_pidfd,
     memory,
     registers::{Registers, ptrace},
-    restart::SYSCALL_STOP,
 };
-
-/// The result of [`Supervisor::spawn`].
-#[derive(Debug)]
-pub struct Spawned {
-    /// The new process, which is running, or the host's error number.
-    pub child: Result<Pid, i32>,
-    /// The parent's call, intercepted again. The parent waits in it for its result.
-    pub call: Syscall,
-}
 
 impl Supervisor {
     /// Runs clone(2) with these arguments in place of a call to clone(2), fork(2) or vfork(2). `CLONE_VFORK` is ignored:
     /// the parent is suspended in any case. Before the child runs, the `int` at each address of `stores` is set in its
-    /// memory.
+    /// memory. Returns the new process, which is running, or the host's error number. The parent still waits in its call.
     ///
     /// # Errors
     /// Fails if the thread cannot be traced, for example because it has died.
@@ -34,28 +26,27 @@ impl Supervisor {
         call: &Syscall,
         mut arguments: [u64; 6],
         stores: &[(u64, i32)],
-    ) -> io::Result<Spawned> {
+    ) -> io::Result<Result<Pid, i32>> {
         let thread = call.thread;
         let without = (libc::CLONE_VFORK | libc::CLONE_UNTRACED | libc::CSIGNAL) as u64;
         arguments[0] = arguments[0] & !without | (libc::CLONE_PARENT | libc::SIGCHLD) as u64;
-        let before = self.restart_as(call, libc::SYS_clone, arguments, libc::PTRACE_O_TRACEFORK)?;
+        let tracee = self.trace(call, libc::PTRACE_O_TRACEFORK)?;
+        tracee.start(&Injected::new(libc::SYS_clone, arguments))?;
         let child = if libc::WSTOPSIG(wait_for_stop(thread)?) == SYSCALL_STOP {
             Err(-Registers::read(thread)?.result() as i32)
         } else {
             let mut child: libc::c_ulong = 0;
             ptrace(libc::PTRACE_GETEVENTMSG, thread, 0, &raw mut child as usize)?;
-            self.watch(child as Pid)?;
             ptrace(libc::PTRACE_SYSCALL, thread, 0, 0)?;
             wait_for_stop(thread)?;
             Ok(child as Pid)
         };
-        before.repeating(call).write(thread)?;
-        self.detach_after_restart(thread)?;
-        let again = self.receive_from(thread)?;
+        let restored = tracee.restore();
         if let Ok(child) = child {
+            self.processes.insert(child, open_pidfd(child)?);
             start(child, call, stores)?;
         }
-        Ok(Spawned { child, call: again })
+        restored.map(|()| child)
     }
 }
 

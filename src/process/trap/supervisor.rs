@@ -1,7 +1,7 @@
 //! Receives the intercepted calls of a program and its descendants, and responds to them (seccomp_unotify(2)).
 
 use std::{
-    collections::{BTreeMap, VecDeque},
+    collections::BTreeMap,
     io,
     os::fd::{AsRawFd, BorrowedFd, OwnedFd},
     thread,
@@ -13,14 +13,16 @@ use rustix::process::{PidfdGetfdFlags, pidfd_getfd};
 use crate::{
     ClockPage, Launch, NoopCalls, NoopConditions, Pid, Syscall, clock,
     fast_path::{CallSite, ExternalFiles, FastPaths},
-    filter::DIVERTED,
+    filter::Instruction,
     image,
-    launch::{Launched, kill, open_pidfd, wait_for_exit},
+    inject::{Injected, Tracee},
+    launch::{Features, Launched, kill, wait_for_exit},
+    listener::Listener,
     memory,
     own_tsc::{release_tsc, trap_own_tsc},
     pages::{PAGE, Pages, Slot},
     placeholder::{Placeholder, link},
-    registers::ptrace,
+    registers::{Registers, ptrace},
     tsc,
 };
 
@@ -48,13 +50,10 @@ pub enum ExitStatus {
 #[derive(Debug)]
 pub struct Supervisor {
     first: Pid,
-    pub(crate) listener: OwnedFd,
-    is_aslr_disabled: bool,
-    processes: BTreeMap<Pid, OwnedFd>,
-    /// Calls that arrived while waiting for a specific thread.
-    queued: VecDeque<Syscall>,
-    /// Signals that ptrace suppressed while a call was being restarted, and that must be resent.
-    pub(crate) deferred_signals: Vec<(Pid, i32)>,
+    pub(crate) listener: Listener,
+    filter: Vec<Instruction>,
+    pub(crate) features: Features,
+    pub(crate) processes: BTreeMap<Pid, OwnedFd>,
     /// The processes that have exited and have not been reaped, so that the host does not reuse their pids.
     zombies: Vec<Pid>,
     first_virtual_fd: i32,
@@ -68,23 +67,22 @@ impl Supervisor {
     /// Starts a program. Its first intercepted call is its own `execve`; see [`Supervisor::execve`].
     ///
     /// # Errors
-    /// Fails on kernels before Linux 5.19, or if a container forbids seccomp notifications.
+    /// Fails on kernels before Linux 5.11, or if a container forbids seccomp notifications.
     pub fn start(launch: &Launch) -> io::Result<Self> {
         let pages = Pages::new()?;
         let placeholder = Placeholder::new()?;
         pages.write(PAGE, clock::code())?;
         pages.write(tsc::HANDLER, tsc::code())?;
-        let Launched { process, listener, is_aslr_disabled, pidfd: handle, output } =
-            launch.start()?;
+        let filter = launch.filter.compile();
+        let Launched { process, listener, features, pidfd: handle, output } =
+            launch.start(&filter)?;
         let processes = BTreeMap::from([(process, handle)]);
-        enable_sync_wake_up(&listener);
         Ok(Supervisor {
             first: process,
-            listener,
-            is_aslr_disabled,
+            listener: Listener::new(listener),
+            filter,
+            features,
             processes,
-            queued: VecDeque::new(),
-            deferred_signals: Vec::new(),
             zombies: Vec::new(),
             first_virtual_fd: launch.filter.first_virtual_fd as i32,
             placeholder,
@@ -101,18 +99,18 @@ impl Supervisor {
 
     /// False if address space layout randomisation could not be disabled.
     pub fn is_aslr_disabled(&self) -> bool {
-        self.is_aslr_disabled
+        self.features.is_aslr_disabled
     }
 
     /// Waits for the next intercepted call or process exit. Returns `None` after `max_wait` of real time.
     ///
     /// From then on the calling thread traps `rdtsc`; see [`release_tsc`].
     pub fn next(&mut self, max_wait: Duration) -> io::Result<Option<Notification>> {
-        if let Some(call) = self.queued.pop_front() {
+        if let Some(call) = self.listener.next_queued() {
             return Ok(Some(Notification::Syscall(call)));
         }
         trap_own_tsc();
-        let watched = std::iter::once(&self.listener).chain(self.processes.values());
+        let watched = std::iter::once(&self.listener.descriptor).chain(self.processes.values());
         let mut watched: Vec<_> = watched.map(pollfd).collect();
         loop {
             let timeout = i32::try_from(max_wait.as_millis()).unwrap_or(i32::MAX);
@@ -129,7 +127,7 @@ impl Supervisor {
                 return Ok(None);
             }
             if watched[0].revents & libc::POLLIN != 0 {
-                if let Some(call) = self.receive()? {
+                if let Some(call) = self.listener.receive()? {
                     return Ok(Some(Notification::Syscall(call)));
                 }
                 continue;
@@ -143,103 +141,66 @@ impl Supervisor {
             if let Some(process) = ended {
                 self.processes.remove(&process);
                 self.zombies.push(process);
+                self.listener.forget_process(process);
                 self.fast_paths.on_exit(process);
                 return Ok(Some(Notification::Exited(process)));
             }
         }
     }
 
-    /// Waits for the imminent call of one thread, and queues those of others.
-    pub(crate) fn receive_from(&mut self, thread: Pid) -> io::Result<Syscall> {
-        loop {
-            match self.receive()? {
-                Some(call) if call.thread == thread => return Ok(call),
-                Some(call) => self.queued.push_back(call),
-                None => {}
-            }
-        }
-    }
-
-    /// Receives a call; `None` if its thread was killed meanwhile.
-    fn receive(&self) -> io::Result<Option<Syscall>> {
-        // SAFETY: all fields are integers, and the kernel requires the struct to be zeroed.
-        let mut notification: libc::seccomp_notif = unsafe { std::mem::zeroed() };
-        let request = libc::SECCOMP_IOCTL_NOTIF_RECV;
-        // SAFETY: the pointer is to a live struct of the type that this ioctl writes.
-        let result =
-            unsafe { libc::ioctl(self.listener.as_raw_fd(), request, &raw mut notification) };
-        if result == 0 {
-            let first = &mut notification.data.args[0];
-            if *first >> 32 == u64::from(DIVERTED) {
-                *first = u64::from(*first as u32);
-            }
-            return Ok(Some(Syscall {
-                thread: notification.pid as Pid,
-                number: notification.data.nr as u32,
-                arguments: notification.data.args,
-                return_address: notification.data.instruction_pointer,
-                id: notification.id,
-            }));
-        }
-        let error = io::Error::last_os_error();
-        match error.raw_os_error() {
-            Some(libc::ENOENT | libc::EINTR) => Ok(None),
-            _ => Err(error),
-        }
-    }
-
     /// Completes a call with a result or a negated error number. Does nothing if its thread has died.
     pub fn complete(&self, call: &Syscall, result: i64) -> io::Result<()> {
-        let is_error = (-4095..0).contains(&result);
-        let (value, error) = if is_error { (0, result as i32) } else { (result, 0) };
-        self.respond(call, libc::seccomp_notif_resp { id: call.id, val: value, error, flags: 0 })
+        self.listener.respond(call, Some(result))
     }
 
     /// Passes a call through to the kernel (`SECCOMP_USER_NOTIF_FLAG_CONTINUE`).
     pub fn pass_through(&self, call: &Syscall) -> io::Result<()> {
-        let flags = libc::SECCOMP_USER_NOTIF_FLAG_CONTINUE as u32;
-        self.respond(call, libc::seccomp_notif_resp { id: call.id, val: 0, error: 0, flags })
+        self.listener.respond(call, None)
     }
 
-    fn respond(&self, call: &Syscall, mut response: libc::seccomp_notif_resp) -> io::Result<()> {
-        let request = libc::SECCOMP_IOCTL_NOTIF_SEND;
-        // SAFETY: the pointer is to a live struct of the type that this ioctl reads.
-        let result = unsafe { libc::ioctl(self.listener.as_raw_fd(), request, &raw mut response) };
-        if result == 0 {
-            return Ok(());
-        }
-        let error = io::Error::last_os_error();
-        if call.id == response.id && error.raw_os_error() == Some(libc::ENOENT) {
-            return Ok(());
-        }
-        Err(error)
+    /// Makes the thread that waits in `call` run another, which must neither block nor raise a signal. Returns its
+    /// result or negated error number. The thread still waits afterwards.
+    pub fn inject(&self, call: &Syscall, other: &Injected) -> io::Result<i64> {
+        let tracee = self.trace(call, 0)?;
+        let result = tracee.run(other);
+        tracee.restore().and(result)
     }
 
-    /// Passes an `execve` through and prepares the new image: its clocks follow [`Self::set_clock`], and `random`
-    /// becomes its `AT_RANDOM` bytes. Returns false if the call failed, in which case the old program continues.
-    pub fn execve(&mut self, call: &Syscall, process: Pid, random: [u8; 16]) -> io::Result<bool> {
+    pub(crate) fn trace(&self, call: &Syscall, options: i32) -> io::Result<Tracee<'_>> {
+        Tracee::stop(&self.listener, &self.filter, call, options)
+    }
+
+    /// Runs `exec` in place of a call to execve(2), and prepares the new image: its clocks follow [`Self::set_clock`],
+    /// and `random` becomes its `AT_RANDOM` bytes. Returns false if the call failed, in which case the old program
+    /// continues.
+    pub fn execve(
+        &mut self,
+        call: &Syscall,
+        exec: &Injected,
+        process: Pid,
+        random: [u8; 16],
+    ) -> io::Result<bool> {
         // The shared pages cross `execve` in a descriptor whose `close` the filter allows.
         let spare = (3..self.first_virtual_fd).find(|number| !self.is_open(process, *number));
-        let Some(spare) =
-            spare.filter(|it| self.add_fd(call, self.pages.memory(), Some(*it), false).is_ok())
+        let Some(spare) = spare
+            .filter(|it| self.listener.add_fd(call, self.pages.memory(), Some(*it), false).is_ok())
         else {
             return self.complete(call, -i64::from(libc::EMFILE)).map(|()| false);
         };
-        let options = libc::PTRACE_O_TRACEEXEC as usize;
-        ptrace(libc::PTRACE_SEIZE, call.thread, 0, options)?;
-        // Stop the thread after the call, even if it fails.
-        ptrace(libc::PTRACE_INTERRUPT, call.thread, 0, 0)?;
-        self.pass_through(call)?;
+        let tracee = self.trace(call, libc::PTRACE_O_TRACEEXEC)?;
+        tracee.start(exec)?;
         let status = if call.thread == process {
             image::wait_for_stop(process)?
         } else {
             image::wait_for_exec(call.thread, process)?
         };
         if status >> 16 != libc::PTRACE_EVENT_EXEC {
-            image::close(call.thread, spare)?;
-            image::detach(call.thread)?;
-            return Ok(false);
+            let error = Registers::read(call.thread)?.result();
+            tracee.close(spare)?;
+            tracee.restore()?;
+            return self.complete(call, error).map(|()| false);
         }
+        self.listener.forget_process(process);
         // The exec stop is inside the call. Registers can be changed only at the next stop, before the first
         // instruction.
         ptrace(libc::PTRACE_INTERRUPT, process, 0, 0)?;
@@ -258,28 +219,7 @@ impl Supervisor {
         descriptor: BorrowedFd,
         closes_on_exec: bool,
     ) -> io::Result<i32> {
-        self.add_fd(call, descriptor, None, closes_on_exec)
-    }
-
-    /// Installs a descriptor in the caller under `number`, or else the lowest free one, and returns its number.
-    pub(crate) fn add_fd(
-        &self,
-        call: &Syscall,
-        descriptor: BorrowedFd,
-        number: Option<i32>,
-        closes_on_exec: bool,
-    ) -> io::Result<i32> {
-        let mut given = libc::seccomp_notif_addfd {
-            id: call.id,
-            flags: if number.is_some() { libc::SECCOMP_ADDFD_FLAG_SETFD as u32 } else { 0 },
-            srcfd: descriptor.as_raw_fd() as u32,
-            newfd: number.unwrap_or(0) as u32,
-            newfd_flags: if closes_on_exec { libc::O_CLOEXEC as u32 } else { 0 },
-        };
-        let request = libc::SECCOMP_IOCTL_NOTIF_ADDFD;
-        // SAFETY: the pointer is to a live struct of the type that this ioctl reads.
-        let number = unsafe { libc::ioctl(self.listener.as_raw_fd(), request, &raw mut given) };
-        if number < 0 { Err(io::Error::last_os_error()) } else { Ok(number) }
+        self.listener.add_fd(call, descriptor, None, closes_on_exec)
     }
 
     /// True if a process has a descriptor with this number.
@@ -288,12 +228,6 @@ impl Supervisor {
         let copy = |pidfd| pidfd_getfd(pidfd, number, PidfdGetfdFlags::empty());
         !matches!(self.processes.get(&process).map(copy), Some(Err(rustix::io::Errno::BADF)))
             && link(process, number).is_some()
-    }
-
-    /// Starts watching a new process, so that [`Self::next`] reports its exit.
-    pub(crate) fn watch(&mut self, process: Pid) -> io::Result<()> {
-        self.processes.insert(process, open_pidfd(process)?);
-        Ok(())
     }
 
     /// Returns the status of a process whose exit [`Self::next`] has reported. It stays a zombie until [`Self::reap`].
@@ -387,16 +321,6 @@ impl Supervisor {
             thread::yield_now();
         }
     }
-}
-
-/// `SECCOMP_USER_NOTIF_FD_SYNC_WAKE_UP`: program and supervisor alternate, so each wakes the other on its own CPU.
-const SYNC_WAKE_UP: libc::c_ulong = 1;
-
-/// Requests cheaper context switches. Kernels before 6.6 reject the flag, which is harmless.
-fn enable_sync_wake_up(listener: &OwnedFd) {
-    let request = libc::SECCOMP_IOCTL_NOTIF_SET_FLAGS;
-    // SAFETY: the argument is an integer.
-    unsafe { libc::ioctl(listener.as_raw_fd(), request, SYNC_WAKE_UP) };
 }
 
 fn pollfd(descriptor: &OwnedFd) -> libc::pollfd {

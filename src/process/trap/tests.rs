@@ -52,7 +52,7 @@ fn output(mut supervisor: Supervisor, clock: ClockPage) -> (String, ExitStatus) 
     while let Some(call) = next_call(&mut supervisor) {
         match i64::from(call.number) {
             libc::SYS_execve => {
-                assert!(supervisor.execve(&call, first, [7; 16]).unwrap());
+                assert!(supervisor.execve(&call, &(&call).into(), first, [7; 16]).unwrap());
             }
             libc::SYS_write => {
                 let mut bytes = vec![0; call.arguments[2] as usize];
@@ -91,7 +91,7 @@ fn a_dropped_supervisor_leaves_no_process() {
     let mut sleeper = start("/bin/sleep", &["1000"], &[libc::SYS_clock_nanosleep]);
     let process = sleeper.first();
     let call = next_call(&mut sleeper).unwrap();
-    assert!(sleeper.execve(&call, process, [0; 16]).unwrap());
+    assert!(sleeper.execve(&call, &(&call).into(), process, [0; 16]).unwrap());
     let sleeps = next_call(&mut sleeper).unwrap();
     assert_eq!(i64::from(sleeps.number), libc::SYS_clock_nanosleep);
     drop(sleeper);
@@ -104,7 +104,7 @@ fn a_program_that_does_not_exist_is_an_error() {
     let mut nothing = start("/no/such/program", &[], &[]);
     let process = nothing.first();
     let call = next_call(&mut nothing).unwrap();
-    assert!(!nothing.execve(&call, process, [0; 16]).unwrap());
+    assert!(!nothing.execve(&call, &(&call).into(), process, [0; 16]).unwrap());
     assert_eq!(next_call(&mut nothing), None);
     assert_eq!(nothing.exit_status(nothing.first()).unwrap(), ExitStatus::Code(127));
 }
@@ -116,7 +116,7 @@ fn intercepted_stats(path: &str, external: &ExternalFiles, free_calls: u64) -> u
     let process = shell.first();
     shell.set_external(external).unwrap();
     let call = next_call(&mut shell).unwrap();
-    assert!(shell.execve(&call, process, [0; 16]).unwrap());
+    assert!(shell.execve(&call, &(&call).into(), process, [0; 16]).unwrap());
     let mut intercepted = 0;
     while let Some(call) = next_call(&mut shell) {
         let mut asked = vec![0; path.len() + 1];
@@ -161,7 +161,7 @@ fn intercepted_and_noop(
     let process = perl.first();
     perl.set_external(&ExternalFiles { except: &[], before: 0, devices: &[] }).unwrap();
     let call = next_call(&mut perl).unwrap();
-    assert!(perl.execve(&call, process, [0; 16]).unwrap());
+    assert!(perl.execve(&call, &(&call).into(), process, [0; 16]).unwrap());
     perl.set_free_calls(2);
     perl.set_noop(conditions);
     let mut intercepted = 0;

@@ -15,15 +15,13 @@ use std::{
     sync::{Arc, Once},
 };
 
-use retrial_kernel::{
-    MachineFiles, check_confinement, host_command, missing_namespaces, remove_tree,
-};
+use retrial_kernel::{HostError, MachineFiles, Repeatability, host_command, remove_tree};
 use retrial_plan::Plan;
 
 use crate::copy::copy_layer;
 
 /// What a machine inherits of another's private directory: what is on its disk, and the kernel's notes on those files.
-const INHERITED: [&str; 5] = ["tmp", "home", "var-tmp", "copied", "mtimes"];
+const INHERITED: [&str; 6] = ["tmp", "home", "var-tmp", "copied", "stubs", "mtimes"];
 
 /// Removes a directory if standard input ends without a line, that is, if this process dies. Programs may still be
 /// writing to it at first, and may have made parts of it read-only.
@@ -32,6 +30,20 @@ for try in 1 2 3; do chmod -R u+rwx "$1"; rm -rf "$1" && exit; sleep 1; done"#;
 
 /// The limit on names that are tried for a trial's directory.
 const MAX_ATTEMPTS: u32 = 10_000;
+
+/// Checks that this host can run programs in virtual time. Warns on standard error, once, if their runs may not repeat.
+///
+/// # Errors
+/// Fails with what the host lacks.
+pub fn check_host() -> Result<(), HostError> {
+    const RANDOM_ADDRESSES: &str = "warning: this container forbids personality(2), so a seed may not repeat exactly; \
+                                    `docker run --security-opt seccomp=unconfined` allows it";
+    static WARNING: Once = Once::new();
+    if retrial_kernel::check_host()? == Repeatability::RandomAddresses {
+        WARNING.call_once(|| drop(writeln!(io::stderr(), "{RANDOM_ADDRESSES}")));
+    }
+    Ok(())
+}
 
 /// The directories of one trial, which are removed on drop or when this process is killed.
 #[derive(Debug)]
@@ -46,23 +58,17 @@ impl TrialDirectories {
     /// Creates a trial's directory in the temporary directory.
     ///
     /// # Errors
-    /// Fails if it cannot be created, or if its programs could not be confined.
+    /// Fails if it cannot be created, or if this host cannot run its programs.
     pub fn new(plan: &Plan, seed: u64) -> Result<Self, String> {
         if !plan.run.real_time {
-            check_confinement()?;
-            static WARNING: Once = Once::new();
-            WARNING.call_once(|| {
-                if let Some(warning) = missing_namespaces() {
-                    let _ = writeln!(io::stderr(), "warning: {warning}");
-                }
-            });
+            check_host().map_err(|error| error.to_string())?;
         }
         Self::create(plan, seed)
             .map_err(|error| format!("the programs can have no folder: {error}"))
     }
 
     fn create(plan: &Plan, seed: u64) -> io::Result<Self> {
-        // Without namespaces programs see the path, so it is the same for the same trial, unless that is taken.
+        // In real time programs see the path, so it is the same for the same trial, unless that is taken.
         let anywhere = Plan { folder: String::new(), name: String::new(), ..plan.clone() };
         let mut content = DefaultHasher::new();
         (format!("{anywhere:?}"), seed).hash(&mut content);

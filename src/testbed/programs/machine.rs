@@ -122,7 +122,7 @@ fn variables(
     all
 }
 
-/// Prepares a program to run on the host's paths, as it does in real time or without namespaces.
+/// Prepares a program to run on the host's paths, as it does in real time.
 fn use_host_paths(program: &mut retrial_kernel::Program) -> io::Result<()> {
     program.use_host_paths()?;
     // A JVM ignores `TMPDIR`.
@@ -212,16 +212,14 @@ impl RealProgram {
             timer_slack: self.context.trial.plan.run.timer_slack.map(|Span(it)| it),
         };
         if let Some(authority) = self.context.security.authority() {
-            trust(authority, &mut program).map_err(no_folder)?;
+            trust(authority, &mut program);
         }
         if real_time::starts_container(&program.file, &program.arguments) {
             if !self.context.trial.plan.run.real_time {
                 return Err("a container runs only in real time: add --real-time".into());
             }
             program.copy_source().map_err(no_folder)?;
-        } else if self.context.trial.plan.run.real_time
-            || retrial_kernel::missing_namespaces().is_some()
-        {
+        } else if self.context.trial.plan.run.real_time {
             use_host_paths(&mut program).map_err(no_folder)?;
         }
         Ok(program)

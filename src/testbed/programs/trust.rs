@@ -1,9 +1,6 @@
 //! Makes a program trust the trial's certificate authority.
-#![allow(clippy::disallowed_methods, reason = "a real program has real files")]
 
-use std::{fs, io};
-
-use retrial_kernel::{Program, missing_namespaces};
+use retrial_kernel::Program;
 use retrial_machines::add_jvm_option;
 
 use crate::security::{Authority, TRUSTSTORE_PASSWORD};
@@ -24,20 +21,13 @@ const VARIABLES: [&str; 4] =
 
 /// Gives the machine the authority's files, points the usual runtimes at them, and expands `{ca}` and `{truststore}` in
 /// the environment. Variables of the scenario take precedence.
-pub(super) fn trust(authority: &Authority, program: &mut Program) -> io::Result<()> {
+pub(super) fn trust(authority: &Authority, program: &mut Program) {
     let pem = authority.pem.as_bytes();
-    let has_namespaces = missing_namespaces().is_none();
-    let on_host = program.files.private.join("tls").to_string_lossy().into_owned();
-    let directory = if has_namespaces { DIRECTORY.to_owned() } else { on_host };
+    let directory = DIRECTORY.to_owned();
     let [ca, truststore] = ["ca.pem", "truststore.jks"].map(|name| format!("{directory}/{name}"));
     let files = [(ca.clone(), pem.to_vec()), (truststore.clone(), authority.truststore.clone())];
-    if has_namespaces {
-        let bundles = SYSTEM_BUNDLES.map(|path| (path.to_owned(), pem.to_vec()));
-        program.files.provided.extend(files.into_iter().chain(bundles));
-    } else {
-        fs::create_dir_all(&directory)?;
-        files.iter().try_for_each(|(path, content)| fs::write(path, content))?;
-    }
+    let bundles = SYSTEM_BUNDLES.map(|path| (path.to_owned(), pem.to_vec()));
+    program.files.provided.extend(files.into_iter().chain(bundles));
     for (_, value) in &mut program.environment {
         if let Some(text) = value.to_str() {
             *value = text.replace("{ca}", &ca).replace("{truststore}", &truststore).into();
@@ -51,5 +41,4 @@ pub(super) fn trust(authority: &Authority, program: &mut Program) -> io::Result<
     {
         add_jvm_option(&mut program.environment, &format!("-Djavax.net.ssl.{key}={value}"));
     }
-    Ok(())
 }

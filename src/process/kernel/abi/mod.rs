@@ -11,3 +11,6 @@ pub(crate) mod signal;
 pub(crate) mod socket;
 pub(crate) mod system;
 pub(crate) mod time;
+
+/// The id of a machine's user and of its group.
+pub(crate) const USER: u32 = 1000;

@@ -6,7 +6,7 @@ use retrial_trap::{ExitStatus, RawSiginfo};
 use super::{layout::layout, process::Change, time::TICK};
 
 /// The user who owns every process of a machine.
-pub(crate) const USER: i32 = 1000;
+pub(crate) const USER: i32 = super::USER as i32;
 
 /// The kernel's `sigset_t`.
 pub(crate) type Sigset = u64;

@@ -37,7 +37,9 @@ impl DiskAccess<'_> {
         let files = &self.disk.files;
         let path = match self.paths.place(named, follows)? {
             Place::Path(path) => path,
-            Place::Descriptor(number) => fs::read_link(self.paths.proc_link(number)).ok()?,
+            Place::Descriptor(number) => {
+                self.paths.sandbox.path_of(&self.paths.proc_link(number)).ok()?
+            }
         };
         let path = files.disk_path(&path)?;
         let found = files.status(&path);

@@ -13,7 +13,6 @@ use std::{
         ffi::OsStrExt as _,
         fs::{FileExt as _, MetadataExt as _},
     },
-    path::Path,
     sync::Arc,
     task::{Context, Poll, Waker},
 };
@@ -233,7 +232,8 @@ impl Disk {
         let mut syncs = Vec::new();
         for mapping in files::shared_mappings(process) {
             let (from, to) = (start.max(mapping.addresses.start), end.min(mapping.addresses.end));
-            let path = files.disk_path(Path::new(OsStr::from_bytes(&mapping.path)));
+            let path = files
+                .disk_path(&files.sandbox.machine_path(OsStr::from_bytes(&mapping.path).into()));
             let Some(path) = path.filter(|_| from < to) else { continue };
             // A file without a name cannot survive.
             let Ok(real) = files.open(&path) else { continue };
@@ -309,14 +309,11 @@ impl DiskAccess<'_> {
         if !self.paths.is_host_fd(fd) {
             return Ok(None);
         }
-        let Ok(link) = fs::read_link(self.paths.proc_link(fd)) else {
+        let Ok(link) = self.paths.sandbox.path_of(&self.paths.proc_link(fd)) else {
             return Ok(None);
         };
         let Some(path) = disk.files.disk_path(&link) else { return Ok(None) };
-        let Some(real) = self.paths.duplicate_from_program(fd).map(File::from) else {
-            let what = "write to a simulated disk, where pidfd_getfd is forbidden";
-            return Err(self.reporter.unsupported(what.to_owned(), libc::EIO));
-        };
+        let real = File::from(self.paths.duplicate_from_program(fd).ok_or(Errno(libc::EIO))?);
         // A step may have stopped the machine while its other calls are still being handled.
         if !self.reporter.observer.is_alive() {
             return Err(Errno(libc::EIO));

@@ -92,16 +92,9 @@ impl Kernel {
                     .unsupported(format!("fcntl with command {command}"), libc::EINVAL));
             }
             if LOCK_COMMANDS.contains(&command) {
-                let Kernel { fs, tasks, sandbox, reporter, .. } = self;
                 let lock = Ptr::new(argument);
-                return fs.locks.lock_record(
-                    tasks,
-                    sandbox,
-                    &*reporter.observer,
-                    fd,
-                    command,
-                    lock,
-                );
+                let (locks, paths) = self.locks();
+                return locks.lock_record(paths, fd, command, lock);
             }
             return Ok(Outcome::PassThrough);
         }
@@ -136,7 +129,8 @@ impl Kernel {
         if !self.is_host_fd(fd) {
             return self.object(fd).map(|_| Outcome::Return(0));
         }
-        self.fs.locks.flock(&self.tasks, &self.sandbox, &*self.reporter.observer, fd, operation)
+        let (locks, paths) = self.locks();
+        locks.flock(paths, fd, operation)
     }
 
     fn set_close_on_exec(&mut self, fd: Fd, closes_on_exec: bool) -> SyscallResult {

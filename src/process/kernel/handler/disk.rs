@@ -12,6 +12,7 @@ use crate::{
     limits::MAX_FILE_BYTES,
     memory::{Iovec, total_length},
     paths::Paths,
+    translation,
     wait::{Outcome, SyscallResult},
 };
 
@@ -138,14 +139,22 @@ impl Kernel {
 
     /// Passes a call through if only the file observer needs it intercepted. Returns false for any other call.
     pub fn pass_transparently(&mut self, call: &Syscall) -> io::Result<bool> {
+        if let Some(answer) = translation::answer(self.paths(), call) {
+            match answer {
+                Ok(Outcome::Return(value)) => self.supervisor.complete(call, value)?,
+                Ok(_) => self.supervisor.pass_through(call)?,
+                Err(Errno(error)) => self.supervisor.complete(call, -i64::from(error))?,
+            }
+            return Ok(true);
+        }
         if self.fs.disk.is_some() {
             return Ok(false);
         }
         self.observe_files(|it| it.pass_transparently(call)).unwrap_or(Ok(false))
     }
 
-    /// Prepares for an outcome that takes effect now. Returns it, or an error if the disk refuses the call.
-    pub fn through_disk(&mut self, call: &Syscall, outcome: Outcome) -> Outcome {
+    /// Prepares for an outcome that takes effect now. Returns it, or the result of a call that cannot pass as it is.
+    pub fn take_effect(&mut self, call: &Syscall, outcome: Outcome) -> Outcome {
         if matches!(outcome, Outcome::PassThrough) {
             if let Some(mut disk) = self.disk_access()
                 && let Err(Errno(error)) = disk.before_pass_through(call)
@@ -153,6 +162,8 @@ impl Kernel {
                 return Outcome::Return(-i64::from(error));
             }
             self.observe_files(|it| it.note_pass_through(call));
+            return translation::pass_through(self.paths(), call)
+                .unwrap_or_else(|Errno(error)| Outcome::Return(-i64::from(error)));
         }
         outcome
     }

@@ -2,6 +2,7 @@
 
 use crate::{
     abi::{
+        USER,
         arguments::Ptr,
         system::{Sysinfo, Utsname},
         time::SECOND,
@@ -29,7 +30,7 @@ impl Kernel {
         match size {
             ..0 => return Err(Errno(libc::EINVAL)),
             0 => {}
-            _ => self.memory().write(list, &self.sandbox.user().1)?,
+            _ => self.memory().write(list, &USER)?,
         }
         Ok(Outcome::Return(1))
     }

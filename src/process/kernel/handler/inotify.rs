@@ -33,9 +33,14 @@ impl Kernel {
         }
         let flags = if mask & libc::IN_DONT_FOLLOW == 0 { 0 } else { libc::AT_SYMLINK_NOFOLLOW };
         let target = FileRef::path(path, flags);
-        let Found::File(file) = self.paths().find(target)? else {
+        let Found::File(mut file) = self.paths().find(target)? else {
             return Err(Errno(libc::EINVAL));
         };
+        if self.sandbox.is_in_source(&file.path) {
+            // The program's changes will go to the copy.
+            self.metadata().copy_up(&file.path)?;
+            file.handle = self.sandbox.open(&file.path)?;
+        }
         let real = file.handle.metadata()?;
         if mask & libc::IN_ONLYDIR != 0 && !real.is_dir() {
             return Err(Errno(libc::ENOTDIR));

@@ -1,18 +1,14 @@
 //! The calls of System V IPC.
 
-use retrial_trap::Syscall;
-use syscalls::Sysno;
-
 use crate::{
     abi::{
         arguments::Ptr,
-        ipc::{MsqidDs, Sembuf},
+        ipc::{MsqidDs, Sembuf, ShmidDs},
         time::{SECOND, Timespec},
     },
-    errno::Errno,
     ipc::{Caller, Ipc},
     kernel::Kernel,
-    wait::{Outcome, SyscallResult},
+    wait::SyscallResult,
 };
 
 impl Kernel {
@@ -22,7 +18,10 @@ impl Kernel {
 
     fn ipc_call(&mut self) -> (&mut Ipc, Caller<'_>) {
         let (memory, pid, now) = (self.memory(), self.process().virtual_pid, self.unix_seconds());
-        (&mut self.ipc, Caller { tasks: &mut self.tasks, memory, pid, now })
+        (
+            &mut self.ipc,
+            Caller { tasks: &mut self.tasks, supervisor: &self.supervisor, memory, pid, now },
+        )
     }
 
     pub(super) fn semget(&mut self, key: i32, count: u32, flags: i32) -> SyscallResult {
@@ -52,9 +51,8 @@ impl Kernel {
         command: i32,
         argument: u64,
     ) -> SyscallResult {
-        let sandbox = self.sandbox.clone();
         let (ipc, mut caller) = self.ipc_call();
-        ipc.sets.control(&mut caller, id, index as usize, command, argument, || sandbox.user())
+        ipc.sets.control(&mut caller, id, index as usize, command, argument)
     }
 
     pub(super) fn msgget(&mut self, key: i32, flags: i32) -> SyscallResult {
@@ -85,44 +83,27 @@ impl Kernel {
     }
 
     pub(super) fn msgctl(&mut self, id: i32, command: i32, status: Ptr<MsqidDs>) -> SyscallResult {
-        let sandbox = self.sandbox.clone();
         let (ipc, mut caller) = self.ipc_call();
-        ipc.queues.control(&mut caller, id, command, status, || sandbox.user())
+        ipc.queues.control(&mut caller, id, command, status)
     }
 
-    /// Refuses the calls that would reach the host's segments.
-    pub(super) fn screen_shm(&mut self, name: Sysno) -> SyscallResult {
-        if !self.sandbox.has_namespaces() {
-            return Err(self
-                .reporter
-                .unsupported(format!("{name} without user namespaces"), libc::ENOSYS));
-        }
-        Ok(Outcome::SharedMemory)
-    }
-
-    /// Huge pages would depend on the host's memory.
-    pub(super) fn shmget(&mut self, _key: i32, _size: usize, flags: i32) -> SyscallResult {
-        let on_host = self.screen_shm(Sysno::shmget)?;
-        if flags & libc::SHM_HUGETLB != 0 { Err(Errno(libc::EPERM)) } else { Ok(on_host) }
-    }
-
-    pub(super) fn shmctl(&mut self, _id: i32, command: i32) -> SyscallResult {
-        let on_host = self.screen_shm(Sysno::shmctl)?;
-        match command {
-            libc::IPC_STAT | libc::IPC_SET | libc::IPC_RMID => Ok(on_host),
-            libc::SHM_LOCK | libc::SHM_UNLOCK => Ok(Outcome::Return(0)),
-            _ => Err(Errno(libc::EINVAL)),
-        }
-    }
-
-    /// Runs a call that [`Self::screen_shm`] has accepted.
-    pub fn run_shm(&mut self, call: &Syscall) -> Result<(), Errno> {
-        self.supervisor.restart_with(call, call.arguments)?;
-        let mut result = self.supervisor.wait_for_result(call.thread)?;
+    pub(super) fn shmget(&mut self, key: i32, size: u64, flags: i32) -> SyscallResult {
         let (ipc, caller) = self.ipc_call();
-        if result >= 0 && ipc.segments.record(&caller, call, result).is_err() {
-            result = -i64::from(libc::EFAULT);
-        }
-        Ok(self.supervisor.return_from(call.thread, result)?)
+        ipc.segments.open(&caller, key, size, flags)
+    }
+
+    pub(super) fn shmat(&mut self, id: i32, address: u64, flags: i32) -> SyscallResult {
+        let (ipc, caller) = self.ipc_call();
+        ipc.segments.attach(&caller, id, address, flags)
+    }
+
+    pub(super) fn shmdt(&mut self, address: u64) -> SyscallResult {
+        let (ipc, caller) = self.ipc_call();
+        ipc.segments.detach(&caller, address)
+    }
+
+    pub(super) fn shmctl(&mut self, id: i32, command: i32, buffer: Ptr<ShmidDs>) -> SyscallResult {
+        let (ipc, caller) = self.ipc_call();
+        ipc.segments.control(&caller, id, command, buffer)
     }
 }

@@ -1,7 +1,7 @@
 //! The part of clone(2), execve(2) and exit(2) that runs in the turn of the caller. It involves the host and most
 //! subsystems.
 
-use retrial_trap::{ExitStatus, Pid, Spawned, Syscall};
+use retrial_trap::{ExitStatus, Pid, Syscall};
 
 use crate::{
     Reaper,
@@ -11,6 +11,7 @@ use crate::{
     objects::Object,
     signals::Mask,
     tasks::{Thread, ThreadState},
+    translation,
     wait::{FutexKey, Outcome, PendingClone},
 };
 
@@ -33,8 +34,8 @@ impl Kernel {
         arguments[0] = pending.flags & !(emulated as u64);
         let store =
             pending.has(libc::CLONE_CHILD_SETTID).then_some((pending.child_tid.address(), pid));
-        let Spawned { child, call } = self.supervisor.spawn(call, arguments, store.as_slice())?;
-        // The placeholder of a pidfd goes through the call in which the parent waits now.
+        let (child, call) = (self.supervisor.spawn(call, arguments, store.as_slice())?, *call);
+        // The placeholder of a pidfd goes through the call in which the parent waits.
         self.tasks.call = Some(call);
         self.thread_mut().state = match child {
             Ok(child) => {
@@ -73,7 +74,11 @@ impl Kernel {
         let id = self.thread().process;
         let seeds = self.machine.random_bytes(16).try_into().expect("16 bytes were requested");
         self.thread_mut().mask = Mask::default();
-        match self.supervisor.execve(call, id, seeds).map_err(Errno::from) {
+        let exec = match translation::exec(self.paths(), call) {
+            Ok(exec) => exec,
+            Err(Errno(error)) => return Ok(self.supervisor.complete(call, -i64::from(error))?),
+        };
+        match self.supervisor.execve(call, &exec, id, seeds).map_err(Errno::from) {
             Ok(true) => {}
             Ok(false) => return Ok(()),
             // The old image is gone, and the new one cannot run: its file is truncated, or it has no room.

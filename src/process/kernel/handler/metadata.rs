@@ -57,9 +57,7 @@ impl Kernel {
     fn status(&mut self, target: FileRef) -> Result<Status, Errno> {
         match self.paths().find(target)? {
             Found::File(file) => self.metadata().status_of_file(file),
-            Found::Object(fd) => {
-                Ok(Status::of_object(&self.objects[self.object(fd)?], self.sandbox.user()))
-            }
+            Found::Object(fd) => Ok(Status::of_object(&self.objects[self.object(fd)?])),
         }
     }
 
@@ -84,7 +82,6 @@ impl Kernel {
     }
 
     pub(super) fn getdents64(&mut self, fd: Fd, buffer: Ptr<u8>, capacity: usize) -> SyscallResult {
-        // A container may forbid pidfd_getfd(2).
         let Some(directory) = self.paths().duplicate_from_program(fd) else {
             return Ok(Outcome::PassThrough);
         };
@@ -158,11 +155,10 @@ impl Kernel {
         flags: i32,
     ) -> SyscallResult {
         let target = FileRef::at(directory, path, flags);
-        if let Found::Object(_) = self.paths().find(target)? {
-            return self.pass_own_ids(&[user, group]).map(|_| Outcome::Return(0));
+        if let Found::File(_) = self.paths().find(target)? {
+            self.metadata().file_to_change(target)?;
         }
-        self.metadata().file_to_change(target)?;
-        self.pass_own_ids(&[user, group])
+        Self::keep_ids(&[user, group])
     }
 
     pub(super) fn utimensat(

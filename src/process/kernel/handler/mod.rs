@@ -34,6 +34,7 @@ use crate::{
     errno::Errno,
     kernel::Kernel,
     tasks::ThreadState,
+    translation,
     wait::{Outcome, SyscallResult},
 };
 
@@ -70,6 +71,11 @@ impl Kernel {
     pub fn dispatch(&mut self, call: &Syscall) -> SyscallResult {
         let Some(name) = Sysno::new(call.number as usize) else { return Err(self.unknown(call)) };
         self.begin_call(call);
+        if self.sandbox.mounts.is_some() {
+            translation::files_to_copy(self.paths(), call)
+                .iter()
+                .try_for_each(|path| self.metadata().copy_up(path))?;
+        }
         if let Some(outcome) = self.continue_sync() {
             return outcome;
         }
@@ -159,7 +165,8 @@ impl Kernel {
             Sysno::msgctl => self.invoke(Self::msgctl, call),
             Sysno::shmget => self.invoke(Self::shmget, call),
             Sysno::shmctl => self.invoke(Self::shmctl, call),
-            Sysno::shmat | Sysno::shmdt => self.screen_shm(name),
+            Sysno::shmat => self.invoke(Self::shmat, call),
+            Sysno::shmdt => self.invoke(Self::shmdt, call),
 
             Sysno::uname => self.invoke(Self::uname, call),
             Sysno::getgroups => self.invoke(Self::getgroups, call),
@@ -323,9 +330,9 @@ impl Kernel {
             Sysno::prctl => self.invoke(Self::prctl, call),
             Sysno::personality => Err(Errno(libc::EPERM)),
             Sysno::prlimit64 => self.find_task(first as i32).and(Err(Errno(libc::EPERM))),
-            Sysno::setuid | Sysno::setgid => self.pass_own_ids(&[first]),
-            Sysno::setreuid | Sysno::setregid => self.pass_own_ids(&[first, second]),
-            Sysno::setresuid | Sysno::setresgid => self.pass_own_ids(&[first, second, third]),
+            Sysno::setuid | Sysno::setgid => Self::keep_ids(&[first]),
+            Sysno::setreuid | Sysno::setregid => Self::keep_ids(&[first, second]),
+            Sysno::setresuid | Sysno::setresgid => Self::keep_ids(&[first, second, third]),
             Sysno::capget => self.invoke(Self::capget, call),
             // All of a machine's I/O has the default priority.
             Sysno::ioprio_get | Sysno::ioprio_set => Ok(Outcome::Return(0)),

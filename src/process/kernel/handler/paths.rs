@@ -14,7 +14,7 @@ use crate::{
     },
     errno::Errno,
     fifos::opens_fifo,
-    files::link_to,
+    files::{is_unnamed, link_to},
     hardware::{Content, Emulated, content, is_missing},
     kernel::Kernel,
     objects::Object,
@@ -35,13 +35,6 @@ impl Kernel {
             }
             found => found?,
         };
-        let is_own = matches!(&place, Place::Path(path) if self.sandbox.is_writable(path));
-        if flags & libc::O_TRUNC != 0
-            && !matches!(flags & libc::O_ACCMODE, libc::O_WRONLY | libc::O_RDWR)
-            && !is_own
-        {
-            paths.check_truncation((directory, address))?;
-        }
         let path = match place {
             Place::Path(path) => path,
             Place::Descriptor(number) if paths.is_host_fd(number) => {
@@ -163,10 +156,12 @@ impl Kernel {
         }
     }
 
-    /// Only a directory in `/proc` has another path than the host gives.
+    /// In a mount namespace, only a directory in `/proc` has another path than the host gives.
     pub(super) fn getcwd(&mut self, buffer: Ptr<u8>, capacity: usize) -> SyscallResult {
-        let path = fs::read_link(self.paths().proc_link(AT_FDCWD)).ok();
-        let Some(path) = path.filter(|path| path.starts_with("/proc")) else {
+        let path = self.sandbox.path_of(&self.paths().proc_link(AT_FDCWD)).ok();
+        let Some(path) = path.filter(|path| {
+            path.starts_with("/proc") || self.sandbox.mounts.is_some() && !is_unnamed(path)
+        }) else {
             return Ok(Outcome::PassThrough);
         };
         let mut bytes = self.paths().with_virtual_ids(path).into_os_string().into_vec();

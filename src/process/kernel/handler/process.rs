@@ -5,7 +5,7 @@ use std::mem::offset_of;
 use linux_raw_sys::general::{__user_cap_data_struct, __user_cap_header_struct};
 
 use crate::{
-    abi::{arguments::Ptr, process::CloneArgs},
+    abi::{USER, arguments::Ptr, process::CloneArgs},
     errno::Errno,
     kernel::Kernel,
     signals,
@@ -130,15 +130,10 @@ impl Kernel {
         if id == 0 { Ok(()) } else { self.tasks.thread_by_tid(id).map(drop) }
     }
 
-    /// Passes a call through unless it names another user or group than the machine's, which an ordinary user may not.
-    /// The host would say `EINVAL`, because the user namespace knows no others.
-    pub(super) fn pass_own_ids(&self, ids: &[u64]) -> SyscallResult {
-        let (own, _) = self.sandbox.user();
-        let is_other = ids.iter().any(|id| ![own, u32::MAX].contains(&(*id as u32)));
-        if is_other && self.sandbox.has_namespaces() {
-            return Err(Errno(libc::EPERM));
-        }
-        Ok(Outcome::PassThrough)
+    /// Answers a call that sets user or group ids. An ordinary user may name only their own, which changes nothing.
+    pub(super) fn keep_ids(ids: &[u64]) -> SyscallResult {
+        let is_own = ids.iter().all(|id| [USER, u32::MAX].contains(&(*id as u32)));
+        if is_own { Ok(Outcome::Return(0)) } else { Err(Errno(libc::EPERM)) }
     }
 
     /// The options of prctl(2) that the filter does not pass through.

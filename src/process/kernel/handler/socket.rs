@@ -2,6 +2,7 @@
 
 use crate::{
     abi::{
+        USER,
         arguments::{Fd, Ptr},
         socket::Ucred,
     },
@@ -33,7 +34,7 @@ impl Kernel {
 
     /// Returns the credentials of the calling process, with virtual ids.
     pub(super) fn credentials(&self) -> Ucred {
-        let (uid, gid) = self.sandbox.user();
+        let (uid, gid) = (USER, USER);
         Ucred { pid: self.process().virtual_pid, uid, gid }
     }
 

@@ -6,7 +6,6 @@ use crate::{
     abi::arguments::{Fd, Ptr},
     descriptors::ObjectId,
     errno::Errno,
-    files,
     kernel::Kernel,
     limits::MAX_FILE_BYTES,
     objects::Object,
@@ -129,7 +128,7 @@ impl Kernel {
                 _ => Err(Errno(libc::EINVAL)),
             };
         }
-        let file = files::duplicate(self.process().id, fd).ok_or(Errno(libc::EBADF))?;
+        let file = self.paths().duplicate_from_program(fd).ok_or(Errno(libc::EBADF))?;
         Ok(End::File(FileEnd::new(fd, file.into(), offset, self.memory())?))
     }
 

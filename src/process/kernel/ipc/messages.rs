@@ -111,14 +111,13 @@ impl Table<Queue> {
         id: i32,
         command: i32,
         address: Ptr<MsqidDs>,
-        owner: impl FnOnce() -> (u32, u32),
     ) -> SyscallResult {
         match command {
             libc::IPC_STAT => {
                 let entry = self.access(id, READ)?;
                 let Queue { ref messages, bytes, capacity, sent, received } = entry.object;
                 let status = MsqidDs {
-                    msg_perm: entry.permissions(owner()),
+                    msg_perm: entry.permissions(),
                     msg_stime: sent.0,
                     msg_rtime: received.0,
                     msg_ctime: entry.changed,

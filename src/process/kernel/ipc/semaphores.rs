@@ -141,7 +141,6 @@ impl Table<Set> {
         index: usize,
         command: i32,
         argument: u64,
-        owner: impl FnOnce() -> (u32, u32),
     ) -> SyscallResult {
         match command {
             libc::GETVAL | libc::GETPID | libc::GETNCNT | libc::GETZCNT => {
@@ -168,7 +167,7 @@ impl Table<Set> {
             libc::IPC_STAT => {
                 let entry = self.access(id, READ)?;
                 let status = SemidDs {
-                    sem_perm: entry.permissions(owner()),
+                    sem_perm: entry.permissions(),
                     sem_otime: entry.object.operated,
                     sem_ctime: entry.changed,
                     sem_nsems: entry.object.semaphores.len(),

@@ -2,8 +2,10 @@
 
 use std::{collections::BTreeMap, mem::offset_of};
 
+use retrial_trap::Supervisor;
+
 use crate::{
-    abi::{arguments::Ptr, ipc::IpcPerm},
+    abi::{USER, arguments::Ptr, ipc::IpcPerm},
     errno::Errno,
     memory::Memory,
     tasks::Tasks,
@@ -11,7 +13,7 @@ use crate::{
 };
 
 /// The limit on the objects of one kind. Beyond it, creating one fails with `ENOSPC`.
-pub(super) const MAX_OBJECTS: usize = 1024;
+const MAX_OBJECTS: usize = 1024;
 
 /// The permission bits of an object's owner. A machine has no other user.
 pub(super) const READ: u32 = 0o400;
@@ -20,6 +22,7 @@ pub(super) const WRITE: u32 = 0o200;
 /// The thread that makes a call, which is the current one.
 pub(crate) struct Caller<'a> {
     pub tasks: &'a mut Tasks,
+    pub supervisor: &'a Supervisor,
     pub memory: Memory,
     /// Its virtual pid.
     pub pid: i32,
@@ -29,7 +32,7 @@ pub(crate) struct Caller<'a> {
 
 /// An object with what all kinds have in common.
 pub(super) struct Entry<T> {
-    key: i32,
+    pub key: i32,
     pub mode: u32,
     /// When it was created or last set, in Unix seconds.
     pub changed: u64,
@@ -92,9 +95,9 @@ impl<T> Table<T> {
 }
 
 impl<T> Entry<T> {
-    pub(super) fn permissions(&self, (uid, gid): (u32, u32)) -> IpcPerm {
+    pub(super) fn permissions(&self) -> IpcPerm {
         let Entry { key, mode, .. } = *self;
-        IpcPerm { key, uid, gid, cuid: uid, cgid: gid, mode, ..IpcPerm::default() }
+        IpcPerm { key, uid: USER, gid: USER, cuid: USER, cgid: USER, mode, ..IpcPerm::default() }
     }
 }
 

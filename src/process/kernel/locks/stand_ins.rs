@@ -4,24 +4,13 @@
 //! Each owner of locks has an open file description of it, and the host kernel decides what conflicts. Closes are not
 //! intercepted, so the owners that have closed the file are looked for before each operation on it.
 
-use std::{
-    fs::{self, File},
-    os::fd::AsRawFd as _,
-    sync::Arc,
-};
+use std::{fs::File, os::fd::AsRawFd as _, sync::Arc};
 
 use retrial_trap::{FileLock, Pid};
 use rustix::fs::{MemfdFlags, OFlags, fcntl_getfl, fcntl_setfl};
 
 use super::records::{Identity, descriptors_for, identity, record_locks};
-use crate::{
-    Observer,
-    abi::arguments::Fd,
-    errno::Errno,
-    files::{self, link_to},
-    sandbox::Sandbox,
-    tasks::Tasks,
-};
+use crate::{abi::arguments::Fd, errno::Errno, files::link_to, paths::Paths};
 
 /// The limit on stand-ins, each of which takes descriptors of this process. Beyond it, locking fails with `ENOLCK`.
 const MAX_STAND_INS: usize = 128;
@@ -30,8 +19,6 @@ const MAX_STAND_INS: usize = 128;
 #[derive(Default)]
 pub(super) struct StandIns {
     list: Vec<StandIn>,
-    /// True once the program has been reported to take real locks.
-    has_escaped: bool,
 }
 
 struct StandIn {
@@ -68,19 +55,9 @@ fn is_same_description(one: &File, other: &File) -> rustix::io::Result<bool> {
 
 impl StandIns {
     /// Returns a duplicate of a descriptor if its file needs a stand-in.
-    pub fn shared_file(
-        &mut self,
-        process: Pid,
-        fd: Fd,
-        sandbox: &Sandbox,
-        observer: &dyn Observer,
-    ) -> Option<File> {
-        fs::read_link(files::proc_link(process, fd)).ok().filter(|path| !sandbox.is_own(path))?;
-        let file = files::duplicate(process, fd).map(File::from);
-        if file.is_none() && !std::mem::replace(&mut self.has_escaped, true) {
-            observer
-                .on_escape("locks a file of the host, because this container forbids pidfd_getfd");
-        }
+    pub fn shared_file(paths: Paths, fd: Fd) -> Option<File> {
+        let is_shared = !paths.sandbox.stores(&paths.proc_link(fd));
+        let file = is_shared.then(|| paths.duplicate_from_program(fd))?.map(File::from);
         // The host refuses to lock through `O_PATH`.
         file.filter(|file| fcntl_getfl(file).is_ok_and(|flags| !flags.contains(OFlags::PATH)))
     }
@@ -101,7 +78,7 @@ impl StandIns {
     /// Returns the description that holds the locks of the calling process on this file, or those of `file` itself.
     pub fn description(
         &mut self,
-        tasks: &Tasks,
+        Paths { tasks, supervisor, .. }: Paths,
         file: File,
         is_of_process: bool,
     ) -> Result<Arc<File>, Errno> {
@@ -112,7 +89,7 @@ impl StandIns {
             it.file != file_id && !is_full
                 || tasks.processes.iter().any(|process| {
                     let numbers = descriptors_for(process.id, it.file);
-                    let mut open = numbers.filter_map(|it| files::duplicate(process.id, it));
+                    let mut open = numbers.filter_map(|it| supervisor.duplicate(process.id, it.0));
                     open.any(|open| it.owner.has(process.id, &open.into()))
                 })
         });

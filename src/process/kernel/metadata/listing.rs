@@ -6,7 +6,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use rustix::fs::Dir;
+use rustix::fs::{Dir, FileType};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::{END_IN_PROCFS, END_OF_DIRECTORY, Metadata, first_inode};
@@ -68,7 +68,15 @@ impl Metadata<'_> {
             let name = entry.file_name().to_bytes();
             let own = is_changed.then(|| self.inode_at(normal_entry(&path, name)).ok());
             let inode = own.flatten().unwrap_or(inode);
-            let record = directory_entry(name, inode, entry.file_type(), position + 1);
+            let mut kind = entry.file_type();
+            if kind == FileType::Symlink
+                && self.sandbox.mounts.is_some()
+                && let Ok(file) = self.sandbox.open(&normal_entry(&path, name))
+            {
+                // It may be a stub.
+                kind = FileType::from_raw_mode(rustix::fs::fstat(file)?.st_mode);
+            }
+            let record = directory_entry(name, inode, kind, position + 1);
             if bytes.len() + record.len() > capacity {
                 next = position;
                 break;

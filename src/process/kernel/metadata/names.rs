@@ -35,7 +35,6 @@ impl Metadata<'_> {
                 }
             }
             PathCall::Truncate(named, _) => {
-                self.paths().check_truncation(named)?;
                 if let Some((path, Some(file))) = self.own_entry(named, true)? {
                     self.take_over(&path, &file.metadata()?);
                     self.track_change(&path);

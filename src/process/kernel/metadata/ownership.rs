@@ -21,6 +21,9 @@ impl Metadata<'_> {
         if !is_foreign(real) || !self.is_original(path, real) {
             return;
         }
+        if self.sandbox.mounts.is_some() {
+            return self.copy_up(path).unwrap_or_else(|_| self.report_foreign(path));
+        }
         let sandbox = self.sandbox;
         let copied = self.without_file_events(|| {
             let source = sandbox.source_path(path).ok_or(Errno(libc::ENOENT))?;
@@ -47,6 +50,12 @@ impl Metadata<'_> {
         if copied.is_err() {
             self.report_foreign(path);
         }
+    }
+
+    /// Copies a file of the source where an overlay is emulated. The program does not hear of it.
+    pub fn copy_up(&mut self, path: &Path) -> io::Result<()> {
+        let sandbox = self.sandbox;
+        self.without_file_events(|| sandbox.copy_up(path))
     }
 
     /// Reports it if the program is about to change a directory that no copy covers.

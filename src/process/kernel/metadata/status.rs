@@ -11,7 +11,7 @@ use rustix::fs::{Timespec, major, makedev, minor};
 use super::{Metadata, first_inode, real_mtime};
 use crate::{
     abi::{
-        self,
+        self, USER,
         file::{ST_VALID, Stat, Statfs, Statx, StatxTimestamp},
     },
     errno::Errno,
@@ -72,7 +72,7 @@ impl Status {
     }
 
     /// The metadata of a virtual descriptor.
-    pub fn of_object(file: &OpenFile, owner: (u32, u32)) -> Status {
+    pub fn of_object(file: &OpenFile) -> Status {
         let OpenFile { object, inode, permissions, .. } = file;
         let (mode, size) = match object {
             Object::Text(text) => (libc::S_IFREG | 0o444, text.content.len()),
@@ -85,7 +85,7 @@ impl Status {
             inode: *inode,
             size: size as u64,
             links: 1,
-            owner,
+            owner: (USER, USER),
             ..Status::default()
         }
     }
@@ -219,7 +219,7 @@ impl Metadata<'_> {
             mtime: AT_BOOT,
             atime: None,
             ctime: None,
-            owner: self.sandbox.user(),
+            owner: (USER, USER),
             represents: real.rdev(),
             blocks: None,
         };

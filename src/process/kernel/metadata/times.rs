@@ -78,7 +78,7 @@ impl Metadata<'_> {
         if writes.open.len() >= ASSUMED_OPEN.max(2 * writes.found_open) {
             let links = self.tasks.processes.iter().flat_map(|it| files::descriptors_of(it.id));
             let open: BTreeSet<_> =
-                links.filter_map(|(_, link)| fs::read_link(link).ok()).collect();
+                links.filter_map(|(_, link)| self.sandbox.path_of(&link).ok()).collect();
             let writes = &mut self.own_files.writes;
             let (open, closed): (BTreeSet<_>, _) =
                 std::mem::take(&mut writes.open).into_iter().partition(|it| open.contains(it));
@@ -156,6 +156,9 @@ impl Metadata<'_> {
     }
 
     pub(super) fn stamp(&mut self, handle: &File, time: Timespec) -> Result<(), Errno> {
+        if self.sandbox.mounts.is_some() && !self.sandbox.stores(&link_to(handle)) {
+            return Ok(());
+        }
         self.keep_mtime(time);
         self.without_file_events(|| set_times(&link_to(handle), time, AtFlags::empty()))
     }

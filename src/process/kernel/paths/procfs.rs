@@ -12,18 +12,21 @@ use rustix::fs::OFlags;
 
 use super::{PROC_SELF, Paths};
 use crate::{
+    abi::USER,
     abi::arguments::Fd,
     errno::Errno,
     hardware::is_missing,
     objects::{Object, Objects, OpenFile},
+    sandbox::{HOST_PROC, Sandbox},
     signals::Actions,
 };
 
 /// Removes the device and inode numbers from a line of `/proc/PID/maps`.
-fn anonymous_mapping(line: &str) -> String {
+fn anonymous_mapping(line: &str, sandbox: &Sandbox) -> String {
     let fields: Vec<&str> = line.splitn(6, ' ').collect();
     let name = fields.get(5).map_or("", |name| name.trim_start());
-    format!("{} 00:00 0 {name}\n", fields[..fields.len().min(3)].join(" "))
+    let name = sandbox.machine_path(name.into());
+    format!("{} 00:00 0 {}\n", fields[..fields.len().min(3)].join(" "), name.display())
 }
 
 /// Returns what `/proc/self/fd` shows for a virtual descriptor.
@@ -59,18 +62,24 @@ impl Paths<'_> {
             "stat" => format!("{number} (program) R {parent}{}\n", " 0".repeat(48)),
             "statm" => "0 0 0 0 0 0 0\n".into(),
             "status" => {
-                let (user, group) = self.sandbox.user();
-                let [user, group] = [user, group].map(|id| format!("\t{id}").repeat(4));
+                let ids = format!("\t{USER}").repeat(4);
                 let threads =
                     self.tasks.threads.iter().filter(|it| it.process == self.tasks.process().id);
                 let Actions { ignored, caught, .. } = self.tasks.process().signals.actions;
                 format!(
-                    "Name:\tprogram\nPid:\t{number}\nPPid:\t{parent}\nUid:{user}\nGid:{group}\nVmRSS:\t0 kB\n\
+                    "Name:\tprogram\nPid:\t{number}\nPPid:\t{parent}\nUid:{ids}\nGid:{ids}\nVmRSS:\t0 kB\n\
                      Threads:\t{}\nSigIgn:\t{ignored:016x}\nSigCgt:\t{caught:016x}\n",
                     threads.count()
                 )
             }
-            "maps" => real().lines().map(anonymous_mapping).collect(),
+            "maps" => {
+                let scratch = format!("{:x}-", retrial_trap::SCRATCH.start);
+                real()
+                    .lines()
+                    .filter(|it| !it.starts_with(&scratch))
+                    .map(|it| anonymous_mapping(it, self.sandbox))
+                    .collect()
+            }
             _ => real(),
         }
     }
@@ -85,7 +94,7 @@ impl Paths<'_> {
 
     /// Opens `/proc/self` or a directory in it with `O_PATH`, in the machine's own mount.
     pub fn proc_directory(&self, path: &Path) -> Option<fs::File> {
-        let own = Path::new(self.sandbox.host_proc()).join(self.tasks.process().id.to_string());
+        let own = Path::new(HOST_PROC).join(self.tasks.process().id.to_string());
         let rest = path.strip_prefix(PROC_SELF).unwrap_or(path);
         self.sandbox.open_with(&own.join(rest), OFlags::DIRECTORY).ok()
     }

@@ -24,22 +24,21 @@ use retrial_trap::{Root, Step};
 use super::{
     environment::{COMMANDS, HOME, Tools, VENV, WORKDIR, is_executable},
     foreign,
+    mounts::{Mount, STUBS},
 };
 use crate::{
     Program,
+    abi::USER,
     hardware::fixed_files,
     machine_files::{create_directory, remove_tree},
 };
-
-/// The id of a machine's user and of its group.
-pub(super) const USER: u32 = 1000;
 
 /// The parents of [`WORKDIR`], nearest first.
 pub(super) const ANCESTORS: [&str; 3] =
     ["/retrial/up3/up2/up1", "/retrial/up3/up2", "/retrial/up3"];
 
 /// The host's procfs. `/proc/self` leads there, because only procfs has links such as `exe` and `fd/3`.
-pub(super) const HOST_PROC: &str = "/proc/.host";
+pub(crate) const HOST_PROC: &str = "/proc/.host";
 
 /// Holds the mount points that are added to the [`ANCESTORS`].
 const LAYERS: &str = "/retrial/layers";
@@ -76,20 +75,6 @@ const MAX_LINKS: usize = 256;
 /// The limit on [`Layout::borrowed`].
 const MAX_BORROWED: usize = 64;
 
-/// A directory of the host at a machine path.
-#[derive(Clone, Debug)]
-pub(super) struct Mount {
-    pub path: PathBuf,
-    pub host: PathBuf,
-}
-
-impl Mount {
-    pub fn host_path(&self, path: &Path) -> Option<PathBuf> {
-        // Unlike `join`, this adds no slash for an empty rest.
-        Some(self.host.iter().chain(path.strip_prefix(&self.path).ok()?).collect())
-    }
-}
-
 /// Where the host's directories appear on a machine.
 #[derive(Default)]
 pub(super) struct Layout {
@@ -120,15 +105,8 @@ pub(crate) fn clear_memory_file_systems(program: &Program) -> io::Result<()> {
 }
 
 impl Layout {
-    /// The layout without namespaces, in which machine paths are the host's.
-    pub fn on_host(program: &Program) -> Layout {
-        let writable = [&program.directory, &program.files.private];
-        let writable = writable.map(|host| Mount { path: host.clone(), host: host.clone() });
-        Layout { writable: writable.into(), ..Layout::default() }
-    }
-
     /// Creates the machine's own directories, unless an earlier start has.
-    pub fn in_namespaces(program: &Program, tools: Tools) -> io::Result<Layout> {
+    pub fn new(program: &Program, tools: Tools) -> io::Result<Layout> {
         let mut writable = vec![Mount { path: WORKDIR.into(), host: program.directory.clone() }];
         for (path, name, mode) in PRIVATE {
             // Only `/var/tmp` is mounted on a directory of the host, which a minimal container may lack.
@@ -186,9 +164,8 @@ impl Layout {
     }
 
     /// Returns the steps that build the machine's root. Copies the source if it cannot be mounted.
-    pub fn root(&mut self, program: &Program, hosts: &str, may_overlay: bool) -> io::Result<Root> {
+    pub fn root(&mut self, program: &Program, hosts: &str) -> io::Result<Root> {
         let mut steps = Steps::default();
-        self.overlays.clear();
         steps.add_host()?;
         steps.add_system(program, hosts);
         for (name, target) in &self.tools.commands {
@@ -198,10 +175,10 @@ impl Layout {
             steps.directory(Path::new(VENV));
             steps.bind(venv, VENV);
         }
-        self.add_ancestors(&mut steps, may_overlay);
+        self.add_ancestors(&mut steps);
         steps.list.push(Step::ReadOnly("/".into()));
         let cover = program.files.private.join("cover");
-        match program.files.source.clone().filter(|_| may_overlay && can_overlay(program)) {
+        match program.files.source.clone().filter(|_| !program.files.copy_marker().exists()) {
             Some(source) if foreign::cover(&source, &cover)? => {
                 self.has_cover = cover.exists();
                 let lower = self.has_cover.then_some(cover).into_iter().chain([source]).collect();
@@ -238,8 +215,18 @@ impl Layout {
         Ok(Root { stage: "/sys".into(), steps: steps.list, user: USER })
     }
 
+    /// False if the overlay has been emulated before, or would mount but then fail to write, for lack of extended
+    /// attributes.
+    pub fn can_mount(&self, program: &Program) -> bool {
+        let private = &program.files.private;
+        !self.overlays.contains(&WORKDIR)
+            || !private.join(STUBS).exists()
+                && rustix::fs::setxattr(private, "user.probe", b"", rustix::fs::XattrFlags::empty())
+                    .is_ok()
+    }
+
     /// Shows the parents of the source above the working directory.
-    fn add_ancestors(&mut self, steps: &mut Steps, may_overlay: bool) {
+    fn add_ancestors(&mut self, steps: &mut Steps) {
         let mounts = fs::read_to_string("/proc/self/mounts").unwrap_or_default();
         let points: Vec<&str> = mounts.lines().filter_map(|it| it.split(' ').nth(1)).collect();
         for (level, path) in ANCESTORS.into_iter().enumerate().rev() {
@@ -252,7 +239,7 @@ impl Layout {
             // An unprivileged overlay may not uncover what mounts hide. A parent of such a directory is one too.
             let has_mounts =
                 points.iter().map(Path::new).any(|it| it != host && it.starts_with(host));
-            if may_overlay && !has_mounts {
+            if !has_mounts {
                 let own = Path::new(LAYERS).join(level.to_string());
                 steps.directory(&own.join(below));
                 steps.list.push(Step::Union { own, host: host.clone(), path: path.into() });
@@ -265,14 +252,6 @@ impl Layout {
             }
         }
     }
-}
-
-/// True unless the source has been copied, or an overlay would mount but then fail to write, for lack of extended
-/// attributes.
-fn can_overlay(program: &Program) -> bool {
-    let private = &program.files.private;
-    !program.files.copy_marker().exists()
-        && rustix::fs::setxattr(private, "user.probe", b"", rustix::fs::XattrFlags::empty()).is_ok()
 }
 
 /// Creates, empty, the directories in `/run` that packages have installed for their services, such as

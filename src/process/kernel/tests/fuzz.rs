@@ -16,7 +16,7 @@ const PROCESSES: &str = "25";
 
 /// Returns the numbers of the calls that may reach a handler, except for those that only end the caller.
 fn intercepted() -> Vec<String> {
-    let rules = calls::filter(true, true).rules;
+    let rules = calls::filter(true, true, true).rules;
     let is_decided = |call: &Sysno| {
         let first = rules.iter().find(|(number, _)| *number == call.id() as u32);
         matches!(first, Some((_, Rule::Allow | Rule::Errno(_))))

@@ -147,10 +147,7 @@ fn evict(cache: &Path) {
 }
 
 /// Runs a program to its end, alone in a new simulation.
-fn simulate(mut program: Program) -> Result<(), String> {
-    if retrial_kernel::missing_namespaces().is_some() {
-        program.use_host_paths().map_err(|error| error.to_string())?;
-    }
+fn simulate(program: Program) -> Result<(), String> {
     let run = async move |world: World| {
         run_command(&world, program, Hosts::default(), LIMIT, |env| env).await.map(drop)
     };
