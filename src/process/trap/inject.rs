@@ -134,8 +134,13 @@ impl<'a> Tracee<'a> {
         // The supervisor delivers all of the program's signals itself, so one that stops the thread here is discarded.
         loop {
             ptrace(libc::PTRACE_SYSCALL, self.call.thread, 0, 0)?;
-            if libc::WSTOPSIG(wait_for_stop(self.call.thread)?) == SYSCALL_STOP {
-                return ptrace(libc::PTRACE_SYSCALL, self.call.thread, 0, 0);
+            match libc::WSTOPSIG(wait_for_stop(self.call.thread)?) {
+                SYSCALL_STOP => return ptrace(libc::PTRACE_SYSCALL, self.call.thread, 0, 0),
+                // The instruction is gone, as after an execve(2) that failed too late to return.
+                libc::SIGSEGV | libc::SIGBUS | libc::SIGILL => {
+                    return Err(io::Error::from_raw_os_error(libc::EFAULT));
+                }
+                _ => {}
             }
         }
     }

@@ -11,10 +11,13 @@ use std::{
     os::fd::{AsRawFd as _, BorrowedFd, OwnedFd},
 };
 
-use crate::{Pid, Syscall, filter::DIVERTED};
+use crate::{Pid, Syscall, filter::DIVERTED, memory};
 
 /// `SECCOMP_USER_NOTIF_FD_SYNC_WAKE_UP`: program and supervisor alternate, so each wakes the other on its own CPU.
 const SYNC_WAKE_UP: libc::c_ulong = 1;
+
+/// How often a wait for one thread checks that it still exists.
+const LIVENESS_CHECK_MS: i32 = 100;
 
 /// A call that has not got its response.
 #[derive(Clone, Copy, Debug)]
@@ -55,6 +58,16 @@ impl Listener {
     /// Waits for the imminent call of one thread, which is not registered, and queues those of others.
     pub fn receive_from(&self, thread: Pid) -> io::Result<Syscall> {
         loop {
+            let mut ready = pollfd(&self.descriptor);
+            // SAFETY: the kernel changes only a live struct.
+            unsafe { libc::poll(&raw mut ready, 1, LIVENESS_CHECK_MS) };
+            if ready.revents & libc::POLLIN == 0 {
+                // The host may have killed it. A thread that lives has memory, and only this address is bad.
+                match memory::read(thread, 0, &mut [0]) {
+                    Err(gone) if gone.raw_os_error() == Some(libc::ESRCH) => return Err(gone),
+                    _ => continue,
+                }
+            }
             match self.read()? {
                 Some(call) if call.thread == thread => return Ok(call),
                 Some(call) => self.queued.borrow_mut().extend(self.register(call)?),
@@ -180,4 +193,8 @@ impl Listener {
         let exists = |thread: Pid| unsafe { libc::syscall(libc::SYS_tkill, thread, 0) } == 0;
         self.waiting.borrow_mut().retain(|thread, _| *thread != process && exists(*thread));
     }
+}
+
+pub(crate) fn pollfd(descriptor: &OwnedFd) -> libc::pollfd {
+    libc::pollfd { fd: descriptor.as_raw_fd(), events: libc::POLLIN, revents: 0 }
 }

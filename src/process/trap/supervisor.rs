@@ -3,7 +3,7 @@
 use std::{
     collections::BTreeMap,
     io,
-    os::fd::{AsRawFd, BorrowedFd, OwnedFd},
+    os::fd::{BorrowedFd, OwnedFd},
     thread,
     time::Duration,
 };
@@ -17,7 +17,7 @@ use crate::{
     image,
     inject::{Injected, Tracee},
     launch::{Features, Launched, kill, wait_for_exit},
-    listener::Listener,
+    listener::{Listener, pollfd},
     memory,
     own_tsc::{release_tsc, trap_own_tsc},
     pages::{PAGE, Pages, Slot},
@@ -321,10 +321,6 @@ impl Supervisor {
             thread::yield_now();
         }
     }
-}
-
-fn pollfd(descriptor: &OwnedFd) -> libc::pollfd {
-    libc::pollfd { fd: descriptor.as_raw_fd(), events: libc::POLLIN, revents: 0 }
 }
 
 impl Drop for Supervisor {
