@@ -7,10 +7,12 @@
 //! A *machine path* is one that the program sees.
 #![allow(clippy::disallowed_methods, reason = "these are the host's files")]
 
+mod bytecode;
 mod environment;
 mod foreign;
 mod layout;
 mod mounts;
+mod packages;
 
 use std::{
     fs, io,
@@ -23,8 +25,8 @@ use retrial_trap::{ExternalFiles, Root, Step, Supervisor, allows_reparenting};
 use rustix::fs::{AtFlags, Mode, OFlags, ResolveFlags};
 
 use self::{
-    environment::WORKDIR,
-    layout::{ANCESTORS, IN_MEMORY, Layout},
+    environment::{ANCESTORS, WORKDIR},
+    layout::{IN_MEMORY, Layout},
     mounts::Mount,
 };
 pub(crate) use self::{
@@ -163,6 +165,8 @@ impl Sandbox {
         if self.mounts.is_some() {
             // The host's answer counts only where its paths are the machine's, and no device tells its files from the source's.
             except.extend(["/dev", "/retrial", "/run", "/tmp", "/var/"].map(Path::new));
+            let venv = self.source_path(Path::new(packages::VENV));
+            except.extend(venv.as_deref());
             return supervisor.set_external(&ExternalFiles {
                 except: &except,
                 devices: &[],
@@ -170,6 +174,8 @@ impl Sandbox {
             });
         }
         except.push(Path::new(ANCESTORS[ANCESTORS.len() - 1]));
+        // For its bytecode.
+        except.push(Path::new(packages::VENV));
         for mount in &self.layout.writable {
             if !except.iter().any(|known| mount.path.starts_with(known)) {
                 except.push(&mount.path);
@@ -273,6 +279,8 @@ impl Sandbox {
     pub fn area(&self, path: &Path, device: u64) -> Area {
         if let Some(index) = self.writable_index(path) {
             Area::Writable(index)
+        } else if self.is_rewritten(path) {
+            Area::System
         } else if self.is_borrowed(path) {
             Area::External
         } else if path.starts_with(ANCESTORS[ANCESTORS.len() - 1]) {
@@ -289,7 +297,7 @@ impl Sandbox {
     /// Returns which of the writable mounts has this canonical machine path.
     pub fn writable_index(&self, path: &Path) -> Option<usize> {
         let index = self.layout.writable.iter().position(|mount| path.starts_with(&mount.path));
-        index.filter(|_| !self.is_borrowed(path))
+        index.filter(|_| !self.is_borrowed(path) && !self.is_rewritten(path))
     }
 
     /// True if the program may write to this canonical machine path.
@@ -304,6 +312,16 @@ impl Sandbox {
 
     fn is_borrowed(&self, path: &Path) -> bool {
         self.layout.borrowed.iter().any(|borrowed| path.starts_with(borrowed))
+    }
+
+    fn is_rewritten(&self, path: &Path) -> bool {
+        self.layout.rewritten.iter().any(|rewritten| rewritten == path)
+    }
+
+    /// Returns the fixed path of `node_modules`, if the user's link to it is at this canonical machine path.
+    pub fn relocated_link(&self, path: &Path) -> Option<&Path> {
+        let target = self.layout.relocated_link(path)?;
+        (!self.is_in_overlay(path) || !self.layout.is_replaced(path)).then_some(target)
     }
 
     /// True if directory listings omit this path, because its name depends on the host.

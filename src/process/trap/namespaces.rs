@@ -19,7 +19,7 @@ use crate::ffi::{c_string, check};
 pub enum Step {
     /// Creates a directory.
     Directory(PathBuf),
-    /// Creates a file with this content.
+    /// Creates a file with this content. A script is executable.
     File(PathBuf, Vec<u8>),
     /// Creates a symbolic link.
     Symlink { path: PathBuf, target: PathBuf },
@@ -88,6 +88,11 @@ fn overlay_options(parts: &[(&str, &Path)], rest: &str) -> io::Result<CString> {
 }
 
 impl Step {
+    /// Returns the permissions of a [`Step::File`].
+    pub fn file_mode(content: &[u8]) -> u32 {
+        if content.starts_with(b"#!") { 0o755 } else { 0o644 }
+    }
+
     fn prepare(&self) -> io::Result<Action> {
         let own = |path: &Path| c_string(staged(path).as_os_str());
         Ok(match self {
@@ -219,9 +224,10 @@ fn mount(from: &CStr, to: &CStr, kind: &CStr, flags: u64, options: &CStr) -> Res
 }
 
 fn write(path: &CStr, content: &[u8], flags: libc::c_int) -> Result<(), i32> {
+    let mode = Step::file_mode(content);
     // SAFETY: the kernel reads a C string and a live slice, and only the new descriptor is closed.
     unsafe {
-        let file = libc::open(path.as_ptr(), libc::O_WRONLY | flags, 0o644);
+        let file = libc::open(path.as_ptr(), libc::O_WRONLY | flags, mode);
         check(file)?;
         check(libc::write(file, content.as_ptr().cast(), content.len()) as libc::c_int)?;
         check(libc::close(file))

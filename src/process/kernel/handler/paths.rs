@@ -58,6 +58,9 @@ impl Kernel {
                 self.install(&fs::File::open(format!("/proc/{}/exe", self.process().id))?, flags)
             }
             Content::Real => {
+                if let Some(bytecode) = self.sandbox.bytecode(&named, &path, flags) {
+                    return self.install(&bytecode, flags);
+                }
                 let file = file.unwrap_or_else(|| self.sandbox.open(&path));
                 let found = file.ok().and_then(|file| file.metadata().ok());
                 if let Some(fifo) = found.as_ref().filter(|found| opens_fifo(found, flags)) {
@@ -107,7 +110,7 @@ impl Kernel {
         }
     }
 
-    /// Only the links in `/proc` differ from the host's.
+    /// Only the links in `/proc`, and one to `node_modules`, differ from the host's.
     pub(super) fn readlinkat(
         &mut self,
         directory: Fd,
@@ -117,14 +120,19 @@ impl Kernel {
     ) -> SyscallResult {
         let paths = self.paths();
         let named = paths.read(path)?;
-        let path = match paths.locate(directory, &named, false) {
-            Ok(Place::Path(path)) if path.starts_with("/proc") => path,
+        let target = match paths.locate(directory, &named, false) {
+            Ok(Place::Path(path)) if path.starts_with("/proc") => {
+                paths.read_proc_link(&path, &named, &self.objects)?
+            }
+            Ok(Place::Path(path)) => match self.sandbox.relocated_link(&path) {
+                Some(target) => target.into(),
+                None => return Ok(Outcome::PassThrough),
+            },
             Err(missing @ Errno(libc::ENOENT)) if !named.as_os_str().is_empty() => {
                 return Err(missing);
             }
             _ => return Ok(Outcome::PassThrough),
         };
-        let target = paths.read_proc_link(&path, &named, &self.objects)?;
         let capacity = usize::try_from(capacity).ok().filter(|capacity| *capacity > 0);
         let mut bytes = target.into_os_string().into_vec();
         bytes.truncate(capacity.ok_or(Errno(libc::EINVAL))?);

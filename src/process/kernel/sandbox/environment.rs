@@ -7,13 +7,17 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     env::{join_paths, split_paths},
-    ffi::{OsStr, OsString},
+    ffi::OsString,
     fs,
     io::Read as _,
     os::unix::fs::MetadataExt as _,
     path::{Path, PathBuf},
 };
 
+use super::{
+    mounts::Mount,
+    packages::{Packages, VENV, relocate, relocate_os, rewritten_files},
+};
 use crate::{Program, machine_files::INHERITED_VARIABLES};
 
 /// The working directory of every program.
@@ -21,8 +25,9 @@ pub(super) const WORKDIR: &str = "/retrial/up3/up2/up1/workdir";
 
 pub(super) const HOME: &str = "/retrial/home";
 
-/// The caller's Python virtual environment.
-pub(super) const VENV: &str = "/retrial/venv";
+/// The parents of [`WORKDIR`], nearest first.
+pub(super) const ANCESTORS: [&str; 3] =
+    ["/retrial/up3/up2/up1", "/retrial/up3/up2", "/retrial/up3"];
 
 /// Links to the commands in the rest of the caller's `PATH`.
 pub(super) const COMMANDS: &str = "/retrial/bin";
@@ -41,12 +46,37 @@ const MAX_COMMANDS: usize = 2_000;
 /// What a machine must provide for its program's environment to work.
 #[derive(Default)]
 pub(super) struct Tools {
-    /// The host's directory for [`VENV`].
-    pub venv: Option<PathBuf>,
+    pub venv: Option<Packages>,
+    /// The files that cover those of the virtual environment, by their paths in it.
+    pub rewritten: Vec<(PathBuf, String)>,
+    pub node_modules: Option<Packages>,
     /// The links in [`COMMANDS`], by name.
     pub commands: BTreeMap<OsString, PathBuf>,
     /// Paths of the host that the program refers to.
     pub needed: Vec<PathBuf>,
+}
+
+impl Tools {
+    pub fn packages(&self) -> impl Iterator<Item = &Packages> {
+        self.venv.iter().chain(&self.node_modules)
+    }
+
+    /// Makes the program's command and variables refer to the fixed paths of the packages.
+    fn relocate(&mut self, program: &mut Program, source: &Path) {
+        let aliases: Vec<Mount> = self.packages().flat_map(Packages::aliases).collect();
+        if program.file.parent().is_some_and(|it| it.ends_with("bin") || it.ends_with(".bin")) {
+            let file = source.join(&program.file);
+            let moved = aliases.iter().find_map(|alias| alias.machine_path(&file));
+            program.file = moved.unwrap_or_else(|| program.file.clone());
+        }
+        for argument in &mut program.arguments {
+            *argument = relocate(argument, &aliases);
+        }
+        let values = program.environment.iter_mut().map(|(_, value)| value);
+        for value in values.chain(self.commands.values_mut().map(PathBuf::as_mut_os_string)) {
+            *value = relocate_os(value, &aliases);
+        }
+    }
 }
 
 /// The names that a program uses, and where the caller finds them.
@@ -69,15 +99,25 @@ pub(super) fn complete(program: &mut Program) -> Tools {
     let given = program.environment.iter().find(|(name, _)| name == "PATH").map(|(_, it)| it);
     let path = given.or(value_of("PATH")).map(|it| split_paths(it).collect()).unwrap_or_default();
     let search = Search::new(program, &source, path);
-    let mut tools = Tools::default();
+    let kept = search.needed_entries();
+    let mut tools = Tools { venv: search.venv(&program.file, &kept), ..Tools::default() };
     let mut variables: Vec<(OsString, OsString)> = Vec::new();
     if given.is_none() {
-        variables.push(("PATH".into(), search.machine_path(&mut tools)));
+        variables.push(("PATH".into(), search.machine_path(&kept, &mut tools)));
     }
-    variables.extend(tools.venv.as_ref().map(|_| ("VIRTUAL_ENV".into(), VENV.into())));
+    if let Some(venv) = &tools.venv {
+        if given.is_none() && kept.iter().any(|entry| entry.starts_with(&venv.named)) {
+            variables.push(("VIRTUAL_ENV".into(), VENV.into()));
+        }
+        // `/usr` or `/opt` holds more than the project.
+        let project =
+            project_mounts(program).filter(|it| it.host == source || it.host.iter().count() > 2);
+        tools.rewritten =
+            rewritten_files(venv, &search.names().collect(), &project.collect::<Vec<_>>());
+    }
     for (name, readers) in INHERITED_VARIABLES {
         let is_needed = readers.is_empty()
-            || search.words.contains(name)
+            || search.words.iter().any(|word| word.split('/').next() == Some(name))
             || readers.iter().any(|reader| search.runs(reader));
         if let Some(value) = value_of(name).filter(|_| is_needed) {
             let entries = split_paths(value).map(|entry| search.on_machine(entry));
@@ -87,6 +127,8 @@ pub(super) fn complete(program: &mut Program) -> Tools {
     let usual = [("HOME", HOME), ("USER", "retrial"), ("LOGNAME", "retrial")];
     variables.extend(usual.map(|(name, value)| (name.into(), value.into())));
     program.add_missing_variables(variables);
+    tools.node_modules = search.node_modules(program);
+    tools.relocate(program, &source);
 
     let values = program.environment.iter().map(|(_, value)| value.to_string_lossy());
     for text in values.chain(program.arguments.iter().map(Into::into)) {
@@ -96,6 +138,8 @@ pub(super) fn complete(program: &mut Program) -> Tools {
     }
     tools.needed.extend(search.path.iter().chain(&search.executables).cloned());
     tools.needed.extend(program.files.source.clone());
+    let packages: Vec<PathBuf> = tools.packages().map(|it| it.mount.host.clone()).collect();
+    tools.needed.extend(packages);
     tools
 }
 
@@ -151,10 +195,35 @@ impl<'a> Search<'a> {
         path.iter().find(|entry| is_executable(&self.source.join(entry).join(command)))
     }
 
+    /// Returns the words without their directories.
+    fn names(&self) -> impl Iterator<Item = &str> {
+        self.words.iter().filter_map(|word| word.rsplit('/').next())
+    }
+
+    /// Returns the virtual environment of the program's file, or else of one of these entries of `PATH`, or else of
+    /// another file that it names. uv and Poetry find `.venv` by themselves.
+    fn venv(&self, file: &Path, entries: &[PathBuf]) -> Option<Packages> {
+        let implied = (self.runs("uv") || self.runs("poetry")).then_some(Path::new(".venv/bin"));
+        let named = self.words.iter().filter_map(|word| Path::new(word).parent());
+        let all = file.parent().into_iter().chain(entries.iter().map(PathBuf::as_path));
+        let mut all = all.chain(implied).chain(named).filter(|it| it.ends_with("bin"));
+        all.find_map(|bin| Packages::venv(&self.source.join(bin)))
+    }
+
+    /// Returns the `node_modules` that the program would know by the host's path: the target of a link, since Node.js
+    /// resolves links, or else an entry of `NODE_PATH`.
+    fn node_modules(&self, program: &Program) -> Option<Packages> {
+        let near = self.source.ancestors().take(1 + ANCESTORS.len());
+        let links = near.map(|it| it.join("node_modules")).filter(|it| it.is_symlink());
+        let variable = program.environment.iter().filter(|(name, _)| name == "NODE_PATH");
+        let entries = variable.flat_map(|(_, it)| split_paths(it)).filter(|it| it.is_absolute());
+        let entries = entries.map(|entry| entry.components().collect());
+        links.chain(entries).find_map(|it| Packages::node_modules(&it))
+    }
+
     /// True if the program names this command, in any version or directory.
     fn runs(&self, command: &str) -> bool {
-        let names = self.words.iter().filter_map(|word| word.rsplit('/').next());
-        let mut rests = names.filter_map(|name| name.strip_prefix(command));
+        let mut rests = self.names().filter_map(|name| name.strip_prefix(command));
         rests.any(|rest| rest.chars().all(|it| it.is_ascii_digit() || it == '.'))
     }
 
@@ -182,9 +251,8 @@ impl<'a> Search<'a> {
         }
     }
 
-    /// Returns the program's `PATH`, and notes what it refers to.
-    fn machine_path(&self, tools: &mut Tools) -> OsString {
-        let kept = self.needed_entries();
+    /// Returns the program's `PATH`, which begins with the entries `kept`, and notes what it refers to.
+    fn machine_path(&self, kept: &[PathBuf], tools: &mut Tools) -> OsString {
         let is_standard = |entry: &Path| STANDARD_PATH.iter().any(|it| Path::new(it) == entry);
         let others = self.path.iter().filter(|it| !kept.contains(it) && !is_standard(it));
         let others = others.filter(|entry| entry.is_absolute());
@@ -194,14 +262,9 @@ impl<'a> Search<'a> {
         }
         let mut path = Vec::new();
         for entry in kept {
-            let venv =
-                entry.parent().filter(|it| it.is_absolute() && it.join("pyvenv.cfg").exists());
-            if let Some(venv) = venv.filter(|_| tools.venv.is_none()) {
-                tools.venv = Some(venv.to_owned());
-                path.push(Path::new(VENV).join(entry.file_name().unwrap_or(OsStr::new("bin"))));
-            } else {
-                path.push(self.on_machine(entry));
-            }
+            // Those in the virtual environment are relocated later.
+            let is_in_venv = tools.venv.as_ref().is_some_and(|it| entry.starts_with(&it.named));
+            path.push(if is_in_venv { entry.clone() } else { self.on_machine(entry.clone()) });
         }
         path.extend(STANDARD_PATH.into_iter().chain([COMMANDS]).map(PathBuf::from));
         // No entry has a colon, since each was split off at one.
@@ -211,4 +274,11 @@ impl<'a> Search<'a> {
 
 pub(super) fn is_executable(file: &Path) -> bool {
     fs::metadata(file).is_ok_and(|found| found.is_file() && found.mode() & 0o111 != 0)
+}
+
+/// Returns where the source and its parents appear, innermost first.
+pub(super) fn project_mounts(program: &Program) -> impl Iterator<Item = Mount> {
+    let sources = program.files.source.iter().flat_map(|source| source.ancestors());
+    let paths = [WORKDIR].into_iter().chain(ANCESTORS);
+    paths.zip(sources).map(|(path, host)| Mount { path: path.into(), host: host.into() })
 }

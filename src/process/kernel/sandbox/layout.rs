@@ -5,7 +5,8 @@
 //! | [`WORKDIR`] | the scenario's directory, writable: an overlay, or else a bounded copy |
 //! | [`ANCESTORS`] | its parents, so that `..` leads where it does on the host |
 //! | [`PRIVATE`] | the machine's own, writable |
-//! | [`VENV`], [`COMMANDS`] | what the program needs of the caller's `PATH` |
+//! | `/retrial/venv`, `/retrial/node` | installed [`packages`](super::packages) |
+//! | [`COMMANDS`] | what the program needs of the caller's `PATH` |
 //! | `/proc`, `/sys`, `/dev`, a few files in `/etc` | the same on every host |
 //! | everything else | the host's |
 //!
@@ -22,7 +23,7 @@ use std::{
 use retrial_trap::{Root, Step};
 
 use super::{
-    environment::{COMMANDS, HOME, Tools, VENV, WORKDIR, is_executable},
+    environment::{ANCESTORS, COMMANDS, HOME, Tools, WORKDIR, is_executable, project_mounts},
     foreign,
     mounts::{Mount, STUBS},
 };
@@ -32,10 +33,6 @@ use crate::{
     hardware::fixed_files,
     machine_files::{create_directory, remove_tree},
 };
-
-/// The parents of [`WORKDIR`], nearest first.
-pub(super) const ANCESTORS: [&str; 3] =
-    ["/retrial/up3/up2/up1", "/retrial/up3/up2", "/retrial/up3"];
 
 /// The host's procfs. `/proc/self` leads there, because only procfs has links such as `exe` and `fd/3`.
 pub(crate) const HOST_PROC: &str = "/proc/.host";
@@ -90,6 +87,8 @@ pub(super) struct Layout {
     pub overlays: Vec<&'static str>,
     /// True if the overlay has a layer that covers directories of another user.
     pub has_cover: bool,
+    /// The paths at which a rewritten file covers one of the virtual environment.
+    pub rewritten: Vec<PathBuf>,
     tools: Tools,
 }
 
@@ -119,10 +118,8 @@ impl Layout {
             }
         }
         create_service_directories(&program.files.private.join("run"))?;
-        let sources = program.files.source.iter().flat_map(|source| source.ancestors());
-        let moved = [WORKDIR].into_iter().chain(ANCESTORS).zip(sources);
-        let moved = moved.chain(tools.venv.as_deref().map(|venv| (VENV, venv)));
-        let moved = moved.map(|(path, host)| Mount { path: path.into(), host: host.into() });
+        let packages = tools.packages().map(|it| it.mount.clone());
+        let moved = project_mounts(program).chain(packages).collect();
         let needed = tools.needed.iter().filter_map(|path| {
             let mount = writable[1..].iter().find(|mount| path.starts_with(&mount.path))?;
             let name = path.strip_prefix(&mount.path).ok()?.iter().next()?;
@@ -138,12 +135,22 @@ impl Layout {
         let originals = ANCESTORS.iter().zip(names).map(|(path, name)| Path::new(path).join(name));
         let mut hidden: Vec<PathBuf> = originals.chain(borrowed.iter().cloned()).collect();
         hidden.extend([HOST_PROC, LAYERS].map(PathBuf::from));
-        let moved = moved.collect();
+        // Python lists the directory of its script, and would notice whether the environment is in it.
+        if let Some(venv) = &tools.venv {
+            let path = project_mounts(program).find_map(|it| it.machine_path(&venv.named));
+            hidden.extend(path.filter(|it| !Path::new(WORKDIR).starts_with(it)));
+        }
         Ok(Layout { writable, moved, borrowed, hidden, tools, ..Layout::default() })
     }
 
     pub fn source_path(&self, path: &Path) -> Option<PathBuf> {
         self.moved.iter().find_map(|mount| mount.host_path(path))
+    }
+
+    pub fn relocated_link(&self, path: &Path) -> Option<&Path> {
+        let packages = self.tools.node_modules.as_ref()?;
+        let is_link = self.source_path(path)? == packages.named && packages.named.is_symlink();
+        is_link.then_some(&packages.mount.path)
     }
 
     /// Returns the machine path of the executable. Like a shell, it searches `PATH` for a bare name.
@@ -171,9 +178,12 @@ impl Layout {
         for (name, target) in &self.tools.commands {
             steps.link(Path::new(COMMANDS).join(name), target.clone());
         }
-        if let Some(venv) = &self.tools.venv {
-            steps.directory(Path::new(VENV));
-            steps.bind(venv, VENV);
+        for Mount { path, host } in self.tools.packages().map(|it| &it.mount) {
+            steps.directory(path);
+            steps.bind(host, path);
+        }
+        for (file, text) in &self.tools.rewritten {
+            steps.file(&Path::new(LAYERS).join(file), text.clone().into_bytes());
         }
         self.add_ancestors(&mut steps);
         steps.list.push(Step::ReadOnly("/".into()));
@@ -211,6 +221,7 @@ impl Layout {
             steps.bind(path, path);
             steps.list.push(Step::ReadOnly(path.clone()));
         }
+        self.cover_venv(&mut steps);
         // The root never includes the host's `/sys`, so it is free as a stage.
         Ok(Root { stage: "/sys".into(), steps: steps.list, user: USER })
     }
@@ -223,6 +234,38 @@ impl Layout {
             || !private.join(STUBS).exists()
                 && rustix::fs::setxattr(private, "user.probe", b"", rustix::fs::XattrFlags::empty())
                     .is_ok()
+    }
+
+    /// True if the machine has replaced or removed the source's file at this path, or one of its parents.
+    pub fn is_replaced(&self, path: &Path) -> bool {
+        let mut entries: Vec<_> =
+            path.ancestors().filter_map(|it| Some((it, self.writable[0].host_path(it)?))).collect();
+        entries.reverse();
+        let first = entries
+            .into_iter()
+            .find(|(it, own)| own.symlink_metadata().is_ok_and(|own| *it == path || !own.is_dir()));
+        // In an emulated overlay, it may be a stub.
+        first.is_some_and(|(it, own)| fs::read_link(own).ok() != self.source_path(it))
+    }
+
+    /// Mounts the rewritten files wherever the virtual environment appears, because a script may name it by any path.
+    fn cover_venv(&mut self, steps: &mut Steps) {
+        let Some(venv) = self.tools.venv.as_ref().map(|it| &it.mount) else { return };
+        let in_project = self.moved.iter().find(|it| venv.host.starts_with(&it.host));
+        let in_project = in_project
+            .filter(|mount| self.overlays.iter().any(|it| mount.path == Path::new(it)))
+            .and_then(|mount| mount.machine_path(&venv.host));
+        let places = [&venv.path, &venv.host].into_iter().chain(&in_project);
+        self.rewritten.clear();
+        for place in places {
+            for (file, _) in &self.tools.rewritten {
+                let path = place.join(file);
+                if !self.is_replaced(&path) {
+                    steps.bind(Path::new(&format!(".{LAYERS}")).join(file), &path);
+                    self.rewritten.push(path);
+                }
+            }
+        }
     }
 
     /// Shows the parents of the source above the working directory.

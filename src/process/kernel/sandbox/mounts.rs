@@ -35,6 +35,10 @@ pub(super) struct Mount {
 }
 
 impl Mount {
+    pub fn machine_path(&self, host: &Path) -> Option<PathBuf> {
+        rebase(host, &self.host, &self.path)
+    }
+
     pub fn host_path(&self, path: &Path) -> Option<PathBuf> {
         rebase(path, &self.path, &self.host)
     }
@@ -80,7 +84,10 @@ impl Mounts {
                 Step::Directory(path) => create_directory(&staged(path), 0o755)?,
                 Step::File(path, content) => {
                     fs::write(staged(path), content)?;
-                    fs::set_permissions(staged(path), Permissions::from_mode(0o644))?;
+                    fs::set_permissions(
+                        staged(path),
+                        Permissions::from_mode(Step::file_mode(content)),
+                    )?;
                 }
                 Step::Symlink { path, target } => symlink(target, staged(path))?,
                 Step::Bind { host, path } | Step::Union { host, path, .. } => {
@@ -124,7 +131,7 @@ impl Mounts {
     }
 
     fn exclusive_path(&self, host: &Path) -> Option<PathBuf> {
-        self.exclusive.iter().find_map(|mount| rebase(host, &mount.host, &mount.path))
+        self.exclusive.iter().find_map(|mount| mount.machine_path(host))
     }
 
     /// Notes that the program opens a file by this machine path.

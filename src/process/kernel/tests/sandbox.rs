@@ -3,14 +3,14 @@
 
 use std::{
     fs,
-    os::unix::fs::PermissionsExt as _,
+    os::unix::fs::{PermissionsExt as _, symlink},
     path::{Path, PathBuf},
     process::Command,
 };
 
 use tempfile::TempDir;
 
-use super::{run_on_machine, run_program};
+use super::{PYTHON, run_on_machine, run_program};
 use crate::{MachineFiles, Program, Termination};
 
 /// A machine whose source is `scenario` in a project, in the host's temporary directory.
@@ -222,6 +222,63 @@ fn a_program_finds_the_commands_that_its_caller_would() {
     machine.inherited = vec![("PATH", path)];
     let expected = "/retrial/venv/bin/sort /retrial/venv\n/retrial/bin/unnamed\n";
     assert_eq!(machine.run("./run named"), expected);
+}
+
+/// Creates a virtual environment as pip would, with a compiled module, a console script and an editable install.
+const INSTALL: &str = r##"
+import glob, os, py_compile, sys, venv
+root = sys.argv[1]
+venv.create(root, symlinks=True)
+[site] = glob.glob(root + "/lib/*/site-packages")
+def write(path, text):
+    with open(path, "w") as file: file.write(text)
+    os.chmod(path, 0o755)
+    if path.endswith(".py"): py_compile.compile(path)
+write(site + "/installed.py", "def f(): pass")
+write(site + "/project.pth", os.path.abspath("../lib"))
+write(os.path.abspath("../lib/editable.py"), "")
+quotes = "'" * 3
+detour = f"""/bin/sh\n{quotes}exec' "{root}/bin/python" "$0" "$@"\n' {quotes}"""
+write(root + "/bin/tool", "#!" + (detour if " " in root else root + "/bin/python") + """
+import editable, installed, os, sys
+print(sys.prefix, editable.__file__, os.listdir(), id(bytes(9999)))
+print([len(open(it, "rb").read()) for it in (installed.__cached__, editable.__cached__, sys.prefix + "/pyvenv.cfg")])
+""")
+"##;
+
+#[test]
+#[ignore = "needs Python"]
+fn a_program_cannot_tell_where_its_virtual_environment_is() {
+    let places = ["project/a/.venv", &format!("{0}/{0}/venv", "élse where".repeat(15))];
+    let [inside, outside] = places.map(|place| {
+        let mut machine = Machine::new("a", 0o644);
+        let venv = machine.host.path().join(place);
+        let mut install = Command::new(&*PYTHON);
+        install.args(["-c", INSTALL]).arg(&venv).current_dir(&machine.source);
+        assert!(install.status().unwrap().success());
+        machine.inherited = vec![("PATH", format!("{}/bin:/usr/bin:/bin", venv.display()))];
+        machine
+    });
+    let printed = inside.run("tool");
+    assert_eq!(printed, outside.run("tool"));
+    let start = "/retrial/venv /retrial/up3/up2/up1/lib/editable.py ['logs']";
+    assert!(printed.starts_with(start), "{printed}");
+    assert!(inside.run("test ! -w .venv/bin/tool; .venv/bin/tool").starts_with(start));
+}
+
+#[test]
+fn node_modules_have_a_fixed_path_unless_they_link_into_a_workspace() {
+    let mut machine = Machine::new("a", 0o644);
+    let modules = machine.host.path().join("cache/node_modules");
+    write(&modules.join("@scope/a/index.js"), "", 0o644);
+    machine.inherited = vec![("NODE_PATH", modules.display().to_string())];
+    let fixed = "/retrial/node/node_modules/@scope/a\n";
+    assert_eq!(machine.run("realpath -e $NODE_PATH/@scope/a"), fixed);
+    machine.inherited.clear();
+    symlink(&modules, machine.source.join("node_modules")).unwrap();
+    assert_eq!(machine.run("realpath -e node_modules/@scope/a"), fixed);
+    symlink("../../../project/lib", modules.join("@scope/b")).unwrap();
+    assert_eq!(machine.run("cat $(realpath node_modules/@scope/b/shared)"), "shared\n");
 }
 
 #[test]
