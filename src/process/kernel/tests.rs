@@ -16,6 +16,7 @@ mod descriptors;
 mod disk;
 mod files;
 mod fuzz;
+mod hosts;
 mod policy;
 mod sandbox;
 mod signals;

@@ -16,7 +16,7 @@ use crate::{MachineFiles, Program, Termination};
 /// A machine whose source is `scenario` in a project, in the host's temporary directory.
 pub(super) struct Machine {
     host: TempDir,
-    source: PathBuf,
+    pub source: PathBuf,
     inherited: Vec<(&'static str, String)>,
 }
 
