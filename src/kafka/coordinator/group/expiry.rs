@@ -92,11 +92,11 @@ impl GroupCoordinator {
     }
 
     fn is_over(&self, now: Now, value: &OffsetValue, from: &CountsFrom) -> bool {
-        let from = match from {
-            CountsFrom::Never => return false,
-            _ if let Some(at) = value.expires_at => return now.timestamp() >= at,
-            CountsFrom::Commit => value.committed_at,
-            CountsFrom::Empty(since) => since.unwrap_or(value.committed_at),
+        let from = match (from, value.expires_at) {
+            (CountsFrom::Never, _) => return false,
+            (_, Some(at)) => return now.timestamp() >= at,
+            (CountsFrom::Commit, None) => value.committed_at,
+            (CountsFrom::Empty(since), None) => since.unwrap_or(value.committed_at),
         };
         let retention =
             i64::try_from(self.config.offsets_retention.as_millis()).unwrap_or(i64::MAX);
