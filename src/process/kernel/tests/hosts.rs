@@ -10,9 +10,21 @@ fn run_as(host: &str, filters: &[&str]) {
     let directory = tempfile::tempdir().unwrap();
     let library = directory.path().join("emulate.so");
     let source = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../tests/hosts/emulate.c");
-    assert!(Command::new("cc").args(["-shared", "-fPIC", source, "-o"]).arg(&library).status().unwrap().success());
+    assert!(
+        Command::new("cc")
+            .args(["-shared", "-fPIC", source, "-o"])
+            .arg(&library)
+            .status()
+            .unwrap()
+            .success()
+    );
     let ran = Command::new("timeout")
-        .args(["900", "env", &format!("LD_PRELOAD={}", library.display()), &format!("EMULATED_HOST={host}")])
+        .args([
+            "900",
+            "env",
+            &format!("LD_PRELOAD={}", library.display()),
+            &format!("EMULATED_HOST={host}"),
+        ])
         .arg(std::env::current_exe().unwrap())
         .args(["--include-ignored", "--skip=emulated_", "tests::hosts::"])
         .args(filters)
@@ -52,7 +64,11 @@ fn a_script_and_its_interpreter_see_their_paths_on_the_machine() {
 #[ignore = "needs Perl"]
 fn no_descriptor_changes_the_source() {
     let machine = Machine::new("a", 0o644);
-    let state = || ["logs", "logs/old"].map(|it| fs::metadata(machine.source.join(it)).unwrap()).map(|it| (it.ctime(), it.ctime_nsec()));
+    let state = || {
+        ["logs", "logs/old"]
+            .map(|it| fs::metadata(machine.source.join(it)).unwrap())
+            .map(|it| (it.ctime(), it.ctime_nsec()))
+    };
     let before = state();
     machine.run(r#"perl -e 'for $name ("logs/old", "logs") { open(F, $name) or die; $link = "/proc/self/fd/" . fileno F;
         chmod 0777, *F, $link; utime 1, 1, *F, $link; truncate $link, 0; sysopen(G, $link, 512); system "ln -L $name own" }'"#);

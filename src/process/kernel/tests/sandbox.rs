@@ -274,7 +274,9 @@ fn node_modules_have_a_fixed_path_unless_they_link_into_a_workspace() {
     machine.inherited = vec![("NODE_PATH", modules.display().to_string())];
     let fixed = "/retrial/node/node_modules/@scope/a\n";
     assert_eq!(machine.run("realpath -e $NODE_PATH/@scope/a"), fixed);
-    machine.inherited.clear();
+    let machine = Machine::new("a", 0o644);
+    let modules = machine.host.path().join("cache/node_modules");
+    write(&modules.join("@scope/a/index.js"), "", 0o644);
     symlink(&modules, machine.source.join("node_modules")).unwrap();
     assert_eq!(machine.run("realpath -e node_modules/@scope/a"), fixed);
     symlink("../../../project/lib", modules.join("@scope/b")).unwrap();
