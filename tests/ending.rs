@@ -154,7 +154,7 @@ fn a_set_up_error_ends_the_trial_with_its_remedy() {
 }
 
 #[test]
-#[ignore = "needs Linux 5.19 and ptrace"]
+#[ignore = "needs Linux 5.15 and ptrace"]
 fn every_report_of_a_set_up_error_has_the_last_output_and_exit_code_2() {
     let file =
         Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/programs/charge.scenario.toml");

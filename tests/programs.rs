@@ -122,7 +122,7 @@ fn a_program_does_the_same_in_real_time() {
 }
 
 #[test]
-#[ignore = "needs Linux 5.19 and ptrace"]
+#[ignore = "needs Linux 5.15 and ptrace"]
 #[allow(clippy::disallowed_methods, reason = "the clock that ordinary processes read")]
 fn the_world_has_the_date_of_this_computer_in_real_time() {
     let began = UNIX_EPOCH.elapsed().unwrap().as_millis() as i64;
@@ -137,7 +137,7 @@ fn the_world_has_the_date_of_this_computer_in_real_time() {
 }
 
 #[test]
-#[ignore = "needs Linux 5.19 and ptrace"]
+#[ignore = "needs Linux 5.15 and ptrace"]
 fn a_program_first_starts_when_the_cluster_is_there() {
     let trial = run(&["producers.shop.program=['true']", "cluster.brokers=3"], 1);
     let before = trial.history.events.iter().take_while(|event| &*event.node != "shop");
@@ -147,7 +147,7 @@ fn a_program_first_starts_when_the_cluster_is_there() {
 }
 
 #[test]
-#[ignore = "needs Linux 5.19 and ptrace"]
+#[ignore = "needs Linux 5.15 and ptrace"]
 fn a_program_that_cannot_start_is_restarted_ever_more_slowly() {
     let restart = "producers.shop.app.restart-after=1s";
     let waits = "[[step]]\nwhen = 'error'\ndo = 'note'\n";
@@ -217,7 +217,7 @@ fn a_real_server_is_reached_only_if_the_file_names_it() {
 }
 
 #[test]
-#[ignore = "needs Linux 5.19 and ptrace"]
+#[ignore = "needs Linux 5.15 and ptrace"]
 fn endless_output_ends_a_program_in_both_kinds_of_time() {
     for time in ["run.real-time=false", "run.real-time=true"] {
         let trial = run(&[time, "producers.shop.program=['yes']"], 1);
@@ -247,7 +247,7 @@ fn wait_until(what: &str, is_so: impl Fn() -> bool) {
 }
 
 #[test]
-#[ignore = "needs Linux 5.19 and ptrace"]
+#[ignore = "needs Linux 5.15 and ptrace"]
 fn no_process_of_a_program_outlives_a_killed_run() {
     for (number, flag) in [None, Some("--real-time")].into_iter().enumerate() {
         // The child makes no system call, so it never learns that the run has ended.
@@ -271,7 +271,7 @@ fn no_process_of_a_program_outlives_a_killed_run() {
 }
 
 #[test]
-#[ignore = "needs Linux 5.19 and ptrace"]
+#[ignore = "needs Linux 5.15 and ptrace"]
 fn a_container_needs_real_time() {
     let trial = run(&["producers.shop.program=['docker', 'run', 'shop']"], 1);
     assert_eq!(outputs(&trial), ["a container runs only in real time: add --real-time"]);

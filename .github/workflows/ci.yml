@@ -41,7 +41,7 @@ jobs:
         with:
           python-version: "3.11"
       - uses: mamba-org/setup-micromamba@v2
-      - name: Allow user namespaces
+      - name: Allow user namespaces, so that hosts with and without them are compared
         run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
       - run: .ci/run
 
@@ -58,9 +58,6 @@ jobs:
       - uses: actions/checkout@v5
       - uses: dtolnay/rust-toolchain@stable
       - uses: Swatinem/rust-cache@v2
-      - name: Allow user namespaces
-        if: runner.os == 'Linux'
-        run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
       - run: cargo test --locked
 
   image:
@@ -69,11 +66,9 @@ jobs:
     timeout-minutes: 45
     steps:
       - uses: actions/checkout@v5
-      - name: Allow user namespaces
-        run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
       - run: docker build --tag retrial .
       - name: Run a real program in virtual time, twice
         run: >-
-          docker run --rm --security-opt seccomp=unconfined --security-opt apparmor=unconfined
+          docker run --rm --security-opt seccomp=unconfined
           --volume "$PWD/examples/aiokafka:/work"
           --entrypoint sh retrial -c 'pip install aiokafka && retrial run . --seeds 1..=2 --twice'

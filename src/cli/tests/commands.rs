@@ -211,7 +211,7 @@ fn a_replay_stops_at_a_moment_and_shows_the_cluster() {
 }
 
 #[test]
-#[ignore = "needs Linux 5.19 and ptrace"]
+#[ignore = "needs Linux 5.15 and ptrace"]
 fn the_output_of_a_program_is_shown_by_run_replay_json_and_page() {
     let dir = tempfile::tempdir().unwrap();
     let paths = ["t.scenario.toml", "t.trace", "t.html"].map(|name| dir.path().join(name));

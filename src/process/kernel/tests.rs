@@ -159,7 +159,7 @@ fn run_python(seed: u64, script: &str) -> Ran {
 }
 
 #[test]
-#[ignore = "needs Linux 5.19 and ptrace"]
+#[ignore = "needs Linux 5.15 and ptrace"]
 fn a_program_sleeps_in_virtual_time() {
     let ran = run_program(1, "sleep", &["1000"]);
     assert_eq!(ran.termination, Termination::Exited(0));
@@ -167,7 +167,7 @@ fn a_program_sleeps_in_virtual_time() {
 }
 
 #[test]
-#[ignore = "needs Linux 5.19 and ptrace"]
+#[ignore = "needs Linux 5.15 and ptrace"]
 fn a_shell_starts_other_programs() {
     let script = "echo \"$(date -u +%Y)\" | tr 0 o | sed s/6/six/; sleep 3 & wait; exit 3";
     let ran = run_program(1, "sh", &["-c", script]);
@@ -226,7 +226,7 @@ with socket.create_connection(('server', 7)) as s:
 }
 
 #[test]
-#[ignore = "needs Linux 5.19 and ptrace"]
+#[ignore = "needs Linux 5.15 and ptrace"]
 fn a_program_that_exceeds_a_limit_fails_with_a_message() {
     let failed = |script| match run_program(1, "sh", &["-c", script]).termination {
         Termination::Failed(sentence) => sentence,
@@ -433,7 +433,7 @@ print(round((time.monotonic() - start) * 1000))
 }
 
 #[test]
-#[ignore = "needs Linux 5.19 and ptrace"]
+#[ignore = "needs Linux 5.15 and ptrace"]
 fn nothing_under_proc_reveals_the_host() {
     let ran = run_program(1, "cat", &["/proc/self/io", "/proc/1/stat", "/proc/self/mountinfo"]);
     assert!(ran.printed.starts_with("rchar: 0\n"), "{ran:?}");
@@ -441,7 +441,7 @@ fn nothing_under_proc_reveals_the_host() {
 }
 
 #[test]
-#[ignore = "needs Linux 5.19 and ptrace"]
+#[ignore = "needs Linux 5.15 and ptrace"]
 fn a_thread_that_waits_for_a_file_lets_others_run() {
     let ran =
         run_program(1, "sh", &["-c", "(sleep 0.001; :> there) & until [ -e there ]; do :; done"]);
@@ -472,14 +472,14 @@ print([os.stat(name).st_ino == first for name in ['old', 'link', 'log']], os.sta
 }
 
 #[test]
-#[ignore = "needs Linux 5.19 and ptrace"]
+#[ignore = "needs Linux 5.15 and ptrace"]
 fn output_has_its_usual_paths() {
     let script = "echo one > /dev/stdout; echo two | cat /dev/stdin > /proc/self/fd/2";
     assert_eq!(run_program(1, "sh", &["-c", script]).printed, "one\ntwo\n");
 }
 
 #[test]
-#[ignore = "needs Linux 5.19 and ptrace"]
+#[ignore = "needs Linux 5.15 and ptrace"]
 fn a_program_changes_the_mode_of_its_own_files_only() {
     let outside = tempfile::NamedTempFile::new().unwrap();
     let outside = outside.path().to_str().unwrap();
@@ -489,7 +489,7 @@ fn a_program_changes_the_mode_of_its_own_files_only() {
 }
 
 #[test]
-#[ignore = "needs Linux 5.19 and ptrace"]
+#[ignore = "needs Linux 5.15 and ptrace"]
 fn a_wait_that_is_not_simulated_is_named() {
     let source = r#"int main() {
         mkfifo("pipe", 0600);
@@ -502,7 +502,7 @@ fn a_wait_that_is_not_simulated_is_named() {
 }
 
 #[test]
-#[ignore = "needs Linux 5.19 and ptrace"]
+#[ignore = "needs Linux 5.15 and ptrace"]
 fn execve_works_after_standard_streams_were_moved_or_closed() {
     let script = "echo one >&2; /bin/echo two; /bin/echo three <&-";
     assert_eq!(run_program(1, "sh", &["-c", script]).printed, "one\ntwo\nthree\n");

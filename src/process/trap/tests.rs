@@ -68,7 +68,7 @@ fn output(mut supervisor: Supervisor, clock: ClockPage) -> (String, ExitStatus) 
 }
 
 #[test]
-#[ignore = "needs Linux 5.19 and ptrace"]
+#[ignore = "needs Linux 5.15 and ptrace"]
 fn a_program_reads_the_clock_that_it_is_given() {
     let clock =
         ClockPage { monotonic: 5_000_000_000, wall_offset: 1_767_225_600_000_000_000, step: 1 };
@@ -77,7 +77,7 @@ fn a_program_reads_the_clock_that_it_is_given() {
 }
 
 #[test]
-#[ignore = "needs Linux 5.19 and ptrace"]
+#[ignore = "needs Linux 5.15 and ptrace"]
 fn a_program_writes_only_where_it_may() {
     let shell = start("/bin/sh", &["-c", "echo hello > /retrial-was-here; exit 3"], &[]);
     let (printed, exit) = output(shell, ClockPage::default());
@@ -86,7 +86,7 @@ fn a_program_writes_only_where_it_may() {
 }
 
 #[test]
-#[ignore = "needs Linux 5.19 and ptrace"]
+#[ignore = "needs Linux 5.15 and ptrace"]
 fn a_dropped_supervisor_leaves_no_process() {
     let mut sleeper = start("/bin/sleep", &["1000"], &[libc::SYS_clock_nanosleep]);
     let process = sleeper.first();
@@ -99,7 +99,7 @@ fn a_dropped_supervisor_leaves_no_process() {
 }
 
 #[test]
-#[ignore = "needs Linux 5.19 and ptrace"]
+#[ignore = "needs Linux 5.15 and ptrace"]
 fn a_program_that_does_not_exist_is_an_error() {
     let mut nothing = start("/no/such/program", &[], &[]);
     let process = nothing.first();
@@ -133,7 +133,7 @@ fn intercepted_stats(path: &str, external: &ExternalFiles, free_calls: u64) -> u
 }
 
 #[test]
-#[ignore = "needs Linux 5.19 and ptrace"]
+#[ignore = "needs Linux 5.15 and ptrace"]
 #[cfg(target_arch = "x86_64")]
 fn the_fast_path_stats_external_files_while_it_has_free_calls() {
     let except = &[Path::new("/dev/"), Path::new("/etc")];
