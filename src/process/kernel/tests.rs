@@ -12,6 +12,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 use crate::{Hosts, MachineDisk, Observer, Output, Program, Termination, Writer, run};
 
+mod arm;
 mod descriptors;
 mod disk;
 mod files;

@@ -1,6 +1,7 @@
-//! Patches a process after execve(2): its vDSO clocks, its time stamp counter and its `AT_RANDOM` bytes.
+//! Patches a process after execve(2): its vDSO clocks, its time stamp counter, its `AT_RANDOM` bytes, and on ARM the
+//! features of its processor.
 
-use std::{io, ptr};
+use std::{io, ops::Range, ptr};
 
 use object::{Object, ObjectSymbol, read::elf::ElfFile64};
 
@@ -21,11 +22,25 @@ const VDSO_BYTES: usize = 64 << 10;
 
 const KILLED: &str = "the program was killed while it was being traced";
 
-/// The values of `AT_SYSINFO_EHDR` and `AT_RANDOM` in the auxiliary vector (getauxval(3)).
-struct Auxv {
-    vdso: Option<u64>,
-    random: Option<u64>,
+/// An entry of the auxiliary vector (getauxval(3)).
+struct AuxvEntry {
+    kind: u64,
+    value: u64,
+    /// The address of the value.
+    address: u64,
 }
+
+/// `AT_HWCAP2`, `AT_HWCAP3` and `AT_HWCAP4`.
+const LATER_HWCAPS: [u64; 3] = [26, 29, 30];
+
+/// The bits of `AT_HWCAP` that a program sees on ARM: fp, asimd, aes, pmull, sha1, sha2, crc32, atomics, fphp, asimdhp,
+/// asimdrdm, lrcpc, dcpop and asimddp. Apple's processors and Neoverse have them all, so libraries choose the same code
+/// on each. Among those left out are `cpuid`, which invites reading the model from `MIDR_EL1`, and `rng`, for `RNDR`.
+const ARM_HWCAP: u64 = 0x11_97fb;
+
+/// `PR_PAC_SET_ENABLED_KEYS`, and the four keys that sign pointers.
+const SET_ENABLED_KEYS: u64 = 60;
+const POINTER_KEYS: u64 = 0xf;
 
 /// Prepares a process that is stopped before its first instruction. Maps the [`Pages`](crate::pages::Pages) from its
 /// descriptor `shared`, which is then closed, and returns their address. `random` replaces the `AT_RANDOM` bytes, from
@@ -33,7 +48,8 @@ struct Auxv {
 pub(crate) fn prepare(process: Pid, shared: i32, random: [u8; 16]) -> io::Result<u64> {
     let before = Registers::read(process)?;
     let auxv = auxv(process, before.stack())?;
-    if let Some(address) = auxv.random {
+    let value_of = |kind| auxv.iter().find(|it| it.kind == kind).map(|it| it.value);
+    if let Some(address) = value_of(libc::AT_RANDOM) {
         memory::write(process, address, &random)?;
     }
     let protection = libc::PROT_READ | libc::PROT_WRITE | libc::PROT_EXEC;
@@ -49,11 +65,32 @@ pub(crate) fn prepare(process: Pid, shared: i32, random: [u8; 16]) -> io::Result
         let arguments = [libc::SIGSEGV as u64, address, 0, 8, 0, MARK.into()];
         inject_syscall(process, &before, libc::SYS_rt_sigaction, arguments)?;
     }
-    if let Some(vdso) = auxv.vdso {
+    if cfg!(target_arch = "aarch64") {
+        hide_arm_features(process, &before, &auxv)?;
+    }
+    if let Some(vdso) = value_of(libc::AT_SYSINFO_EHDR) {
         replace_clocks(process, vdso, pages + PAGE as u64)?;
     }
     before.write(process)?;
     Ok(pages)
+}
+
+fn hide_arm_features(process: Pid, before: &Registers, auxv: &[AuxvEntry]) -> io::Result<()> {
+    for entry in auxv {
+        if entry.kind == libc::AT_HWCAP {
+            memory::write(process, entry.address, &(entry.value & ARM_HWCAP).to_ne_bytes())?;
+        } else if LATER_HWCAPS.contains(&entry.kind) {
+            memory::write(process, entry.address, &[0; 8])?;
+        }
+    }
+    // Compiled code signs its return addresses without asking, and each execve(2) draws new keys. That would leave
+    // random bits all over the stack.
+    let arguments = [SET_ENABLED_KEYS, POINTER_KEYS, 0, 0, 0, 0];
+    match inject_syscall(process, before, libc::SYS_prctl, arguments) {
+        // The processor has no pointer authentication.
+        Err(error) if error.raw_os_error() == Some(libc::EINVAL) => Ok(()),
+        result => result.map(drop),
+    }
 }
 
 /// Makes a stopped process close a descriptor.
@@ -63,22 +100,19 @@ fn close(process: Pid, descriptor: i32) -> io::Result<()> {
     before.write(process)
 }
 
-fn auxv(process: Pid, stack: u64) -> io::Result<Auxv> {
+fn auxv(process: Pid, stack: u64) -> io::Result<Vec<AuxvEntry>> {
     let mut bytes = vec![0; STACK_BYTES];
     let length = memory::read(process, stack, &mut bytes)?;
     let (words, _) = bytes[..length].as_chunks::<8>();
-    let mut words = words.iter().map(|word| u64::from_ne_bytes(*word));
+    let mut words = words.iter().map(|word| u64::from_ne_bytes(*word)).zip((stack..).step_by(8));
     // The initial stack holds `argc`, `argv`, a null, `envp`, a null, and the auxiliary vector.
-    let arguments = words.next().unwrap_or_default();
-    let mut words = words.skip(arguments as usize + 1).skip_while(|word| *word != 0).skip(1);
-    let mut found = Auxv { vdso: None, random: None };
-    while let (Some(kind), Some(value)) = (words.next(), words.next()) {
-        match kind {
-            libc::AT_NULL => break,
-            libc::AT_SYSINFO_EHDR => found.vdso = Some(value),
-            libc::AT_RANDOM => found.random = Some(value),
-            _ => {}
-        }
+    let (arguments, _) = words.next().unwrap_or_default();
+    let mut words = words.skip(arguments as usize + 1).skip_while(|(word, _)| *word != 0).skip(1);
+    let mut found = Vec::new();
+    while let (Some((kind, _)), Some((value, address))) = (words.next(), words.next())
+        && kind != libc::AT_NULL
+    {
+        found.push(AuxvEntry { kind, value, address });
     }
     Ok(found)
 }
@@ -114,26 +148,32 @@ fn replace_clocks(process: Pid, vdso: u64, code: u64) -> io::Result<()> {
     let file: ElfFile64 = ElfFile64::parse(&bytes[..length]).map_err(io::Error::other)?;
     for symbol in file.dynamic_symbols() {
         let Some(function) = symbol.name().ok().and_then(clock::replacement) else { continue };
-        poke(process, vdso + symbol.address(), &jump_to(code + function))?;
+        let start = vdso + symbol.address();
+        poke(process, start, &jump(start..start + symbol.size(), code + function)?)?;
     }
     Ok(())
 }
 
-/// Returns the instructions for an absolute jump. They clobber only caller-saved registers.
+/// Returns the instructions that make a function jump to an address. They clobber only caller-saved registers.
 #[cfg(target_arch = "x86_64")]
-fn jump_to(address: u64) -> [u8; 12] {
+fn jump(_function: Range<u64>, address: u64) -> io::Result<Vec<u8>> {
     // movabs rax, address; jmp rax
-    let mut code = [0x48, 0xb8, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xe0];
-    code[2..10].copy_from_slice(&address.to_le_bytes());
-    code
+    Ok([&[0x48, 0xb8][..], &address.to_le_bytes(), &[0xff, 0xe0]].concat())
 }
 
+/// The jump is relative, because a function may be a mere tail call, with the next one right behind it.
 #[cfg(target_arch = "aarch64")]
-fn jump_to(address: u64) -> [u8; 16] {
-    // ldr x16, #8; br x16; the address
-    let mut code = [0x50, 0, 0, 0x58, 0, 0x02, 0x1f, 0xd6, 0, 0, 0, 0, 0, 0, 0, 0];
-    code[8..].copy_from_slice(&address.to_le_bytes());
-    code
+fn jump(function: Range<u64>, address: u64) -> io::Result<Vec<u8>> {
+    const BTI_C: u32 = 0xd503_245f;
+    const B: u32 = 0x1400_0000;
+    // With branch target identification, a call must land on `bti c`. No function is then a single instruction.
+    let mut code = if function.end - function.start > 4 { vec![BTI_C] } else { Vec::new() };
+    let distance = address.wrapping_sub(function.start) as i64 / 4 - code.len() as i64;
+    if distance.abs() >= 1 << 25 {
+        return Err(io::Error::other("no memory is free within 128 MiB of the vDSO"));
+    }
+    code.push(B | distance as u32 & ((1 << 26) - 1));
+    Ok(code.into_iter().flat_map(u32::to_le_bytes).collect())
 }
 
 /// Writes to a traced process's memory even if it is read-only, as code is.

@@ -34,6 +34,10 @@ pub(crate) enum Slot {
     NoopCalls,
     NoopEnded,
     /// The cycles that readings have added to the time stamp counter.
+    #[cfg_attr(
+        not(target_arch = "x86_64"),
+        expect(dead_code, reason = "only x86-64 has the counter")
+    )]
     Cycles,
     /// The number of futex addresses that follow.
     Awaited,
