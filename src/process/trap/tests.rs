@@ -120,7 +120,7 @@ fn intercepted_stats(path: &str, external: &ExternalFiles, free_calls: u64) -> u
     let mut intercepted = 0;
     while let Some(call) = next_call(&mut shell) {
         let mut asked = vec![0; path.len() + 1];
-        shell.read(process, call.arguments[1], &mut asked).unwrap();
+        crate::memory::read(process, call.arguments[1], &mut asked).unwrap();
         if asked.strip_suffix(&[0]) == Some(path.as_bytes()) {
             intercepted += 1;
             shell.set_free_calls(free_calls);
