@@ -72,12 +72,12 @@ impl Kernel {
         names: Arc<Hosts>,
         observer: Arc<dyn Observer>,
     ) -> io::Result<Kernel> {
-        let mut arguments = vec![program.file.clone().into_os_string()];
-        arguments.extend(program.arguments.iter().map(Into::into));
         let file_observer = observer.file_observer();
         check_host().map_err(io::Error::other)?;
         program.disk.iter().try_for_each(|disk| disk.boot(program))?;
         let (supervisor, sandbox) = Sandbox::start(program, &names.hosts_file(None), |confined| {
+            let mut arguments = vec![confined.program.file.clone().into_os_string()];
+            arguments.extend(confined.program.arguments.iter().map(Into::into));
             Supervisor::start(&Launch {
                 program: confined.file,
                 arguments: &arguments,

@@ -57,7 +57,7 @@ static HAS_NAMESPACES: LazyLock<bool> = LazyLock::new(|| {
 
 /// What [`Sandbox::start`] decides about a launch.
 pub(crate) struct Confined<'a> {
-    /// The program, with its final environment.
+    /// The program, with its final command and environment.
     pub program: &'a Program,
     /// The machine path of its executable.
     pub file: &'a Path,

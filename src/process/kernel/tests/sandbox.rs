@@ -263,6 +263,8 @@ fn a_program_cannot_tell_where_its_virtual_environment_is() {
     assert_eq!(printed, outside.run("tool"));
     let start = "/retrial/venv /retrial/up3/up2/up1/lib/editable.py ['logs']";
     assert!(printed.starts_with(start), "{printed}");
+    let python = inside.source.join(".venv/bin/python");
+    assert_eq!(inside.run(&format!("echo {}", python.display())), "/retrial/venv/bin/python\n");
     assert!(inside.run("test ! -w .venv/bin/tool; .venv/bin/tool").starts_with(start));
 }
 
