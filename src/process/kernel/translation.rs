@@ -13,7 +13,7 @@ mod operands;
 use std::{
     ffi::OsStr,
     fs::{self, File},
-    io::Read as _,
+    io::{ErrorKind, Read as _},
     os::{
         fd::AsFd as _,
         unix::{
@@ -76,7 +76,9 @@ fn resolve(paths: Paths, call: &Syscall, operand: Operand) -> Result<Resolved, E
 fn resolve_name(paths: Paths, named: PathBuf, operand: Operand) -> Result<Resolved, Errno> {
     let Operand { descriptor, follows, effect, .. } = operand;
     let whole = named.as_os_str().as_bytes();
-    if whole.is_empty() {
+    if whole.is_empty() && effect.changes_directory() {
+        return Err(Errno(libc::ENOENT));
+    } else if whole.is_empty() {
         return Ok(Resolved {
             named,
             place: Place::Descriptor(descriptor),
@@ -122,9 +124,13 @@ impl Resolved {
         let is_allowed = match (&self.place, &self.found) {
             (Place::Descriptor(fd), _) => {
                 let link = paths.proc_link(*fd);
-                sandbox.stores(&link) || fs::read_link(link).map_or(true, |it| is_allowed(&it))
+                match fs::read_link(&link) {
+                    Ok(shown) => is_allowed(&shown) || sandbox.stores(&link),
+                    // The host refuses a descriptor that is not open.
+                    Err(error) => error.kind() == ErrorKind::NotFound || !effect.changes_file(),
+                }
             }
-            (_, Some(_)) if effect == Effect::Create => return Err(Errno(libc::EEXIST)),
+            (_, Some(_)) if effect.is_exclusive() => return Err(Errno(libc::EEXIST)),
             (Place::Path(path), found) if found.is_none() || effect == Effect::Remove => {
                 sandbox.is_writable(path) && path.parent().is_some_and(|it| sandbox.is_writable(it))
             }
@@ -169,7 +175,9 @@ impl Resolved {
 pub(crate) fn files_to_copy(paths: Paths, call: &Syscall) -> Vec<PathBuf> {
     let all =
         operands(call).into_iter().flat_map(|(first, second)| [Some(first), second]).flatten();
-    let changed = all.filter(|it| it.effect.changes_file() || it.effect.changes_directory());
+    let changed = all.filter(|it| {
+        it.effect.changes_file() || it.effect.changes_directory() || it.effect == Effect::Enter
+    });
     let copies = changed
         .filter_map(|it| Some(resolve(paths, call, it).ok()?.to_copy(it.effect)?.to_owned()));
     copies.filter(|path| paths.sandbox.is_in_source(path)).collect()
@@ -198,13 +206,11 @@ pub(crate) fn pass_through(paths: Paths, call: &Syscall) -> SyscallResult {
     }
     for (operand, resolved) in &all {
         match resolved.check(paths, operand.effect) {
-            // access(2) changes nothing, and a device is writable on a read-only mount.
+            // access(2) changes nothing, and a device or a pipe is writable on a read-only mount.
             Err(_)
                 if is_access(call)
-                    && resolved
-                        .found
-                        .as_ref()
-                        .is_some_and(|it| it.file_type().is_char_device()) => {}
+                    && resolved.found.as_ref().is_none_or(|it| it.file_type().is_char_device()) => {
+            }
             checked => checked?,
         }
         resolved.to_copy(operand.effect).map_or(Ok(()), |path| sandbox.copy_up(path))?;
@@ -212,10 +218,10 @@ pub(crate) fn pass_through(paths: Paths, call: &Syscall) -> SyscallResult {
     if let [(_, from), (_, to)] = &all[..] {
         let is_renamed = first.effect == Effect::Remove;
         // As in overlayfs. Under another name, the stubs in the directory would be plain links.
-        let has_stubs = |it: &Resolved| matches!(&it.place, Place::Path(path) if sandbox.mounts.as_ref().is_some_and(|mounts| mounts.has_stubs(path)));
+        let has_originals = |it: &Resolved| matches!(&it.place, Place::Path(path) if sandbox.mounts.as_ref().is_some_and(|mounts| mounts.has_originals(path)));
         if is_renamed
-            && (has_stubs(from)
-                || rename_flags(call).contains(RenameFlags::EXCHANGE) && has_stubs(to))
+            && (has_originals(from)
+                || rename_flags(call).contains(RenameFlags::EXCHANGE) && has_originals(to))
         {
             return Err(Errno(libc::EXDEV));
         }

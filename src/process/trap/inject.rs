@@ -90,9 +90,14 @@ impl<'a> Tracee<'a> {
 
     /// Runs a call, and returns its result or negated error number.
     pub fn run(&self, call: &Injected) -> io::Result<i64> {
-        self.start(call)?;
-        wait_for_stop(self.call.thread)?;
-        Ok(Registers::read(self.call.thread)?.result())
+        loop {
+            self.start(call)?;
+            wait_for_stop(self.call.thread)?;
+            let result = Registers::read(self.call.thread)?.result();
+            if !is_cancelled(result) {
+                return Ok(result);
+            }
+        }
     }
 
     pub fn close(&self, descriptor: i32) -> io::Result<()> {
@@ -104,11 +109,18 @@ impl<'a> Tracee<'a> {
         if !call.data.is_empty() {
             self.write_scratch(&call.data)?;
         }
-        self.enter(call)?;
-        if intercepts(self.filter, call.number as u32, call.arguments) {
-            self.listener.send(self.listener.receive_from(self.call.thread)?.id, None)?;
+        loop {
+            self.enter(call)?;
+            if !intercepts(self.filter, call.number as u32, call.arguments) {
+                return Ok(());
+            }
+            // Stopping or freezing the thread cancels a call that waits for its response.
+            match self.listener.receive_from(self.call.thread)? {
+                Some(waiting) if self.listener.send(waiting.id, None)? => return Ok(()),
+                Some(_) => drop(wait_for_stop(self.call.thread)?),
+                None => {}
+            }
         }
-        Ok(())
     }
 
     fn write_scratch(&self, data: &[u8]) -> io::Result<()> {
@@ -156,19 +168,21 @@ impl<'a> Tracee<'a> {
     pub fn restore(self) -> io::Result<()> {
         self.rewind(&Injected::from(&self.call))?;
         detach(self.call.thread)?;
-        self.wait_for_call()
+        self.listener.renew(self.call.thread).map(drop)
     }
 
     /// Like [`Self::restore`], but the thread stays traced, and stops at the end of its call.
     pub fn restore_traced(self) -> io::Result<()> {
-        self.enter(&Injected::from(&self.call))?;
-        self.wait_for_call()
-    }
-
-    fn wait_for_call(self) -> io::Result<()> {
-        match self.listener.register(self.listener.receive_from(self.call.thread)?)? {
-            None => Ok(()),
-            Some(_) => Err(io::Error::other("a signal from outside interrupted the program")),
+        loop {
+            self.enter(&Injected::from(&self.call))?;
+            if self.listener.renew(self.call.thread)? {
+                return Ok(());
+            }
         }
     }
+}
+
+/// True for the result, `ERESTARTSYS` or [`ERESTARTNOINTR`], of a call that a signal has cancelled before it had an effect.
+pub(crate) fn is_cancelled(result: i64) -> bool {
+    matches!(result, -512 | ERESTARTNOINTR)
 }

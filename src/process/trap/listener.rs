@@ -55,8 +55,9 @@ impl Listener {
         self.read()?.map_or(Ok(None), |call| self.register(call))
     }
 
-    /// Waits for the imminent call of one thread, which is not registered, and queues those of others.
-    pub fn receive_from(&self, thread: Pid) -> io::Result<Syscall> {
+    /// Waits for the imminent call of one thread, which is not registered, and queues those of others. Returns `None` if a
+    /// signal has cancelled the call of a traced thread, which is then at its syscall-exit-stop.
+    pub fn receive_from(&self, thread: Pid) -> io::Result<Option<Syscall>> {
         loop {
             let mut ready = pollfd(&self.descriptor);
             // SAFETY: the kernel changes only a live struct.
@@ -65,19 +66,29 @@ impl Listener {
                 // The host may have killed it. A thread that lives has memory, and only this address is bad.
                 match memory::read(thread, 0, &mut [0]) {
                     Err(gone) if gone.raw_os_error() == Some(libc::ESRCH) => return Err(gone),
+                    _ if has_trapped(thread) => return Ok(None),
                     _ => continue,
                 }
             }
             match self.read()? {
-                Some(call) if call.thread == thread => return Ok(call),
+                Some(call) if call.thread == thread => return Ok(Some(call)),
                 Some(call) => self.queued.borrow_mut().extend(self.register(call)?),
                 None => {}
             }
         }
     }
 
+    /// Waits for a thread to make its call again. Returns false where [`Self::receive_from`] returns `None`.
+    pub fn renew(&self, thread: Pid) -> io::Result<bool> {
+        let Some(call) = self.receive_from(thread)? else { return Ok(false) };
+        match self.register(call)? {
+            None => Ok(true),
+            Some(_) => Err(io::Error::other("a signal from outside interrupted the program")),
+        }
+    }
+
     /// Notes that a call waits. Returns it, without the mark of a diversion, if it is new.
-    pub fn register(&self, mut call: Syscall) -> io::Result<Option<Syscall>> {
+    fn register(&self, mut call: Syscall) -> io::Result<Option<Syscall>> {
         let mut all = self.waiting.borrow_mut();
         // A thread that has had no response cannot have gone on to another call.
         let is_same = |known: &Waiting| Syscall { id: call.id, ..known.latest } == call;
@@ -182,9 +193,22 @@ impl Listener {
             newfd_flags: if closes_on_exec { libc::O_CLOEXEC as u32 } else { 0 },
         };
         let request = libc::SECCOMP_IOCTL_NOTIF_ADDFD;
-        // SAFETY: the pointer is to a live struct of the type that this ioctl reads.
-        let number = unsafe { libc::ioctl(self.descriptor.as_raw_fd(), request, &raw mut given) };
-        if number < 0 { Err(io::Error::last_os_error()) } else { Ok(number) }
+        loop {
+            // SAFETY: the pointer is to a live struct of the type that this ioctl reads.
+            let number =
+                unsafe { libc::ioctl(self.descriptor.as_raw_fd(), request, &raw mut given) };
+            if number >= 0 {
+                return Ok(number);
+            }
+            let error = io::Error::last_os_error();
+            match error.raw_os_error() {
+                Some(libc::EINTR) => {}
+                Some(libc::ENOENT | libc::ESRCH) if self.renew(call.thread)? => {
+                    given.id = self.latest(call)?.id
+                }
+                _ => return Err(error),
+            }
+        }
     }
 
     /// Forgets the calls of a process that has exited or has a new image, before the host reuses its threads' ids.
@@ -197,4 +221,15 @@ impl Listener {
 
 pub(crate) fn pollfd(descriptor: &OwnedFd) -> libc::pollfd {
     libc::pollfd { fd: descriptor.as_raw_fd(), events: libc::POLLIN, revents: 0 }
+}
+
+/// True if a thread has reached a new ptrace stop.
+fn has_trapped(thread: Pid) -> bool {
+    let options = libc::WSTOPPED | libc::WNOHANG | libc::__WALL;
+    // SAFETY: all fields are integers, and the kernel writes into a live variable.
+    unsafe {
+        let mut info: libc::siginfo_t = std::mem::zeroed();
+        libc::waitid(libc::P_PID, thread as libc::id_t, &raw mut info, options);
+        info.si_code == libc::CLD_TRAPPED
+    }
 }

@@ -8,7 +8,7 @@ use std::io;
 use crate::{
     Pid, Supervisor, Syscall,
     image::{detach, wait_for_stop},
-    inject::{Injected, SYSCALL_STOP},
+    inject::{Injected, SYSCALL_STOP, is_cancelled},
     launch::open_pidfd,
     memory,
     registers::{Registers, ptrace},
@@ -46,7 +46,11 @@ impl Supervisor {
             self.processes.insert(child, open_pidfd(child)?);
             start(child, call, stores)?;
         }
-        restored.map(|()| child)
+        restored?;
+        if child.is_err_and(|error| is_cancelled(-i64::from(error))) {
+            return self.spawn(call, arguments, stores);
+        }
+        Ok(child)
     }
 }
 

@@ -15,7 +15,7 @@ use crate::{
     fast_path::{CallSite, ExternalFiles, FastPaths},
     filter::Instruction,
     image,
-    inject::{Injected, Tracee},
+    inject::{Injected, Tracee, is_cancelled},
     launch::{Features, Launched, kill, wait_for_exit},
     listener::{Listener, pollfd},
     memory,
@@ -198,6 +198,9 @@ impl Supervisor {
             let error = Registers::read(call.thread)?.result();
             tracee.close(spare)?;
             tracee.restore()?;
+            if is_cancelled(error) {
+                return self.execve(call, exec, process, random);
+            }
             return self.complete(call, error).map(|()| false);
         }
         self.listener.forget_process(process);

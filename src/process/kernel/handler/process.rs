@@ -116,8 +116,11 @@ impl Kernel {
         {
             return Err(Errno(libc::EINVAL));
         }
-        // Each process has one table of virtual descriptors.
-        if flags & !CLONE_FLAGS != 0 || has(libc::CLONE_THREAD) != has(libc::CLONE_FILES) {
+        // Each process has one table of virtual descriptors, and one working directory against which its paths are checked.
+        if flags & !CLONE_FLAGS != 0
+            || has(libc::CLONE_THREAD) != has(libc::CLONE_FILES)
+            || has(libc::CLONE_THREAD) && !has(libc::CLONE_FS)
+        {
             return Err(self
                 .reporter
                 .unsupported(format!("clone with flags {flags:#x}"), libc::EINVAL));

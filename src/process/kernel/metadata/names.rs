@@ -69,6 +69,9 @@ impl Metadata<'_> {
 
     /// Prepares for an open(2) with these flags of a real file, which has this metadata if it exists.
     pub fn before_open(&mut self, path: PathBuf, found: Option<&fs::Metadata>, flags: i32) {
+        if let Some(found) = found {
+            self.copy_for_reader(&path, found);
+        }
         let writes = flags & (libc::O_WRONLY | libc::O_RDWR | libc::O_TRUNC) != 0;
         match found {
             Some(found) if found.is_file() && flags & libc::O_PATH == 0 => {

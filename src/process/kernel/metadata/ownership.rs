@@ -9,7 +9,15 @@ use std::{fs, io, os::unix::fs::symlink, path::Path};
 use rustix::fs::AtFlags;
 
 use super::{Metadata, real_mtime, times::set_times};
-use crate::{errno::Errno, files::link_to, limits::MAX_FILE_BYTES, sandbox::is_foreign};
+use crate::{
+    errno::Errno,
+    files::{descriptors_of, link_to},
+    limits::MAX_FILE_BYTES,
+    sandbox::is_foreign,
+};
+
+/// The size up to which an emulated overlay copies a file even for a reader.
+const MAX_EAGER_BYTES: u64 = 1 << 20;
 
 /// The start of the name of a copy until it is complete.
 const INCOMPLETE: &str = ".retrial-copy";
@@ -55,7 +63,30 @@ impl Metadata<'_> {
     /// Copies a file of the source where an overlay is emulated. The program does not hear of it.
     pub fn copy_up(&mut self, path: &Path) -> io::Result<()> {
         let sandbox = self.sandbox;
+        let is_same = |link: &Path| sandbox.path_of(link).is_ok_and(|it| it == path);
+        let mut links = self.tasks.processes.iter().flat_map(|it| descriptors_of(it.id));
+        if sandbox.is_in_source(path) && links.any(|(_, link)| is_same(&link)) {
+            let what = format!(
+                "a change of {} that its open descriptors see, on a host without user namespaces",
+                path.display()
+            );
+            self.reporter.unsupported(what, libc::ENOTSUP);
+        }
         self.without_file_events(|| sandbox.copy_up(path))
+    }
+
+    /// Copies a file of the source that is being opened, so that the descriptor sees later changes and meets later locks.
+    /// Large files and packages would cost too much; [`Self::copy_up`] reports it if that comes to matter.
+    pub(super) fn copy_for_reader(&mut self, path: &Path, found: &fs::Metadata) {
+        let sandbox = self.sandbox;
+        if sandbox.is_in_source(path)
+            && sandbox.is_writable(path)
+            && found.len() <= MAX_EAGER_BYTES
+            && !path.iter().any(|name| name == "node_modules" || name == "site-packages")
+        {
+            // If this fails, the original can still be read.
+            let _ = self.without_file_events(|| sandbox.copy_up(path));
+        }
     }
 
     /// Reports it if the program is about to change a directory that no copy covers.

@@ -19,7 +19,10 @@ use std::{
 use retrial_trap::Step;
 use rustix::fs::{AtFlags, CWD, FileType, Mode, Timespec, Timestamps};
 
-use crate::machine_files::{create_directory, remove_tree};
+use crate::{
+    limits::MAX_FILE_BYTES,
+    machine_files::{create_directory, remove_tree},
+};
 
 /// The file in a private directory whose presence says that the working directory has got its stubs.
 pub(super) const STUBS: &str = "stubs";
@@ -154,14 +157,16 @@ impl Mounts {
         self.overlay.as_ref().is_some_and(|it| it.stub_above(path).is_some())
     }
 
-    /// True if there is a stub below this canonical machine path.
-    pub fn has_stubs(&self, path: &Path) -> bool {
+    /// True if a stub or an unchanged copy is below this canonical machine path.
+    pub fn has_originals(&self, path: &Path) -> bool {
         let source = self.overlay.as_ref().and_then(|it| rebase(path, &it.upper.path, &it.lower));
         let source = source.filter(|it| it.symlink_metadata().is_ok_and(|it| it.is_dir()));
-        let entries = source.into_iter().flat_map(fs::read_dir).flatten().flatten();
-        entries
-            .map(|it| path.join(it.file_name()))
-            .any(|it| self.is_in_source(&it) || self.has_stubs(&it))
+        let mut entries = source.into_iter().flat_map(fs::read_dir).flatten().flatten();
+        let time = |host: PathBuf| host.symlink_metadata().and_then(|it| it.modified()).ok();
+        entries.any(|entry| {
+            let path = path.join(entry.file_name());
+            time(self.to_host(&path)) == time(entry.path()) || self.has_originals(&path)
+        })
     }
 
     /// Replaces the stubs on the way to a canonical machine path, and at it, by copies with the same mode and time.
@@ -174,6 +179,9 @@ impl Mounts {
             match FileType::from_raw_mode(found.mode()) {
                 FileType::Directory => {
                     fs::create_dir(&copy).and_then(|()| add_stubs(&source, &copy))?
+                }
+                FileType::RegularFile if found.len() > MAX_FILE_BYTES => {
+                    return Err(io::Error::from_raw_os_error(libc::EFBIG));
                 }
                 FileType::RegularFile => drop(fs::copy(&source, &copy)?),
                 // The copy of a link to itself would be a stub again.

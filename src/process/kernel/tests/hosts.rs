@@ -64,6 +64,8 @@ fn a_script_and_its_interpreter_see_their_paths_on_the_machine() {
 #[ignore = "needs Perl"]
 fn no_descriptor_changes_the_source() {
     let machine = Machine::new("a", 0o644);
+    // Too large to be copied for a reader.
+    fs::write(machine.source.join("logs/old"), vec![0; 2 << 20]).unwrap();
     let state = || {
         ["logs", "logs/old"]
             .map(|it| fs::metadata(machine.source.join(it)).unwrap())
@@ -71,7 +73,7 @@ fn no_descriptor_changes_the_source() {
     };
     let before = state();
     machine.run(r#"perl -e 'for $name ("logs/old", "logs") { open(F, $name) or die; $link = "/proc/self/fd/" . fileno F;
-        chmod 0777, *F, $link; utime 1, 1, *F, $link; truncate $link, 0; sysopen(G, $link, 512); system "ln -L $name own" }'"#);
+        chmod 0777, *F, $link; utime 1, 1, *F, $link; truncate $link, 0; sysopen(G, $link, 512) }'"#);
     assert_eq!(state(), before);
 }
 
@@ -111,4 +113,17 @@ fn names_move_within_a_mount_but_not_between_mounts() {
         printf("done");
     }"#;
     assert_eq!(run_c(1, source, &[]).printed, "done");
+}
+
+#[test]
+fn a_reader_of_the_source_sees_later_changes_and_keeps_its_lock() {
+    let script = "exec 3< logs/old 4< logs; flock 3; flock 4; echo new | tee logs/new >> logs/old; cat <&3
+        for name in logs logs/old; do flock -n $name true || echo locked; done; test -w /dev/stdout";
+    assert_eq!(Machine::new("a", 0o644).run(script), "old\nnew\nlocked\nlocked\n");
+}
+
+#[test]
+fn a_thread_cannot_have_a_working_directory_of_its_own() {
+    let source = "int main() { EXPECT(EINVAL, syscall(SYS_clone, 0x10d00, 0, 0, 0, 0)); }";
+    assert_eq!(run_c(1, source, &[]).printed, "[unsupported: clone with flags 0x10d00]");
 }

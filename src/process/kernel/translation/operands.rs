@@ -21,6 +21,13 @@ pub(super) enum Effect {
 }
 
 impl Effect {
+    /// True if the call fails where there is a file already.
+    pub fn is_exclusive(self) -> bool {
+        let exclusive = libc::O_CREAT | libc::O_EXCL;
+        self == Effect::Create
+            || matches!(self, Effect::Open(flags) if flags & exclusive == exclusive)
+    }
+
     pub fn changes_file(self) -> bool {
         match self {
             Effect::Open(flags) => flags & (libc::O_ACCMODE | libc::O_TRUNC) != 0,
@@ -52,10 +59,9 @@ pub(super) struct Operand {
 pub(super) fn operands(call: &Syscall) -> Option<(Operand, Option<Operand>)> {
     use Effect::{Change, Create, Enter, Open, Read, ReadLink, Remove};
     let int = |index: usize| call.arguments[index] as i32;
-    let path = |index, effect| {
-        let exclusive = libc::O_CREAT | libc::O_EXCL;
+    let path = |index, effect: Effect| {
         let follows = match effect {
-            Open(flags) => flags & libc::O_NOFOLLOW == 0 && flags & exclusive != exclusive,
+            Open(flags) => flags & libc::O_NOFOLLOW == 0 && !effect.is_exclusive(),
             other => matches!(other, Read | Enter | Change),
         };
         Operand { descriptor: AT_FDCWD, path: Some(index), follows, effect }
