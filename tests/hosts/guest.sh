@@ -73,7 +73,7 @@ build_root() {
 boot() {
     local kernel=$cache/linux-$1-$2 root=$cache/root-$2.img options=$3 files machine
     case $2 in
-        amd64) machine=(qemu-system-x86_64 -machine q35 -cpu Westmere,+rdtscp) options+=" console=ttyS0" ;;
+        amd64) machine=(qemu-system-x86_64 -machine q35 -cpu Westmere,+rdtscp) options+=" console=ttyS0 no_timer_check" ;;
         # Every feature that QEMU has, including those that Retrial must hide, at the least cost.
         arm64) machine=(qemu-system-aarch64 -machine virt -cpu "${ARM_CPU:-max,pauth-impdef=on,sve128=on,sme=off}") ;;
     esac
