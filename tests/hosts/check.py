@@ -1,7 +1,7 @@
 """Runs the checks of one row of .ci/hosts, in the directory that it has prepared, and compares them with the native row's.
 
-Usage: check.py ROW. $CHECKS selects checks by name. $SAME_DIGESTS requires the native digests of real programs too, and
-$TWICE that they repeat.
+Usage: check.py ROW. $CHECKS selects checks by name, or $SKIP omits some. $SAME_DIGESTS requires the native digests of
+real programs too, and $TWICE that they repeat.
 """
 import json
 import os
@@ -90,7 +90,8 @@ def main():
     native = {} if ROW == "native" else json.loads(NATIVE.read_text())
     has_failed = False
     print(f"{ROW}: Linux {os.uname().release} on {os.uname().machine}")
-    for name in os.environ.get("CHECKS", "").split() or CHECKS:
+    skipped = os.environ.get("SKIP", "").split()
+    for name in os.environ.get("CHECKS", "").split() or [it for it in CHECKS if it not in skipped]:
         start = time.monotonic()
         try:
             result = {**CHECKS, "refusal": refusal}[name]()
