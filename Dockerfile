@@ -1,12 +1,10 @@
-# Real programs run in virtual time only on Linux 5.19 or newer. This image provides that on macOS and Windows:
+# Real programs run in virtual time only on Linux 5.15 or newer. This image provides that on macOS and Windows:
 #
 #     docker build --tag retrial .
-#     docker run --rm --security-opt seccomp=unconfined --security-opt apparmor=unconfined \
-#         --volume "$PWD:/work" retrial run FILE
+#     docker run --rm --security-opt seccomp=unconfined --volume "$PWD:/work" retrial run FILE
 #
-# Docker's default profiles block user namespaces, mounts, personality(ADDR_NO_RANDOMIZE) and pidfd_getfd, which Retrial
-# needs to make runs of a program repeatable. Build for the host's own processor: emulators do not provide seccomp and
-# ptrace.
+# Docker's default profile blocks personality(ADDR_NO_RANDOMIZE), without which a run of a program may not repeat exactly.
+# Build for the host's own processor: emulators do not provide seccomp and ptrace.
 #
 # The program under test runs in this container, so the image needs its runtime. The default is Python; any base with
 # glibc 2.36 or newer works, for example `--build-arg BASE=node:22-bookworm-slim`.
