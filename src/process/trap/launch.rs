@@ -277,6 +277,12 @@ impl Prepared {
             // execve(2) from granting them again.
             let (header, none) = ([CAPABILITY_VERSION, 0], [0_u32; 6]);
             if self.root.is_none() {
+                // Even an attempt to grant them clears the personality, so the bounding set goes too. Other users may
+                // not change theirs, and need not.
+                let mut capability: libc::c_ulong = 0;
+                while libc::prctl(libc::PR_CAPBSET_DROP, capability, 0, 0, 0) == 0 {
+                    capability += 1;
+                }
                 check(
                     libc::syscall(libc::SYS_capset, header.as_ptr(), none.as_ptr()) as libc::c_int
                 )?;
