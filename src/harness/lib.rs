@@ -10,6 +10,7 @@
 //! The `retrial` binary does the work, so this crate has no dependencies and needs no build flags. The binary is looked
 //! up in `PATH`, unless the environment variable `RETRIAL` gives its path.
 
+pub mod report;
 mod scenario;
 
 pub use scenario::scenario;

@@ -1,0 +1,363 @@
+//! The result of `retrial check`, as `--json` prints it and as `report.json` stores it.
+//!
+//! The binary serialises these very types, and renders its terminal report, its page and its JUnit XML from them. New fields may
+//! appear within a [`VERSION`].
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+/// The version of this format. It changes if a field is removed or changes its meaning.
+pub const VERSION: u32 = 1;
+
+/// The result of a check.
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+pub struct CheckReport {
+    /// The [`VERSION`] of the binary that wrote it.
+    pub version: u32,
+    /// The name of the scenario, or of the discovered group.
+    pub name: String,
+    /// The seed of the search, for `--seed`.
+    pub seed: u64,
+    /// Whether it passed.
+    pub result: Conclusion,
+    /// Why, in one line: `billing loses work`.
+    pub headline: String,
+    /// The delivery semantics of each output, the judged ones first.
+    pub outputs: Vec<Output>,
+    /// The properties that were checked.
+    pub claims: Vec<Claim>,
+    /// The violations by cause, and what could not be judged. Those that fail the check come first.
+    pub findings: Vec<Finding>,
+    /// The programs, and what they read and write.
+    pub topology: Topology,
+    /// What each fault did to each output.
+    pub matrix: Matrix,
+    /// How much was tried.
+    pub coverage: Coverage,
+    /// What discovery took from where.
+    pub discovery: Vec<String>,
+    /// Why the check cannot pass whatever its trials show, each with the remedy.
+    pub doubts: Vec<String>,
+    /// What is surprising, and violates no claim.
+    pub notes: Vec<String>,
+    /// What may have made the trials differ from a real run, or keeps them from repeating.
+    pub warnings: Vec<String>,
+    /// The path of the HTML page, if one was written.
+    pub page: Option<String>,
+}
+
+/// How a check ended.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Conclusion {
+    /// Every required claim was checked and held, except for accepted findings.
+    Pass,
+    /// A required claim was violated, or could not be judged.
+    Fail,
+    /// A signal ended the search early.
+    Interrupted,
+}
+
+/// The result of a claim. A later one is worse.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Status {
+    /// No round had anything to check.
+    NotChecked,
+    /// It held in every round.
+    Holds,
+    /// It was never violated, but some rounds could not be judged.
+    Unknown,
+    /// A round violated it.
+    Violated,
+    /// A trial ended with a bug in the simulation.
+    Crashed,
+}
+
+/// What a finding means for the result. A later one is worse.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Severity {
+    /// The required semantics allow it, as at-least-once delivery allows duplicates.
+    Allowed,
+    /// It would fail the check, but the scenario has an `[[accept]]` for it.
+    Accepted,
+    /// It fails the check.
+    Failure,
+}
+
+/// What goes wrong if a claim is violated.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Symptom {
+    /// The program moves past an input that lacks an output.
+    Loss,
+    /// Input still waits long after the fault.
+    Stall,
+    /// A stall on a malformed record.
+    Blocked,
+    /// A stall on a record without a key or without a value.
+    BlockedByNull,
+    /// A stall on a request that a service rejects for good.
+    BlockedByRejection,
+    /// A process stops working, although no work waits for it.
+    Hang,
+    /// The work is done, and its offsets are not committed.
+    Uncommitted,
+    /// An input has an output twice.
+    Duplicate,
+    /// A record that was sent twice has its outputs twice. Kafka's exactly-once semantics allow that.
+    RepeatedInput,
+    /// The outputs of one key are out of order.
+    Reorder,
+    /// Another expectation of the scenario is not met.
+    Unmet,
+}
+
+/// A destination that a program writes to.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Output {
+    /// The program; empty for a peer that never responded.
+    pub of: String,
+    /// `table invoices`, or `POST payments/charges`.
+    pub name: String,
+    /// Its delivery semantics under the faults that were tried.
+    pub verdict: Delivery,
+    /// Qualifications of the verdict, such as `out of order`.
+    pub notes: Vec<String>,
+}
+
+/// The delivery semantics of an output.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Delivery {
+    /// Nothing was lost or duplicated.
+    ExactlyOnce,
+    /// Nothing was lost.
+    AtLeastOnce,
+    /// Something was lost.
+    Lost,
+    /// Something was lost, and something was duplicated.
+    LostAndDuplicated,
+    /// No loss was seen, but the search was incomplete or some rounds could not be judged.
+    Unknown,
+    /// Nothing is required of it, as of a log or a cache.
+    BestEffort,
+    /// Retrial cannot judge it. The notes say why.
+    NotJudged,
+    /// Records that go there during a fault count as done, as in a dead-letter topic.
+    Diverted,
+}
+
+/// A property of one group, producer, caller or server.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Claim {
+    /// The property: `billing loses nothing`.
+    pub name: String,
+    /// Its subject: `billing`.
+    pub of: String,
+    /// What a violation means.
+    pub symptom: Symptom,
+    /// True if a violation fails the check, unless it is accepted.
+    pub required: bool,
+    /// Its worst result in any round.
+    pub status: Status,
+    /// That of its worst finding; also [`Severity::Failure`] if the check fails because it was never checked.
+    pub severity: Option<Severity>,
+    /// What was seen: its name if it held, and otherwise the opposite, `billing loses work`.
+    pub observed: String,
+    /// `in 61 rounds`, or `under SIGKILL, SIGTERM`.
+    pub extent: String,
+}
+
+/// The rounds in which one claim was violated for one cause, or could not be judged.
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+pub struct Finding {
+    /// `billing loses work (closed-after-error)`.
+    pub title: String,
+    /// An index into [`CheckReport::claims`]; `None` for a bug in the simulation.
+    pub claim: Option<usize>,
+    /// Violated, unknown or crashed.
+    pub status: Status,
+    /// Whether it fails the check.
+    pub severity: Severity,
+    /// The reason that the scenario gives for accepting it.
+    pub reason: Option<String>,
+    /// The name of its cause, for `retrial explain`.
+    pub cause: Option<String>,
+    /// The faults under which it occurred: `SIGKILL`, `a slow response and then SIGTERM`.
+    pub under: Vec<String>,
+    /// The number of rounds in which it occurred.
+    pub rounds: usize,
+    /// The fault of the trial that shows it, and its failure rate.
+    pub trigger: String,
+    /// The seed of that trial.
+    pub seed: u64,
+    /// The violation: `billing never applied orders-2@3`. `None` if the verdict is unknown.
+    pub violation: Option<String>,
+    /// The virtual time of the last event in the evidence, in seconds.
+    pub at: Option<f64>,
+    /// The events that led to it, one line each, with their times.
+    pub evidence: Vec<String>,
+    /// The remedy if one is known, or why the verdict is unknown.
+    pub advice: Option<String>,
+    /// The scenario file that repeats it. A check that passes writes one only with `--out`.
+    pub file: Option<String>,
+    /// The shell command that runs that file.
+    pub command: Option<String>,
+}
+
+/// The flow of data in a trial without faults.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub struct Topology {
+    /// Topics, programs and peers.
+    pub nodes: Vec<Node>,
+    /// From a topic or a caller to the program that it feeds, and from a program to what it uses. There may be cycles.
+    pub edges: Vec<Edge>,
+}
+
+/// A topic, a program or a peer.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Node {
+    /// Its role.
+    pub kind: NodeKind,
+    /// `orders`, `billing`, `db`.
+    pub name: String,
+    /// `3 partitions`, `python3 billing.py, 2 members`, `postgres`. It may be empty.
+    pub detail: String,
+}
+
+/// The role of a [`Node`].
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum NodeKind {
+    /// A Kafka topic.
+    Topic,
+    /// A simulated client that sends HTTP requests, or other input that is not a topic.
+    Caller,
+    /// A program under test.
+    Program,
+    /// A database, a service, or a program's own files.
+    Peer,
+}
+
+/// A flow of data.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Edge {
+    /// An index into [`Topology::nodes`].
+    pub from: usize,
+    /// An index into [`Topology::nodes`].
+    pub to: usize,
+    /// What is written along it, as indexes into [`CheckReport::outputs`]. Empty for an input, and for a peer that is only read.
+    pub outputs: Vec<usize>,
+}
+
+/// Faults against outputs.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub struct Matrix {
+    /// For each program its judged outputs, and then the program as a whole.
+    pub columns: Vec<Column>,
+    /// No fault, every fault that Retrial knows, and the pairs that were tried.
+    pub rows: Vec<Row>,
+}
+
+/// What the cells of a column are about.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+pub struct Column {
+    /// The program.
+    pub of: String,
+    /// The name of an output; `None` for the claims that are about no single output, such as that it does not stall.
+    pub output: Option<String>,
+}
+
+/// The results under one fault, or one pair of faults.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Row {
+    /// The names that `--only` takes: `["kill"]`.
+    pub faults: Vec<String>,
+    /// `SIGKILL`.
+    pub title: String,
+    /// `Baseline`, `Input`, `Process`, `Peers`, `Network`, `Kafka` or `Pairs`.
+    pub group: String,
+    /// The rounds that a whole check has for it; 0 if it has no target in these programs.
+    pub planned: usize,
+    /// The rounds in which it was injected.
+    pub tried: usize,
+    /// Why some or all of its rounds were not tried.
+    pub untried: Option<String>,
+    /// One for each column.
+    pub cells: Vec<Cell>,
+}
+
+/// The result of one fault for one output.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Cell {
+    /// The worst result in any round; [`Status::NotChecked`] if the fault was not tried or left nothing to judge.
+    pub status: Status,
+    /// Indexes into [`CheckReport::findings`], the worst first. The trial of a finding may show it under another fault.
+    pub findings: Vec<usize>,
+}
+
+/// How much of the space of faults was tried.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub struct Coverage {
+    /// The kinds of action at which faults are injected.
+    pub points: Vec<String>,
+    /// The rounds with one fault.
+    pub faults: Share,
+    /// The rounds with two.
+    pub pairs: Share,
+    /// The further rounds of `--for`.
+    pub random: usize,
+    /// What was not tried beside the rows of the matrix, as noun phrases.
+    pub untried: Vec<String>,
+}
+
+/// A number of rounds.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub struct Share {
+    /// How many there are.
+    pub planned: usize,
+    /// In how many the faults were injected.
+    pub tried: usize,
+}
+
+impl fmt::Display for Conclusion {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(match self {
+            Conclusion::Pass => "PASS",
+            Conclusion::Fail => "FAIL",
+            Conclusion::Interrupted => "INTERRUPTED",
+        })
+    }
+}
+
+impl fmt::Display for Delivery {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(match self {
+            Delivery::ExactlyOnce => "exactly once",
+            Delivery::AtLeastOnce => "at least once",
+            Delivery::Lost => "lost",
+            Delivery::LostAndDuplicated => "lost and duplicated",
+            Delivery::Unknown => "unknown",
+            Delivery::BestEffort => "best effort",
+            Delivery::NotJudged => "not judged",
+            Delivery::Diverted => "diverted",
+        })
+    }
+}
+
+/// Writes its title, and below that its evidence and the command that repeats it.
+impl fmt::Display for Finding {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let plural = if self.rounds == 1 { "" } else { "s" };
+        writeln!(f, "{}", self.title)?;
+        writeln!(f, "    under   {}; in {} round{plural}", self.under.join(", "), self.rounds)?;
+        writeln!(f, "    first   {}", self.trigger)?;
+        self.violation.iter().try_for_each(|it| writeln!(f, "    result  {it}"))?;
+        self.evidence.iter().try_for_each(|it| writeln!(f, "           {it}"))?;
+        self.advice.iter().try_for_each(|it| writeln!(f, "    →  {it}"))?;
+        self.command.iter().try_for_each(|it| writeln!(f, "    {it}"))
+    }
+}
