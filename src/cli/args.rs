@@ -68,7 +68,7 @@ pub(super) enum Subcommands {
     ///
     /// The trial is replayed up to several points in time and continued from each with different random choices. The
     /// point of no return is where most of these forks fail.
-    #[command(alias = "futures", after_help = sections("forks"))]
+    #[command(after_help = sections("forks"))]
     Forks(Forks),
     /// Rerun the trials of a trace file, and check that they repeat exactly
     #[command(after_help = sections("replay"))]
@@ -341,7 +341,7 @@ pub(super) struct Hunt {
     pub time: Option<Span>,
 
     /// Continue after the first finding
-    #[arg(long, alias = "go-on")]
+    #[arg(long)]
     pub keep_going: bool,
 
     /// Override a value in each plan, as in historical-bugs.truncation=high-watermark
@@ -376,7 +376,7 @@ pub(super) struct Hunt {
     pub merge: Vec<PathBuf>,
 
     /// List every coverage point that was hit, with its count in each campaign
-    #[arg(long, alias = "reached")]
+    #[arg(long)]
     pub coverage: bool,
 
     /// Do not shrink findings. Their plans are then written only with --out
@@ -613,7 +613,7 @@ pub(super) struct Serve {
 
     /// Prepare the data directory and print a command for each node, so that nodes run in separate processes and can be
     /// killed individually
-    #[arg(long, alias = "apart", requires = "data", conflicts_with = "only")]
+    #[arg(long, requires = "data", conflicts_with = "only")]
     pub separate_processes: bool,
 
     /// Run only this node of a cluster prepared with --separate-processes: b2 for a broker, c1 for a controller

@@ -27,7 +27,7 @@ pub(super) fn book(args: &Book, streams: &mut Streams) -> anyhow::Result<Exit> {
     for dir in &args.lessons {
         scenarios::require_dir(dir, "retrial book OUT --lessons DIR")?;
     }
-    let lessons = match scenarios::load(&args.lessons, &[], streams)? {
+    let lessons = match scenarios::load(&args.lessons, &[])? {
         Ok(lessons) => lessons,
         Err(problems) => {
             scenarios::print_problems(&problems, streams)?;

@@ -12,7 +12,7 @@ use retrial_env::Lock;
 use retrial_hunt::SearchSpace;
 use retrial_plan::Plan;
 use retrial_report::{BASE, Disagreement, Notices, Scope, disagreements};
-use retrial_scenario::{NameKind, Renamed, to_toml};
+use retrial_scenario::to_toml;
 use retrial_trial::{Job, run_trial};
 use retrial_types::SortedMap;
 
@@ -48,7 +48,7 @@ struct Table<'s, 'io> {
 pub(super) fn compare(args: &Compare, streams: &mut Streams) -> anyhow::Result<Exit> {
     let (paths, campaigns): (Vec<_>, Vec<_>) =
         args.paths.iter().cloned().partition(|it| it.exists());
-    let loaded = match scenarios::load(&paths, &[], streams)? {
+    let loaded = match scenarios::load(&paths, &[])? {
         Ok(loaded) => loaded,
         Err(problems) => {
             scenarios::print_problems(&problems, streams)?;
@@ -57,8 +57,6 @@ pub(super) fn compare(args: &Compare, streams: &mut Streams) -> anyhow::Result<E
     };
     let mut pairs = file_trials(args, &loaded)?;
     pairs.iter().try_for_each(|pair| streams.consent.check(&pair.job.plan))?;
-    let names = campaigns.iter().filter_map(|name| name.to_str());
-    scenarios::warn(names.filter_map(|name| Renamed::find(NameKind::Campaign, name)), streams)?;
     pairs.extend(generated_trials(args, &campaigns)?);
     if pairs.len() > MAX_TRIALS {
         bail!("too many trials for one comparison: at most {MAX_TRIALS} are allowed");

@@ -22,7 +22,6 @@ pub(super) fn diff(args: &Diff, streams: &mut Streams) -> anyhow::Result<Exit> {
             return Ok(Exit::BadInput);
         }
     };
-    scenarios::warn(&changed.warnings, streams)?;
     let own = scenario.plan.run.seed;
     let seed = args.seed.unwrap_or(own);
     let variant = args.variant.as_deref();

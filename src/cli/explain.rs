@@ -2,7 +2,7 @@
 
 use retrial_campaign::{campaigns, entries};
 use retrial_report::{fit, lines_schema};
-use retrial_scenario::{self as scenario, Explanation, NameKind, Renamed};
+use retrial_scenario::{self as scenario, Explanation};
 
 use super::args::{Explain, Schema};
 use super::{exit::Exit, streams::Streams};
@@ -38,8 +38,7 @@ pub(super) fn explain(args: &Explain, streams: &mut Streams) -> anyhow::Result<E
 /// Returns every meaning of a name, in scenario files and as a target of `hunt`, or else similar names.
 fn meanings(name: &str) -> Result<String, Vec<String>> {
     let targets = hunt_targets();
-    let current = Renamed::find(NameKind::Campaign, name).map_or(name, |renamed| renamed.new);
-    let meant = targets.iter().filter(|target| target.name == current);
+    let meant = targets.iter().filter(|target| target.name == name);
     let mut texts: Vec<String> = meant.map(ToString::to_string).collect();
     match scenario::explain(name) {
         Ok(text) => texts.insert(0, text),

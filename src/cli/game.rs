@@ -32,7 +32,6 @@ pub(super) fn play(file: &Path, streams: &mut Streams) -> anyhow::Result<Exit> {
             return Ok(Exit::BadInput);
         }
     };
-    scenarios::warn(&scenario.warnings, streams)?;
     let game = scenario.game.context("the file is not a game: it has no [game] table")?;
     let seeds = scenario.seeds.clone();
     streams.print(&format!(

@@ -11,7 +11,6 @@ use anyhow::{Context, bail};
 use retrial_campaign::{campaigns, entries, general_campaigns};
 use retrial_hunt::{Anomaly, FoundAnomaly, Hunt, SearchSpace, Shrunk, Summary};
 use retrial_report::quoted;
-use retrial_scenario::{NameKind, Renamed, Warning};
 use tokio::signal::unix::SignalKind;
 
 use super::{
@@ -92,7 +91,6 @@ fn targets(args: &args::Hunt, streams: &mut Streams) -> anyhow::Result<Vec<Searc
                 scenarios::load_plan(Path::new(name), &of_files, args.variant.as_deref(), streams)?;
             SearchSpace::of_file(name, plan)
         } else {
-            scenarios::warn(Renamed::find(NameKind::Campaign, name), streams)?;
             SearchSpace::named(name, &args.overrides)
                 .map_err(anyhow::Error::msg)?
                 .on(args.kafka.clone())
@@ -101,10 +99,6 @@ fn targets(args: &args::Hunt, streams: &mut Streams) -> anyhow::Result<Vec<Searc
             bail!("`{}` is named twice", space.name);
         }
         targets.push(space);
-    }
-    // Loading a file has already reported the overrides.
-    if targets.iter().all(|target| target.to_toml().is_none()) {
-        scenarios::warn(Warning::of_overrides(&args.overrides), streams)?;
     }
     Ok(targets)
 }

@@ -5,7 +5,7 @@ use retrial_report::count;
 use super::{args::Lint, exit::Exit, scenarios, streams::Streams};
 
 pub(super) fn lint(args: &Lint, streams: &mut Streams) -> anyhow::Result<Exit> {
-    match scenarios::load(&args.paths, &[], streams)? {
+    match scenarios::load(&args.paths, &[])? {
         Ok(loaded) => {
             let variants: usize = loaded.iter().map(|one| one.scenario.variants.len()).sum();
             let (files, variants) = (count(loaded.len(), "file"), count(variants, "variant"));

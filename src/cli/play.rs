@@ -49,9 +49,7 @@ pub(super) fn play(args: &Play, streams: &mut Streams) -> anyhow::Result<Exit> {
         first,
         game: None,
     };
-    let first = session.load(&session.first).ok();
-    scenarios::warn(first.iter().flat_map(|scenario| &scenario.warnings), streams)?;
-    session.game = first.as_ref().and_then(|scenario| scenario.game);
+    session.game = session.load(&session.first).ok().and_then(|scenario| scenario.game);
     // One thread per request, so that a slow reader of one response does not block the next.
     std::thread::scope(|scope| {
         loop {

@@ -84,7 +84,7 @@ fn prepare(args: &Run, streams: &mut Streams) -> anyhow::Result<Result<Prepared,
         overrides.push(REAL_TIME.to_owned());
     }
     overrides.extend(args.kafka.as_deref().map(prepare_release).transpose()?);
-    let loaded = match scenarios::load(&args.paths, &overrides, streams)? {
+    let loaded = match scenarios::load(&args.paths, &overrides)? {
         Ok(loaded) => loaded,
         Err(problems) => return Ok(Err(problems)),
     };

@@ -2,7 +2,7 @@
 
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
-use std::{collections::BTreeSet, fmt::Display, fs, sync::Arc};
+use std::{fs, sync::Arc};
 
 use anyhow::{Context, anyhow, bail};
 use retrial_plan::Plan;
@@ -113,7 +113,6 @@ pub(super) fn load_one(
 pub(super) fn load(
     paths: &[PathBuf],
     overrides: &[String],
-    streams: &mut Streams,
 ) -> anyhow::Result<Result<Vec<Loaded>, Vec<Problems>>> {
     let mut loaded = Vec::new();
     let mut problems = Vec::new();
@@ -128,7 +127,6 @@ pub(super) fn load(
             Err(found) => problems.push(found),
         }
     }
-    warn(loaded.iter().flat_map(|one| &one.scenario.warnings), streams)?;
     Ok(if problems.is_empty() { Ok(loaded) } else { Err(problems) })
 }
 
@@ -136,21 +134,6 @@ pub(super) fn load(
 pub(super) fn print_problems(problems: &[Problems], streams: &mut Streams) -> io::Result<()> {
     let texts: Vec<String> = problems.iter().map(Problems::coloured).collect();
     streams.eprint(&texts.join("\n"))
-}
-
-/// Prints warnings about deprecated spellings to standard error. One that repeats, as that of a `--set` does for every
-/// file, is printed once.
-pub(super) fn warn(
-    warnings: impl IntoIterator<Item = impl Display>,
-    streams: &mut Streams,
-) -> io::Result<()> {
-    let mut printed = BTreeSet::new();
-    for line in warnings.into_iter().map(|warning| format!("warning: {warning}\n")) {
-        if printed.insert(line.clone()) {
-            streams.eprint(&line)?;
-        }
-    }
-    Ok(())
 }
 
 /// Returns the plan of a variant, or of the scenario itself.
@@ -171,7 +154,6 @@ pub(super) fn load_plan(
     streams: &mut Streams,
 ) -> anyhow::Result<Arc<Plan>> {
     let scenario = load_one(file, overrides)?.map_err(|problems| anyhow!("\n{problems}"))?;
-    warn(&scenario.warnings, streams)?;
     let plan = plan_of(&scenario, variant)?;
     streams.consent.check(plan)?;
     Ok(Arc::clone(plan))

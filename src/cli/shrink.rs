@@ -6,7 +6,6 @@ use anyhow::bail;
 use retrial_checker::Trial;
 use retrial_hunt::{Anomaly, Curve, Find, Shrunk, finds};
 use retrial_report::{Notices, quoted, sentence};
-use retrial_scenario::{NameKind, Renamed};
 use retrial_trial::Job;
 
 use super::{
@@ -33,9 +32,6 @@ fn failing(args: &Failing, streams: &mut Streams) -> anyhow::Result<(Job, Trial,
     streams.eprint(&Notices::of(&trial).lines("warning: "))?;
     let mut finds = finds(&trial);
     if let Some(wanted) = args.guarantee.as_deref() {
-        let renamed = Renamed::find(NameKind::Guarantee, wanted);
-        scenarios::warn(renamed, streams)?;
-        let wanted = renamed.map_or(wanted, |renamed| renamed.new);
         finds.retain(
             |find| matches!(find.anomaly, Anomaly::Violated(it, _) if it.to_string() == wanted),
         );

@@ -51,7 +51,6 @@ fn commands_and_flags_exist() {
     let is_wrong = |span: &str| {
         let mut words = span.split_whitespace();
         let (Some("retrial"), Some(name)) = (words.next(), words.next()) else { return false };
-        // Aliases are old spellings, so they are not accepted here.
         let command = retrial.get_subcommands().find(|command| command.get_name() == name);
         let Some(command) = command else { return name.starts_with(char::is_alphabetic) };
         // What follows `--` belongs to another program.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use retrial_scenario::{Explanation, RENAMED, explanations};
+use retrial_scenario::{Explanation, explanations};
 
 use crate::generated::check_file;
 use crate::specifications::{self, REQUIRED, Specifications};
@@ -94,12 +94,8 @@ const INVARIANTS: [&str; 4] =
 fn the_reference_is_current() {
     let entries = explanations();
     let specifications = specifications::read();
-    let mut pages = vec![
-        ("commands", commands()),
-        ("exit-codes", exit_codes()),
-        ("faults", faults()),
-        ("old-spellings", old_spellings()),
-    ];
+    let mut pages =
+        vec![("commands", commands()), ("exit-codes", exit_codes()), ("faults", faults())];
     for chapter in &CHAPTERS {
         let own: Vec<_> = entries.iter().filter(|it| chapter_of(it) == chapter.file).collect();
         assert!(!own.is_empty(), "no entry belongs to {}", chapter.file);
@@ -232,18 +228,6 @@ fn exit_codes() -> String {
         table(retrial_cli::EXIT_CODES),
         table(retrial_cli::SERVE_EXIT_CODES),
     )
-}
-
-fn old_spellings() -> String {
-    let mut text = String::from(
-        "# Old spellings\n\nThese names still load, with a warning that gives the new one.\n\n\
-         | kind | old | new |\n|---|---|---|\n",
-    );
-    for name in RENAMED {
-        let kind = cell(&name.kind.to_string());
-        text.push_str(&format!("| {kind} | `{}` | `{}` |\n", name.old, name.new));
-    }
-    text
 }
 
 /// Turns `a key of [run]` into `Keys of [run]`.

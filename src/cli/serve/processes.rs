@@ -11,9 +11,6 @@ use super::cluster;
 use super::directory::{self, Nodes};
 use crate::address::Listen;
 
-/// The flag and its former name.
-const FLAGS: [&str; 2] = ["--separate-processes", "--apart"];
-
 /// The limit on open files while a directory is prepared.
 const OPEN_FILES: usize = 4;
 
@@ -63,7 +60,7 @@ pub(super) async fn prepare(data: &Path, nodes: Nodes) -> anyhow::Result<()> {
 pub(super) fn commands(nodes: Nodes, arguments: &[String]) -> String {
     let mut text = "Run each node in a terminal of its own:\n\n".to_owned();
     for id in nodes.ids() {
-        let words = arguments.iter().filter(|argument| !FLAGS.contains(&argument.as_str()));
+        let words = arguments.iter().filter(|argument| *argument != "--separate-processes");
         let words: Vec<_> = words.map(|argument| quoted(argument)).collect();
         // The node comes last, so that a `pkill` pattern can distinguish b1 from b10.
         let _ = writeln!(text, "    {} --only {}", words.join(" "), node_name(id));
@@ -77,11 +74,8 @@ mod tests {
 
     #[test]
     fn each_node_has_its_command() {
-        let [new, old] = super::FLAGS.map(|flag| {
-            let words = ["retrial", "serve", flag, "--data", "it's here", "--set", "a.b=1"];
-            commands(Nodes::new(2, 1), &words.map(str::to_owned))
-        });
-        assert_eq!(new, old);
-        insta::assert_snapshot!(new);
+        let words =
+            ["retrial", "serve", "--separate-processes", "--data", "it's here", "--set", "a.b=1"];
+        insta::assert_snapshot!(commands(Nodes::new(2, 1), &words.map(str::to_owned)));
     }
 }

@@ -65,22 +65,3 @@ fn help_lists_every_flag_and_exit_code() {
     let run = command.find_subcommand_mut("run").unwrap();
     assert_snapshot!(run.render_long_help());
 }
-
-#[test]
-fn former_spellings_are_hidden_aliases() {
-    let parsed = |line: &str| format!("{:?}", Args::try_parse_from(line.split(' ')).unwrap());
-    for (old, new) in [
-        ("retrial futures a.toml", "retrial forks a.toml"),
-        ("retrial hunt --go-on", "retrial hunt --keep-going"),
-        ("retrial hunt --reached", "retrial hunt --coverage"),
-        ("retrial serve --data d --apart", "retrial serve --data d --separate-processes"),
-    ] {
-        assert_eq!(parsed(old), parsed(new));
-    }
-    let mut command = Args::command();
-    let mut help = command.render_long_help().to_string();
-    help.extend(command.get_subcommands_mut().map(|it| it.render_long_help().to_string()));
-    for old in ["futures", "--go-on", "--reached", "--apart"] {
-        assert!(!help.contains(old), "{old}");
-    }
-}

@@ -107,7 +107,6 @@ fn explain_knows_the_targets_of_a_hunt() {
         &explained("stress-groups").1,
         &["stress-groups: a campaign", "retrial hunt stress-groups"],
     );
-    assert_has(&explained("storm-groups").1, &["has been renamed", "stress-groups: a campaign"]);
     assert_has(&explained("producers").1, &["producers: a key", "producers: a campaign"]);
     assert_has(&explained("stress-grups").2, &["did you mean `stress-groups`"]);
     assert_has(&explained(retrial_campaign::entries()[0].name).1, &["a historical bug to hunt"]);

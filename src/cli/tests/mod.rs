@@ -10,4 +10,3 @@ mod manual;
 mod numbers;
 mod outputs;
 mod programs;
-mod renamed;

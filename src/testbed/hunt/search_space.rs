@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use retrial_campaign::{Campaign, Entry, campaigns, entries};
 use retrial_plan::{EventName, Expectation, Guarantee, Obstacle, Part, Plan, Trigger};
-use retrial_scenario::{NameKind, Renamed, Scenario, nearest, to_toml};
+use retrial_scenario::{Scenario, nearest, to_toml};
 
 /// A search space, which maps each seed to a plan.
 pub struct SearchSpace {
@@ -37,7 +37,6 @@ impl SearchSpace {
     /// # Errors
     /// Fails if the name is unknown, and suggests the nearest one.
     pub fn named(name: &str, overrides: &[String]) -> Result<SearchSpace, String> {
-        let name = Renamed::find(NameKind::Campaign, name).map_or(name, |renamed| renamed.new);
         let overrides = overrides.to_vec();
         let entries = entries();
         let plans = if let Some(campaign) = campaigns().into_iter().find(|it| it.name == name) {

@@ -12,7 +12,6 @@ use super::glossary::{
     CALLS, CONCEPTS, ENDS, ERRORS, Examples, Explanation, NAME, PROGRAM_ERRORS, Path, Word, keys,
     nearest,
 };
-use super::renamed::{NameKind, RENAMED};
 use super::schema;
 
 const CAUSE: &str = "a cause of a violation";
@@ -37,17 +36,13 @@ const ENUMERATIONS: [(&str, &str, &str); 15] = [
 ];
 
 /// Returns every meaning of a name as text. Matching is lenient: `High Watermark` finds `high-watermark`,
-/// `consumer.poll()` finds `poll`, and `acks=1` finds `acks`. A deprecated spelling leads to its replacement.
+/// `consumer.poll()` finds `poll`, and `acks=1` finds `acks`.
 ///
 /// # Errors
 /// If the name is unknown, returns similar names, closest first.
 pub fn explain(name: &str) -> Result<String, Vec<String>> {
     let all = explanations();
     let mut meant: Vec<String> = meanings(&all, name).map(ToString::to_string).collect();
-    // A dotted key with a meaning is current, although one of its words may be deprecated elsewhere.
-    if meant.is_empty() || !name.contains('.') {
-        meant.extend(under_new_spelling(&all, name));
-    }
     if meant.is_empty() {
         // A value without an entry of its own is described by the keys that accept it.
         let keys = all.iter().filter(|one| one.choices.iter().any(|choice| choice == name));
@@ -69,26 +64,6 @@ pub fn explain(name: &str) -> Result<String, Vec<String>> {
         near.extend(names.into_iter().take(5).map(str::to_owned));
     }
     Err(near)
-}
-
-/// If the name is a deprecated spelling, or a dotted key that contains one, returns a note and the meanings of its
-/// replacement.
-fn under_new_spelling(all: &[Explanation], name: &str) -> Vec<String> {
-    let name = name.split('=').next().unwrap_or_default().trim().trim_matches(['`', '"', '[', ']']);
-    let mut texts = Vec::new();
-    for renamed in RENAMED.iter().filter(|it| name.split('.').any(|part| part == it.old)) {
-        let parts =
-            name.split('.').map(|part| if part == renamed.old { renamed.new } else { part });
-        let respelt = parts.collect::<Vec<_>>().join(".");
-        // Campaigns and plain values have no entry, and an unrelated name may be spelt like them.
-        let has_entry = !matches!(renamed.kind, NameKind::Campaign | NameKind::BugValue(_));
-        let meant: Vec<_> = meanings(all, &respelt).filter(|_| has_entry).collect();
-        if name == renamed.old || !meant.is_empty() {
-            texts.push(format!("{renamed}.\n"));
-            texts.extend(meant.iter().map(ToString::to_string));
-        }
-    }
-    texts
 }
 
 /// Returns the entries that match a name, after normalising its spelling.
@@ -445,7 +420,6 @@ mod tests {
     #[test]
     fn values_are_explained() {
         assert!(explain("quiescent").unwrap().contains("quiescent: a value of run.end"));
-        assert!(explain("quiet").unwrap().ends_with(&explain("quiescent").unwrap()));
         let text = explain("keeps-old-epoch").unwrap();
         assert!(text.starts_with("`keeps-old-epoch` is a value of stale-broker-epoch: "), "{text}");
     }

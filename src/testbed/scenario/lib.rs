@@ -5,7 +5,6 @@
 //! | Module | Stage |
 //! |---|---|
 //! | `tree` | parses the TOML, keeping the span of every key and value |
-//! | `renamed` | replaces deprecated spellings and collects a [`Warning`] for each |
 //! | `variants` | merges `[variant.set]` and `--set` into the tree |
 //! | `files` | replaces the names of sample files and schemas with their contents |
 //! | `shorthand` | expands shorthand and fills in defaults |
@@ -33,7 +32,6 @@ mod metadata;
 mod print;
 mod problem;
 mod read;
-mod renamed;
 mod schema;
 mod shorthand;
 mod stages;
@@ -53,5 +51,4 @@ pub use print::{to_toml, toml_key, try_to_toml};
 #[cfg(test)]
 pub(crate) use problem::Finding;
 pub use problem::Problems;
-pub use renamed::{NameKind, RENAMED, Renamed, Warning};
 pub use schema::schema;

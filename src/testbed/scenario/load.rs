@@ -6,7 +6,6 @@ use retrial_plan::Plan;
 
 use super::metadata::{Game, Prediction, VERSION};
 use super::problem::{Findings, Place, Problems, Source};
-use super::renamed::{Uses, Warning};
 use super::stages::{Origin, plan};
 use super::tree::{self, Entry, Table, Value};
 use super::variants::{self, Variant};
@@ -31,8 +30,6 @@ pub struct Scenario {
     pub seeds: RangeInclusive<u64>,
     pub plan: Arc<Plan>,
     pub variants: Vec<Variant>,
-    /// The deprecated spellings that the file and the overrides use.
-    pub warnings: Vec<Warning>,
 }
 
 impl Scenario {
@@ -103,11 +100,7 @@ fn load(name: &str, sources: &mut [Source]) -> Result<Scenario, Findings> {
     if !has_known_version(&root, start, &mut found) {
         return Err(found);
     }
-    let mut sets = overrides(sources, &mut found);
-    let mut deprecated = Uses::default();
-    for tree in sets.iter_mut().chain([&mut root]) {
-        deprecated.respell(tree, &mut found);
-    }
+    let sets = overrides(sources, &mut found);
     variants::merge_checked(&mut root, &sets, &mut found);
     let directory = directory(&sources[0].shown);
     let origin = Origin { name, directory: Path::new(&directory) };
@@ -133,7 +126,6 @@ fn load(name: &str, sources: &mut [Source]) -> Result<Scenario, Findings> {
         seeds: about.seeds.map_or(seed..=seed, |seeds| seeds.0),
         plan: Arc::new(plan),
         variants,
-        warnings: deprecated.into_warnings(sources),
     })
 }
 

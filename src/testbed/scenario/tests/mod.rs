@@ -8,7 +8,6 @@ mod mutated;
 mod names;
 mod payloads;
 mod programs;
-mod renamed;
 mod roundtrip;
 
 use crate::{Problems, Scenario};
