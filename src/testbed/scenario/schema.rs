@@ -36,7 +36,7 @@ pub fn schema() -> Value {
         }
     }
     schema["title"] = json!("A Retrial scenario");
-    schema["required"] = json!(["scenario", "title"]);
+    schema["required"] = json!(["scenario"]);
     let variants = json!({
         "type": "array",
         "items": { "$ref": "#/$defs/variant" },

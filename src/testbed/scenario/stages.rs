@@ -6,8 +6,9 @@ use retrial_plan::Plan;
 
 use super::metadata::{About, Prediction};
 use super::problem::{Findings, Place};
+use super::tree::{Table, Value};
 use super::validate::{self, Names};
-use super::{files, read::read, shorthand, tree::Table};
+use super::{files, read::read, shorthand};
 
 /// The name of a scenario, and the directory of its file.
 #[derive(Clone, Copy)]
@@ -22,6 +23,7 @@ pub(super) fn plan(
     origin: Origin<'_>,
     found: &mut Findings,
 ) -> Option<(Plan, About)> {
+    root.fill("title", Place::default(), Value::Text(origin.name.to_owned()));
     let names = Names::of(&root);
     let sample_lines = files::embed(&mut root, origin.directory, found);
     validate::historical_bugs(&mut root, found);

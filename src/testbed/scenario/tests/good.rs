@@ -317,3 +317,10 @@ fn a_variant_or_an_override_enables_a_historical_bug() {
     let both = [("truncation", "high-watermark"), ("quorum-flush", "never")];
     assert_eq!(changed(&scenario.variants[0].plan), both);
 }
+
+#[test]
+fn the_title_defaults_to_the_name() {
+    let lines: Vec<_> = CLUSTER.lines().filter(|line| !line.starts_with("title")).collect();
+    let scenario = Scenario::load("billing", "billing.toml", &lines.join("\n"), &[]).unwrap();
+    assert_eq!([&scenario.title, &scenario.variants[0].plan.title], ["billing"; 2]);
+}
