@@ -10,7 +10,7 @@ use retrial_plan::{Controllers, OutputLevel, Span};
 use retrial_report::Moment;
 
 use super::address::{Advertise, Listen, Only};
-use super::help::sections;
+use super::help::{sections, with_grouped_commands};
 
 /// Deterministic simulation testing for Kafka and its clients
 ///
@@ -76,7 +76,7 @@ pub(super) enum Subcommands {
     /// Show where two runs of a scenario diverge, given another seed, variant or setting
     #[command(after_help = sections("diff"))]
     Diff(Diff),
-    /// Run scenarios or campaigns on both Retrial's brokers and Apache Kafka, and list the differences
+    /// Run scenarios or campaigns on Apache Kafka too, and list the differences
     #[command(after_help = sections("compare"))]
     Compare(Compare),
     /// Edit a scenario in the browser and see its run, or play a game
@@ -653,7 +653,7 @@ pub(super) struct Man {
 
 /// Returns the definition of the command line, from which help, completions and man pages are generated.
 pub fn command() -> clap::Command {
-    Args::command()
+    with_grouped_commands(Args::command())
 }
 
 fn seed(text: &str) -> Result<u64, String> {

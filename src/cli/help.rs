@@ -1,7 +1,9 @@
-//! The sections of `--help` that follow the options: examples, exit codes and environment variables.
+//! The groups of commands in `--help`, and the sections after the options: examples, exit codes and environment variables.
 //!
 //! A section is an unindented heading that ends in a colon, followed by indented lines; `manual` relies on that layout.
 //! `tests/command_line.rs` runs the examples, so their paths are relative to a checkout.
+
+use clap::Command;
 
 /// The exit codes of every command except `serve`, with their meanings. See [`Exit`](crate::Exit).
 pub const EXIT_CODES: &[(u8, &str)] = &[
@@ -28,6 +30,36 @@ pub const ENVIRONMENT: &[(&str, &str)] = &[
     ("RETRIAL_LOG", "log to standard error: a level (info), or CRATE=LEVEL (retrial_broker=debug)"),
     ("NO_COLOR", "disable colours"),
 ];
+
+/// The first command of each group, and the group's heading.
+const GROUPS: [(&str, &str); 5] = [
+    ("check", "Test"),
+    ("shrink", "Investigate a failure"),
+    ("play", "Learn"),
+    ("explain", "Write scenarios"),
+    ("serve", "Other commands"),
+];
+
+/// Lists the subcommands under the headings of [`GROUPS`]. clap itself has only one heading for all of them.
+pub(super) fn with_grouped_commands(retrial: Command) -> Command {
+    let styles = retrial.get_styles();
+    let (header, literal) = (*styles.get_header(), *styles.get_literal());
+    let width = retrial.get_subcommands().map(|it| it.get_name().len()).max().unwrap_or(0);
+    let mut list = String::new();
+    for command in retrial.get_subcommands() {
+        let name = command.get_name();
+        if let Some((_, heading)) = GROUPS.iter().find(|(first, _)| *first == name) {
+            list.push_str(&format!("\n{header}{heading}:{header:#}\n"));
+        }
+        let about = command.get_about().unwrap_or_default();
+        list.push_str(&format!("  {literal}{name:width$}{literal:#}  {about}\n"));
+    }
+    // Unlike the text of the template, `before_help` is wrapped to the terminal's width.
+    retrial.before_help(list.trim().to_owned()).help_template(format!(
+        "{{about-with-newline}}\n{{usage-heading}} {{usage}}\n\n\
+         {{before-help}}{header}Options:{header:#}\n{{options}}{{after-help}}"
+    ))
+}
 
 /// A description and a command line.
 type Example = (&'static str, &'static str);
