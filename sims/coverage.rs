@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, fs, path::Path};
 
-use retrial::kafka::broker::SERVED;
+use retrial_broker::SERVED;
 
 use crate::campaigns::SWEEPS;
 

@@ -7,8 +7,8 @@
 //! INSTA_UPDATE=always cargo test --test sims digests
 //! ```
 
-use retrial::testbed::trial::run_trial;
 use retrial_campaign::DELIVERY;
+use retrial_trial::run_trial;
 
 use crate::standard;
 

@@ -3,8 +3,8 @@
 use std::{hint::black_box, time::Duration};
 
 use cpu_time::ProcessTime;
-use retrial::testbed::plan::{Controllers, Plan, Span, SpanRange};
-use retrial::testbed::trial::run_trial;
+use retrial_plan::{Controllers, Plan, Span, SpanRange};
+use retrial_trial::run_trial;
 
 /// Number of trials of each size.
 const TRIALS: u64 = 8;

@@ -9,11 +9,11 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
-use retrial::testbed::checker::{Invariant, Trial, TrialEnd, Verdict, Violation};
-use retrial::testbed::plan::{Expectation, Guarantee, Plan};
-use retrial::testbed::scenario::to_toml;
-use retrial::testbed::trial::{Job, sweep};
 use retrial_campaign::{Entry, entries};
+use retrial_checker::{Invariant, Trial, TrialEnd, Verdict, Violation};
+use retrial_plan::{Expectation, Guarantee, Plan};
+use retrial_scenario::to_toml;
+use retrial_trial::{Job, sweep};
 
 /// Sampling stops after this many hits,
 const HITS: usize = 20;

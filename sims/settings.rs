@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use retrial::kafka::config::{Side, Support, find, rows};
-use retrial::testbed::plan::{Action, ConfigMap, Plan};
 use retrial_campaign::campaigns;
+use retrial_config::{Side, Support, find, rows};
+use retrial_plan::{Action, ConfigMap, Plan};
 
 /// Number of plans to generate per campaign.
 const PLANS: u64 = 60;

@@ -8,10 +8,10 @@ mod standard;
 use std::{hint::black_box, time::Duration};
 
 use cpu_time::ProcessTime;
-use retrial::env::{Address, Env};
-use retrial::sim::{World, WorldOptions};
-use retrial::testbed::history::{Outcome, ProgramEvent};
-use retrial::testbed::trial::run_trial;
+use retrial_env::{Address, Env};
+use retrial_history::{Outcome, ProgramEvent};
+use retrial_sim::{World, WorldOptions};
+use retrial_trial::run_trial;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 /// Number of warm-up trials, and of measured ones.

@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use retrial::testbed::{plan::Plan, scenario::Scenario};
+use retrial_plan::Plan;
+use retrial_scenario::Scenario;
 
 pub fn plan() -> Arc<Plan> {
     let text = include_str!("standard.scenario.toml");

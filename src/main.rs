@@ -1,9 +1,9 @@
-//! The `retrial` program: everything is in [`retrial::cli`].
+//! The `retrial` program: everything is in [`retrial_cli`].
 
 use std::process::ExitCode;
 
 use retrial_allocator as _;
 
 fn main() -> ExitCode {
-    retrial::cli::main(env!("RETRIAL_VERSION")).into()
+    retrial_cli::main(env!("RETRIAL_VERSION")).into()
 }

@@ -2,12 +2,10 @@
 
 use std::path::Path;
 
-use retrial::testbed::{
-    checker::{Trial, TrialEnd},
-    report::{Tally, difference},
-    scenario::Scenario,
-    trial::{Release, run_trial},
-};
+use retrial_checker::{Trial, TrialEnd};
+use retrial_report::{Tally, difference};
+use retrial_scenario::Scenario;
+use retrial_trial::{Release, run_trial};
 
 use crate::clients::environment::require;
 

@@ -8,15 +8,15 @@
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use retrial::env::{Env, Lock, WallTime};
-use retrial::kafka::config::{BrokerConfig, CleanupPolicy, Settings, Side, TopicConfig};
-use retrial::kafka::log::{
+use retrial_config::{BrokerConfig, CleanupPolicy, Settings, Side, TopicConfig};
+use retrial_env::{Env, Lock, WallTime};
+use retrial_log::{
     AppendOrigin, CheckedBatch, CleanerLimits, Log, LogPolicy, MinOneMessage, OpenOptions,
     Shutdown, Step,
 };
-use retrial::kafka::protocol::batch::{BatchBuilder, BatchOptions, Batches, Compression};
-use retrial::kafka::types::{LeaderEpoch, Offset, Timestamp};
-use retrial::sim::{Latency, MachineOptions, World, WorldOptions};
+use retrial_protocol::batch::{BatchBuilder, BatchOptions, Batches, Compression};
+use retrial_sim::{Latency, MachineOptions, World, WorldOptions};
+use retrial_types::{LeaderEpoch, Offset, Timestamp};
 
 const DIR: &str = "orders-0";
 const SYNC: Duration = Duration::from_millis(1);

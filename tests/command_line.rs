@@ -50,7 +50,7 @@ impl Shell {
 #[test]
 fn the_examples_of_help_work() {
     let shell = Shell::new();
-    let top = retrial::cli::command();
+    let top = retrial_cli::command();
     let commands = top.get_subcommands().filter(|it| !it.is_hide_set()).map(|it| it.get_name());
     for command in [""].into_iter().chain(commands) {
         for line in shell.examples(command) {

@@ -2,12 +2,10 @@
 
 use std::{fs, path::Path, process::Command, time::Duration};
 
-use retrial::testbed::{
-    checker::{Trial, TrialEnd},
-    history::{ProgramEvent, TrialEvent},
-    scenario::Scenario,
-    trial::run_trial,
-};
+use retrial_checker::{Trial, TrialEnd};
+use retrial_history::{ProgramEvent, TrialEvent};
+use retrial_scenario::Scenario;
+use retrial_trial::run_trial;
 
 use crate::clients::environment::python;
 

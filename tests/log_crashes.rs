@@ -10,18 +10,18 @@ use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use proptest::prelude::*;
-use retrial::env::{Env, Lock, WallTime};
-use retrial::kafka::config::TopicConfig;
-use retrial::kafka::config::{BrokerConfig, Settings, Side};
-use retrial::kafka::log::{
+use retrial_config::TopicConfig;
+use retrial_config::{BrokerConfig, Settings, Side};
+use retrial_env::{Env, Lock, WallTime};
+use retrial_log::{
     AppendInfo, AppendOrigin, CheckedBatch, Log, LogPolicy, MinOneMessage, OpenOptions, Outcome,
     Recovery, Shutdown, load_offsets, store_offsets, write_atomically,
 };
-use retrial::kafka::protocol::batch::{BatchBuilder, BatchOptions, Batches, Compression};
-use retrial::kafka::types::{
+use retrial_protocol::batch::{BatchBuilder, BatchOptions, Batches, Compression};
+use retrial_sim::{MachineOptions, World, WorldOptions};
+use retrial_types::{
     LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence, SortedMap, Timestamp, TopicPartition,
 };
-use retrial::sim::{MachineOptions, World, WorldOptions};
 
 const CHECKPOINT: &str = "recovery-point-offset-checkpoint";
 const CLEAN: &str = ".kafka_cleanshutdown";

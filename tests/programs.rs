@@ -10,13 +10,13 @@ use std::{
     time::{Duration, UNIX_EPOCH},
 };
 
-use retrial::testbed::{
-    checker::{Trial, TrialEnd},
-    history::{ClientEvent, ClusterEvent, EventKind, FinalEvent, PROGRAM_FAILED, ProgramEvent},
-    report::difference,
-    scenario::Scenario,
-    trial::run_trial,
+use retrial_checker::{Trial, TrialEnd};
+use retrial_history::{
+    ClientEvent, ClusterEvent, EventKind, FinalEvent, PROGRAM_FAILED, ProgramEvent,
 };
+use retrial_report::difference;
+use retrial_scenario::Scenario;
+use retrial_trial::run_trial;
 
 use crate::clients::environment::{self, require};
 

@@ -7,10 +7,11 @@ use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use retrial::testbed::history::{Event, Loss, MachineEvent};
-use retrial::testbed::plan::{Plan, Tolerance};
-use retrial::testbed::trial::{Job, sweep};
-use retrial::testbed::{report::Tally, scenario::Scenario};
+use retrial_history::{Event, Loss, MachineEvent};
+use retrial_plan::{Plan, Tolerance};
+use retrial_report::Tally;
+use retrial_scenario::Scenario;
+use retrial_trial::{Job, sweep};
 
 /// Number of seeds of a scenario that the first tier runs. It runs all seeds of `scenarios/historical`, whose trials
 /// are cheap and nearly all inject faults.

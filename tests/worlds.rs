@@ -3,8 +3,8 @@
 
 use std::{pin::Pin, sync::Arc};
 
-use retrial::env::Env;
-use retrial::sim::{World, WorldOptions};
+use retrial_env::Env;
+use retrial_sim::{World, WorldOptions};
 
 type Body<'a> = Box<dyn FnOnce(Env) -> Pin<Box<dyn Future<Output = ()> + 'a>> + 'a>;
 
@@ -25,7 +25,7 @@ fn run(open_files: usize, body: Body<'_>) {
         std::process::abort();
     });
     runtime.block_on(async {
-        let env = retrial::real::env(directory.path().to_owned(), open_files, 1, on_panic);
+        let env = retrial_real::env(directory.path().to_owned(), open_files, 1, on_panic);
         body(env.unwrap()).await;
     });
 }

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::{collections::BTreeMap, fmt::Write as _, fs};
 
 use bytes::Bytes;
-use retrial::kafka::protocol::batch::{Batch, Batches};
+use retrial_protocol::batch::{Batch, Batches};
 
 use super::{environment::sources, requests, stored::every_compression};
 

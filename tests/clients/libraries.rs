@@ -4,8 +4,9 @@
 
 use std::{path::Path, process::Command, sync::Mutex};
 
-use retrial::testbed::history::{GroupChange, MachineEvent};
-use retrial::testbed::{scenario::Scenario, trial::run_trial};
+use retrial_history::{GroupChange, MachineEvent};
+use retrial_scenario::Scenario;
+use retrial_trial::run_trial;
 
 use super::environment::{self, sources};
 use super::{broker::Broker, program};
@@ -176,7 +177,7 @@ fn simulated_producers_choose_the_partitions_that_the_real_ones_choose() {
         let real = program::run(produce.args([&broker.listening, "keyed", library]).args(KEYS));
         let library = serde_json::from_value(library.into()).unwrap();
         let chosen = KEYS.map(|key| {
-            let partition = retrial::kafka::client::partition_for_key(library, key.as_bytes(), 7);
+            let partition = retrial_client::partition_for_key(library, key.as_bytes(), 7);
             partition.expect("no key is empty").to_string()
         });
         assert_eq!(chosen.join(" "), real.unwrap().trim_end());

@@ -2,9 +2,9 @@
 
 use bytes::{Bytes, BytesMut};
 use kafka_protocol::messages::{self, ApiKey, ProduceRequest};
-use retrial::kafka::protocol::batch::{Batch, Batches};
-use retrial::kafka::protocol::codecs::Request;
-use retrial::kafka::protocol::message::{RequestHead, decode_request};
+use retrial_protocol::batch::{Batch, Batches};
+use retrial_protocol::codecs::Request;
+use retrial_protocol::message::{RequestHead, decode_request};
 
 /// Returns a request's name in the stored files: its API and version.
 pub(super) fn name(frame: &Bytes) -> (String, i16) {

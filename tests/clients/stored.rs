@@ -7,8 +7,8 @@ use bytes::{Bytes, BytesMut};
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::{FetchRequest, FetchResponse, TopicName};
 use kafka_protocol::protocol::StrBytes;
-use retrial::kafka::protocol::batch::{Batch, Batches, Compression, EndTransactionMarker};
-use retrial::kafka::protocol::message::{decode_response, encode_request};
+use retrial_protocol::batch::{Batch, Batches, Compression, EndTransactionMarker};
+use retrial_protocol::message::{decode_response, encode_request};
 
 use super::{recorder::read_frame, requests};
 

@@ -2,7 +2,7 @@
 
 use std::{future::poll_fn, task::Poll, time::Duration};
 
-use retrial::env::{Env, Instant};
+use retrial_env::{Env, Instant};
 
 super::both_worlds! {
     a_sleep_ends_at_its_deadline_and_not_before

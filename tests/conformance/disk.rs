@@ -2,7 +2,7 @@
 
 use std::{io, io::ErrorKind, sync::Arc};
 
-use retrial::env::{Env, File, OpenMode};
+use retrial_env::{Env, File, OpenMode};
 
 super::both_worlds! {
     reads_return_what_was_written

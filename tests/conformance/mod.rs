@@ -10,8 +10,8 @@ mod stream;
 
 use std::time::Duration;
 
-use retrial::env::Env;
-use retrial::sim::{MachineOptions, World, WorldOptions};
+use retrial_env::Env;
+use retrial_sim::{MachineOptions, World, WorldOptions};
 
 use crate::worlds;
 

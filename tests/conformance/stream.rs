@@ -2,7 +2,7 @@
 
 use std::{future::poll_fn, io::ErrorKind, pin::Pin, task::Poll, time::Duration};
 
-use retrial::env::{Address, Env, Listener, Stream};
+use retrial_env::{Address, Env, Listener, Stream};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
 super::both_worlds! {

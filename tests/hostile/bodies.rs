@@ -14,13 +14,13 @@ use kafka_protocol::messages::{
     OffsetFetchRequest, TopicName,
 };
 use kafka_protocol::protocol::StrBytes;
-use retrial::env::{Address, Disk, Env, OpenMode};
-use retrial::kafka::broker::{Node, NodeConfig};
-use retrial::kafka::protocol::batch::{
+use retrial_broker::{Node, NodeConfig};
+use retrial_env::{Address, Disk, Env, OpenMode};
+use retrial_protocol::batch::{
     BatchBuilder, BatchHeader, BatchOptions, Batches, Compression, HEADER_LEN, recompress,
 };
-use retrial::kafka::types::Timestamp;
-use retrial::sim::MachineOptions;
+use retrial_sim::MachineOptions;
+use retrial_types::Timestamp;
 use tokio::sync::oneshot;
 
 use super::fixture::{self, Fixture, NullObserver, env_of, node, simulated};

@@ -11,8 +11,8 @@ use kafka_protocol::messages::{
 };
 use kafka_protocol::protocol::StrBytes;
 use rand::Rng as _;
-use retrial::kafka::protocol::batch::{BatchBuilder, BatchOptions, Compression};
-use retrial::kafka::types::Timestamp;
+use retrial_protocol::batch::{BatchBuilder, BatchOptions, Compression};
+use retrial_types::Timestamp;
 use tokio::io::AsyncWriteExt;
 
 use super::both_worlds;
@@ -174,7 +174,7 @@ async fn a_flood_of_pipelined_requests_gets_a_response_in_order(fixture: &Fixtur
         };
         flood.put_slice(&frame);
     }
-    let mut reader = retrial::kafka::protocol::frame::FrameReader::new(1 << 20);
+    let mut reader = retrial_protocol::frame::FrameReader::new(1 << 20);
     let mut reading = reading;
     let written = async { writing.write_all(&flood).await.unwrap() };
     let responded = async {

@@ -9,9 +9,9 @@ use std::sync::mpsc::{self, RecvTimeoutError};
 use kafka_protocol::messages::{self, ApiKey, TopicName};
 use kafka_protocol::protocol::StrBytes;
 use proptest::{collection::vec, prelude::*, sample::Index};
-use retrial::kafka::protocol::batch::{BatchBuilder, BatchOptions, Compression};
-use retrial::kafka::protocol::codecs::Codec;
-use retrial::kafka::types::Timestamp;
+use retrial_protocol::batch::{BatchBuilder, BatchOptions, Compression};
+use retrial_protocol::codecs::Codec;
+use retrial_types::Timestamp;
 
 use super::bodies::{self, Attempt, Change, Edit, Ended, reseal, with_header};
 use super::fixture::{TOPIC, simulated};

@@ -5,12 +5,12 @@
 
 use std::{net::TcpListener, sync::Arc, time::Duration};
 
-use retrial::env::{Address, Env};
-use retrial::kafka::broker::{BrokerEndpoint, Event, InitialTopic, Node, NodeConfig, Observer};
-use retrial::kafka::config::{BrokerConfig, Settings, Side};
-use retrial::kafka::historical_bugs::HistoricalBugs;
-use retrial::kafka::types::{BrokerId, TopicName};
-use retrial::sim::{MachineOptions, World};
+use retrial_broker::{BrokerEndpoint, Event, InitialTopic, Node, NodeConfig, Observer};
+use retrial_config::{BrokerConfig, Settings, Side};
+use retrial_env::{Address, Env};
+use retrial_historical_bugs::HistoricalBugs;
+use retrial_sim::{MachineOptions, World};
+use retrial_types::{BrokerId, TopicName};
 use tokio::sync::oneshot;
 
 use crate::worlds::{in_a_world, in_the_real_world};

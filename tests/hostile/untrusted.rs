@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use futures_util::future::join_all;
-use retrial::env::{Env, Stream};
-use retrial::kafka::protocol::message::{decode_response, encode_request};
-use retrial::kafka::protocol::{codecs::Request, frame::FrameReader};
+use retrial_env::{Env, Stream};
+use retrial_protocol::message::{decode_response, encode_request};
+use retrial_protocol::{codecs::Request, frame::FrameReader};
 use tokio::io::AsyncWriteExt;
 
 use super::fixture::Fixture;

@@ -4,10 +4,10 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 
 use bytes::Bytes;
-use retrial::env::Env;
-use retrial::kafka::client::{Consumer, Producer, ProducerRecord};
-use retrial::kafka::config::{ConsumerConfig, ProducerConfig, Settings, Side};
-use retrial::kafka::types::TopicName;
+use retrial_client::{Consumer, Producer, ProducerRecord};
+use retrial_config::{ConsumerConfig, ProducerConfig, Settings, Side};
+use retrial_env::Env;
+use retrial_types::TopicName;
 
 use super::fixture::{Fixture, TOPIC};
 

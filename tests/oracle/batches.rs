@@ -1,7 +1,7 @@
 //! Renders record batches as text, from responses and from disk.
 
 use bytes::Bytes;
-use retrial::kafka::protocol::batch::{Batch, Batches, EndTransactionMarker};
+use retrial_protocol::batch::{Batch, Batches, EndTransactionMarker};
 
 use super::names::Names;
 

@@ -13,8 +13,8 @@ use kafka_protocol::messages::{
     SaslHandshakeRequest, metadata_request::MetadataRequestTopic,
 };
 use kafka_protocol::protocol::{Message, StrBytes};
-use retrial::kafka::protocol::codecs::Request;
-use retrial::kafka::protocol::message::{decode_response, encode_request};
+use retrial_protocol::codecs::Request;
+use retrial_protocol::message::{decode_response, encode_request};
 use uuid::Uuid;
 
 use super::{batches, message::message, names::Names, server::Server, text};

@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use retrial::env::{Address, Env};
-use retrial::kafka::client::{Admin, AdminConfig, Consumer, NewTopic, Producer, ProducerRecord};
-use retrial::kafka::config::{ConsumerConfig, ProducerConfig, Settings, Side};
-use retrial::kafka::types::{SortedMap, TopicName};
+use retrial_client::{Admin, AdminConfig, Consumer, NewTopic, Producer, ProducerRecord};
+use retrial_config::{ConsumerConfig, ProducerConfig, Settings, Side};
+use retrial_env::{Address, Env};
+use retrial_types::{SortedMap, TopicName};
 
 use crate::worlds::in_the_real_world;
 

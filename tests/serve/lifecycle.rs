@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, VecDeque};
 use std::{fs, os::unix::fs::PermissionsExt};
 
-use retrial::env::Address;
+use retrial_env::Address;
 use rustix::process::Signal;
 
 use super::client::{admin, consume, create_topic, produce, producer, record, record_of, run};

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStderr, ChildStdout, Command, Stdio};
 use std::{fs, ops::RangeInclusive, thread};
 
-use retrial::env::Address;
+use retrial_env::Address;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 

@@ -3,7 +3,8 @@
 
 use std::{thread, time::Duration};
 
-use retrial::{env::Env, kafka::types::TopicName};
+use retrial_env::Env;
+use retrial_types::TopicName;
 use rustix::process::Signal;
 
 use super::client::{TOPIC, admin, consume, create_topic, produce, run};

@@ -13,7 +13,7 @@ use kafka_protocol::{
     protocol::StrBytes,
 };
 
-use retrial::kafka::protocol::later_versions::with_topic_id;
+use retrial_protocol::later_versions::with_topic_id;
 use uuid::Uuid;
 
 use super::groups::{half_joined, member_of};

@@ -12,8 +12,8 @@ use kafka_protocol::messages::{
     offset_for_leader_epoch_request::{OffsetForLeaderPartition, OffsetForLeaderTopic},
     produce_request::{PartitionProduceData, TopicProduceData},
 };
-use retrial::kafka::protocol::batch::{BatchBuilder, BatchOptions, Compression};
-use retrial::kafka::types::{ProducerEpoch, ProducerId, Sequence, Timestamp};
+use retrial_protocol::batch::{BatchBuilder, BatchOptions, Compression};
+use retrial_types::{ProducerEpoch, ProducerId, Sequence, Timestamp};
 use uuid::Uuid;
 
 use crate::hostile::bodies::with_header;

@@ -17,7 +17,7 @@ use kafka_protocol::messages::{
     share_fetch_request::{self, FetchPartition, FetchTopic},
     *,
 };
-use retrial::kafka::protocol::later_versions::{
+use retrial_protocol::later_versions::{
     ACQUIRE_MODE, COMPLETE_COUNT, IS_RENEWAL, LAG, LOCK_TIMEOUT,
 };
 use uuid::Uuid;

@@ -6,7 +6,7 @@ use kafka_protocol::messages::alter_replica_log_dirs_request::{
 use kafka_protocol::messages::describe_log_dirs_request::DescribableLogDirTopic;
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::{AlterReplicaLogDirsRequest, DescribeLogDirsRequest, FetchRequest};
-use retrial::kafka::protocol::batch::{BatchOptions, Compression};
+use retrial_protocol::batch::{BatchOptions, Compression};
 
 use super::configs::set;
 use super::records::{batch, plain, produce_to};

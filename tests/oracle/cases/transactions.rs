@@ -13,9 +13,9 @@ use kafka_protocol::messages::{
     txn_offset_commit_request::{TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic},
     write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic},
 };
-use retrial::kafka::protocol::batch::{BatchOptions, Compression};
-use retrial::kafka::protocol::later_versions::with_topic_id;
-use retrial::kafka::types::{ProducerEpoch, ProducerId, Sequence};
+use retrial_protocol::batch::{BatchOptions, Compression};
+use retrial_protocol::later_versions::with_topic_id;
+use retrial_types::{ProducerEpoch, ProducerId, Sequence};
 use uuid::Uuid;
 
 use super::groups::member_of;
