@@ -125,28 +125,78 @@ for suite in junitparser.JUnitXml.fromfile('junit.xml'):
     assert_eq!(out, "scenarios/lessons/20-acks-1-leader-loss base Failure True\n");
 }
 
+const CHECK: &str = "retrial check early.scenario.toml --only kill --pairs 0";
+const FINDING: &str = "billing-loses-work-committed-before-processing";
+
+/// Returns a shell with the scenario of [`CHECK`], which loses work.
+fn with_lossy_scenario() -> Shell {
+    let shell = Shell::new();
+    shell.run("cp scenarios/lessons/12-commit-before-processing.scenario.toml early.scenario.toml");
+    shell
+}
+
 #[test]
 fn a_check_writes_its_findings_and_reports_and_overwrites_only_its_own_files() {
-    let shell = Shell::new();
+    let shell = with_lossy_scenario();
     let read = |file: &str| std::fs::read_to_string(shell.0.path().join(file)).unwrap();
-    let finding = "early-billing-loses-work-committed-before-processing";
-    shell.run("cp scenarios/lessons/12-commit-before-processing.scenario.toml early.scenario.toml");
-    shell.run(&format!("echo mine > {finding}.scenario.toml"));
+    let check = format!("{CHECK} --out out --json --junit r.xml --html r.html");
+    shell.run(&format!("! {check} && echo '# mine' >> out/{FINDING}.scenario.toml"));
+    let file = format!("out/{FINDING}-2.scenario.toml");
     for _ in 0..2 {
-        let output = shell.try_run(
-            "retrial check early.scenario.toml --fail-fast --json --junit r.xml --html r.html",
-        );
+        let output = shell.try_run(&check);
         assert_eq!(output.status.code(), Some(1), "{output:?}");
+        assert_eq!(output.stdout, read("out/report.json").as_bytes());
         let result: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
-        assert_eq!(result["findings"][0]["file"], format!("{finding}-2.scenario.toml"), "{result}");
+        assert_eq!(result["findings"][0]["file"], file, "{result}");
     }
-    assert_eq!(read(&format!("{finding}.scenario.toml")), "mine\n");
-    assert_eq!(
-        shell.try_run(&format!("retrial run {finding}-2.scenario.toml")).status.code(),
-        Some(1)
-    );
+    assert!(read(&format!("out/{FINDING}.scenario.toml")).ends_with("# mine\n"));
+    assert_eq!(shell.try_run(&format!("retrial run {file}")).status.code(), Some(1));
     assert!(
         read("r.xml").contains(r#"message="billing loses work (committed-before-processing)""#)
     );
-    assert!(read("r.html").contains(&format!("retrial run {finding}-2.scenario.toml")));
+    assert!(read("r.html").contains(&format!("retrial run {file}")));
+    assert_eq!(
+        shell.try_run(&format!("echo mine > out/report.json; {check}")).status.code(),
+        Some(2)
+    );
+    assert_eq!(read("out/report.json"), "mine\n");
+}
+
+#[test]
+fn a_check_passes_with_accepted_findings_and_then_leaves_nothing() {
+    let shell = with_lossy_scenario();
+    let before = shell.run("ls -A").0;
+    let (out, err) = shell.run(&format!("! {CHECK}"));
+    assert!(err.contains("FOUND [") && out.contains("\nFAIL  billing loses work"), "{out}{err}");
+    assert!(
+        out.ends_with(&format!("retrial run retrial-out/early/{FINDING}.scenario.toml\n")),
+        "{out}"
+    );
+    let (out, _) =
+        shell.run(&format!("cat retrial-out/early/accept.toml >> early.scenario.toml && {CHECK}"));
+    assert!(out.lines().last().unwrap().starts_with("PASS  no new finding"), "{out}");
+    assert_eq!(shell.run("ls -A").0, before);
+}
+
+#[test]
+fn results_that_cannot_be_written_in_the_checkout_go_to_a_temporary_directory() {
+    let shell = with_lossy_scenario();
+    // Permissions would not stop root.
+    let (out, _) =
+        shell.run(&format!("touch retrial-out && mkdir tmp && ! TMPDIR=$PWD/tmp {CHECK}"));
+    let command = out.lines().last().unwrap();
+    assert!(command.contains("/tmp/retrial-out-"), "{out}");
+    assert_eq!(shell.try_run(command).status.code(), Some(1));
+}
+
+#[test]
+fn a_scenario_cannot_name_a_directory_outside_of_the_current_one() {
+    let shell = with_lossy_scenario();
+    shell.run("mkdir below && ln -s / link");
+    for (directory, code) in [("below", 0), ("..", 2), ("/", 2), ("link", 2), ("missing", 2)] {
+        let lint = format!(
+            "echo 'directory = \"{directory}\"' | cat - early.scenario.toml > s.toml; retrial lint s.toml"
+        );
+        assert_eq!(shell.try_run(&lint).status.code(), Some(code), "{directory}");
+    }
 }

@@ -75,7 +75,7 @@ fn a_failed_discovery_names_what_is_missing_and_leaves_a_draft() {
     let project = Project::new(&[CONSUMER, (".env.example", "MODE=calls")]);
     assert_has(&project.check(2, &[]), &["KeyError: 'MODE'", "--env-file .env.example"]);
     assert_has(&project.check(2, &["--env=MODE=prints"]), &["KeyError: 'order_id'", "--records"]);
-    assert_has(&project.read("draft.scenario.toml"), &["[groups.shipping]"]);
+    assert_has(&project.read("retrial-out/shipping/draft.scenario.toml"), &["[groups.shipping]"]);
     let error = project.check(2, &["--env=MODE=prints", "--value", SAMPLE]);
     assert_has(&error, &["received order A", "shipped order A", "--line"]);
     let error = project.check(2, &["--env=MODE=queues", "--value", SAMPLE]);

@@ -9,7 +9,7 @@ fn twins(name: &'static str, options: &str, line: &str) -> String {
     let right = case.check(options, &[0]);
     assert!(!right.contains(line), "{right}");
     let wrong = case.check(
-        &format!("{options} --fail-fast --env BUG=yes"),
+        &format!("{options} --fail-fast --out out --env BUG=yes"),
         &[i32::from(line.starts_with('✗'))],
     );
     let file =

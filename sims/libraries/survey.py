@@ -69,10 +69,10 @@ def main():
         for program in programs:
             for role in (it for it in program["roles"] if it in (arguments.role or ROLES)):
                 result, seconds = check(arguments.retrial.resolve(), directory, program, role, options)
-                trials = 1 + result["faults"]["tried"] + result["pairs"]["tried"]
+                trials = 1 + result["coverage"]["faults"]["tried"] + result["coverage"]["pairs"]["tried"]
                 print(f"{program['name']} as {role}: {trials} trials, {seconds:.0f} CPU-s", flush=True)
                 for finding in result["findings"]:
-                    print(f"    {finding['status']}: {finding['title']}: {finding['first']}", flush=True)
+                    print(f"    {finding['status']}: {finding['title']}: {finding['trigger']}", flush=True)
 
 
 if __name__ == "__main__":

@@ -90,9 +90,9 @@ def check(retrial, work, service, variant):
         claim = result["claims"][finding["claim"]]
         symptom = claim["symptom"] if finding["status"] == "violated" else "unknown"
         if claim["required"] or (symptom == SYMPTOMS[service.breaks][0] and "resent-after-restart" not in finding["title"]):
-            failures.append((symptom, f"{finding['title']}: {finding['first']}", finding["file"]))
+            failures.append((symptom, f"{finding['title']}: {finding['trigger']}", finding["file"]))
     seconds = after.children_user + after.children_system - before.children_user - before.children_system
-    return failures, 1 + result["faults"]["tried"] + result["pairs"]["tried"], seconds
+    return failures, 1 + result["coverage"]["faults"]["tried"] + result["coverage"]["pairs"]["tried"], seconds
 
 
 def main():

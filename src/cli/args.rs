@@ -179,7 +179,7 @@ pub(super) struct Check {
     pub line: Option<String>,
 
     /// Check nothing, and write what was discovered to this scenario file
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["json", "junit", "html", "overrides"])]
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["json", "junit", "html", "out", "overrides"])]
     pub write: Option<PathBuf>,
 
     /// Use this variant of the file
@@ -242,11 +242,15 @@ pub(super) struct Check {
     #[arg(long)]
     pub json: bool,
 
-    /// Write the results to this file as JUnit XML, with one test case for each claim
+    /// The directory for the reports and for a scenario of each finding [default: retrial-out/NAME, unless the check passes]
+    #[arg(long, value_name = "DIR")]
+    pub out: Option<PathBuf>,
+
+    /// Also write the results to this file as JUnit XML, with one test case for each claim
     #[arg(long, value_name = "FILE")]
     pub junit: Option<PathBuf>,
 
-    /// Write the findings to this file as an interactive HTML page
+    /// Also write the results to this file as an interactive HTML page
     #[arg(long, value_name = "PAGE")]
     pub html: Option<PathBuf>,
 }
@@ -366,8 +370,8 @@ pub(super) struct Hunt {
     #[arg(long, value_name = "K/N", default_value = "0/1")]
     pub shard: Shard,
 
-    /// The directory for findings, and for a journal from which the same command resumes [default: findings go into the
-    /// current directory]
+    /// The directory for findings, and for a journal from which the same command resumes [default: findings go into
+    /// retrial-out/hunt]
     #[arg(long, value_name = "DIR")]
     pub out: Option<PathBuf>,
 
@@ -433,7 +437,7 @@ pub(super) struct Shrink {
     #[command(flatten)]
     pub failing: Failing,
 
-    /// The file to write [default: NAME-shrunk.scenario.toml, next to the scenario]
+    /// The file to write [default: retrial-out/shrink/NAME.scenario.toml]
     #[arg(long, value_name = "FILE")]
     pub out: Option<PathBuf>,
 }

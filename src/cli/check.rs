@@ -1,19 +1,21 @@
 //! `retrial check`: finds the delivery semantics of a program, or of the programs of a scenario.
 
 use std::ops::ControlFlow;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, anyhow, bail};
 use retrial_check::{
-    Discovered, FINDING_HEADER, Options, Outcome, Program, Progress, Sample, Status, describe,
-    discover,
+    Discovered, Fault, Options, Outcome, Program, Progress, Sample, describe, discover,
 };
+use retrial_env::Lock;
+use retrial_harness::report::{CheckReport, Conclusion, Severity, Status};
 use retrial_plan::{OutputLevel, Plan, TextTemplate};
-use retrial_report::{Origin, fit, quoted};
-use retrial_scenario::Scenario;
+use retrial_report::{Origin, Tone, fit, quoted};
+use retrial_scenario::{Acceptance, Scenario};
 use retrial_viewer::{Page, PageRun};
+use tokio::signal::unix::SignalKind;
 
 use super::{
     args::Check,
@@ -23,6 +25,7 @@ use super::{
     outputs,
     page::run_one,
     progress::LiveLine,
+    results::{Programs, Results},
     scenarios,
     streams::{Destination, Streams},
     sweep::threads,
@@ -33,6 +36,14 @@ const DRAFT: &str = "draft.scenario.toml";
 const DRAFT_HEADER: &str =
     "# A draft by `retrial check`, which overwrites it as long as it has this line.\n";
 
+/// The reports in the output directory.
+const PAGE: &str = "report.html";
+const JSON: &str = "report.json";
+const JUNIT: &str = "junit.xml";
+
+/// The most findings whose trials are repeated for the page. The others show only their evidence.
+const MAX_PAGE_RUNS: usize = 8;
+
 /// The size limit of a file of samples.
 const MAX_SAMPLE_BYTES: u64 = 64 << 20;
 
@@ -41,64 +52,90 @@ pub(super) fn check(args: &Check, streams: &mut Streams) -> anyhow::Result<Exit>
     let began = Instant::now();
     let reports = [("--junit", args.junit.as_deref()), ("--html", args.html.as_deref())];
     outputs::check(&reports, args.file.as_slice())?;
-    if let Some(file) = &args.junit {
-        let mut junit = Junit::new(streams.layout());
-        junit.add_error("unfinished", "the check ended before it had results", String::new());
-        junit.write(file, Duration::ZERO)?;
-    }
+    let interrupt = match streams.destination {
+        Destination::Process => Interrupt::listen(&[SignalKind::terminate()]),
+        Destination::Buffers => Interrupt::default(),
+    };
+    // Before the search, there are no results that a signal would have to wait for.
+    interrupt.finish();
+    discard_old_reports(args, streams)?;
     let found = (!args.program.is_empty()).then(|| infer_scenario(args, streams)).transpose()?;
-    let Some(plan) = plan(args, found.as_ref(), streams)? else { return Ok(Exit::AsExpected) };
+    let Some((plan, accepted)) = plan(args, found.as_ref(), streams)? else {
+        return Ok(Exit::AsExpected);
+    };
     if !plan.is_repeatable() {
         bail!("this command needs a deterministic trial: no real time and no real server");
     }
     if !args.json {
         streams.print(&fit(&describe(&plan), streams.layout().width))?;
     }
-    let levels = found.as_ref().map_or(&args.output, |it| &it.outputs);
-    let (mut outcome, is_interrupted) =
-        search(&plan, levels, args, streams).map_err(|error| match &found {
+    let options = options(args, found.as_ref().map_or(&args.output, |it| &it.outputs), accepted);
+    interrupt.defer();
+    let mut outcome =
+        search(&plan, &options, args, &interrupt, streams).map_err(|error| match &found {
             Some(found) => with_draft(&error.to_string(), found, args),
             None => error,
         })?;
     if let Some(found) = found {
         outcome.add_discovery(found);
     }
-    streams.eprint(&outcome.notices.lines("warning: "))?;
-    let files = write_findings(&outcome, &plan, args)?;
-    let layout = streams.layout();
+    let mut report = outcome.report(interrupt.finish());
+    // A full disk must not cost the result.
+    let saved = save(&outcome, &mut report, &plan, args, began.elapsed(), streams);
+    for warning in &report.warnings {
+        streams.eprint(&format!("warning: {warning}\n"))?;
+    }
     streams.print(&match args.json {
-        true => format!("{}\n", outcome.json(&files)),
-        false => layout.finish(fit_except_commands(&outcome.text(&files), layout.width)),
+        true => serde_json::to_string(&report)? + "\n",
+        false => retrial_check::text(&report, &streams.layout()),
     })?;
-    if let Some(file) = args.junit.as_ref().filter(|_| !is_interrupted) {
-        let mut junit = Junit::new(layout);
-        for claim in outcome.claim_reports(&files) {
-            junit.add_claim(&plan.name, claim);
-        }
-        junit.write(file, began.elapsed())?;
-    }
-    if let Some(file) = &args.html {
-        write_page(file, &outcome, &plan, &files, streams)?;
-    }
-    Ok(match outcome.status() {
-        _ if is_interrupted => Exit::Interrupted,
-        Status::Holds => Exit::AsExpected,
-        Status::NotChecked | Status::Unknown | Status::Violated => Exit::NotAsExpected,
-        Status::Crashed => Exit::Crashed,
+    saved?;
+    Ok(match report.result {
+        Conclusion::Pass => Exit::AsExpected,
+        Conclusion::Fail if outcome.status() == Status::Crashed => Exit::Crashed,
+        Conclusion::Fail => Exit::NotAsExpected,
+        Conclusion::Interrupted => Exit::Interrupted,
     })
 }
 
-/// Returns the plan to check; `None` if it was only to be written.
+/// Makes sure that a check that dies leaves no green report of an earlier one, and that the reports can be written.
+fn discard_old_reports(args: &Check, streams: &Streams) -> anyhow::Result<()> {
+    let mut junit = Junit::new(streams.layout());
+    junit.add_error("unfinished", "the check ended before it had results", String::new());
+    if let Some(out) = &args.out {
+        let results = Results::at(out)?;
+        results.clear(args.file.as_slice());
+        results.path(PAGE).and(results.path(JSON))?;
+        results.write(&results.path(JUNIT)?, &junit.xml(Duration::ZERO)?)?;
+    }
+    args.html.as_deref().map(outputs::clear).transpose()?;
+    args.junit.iter().try_for_each(|file| junit.write(file, Duration::ZERO))
+}
+
+/// Returns the output directory of the check of a scenario, without the results of its last run.
+fn results(args: &Check, scenario: &str, has_passed: bool) -> anyhow::Result<Option<Results>> {
+    if let Some(out) = &args.out {
+        return Results::at(out).map(Some);
+    }
+    let shard = (args.shard.count > 1).then(|| format!("shard {}", args.shard.index));
+    let name = format!(
+        "{scenario} {} {}",
+        args.variant.as_deref().unwrap_or_default(),
+        shard.unwrap_or_default()
+    );
+    Results::remove(&name, args.file.as_slice());
+    (!has_passed).then(|| Results::named(&name)).transpose()
+}
+
+/// Returns the plan to check and its known findings; `None` if it was only to be written.
 fn plan(
     args: &Check,
     found: Option<&Discovered>,
     streams: &mut Streams,
-) -> anyhow::Result<Option<Plan>> {
-    let mut plan = match (&args.file, found) {
-        (Some(file), _) => {
-            let variant = args.variant.as_deref().filter(|it| *it != retrial_report::BASE);
-            scenarios::load_plan(file, &args.overrides, variant, streams)?
-        }
+) -> anyhow::Result<Option<(Plan, Vec<Acceptance>)>> {
+    let scenario = match (&args.file, found) {
+        (Some(file), _) => scenarios::load_one(file, &args.overrides)?
+            .map_err(|problems| anyhow!("\n{problems}"))?,
         (None, None) => {
             bail!(
                 "name a scenario file, or a program after `--`: retrial check -- python3 billing.py"
@@ -106,22 +143,29 @@ fn plan(
         }
         (None, Some(Discovered { name, text, gaps, doubt, .. })) => {
             let scenario = Scenario::load(name, DRAFT, text, &args.overrides);
-            let plan = scenario.map_err(|problems| anyhow!("\n{problems}"))?.plan;
+            let scenario = scenario.map_err(|problems| anyhow!("\n{problems}"))?;
             if let Some(file) = &args.write {
                 scenarios::write(file, text)?;
                 for gap in gaps.iter().chain(doubt) {
                     streams.print(&fit(&format!("Left out: {gap}.\n"), streams.layout().width))?;
                 }
                 let next = format!("retrial check {}\n", quoted(&file.display().to_string()));
-                streams.print(&(fit(&describe(&plan), streams.layout().width) + &next))?;
+                streams.print(&(fit(&describe(&scenario.plan), streams.layout().width) + &next))?;
                 return Ok(None);
             }
-            streams.consent.check(&plan)?;
-            plan
+            scenario
         }
     };
-    Arc::make_mut(&mut plan).run.seed = args.seed.unwrap_or(plan.run.seed);
-    Ok(Some(Arc::unwrap_or_clone(plan)))
+    for name in scenario.accepted.iter().flat_map(|it| it.under.iter().flatten()) {
+        name.parse::<Fault>().map_err(|it| {
+            anyhow!("{}: `accept.under` has the unknown fault `{name}`: {it}", scenario.file)
+        })?;
+    }
+    let variant = args.variant.as_deref().filter(|it| *it != retrial_report::BASE);
+    let mut plan = Plan::clone(scenarios::plan_of(&scenario, variant)?);
+    streams.consent.check(&plan)?;
+    plan.run.seed = args.seed.unwrap_or(plan.run.seed);
+    Ok(Some((plan, scenario.accepted)))
 }
 
 /// True if a file does not exist, or is a draft.
@@ -208,35 +252,28 @@ fn infer_scenario(args: &Check, streams: &mut Streams) -> anyhow::Result<Discove
 
 /// Writes what has been discovered, and returns an error that says where.
 fn with_draft(message: &str, found: &Discovered, args: &Check) -> anyhow::Error {
-    let others = (2..).map(|number| format!("draft-{number}.scenario.toml").into());
-    let file = args
-        .write
-        .clone()
-        .into_iter()
-        .chain([DRAFT.into()])
-        .chain(others)
-        .find(|it| is_free(it))
-        .expect("there are numbers without end");
-    match scenarios::write(&file, &format!("{DRAFT_HEADER}{}", found.text)) {
-        Ok(()) => {
-            let file = quoted(&file.display().to_string()).to_string();
-            anyhow!(
-                "{message}\n  = note: the draft of its scenario is in {file}. To see all that it prints: retrial run {file} --logs"
-            )
+    let write = || {
+        if let Some(file) = &args.write {
+            return scenarios::write(file, &format!("{DRAFT_HEADER}{}", found.text))
+                .map(|()| file.clone());
         }
+        let results =
+            results(args, &found.name, false)?.expect("a failure has an output directory");
+        let file = results.new_path("draft", "scenario.toml");
+        results.write(&file, &Programs::here().add_to(&found.text)).map(|()| file)
+    };
+    match write() {
+        Ok(file) => anyhow!(
+            "{message}\n  = note: to see all that it prints, run the draft of its scenario: {} --logs",
+            Programs::here().command(&file)
+        ),
         Err(error) => anyhow!("{message}\n  = note: {error:#}"),
     }
 }
 
-/// Returns the result, and whether Ctrl-C cut the search short.
-#[allow(clippy::disallowed_methods, reason = "wall-clock time, only for --for")]
-fn search(
-    plan: &Plan,
-    levels: &[(String, OutputLevel)],
-    args: &Check,
-    streams: &mut Streams,
-) -> anyhow::Result<(Outcome, bool)> {
-    let options = Options {
+fn options(args: &Check, levels: &[(String, OutputLevel)], accepted: Vec<Acceptance>) -> Options {
+    Options {
+        accepted,
         required: args.expect.clone(),
         only: args.only.clone(),
         skip: args.skip.clone(),
@@ -246,105 +283,128 @@ fn search(
         fails_fast: args.fail_fast,
         shard: args.shard,
         threads: threads(args.jobs),
-    };
-    let interrupt = match streams.destination {
-        Destination::Process => Interrupt::listen(&[]),
-        Destination::Buffers => Interrupt::default(),
-    };
+    }
+}
+
+/// Runs the search, and shows its progress and its findings on standard error.
+#[allow(clippy::disallowed_methods, reason = "wall-clock time, only for --for and for progress")]
+fn search(
+    plan: &Plan,
+    options: &Options,
+    args: &Check,
+    interrupt: &Interrupt,
+    streams: &mut Streams,
+) -> anyhow::Result<Outcome> {
     let mut line = LiveLine::new(streams);
+    line.show(streams.err, || "running its baseline".to_owned());
     let began = Instant::now();
-    let outcome = retrial_check::check(plan, &options, |progress| {
-        if matches!(progress, Progress::Random(_))
-            && began.elapsed() >= args.time.unwrap_or_default().0
-        {
-            return ControlFlow::Break(());
+    let outcome = retrial_check::check(plan, options, |progress| {
+        let err = &mut *streams.err;
+        match progress {
+            Progress::Random(_) if began.elapsed() >= args.time.unwrap_or_default().0 => {
+                return ControlFlow::Break(());
+            }
+            Progress::Planned(done, all) => line.show(err, || format!("{done} of {all} rounds")),
+            Progress::Random(done) => line.show(err, || format!("{done} random rounds")),
+            Progress::Reducing(done, all) => {
+                line.show(err, || format!("reducing finding {done} of {all}"))
+            }
+            Progress::Found(severity, what) => {
+                let label = match severity {
+                    Severity::Failure => Tone::Bad.paint("    FOUND"),
+                    Severity::Accepted => Tone::Warning.paint(" ACCEPTED"),
+                    Severity::Allowed => Tone::Warning.paint("  ALLOWED"),
+                };
+                line.print(
+                    err,
+                    &format!("{label} [{:5.1}s] {what}", began.elapsed().as_secs_f64()),
+                );
+            }
         }
-        line.show(streams.err, || match progress {
-            Progress::Planned(done, planned) => format!("{done} of {planned} rounds"),
-            Progress::Random(done) => format!("{done} random rounds"),
-            Progress::Reducing(done, all) => format!("reducing finding {done} of {all}"),
-        });
         if interrupt.is_pressed() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     });
     line.finish();
-    Ok((outcome.map_err(anyhow::Error::msg)?, interrupt.finish()))
+    Ok(outcome?)
 }
 
-/// Writes each finding as a scenario file, and returns their paths.
-fn write_findings(outcome: &Outcome, plan: &Plan, args: &Check) -> anyhow::Result<Vec<String>> {
-    // A scenario's programs are in its own directory.
-    let beside = args.file.as_deref().and_then(Path::parent).filter(|_| plan.has_programs());
-    let shard =
-        Some(args.shard).filter(|shard| shard.count > 1).map(|it| format!("shard {}", it.index));
-    let scenario = args.file.as_deref().map(scenarios::name);
-    let mut files: Vec<String> = Vec::new();
-    for finding in &outcome.findings {
-        let parts =
-            [scenario.clone(), args.variant.clone(), Some(outcome.title(finding)), shard.clone()];
-        let name = parts.into_iter().flatten().collect::<Vec<_>>().join(" ");
-        let words = name.split(|it: char| !it.is_alphanumeric()).filter(|word| !word.is_empty());
-        let stem = words.collect::<Vec<_>>().join("-");
-        let candidates = (1..).map(|number| {
-            let suffix = if number == 1 { String::new() } else { format!("-{number}") };
-            beside.unwrap_or(Path::new("")).join(format!("{stem}{suffix}.scenario.toml"))
-        });
-        let is_free = |file: &PathBuf| {
-            let head = scenarios::read(file, FINDING_HEADER.len() as u64);
-            let is_replaceable =
-                !file.exists() || head.is_ok_and(|it| it == FINDING_HEADER.as_bytes());
-            is_replaceable
-                && Some(file) != args.file.as_ref()
-                && !files.contains(&file.display().to_string())
-        };
-        let file = candidates.into_iter().find(is_free).expect("there are numbers without end");
-        scenarios::write(&file, &outcome.to_file(finding))?;
-        files.push(file.display().to_string());
-    }
-    Ok(files)
-}
-
-/// Wraps a report, but not its command lines, which have to be copied whole.
-fn fit_except_commands(text: &str, width: usize) -> String {
-    let is_command = |line: &str| line.trim_start().starts_with("retrial run ");
-    let lines = text.split_inclusive('\n');
-    lines.map(|line| if is_command(line) { line.to_owned() } else { fit(line, width) }).collect()
-}
-
-/// Writes a page with the first trial of each finding.
-fn write_page(
-    file: &Path,
+/// Writes the findings and the reports, and adds their paths to the report.
+fn save(
     outcome: &Outcome,
+    report: &mut CheckReport,
     plan: &Plan,
-    files: &[String],
+    args: &Check,
+    wall: Duration,
     streams: &mut Streams,
 ) -> anyhow::Result<()> {
-    if outcome.findings.is_empty() {
-        outputs::clear(file)?;
-        return Ok(streams.eprint("note: --html shows findings, and there are none\n")?);
+    let results = results(args, &plan.name, report.result == Conclusion::Pass)?;
+    if let Some(results) = &results {
+        let programs = Programs::of(plan);
+        for (finding, shown) in outcome.findings.iter().zip(&mut report.findings) {
+            let file = results.new_path(&shown.title, "scenario.toml");
+            results.write(&file, &programs.add_to(&outcome.to_file(finding)))?;
+            (shown.command, shown.file) =
+                (Some(programs.command(&file)), Some(file.display().to_string()));
+        }
+        if let Some(tables) = Some(outcome.acceptances()).filter(|it| !it.is_empty()) {
+            let text = format!(
+                "\n# At the end of a scenario, these keep known findings from failing its check.\n{tables}"
+            );
+            results.write(&results.new_path("accept", "toml"), &text)?;
+        }
     }
-    let runs = outcome.findings.iter().zip(files).map(|(finding, file)| {
-        let title = outcome.title(finding);
-        let origin = Origin { file: file.clone(), ..Origin::default() };
-        let plan = Arc::new(finding.plan());
-        (run_one(&plan, None, plan.run.seed), origin, title)
-    });
-    let runs: Vec<_> = runs.collect();
-    let summary = describe(plan);
+    let write = |name, copy: Option<&Path>, text: &str| {
+        results.iter().try_for_each(|it| it.write(&it.path(name)?, text))?;
+        copy.map_or(Ok(()), |file| outputs::write(file, text))
+    };
+    let mut junit = Junit::new(streams.layout());
+    junit.add_check(report);
+    write(JUNIT, args.junit.as_deref(), &junit.xml(wall)?)?;
+    if let Some(file) =
+        args.html.clone().or(results.as_ref().map(|it| it.path(PAGE)).transpose()?)
+    {
+        let mut line = LiveLine::new(streams);
+        line.show(streams.err, || "writing the page".to_owned());
+        let html = page(report, outcome, threads(args.jobs));
+        line.finish();
+        write(PAGE, args.html.as_deref(), &html)?;
+        report.page = Some(file.display().to_string());
+    }
+    write(JSON, None, &(serde_json::to_string(report)? + "\n"))
+}
+
+/// Returns the page, with the trials of the first findings.
+fn page(report: &CheckReport, outcome: &Outcome, threads: usize) -> String {
+    let most = if report.result == Conclusion::Interrupted { 0 } else { MAX_PAGE_RUNS };
+    let plans: Vec<_> =
+        outcome.findings.iter().take(most).map(|it| Arc::new(it.plan())).enumerate().collect();
+    let runs = Lock::new(Vec::new());
+    let run = |(index, plan): &(usize, Arc<Plan>)| {
+        let run = run_one(plan, None, plan.run.seed);
+        runs.lock().push((*index, run));
+    };
+    retrial_trial::sweep(&plans, threads, run, |_, ()| {});
+    let mut runs = runs.into_inner();
+    runs.sort_by_key(|it| it.0);
+    let origins = report
+        .findings
+        .iter()
+        .map(|it| Origin { file: it.file.clone().unwrap_or_default(), ..Origin::default() });
+    let origins: Vec<_> = origins.collect();
     let page = Page {
-        title: &plan.title,
-        summary: Some(&summary),
+        title: &report.name,
+        summary: Some(&report.headline),
         takeaway: None,
         question: None,
         is_game: false,
         links: &[],
         language: None,
     };
-    let shown = runs.iter().map(|((report, messages), origin, title)| PageRun {
-        report,
-        origin,
-        name: Some(title),
+    let shown = runs.iter().map(|(index, (trial, messages))| PageRun {
+        report: trial,
+        origin: &origins[*index],
+        name: Some(&report.findings[*index].title),
         about: None,
         messages,
     });
-    outputs::write(file, &page.html(&shown.collect::<Vec<_>>())).context("failed to write the page")
+    page.html(&shown.collect::<Vec<_>>())
 }

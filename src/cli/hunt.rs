@@ -13,6 +13,7 @@ use retrial_hunt::{Anomaly, FoundAnomaly, Hunt, SearchSpace, Shrunk, Summary};
 use retrial_report::quoted;
 use tokio::signal::unix::SignalKind;
 
+use super::results::{Programs, Results};
 use super::{
     args,
     exit::Exit,
@@ -252,10 +253,13 @@ fn save_finding(
         other => other.to_string().replace(' ', "-"),
     };
     let seed = found.seeds[0];
-    let name = format!("{}-{seed}-{name}.scenario.toml", scenarios::name(Path::new(&found.space)));
-    // The paths of a real program are relative to the scenario file.
-    let beside = trial.plan.has_programs().then(|| Path::new(&trial.plan.folder));
-    let file = beside.or(args.out.as_deref()).unwrap_or(Path::new("")).join(name);
+    let name = format!("{}-{seed}-{name}", scenarios::name(Path::new(&found.space)));
+    let file = match &args.out {
+        Some(out) => out.join(name + ".scenario.toml"),
+        None => Results::named("hunt")?.new_path(&name, "scenario.toml"),
+    };
+    let programs = Programs::of(&trial.plan);
+    let command = programs.command(&file);
     let mut origin = format!("Found by {}: {again}", journal.build);
     if trial.seed != seed {
         origin += &format!(
@@ -267,7 +271,7 @@ fn save_finding(
     let find = found.find.clone();
     let shrunk = if args.no_shrink {
         let whole = Shrunk { trial, find, trials: 0 };
-        scenarios::write(&file, &whole.to_file(&origin))?;
+        scenarios::write(&file, &programs.add_to(&whole.to_file(&origin)))?;
         whole
     } else {
         shrink_to_file(trial, find, &origin, &file, threads(args.jobs), streams)?
@@ -276,14 +280,10 @@ fn save_finding(
     streams.print(&if args.json {
         json_line(&shrunk, &file)
     } else if args.no_shrink {
-        format!("\n{}\n  retrial run {}\n", found.find.anomaly, quoted(&file))
+        format!("\n{}\n  {command}\n", found.find.anomaly)
     } else {
         let after = sizes(&shrunk.trial);
-        format!(
-            "\n{}\n  from  {before}\n  to    {after}\n  retrial run {}\n",
-            found.find.anomaly,
-            quoted(&file)
-        )
+        format!("\n{}\n  from  {before}\n  to    {after}\n  {command}\n", found.find.anomaly)
     })?;
     Ok(())
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::thread;
+use std::{io, io::Write, thread};
 
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -30,6 +30,7 @@ impl Interrupt {
                     let Ok(mut signals) = signal(kind) else { return };
                     while signals.recv().await.is_some() {
                         if pressed.swap(true, Ordering::Relaxed) {
+                            let _ = writeln!(io::stderr(), "\nINTERRUPTED");
                             std::process::exit(i32::from(Exit::Interrupted.code()));
                         }
                     }
@@ -40,8 +41,13 @@ impl Interrupt {
     }
 
     /// Returns whether a signal arrived. From now on, the next signal exits immediately.
-    pub(crate) fn finish(self) -> bool {
+    pub(crate) fn finish(&self) -> bool {
         self.pressed.swap(true, Ordering::Relaxed)
+    }
+
+    /// Undoes [`Interrupt::finish`]: the next signal only sets the flag.
+    pub(crate) fn defer(&self) {
+        self.pressed.store(false, Ordering::Relaxed);
     }
 
     pub(crate) fn is_pressed(&self) -> bool {

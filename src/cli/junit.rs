@@ -7,7 +7,7 @@
 use std::{ops::RangeInclusive, path::Path, time::Duration};
 
 use anyhow::Context;
-use retrial_check::ClaimReport;
+use retrial_harness::report::{CheckReport, Conclusion, Severity, Status};
 use retrial_report::{
     BASE, Layout, Origin, Report, Tally, as_expected, failure_details, failure_message, sweep_line,
     trial_page,
@@ -92,27 +92,41 @@ impl Junit {
         });
     }
 
-    /// Adds a claim of `retrial check`, with the message of its failure if it has one.
-    pub(super) fn add_claim(&mut self, scenario: &str, claim: ClaimReport) {
-        let ClaimReport { name, failure, is_checked, details: text } = claim;
-        let child = match failure {
-            Some(message) => {
-                let attributes =
-                    vec![("type", "expectation-not-met".to_owned()), ("message", message)];
-                Some(Child { tag: "failure", attributes, text })
-            }
-            None if !is_checked => {
-                let attributes = vec![("message", "there was nothing to check".to_owned())];
-                Some(Child { tag: "skipped", attributes, text })
-            }
-            None => (!text.is_empty()).then(|| Child {
-                tag: "system-out",
-                attributes: Vec::new(),
-                text,
-            }),
-        };
-        let (suite, classname) = (scenario.to_owned(), scenario.to_owned());
-        self.cases.push(TestCase { suite, classname, name, time: Duration::ZERO, child });
+    /// Adds a test case for each claim of a check, and one for any other reason why it has not passed.
+    pub(super) fn add_check(&mut self, report: &CheckReport) {
+        let own = |claim| report.findings.iter().filter(move |it| it.claim == claim);
+        let details = |claim| own(claim).map(ToString::to_string).collect::<String>();
+        for (index, claim) in report.claims.iter().enumerate() {
+            let message =
+                ("message", own(Some(index)).next().map_or(&claim.extent, |it| &it.title).clone());
+            let child = match (claim.severity, claim.status) {
+                (Some(Severity::Failure), _) => {
+                    Some(("failure", vec![("type", "expectation-not-met".to_owned()), message]))
+                }
+                (Some(Severity::Accepted), _) | (_, Status::NotChecked) => {
+                    Some(("skipped", vec![message]))
+                }
+                (Some(Severity::Allowed), _) => Some(("system-out", Vec::new())),
+                (None, _) => None,
+            };
+            self.cases.push(TestCase {
+                suite: report.name.clone(),
+                classname: report.name.clone(),
+                name: claim.name.clone(),
+                time: Duration::ZERO,
+                child: child.map(|(tag, attributes)| Child {
+                    tag,
+                    attributes,
+                    text: details(Some(index)),
+                }),
+            });
+        }
+        let rest = details(None) + &report.doubts.join("\n");
+        let has_failure = report.claims.iter().any(|it| it.severity == Some(Severity::Failure));
+        let is_explained = report.result == Conclusion::Fail && has_failure && rest.is_empty();
+        if report.result != Conclusion::Pass && !is_explained {
+            self.add_error("inconclusive", &format!("{} {}", report.result, report.headline), rest);
+        }
     }
 
     fn child(&self, result: &CaseResult) -> Option<Child> {
@@ -160,6 +174,10 @@ impl Junit {
 
     /// Writes the XML file. `wall` is the duration of the whole run.
     pub(super) fn write(&self, file: &Path, wall: Duration) -> anyhow::Result<()> {
+        outputs::write(file, &self.xml(wall)?).context("failed to write the JUnit report")
+    }
+
+    pub(super) fn xml(&self, wall: Duration) -> anyhow::Result<String> {
         let mut xml = EmitterConfig::new().perform_indent(true).create_writer(Vec::new());
         open(&mut xml, "testsuites", &totals("retrial", &self.cases, wall))?;
         for suite in self.cases.chunk_by(|one, next| one.suite == next.suite) {
@@ -169,8 +187,7 @@ impl Junit {
             xml.write(XmlEvent::end_element())?;
         }
         xml.write(XmlEvent::end_element())?;
-        let text = String::from_utf8(xml.into_inner())? + "\n";
-        outputs::write(file, &text).context("failed to write the JUnit report")
+        Ok(String::from_utf8(xml.into_inner())? + "\n")
     }
 }
 

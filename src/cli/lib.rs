@@ -17,6 +17,7 @@
 //! | `list`, `lint`, `explain`, `manual` | commands that run no trial, including `schema`, `completions` and `man` |
 //! | `serve` | the broker on real sockets and disks |
 //! | `scenarios`, `outputs` | finds and loads scenario files; keeps reports from overwriting them |
+//! | `results` | the output directory |
 //! | `streams`, `progress`, `logging`, `interrupt` | output, progress bars, `RETRIAL_LOG` and Ctrl-C |
 
 mod address;
@@ -45,6 +46,7 @@ mod page;
 mod play;
 mod progress;
 mod replay;
+mod results;
 mod run;
 mod scenarios;
 mod serve;

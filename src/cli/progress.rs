@@ -92,6 +92,16 @@ impl LiveLine {
         }
     }
 
+    /// Prints a line that stays, above the status.
+    pub(crate) fn print(&self, err: &mut (dyn Write + Send), line: &str) {
+        // Failing to print progress must not stop the work.
+        let mut print = || drop(writeln!(err, "{line}"));
+        match self {
+            LiveLine::Spinner(spinner) => spinner.suspend(print),
+            LiveLine::Lines { .. } => print(),
+        }
+    }
+
     pub(crate) fn finish(self) {
         if let LiveLine::Spinner(spinner) = self {
             spinner.finish_and_clear();

@@ -5,9 +5,10 @@ use std::{path::Path, time::Duration};
 use anyhow::bail;
 use retrial_checker::Trial;
 use retrial_hunt::{Anomaly, Curve, Find, Shrunk, finds};
-use retrial_report::{Notices, quoted, sentence};
+use retrial_report::{Notices, sentence};
 use retrial_trial::Job;
 
+use super::results::{Programs, Results};
 use super::{
     args::{Failing, Forks, Shrink},
     exit::Exit,
@@ -48,13 +49,15 @@ fn failing(args: &Failing, streams: &mut Streams) -> anyhow::Result<(Job, Trial,
 
 pub(super) fn shrink(args: &Shrink, streams: &mut Streams) -> anyhow::Result<Exit> {
     let Failing { file, jobs, json, .. } = &args.failing;
-    let beside = file.with_file_name(format!("{}-shrunk.scenario.toml", scenarios::name(file)));
-    let out = args.out.as_ref().unwrap_or(&beside);
-    outputs::check_is_no_input("--out", out, std::slice::from_ref(file))?;
-    let (job, trial, find) = failing(&args.failing, streams)?;
-    if job.plan.has_programs() && out.parent() != file.parent() {
-        bail!("--out must be in the scenario's directory, because its programs are there");
+    if let Some(out) = &args.out {
+        outputs::check_is_no_input("--out", out, std::slice::from_ref(file))?;
     }
+    let (job, trial, find) = failing(&args.failing, streams)?;
+    let out = &match &args.out {
+        Some(out) => out.clone(),
+        None => Results::named("shrink")?.new_path(&scenarios::name(file), "scenario.toml"),
+    };
+    let command = Programs::of(&job.plan).command(out);
     let origin = format!("Shrunk from seed {} of {}.", job.seed, scenarios::name(file));
     let before = sizes(&trial);
     let shrunk = shrink_to_file(trial, find, &origin, out, threads(*jobs), streams)?;
@@ -65,9 +68,8 @@ pub(super) fn shrink(args: &Shrink, streams: &mut Streams) -> anyhow::Result<Exi
     } else {
         let after = sizes(trial);
         format!(
-            "{find}\n\nfrom  {before}\nto    {after}, in {}\nretrial run {}\n",
+            "{find}\n\nfrom  {before}\nto    {after}, in {}\n{command}\n",
             retrial_report::count(*trials, "trial"),
-            quoted(&out)
         )
     })?;
     Ok(Exit::AsExpected)
@@ -82,15 +84,16 @@ pub(super) fn shrink_to_file(
     streams: &mut Streams,
 ) -> anyhow::Result<Shrunk> {
     let mut line = LiveLine::new(streams);
+    let programs = Programs::of(&trial.plan);
     let mut written = Ok(());
     // Each smaller plan is written at once, so that Ctrl-C leaves the smallest one so far.
     let shrunk = retrial_hunt::shrink(trial, find, threads, |shrunk| {
         line.show(streams.err, || format!("shrinking: {}", sizes(&shrunk.trial)));
-        written = scenarios::write(file, &shrunk.to_file(origin));
+        written = scenarios::write(file, &programs.add_to(&shrunk.to_file(origin)));
     });
     line.finish();
     written?;
-    scenarios::write(file, &shrunk.to_file(origin))?;
+    scenarios::write(file, &programs.add_to(&shrunk.to_file(origin)))?;
     Ok(shrunk)
 }
 

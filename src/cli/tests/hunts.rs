@@ -13,7 +13,8 @@ fn a_hunt_ends_at_its_first_finding_with_a_file_that_shows_it() {
     let file = out.lines().last().unwrap().trim().strip_prefix("retrial run ").unwrap();
     assert_eq!(retrial(&["run", file]).0, Exit::NotAsExpected);
     assert_has(&output_of(&["forks", file, "--count", "2"]), &["forks with this anomaly, of 2"]);
-    assert_has(&output_of(&["shrink", file]), &["acked-records-survive", "-shrunk.scenario.toml"]);
+    let small = format!("{dir}/small.scenario.toml");
+    assert_has(&output_of(&["shrink", file, "--out", &small]), &["acked-records-survive", &small]);
 }
 
 #[test]

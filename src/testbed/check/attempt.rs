@@ -58,6 +58,10 @@ impl Tried {
         self.attempt.round()
     }
 
+    pub fn faults(&self) -> Vec<Fault> {
+        self.round().faults.iter().map(|it| it.fault).collect()
+    }
+
     /// Returns each required claim that did not hold, with each of its anomalies; with `None` if its verdict is unknown.
     pub fn failures(&self) -> Vec<(usize, Option<Anomaly>)> {
         let required = self

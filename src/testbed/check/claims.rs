@@ -3,14 +3,15 @@
 use std::{cell::OnceCell, str::FromStr};
 
 use retrial_checker::{ExpectationResult, Trial, TrialEnd, Verdict, Violation};
+pub(crate) use retrial_harness::report::Symptom;
+use retrial_harness::report::{Column, Status};
 use retrial_history::Setup;
-use retrial_hunt::Find;
+use retrial_hunt::{Anomaly, Find};
 use retrial_model::Model;
 use retrial_plan::{
     Expectation, ExpectedVerdict, Guarantee, OutputLevel, Plan, StateExpectation, Subject,
 };
 use retrial_report::advice;
-use serde::Serialize;
 
 /// The delivery semantics that a check requires.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -36,30 +37,6 @@ impl FromStr for Semantics {
     }
 }
 
-/// What goes wrong if a claim is violated.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
-#[serde(rename_all = "kebab-case")]
-pub(crate) enum Symptom {
-    Loss,
-    Stall,
-    /// A stall on a malformed record.
-    Blocked,
-    /// A stall on a record without a key or without a value.
-    BlockedByNull,
-    /// A stall on a request that a service rejects for good.
-    BlockedByRejection,
-    /// A program stops working, although no work waits for it.
-    Hang,
-    /// The work is done, and its offsets are not committed.
-    Uncommitted,
-    Duplicate,
-    /// A record that was sent twice has its effects twice. Kafka's exactly-once semantics allow that.
-    RepeatedInput,
-    Reorder,
-    /// Another expectation of the scenario is not met.
-    Unmet,
-}
-
 /// A property of one group, producer, caller or server.
 #[derive(Clone, Debug)]
 pub(crate) struct Claim {
@@ -81,6 +58,17 @@ pub(crate) enum Judgement {
     Vacuous(String),
     /// The claim is not about this trial.
     Skipped,
+}
+
+impl Judgement {
+    pub fn status(&self) -> Status {
+        match self {
+            Judgement::Holds => Status::Holds,
+            Judgement::Violated(_) => Status::Violated,
+            Judgement::Unknown(_) => Status::Unknown,
+            Judgement::Vacuous(_) | Judgement::Skipped => Status::NotChecked,
+        }
+    }
 }
 
 const STATE_REMEDY: &str = "Compare the state with the duplicates and losses of the same trial.";
@@ -327,6 +315,64 @@ fn violations(result: &ExpectationResult) -> Vec<&Violation> {
 }
 
 impl Claim {
+    /// Returns what its subject does if it is violated, and if it holds.
+    pub(crate) fn verbs(&self) -> (String, String) {
+        let (violated, holds) = match (self.symptom, &self.expectation) {
+            (
+                Symptom::Loss,
+                Expectation::Guarantee { guarantee: Guarantee::AckedRecordsSurvive, .. },
+            ) => ("loses acknowledged records", "loses no acknowledged record"),
+            (Symptom::Loss, _) => ("loses work", "loses nothing"),
+            (Symptom::Stall, _) => ("stalls", "does not stall"),
+            (Symptom::Blocked, _) => ("stops at a bad record", "gets past a bad record"),
+            (Symptom::BlockedByNull, _) => {
+                ("stops at a null key or value", "gets past a null key or value")
+            }
+            (Symptom::BlockedByRejection, _) => {
+                ("stops at a rejected request", "gets past a rejected request")
+            }
+            (Symptom::Hang, _) => ("stalls in one process", "keeps every process working"),
+            (Symptom::Uncommitted, _) => ("never commits some offsets", "commits its offsets"),
+            (Symptom::RepeatedInput, _) => {
+                ("repeats a duplicate record", "ignores a duplicate record")
+            }
+            (Symptom::Duplicate, _) => ("duplicates work", "duplicates nothing"),
+            (Symptom::Reorder, _) => ("reorders a key", "keeps each key in order"),
+            (Symptom::Unmet, Expectation::Guarantee { guarantee, .. }) => {
+                return (format!("violates {guarantee}"), format!("keeps {guarantee}"));
+            }
+            (Symptom::Unmet, _) => ("ends in a wrong state", "ends in the right state"),
+        };
+        let at = self.output().map(|it| format!(" at {it}")).unwrap_or_default();
+        (format!("{violated}{at}"), format!("{holds}{at}"))
+    }
+
+    /// Returns the claim as a sentence: `billing loses nothing`.
+    pub(crate) fn sentence(&self) -> String {
+        format!("{} {}", self.of, self.verbs().1)
+    }
+
+    /// Returns the title of a finding: `billing loses work (closed-after-error)`. Without an anomaly, its verdict is unknown.
+    pub(crate) fn title(&self, anomaly: Option<&Anomaly>) -> String {
+        match anomaly {
+            None => format!("unknown whether {}", self.sentence()),
+            Some(Anomaly::Violated(_, cause)) => {
+                format!("{} {} ({cause})", self.of, self.verbs().0)
+            }
+            Some(_) => format!("{} {}", self.of, self.verbs().0),
+        }
+    }
+
+    /// True if the other claim is this one, or its part for one output.
+    pub(crate) fn covers(&self, other: &Claim) -> bool {
+        (self.symptom, &self.of) == (other.symptom, &other.of)
+            && self.output().is_none_or(|it| other.output() == Some(it))
+    }
+
+    pub(crate) fn column(&self) -> Column {
+        Column { of: self.of.clone(), output: self.output().map(str::to_owned) }
+    }
+
     /// Returns the one output that it is about.
     pub(crate) fn output(&self) -> Option<&str> {
         if let Expectation::Guarantee { output, .. } = &self.expectation {

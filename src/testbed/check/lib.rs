@@ -14,13 +14,17 @@
 //! | `planning`, `rounds` | generates rounds, and packs them into trials |
 //! | `attempt`, `search` | runs one trial and divides its results; runs all of them |
 //! | `reduce` | makes a finding minimal, and measures its failure rate |
-//! | `outcome`, `coverage`, `report` | groups the results, and renders them as text and as scenario files |
+//! | `outcome`, `accept`, `coverage` | groups the results, and sets the known findings apart |
+//! | `report`, `matrix`, `topology`, `terminal` | builds the public `CheckReport`, and renders it as text |
 
+mod accept;
 mod attempt;
 mod claims;
 mod coverage;
 mod discover;
+mod error;
 mod faults;
+mod matrix;
 mod options;
 mod outcome;
 mod outputs;
@@ -33,13 +37,17 @@ mod rounds;
 mod search;
 mod space;
 mod stage;
+mod terminal;
 #[cfg(test)]
 mod tests;
+mod topology;
 
 pub use claims::Semantics;
 pub use discover::{Discovered, Program, Request, Response, Sample, discover};
+pub use error::CheckError;
 pub use options::{Options, Progress};
-pub use outcome::{Outcome, Status};
-pub use report::{ClaimReport, FINDING_HEADER, describe};
+pub use outcome::Outcome;
+pub use report::describe;
 pub use search::check;
 pub use space::Fault;
+pub use terminal::text;

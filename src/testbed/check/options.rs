@@ -1,7 +1,9 @@
 //! The options of a check.
 
+use retrial_harness::report::Severity;
 use retrial_hunt::Shard;
 use retrial_plan::OutputLevel;
+use retrial_scenario::Acceptance;
 
 use crate::{claims::Semantics, space::Fault};
 
@@ -12,6 +14,8 @@ pub struct Options {
     pub required: Vec<Semantics>,
     /// Further entries for the `outputs` of each group.
     pub outputs: Vec<(String, OutputLevel)>,
+    /// The known findings.
+    pub accepted: Vec<Acceptance>,
     /// The faults to inject; all if it is empty.
     pub only: Vec<Fault>,
     /// The faults to leave out.
@@ -36,7 +40,9 @@ impl Options {
 
 /// What a check is doing. Its caller may end each of these activities.
 #[derive(Clone, Copy, Debug)]
-pub enum Progress {
+pub enum Progress<'p> {
+    /// It has just seen this finding for the first time. The order of these depends on the threads.
+    Found(Severity, &'p str),
     /// It has run this many of the rounds that are planned so far.
     Planned(usize, usize),
     /// It has run those, and this many random ones. It goes on until it is stopped.

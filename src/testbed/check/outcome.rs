@@ -2,13 +2,14 @@
 
 use std::{cmp::Reverse, sync::Arc};
 
+use retrial_harness::report::{Column, Severity, Status};
 use retrial_history::BaselineSetup;
 use retrial_hunt::{Anomaly, Find};
 use retrial_plan::{Expectation, Guarantee, Plan};
 use retrial_report::Notices;
 use retrial_types::{SortedMap, SortedSet};
-use serde::Serialize;
 
+use crate::accept::Occurrence;
 use crate::attempt::{Attempt, Tried};
 use crate::claims::{Claim, Judgement, Symptom};
 use crate::coverage::Coverage;
@@ -17,25 +18,18 @@ use crate::outputs::{Remark, Remarks, rejection};
 use crate::reference::Reference;
 use crate::rounds::{Round, plan_of};
 use crate::space::Fault;
+use crate::topology::Flows;
 
-/// The result of a claim, or of a whole check. A later one is worse.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Status {
-    /// No trial had anything to check.
-    NotChecked,
-    /// It held in every trial.
-    Holds,
-    /// It was never violated, but some trials could not be judged.
-    Unknown,
-    /// A trial violated it.
-    Violated,
-    /// A trial ended with a bug in the simulation.
-    Crashed,
+/// The results of the rounds that have the same faults.
+#[derive(Debug, Default)]
+pub(crate) struct FaultResults {
+    /// The number of rounds in which they were injected.
+    pub fired: usize,
+    pub worst: SortedMap<Column, Status>,
 }
 
 /// On how many seeds the trial of a finding was run, and on how many it failed.
-#[derive(Clone, Copy, Default, Debug, Serialize)]
+#[derive(Clone, Copy, Default, Debug)]
 pub(crate) struct Rate {
     pub failures: u64,
     pub trials: u64,
@@ -82,6 +76,9 @@ pub struct Finding {
     /// The rounds that followed, in case the violation was put down to the wrong one.
     pub(crate) later: Vec<Round>,
     pub(crate) rate: Rate,
+    pub(crate) occurrences: SortedSet<Occurrence>,
+    /// An index into the known findings.
+    pub(crate) accepted: Option<usize>,
 }
 
 /// The result of a check.
@@ -91,6 +88,12 @@ pub struct Outcome {
     /// Those that fail the check first, then the worst first, and otherwise in the order in which they were found.
     pub findings: Vec<Finding>,
     pub(crate) coverage: Coverage,
+    pub(crate) results: SortedMap<Vec<Fault>, FaultResults>,
+    /// True if the search ended before it had run all planned rounds.
+    pub(crate) is_cut_short: bool,
+    pub(crate) flows: Flows,
+    pub(crate) name: String,
+    pub(crate) seed: u64,
     pub(crate) options: Options,
     /// By group.
     pub(crate) baselines: SortedMap<String, Arc<BaselineSetup>>,
@@ -100,7 +103,7 @@ pub struct Outcome {
     /// Why the check cannot pass whatever its trials show, each with the remedy.
     pub(crate) doubts: Vec<String>,
     /// What may have made the trials differ from a real run.
-    pub notices: Notices,
+    pub(crate) notices: Notices,
     /// What discovery took from where.
     pub(crate) sources: Vec<String>,
 }
@@ -172,6 +175,11 @@ impl Outcome {
             tallies: tallies.collect(),
             findings: Vec::new(),
             coverage,
+            results: SortedMap::new(),
+            is_cut_short: false,
+            flows: reference.flows.clone(),
+            name: stage.plan.name.clone(),
+            seed: stage.plan.run.seed,
             exits: SortedMap::new(),
             baselines: stage
                 .baselines()
@@ -191,69 +199,93 @@ impl Outcome {
     }
 
     /// Adds a round. Those without faults must come first, and all single faults before the pairs.
-    pub(crate) fn add(&mut self, mut tried: Tried) {
-        let attempt = &tried.attempt;
-        let finding = |claim, find, advice| {
-            let under = vec![attempt.round().faults.iter().map(|it| it.fault).collect()];
-            Finding {
-                claim,
-                find,
-                advice,
-                rounds: 1,
-                under,
-                attempt: attempt.clone(),
-                later: tried.later.clone(),
-                rate: Rate { failures: 1, trials: 1 },
-            }
-        };
-        self.coverage
-            .seconds
-            .extend(attempt.round().faults.get(1).filter(|_| tried.has_fired).map(|it| it.fault));
+    pub(crate) fn add(&mut self, tried: Tried) {
+        self.add_results(&tried);
         for (group, fault) in
-            tried.exited.iter().filter_map(|it| Some((it, attempt.round().fault()?)))
+            tried.exited.iter().filter_map(|it| Some((it, tried.round().fault()?)))
         {
             self.exits.entry(group.clone()).or_default().insert(fault);
         }
-        self.notices.merge(std::mem::take(&mut tried.notices));
-        for (output, remark) in std::mem::take(&mut tried.remarks) {
-            let known = self.remarks.entry(output).or_insert_with(|| remark.clone());
-            *known = remark.max(known.clone());
-        }
-        if let Some(bug) = tried.bug.take() {
+        if let Some(bug) = &tried.bug {
             let advice = "This is a bug in Retrial, not in your program. Report it with this file.";
-            self.add_finding(finding(None, Some(bug), Some(advice.to_owned())));
+            self.add_finding(self.finding(&tried, None, Some(bug), Some(advice)));
         }
-        for (index, judgement) in std::mem::take(&mut tried.judgements).into_iter().enumerate() {
+        for (index, judgement) in tried.judgements.iter().enumerate() {
+            let tally = &mut self.tallies[index];
             match judgement {
-                Judgement::Holds => self.tallies[index].held += usize::from(tried.has_fired),
+                Judgement::Holds => tally.held += usize::from(tried.has_fired),
                 Judgement::Vacuous(reason) => {
-                    self.tallies[index].unchecked += usize::from(tried.has_fired);
-                    self.tallies[index].vacuous.get_or_insert(reason);
+                    tally.unchecked += usize::from(tried.has_fired);
+                    tally.vacuous.get_or_insert_with(|| reason.clone());
                 }
                 Judgement::Skipped => {}
-                other if self.tallies[index].claim.is_detail() => {
-                    let status = if matches!(other, Judgement::Unknown(_)) {
-                        Status::Unknown
-                    } else {
-                        Status::Violated
-                    };
-                    self.tallies[index].worst = status.max(self.tallies[index].worst);
-                }
+                other if tally.claim.is_detail() => tally.worst = other.status().max(tally.worst),
                 Judgement::Unknown(reason) => {
-                    self.add_finding(finding(Some(index), None, Some(reason)))
+                    self.add_finding(self.finding(&tried, Some(index), None, Some(reason)))
                 }
                 Judgement::Violated(finds) => {
-                    let causes =
-                        if self.tallies[index].claim.is_required || !attempt.stage.plan.run.paced {
-                            finds.len()
-                        } else {
-                            1
-                        };
-                    for (find, advice) in finds.into_iter().take(causes) {
-                        self.add_finding(finding(Some(index), Some(find), advice));
+                    let is_by_cause =
+                        tally.claim.is_required || !tried.attempt.stage.plan.run.paced;
+                    for (find, advice) in
+                        finds.iter().take(if is_by_cause { finds.len() } else { 1 })
+                    {
+                        self.add_finding(self.finding(
+                            &tried,
+                            Some(index),
+                            Some(find),
+                            advice.as_deref(),
+                        ));
                     }
                 }
             }
+        }
+        self.notices.merge(tried.notices);
+        for (output, remark) in tried.remarks {
+            let known = self.remarks.entry(output).or_insert_with(|| remark.clone());
+            *known = remark.max(known.clone());
+        }
+    }
+
+    fn add_results(&mut self, tried: &Tried) {
+        let results = self.results.entry(tried.faults()).or_default();
+        results.fired += usize::from(tried.has_fired);
+        let claims = &tried.attempt.stage.claims;
+        for (claim, judgement) in claims.iter().zip(&tried.judgements) {
+            let is_whole = claim.output().is_none();
+            let has_parts =
+                is_whole && claims.iter().any(|it| it.output().is_some() && claim.covers(it));
+            // A stalled program duplicates nothing, so only the absence of loss shows that an output is intact.
+            let is_evidence = tried.has_fired && (is_whole || claim.symptom == Symptom::Loss);
+            if !has_parts && (is_evidence || judgement.status() != Status::Holds) {
+                let worst = results.worst.entry(claim.column()).or_insert(Status::NotChecked);
+                *worst = judgement.status().max(*worst);
+            }
+        }
+    }
+
+    fn finding(
+        &self,
+        tried: &Tried,
+        claim: Option<usize>,
+        find: Option<&Find>,
+        advice: Option<&str>,
+    ) -> Finding {
+        let occurrence = claim.map(|it| Occurrence::new(tried, it, find));
+        let is_required = claim.is_some_and(|it| self.tallies[it].claim.is_required);
+        Finding {
+            claim,
+            find: find.cloned(),
+            advice: advice.map(str::to_owned),
+            rounds: 1,
+            under: vec![tried.faults()],
+            attempt: tried.attempt.clone(),
+            later: tried.later.clone(),
+            rate: Rate { failures: 1, trials: 1 },
+            accepted: occurrence
+                .as_ref()
+                .filter(|_| is_required)
+                .and_then(|it| it.accepted_by(&self.options.accepted)),
+            occurrences: occurrence.into_iter().collect(),
         }
     }
 
@@ -262,16 +294,17 @@ impl Outcome {
     pub(crate) fn add_finding(&mut self, new: Finding) {
         let is_by_cause = self.is_required(&new) || !new.attempt.stage.plan.run.paced;
         let is_same = |it: &&mut Finding| {
-            (it.claim, it.status()) == (new.claim, new.status())
+            (it.claim, it.status(), it.accepted) == (new.claim, new.status(), new.accepted)
                 && (!is_by_cause || it.anomaly() == new.anomaly())
         };
         if let Some(known) = self.findings.iter_mut().find(is_same) {
             known.rounds += new.rounds;
+            known.occurrences.extend(new.occurrences);
             return new.under.into_iter().for_each(|it| add_condition(&mut known.under, it));
         }
         self.findings.push(new);
         let mut findings = std::mem::take(&mut self.findings);
-        findings.sort_by_key(|finding| Reverse((self.is_required(finding), finding.status())));
+        findings.sort_by_key(|finding| Reverse((self.severity(finding), finding.status())));
         self.findings = findings;
     }
 
@@ -288,7 +321,14 @@ impl Outcome {
 
     /// True if the finding makes the check fail.
     pub(crate) fn is_required(&self, finding: &Finding) -> bool {
-        finding.claim.is_none_or(|claim| self.tallies[claim].claim.is_required)
+        self.severity(finding) == Severity::Failure
+    }
+
+    pub(crate) fn severity(&self, finding: &Finding) -> Severity {
+        severity(
+            finding.claim.is_none_or(|claim| self.tallies[claim].claim.is_required),
+            finding.accepted,
+        )
     }
 
     /// Returns the worst result among the required claims. Only [`Status::Holds`] passes.
@@ -319,6 +359,14 @@ impl Outcome {
         let least = if self.doubts.is_empty() { least } else { Status::Unknown };
         let failures = self.findings.iter().filter(|finding| self.is_required(finding));
         failures.map(Finding::status).fold(least, Status::max)
+    }
+}
+
+pub(crate) fn severity(is_required: bool, accepted: Option<usize>) -> Severity {
+    match (is_required, accepted) {
+        (false, _) => Severity::Allowed,
+        (true, Some(_)) => Severity::Accepted,
+        (true, None) => Severity::Failure,
     }
 }
 

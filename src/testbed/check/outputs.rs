@@ -6,6 +6,7 @@ use retrial_plan::{OutputLevel, Plan, matches_pattern};
 use retrial_trial::Observations;
 use retrial_types::SortedMap;
 
+use crate::error::CheckError;
 use crate::options::Options;
 
 /// Why an output has no verdict. Of several for one output, the last counts.
@@ -78,7 +79,7 @@ pub(crate) fn silent_peers(
     plan: &Plan,
     observations: &Observations,
     options: &Options,
-) -> Result<Vec<String>, String> {
+) -> Result<Vec<String>, CheckError> {
     let peers = &observations.peers;
     // A name may fail to resolve before a port of that host responds.
     let silent = peers.iter().filter(|((host, port), _)| {
@@ -90,13 +91,11 @@ pub(crate) fn silent_peers(
         let name = format!("peer {host}{}", port.map(|it| format!(":{it}")).unwrap_or_default());
         let given = options.outputs.iter().map(|(pattern, level)| (pattern, level));
         let mut levels = plan.groups.values().flat_map(|it| &it.outputs).chain(given);
-        if levels.any(|(it, level)| *level == OutputLevel::BestEffort && matches_pattern(it, &name)) {
+        if levels.any(|(it, level)| *level == OutputLevel::BestEffort && matches_pattern(it, &name))
+        {
             return Ok(name);
         }
-        Err(format!(
-            "the {name} never completed an exchange, even without faults, so the work that needs it was not done\n  = help: \
-             supply it in a scenario (`retrial explain servers`), or pass --output '{name}=best-effort' if it does not matter"
-        ))
+        Err(CheckError::SilentPeer(name))
     });
     names.collect()
 }

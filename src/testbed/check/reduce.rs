@@ -67,7 +67,7 @@ fn repeat(finding: &Finding, attempt: Attempt, is_hurried: bool) -> Option<Findi
         let (find, advice) = finds
             .iter()
             .find(|it| Some(&it.0.anomaly) == finding.anomaly())
-            .or(finds.first())?
+            .or(finds.first().filter(|_| finding.accepted.is_none()))?
             .clone();
         Some(Finding { find: Some(find), advice, attempt: attempt.clone(), ..finding.clone() })
     })

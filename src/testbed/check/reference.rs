@@ -10,18 +10,21 @@ use retrial_trial::{run_observed, setup_of};
 
 use crate::attempt::{Attempt, Tried};
 use crate::claims::{Claim, Judgement, Symptom};
+use crate::error::CheckError;
 use crate::options::Options;
 use crate::outputs::silent_peers;
 use crate::points::Point;
 use crate::rounds::{Round, plan_of};
 use crate::space::Load;
 use crate::stage::{Stage, base_plan, paced};
+use crate::topology::Flows;
 
 /// The trial without faults.
 pub(crate) struct Reference {
     pub stage: Arc<Stage>,
     pub tried: Vec<Tried>,
     pub points: Vec<Point>,
+    pub flows: Flows,
     /// The peers that never responded, and are best effort.
     pub silent: Vec<String>,
     /// Why the input is sent as the scenario says, with one round in each trial.
@@ -30,8 +33,8 @@ pub(crate) struct Reference {
 
 impl Reference {
     /// # Errors
-    /// Returns a message with the remedy if the trial cannot be judged.
-    pub fn of(plan: &Plan, options: &Options) -> Result<Reference, String> {
+    /// Fails if the trial cannot be judged.
+    pub fn of(plan: &Plan, options: &Options) -> Result<Reference, CheckError> {
         let mut plan = with_outputs(plan, options)?;
         plan.run.paced = false;
         let mut failures = Vec::new();
@@ -56,12 +59,14 @@ impl Reference {
         })
     }
 
-    fn run(mut stage: Stage, loads: &[Load], options: &Options) -> Result<Reference, String> {
+    fn run(mut stage: Stage, loads: &[Load], options: &Options) -> Result<Reference, CheckError> {
         let rounds: Vec<_> = loads.iter().map(|&load| Round { faults: Vec::new(), load }).collect();
         let seed = stage.plan.run.seed;
         let (trial, observations) = run_observed(&Arc::new(plan_of(&stage, &rounds, false)), seed);
         if matches!(trial.end, TrialEnd::SetupFailed { .. } | TrialEnd::NoProgress { .. }) {
-            return Err(Find::of_end(&trial).expect("the trial did not finish").to_string());
+            return Err(CheckError::Unfinished(
+                Find::of_end(&trial).expect("the trial did not finish").into(),
+            ));
         }
         let silent = silent_peers(&stage.plan, &observations, options)?;
         (stage.session, stage.poll_interval) =
@@ -89,13 +94,14 @@ impl Reference {
                 points.push(point.clone());
             }
         }
-        Ok(Reference { stage: attempt.stage, tried, points, silent, unpaced: None })
+        let flows = Flows::of(&trial, &points);
+        Ok(Reference { stage: attempt.stage, tried, points, flows, silent, unpaced: None })
     }
 }
 
 /// Adds the levels of the command line to the groups that have a baseline. Each goes to those that have such an output or,
 /// if none has, to all of them, which then report it.
-fn with_outputs(plan: &Plan, options: &Options) -> Result<Plan, String> {
+fn with_outputs(plan: &Plan, options: &Options) -> Result<Plan, CheckError> {
     let mut changed = plan.clone();
     let mut groups: Vec<_> = changed
         .groups
@@ -104,9 +110,7 @@ fn with_outputs(plan: &Plan, options: &Options) -> Result<Plan, String> {
         .collect();
     for (pattern, level) in &options.outputs {
         if groups.is_empty() && *level != OutputLevel::BestEffort {
-            return Err(format!(
-                "--output {pattern}={level} needs a group of real programs without an `effect`"
-            ));
+            return Err(CheckError::NoBaseline { pattern: pattern.clone(), level: *level });
         }
         let setup = (groups.len() > 1).then(|| setup_of(&base_plan(plan, &[])));
         let has_it = |group: &str| {
@@ -123,15 +127,12 @@ fn with_outputs(plan: &Plan, options: &Options) -> Result<Plan, String> {
 }
 
 /// Fails unless the trial without faults has decided something, and has left no required claim open.
-fn require_verdicts(claims: &[Claim], reference: &Tried) -> Result<(), String> {
+fn require_verdicts(claims: &[Claim], reference: &Tried) -> Result<(), CheckError> {
     let mut is_decided = reference.bug.is_some();
     for (claim, judgement) in claims.iter().zip(&reference.judgements) {
         match judgement {
             Judgement::Unknown(reason) if claim.is_required && !reference.fails() => {
-                return Err(format!(
-                    "{} cannot be judged, even without faults: {reason}",
-                    claim.of
-                ));
+                return Err(CheckError::Unjudged { of: claim.of.clone(), reason: reason.clone() });
             }
             Judgement::Holds | Judgement::Violated(_) => {
                 is_decided |=
@@ -140,7 +141,5 @@ fn require_verdicts(claims: &[Claim], reference: &Tried) -> Result<(), String> {
             Judgement::Unknown(_) | Judgement::Vacuous(_) | Judgement::Skipped => {}
         }
     }
-    let nothing = "there is nothing to check: no producer sends a record, and no group shows its work on one. Give the \
-                   group's topic a producer, and do not make all outputs best effort";
-    if is_decided { Ok(()) } else { Err(nothing.to_owned()) }
+    if is_decided { Ok(()) } else { Err(CheckError::NoWork) }
 }

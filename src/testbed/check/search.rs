@@ -5,19 +5,22 @@
 use std::{ops::ControlFlow, sync::Arc};
 
 use retrial_env::Lock;
+use retrial_harness::report::Severity;
 use retrial_hunt::Anomaly;
 use retrial_plan::Plan;
 use retrial_trial::sweep;
 use retrial_types::{SortedMap, SortedSet};
 
+use crate::accept::{Occurrence, has_new_failure};
 use crate::attempt::{Attempt, Tried};
+use crate::error::CheckError;
 use crate::options::{Options, Progress};
-use crate::outcome::Outcome;
+use crate::outcome::{Outcome, severity};
 use crate::planning::{Corpus, early_commits, pairs, singles};
 use crate::reduce::reduce;
 use crate::reference::Reference;
 use crate::rounds::{Round, Setting, packs};
-use crate::space::{Fault, Load};
+use crate::space::{Fault, Load, condition};
 use crate::stage::Stage;
 
 /// The random rounds that are generated before the corpus learns from them.
@@ -27,12 +30,12 @@ const GENERATION: usize = 96;
 /// part.
 ///
 /// # Errors
-/// Returns a message with the remedy if the trial without faults cannot be judged, so that nothing was tested.
+/// Fails if the trial without faults cannot be judged, so that nothing was tested.
 pub fn check(
     plan: &Plan,
     options: &Options,
     progress: impl FnMut(Progress) -> ControlFlow<()> + Send,
-) -> Result<Outcome, String> {
+) -> Result<Outcome, CheckError> {
     let reference = Reference::of(plan, options)?;
     let stage = &Arc::clone(&reference.stage);
     let all = singles(stage, &reference.points);
@@ -42,12 +45,11 @@ pub fn check(
         allowed.skip(options.shard.index as usize).step_by(options.shard.count as usize).collect();
     if own.is_empty() {
         return Err(match options.shard.count {
-            1 => "none of the selected faults has a target in this program".to_owned(),
-            _ => format!(
-                "shard {} has none of the {} faults: use fewer shards",
-                options.shard,
-                outcome.coverage.singles().planned
-            ),
+            1 => CheckError::NoTarget,
+            _ => CheckError::EmptyShard {
+                shard: options.shard,
+                faults: outcome.coverage.singles().planned,
+            },
         });
     }
     let mut search = Search {
@@ -55,17 +57,19 @@ pub fn check(
         options,
         confirmed: reference.tried.iter().flat_map(Tried::failures).collect(),
         is_slow_to_settle: reference.tried.iter().any(|it| it.is_unsettled),
-        has_ended: reference
-            .tried
-            .iter()
-            .any(|it| it.bug.is_some() || (options.fails_fast && it.fails())),
+        has_ended: reference.tried.iter().any(|it| {
+            it.bug.is_some() || (options.fails_fast && has_new_failure(it, &options.accepted))
+        }),
         progress: Lock::new((progress, Progress::Planned(0, own.len()))),
+        announced: Lock::new(SortedSet::new()),
     };
     let mut tried = reference.tried;
+    tried.iter().for_each(|it| search.announce(it));
     tried.extend(search.singles(own, &mut outcome));
     let mut pairs = pairs(stage, &reference.points, &tried, options);
-    let is_aimed =
-        options.allows(Fault::Kill) && options.pairs > 0 && !tried.iter().any(Tried::fails);
+    let is_aimed = options.allows(Fault::Kill)
+        && options.pairs > 0
+        && !tried.iter().any(|it| has_new_failure(it, &options.accepted));
     let mut aimed = if is_aimed { early_commits(&tried) } else { Vec::new() };
     outcome.coverage.pairs.planned = pairs.len() + aimed.len();
     aimed.truncate(options.pairs.div_ceil(4));
@@ -84,6 +88,7 @@ pub fn check(
         .coverage
         .gaps
         .extend(search.has_ended.then(|| "anything after the search was stopped".to_owned()));
+    outcome.is_cut_short = search.has_ended;
     search.at_random(corpus, &mut outcome);
     search.reduce(&mut outcome);
     Ok(outcome)
@@ -97,7 +102,8 @@ struct Search<'s, P> {
     /// True if even a trial without faults waits for its idle timeout.
     is_slow_to_settle: bool,
     has_ended: bool,
-    progress: Lock<(P, Progress)>,
+    progress: Lock<(P, Progress<'static>)>,
+    announced: Lock<SortedSet<(usize, Severity, String)>>,
 }
 
 impl<P: FnMut(Progress) -> ControlFlow<()> + Send> Search<'_, P> {
@@ -113,7 +119,7 @@ impl<P: FnMut(Progress) -> ControlFlow<()> + Send> Search<'_, P> {
                 .flat_map(|it| &it.round().faults)
                 .any(|it| (it.fault, &it.point) == (long.faults[0].fault, &long.faults[0].point))
         });
-        outcome.coverage.implied = implied.count();
+        outcome.coverage.implied = implied.filter_map(|it| it.fault()).collect();
         // A point that is rare or depends on a timer gets a longer load.
         let missed = tried.iter().filter(|it| it.has_begun && !it.has_fired).map(|it| {
             let mut again = Round { load: Load::Steady, ..it.round().clone() };
@@ -173,10 +179,27 @@ impl<P: FnMut(Progress) -> ControlFlow<()> + Send> Search<'_, P> {
 
     fn advance(&self, more: usize) -> ControlFlow<()> {
         let (report, progress) = &mut *self.progress.lock();
-        let (Progress::Planned(done, _) | Progress::Random(done) | Progress::Reducing(done, _)) =
-            progress;
-        *done += more;
+        if let Progress::Planned(done, _) | Progress::Random(done) | Progress::Reducing(done, _) =
+            progress
+        {
+            *done += more;
+        }
         report(*progress)
+    }
+
+    /// Reports what a round is the first to show. One example of an allowed violation is enough.
+    fn announce(&self, tried: &Tried) {
+        for (claim, occurrence) in Occurrence::all(tried) {
+            let accepted = occurrence.accepted_by(&self.options.accepted);
+            let severity = severity(self.stage.claims[claim].is_required, accepted);
+            let Occurrence { title, faults, .. } = occurrence;
+            let line = format!("{title} under {}", condition(&faults));
+            let kind = if severity == Severity::Allowed { String::new() } else { title };
+            if self.announced.lock().insert((claim, severity, kind)) {
+                // The next `advance` asks again whether to go on.
+                let _ = self.progress.lock().0(Progress::Found(severity, &line));
+            }
+        }
     }
 
     fn attempts(&self, rounds: Vec<Round>) -> Vec<Attempt> {
@@ -234,8 +257,11 @@ impl<P: FnMut(Progress) -> ControlFlow<()> + Send> Search<'_, P> {
             {
                 tried = attempt.run(false);
             }
-            let failure = tried.iter().position(|it| self.options.fails_fast && it.fails());
+            let failure = tried.iter().position(|it| {
+                self.options.fails_fast && has_new_failure(it, &self.options.accepted)
+            });
             tried.truncate(failure.map_or(usize::MAX, |it| it + 1));
+            tried.iter().for_each(|it| self.announce(it));
             let flow = self.advance(tried.len());
             all.extend(tried);
             failure.map_or(flow, |_| ControlFlow::Break(()))?;

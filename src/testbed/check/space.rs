@@ -265,3 +265,9 @@ impl FromStr for Fault {
             .ok_or_else(|| format!("expected one of {}", ids()))
     }
 }
+
+/// Returns `SIGKILL`, `a slow response and then SIGKILL`, or `no fault`.
+pub(crate) fn condition(faults: &[Fault]) -> String {
+    let faults: Vec<String> = faults.iter().map(Fault::to_string).collect();
+    if faults.is_empty() { "no fault at all".to_owned() } else { faults.join(" and then ") }
+}

@@ -2,8 +2,10 @@
 
 use std::{ops::ControlFlow, sync::Arc};
 
+use retrial_harness::report::{Conclusion, Severity, Status};
 use retrial_hunt::Shard;
 use retrial_plan::Plan;
+use retrial_report::{Charset, Layout};
 use retrial_scenario::{Scenario, to_toml};
 use retrial_trial::run_trial;
 
@@ -12,7 +14,7 @@ use crate::points::Point;
 use crate::reference::Reference;
 use crate::rounds::{packs, plan_of};
 use crate::stage::{Stage, base_plan, paced};
-use crate::{Fault, Options, Outcome, Progress, Semantics, Status, check};
+use crate::{Fault, Options, Outcome, Progress, Semantics, check};
 
 const COMMITS_LAST: &str = r#"app.loop = ["poll", "process", "commit"]
 config.enable.auto.commit = false"#;
@@ -51,6 +53,7 @@ config.heartbeat.interval.ms = 2000
 fn options() -> Options {
     let shard = Shard { index: 0, count: 1 };
     Options {
+        accepted: Vec::new(),
         outputs: Vec::new(),
         required: Vec::new(),
         only: Vec::new(),
@@ -80,7 +83,88 @@ fn checked(plan: &Plan, options: &Options) -> Outcome {
 }
 
 fn text(outcome: &Outcome) -> String {
-    outcome.text(&vec!["FILE".to_owned(); outcome.findings.len()])
+    let coloured = crate::text(&outcome.report(false), &Layout::new(1_000, Charset::Unicode));
+    anstream::adapter::strip_str(&coloured).to_string()
+}
+
+fn commits_first() -> Arc<Plan> {
+    plan(&COMMITS_LAST.replace(r#""process", "commit""#, r#""commit", "process""#))
+}
+
+#[test]
+fn an_accepted_finding_fails_only_under_another_fault() {
+    let plan = commits_first();
+    let kills = Options { pairs: 0, ..only(&[Fault::Kill]) };
+    let file = to_toml(&plan) + &checked(&plan, &kills).acceptances();
+    let accepted = Scenario::load("test", "test", &file, &[]).unwrap().accepted;
+    let known = Options { accepted, fails_fast: true, ..kills };
+    let outcome = checked(&plan, &known);
+    assert!(
+        text(&outcome).contains("PASS  no new finding") && !outcome.is_cut_short,
+        "{}",
+        text(&outcome)
+    );
+    let report = checked(&plan, &Options { only: vec![Fault::Kill, Fault::PowerLoss], ..known })
+        .report(false);
+    let [new, old, ..] = &report.findings[..] else { panic!("{report:?}") };
+    assert_eq!((report.result, &new.title), (Conclusion::Fail, &old.title));
+    assert_eq!(
+        (new.severity, &*new.under[0], old.severity),
+        (Severity::Failure, "a power loss", Severity::Accepted)
+    );
+}
+
+#[test]
+fn an_acceptance_covers_only_its_own_outputs() {
+    let at = |outputs: &[&str]| crate::accept::Occurrence {
+        title: "billing loses work".into(),
+        faults: Vec::new(),
+        outputs: outputs.iter().map(|it| it.to_string()).collect(),
+    };
+    let file = to_toml(&commits_first()) + &crate::accept::to_toml([at(&["table \"a\""])].iter());
+    let accepted = Scenario::load("test", "test", &file, &[]).unwrap().accepted;
+    assert_eq!(at(&["table \"a\""]).accepted_by(&accepted), Some(0));
+    assert_eq!(at(&["table \"a\"", "table b"]).accepted_by(&accepted), None);
+}
+
+#[test]
+fn the_matrix_tells_a_violation_from_a_pass_and_from_what_was_not_tried() {
+    let report = checked(&commits_first(), &only(&[Fault::Kill, Fault::LeaderMove])).report(false);
+    let column = report.matrix.columns.iter().position(|it| it.of == "billing").unwrap();
+    let row = |fault| report.matrix.rows.iter().find(|it| it.faults == [fault]).unwrap();
+    let statuses =
+        ["kill", "leader-move", "reset", "throttle"].map(|it| row(it).cells[column].status);
+    assert_eq!(statuses, [Status::Violated, Status::Holds, Status::NotChecked, Status::NotChecked]);
+    assert!(
+        report.findings[row("kill").cells[column].findings[0]]
+            .title
+            .starts_with("billing loses work")
+    );
+    assert!(
+        row("reset").untried.as_ref().unwrap().contains("--only") && row("throttle").planned == 0
+    );
+    let name = |node: usize| &*report.topology.nodes[node].name;
+    let mut edges: Vec<_> =
+        report.topology.edges.iter().map(|it| [it.from, it.to].map(name)).collect();
+    edges.sort_unstable();
+    assert_eq!(edges, [["orders", "billing"], ["shop", "orders"]]);
+}
+
+#[test]
+fn a_finding_is_announced_during_the_search_and_an_interrupted_report_has_no_tick() {
+    let mut is_found = false;
+    let until_found = |progress: Progress| {
+        is_found |= matches!(progress, Progress::Found(Severity::Allowed, it) if it.contains("duplicates work"));
+        if is_found { ControlFlow::Break(()) } else { planned(progress) }
+    };
+    let outcome =
+        check(&plan(COMMITS_LAST), &Options { threads: 1, ..options() }, until_found).unwrap();
+    let text = crate::text(&outcome.report(true), &Layout::new(1_000, Charset::Unicode));
+    assert!(text.lines().last().unwrap().contains("INTERRUPTED") && !text.contains('✓'), "{text}");
+    assert!(
+        text.lines().any(|it| it.contains("Not tried") && it.contains("cluster-outage")),
+        "{text}"
+    );
 }
 
 #[test]
@@ -175,7 +259,7 @@ fn the_search_goes_on_after_a_violation_without_faults() {
 
 #[test]
 fn random_rounds_go_on_until_they_are_stopped() {
-    let some = |it| {
+    let some = |it: Progress| {
         if matches!(it, Progress::Random(..5)) { ControlFlow::Continue(()) } else { planned(it) }
     };
     let outcome =
@@ -216,7 +300,7 @@ fn a_plan_without_work_is_an_error_and_not_a_pass() {
     let idle = load(
         "scenario = 1\ntitle = 'idle'\n[topics.orders]\n[groups.billing]\ntopics = ['orders']",
     );
-    let error = check(&idle, &options(), planned).unwrap_err();
+    let error = check(&idle, &options(), planned).unwrap_err().to_string();
     assert!(error.starts_with("there is nothing to check"), "{error}");
 }
 
@@ -252,7 +336,7 @@ fn an_order_that_was_never_checked_and_an_empty_shard_do_not_pass() {
         ..options()
     };
     assert_eq!(checked(&keyless, &shard(0)).status(), Status::NotChecked);
-    let error = check(&keyless, &shard(998), planned).unwrap_err();
+    let error = check(&keyless, &shard(998), planned).unwrap_err().to_string();
     assert!(error.ends_with("use fewer shards"), "{error}");
 }
 

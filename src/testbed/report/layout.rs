@@ -69,7 +69,8 @@ fn ascii(symbol: char) -> char {
 
 /// The role of a piece of text, which determines its colour.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Tone {
+#[allow(missing_docs)]
+pub enum Tone {
     Plain,
     Good,
     Bad,
@@ -99,8 +100,8 @@ impl Tone {
         format!("{}{:missing$}", self.paint(text), "")
     }
 
-    /// Returns the text in this tone. Escapes have no width: see [`Tone::cell`] for columns.
-    pub(crate) fn paint(self, text: &str) -> String {
+    /// Returns the text in this tone. Escapes have no width, so wrap and pad it first.
+    pub fn paint(self, text: &str) -> String {
         let style = self.style();
         if style.is_plain() || text.trim().is_empty() {
             text.to_owned()

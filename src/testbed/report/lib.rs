@@ -50,7 +50,7 @@ pub use advice::{advice, evidence};
 pub use comparison::{Disagreement, Scope, disagreements};
 pub use diff::diff_trials;
 pub use json::{finished_line, lines_schema, printed_lines, run_lines};
-pub use layout::{Charset, Layout, fit};
+pub use layout::{Charset, Layout, Tone, fit};
 pub(crate) use log_table::log_tables;
 pub use logs::{logs, printed};
 pub use moment::{Moment, moment};

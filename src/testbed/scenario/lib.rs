@@ -45,8 +45,8 @@ mod tests;
 pub use changes::{Setting, changed_settings, settings_of};
 pub use explain::{explain, explanations, vocabulary};
 pub use glossary::{Explanation, nearest};
-pub use load::Scenario;
-pub use metadata::{Game, Prediction};
+pub use load::{Scenario, below_current_directory};
+pub use metadata::{Acceptance, Game, Prediction};
 pub use print::{to_toml, toml_key, try_to_toml};
 #[cfg(test)]
 pub(crate) use problem::Finding;

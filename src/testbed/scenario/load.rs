@@ -4,7 +4,7 @@ use std::{ops::RangeInclusive, path::Path, sync::Arc};
 
 use retrial_plan::Plan;
 
-use super::metadata::{Game, Prediction, VERSION};
+use super::metadata::{Acceptance, Game, Prediction, VERSION};
 use super::problem::{Findings, Place, Problems, Source};
 use super::stages::{Origin, plan};
 use super::tree::{self, Entry, Table, Value};
@@ -26,6 +26,7 @@ pub struct Scenario {
     pub refutes: Vec<String>,
     pub predict: Option<Prediction>,
     pub game: Option<Game>,
+    pub accepted: Vec<Acceptance>,
     /// The seeds of a sweep. A single run uses the plan's own seed.
     pub seeds: RangeInclusive<u64>,
     pub plan: Arc<Plan>,
@@ -102,7 +103,7 @@ fn load(name: &str, sources: &mut [Source]) -> Result<Scenario, Findings> {
     }
     let sets = overrides(sources, &mut found);
     variants::merge_checked(&mut root, &sets, &mut found);
-    let directory = directory(&sources[0].shown);
+    let directory = directory(&root, &sources[0].shown, &mut found);
     let origin = Origin { name, directory: Path::new(&directory) };
     let base = plan(root.clone(), origin, &mut found);
     let mut variants = variants::all(&root, &sets, origin, &mut found);
@@ -123,6 +124,7 @@ fn load(name: &str, sources: &mut [Source]) -> Result<Scenario, Findings> {
         refutes: about.refutes,
         predict: about.predict,
         game: about.game,
+        accepted: about.accept,
         seeds: about.seeds.map_or(seed..=seed, |seeds| seeds.0),
         plan: Arc::new(plan),
         variants,
@@ -130,9 +132,27 @@ fn load(name: &str, sources: &mut [Source]) -> Result<Scenario, Findings> {
 }
 
 /// Returns the directory of a scenario file, which contains its programs, samples and schemas.
-fn directory(file: &str) -> String {
+fn directory(root: &Table, file: &str, found: &mut Findings) -> String {
+    if let Some(Entry { node, .. }) = root.get("directory")
+        && let Value::Text(named) = &node.value
+    {
+        // A scenario may come from anybody, so only its user can expose a directory to its programs.
+        match below_current_directory(Path::new(named)) {
+            Some(directory) => return directory,
+            None => found
+                .add(node.place, format!("there is no directory `{named}` in the current directory"))
+                .help("run the command from where the file was written, or remove the key and put the file beside its programs"),
+        };
+    }
     let directory = Path::new(file).parent().filter(|directory| !directory.as_os_str().is_empty());
     directory.unwrap_or(Path::new(".")).to_string_lossy().into_owned()
+}
+
+/// Returns the relative path of a directory, if it is the current one or below it.
+pub fn below_current_directory(directory: &Path) -> Option<String> {
+    let whole = directory.canonicalize().ok().filter(|it| it.is_dir())?;
+    let relative = whole.strip_prefix(Path::new(".").canonicalize().ok()?).ok()?.to_str()?;
+    Some(if relative.is_empty() { "." } else { relative }.to_owned())
 }
 
 /// Checks the format version. Loading stops on a mismatch, because keys may mean something else in another version.

@@ -11,10 +11,19 @@ use serde::{Deserialize, Deserializer, de};
 pub(crate) const VERSION: i64 = 1;
 
 /// The top-level keys that are not part of the plan.
-pub(crate) const ABOUT: [&str; 7] =
-    ["scenario", "summary", "takeaway", "teaches", "refutes", "predict", "game"];
+pub(crate) const ABOUT: [&str; 9] = [
+    "scenario",
+    "directory",
+    "accept",
+    "summary",
+    "takeaway",
+    "teaches",
+    "refutes",
+    "predict",
+    "game",
+];
 
-/// Metadata for listings, lessons and sweeps. It does not affect a trial.
+/// Metadata for listings, lessons, sweeps and checks.
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct About {
@@ -22,6 +31,13 @@ pub(crate) struct About {
     #[serde(rename = "scenario")]
     #[expect(dead_code, reason = "it is checked before deserialisation")]
     pub version: i64,
+    /// Where the programs and their files are: the current directory of the command, ".", or one below it. The default is the
+    /// scenario's own directory. Findings have this key, so that they can be kept anywhere.
+    #[expect(dead_code, reason = "it is needed before deserialisation")]
+    pub directory: Option<String>,
+    /// Known findings, which do not fail `retrial check`. A check that fails writes these tables to accept.toml.
+    #[serde(default)]
+    pub accept: Vec<Acceptance>,
     /// A paragraph that is printed before the run.
     pub summary: Option<String>,
     /// The one sentence to remember, printed after the run.
@@ -39,6 +55,20 @@ pub(crate) struct About {
     /// Written as `run.seeds` in a file.
     #[schemars(skip)]
     pub seeds: Option<Seeds>,
+}
+
+/// A known finding, which does not fail `retrial check`.
+#[derive(Clone, PartialEq, Eq, Debug, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Acceptance {
+    /// Its title in the report.
+    pub finding: String,
+    /// The faults under which it is accepted, by their names in the report. If omitted, all of them.
+    pub under: Option<Vec<String>>,
+    /// The outputs at which it is accepted, by their names in the report. If omitted, all of them.
+    pub outputs: Option<Vec<String>>,
+    /// Why it is accepted, such as the number of a ticket. The report shows it.
+    pub reason: String,
 }
 
 /// A multiple-choice question that is asked before the run.

@@ -1,0 +1,166 @@
+//! The output directory, which gets all that a command writes without being given a file name.
+//!
+//! A manifest lists the files that Retrial wrote there, with their hashes. Only a file that still matches is ever replaced or
+//! removed, so `--out` can name any directory, and an edited finding is safe.
+
+use std::fs;
+use std::io::Write;
+use std::path::{self, Path, PathBuf};
+
+use anyhow::{Context, bail};
+use retrial_plan::Plan;
+use retrial_report::quoted;
+use retrial_scenario::below_current_directory;
+use xxhash_rust::xxh3::xxh3_64;
+
+/// The default output directory, in the current one.
+pub(super) const ROOT: &str = "retrial-out";
+const MANIFEST: &str = ".retrial";
+
+/// A directory that exists and is writable.
+pub(super) struct Results(PathBuf);
+
+#[allow(clippy::disallowed_methods, reason = "the user's files, outside any trial")]
+impl Results {
+    /// Creates the directory that `--out` names.
+    pub(super) fn at(directory: &Path) -> anyhow::Result<Results> {
+        let results = Results(directory.to_owned());
+        fs::create_dir_all(directory).and_then(|()| results.manifest()).with_context(|| {
+            format!("failed to write to the output directory {}", directory.display())
+        })?;
+        Ok(results)
+    }
+
+    /// Creates `retrial-out/NAME` or, in a read-only checkout, a temporary directory that is kept.
+    pub(super) fn named(name: &str) -> anyhow::Result<Results> {
+        let Ok(results) = Results::at(&Path::new(ROOT).join(file_stem(name))) else {
+            let temporary = tempfile::Builder::new().prefix("retrial-out-").tempdir();
+            return Results::at(
+                &temporary.context("no directory for the results is writable")?.keep(),
+            );
+        };
+        // It exists already after the first run.
+        let _ = fs::File::create_new(Path::new(ROOT).join(".gitignore"))
+            .and_then(|mut it| it.write_all(b"*\n"));
+        Ok(results)
+    }
+
+    /// Removes what [`Results::named`] has created, as far as it holds nothing else.
+    pub(super) fn remove(name: &str, inputs: &[PathBuf]) {
+        let results = Results(Path::new(ROOT).join(file_stem(name)));
+        results.clear(inputs);
+        if fs::remove_dir(&results.0).is_ok() && fs::read_dir(ROOT).is_ok_and(|it| it.count() == 1)
+        {
+            let _ = fs::remove_file(Path::new(ROOT).join(".gitignore"))
+                .and_then(|()| fs::remove_dir(ROOT));
+        }
+    }
+
+    /// Removes the results of earlier runs, except the inputs of this one.
+    pub(super) fn clear(&self, inputs: &[PathBuf]) {
+        let inputs: Vec<_> = inputs.iter().map(|it| it.canonicalize().ok()).collect();
+        for file in fs::read_dir(&self.0).into_iter().flatten().flatten().map(|it| it.path()) {
+            if self.is_own(&file) && !inputs.contains(&file.canonicalize().ok()) {
+                // A file that remains is treated as the user's from now on.
+                let _ = fs::remove_file(file);
+            }
+        }
+        let _ = fs::remove_file(self.0.join(MANIFEST));
+    }
+
+    /// Returns the path for a file with a fixed name.
+    ///
+    /// # Errors
+    /// Fails if a file of the user has that name.
+    pub(super) fn path(&self, name: &str) -> anyhow::Result<PathBuf> {
+        let file = self.0.join(name);
+        if file.symlink_metadata().is_ok() && !self.is_own(&file) {
+            bail!(
+                "{} is not a result of Retrial, so it is not overwritten\n  = help: remove it, or pass another --out",
+                file.display()
+            );
+        }
+        Ok(file)
+    }
+
+    /// Returns a path that no file has yet, from the words of a title.
+    pub(super) fn new_path(&self, title: &str, extension: &str) -> PathBuf {
+        let suffixes = [String::new()].into_iter().chain((2..).map(|it| format!("-{it}")));
+        let mut files =
+            suffixes.map(|it| self.0.join(format!("{}{it}.{extension}", file_stem(title))));
+        files.find(|it| it.symlink_metadata().is_err()).expect("there are numbers without end")
+    }
+
+    /// Writes a file whose path comes from this directory.
+    pub(super) fn write(&self, file: &Path, text: &str) -> anyhow::Result<()> {
+        let entry = entry(file, text.as_bytes()) + "\n";
+        self.manifest()
+            .and_then(|mut it| it.write_all(entry.as_bytes()))
+            .and_then(|()| fs::write(file, text))
+            .with_context(|| format!("failed to write {}", file.display()))
+    }
+
+    fn manifest(&self) -> std::io::Result<fs::File> {
+        fs::File::options().create(true).append(true).open(self.0.join(MANIFEST))
+    }
+
+    fn is_own(&self, file: &Path) -> bool {
+        let manifest = fs::read_to_string(self.0.join(MANIFEST)).unwrap_or_default();
+        // The name comes first, so that no unrelated file is read.
+        let mut entries =
+            manifest.lines().filter(|it| it.split_once(' ').is_some_and(|it| file.ends_with(it.1)));
+        entries.any(|listed| fs::read(file).is_ok_and(|bytes| entry(file, &bytes) == listed))
+    }
+}
+
+fn entry(file: &Path, bytes: &[u8]) -> String {
+    format!("{:016x} {}", xxh3_64(bytes), file.file_name().unwrap_or_default().display())
+}
+
+/// Returns the words of a title, joined by hyphens, and short enough for a file name.
+fn file_stem(title: &str) -> String {
+    const MAX_BYTES: usize = 160;
+    let words =
+        title.split(|it: char| !it.is_alphanumeric() && it != '_').filter(|it| !it.is_empty());
+    let stem = words.collect::<Vec<_>>().join("-");
+    stem.char_indices().take_while(|it| it.0 < MAX_BYTES).map(|it| it.1).collect()
+}
+
+/// The directory of a scenario's programs, for a file that is written somewhere else.
+pub(super) struct Programs(Option<PathBuf>);
+
+impl Programs {
+    pub(super) fn of(plan: &Plan) -> Programs {
+        Programs(plan.has_programs().then(|| plan.folder.clone().into()))
+    }
+
+    pub(super) fn here() -> Programs {
+        Programs(Some(".".into()))
+    }
+
+    /// Adds the key `directory` to a scenario that Retrial has generated.
+    pub(super) fn add_to(&self, scenario: &str) -> String {
+        let Some(directory) = &self.0 else { return scenario.to_owned() };
+        // A JSON string is also a TOML string.
+        let directory =
+            serde_json::Value::from(below_current_directory(directory).unwrap_or(".".into()));
+        let comments = scenario.split_inclusive('\n').take_while(|it| it.starts_with('#'));
+        let (comments, keys) = scenario.split_at(comments.map(str::len).sum());
+        format!("{comments}directory = {directory}\n{keys}")
+    }
+
+    /// Returns the shell command that runs such a file.
+    pub(super) fn command(&self, file: &Path) -> String {
+        let shown = |path: &Path| quoted(&path.display().to_string()).to_string();
+        match self.0.as_ref().filter(|it| below_current_directory(it).is_none()) {
+            None => format!("retrial run {}", shown(file)),
+            Some(directory) => {
+                format!(
+                    "env -C {} retrial run {}",
+                    shown(directory),
+                    shown(&path::absolute(file).unwrap_or(file.into()))
+                )
+            }
+        }
+    }
+}

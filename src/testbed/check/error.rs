@@ -1,0 +1,30 @@
+//! Why a check could test nothing.
+
+use retrial_hunt::{Find, Shard};
+use retrial_plan::OutputLevel;
+
+/// The programs cannot be judged even without faults, or the options leave nothing to try. The message has the remedy.
+#[derive(Debug, thiserror::Error)]
+#[allow(missing_docs, reason = "the messages describe the variants")]
+pub enum CheckError {
+    #[error("{0}")]
+    Unfinished(Box<Find>),
+    #[error(
+        "the {0} never completed an exchange, even without faults, so the work that needs it was not done\n  = help: \
+         supply it in a scenario (`retrial explain servers`), or pass --output '{0}=best-effort' if it does not matter"
+    )]
+    SilentPeer(String),
+    #[error("{of} cannot be judged, even without faults: {reason}")]
+    Unjudged { of: String, reason: String },
+    #[error(
+        "there is nothing to check: no producer sends a record, and no group shows its work on one. Give the \
+         group's topic a producer, and do not make all outputs best effort"
+    )]
+    NoWork,
+    #[error("--output {pattern}={level} needs a group of real programs without an `effect`")]
+    NoBaseline { pattern: String, level: OutputLevel },
+    #[error("none of the selected faults has a target in this program")]
+    NoTarget,
+    #[error("shard {shard} has none of the {faults} faults: use fewer shards")]
+    EmptyShard { shard: Shard, faults: usize },
+}

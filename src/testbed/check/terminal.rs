@@ -1,0 +1,155 @@
+//! Renders the report of a check for the terminal. What matters most comes last, where it stays on the screen.
+
+use retrial_harness::report::{
+    CheckReport, Conclusion, Delivery, Finding, Output, Row, Severity, Status,
+};
+use retrial_report::{Layout, Tone, count, fit};
+
+/// Returns the findings, what was tried, the claims, the outputs and the result. The text has colour escapes.
+pub fn text(report: &CheckReport, layout: &Layout) -> String {
+    let mut screen = Screen { text: String::new(), width: layout.width };
+    let mut findings: Vec<_> = report.findings.iter().collect();
+    findings.sort_by_key(|it| it.severity);
+    findings.into_iter().for_each(|it| screen.finding(it));
+    screen.coverage(report);
+    screen.claims(report);
+    screen.outputs(report);
+    screen.result(report);
+    layout.finish(screen.text)
+}
+
+fn mark(status: Status, severity: Option<Severity>) -> (char, Tone) {
+    let tone = if severity == Some(Severity::Failure) { Tone::Bad } else { Tone::Warning };
+    match status {
+        Status::NotChecked => ('·', if severity.is_some() { tone } else { Tone::Dim }),
+        Status::Holds => ('✓', Tone::Good),
+        Status::Unknown => ('?', tone),
+        Status::Violated | Status::Crashed => (if tone == Tone::Bad { '✗' } else { '!' }, tone),
+    }
+}
+
+struct Screen {
+    text: String,
+    width: usize,
+}
+
+impl Screen {
+    fn add(&mut self, tone: Tone, text: &str) {
+        fit(text, self.width).lines().for_each(|it| self.text += &(tone.paint(it) + "\n"));
+    }
+
+    /// Colours only the first occurrence of `part`. That comes after the wrapping, which would count the escapes.
+    fn add_with(&mut self, tone: Tone, part: &str, text: &str) {
+        self.text += &fit(text, self.width).replacen(part, &tone.paint(part), 1);
+    }
+
+    /// A command is not wrapped, so that it can be copied.
+    fn command(&mut self, finding: &Finding) {
+        self.text
+            .extend(finding.command.iter().map(|it| format!("    {}\n", Tone::Accent.paint(it))));
+    }
+
+    fn finding(&mut self, finding: &Finding) {
+        let (symbol, tone) = mark(finding.status, Some(finding.severity));
+        self.add(tone, &format!("\n{symbol} {}", finding.title));
+        let all = Finding { command: None, ..finding.clone() }.to_string();
+        match &finding.reason {
+            Some(reason) => self.add(Tone::Plain, &format!("    accepted  {reason}")),
+            None => all.lines().skip(1).for_each(|it| self.add(Tone::Plain, it)),
+        }
+        self.command(finding);
+    }
+
+    fn coverage(&mut self, CheckReport { coverage, matrix, .. }: &CheckReport) {
+        let random = (coverage.random > 0)
+            .then(|| format!(" Then {}.", count(coverage.random, "random round")));
+        let tried = format!(
+            "\nTried {} of {} at {}, and {} of {}.{}",
+            coverage.faults.tried,
+            count(coverage.faults.planned, "fault"),
+            count(coverage.points.len(), "point"),
+            coverage.pairs.tried,
+            count(coverage.pairs.planned, "pair"),
+            random.unwrap_or_default()
+        );
+        self.add(Tone::Strong, &tried);
+        let mut line = |tone, head: &str, items: String| {
+            if !items.is_empty() {
+                self.add(tone, &format!("    {head:10}  {items}"));
+            }
+        };
+        let names = |rows: &[Row], is_listed: fn(&Row) -> bool| {
+            let names = rows.iter().filter(|it| is_listed(it)).map(
+                |Row { faults, planned, tried, .. }| {
+                    let share =
+                        (1..*planned).contains(tried).then(|| format!(" ({tried} of {planned})"));
+                    faults.join("+") + &share.unwrap_or_default()
+                },
+            );
+            names.collect::<Vec<_>>().join(", ")
+        };
+        for rows in matrix.rows.chunk_by(|a, b| a.group == b.group) {
+            line(Tone::Dim, &rows[0].group, names(rows, |it| it.tried > 0));
+        }
+        line(Tone::Dim, "No target", names(&matrix.rows, |it| it.planned == 0));
+        let faults =
+            names(&matrix.rows, |it| it.planned > 0 && it.tried == 0 && it.faults.len() == 1);
+        let untried = [&faults].into_iter().chain(&coverage.untried).filter(|it| !it.is_empty());
+        line(Tone::Plain, "Not tried", untried.cloned().collect::<Vec<_>>().join("; "));
+    }
+
+    fn claims(&mut self, report: &CheckReport) {
+        self.text += "\n";
+        let width =
+            report.claims.iter().map(|it| it.observed.chars().count()).max().unwrap_or_default();
+        for claim in &report.claims {
+            let (symbol, tone) = match (claim.status, report.result) {
+                (Status::Holds, Conclusion::Interrupted) => ('…', Tone::Dim),
+                _ => mark(claim.status, claim.severity),
+            };
+            let head = format!("{symbol} {}", claim.observed);
+            self.add_with(
+                tone,
+                &head,
+                &format!("{symbol} {:width$}  {}", claim.observed, claim.extent),
+            );
+        }
+        report.notes.iter().for_each(|it| self.add_with(Tone::Warning, "!", &format!("! {it}")));
+        report.doubts.iter().for_each(|it| self.add_with(Tone::Bad, "?", &format!("? {it}")));
+    }
+
+    fn outputs(&mut self, report: &CheckReport) {
+        let mut outputs: Vec<_> = report.outputs.iter().collect();
+        outputs.sort_by_key(|it| (it.of.is_empty(), &it.of));
+        for all in outputs.chunk_by(|a, b| a.of == b.of) {
+            match &*all[0].of {
+                "" => self.add(Tone::Strong, "\nPeers"),
+                of => self.add(Tone::Strong, &format!("\nOutputs of {of}")),
+            }
+            for Output { name, verdict, notes, .. } in all {
+                let tone = match verdict {
+                    Delivery::ExactlyOnce | Delivery::AtLeastOnce => Tone::Good,
+                    Delivery::Lost | Delivery::LostAndDuplicated => Tone::Bad,
+                    Delivery::Unknown | Delivery::NotJudged => Tone::Warning,
+                    Delivery::BestEffort | Delivery::Diverted => Tone::Dim,
+                };
+                let head = format!("{name}: {verdict}");
+                let notes = (!notes.is_empty()).then(|| format!(" ({})", notes.join("; ")));
+                self.add_with(tone, &head, &format!("    {head}{}", notes.unwrap_or_default()));
+            }
+        }
+    }
+
+    fn result(&mut self, report: &CheckReport) {
+        let tone = match report.result {
+            Conclusion::Pass => Tone::Good,
+            Conclusion::Fail => Tone::Bad,
+            Conclusion::Interrupted => Tone::Warning,
+        };
+        self.text += "\n";
+        self.text.extend(report.page.iter().map(|it| format!("Report: {it}\n")));
+        self.add(tone, &format!("{}  {}", report.result, report.headline));
+        let failure = report.findings.first().filter(|it| it.severity == Severity::Failure);
+        failure.into_iter().for_each(|it| self.command(it));
+    }
+}
