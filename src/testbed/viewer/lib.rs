@@ -1,4 +1,4 @@
-//! Renders trials as a single, self-contained HTML file that needs no network.
+//! Renders trials, or the result of a check, as a single, self-contained HTML file that needs no network.
 //!
 //! The page's scripts only draw. Everything that they show is computed in Rust: the same tables and timeline as in the
 //! terminal, already translated.
@@ -7,6 +7,7 @@
 //! |---|---|
 //! | `run` | converts one trial to the JSON that the scripts read |
 //! | `page` | bundles that data, the scripts and the style sheet into one file |
+//! | `check` | the page of `retrial check`: its report, and an excerpt of the trial of each finding |
 //! | `contents` | the index page of `retrial book` |
 //! | `language` | translation by pattern matching, with `chinese.toml` |
 //!
@@ -18,19 +19,23 @@
 //! | `tables.mjs` | partitions: their replicas, and the groups that read them |
 //! | `time.mjs` | the time axis, which compresses idle periods |
 //! | `timeline.mjs` | machines, events, messages and faults on a canvas |
+//! | `events.mjs` | that canvas as a component, and the same events as a list |
 //! | `verdicts.mjs` | the summary, and the verdicts with their evidence |
 //! | `app.mjs` | assembles the page, and tracks the current event |
 //! | `play.mjs` | requests a run from `retrial play`, and shows its page |
 //! | `editor.mjs` | the page of `retrial play`: a scenario's text next to its run |
 //! | `game.mjs` | the page of a game: its settings as form fields next to its run |
+//! | `check/` | the page of a check: `overview.mjs` with `diagram.mjs` and `matrix.mjs`, and `finding.mjs` |
 //!
 //! `libraries/` contains vendored copies of d3 (scales and zooming) and of preact with htm (components).
 
+mod check;
 mod contents;
 mod language;
 mod page;
 mod run;
 
+pub use check::check_page;
 pub use contents::{Entry, contents};
 pub use language::Catalogue;
 pub use page::{Link, Page, Question, editor, game_page};

@@ -5,14 +5,21 @@ use serde_json::{Value, json};
 use super::run::PageRun;
 use super::{language::Catalogue, run};
 
-/// The JavaScript modules, under the names by which they import each other.
-const MODULES: [(&str, &str); 9] = [
+pub(super) const D3: &str = include_str!("libraries/d3.min.js");
+
+/// The JavaScript modules that draw a run, under the names by which they import each other.
+pub(super) const MODULES: [(&str, &str); 7] = [
     ("preact", include_str!("libraries/preact.mjs")),
     ("data", include_str!("page/data.mjs")),
     ("run", include_str!("page/run.mjs")),
     ("time", include_str!("page/time.mjs")),
     ("tables", include_str!("page/tables.mjs")),
     ("timeline", include_str!("page/timeline.mjs")),
+    ("events", include_str!("page/events.mjs")),
+];
+
+/// The further modules of a scenario's page.
+const SCENARIO_MODULES: [(&str, &str); 3] = [
     ("verdicts", include_str!("page/verdicts.mjs")),
     ("scenes", include_str!("page/scenes.mjs")),
     ("app", include_str!("page/app.mjs")),
@@ -78,7 +85,7 @@ impl Page<'_> {
         let translated =
             self.links.iter().zip(&translated).map(|(link, text)| Link { text, ..*link });
         let top = links(&translated.collect::<Vec<_>>());
-        document(code, &title, &top, &data, include_str!("libraries/d3.min.js"), &MODULES)
+        document(code, &title, &top, &data, D3, "", &[&MODULES[..], &SCENARIO_MODULES].concat())
     }
 
     fn translate(&self, text: &str) -> String {
@@ -103,16 +110,17 @@ pub fn game_page(start: &Value) -> String {
 fn playing(start: &Value, app: &str) -> String {
     let play = ("play", include_str!("page/play.mjs"));
     let modules = [MODULES[0], MODULES[1], play, ("app", app)];
-    document("en", "retrial play", "", &start.to_string(), "", &modules)
+    document("en", "retrial play", "", &start.to_string(), "", "", &modules)
 }
 
-/// Assembles a page. `data` is JSON; of the JavaScript `modules`, `app` is the entry point.
-fn document(
+/// Assembles a page. `data` is JSON, and `style` follows the common style sheet. Of the `modules`, `app` is the entry point.
+pub(super) fn document(
     lang: &str,
     title: &str,
     top: &str,
     data: &str,
     d3: &str,
+    style: &str,
     modules: &[(&str, &str)],
 ) -> String {
     let modules = modules.iter().map(|(name, text)| {
@@ -123,7 +131,7 @@ fn document(
         lang = lang,
         top = top,
         title = escaped(title),
-        style = include_str!("page/style.css"),
+        style = [include_str!("page/style.css"), style].concat(),
         // In JSON, `<` occurs only in strings, where this escape is equivalent. It keeps a string from closing the
         // script element.
         data = data.replace('<', "\\u003c"),

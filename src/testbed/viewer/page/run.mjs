@@ -10,6 +10,8 @@ const endOf = (columns, rows) => {
 export class Run {
   constructor(run) {
     Object.assign(this, run);
+    // An excerpt has its events in an object, by number. Those that it leaves out become holes.
+    this.events = Object.assign([], run.events);
     const ofType = (type) => run.lines.filter((line) => line.type === type);
     [this.head] = ofType("run-started");
     [this.result] = ofType("run-finished");

@@ -44,7 +44,7 @@ export class Timeline {
 
   resize() {
     const { canvas, run } = this;
-    const width = canvas.parentElement.clientWidth;
+    const width = canvas.parentElement?.clientWidth;
     const height = HEAD + run.lanes.length * LANE + 4;
     if (!width) return;
     const density = window.devicePixelRatio || 1;
