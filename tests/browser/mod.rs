@@ -4,7 +4,7 @@ use std::io::{BufRead, BufReader, Read, Write};
 use std::process::{Command, Stdio};
 use std::{net::TcpStream, path::Path};
 
-use crate::clients::environment::{chromium, node_modules};
+use crate::clients::environment::{chromium, node_modules, python};
 use crate::clients::program;
 use crate::clients::program::Process;
 
@@ -57,6 +57,20 @@ fn a_page_is_read_with_keys_and_clicks_and_needs_no_network() {
     program::run(retrial().args(["run", LESSON, "--html"]).arg(page.path())).unwrap();
     let printed = browse("look.mjs", page.path());
     insta::assert_snapshot!(printed);
+}
+
+#[test]
+#[ignore = "needs Chromium, Node.js and Python"]
+fn the_page_of_a_check_leads_from_its_result_to_the_violation() {
+    let dir = tempfile::tempdir().unwrap();
+    std::fs::write(dir.path().join("mailer.py"), include_str!("mailer.py")).unwrap();
+    for (fault, page, passes) in [("error", "failing.html", false), ("kill", "passing.html", true)] {
+        let mut check = retrial();
+        check.current_dir(&dir).args(["check", "--pairs", "0", "--only", fault, "--html", page]);
+        let ran = program::run(check.arg("--").arg(python()).arg("mailer.py"));
+        assert!(ran.is_ok() == passes && dir.path().join(page).exists(), "{ran:?}");
+    }
+    browse("check.mjs", dir.path());
 }
 
 /// Starts `retrial play`. Returns the address of its page.
