@@ -12,9 +12,9 @@ use retrial_check::{
 use retrial_env::Lock;
 use retrial_harness::report::{CheckReport, Conclusion, Severity, Status};
 use retrial_plan::{OutputLevel, Plan, TextTemplate};
-use retrial_report::{Origin, Tone, fit, quoted};
+use retrial_report::{Tone, fit, quoted};
 use retrial_scenario::{Acceptance, Scenario};
-use retrial_viewer::{Page, PageRun};
+use retrial_viewer::check_page;
 use tokio::signal::unix::SignalKind;
 
 use super::{
@@ -385,26 +385,5 @@ fn page(report: &CheckReport, outcome: &Outcome, threads: usize) -> String {
     retrial_trial::sweep(&plans, threads, run, |_, ()| {});
     let mut runs = runs.into_inner();
     runs.sort_by_key(|it| it.0);
-    let origins = report
-        .findings
-        .iter()
-        .map(|it| Origin { file: it.file.clone().unwrap_or_default(), ..Origin::default() });
-    let origins: Vec<_> = origins.collect();
-    let page = Page {
-        title: &report.name,
-        summary: Some(&report.headline),
-        takeaway: None,
-        question: None,
-        is_game: false,
-        links: &[],
-        language: None,
-    };
-    let shown = runs.iter().map(|(index, (trial, messages))| PageRun {
-        report: trial,
-        origin: &origins[*index],
-        name: Some(&report.findings[*index].title),
-        about: None,
-        messages,
-    });
-    page.html(&shown.collect::<Vec<_>>())
+    check_page(report, &runs.into_iter().map(|it| it.1).collect::<Vec<_>>())
 }

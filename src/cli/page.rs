@@ -59,7 +59,6 @@ pub(super) fn page(
     let shown = ran.iter().map(|(report, messages)| PageRun {
         report,
         origin,
-        name: None,
         about: description(scenario, report.trial.variant.as_deref()),
         messages,
     });

@@ -74,13 +74,8 @@ pub(super) fn replay(args: &Replay, streams: &mut Streams) -> anyhow::Result<Exi
             links: &[],
             language: None,
         };
-        let shown = runs.iter().map(|(report, messages)| PageRun {
-            report,
-            origin,
-            name: None,
-            about: None,
-            messages,
-        });
+        let shown =
+            runs.iter().map(|(report, messages)| PageRun { report, origin, about: None, messages });
         let html = page.html(&shown.collect::<Vec<_>>());
         outputs::write(file, &html).context("failed to write the page")?;
     }

@@ -64,7 +64,8 @@ fn a_page_is_read_with_keys_and_clicks_and_needs_no_network() {
 fn the_page_of_a_check_leads_from_its_result_to_the_violation() {
     let dir = tempfile::tempdir().unwrap();
     std::fs::write(dir.path().join("mailer.py"), include_str!("mailer.py")).unwrap();
-    for (fault, page, passes) in [("error", "failing.html", false), ("kill", "passing.html", true)] {
+    for (fault, page, passes) in [("error", "failing.html", false), ("kill", "passing.html", true)]
+    {
         let mut check = retrial();
         check.current_dir(&dir).args(["check", "--pairs", "0", "--only", fault, "--html", page]);
         let ran = program::run(check.arg("--").arg(python()).arg("mailer.py"));

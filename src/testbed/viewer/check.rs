@@ -1,6 +1,8 @@
 //! The page of `retrial check`: its report, and an excerpt of the trial of each finding.
 
-use retrial_harness::report::{CheckReport, Finding};
+use retrial_harness::report::CheckReport;
+use retrial_history::Message;
+use retrial_report::{Origin, Report};
 use serde_json::{Map, Value, json};
 
 use super::page::{D3, MODULES, document, escaped};
@@ -24,11 +26,12 @@ const MAX_RUNS_BYTES: usize = 8 << 20;
 
 /// Returns the page of a check as an HTML file.
 ///
-/// `runs` has the trials of the first findings, in their order. A finding that has none, or whose trial would make the page too
-/// large, is shown with the evidence from the report.
-pub fn check_page(report: &CheckReport, runs: &[PageRun]) -> String {
-    let runs = runs.iter().zip(&report.findings).map(|(shown, Finding { violation, .. })| {
-        excerpt(run::data(shown, &str::to_owned), violation.as_deref())
+/// `runs` has the trials of the first findings in order, with their messages. A finding that has none, or whose trial would
+/// make the page too large, is shown with the evidence from the report.
+pub fn check_page(report: &CheckReport, runs: &[(Report, Vec<Message>)]) -> String {
+    let runs = runs.iter().zip(&report.findings).map(|((report, messages), finding)| {
+        let shown = PageRun { report, origin: &Origin::default(), about: None, messages };
+        excerpt(run::data(&shown, &str::to_owned), finding.violation.as_deref())
     });
     let runs = within(MAX_RUNS_BYTES, runs);
     let mut shown = json!(report);

@@ -21,8 +21,6 @@ pub struct PageRun<'a> {
     pub report: &'a Report,
     /// The file and the overrides that repeat the trial.
     pub origin: &'a Origin,
-    /// The name of the run, if that is not its variant.
-    pub name: Option<&'a str>,
     /// The description of the trial's variant.
     pub about: Option<&'a str>,
     pub messages: &'a [Message],
@@ -30,7 +28,7 @@ pub struct PageRun<'a> {
 
 /// Returns the data of one run as JSON. `translate` translates a text.
 pub(super) fn data(shown: &PageRun, translate: &dyn Fn(&str) -> String) -> Value {
-    let PageRun { report, origin, name, about, messages } = *shown;
+    let PageRun { report, origin, about, messages } = *shown;
     let trial = &report.trial;
     let history = &trial.history;
     let lanes = lanes(trial);
@@ -64,7 +62,6 @@ pub(super) fn data(shown: &PageRun, translate: &dyn Fn(&str) -> String) -> Value
     let mut lines: Vec<Value> = lines.collect();
     lines.iter_mut().for_each(|line| translate_json(line, translate));
     json!({
-        "name": name,
         "about": about.map(translate),
         "finding": summarise(report).iter().map(|sentence| translate(sentence)).collect::<Vec<_>>(),
         "lines": lines,

@@ -1,7 +1,7 @@
 // Faults against outputs. The rows continue in as many tables side by side as the width allows.
 
 import { html } from "preact";
-import { Sign, TONES, address, columnName, count, report, toneOf, useWidth } from "report";
+import { Sign, TONES, address, columnName, consequence, count, report, toneOf, useWidth } from "report";
 
 const { columns, rows } = report.matrix;
 const hasPrograms = new Set(columns.map((it) => it.of)).size > 1;
@@ -16,12 +16,9 @@ const SYMPTOMS = {
   uncommitted: "lags", duplicate: "twice", "repeated-input": "twice", reorder: "order", unmet: "unmet",
 };
 
-/** A cell has its own status, since a finding may be about several outputs. */
-const toneOfCell = ({ status, findings }) => {
-  const severity = report.findings[findings[0]]?.severity;
-  if (severity === "failure" && status === "violated") return toneOf(report.findings[findings[0]]);
-  return toneOf({ status, severity: severity ?? (status === "not-checked" || report.result === "pass" ? null : "failure") });
-};
+/** A violation without a finding has no severity of its own, so it takes that of the check. */
+const toneOfCell = ({ status, findings }) =>
+  toneOf(report.findings[findings[0]] ?? { status, severity: status === "violated" && report.result !== "pass" ? "failure" : null });
 
 const Cell = ({ cell, row, column }) => {
   const tone = toneOfCell(cell);
@@ -29,7 +26,7 @@ const Cell = ({ cell, row, column }) => {
   const findings = cell.findings.map((it) => report.findings[it]);
   if (findings.length === 0) return html`<td><span class="cell ${tone}" role="img" title=${meaning}>${sign}</span></td>`;
   const word = tone === "unknown" ? "unsure" : (SYMPTOMS[report.claims[findings[0].claim]?.symptom] ?? "crash");
-  const titles = findings.map((it) => `${it.title}: ${TONES[it.severity][1]}`).join("\n");
+  const titles = findings.map((it) => `${it.title}: ${consequence(it)}`).join("\n");
   const label = `${word}: ${rows[row].title}, ${columnName(columns[column])}. ${titles}`;
   return html`<td>
     <a class="cell ${tone}" href=${address(cell.findings[0], { row, column })} title=${titles} aria-label=${label}>
