@@ -50,10 +50,11 @@ assert.match(await text(".evidence .now"), /committed offset/);
 assert.match(await text(".log li:has(~ .now)"), / dropped <\/script><!--<img src=x onerror=alert\(1\)>/);
 const [evidence, log] = await boxes(".evidence, .log");
 assert.ok(evidence.top === log.top && log.bottom <= 900, "the log is beside the evidence");
-await page.waitForSelector(".strip .is-m");
+// The mark of the committed offset has just passed the lost record.
+await page.waitForSelector(".named + .mark");
 const violation = await text(".evidence .now");
 await page.keyboard.press("ArrowLeft");
-await page.waitForSelector(".strip .is-m", { state: "detached" });
+await page.waitForSelector(".named + .mark", { state: "detached" });
 const earlier = await text(".evidence .now");
 assert.notEqual(earlier, violation);
 await page.goBack();
@@ -72,6 +73,7 @@ assert.match(await text(".claims"), /✓ mailer loses nothing/);
 assert.match(await text(".outputs"), /POST mail\/send: at least once/);
 await page.locator(`${row("SIGKILL")} a`).first().click();
 assert.match(await text(".detail .result"), /mailer duplicates work.* allowed$/);
+assert.equal(await text(".strip .named"), "2×");
 assert.equal(await page.locator(".failure, .bad").count(), 0);
 assert.ok(!(await page.content()).includes("expects something else"));
 

@@ -14,12 +14,12 @@ const CLASSES = { " ": "empty", ".": "deleted", "-": "other", 1: "once" };
 
 const classOf = (letter) => CLASSES[letter] ?? (isNumber(letter) ? "is-n" : `is-${letter}`);
 
-const Cell = ({ letter, offset, name, meaning, isMark }) => {
+const Cell = ({ letter, offset, name, meaning, isMark, isNamed }) => {
   const mark = isMark ? " mark" : "";
   if (letter === "~") return html`<td class="gap${mark}">⋯</td>`;
   const text = isNumber(letter) ? `${letter}×` : letter === "r" || letter === "l" ? name : (SIGNS[letter] ?? offset);
   const title = meaning && `${offset}: ${meaning}`;
-  return html`<td class="${classOf(letter)}${mark}" title=${title}><i>${text}</i></td>`;
+  return html`<td class="${classOf(letter)}${mark}${isNamed ? " named" : ""}" title=${title}><i>${text}</i></td>`;
 };
 
 /** Rows that are labelled by their machine or group alone. */
@@ -27,7 +27,7 @@ const USUAL = new Set(["log", "processed"]);
 
 const nameOf = ({ of, what, kind }) => (USUAL.has(kind) ? of : `${of} ${what}`.trim());
 
-const Row = ({ row, columns, meanings }) => {
+const Row = ({ row, columns, meanings, isNamed }) => {
   const { cells, texts, note, isUp, committed } = row;
   const found = columns.findIndex((column) => column !== null && column >= committed);
   const mark = committed === null ? -1 : found < 0 ? columns.length : found;
@@ -35,22 +35,23 @@ const Row = ({ row, columns, meanings }) => {
     <th scope="row">${nameOf(row)}</th>
     ${columns.map(
       (offset, at) =>
-        html`<${Cell} key=${at} letter=${cells[at] ?? " "} offset=${offset} name=${texts[at]} meaning=${meanings[cells[at]]} isMark=${at === mark} />`,
+        html`<${Cell} key=${at} letter=${cells[at] ?? " "} offset=${offset} name=${texts[at]} meaning=${meanings[cells[at]]} isMark=${at === mark} isNamed=${row.kind !== "log" && isNamed(offset)} />`,
     )}
     <td class="end${mark === columns.length ? " mark" : ""}"></td>
     <td class="note">${committed !== null && note ? html`<i class="bar"></i> ` : ""}${note}</td>
   </tr>`;
 };
 
-const Table = ({ table, meanings }) => {
+const Table = ({ table, meanings, named }) => {
   const { name, note, columns, rows } = table;
+  const isNamed = (offset) => `${name}@${offset}` === named;
   return html`<table class="strip">
     <caption><b>${name}</b> ${note}</caption>
     <tbody>
       ${columns.length
         ? rows.map((row, at) => {
             const isNewKind = at > 0 && row.kind !== "log" && rows[at - 1].kind === "log";
-            return html`${isNewKind && html`<tr class="space"></tr>`}<${Row} key=${at} ...${{ row, columns, meanings }} />`;
+            return html`${isNewKind && html`<tr class="space"></tr>`}<${Row} key=${at} ...${{ row, columns, meanings, isNamed }} />`;
           })
         : html`<tr><td class="note">${t("no records")}</td></tr>`}
     </tbody>
@@ -58,7 +59,7 @@ const Table = ({ table, meanings }) => {
 };
 
 /** The legend of the cells that are currently visible. */
-const Legend = ({ tables, meanings, leftOut }) => {
+const Legend = ({ tables, meanings, leftOut, named }) => {
   const letters = tables.flatMap((table) => table.rows.flatMap((row) => [...row.cells]));
   // All counts share one entry.
   const told = new Map(letters.filter((one) => meanings[one]).map((one) => [meanings[one], one]));
@@ -67,6 +68,7 @@ const Legend = ({ tables, meanings, leftOut }) => {
       const text = isNumber(letter) ? `${letter}×` : (SIGNS[letter] ?? "");
       return html`<span key=${meaning}><i class=${classOf(letter)}>${text}</i> ${meaning}</span>`;
     })}
+    ${named && html`<span key="named"><i class="named"></i> ${named}</span>`}
     ${leftOut > 0 && html`<span key="more">${t("and {} more partitions", leftOut)}</span>`}
   </p>`;
 };
@@ -114,8 +116,8 @@ const fit = (tables, width, height) => {
 /** The part of a sheet of A4 that the tables get, in pixels. */
 const PAPER = [1010, 330];
 
-/** Shows tables as large as the space allows. */
-export const Tables = ({ run, event, height }) => {
+/** Shows tables as large as the space allows. `named` is a record to point out, such as `orders-2@3`. */
+export const Tables = ({ run, event, height, named }) => {
   const { meanings, leftOut } = run;
   const tables = run.after(event);
   const place = useRef(null);
@@ -135,7 +137,7 @@ export const Tables = ({ run, event, height }) => {
   const size = width ? fit(tables, ...room) : SMALLEST;
   return html`<div class="tables" ref=${place} style="--cell: ${size}px">
     ${tables.length ? "" : html`<p class="dim">${t("There is no topic yet.")}</p>`}
-    ${tables.map((table) => html`<${Table} key=${table.name} ...${{ table, meanings }} />`)}
-    <${Legend} ...${{ tables, meanings, leftOut }} />
+    ${tables.map((table) => html`<${Table} key=${table.name} ...${{ table, meanings, named }} />`)}
+    <${Legend} ...${{ tables, meanings, leftOut, named }} />
   </div>`;
 };

@@ -52,8 +52,8 @@ const Log = ({ run, event }) => {
   </section>`;
 };
 
-/** `start` is the event that the address names, if any. `link` returns the address of an event. */
-const Trial = ({ run, start, link }) => {
+/** `start` is the event that the address names, if any. `link` returns the address of an event. `named` is the affected record. */
+const Trial = ({ run, start, link, named }) => {
   const [event, setEvent] = useState(run.events[start] ? start : run.scenes[run.opens][0]);
   const [all, setAll] = useState(false);
   const box = useFollowing(event);
@@ -66,6 +66,9 @@ const Trial = ({ run, start, link }) => {
   const stops = run.scenes.map(([at]) => at);
   const [earlier, later] = [d3.max(stops.filter((it) => it < event)), d3.min(stops.filter((it) => it > event))];
   useKeys({ ArrowLeft: () => go(earlier), ArrowRight: () => go(later) });
+  // What follows from an event, such as that a record counts as processed, is recorded after it at the same instant.
+  let settled = event;
+  while (run.events[settled + 1]?.[0] === run.events[event][0]) settled += 1;
   const kept = Object.keys(run.events).length;
   return html`
     ${run.result.escapes?.map((why) => html`<p class="notice allowed"><b>This trial cannot be repeated exactly:</b> ${why}</p>`)}
@@ -90,7 +93,7 @@ const Trial = ({ run, start, link }) => {
     </div>
     <section class="card state">
       <header aria-live="polite"><h2>Partitions at ${seconds(run.events[event][0])}</h2><span>${plain(run.says(event))}</span></header>
-      <${Tables} ...${{ run, event }} height=${190} />
+      <${Tables} ...${{ run, named }} event=${settled} height=${190} />
     </section>
     <section class="card">
       <header>
@@ -126,8 +129,9 @@ export const FindingView = ({ index, row, column, event }) => {
   const finding = report.findings[index];
   const run = useMemo(() => data.runs[index] && new Run({ ...data.runs[index], name: finding.title }), []);
   const cell = report.matrix.rows[row]?.cells[column]?.findings.includes(index) && { row, column };
+  const named = finding.violation?.match(/[\w.-]+-\d+@\d+/)?.[0];
   useKeys({ Escape: () => (location.hash = "overview") });
-  return html`<article class="detail">
+  return html`<article class="detail ${toneOf(finding)}">
     <nav>
       <a href="#overview" aria-keyshortcuts="Escape">← Check of ${report.name}</a>
       ${index > 0 && html`<a href=${address(index - 1)}>previous</a>`}
@@ -154,7 +158,7 @@ export const FindingView = ({ index, row, column, event }) => {
     html`<section class="card recorded"><h2>Evidence from the check</h2><pre>${plain(finding.evidence.join("\n"))}</pre></section>`}
     ${run?.result.passed && html`<p class="notice allowed"><b>Warning:</b> the trial was run again for this page, and did not fail that time.</p>`}
     ${run
-      ? html`<${Trial} run=${run} start=${event} link=${(to) => address(index, { ...cell, event: to })} />`
+      ? html`<${Trial} ...${{ run, named }} start=${event} link=${(to) => address(index, { ...cell, event: to })} />`
       : html`<p class="dim">This page has no recording of the trial.${finding.command && " To step through it, replay it with --html."}</p>`}
   </article>`;
 };

@@ -12,7 +12,7 @@ export const TONES = {
   allowed: ["!", "allowed"],
   accepted: ["≈", "accepted"],
   unknown: ["?", "could not be judged"],
-  "not-checked": ["·", "nothing to judge"],
+  "not-checked": ["–", "nothing to judge"],
 };
 
 /** Returns the tone of a claim or a finding. */
