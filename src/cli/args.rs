@@ -52,7 +52,7 @@ pub(super) enum Subcommands {
     /// Run scenarios and check their expectations
     ///
     /// One file with one seed prints the full report: timeline, logs, verdicts and evidence. Several files, or --seeds,
-    /// print a line for each variant and a summary.
+    /// print a line for each variant and a summary, and fail a variant that has no expectation.
     #[command(after_help = sections("run"))]
     Run(Run),
     /// Search many seeds for a violation, and shrink what is found

@@ -12,7 +12,7 @@ pub enum Exit {
     /// Every expectation was met.
     AsExpected = 0,
     /// An expectation was not met: a guarantee was violated that should hold, or held where the file expects a
-    /// violation. Also a fact with the wrong value, a step that never fired, or a sweep without trials.
+    /// violation. Also a fact with the wrong value, a step that never fired, or a sweep without trials or expectations.
     NotAsExpected = 1,
     /// Invalid usage, an invalid scenario file, or a program that is set up wrongly; nothing was tested.
     BadInput = 2,

@@ -136,7 +136,7 @@ impl Junit {
                 let lines = sweep_line(result.tally, &self.layout);
                 let (_, notes) = lines.split_once('\n').filter(|(_, notes)| !notes.is_empty())?;
                 return Some(Child {
-                    tag: "system-out",
+                    tag: if result.tally.expects_nothing() { "skipped" } else { "system-out" },
                     attributes: Vec::new(),
                     text: notes.to_owned(),
                 });

@@ -62,6 +62,7 @@ pub(super) fn run(args: &Run, streams: &mut Streams) -> anyhow::Result<Exit> {
         junit: args.junit.clone(),
         shows_logs: args.logs,
         shows_holds: is_one_file(args),
+        is_exploratory: is_exploratory(args),
     };
     sweep::sweep(cases, &options, streams)
 }
@@ -70,8 +71,13 @@ fn is_one_file(args: &Run) -> bool {
     args.paths.len() == 1 && args.paths[0].is_file()
 }
 
+/// One run of one file shows what happens. Anything else is a test, of which often only the exit code is read.
+fn is_exploratory(args: &Run) -> bool {
+    is_one_file(args) && args.seeds.is_none()
+}
+
 fn is_full_report(args: &Run) -> bool {
-    is_one_file(args) && args.seeds.is_none() && !args.json
+    is_exploratory(args) && !args.json
 }
 
 /// The scenarios, and the cases that the arguments select from them.
@@ -189,6 +195,7 @@ fn report_in_full(
             ))?;
         }
         let mut tally = Tally::new(Arc::clone(&case.plan), case.variant.clone());
+        tally.is_exploratory = true;
         tally.wall = started.elapsed();
         if args.logs {
             streams.print(&logs(&report.trial))?;

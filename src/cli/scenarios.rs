@@ -66,8 +66,10 @@ fn collect(dir: &Path, files: &mut Vec<PathBuf>) -> anyhow::Result<()> {
     entries.sort_by(|(one, _), (two, _)| one.cmp(two));
     for (path, kind) in entries {
         // Symbolic links to directories are not followed, because they may form a cycle.
-        // Findings fail by design, so they run only if their directory is named.
-        if kind.is_dir() && !path.ends_with(super::results::ROOT) {
+        // Findings fail by design, so they run only if their directory is named. Those of `cargo test` are in Cargo's target directory.
+        let has_findings =
+            || path.ends_with(super::results::ROOT) || path.join("CACHEDIR.TAG").exists();
+        if kind.is_dir() && !has_findings() {
             collect(&path, files)?;
         } else if !path.is_dir() && path.to_string_lossy().ends_with(SUFFIX) {
             files.push(path);

@@ -80,6 +80,8 @@ pub(super) struct Options {
     pub shows_logs: bool,
     /// True if the guarantees that hold are listed, too.
     pub shows_holds: bool,
+    /// True if a case may pass without expectations.
+    pub is_exploratory: bool,
 }
 
 /// Returns the value of `--jobs`, or else the number of cores.
@@ -248,6 +250,7 @@ impl<'s, 'io> Collector<'s, 'io> {
             digests: SortedMap::new(),
         });
         let mut cases: Vec<_> = cases.collect();
+        cases.iter_mut().for_each(|case| case.tally.is_exploratory = options.is_exploratory);
         for position in &positions {
             cases[position.case].left += 1;
         }
@@ -354,16 +357,10 @@ impl<'s, 'io> Collector<'s, 'io> {
         self.progress.finish();
         // After an interrupt, cases that never started are omitted.
         let begun = self.cases.iter().filter(|case| case.tally.runs > 0);
+        let all = begun.map(|case| (&case.tally, &case.origin));
         let text = match self.options.format {
-            Format::Text => {
-                let all = begun.map(|case| (&case.tally, &case.origin));
-                sweep_summary(all, wall, &self.layout)
-            }
-            Format::JsonLines => {
-                let runs = begun.clone().map(|case| case.tally.runs).sum();
-                let failed = begun.map(|case| case.tally.failed).sum();
-                finished_line(runs, failed, exit.code())
-            }
+            Format::Text => sweep_summary(all, wall, &self.layout),
+            Format::JsonLines => finished_line(&all.collect::<Vec<_>>(), exit.code()),
         };
         self.streams.print(&text)
     }

@@ -136,3 +136,27 @@ fn an_unwritable_report_is_rejected_before_anything_runs() {
     assert_eq!((exit, out.as_str()), (Exit::BadInput, ""));
     assert_has(&err, &["failed to write the JUnit report"]);
 }
+
+#[test]
+fn a_scenario_without_expectations_is_never_a_passed_test() {
+    let (dir, file) = small();
+    scenarios::write(file.as_ref(), SMALL.split_once("[[expect]]").unwrap().0).unwrap();
+    for args in [&[&file, "--seeds", "1"][..], &[dir.path().to_str().unwrap()]] {
+        let (exit, xml) = run(args);
+        assert_eq!(exit, Exit::NotAsExpected);
+        assert_has(xml.values("failure", "message")[0], &["no [[expect]]"]);
+    }
+    for args in [&[&file, "--json"][..], &[&file]] {
+        let (exit, xml) = run(args);
+        assert_eq!((exit, xml.values("testsuites", "skipped")), (Exit::AsExpected, vec!["1"]));
+    }
+}
+
+#[test]
+fn the_findings_in_a_target_directory_are_not_part_of_a_suite() {
+    let (dir, file) = small();
+    std::fs::create_dir(dir.path().join("target")).unwrap();
+    scenarios::write(&dir.path().join("target/CACHEDIR.TAG"), "").unwrap();
+    scenarios::write(&dir.path().join("target/finding.scenario.toml"), SMALL).unwrap();
+    assert_eq!(run(&[dir.path().to_str().unwrap()]).1.values("testsuite", "name"), [&file]);
+}

@@ -2,7 +2,8 @@
 //!
 //! A run consists of `run-started`, a `step-fired` per step, a `verdict` per verdict (in the same order as in the
 //! terminal), an `expectation` per expectation, and `run-finished`. With `--logs`, a `printed` per line of program
-//! output precedes them. `finished` ends the output. Times are in nanoseconds of virtual time. Keys and types may be
+//! output precedes them. `finished` ends the output, with the result of each variant over all of its seeds.
+//! Times are in nanoseconds of virtual time. Keys and types may be
 //! added without a new version, but existing ones never change their meaning.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,9 +15,9 @@ use serde::Serialize;
 
 use super::selection::{Report, ReportedVerdict};
 use super::{
-    Notices, Origin,
+    Charset, Layout, Notices, Origin, Tally,
     advice::{bug, evidence},
-    as_expected, engine, printed, summarise, text,
+    as_expected, engine, failure_details, printed, summarise, text,
 };
 
 /// Version of the format.
@@ -113,7 +114,31 @@ enum What<'a> {
         runs: usize,
         failed: usize,
         exit_code: u8,
+        variants: Vec<VariantLine<'a>>,
     },
+}
+
+/// The result of a scenario's base, or of one of its variants, over all seeds.
+#[derive(Serialize, JsonSchema)]
+struct VariantLine<'a> {
+    name: &'a str,
+    variant: Option<&'a str>,
+    passed: bool,
+    runs: usize,
+    expectations: Vec<ExpectedLine>,
+    /// The smallest seed that shows the failure. An unmet rate has none.
+    seed: Option<u64>,
+    /// Why it failed, with the evidence of that seed, as text for people.
+    failure: Option<String>,
+}
+
+#[derive(Serialize, JsonSchema)]
+struct ExpectedLine {
+    subject: String,
+    of: String,
+    expected: String,
+    /// True if it was met on as many seeds as it requires.
+    met: bool,
 }
 
 /// A verdict. All fields are empty for a fact.
@@ -240,9 +265,36 @@ pub fn printed_lines(trial: &Trial) -> String {
     lines.map(line).collect()
 }
 
-/// Returns the last line of a command, which counts its runs.
-pub fn finished_line(runs: usize, failed: usize, exit_code: u8) -> String {
-    line(What::Finished { runs, failed, exit_code })
+/// Returns the last line of a command, which sums up its runs.
+pub fn finished_line(tallies: &[(&Tally, &Origin)], exit_code: u8) -> String {
+    line(What::Finished {
+        runs: tallies.iter().map(|(tally, _)| tally.runs).sum(),
+        failed: tallies.iter().map(|(tally, _)| tally.failed).sum(),
+        exit_code,
+        variants: tallies.iter().map(|(tally, origin)| variant_line(tally, origin)).collect(),
+    })
+}
+
+fn variant_line<'a>(tally: &'a Tally, origin: &Origin) -> VariantLine<'a> {
+    let expectations = tally.plan.expectations.iter().enumerate().map(|(index, it)| {
+        let (subject, of) = text::subject(it);
+        ExpectedLine { subject, of, expected: text::expected(it), met: tally.is_met(index) }
+    });
+    let failure = (!tally.passed()).then(|| {
+        let layout = Layout::new(Layout::DEFAULT_WIDTH, Charset::Unicode);
+        let mut text = failure_details(tally, origin, &layout);
+        text.extend(tally.evidence.iter().map(|(seed, it)| format!("\nSeed {seed}:\n{it}")));
+        anstream::adapter::strip_str(&text).to_string()
+    });
+    VariantLine {
+        name: &tally.name,
+        variant: tally.variant.as_deref(),
+        passed: tally.passed(),
+        runs: tally.runs,
+        expectations: expectations.collect(),
+        seed: tally.evidence.as_ref().map(|(seed, _)| *seed),
+        failure,
+    }
 }
 
 fn line(what: What) -> String {

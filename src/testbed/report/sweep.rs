@@ -6,11 +6,13 @@ use super::layout::{Tone, wrap};
 use super::reasons::{SeedGroup, Severity};
 use super::{Layout, Origin, Tally, text};
 
+const NO_EXPECTATIONS: &str = "it has no [[expect]], so it would pass whatever happened";
+const ADD_EXPECTATION: &str = "→ Add one for each guarantee that must hold, with `guarantee`, `of` and `verdict = \"holds\"`.";
+
 /// Returns `PASS [ 200/200   0.4s] 12-commit-before-processing  commit-after`, and below it the guarantees that
 /// were violated or unknown on any seed.
 pub fn sweep_line(tally: &Tally, layout: &Layout) -> String {
     let word = match tally.passed() {
-        true if tally.expects_nothing() => Tone::Dim.paint("DONE"),
         true => Tone::Good.paint("PASS"),
         false => Tone::Bad.paint("FAIL"),
     };
@@ -86,27 +88,15 @@ pub fn sweep_summary<'a>(
     layout: &Layout,
 ) -> String {
     let runs: usize = tallies.clone().map(|(tally, _)| tally.runs).sum();
-    let mut passed = 0;
-    let mut failed = 0;
-    let mut unjudged = 0;
-    for (tally, _) in tallies.clone() {
-        match (tally.passed(), tally.expects_nothing()) {
-            (false, _) => failed += 1,
-            (true, false) => passed += 1,
-            (true, true) => unjudged += 1,
-        }
-    }
-    let unjudged = match unjudged {
-        0 => String::new(),
-        count => format!(", {count} without expectations"),
-    };
+    let passed = tallies.clone().filter(|(tally, _)| tally.passed()).count();
+    let failed = tallies.clone().count() - passed;
     let unknown = match tallies.clone().map(|(tally, _)| tally.unknown).sum() {
         0 => String::new(),
         count => format!("; {}", text::count(count, "unknown verdict")),
     };
     let speed = runs as f64 / wall.as_secs_f64().max(0.001);
     let mut out = format!(
-        "     Summary {} in {:.1}s ({speed:.0}/s): {passed} passed, {failed} failed{unjudged}{unknown}\n",
+        "     Summary {} in {:.1}s ({speed:.0}/s): {passed} passed, {failed} failed{unknown}\n",
         text::count(runs, "trial"),
         wall.as_secs_f64(),
     );
@@ -123,7 +113,8 @@ pub fn failure_message(tally: &Tally) -> String {
     let differs =
         tally.difference.as_ref().map(|it| format!("not deterministic: seed {}", it.seed));
     let rate = tally.rates().into_iter().find(|(_, _, enough)| !enough).map(|(rate, ..)| rate);
-    reason.or(differs).or(rate).unwrap_or_default()
+    let empty = tally.lacks_expectations().then(|| NO_EXPECTATIONS.to_owned());
+    reason.or(differs).or(rate).or(empty).unwrap_or_default()
 }
 
 /// Returns the part of [`sweep_summary`] about one failed tally: its reasons, and the commands that reproduce them.
@@ -149,6 +140,10 @@ fn failed_tally(tally: &Tally, origin: &Origin, layout: &Layout, out: &mut Strin
     };
     out.push_str(&format!("        {} {}{count}\n", Tone::Bad.paint("FAIL"), title(tally)));
     list(&reasons, &Tone::Bad.paint("✗"), layout, out);
+    if tally.lacks_expectations() {
+        point(&Tone::Bad.paint("✗"), NO_EXPECTATIONS, layout, out);
+        point(" ", ADD_EXPECTATION, layout, out);
+    }
     for (rate, unmet, _) in tally.rates().into_iter().filter(|(_, _, enough)| !enough) {
         out.push_str(&format!("             ✗ {rate}\n"));
         if !unmet.is_empty() {

@@ -10,7 +10,7 @@ use retrial_types::SortedMap;
 
 use super::reasons::{Reasons, SeedGroup, Severity};
 use super::selection::{Report, unmet};
-use super::{Notices, as_expected, text, verdicts};
+use super::{Charset, Layout, Notices, as_expected, text, verdicts};
 
 /// A trial that failed, and the reasons.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -43,7 +43,9 @@ pub struct Difference {
 pub struct Tally {
     pub name: String,
     pub variant: Option<String>,
-    plan: Arc<Plan>,
+    pub(super) plan: Arc<Plan>,
+    /// True if the run only shows what happens, and so needs no expectations; set by the caller.
+    pub is_exploratory: bool,
     pub runs: usize,
     /// The number of seeds that failed individually; unmet rates do not count here.
     pub failed: usize,
@@ -53,6 +55,8 @@ pub struct Tally {
     pub misconfigured: usize,
     /// The smallest failing seed.
     pub first_failure: Option<Failure>,
+    /// The smallest seed whose report shows why the tally fails, and its verdicts with their evidence.
+    pub(super) evidence: Option<(u64, String)>,
     counts: SortedMap<usize, Count>,
     /// Why seeds failed.
     reasons: Reasons,
@@ -79,7 +83,9 @@ impl Tally {
             stuck: 0,
             crashed: 0,
             misconfigured: 0,
+            is_exploratory: false,
             first_failure: None,
+            evidence: None,
             counts: (0..plan.expectations.len()).map(|index| (index, Count::default())).collect(),
             reasons: Reasons::default(),
             found: Reasons::default(),
@@ -126,6 +132,21 @@ impl Tally {
         self.plan.expectations.is_empty()
     }
 
+    /// True if it fails because it is a test that no verdict could fail.
+    pub(super) fn lacks_expectations(&self) -> bool {
+        self.expects_nothing() && !self.is_exploratory
+    }
+
+    /// True if the expectation with this index was met on as many seeds as it requires.
+    pub(super) fn is_met(&self, index: usize) -> bool {
+        let met = self.counts.get(&index).map_or(0, |it| it.met);
+        match self.plan.expectations[index].tolerance() {
+            Tolerance::EverySeed => met == self.runs,
+            Tolerance::SomeSeed => met > 0,
+            Tolerance::Rate(rate) => met as f64 >= rate * self.runs as f64,
+        }
+    }
+
     /// True if a trial runs real programs, whose system calls can be compared.
     pub(super) fn has_programs(&self) -> bool {
         self.plan.has_programs()
@@ -136,6 +157,13 @@ impl Tally {
         self.add(&report.trial);
         self.found.add_verdicts(report);
         self.unknown += report.entries.iter().filter(|entry| entry.is_unknown()).count();
+        let seed = report.trial.seed;
+        let is_evidence = !as_expected(&report.trial)
+            || (self.lacks_expectations() && report.violations().next().is_some());
+        if is_evidence && self.evidence.as_ref().is_none_or(|(first, _)| seed < *first) {
+            let layout = Layout::new(Layout::DEFAULT_WIDTH, Charset::Unicode);
+            self.evidence = Some((seed, verdicts::verdicts(report, &layout)));
+        }
     }
 
     /// Returns the reasons why seeds failed, the worst first, each with its seeds.
@@ -163,13 +191,12 @@ impl Tally {
         let mut rates = Vec::new();
         for (index, count) in &self.counts {
             let expectation = &self.plan.expectations[*index];
-            let (needed, enough) = match expectation.tolerance() {
+            let needed = match expectation.tolerance() {
                 Tolerance::EverySeed => continue,
-                Tolerance::SomeSeed => ("some seed".to_owned(), count.met > 0),
-                Tolerance::Rate(rate) => {
-                    (format!("rate >= {rate}"), count.met as f64 >= rate * self.runs as f64)
-                }
+                Tolerance::SomeSeed => "some seed".to_owned(),
+                Tolerance::Rate(rate) => format!("rate >= {rate}"),
             };
+            let enough = self.is_met(*index);
             let (what, of) = text::subject(expectation);
             let share = count.met as f64 / self.runs.max(1) as f64;
             let seen =
@@ -183,9 +210,10 @@ impl Tally {
         rates
     }
 
-    /// True if there were runs, none failed or differed when repeated, and every rate is met.
+    /// True if there were runs and expectations, no run failed or differed when repeated, and every rate is met.
     pub fn passed(&self) -> bool {
         self.runs > 0
+            && !self.lacks_expectations()
             && self.failed == 0
             && self.difference.is_none()
             && self.rates().iter().all(|(_, _, enough)| *enough)

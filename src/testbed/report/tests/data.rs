@@ -5,7 +5,9 @@ use std::sync::Arc;
 use insta::assert_snapshot;
 use proptest::{collection::vec, prelude::*, sample::Index};
 
-use super::super::{Origin, finished_line, lines_schema, read_trace, run_lines, write_trace};
+use super::super::{
+    Origin, Tally, finished_line, lines_schema, read_trace, run_lines, write_trace,
+};
 use super::{report, sample};
 
 fn origin() -> Origin {
@@ -20,7 +22,10 @@ fn origin() -> Origin {
 fn a_run_is_json_lines_of_one_shape() {
     let mut out = run_lines(&report(&sample::lesson()), &origin());
     out.push_str(&run_lines(&report(&sample::failing_trial()), &origin()));
-    out.push_str(&finished_line(2, 1, 4));
+    let mut tally = Tally::new(sample::lesson().plan, None);
+    tally.add_report(&report(&sample::lesson()));
+    tally.add_report(&report(&sample::failing_trial()));
+    out.push_str(&finished_line(&[(&tally, &origin())], 4));
     let schema = lines_schema();
     let kinds = schema["oneOf"].as_array().unwrap();
     for line in out.lines() {
