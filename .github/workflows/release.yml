@@ -36,9 +36,15 @@ jobs:
           args: --profile dist --out wheels
       - name: Check the wheel and pack its binary
         run: .ci/package wheels/*.whl ${{ matrix.target }} dist
+      - name: Run the action with the archive
+        uses: ./
+        with:
+          from: dist/*.tar.gz
+          args: examples/quickstart.scenario.toml --only kill --pairs 0
+          artifact: check-of-${{ matrix.runner }}
       - uses: actions/upload-artifact@v4
         with:
-          name: ${{ matrix.target }}
+          name: dist-${{ matrix.target }}
           path: dist
           if-no-files-found: error
 
@@ -51,6 +57,7 @@ jobs:
     steps:
       - uses: actions/download-artifact@v5
         with:
+          pattern: dist-*
           merge-multiple: true
       - name: Check that the tag names the version that was built
         run: test -f "retrial-${GITHUB_REF_NAME#v}-x86_64-unknown-linux-gnu.tar.gz"
