@@ -92,9 +92,11 @@ fn the_readme_lists_every_directory_of_examples() {
     let home = Path::new(env!("CARGO_MANIFEST_DIR")).join("examples");
     let mut listed: Vec<_> = examples(&home).iter().map(|row| home.join(&row.directory)).collect();
     let entries = fs::read_dir(&home).unwrap().map(|entry| entry.unwrap().path());
-    // The project's README runs the one that has no scenario.
+    // The project's README runs the first, and the second runs itself.
+    let is_unlisted =
+        |path: &Path| ["billing-service", "cargo-test"].iter().any(|it| path.ends_with(it));
     let mut directories: Vec<_> =
-        entries.filter(|path| path.is_dir() && !path.ends_with("billing-service")).collect();
+        entries.filter(|path| path.is_dir() && !is_unlisted(path)).collect();
     listed.sort();
     directories.sort();
     assert_eq!(listed, directories);
@@ -150,6 +152,21 @@ fn each_example_shows_its_bug_and_its_fix() {
 #[ignore = "needs Python, Node.js and Go"]
 fn client_libraries_show_the_bugs_that_were_found() {
     run_listed("scenarios/found");
+}
+
+#[test]
+#[ignore = "needs Linux 5.15, make and access to crates.io"]
+fn a_rust_service_checks_its_own_binary_in_cargo_test() {
+    let home = Path::new(env!("CARGO_MANIFEST_DIR")).join("examples");
+    let other = examples(&home).into_iter().find(|it| it.directory == "rdkafka").unwrap();
+    // Sharing this saves a build of librdkafka. It also puts the binary outside of its package, as a workspace does.
+    let target = require("to build rdkafka", prepare(&home, &other)).join("target");
+    let mut cargo = Command::new(env!("CARGO"));
+    cargo.args(["test", "--locked", "--test", "delivery"]).current_dir(home.join("cargo-test"));
+    cargo.env("CARGO_TARGET_DIR", target).env("RETRIAL", env!("CARGO_BIN_EXE_retrial"));
+    let printed = crate::clients::program::run(cargo.env_remove("RETRIAL_SEED"))
+        .unwrap_or_else(|it| panic!("{it}"));
+    assert!(printed.contains("3 passed"), "{printed}");
 }
 
 /// Builds and runs each program that the README of this directory lists.

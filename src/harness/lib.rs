@@ -1,16 +1,10 @@
-//! Runs scenario files from the tests of any Rust project.
-//!
-//! ```no_run
-//! #[test]
-//! fn nobody_is_charged_twice() {
-//!     retrial_harness::scenario("tests/billing.scenario.toml", 1..=50);
-//! }
-//! ```
-//!
-//! The `retrial` binary does the work, so this crate has no dependencies and needs no build flags. The binary is looked
-//! up in `PATH`, unless the environment variable `RETRIAL` gives its path.
+#![doc = include_str!("README.md")]
+#![allow(clippy::test_attr_in_doctest, reason = "the crate is used in tests")]
 
+mod check;
+mod invocation;
 pub mod report;
 mod scenario;
 
-pub use scenario::scenario;
+pub use check::Check;
+pub use scenario::{Expectation, Scenario, ScenarioReport, Variant, scenario};

@@ -28,6 +28,7 @@ const FENCED: &[(&str, &[&str], &str)] = &[
             "src/env/real",
             "src/cli",
             "src/main",
+            "src/harness",
             "src/process",
             "src/testbed/machines/directories",
             "src/testbed/machines/java",
