@@ -62,6 +62,7 @@ fn brokers_group_services_and_dead_letters_are_discovered() {
         r#"names = ["localhost:8080"]"#,
         "[groups.shipping]\ntopics = [\"paid\"]\nmembers = 2",
         "[topics.unshipped]",
+        "# [[expect]]\n# guarantee = \"effect-at-most-once\"",
     ];
     assert_has(
         &discover(&["--env=MODE=calls", "--env=BROKERS=kafka.internal:29092,spare:29092"]),
@@ -185,4 +186,14 @@ fn braces_in_a_sample_are_text_and_a_tombstone_keeps_the_check_from_passing() {
         ],
     );
     assert!(!report.contains("--respond for localhost/v1/rates"), "{report}");
+}
+
+#[test]
+#[ignore = "needs Python"]
+fn a_written_scenario_expects_what_the_command_line_required() {
+    let text = discover(&["--env=MODE=calls", "--expect=exactly-once"]);
+    let tables = ["effect-at-least-once", "effect-at-most-once"].map(|it| {
+        format!("\n[[expect]]\nguarantee = \"{it}\"\nof = \"shipping\"\nverdict = \"holds\"\n")
+    });
+    assert!(text.ends_with(&tables.concat()), "{text}");
 }

@@ -145,7 +145,8 @@ fn plan(
             let scenario = Scenario::load(name, DRAFT, text, &args.overrides);
             let scenario = scenario.map_err(|problems| anyhow!("\n{problems}"))?;
             if let Some(file) = &args.write {
-                scenarios::write(file, text)?;
+                let expected = retrial_check::expectations(&scenario.plan, &args.expect);
+                scenarios::write(file, &format!("{text}{expected}"))?;
                 for gap in gaps.iter().chain(doubt) {
                     streams.print(&fit(&format!("Left out: {gap}.\n"), streams.layout().width))?;
                 }

@@ -8,6 +8,7 @@
 //! | module | contents |
 //! |---|---|
 //! | `discover` | writes a scenario for a command line, from what the program does |
+//! | `expectations` | the `[[expect]]` tables that `--write` adds to it |
 //! | `space`, `faults` | the table of faults, and the steps of each |
 //! | `options`, `claims`, `outputs` | what each round is checked for, and what is not judged |
 //! | `stage`, `reference`, `points` | the plan without faults, its trial, and the kinds of action in it |
@@ -23,6 +24,7 @@ mod claims;
 mod coverage;
 mod discover;
 mod error;
+mod expectations;
 mod faults;
 mod matrix;
 mod options;
@@ -45,6 +47,7 @@ mod topology;
 pub use claims::Semantics;
 pub use discover::{Discovered, Program, Request, Response, Sample, discover};
 pub use error::CheckError;
+pub use expectations::expectations;
 pub use options::{Options, Progress};
 pub use outcome::Outcome;
 pub use report::describe;
