@@ -4,7 +4,7 @@ use std::ffi::{OsStr, OsString};
 use std::{collections::BTreeSet, path::Path};
 
 use crate::invocation::{Ended, Invocation, replay, replayed_seed, results_directory};
-use crate::report::{CheckReport, Conclusion, Finding, Severity, Status, VERSION};
+use crate::report::{CheckReport, Conclusion, Delivery, Finding, Severity, Status, VERSION};
 
 /// A `retrial check`, which injects faults at each kind of action of a program.
 ///
@@ -107,11 +107,12 @@ fn message(Ended { report, context, .. }: &Ended<CheckReport>) -> String {
 impl CheckReport {
     /// Returns the result, the delivery semantics of each output, and the failing and accepted findings, one per line.
     ///
-    /// It has no paths, times, seeds or counts, so it suits `insta::assert_snapshot!`.
+    /// It has no paths, times, seeds, counts or best-effort outputs, so it suits `insta::assert_snapshot!`.
     #[must_use]
     pub fn summary(&self) -> String {
-        let outputs =
-            self.outputs.iter().map(|it| format!("{} -> {}: {}", it.of, it.name, it.verdict));
+        // Whether a program logs anything may depend on the seed.
+        let required = self.outputs.iter().filter(|it| it.verdict != Delivery::BestEffort);
+        let outputs = required.map(|it| format!("{} -> {}: {}", it.of, it.name, it.verdict));
         let findings = self.findings.iter().filter_map(|it| match it.severity {
             Severity::Allowed => None,
             Severity::Accepted => Some(format!("accepted: {}", it.title)),

@@ -97,7 +97,9 @@ class CheckReport:
 
     def summary(self) -> str:
         """Returns the result, the outputs, and the failing and accepted findings, without paths, times or counts."""
-        outputs = {f"{it.of} -> {it.name}: {it.verdict.replace('-', ' ')}" for it in self.outputs}
+        # Whether a program logs anything may depend on the seed.
+        required = [it for it in self.outputs if it.verdict != "best-effort"]
+        outputs = {f"{it.of} -> {it.name}: {it.verdict.replace('-', ' ')}" for it in required}
         findings = {f"{it.severity}: {it.title}" for it in self.findings if it.severity != "allowed"}
         return "\n".join([self.result.upper(), *sorted(outputs), *sorted(findings)])
 
