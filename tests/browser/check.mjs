@@ -81,7 +81,7 @@ await openChanged("passing", "clean", (report) => {
   report.matrix.rows.forEach((it) => it.cells.fill({ status: "holds", findings: [] }));
   return { ...report, findings: [], claims: report.claims.filter((it) => it.status === "holds") };
 });
-assert.match(await text(".result"), /^PASS.*No findings/);
+assert.match(await text(".result"), /^PASS.*no findings/);
 
 await openChanged("failing", "crowded", crowded);
 const overview = await text(".overview");

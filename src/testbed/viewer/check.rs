@@ -62,7 +62,7 @@ fn within(mut bytes: usize, runs: impl Iterator<Item = Value>) -> Vec<String> {
 }
 
 /// Reduces the data of a run to the surroundings of one violation, whose evidence becomes its scenes. If it has no evidence, as
-/// with a stall, the scenes are the faults, and the run opens at its end.
+/// with a wrong final state, the scenes are the faults, and the run opens at its end.
 fn excerpt(mut run: Value, violation: Option<&str>) -> Value {
     let Some(end) = list(&run["events"]).len().checked_sub(1) else { return Value::Null };
     let lines = run["lines"].take();

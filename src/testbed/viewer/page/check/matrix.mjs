@@ -45,7 +45,7 @@ const Row = ({ row }) => {
     </th>
     ${isBlank
       ? html`<td colspan=${columns.length} title=${untried}>
-          <span class="cell ${planned ? "untried" : "absent"}">${planned ? "not tried" : "no target"}</span>
+          <span class="cell ${planned ? "untried" : ""}">${planned ? "not tried" : "no target"}</span>
         </td>`
       : cells.map((cell, column) => html`<${Cell} ...${{ cell, row, column }} />`)}
   </tr>`;

@@ -11,13 +11,11 @@ const RESULTS = { pass: "holds", fail: "failure", interrupted: "allowed" };
 
 const Result = () => {
   const { faults, pairs, points, random } = coverage;
-  const tally = d3.rollups(findings, (all) => all.length, (it) => it.severity);
-  const kinds = tally.map(([severity, number]) => count(number, `${severity === "failure" ? "failing" : severity} finding`));
   const facts = [
-    kinds.join(", ") || "No findings",
-    `tried ${faults.tried} of ${count(faults.planned, "fault")} at ${count(points.length, "point")}`,
+    `Tried ${faults.tried} of ${count(faults.planned, "fault")} at ${count(points.length, "point")}`,
     pairs.planned > 0 && `${pairs.tried} of ${count(pairs.planned, "pair")}`,
     random > 0 && count(random, "random round"),
+    findings.length === 0 && "no findings",
   ];
   return html`<header class="result">
     <strong class="badge ${RESULTS[report.result]}">${report.result.toUpperCase()}</strong>
@@ -25,7 +23,7 @@ const Result = () => {
       <h1>${report.headline}</h1>
       <p class="dim">${facts.filter(Boolean).join(" · ")}</p>
     </div>
-    <p class="origin dim"><b>retrial check</b><br />${report.name}, seed ${report.seed}</p>
+    <p class="origin dim"><b>retrial check</b> <br />${report.name}, seed ${report.seed}</p>
   </header>`;
 };
 
