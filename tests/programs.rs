@@ -274,7 +274,9 @@ fn no_process_of_a_program_outlives_a_killed_run() {
 #[ignore = "needs Linux 5.15 and ptrace"]
 fn a_container_needs_real_time() {
     let trial = run(&["producers.shop.program=['docker', 'run', 'shop']"], 1);
-    assert_eq!(outputs(&trial), ["a container runs only in real time: add --real-time"]);
+    assert!(
+        matches!(&outputs(&trial)[..], [why] if why.starts_with("a container cannot be simulated"))
+    );
 }
 
 /// Makes an image without files, so that no registry is needed. The container gets this computer's programs.

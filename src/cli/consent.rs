@@ -7,11 +7,13 @@ use anyhow::bail;
 use retrial_plan::Plan;
 use retrial_scenario::Scenario;
 
-use super::args::{Args, Subcommands};
+use super::args::{self, Args, Subcommands};
 
 /// The permissions that the command line gives.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Consent {
+    /// The name of the subcommand.
+    command: String,
     /// Programs may run as ordinary processes or containers, which nothing confines.
     real_time: bool,
     /// Services may connect to real servers.
@@ -21,7 +23,7 @@ pub(super) struct Consent {
 }
 
 impl Consent {
-    pub(super) fn of(args: &Args) -> Consent {
+    pub(super) fn of(command: &str, args: &Args) -> Consent {
         let (real_time, kafka) = match &args.subcommand {
             Subcommands::Run(run) => (run.real_time, run.kafka.clone()),
             Subcommands::Replay(replay) => (replay.real_time, replay.kafka.clone()),
@@ -33,7 +35,12 @@ impl Consent {
             Subcommands::Compare(compare) => (false, Some(compare.kafka.clone())),
             _ => (false, None),
         };
-        Consent { real_time, real_services: real_time || args.real_services, kafka }
+        Consent {
+            command: command.to_owned(),
+            real_time,
+            real_services: real_time || args.real_services,
+            kafka,
+        }
     }
 
     /// Fails if the plan needs a permission that was not given, or something that this host lacks.
@@ -42,14 +49,15 @@ impl Consent {
         if plan.run.real_time && !self.real_time {
             bail!(
                 "{name} sets `run.real-time`, so its programs would run unconfined, with all of your rights\n  \
-                 = help: if you trust it, pass --real-time to `run`, `replay` or `play`"
+                 = help: if you trust it, {}",
+                self.remedy("real-time", "")
             );
         }
         for (service, settings) in plan.services.iter().filter(|_| !self.real_services) {
             if let Some(server) = &settings.real {
                 bail!(
                     "{name} sets `services.{service}.real`, so its programs would reach the real server at {server}\n  \
-                     = help: if you trust it, pass --real-services, or --real-time"
+                     = help: if you trust it, pass --real-services"
                 );
             }
         }
@@ -60,13 +68,25 @@ impl Consent {
         {
             bail!(
                 "{name} sets `run.apache-kafka` to {release}, whose jars would run unconfined\n  \
-                 = help: if you trust them, pass --kafka {release}"
+                 = help: if you trust them, {}",
+                self.remedy("kafka", &format!(" {release}"))
             );
         }
         if !plan.run.real_time && (plan.has_programs() || plan.run.apache_kafka.is_some()) {
             retrial_trial::check_host()?;
         }
         Ok(())
+    }
+
+    /// Says how to give a permission. `run` has the flags of all.
+    fn remedy(&self, flag: &str, value: &str) -> String {
+        let all = args::command();
+        let own = all.find_subcommand(&self.command);
+        if own.is_some_and(|it| it.get_arguments().any(|it| it.get_long() == Some(flag))) {
+            format!("pass --{flag}{value}")
+        } else {
+            format!("use `retrial run --{flag}{value}`. `retrial {}` cannot run it", self.command)
+        }
     }
 
     /// True if the command line asks for Apache Kafka's own brokers in virtual time.

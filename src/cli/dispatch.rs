@@ -10,7 +10,7 @@ use super::consent::Consent;
 use super::streams::{Destination, Streams};
 use super::{
     book, check, compare, diff, exit::Exit, explain, hunt, lint, list, logging, manual, play,
-    replay, run, serve, shrink,
+    replay, run, separator, serve, shrink,
 };
 
 /// Runs the program with the process's arguments and standard streams. `version` is the text of `--version`.
@@ -44,7 +44,12 @@ fn dispatch<A: Into<OsString> + Clone>(
     version: &'static str,
     mut streams: Streams,
 ) -> Exit {
-    let matches = args::command().version(version).try_get_matches_from(args);
+    let words: Vec<OsString> = args.into_iter().map(Into::into).collect();
+    if let Err(error) = separator::require(&words) {
+        return report_error(&error, &mut streams);
+    }
+    let matches = args::command().version(version).try_get_matches_from(words);
+    let command = matches.iter().find_map(|it| it.subcommand_name()).unwrap_or_default().to_owned();
     let args = match matches.and_then(|matches| Args::from_arg_matches(&matches)) {
         Ok(args) => args,
         Err(error) => return print_usage(&error, &mut streams),
@@ -55,7 +60,7 @@ fn dispatch<A: Into<OsString> + Clone>(
     if args.unconfined {
         retrial_trial::allow_unconfined();
     }
-    streams.consent = Consent::of(&args);
+    streams.consent = Consent::of(&command, &args);
     // These start programs before they have a plan.
     let discovers =
         matches!(&args.subcommand, Subcommands::Check(check) if !check.program.is_empty());

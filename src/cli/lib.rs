@@ -7,6 +7,7 @@
 //! |---|---|
 //! | `dispatch` | the entry point, which dispatches to a command |
 //! | `args`, `address`, `help` | the clap definitions; examples, exit codes and environment variables for `--help` |
+//! | `separator` | the hint for a program without `--` |
 //! | `exit` | exit codes |
 //! | `check` | `check`: the search for faults that a program does not survive |
 //! | `run`, `sweep`, `junit`, `ask` | `run`: one scenario in full, or many trials in parallel; `--junit`; `--ask` |
@@ -49,6 +50,7 @@ mod replay;
 mod results;
 mod run;
 mod scenarios;
+mod separator;
 mod serve;
 mod shrink;
 mod streams;

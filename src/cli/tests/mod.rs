@@ -4,6 +4,7 @@ mod arguments;
 mod bad_input;
 mod commands;
 mod exits;
+mod hints;
 mod hunts;
 mod junit;
 mod manual;

@@ -302,7 +302,7 @@ pub enum Repeatability {
 #[allow(missing_docs, reason = "the messages describe the variants")]
 pub enum HostError {
     #[error(
-        "programs run in virtual time only on Linux, on x86-64 or ARM. Use a container, or --real-time"
+        "programs run in virtual time only on Linux, on x86-64 or ARM. Use a container, or `retrial run --real-time`"
     )]
     Platform,
     #[error("this host cannot run programs in virtual time: {0}")]

@@ -228,7 +228,7 @@ pub(crate) fn describe_hidden(group: &str, hidden: HiddenWork<'_>) -> String {
             _ => unreachable!("the model keeps only such events"),
         },
         HiddenWork::NothingMatched => format!(
-            "{group} has committed records, and did nothing that its `effect` describes. Compare it with `--logs`"
+            "{group} has committed records, and did nothing that its `effect` describes. Compare it with `retrial run --logs`"
         ),
     }
 }

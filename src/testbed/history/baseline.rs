@@ -135,7 +135,8 @@ impl BaselineSetup {
         }
         Some(format!(
             "it may have rejected every record, because all that they cause is at {}. Give it records that it accepts \
-             (--value, or `value`). If that is its work, pass --output '{}=at-least-once' or set it in `outputs`",
+             (`value`, or `retrial check --value`). If that is its work, say so in `outputs`, or with \
+             `retrial check --output '{}=at-least-once'`",
             names.join(" and "),
             names.first()?
         ))
@@ -145,8 +146,8 @@ impl BaselineSetup {
     pub fn not_judged(&self, name: Option<&str>) -> Option<String> {
         let all = self.select(name).filter_map(|OutputSetup { name, standing }| match standing {
             Standing::NotJudged(why) => Some(format!(
-                "it writes to {name}, which cannot be judged: {why}. If that output does not matter, pass --output \
-                 '{name}=best-effort' or set it in `outputs`"
+                "it writes to {name}, which cannot be judged: {why}. If that output does not matter, say so in `outputs`, \
+                 or with `retrial check --output '{name}=best-effort'`"
             )),
             _ => None,
         });

@@ -344,7 +344,7 @@ causes! {
     /// A bug: a producer never sends to a partition again, although the cluster has recovered.
     SendStuck in Client => "Upgrade the library, or create a new producer when sends keep expiring on a healthy cluster.";
     /// No single cause could be identified in the history.
-    Unexplained => "Follow the evidence in the trial's page (--html) and in the programs' output (--logs).";
+    Unexplained => "Follow the evidence in the trial's page (`retrial run --html`) and in the programs' output (`retrial run --logs`).";
 }
 
 named!(Cause);

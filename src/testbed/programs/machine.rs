@@ -216,7 +216,9 @@ impl RealProgram {
         }
         if real_time::starts_container(&program.file, &program.arguments) {
             if !self.context.trial.plan.run.real_time {
-                return Err("a container runs only in real time: add --real-time".into());
+                let why = "a container cannot be simulated: name the program's own command, \
+                           or use `retrial run --real-time`";
+                return Err(why.into());
             }
             program.copy_source().map_err(no_folder)?;
         } else if self.context.trial.plan.run.real_time {

@@ -157,7 +157,7 @@ fn failed_tally(tally: &Tally, origin: &Origin, layout: &Layout, out: &mut Strin
             difference.seed
         ));
         if tally.has_programs() {
-            out.push_str("               → run this seed with --twice to see the first system call that differs\n");
+            out.push_str("               → `retrial run --twice` with this seed shows the first system call that differs\n");
         }
         seeds.push(difference.seed);
     }

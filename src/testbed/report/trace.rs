@@ -149,7 +149,7 @@ pub fn read_trace(bytes: &[u8]) -> Result<Vec<Recording>, BadTrace> {
         let mut recording: Recording = serde_json::from_str(text).map_err(|error| BadTrace {
             line,
             what: format!(
-                "not the header of a trace written by `run --trace`: {}",
+                "not the header of a trace written by `retrial run --trace`: {}",
                 without_line(&error)
             ),
         })?;

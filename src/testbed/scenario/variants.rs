@@ -68,7 +68,7 @@ fn applicable(root: &Table, over: &Table, found: &mut Findings) -> Table {
                         seeds.place(),
                         "`run.seeds` applies to the whole scenario and cannot be overridden",
                     )
-                    .help("use --seeds to run other seeds");
+                    .help("`retrial run --seeds` runs other seeds");
             }
         }
         true

@@ -287,8 +287,8 @@ impl Baseline {
             lines.take(4).map(|it| format!(" It prints `{}`.", it.output.content)).collect();
         Some(setup.not_judged(None).unwrap_or_else(|| format!(
             "no record causes an output that is judged (it writes to {list}), so it may have rejected them all.{lines} Give \
-             it records that it accepts (--records or --value, or `value`), or say what shows its work (--line or --output, or `effect` \
-             or `outputs`). If it writes only full batches, configure a batch size of 1"
+             it records that it accepts (`value`, or `retrial check --records`), or say what shows its work (`effect` or \
+             `outputs`, or `retrial check --line`). If it writes only full batches, configure a batch size of 1"
         )))
     }
 }
@@ -334,7 +334,7 @@ fn unreceived(plan: &Plan, group: &GroupPlan, runs: &[SerialRun; 2]) -> Option<S
         let received = runs.iter().map(|run| run.classes.iter().filter(is_its).count() as u64).min()?;
         (received < producer.records).then(|| format!(
             "it received only {received} of the {} records of {name}, although they came one at a time and without faults. \
-             See its output with `--logs`, or declare its `effect`",
+             See its output with `retrial run --logs`, or declare its `effect`",
             producer.records
         ))
     })

@@ -30,7 +30,7 @@ impl Subject {
             self.has_accepted && own().all(|(_, input)| !input.counts.contains_key(it))
         })?;
         Some(format!(
-            "no request has had the effect {}. Compare it with `--logs`. If ids are plain numbers, name their field with `id`",
+            "no request has had the effect {}. Compare it with `retrial run --logs`. If ids are plain numbers, name their field with `id`",
             self.declared[effect].name
         ))
     }
@@ -62,7 +62,8 @@ impl Subject {
         let of_ids = match &self.role {
             Role::Input(accepted, _) if ledger.inputs.is_empty() => {
                 let remedy = near_miss(accepted).unwrap_or(
-                    "Compare it with `--logs`, and let the program flush each line".into(),
+                    "Compare it with `retrial run --logs`, and let the program flush each line"
+                        .into(),
                 );
                 Some(format!("no item was declared with the {}. {remedy}", accepted.name))
             }

@@ -90,7 +90,7 @@ fn a_loop_of_errors_is_reported_a_few_times_and_fits_on_a_page() {
     let lines = (0..200).map(turn).collect::<String>() + "b1 crashes\nstuck the limit of 1m";
     let timeline = plain(&timeline(&report(&trial(3, &lines)), &layout()));
     assert!(timeline.lines().count() < 80, "{timeline}");
-    for reported in ["of turn 0\n", "of turn 2\n", "✗ CRASH", "✗ STUCK", "lines omitted; --html"]
+    for reported in ["of turn 0\n", "of turn 2\n", "✗ CRASH", "✗ STUCK", "lines omitted; `retrial"]
     {
         assert!(timeline.contains(reported), "{reported}: {timeline}");
     }

@@ -120,7 +120,7 @@ fn lay_out(report: &Report, lines: &[TimelineEntry], layout: &Layout) -> String 
     }
     if all > 0 {
         let all = text::count(all, "line");
-        page.note(&format!("{all} omitted; --html PAGE shows all of them"));
+        page.note(&format!("{all} omitted; `retrial run --html` shows all"));
     }
     page.out
 }

@@ -21,6 +21,8 @@ pub(super) fn obstacles(
             Part::Start(table, name) => top.inner(table).inner(name).value("start"),
             Part::Setting(name) => given.place_near(name),
         };
-        found.add(place, obstacle.to_string()).help("change it, or run the file without --kafka");
+        found
+            .add(place, obstacle.to_string())
+            .help("change it, or run the file on Retrial's own brokers");
     }
 }

@@ -176,7 +176,9 @@ fn profile(given: &str, top: Cursor<'_>, found: &mut Findings) {
         let message = format!("the defaults of Kafka {given} are not available");
         let near = did_you_mean(given, [PROFILE]);
         let help = near.unwrap_or_else(|| {
-            format!("only those of {PROFILE} are; `--kafka` runs a release of Apache Kafka")
+            format!(
+                "only those of {PROFILE} are; `run.apache-kafka` runs a release of Apache Kafka"
+            )
         });
         found.add(top.value("kafka"), message).help(help);
     }

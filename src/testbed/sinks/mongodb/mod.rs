@@ -114,7 +114,7 @@ impl Sink for Mongo {
                 match instance.relay() {
                     Some(relay) => relay.finish().await,
                     None => instance.store.report_unknown(&format!(
-                        "{name} did not recover, so its documents cannot be read. With `config.logpath = false`, `--logs` shows why"
+                        "{name} did not recover, so its documents cannot be read. With `config.logpath = false`, `retrial run --logs` shows why"
                     )),
                 }
             }

@@ -122,8 +122,10 @@ impl Sink for Redis {
                 let relay = relay.lock().clone().filter(|_| server.is_ready());
                 let is_read = if let Some(relay) = relay { relay.finish().await } else { false };
                 if !is_read && *store.primary.lock() == server.name {
-                    let reason =
-                        format!("{} did not recover as a primary. `--logs` shows why", server.name);
+                    let reason = format!(
+                        "{} did not recover as a primary. `retrial run --logs` shows why",
+                        server.name
+                    );
                     store.with(|keyspace| keyspace.report_all(&reason));
                 }
             }

@@ -132,7 +132,7 @@ impl<R: Run> Instance<R> {
         }
         let name = &self.server.name;
         self.report_unknown(&format!(
-            "{name} did not recover, so its rows cannot be read. `--logs` shows why"
+            "{name} did not recover, so its rows cannot be read. `retrial run --logs` shows why"
         ));
         None
     }

@@ -114,7 +114,7 @@ impl Scram {
         reply.ok_or_else(|| {
             format!(
                 "SCRAM needs the password of the user `{}`, which was not found in the program's environment, command \
-                 line or files. Put it into any variable, with `--env PASSWORD=...` or in `env`",
+                 line or files. Put it into any variable, with `env`",
                 shortened(&self.user, 40)
             )
         })
