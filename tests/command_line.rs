@@ -60,8 +60,6 @@ fn the_examples_of_help_work() {
                 || ["play", "compare", "book"].contains(&command)
             {
                 top.clone().try_get_matches_from(line.split(' ')).unwrap();
-                let mut files = line.split(' ').filter(|word| word.starts_with("scenarios/"));
-                assert!(files.all(|file| Path::new(CHECKOUT).join(file).exists()), "{line}");
             } else {
                 shell.run(&line);
             }

@@ -11,6 +11,7 @@ use retrial_report::Moment;
 
 use super::address::{Advertise, Listen, Only};
 use super::help::{sections, with_grouped_commands};
+use super::lessons;
 
 /// Deterministic simulation testing for Kafka and its clients
 ///
@@ -85,7 +86,7 @@ pub(super) enum Subcommands {
     /// Write the lessons as HTML pages, in English and Chinese
     #[command(after_help = sections("book"))]
     Book(Book),
-    /// List scenarios with their titles
+    /// List the lessons, or the scenarios of a directory
     #[command(after_help = sections("list"))]
     List(List),
     /// Explain a scenario key, Kafka setting, guarantee, cause, event, action or campaign
@@ -263,7 +264,7 @@ fn variable(text: &str) -> Result<(String, String), &'static str> {
 
 #[derive(clap::Args, Debug)]
 pub(super) struct Run {
-    /// Scenario files, or directories with *.scenario.toml files
+    /// Scenario files, directories with *.scenario.toml files, or lessons of `retrial list`
     #[arg(required = true, value_name = "FILE|DIR")]
     pub paths: Vec<PathBuf>,
 
@@ -531,7 +532,7 @@ pub(super) struct Compare {
 
 #[derive(clap::Args, Debug)]
 pub(super) struct Play {
-    /// A scenario file
+    /// A scenario file, or a lesson of `retrial list`
     #[arg(value_name = "FILE")]
     pub file: PathBuf,
 
@@ -554,16 +555,20 @@ pub(super) struct Book {
     #[arg(value_name = "DIR")]
     pub dir: PathBuf,
 
-    /// Directories of scenario files
-    #[arg(long, value_name = "DIR", default_values = ["scenarios/lessons", "scenarios/games"])]
+    /// Directories of scenario files, or `lessons` for those that come with Retrial
+    #[arg(long, value_name = "DIR", default_value = lessons::DIRECTORY)]
     pub lessons: Vec<PathBuf>,
 }
 
 #[derive(clap::Args, Debug)]
 pub(super) struct List {
-    /// A directory with *.scenario.toml files
-    #[arg(value_name = "DIR", default_value = "scenarios")]
+    /// A directory with *.scenario.toml files, or `lessons` for those that come with Retrial
+    #[arg(value_name = "DIR", default_value = lessons::DIRECTORY)]
     pub dir: PathBuf,
+
+    /// Write the files of Retrial's lessons into this directory, to edit them
+    #[arg(long, value_name = "DIR", conflicts_with = "dir")]
+    pub copy: Option<PathBuf>,
 }
 
 #[derive(clap::Args, Debug)]

@@ -8,10 +8,7 @@ use retrial_viewer::{Catalogue, Entry, Link, contents};
 
 use super::page::{RecordedRun, page, run_all};
 use super::scenarios::{self, Loaded};
-use super::{args::Book, exit::Exit, streams::Streams};
-
-/// The file, in a directory of lessons, with their Chinese texts.
-const CHINESE: &str = "chinese.toml";
+use super::{args::Book, exit::Exit, lessons, streams::Streams};
 
 /// The link from a page to its translation.
 struct OtherLanguage {
@@ -24,9 +21,6 @@ const TO_ENGLISH: OtherLanguage = OtherLanguage { name: "English", dir: "../" };
 
 #[allow(clippy::disallowed_methods, reason = "the user's directory, outside any trial")]
 pub(super) fn book(args: &Book, streams: &mut Streams) -> anyhow::Result<Exit> {
-    for dir in &args.lessons {
-        scenarios::require_dir(dir, "retrial book OUT --lessons DIR")?;
-    }
     let lessons = match scenarios::load(&args.lessons, &[])? {
         Ok(lessons) => lessons,
         Err(problems) => {
@@ -36,7 +30,10 @@ pub(super) fn book(args: &Book, streams: &mut Streams) -> anyhow::Result<Exit> {
     };
     lessons.iter().try_for_each(|lesson| streams.consent.check_all(&lesson.scenario))?;
     let mut chinese = Catalogue::chinese();
-    for texts in args.lessons.iter().map(|dir| dir.join(CHINESE)) {
+    if args.lessons.iter().any(|it| lessons::is_directory(it) || lessons::find(it).is_some()) {
+        chinese.add(lessons::CHINESE).map_err(anyhow::Error::msg)?;
+    }
+    for texts in args.lessons.iter().map(|dir| dir.join(lessons::CHINESE_FILE)) {
         if texts.is_file() {
             let file = String::from_utf8(scenarios::read(&texts, u64::MAX)?);
             let added = file.map_err(|error| error.to_string()).and_then(|it| chinese.add(&it));

@@ -19,6 +19,7 @@ use retrial_types::SortedMap;
 use super::{
     args::{Compare, Seeds},
     exit::Exit,
+    lessons,
     run::{prepare_release, select},
     scenarios::{self, Loaded},
     streams::Streams,
@@ -46,8 +47,11 @@ struct Table<'s, 'io> {
 
 /// Prints a Markdown table with one row per difference, or a single row for a trial without any.
 pub(super) fn compare(args: &Compare, streams: &mut Streams) -> anyhow::Result<Exit> {
-    let (paths, campaigns): (Vec<_>, Vec<_>) =
-        args.paths.iter().cloned().partition(|it| it.exists());
+    let (paths, campaigns): (Vec<_>, Vec<_>) = args
+        .paths
+        .iter()
+        .cloned()
+        .partition(|it| it.exists() || lessons::is_name(it) || lessons::is_directory(it));
     let loaded = match scenarios::load(&paths, &[])? {
         Ok(loaded) => loaded,
         Err(problems) => {

@@ -1,7 +1,7 @@
 //! The groups of commands in `--help`, and the sections after the options: examples, exit codes and environment variables.
 //!
 //! A section is an unindented heading that ends in a colon, followed by indented lines; `manual` relies on that layout.
-//! `tests/command_line.rs` runs the examples, so their paths are relative to a checkout.
+//! `tests/command_line.rs` runs the examples.
 
 use clap::Command;
 
@@ -109,7 +109,7 @@ fn examples(command: &str) -> &'static [Example] {
     match command {
         "retrial" => &[
             ("Crash a leader that acknowledged with acks=1, and see which records are lost",
-             "retrial run scenarios/lessons/20-acks-1-leader-loss.scenario.toml"),
+             "retrial run 20-acks-1-leader-loss"),
             ("Look up a setting, a guarantee or a cause",
              "retrial explain acks"),
         ],
@@ -117,15 +117,15 @@ fn examples(command: &str) -> &'static [Example] {
             ("Find the delivery semantics of a program that reads records like the one in order.json",
              "retrial check --records orders.jsonl -- python3 billing.py"),
             ("Check the clients of a scenario, with single faults only",
-             "retrial check scenarios/lessons/13-process-first-then-crash.scenario.toml --pairs 0"),
+             "retrial check 13-process-first-then-crash --pairs 0"),
         ],
         "run" => &[
             ("Show the timeline and the verdicts of one scenario",
-             "retrial run scenarios/lessons/14-auto-commit.scenario.toml"),
+             "retrial run 14-auto-commit"),
             ("Run ten seeds, and write a report for a CI system",
-             "retrial run scenarios/lessons/05-segments.scenario.toml --seeds 1..=10 --junit junit.xml"),
+             "retrial run 05-segments --seeds 1..=10 --junit junit.xml"),
             ("Show the brokers' log",
-             "RETRIAL_LOG=retrial_broker=debug retrial run scenarios/lessons/05-segments.scenario.toml"),
+             "RETRIAL_LOG=retrial_broker=debug retrial run 05-segments"),
         ],
         "hunt" => &[
             ("List the campaigns and the historical bugs",
@@ -135,29 +135,29 @@ fn examples(command: &str) -> &'static [Example] {
         ],
         "shrink" => &[
             ("Reduce a scenario to what its violation needs",
-             "retrial shrink scenarios/lessons/14-auto-commit.scenario.toml --out small.scenario.toml"),
+             "retrial shrink 14-auto-commit --out small.scenario.toml"),
         ],
         "forks" => &[
             ("Run two forks from each point in time",
-             "retrial forks scenarios/lessons/14-auto-commit.scenario.toml --count 2"),
+             "retrial forks 14-auto-commit --count 2"),
         ],
         "replay" => &[
             ("Record a trace",
-             "retrial run scenarios/lessons/14-auto-commit.scenario.toml --variant base --trace run.trace"),
+             "retrial run 14-auto-commit --variant base --trace run.trace"),
             ("Replay it, and show the cluster after four seconds of virtual time",
              "retrial replay run.trace --until 4s"),
         ],
         "diff" => &[
             ("Compare the scenario's own seed with seed 2",
-             "retrial diff scenarios/lessons/14-auto-commit.scenario.toml --seed 2"),
+             "retrial diff 14-auto-commit --seed 2"),
         ],
         "compare" => &[
             ("Check a lesson against Apache Kafka 4.4.0 (needs Java and Maven)",
-             "retrial compare scenarios/lessons/14-auto-commit.scenario.toml --kafka 4.4.0"),
+             "retrial compare 14-auto-commit --kafka 4.4.0"),
         ],
         "play" => &[
             ("Edit a lesson at the address that is printed",
-             "retrial play scenarios/lessons/14-auto-commit.scenario.toml"),
+             "retrial play 14-auto-commit"),
         ],
         "book" => &[
             ("Write the lessons and the games; then open site/index.html",
@@ -165,7 +165,9 @@ fn examples(command: &str) -> &'static [Example] {
         ],
         "list" => &[
             ("List the lessons",
-             "retrial list scenarios/lessons"),
+             "retrial list"),
+            ("Get their files, to edit them",
+             "retrial list --copy my-lessons"),
         ],
         "explain" => &[
             ("Explain a guarantee",
@@ -179,7 +181,7 @@ fn examples(command: &str) -> &'static [Example] {
         ],
         "lint" => &[
             ("Check every scenario file in a directory",
-             "retrial lint scenarios/lessons"),
+             "retrial lint lessons"),
         ],
         "serve" => &[
             ("One broker on 127.0.0.1:9092, with a temporary data directory",

@@ -19,6 +19,7 @@ use super::{
     exit::Exit,
     interrupt::Interrupt,
     journal::HuntJournal,
+    lessons,
     progress::LiveLine,
     run, scenarios,
     shrink::{json_line, shrink_to_file, sizes},
@@ -87,7 +88,7 @@ fn targets(args: &args::Hunt, streams: &mut Streams) -> anyhow::Result<Vec<Searc
     }
     let mut targets: Vec<SearchSpace> = Vec::new();
     for name in names {
-        let space = if Path::new(name).is_file() {
+        let space = if Path::new(name).is_file() || lessons::is_name(name.as_ref()) {
             let plan =
                 scenarios::load_plan(Path::new(name), &of_files, args.variant.as_deref(), streams)?;
             SearchSpace::of_file(name, plan)

@@ -16,6 +16,7 @@
 //! | `replay`, `diff`, `compare` | commands that compare two runs |
 //! | `play`, `game`, `book`, `page` | HTML pages and games |
 //! | `list`, `lint`, `explain`, `manual` | commands that run no trial, including `schema`, `completions` and `man` |
+//! | `lessons` | the lessons that come with the binary |
 //! | `serve` | the broker on real sockets and disks |
 //! | `scenarios`, `outputs` | finds and loads scenario files; keeps reports from overwriting them |
 //! | `results` | the output directory |
@@ -38,6 +39,7 @@ mod hunt;
 mod interrupt;
 mod journal;
 mod junit;
+mod lessons;
 mod lint;
 mod list;
 mod logging;

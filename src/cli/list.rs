@@ -1,12 +1,16 @@
-//! `retrial list`: the scenarios of a directory with their titles.
+//! `retrial list`: the lessons, or the scenarios of a directory, with their titles.
+
+use std::path::Path;
 
 use retrial_report::fit;
 use retrial_scenario::Scenario;
 
-use super::{args::List, exit::Exit, scenarios, streams::Streams};
+use super::{args::List, exit::Exit, lessons, outputs, scenarios, streams::Streams};
 
 pub(super) fn list(args: &List, streams: &mut Streams) -> anyhow::Result<Exit> {
-    scenarios::require_dir(&args.dir, "retrial list DIR")?;
+    if let Some(dir) = &args.copy {
+        return copy(dir, streams);
+    }
     let files = scenarios::files(std::slice::from_ref(&args.dir))?;
     let mut exit = Exit::AsExpected;
     let mut rows = Vec::new();
@@ -34,7 +38,23 @@ pub(super) fn list(args: &List, streams: &mut Streams) -> anyhow::Result<Exit> {
         }
         streams.print(&layout.finish(text))?;
     }
+    if lessons::is_directory(&args.dir) {
+        streams
+            .eprint("\nRun one with `retrial run NAME`, or edit it with `retrial play NAME`.\n")?;
+    }
     Ok(exit)
+}
+
+/// Writes the files of the lessons, except those that are there already.
+fn copy(dir: &Path, streams: &mut Streams) -> anyhow::Result<Exit> {
+    let all = lessons::ALL.iter().map(|it| (format!("{}{}", it.name, scenarios::SUFFIX), it.text));
+    for (name, text) in all.chain([(lessons::CHINESE_FILE.to_owned(), lessons::CHINESE)]) {
+        let file = dir.join(name);
+        let done =
+            if file.exists() { "kept " } else { outputs::write(&file, text).map(|()| "wrote")? };
+        streams.print(&format!("{done} {}\n", file.display()))?;
+    }
+    Ok(Exit::AsExpected)
 }
 
 /// Returns the scenario's title, what it teaches, and its variants.

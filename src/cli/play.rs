@@ -16,7 +16,7 @@ use tiny_http::{Header, Method, Request, Response, Server};
 use super::consent::Consent;
 use super::game::{self, failures};
 use super::page::{page, run_all};
-use super::{args::Play, exit::Exit, scenarios, streams::Streams};
+use super::{args::Play, exit::Exit, lessons, scenarios, streams::Streams};
 
 /// Protects against cross-site request forgery: another origin cannot send a custom header without a CORS preflight,
 /// which this server never grants.
@@ -31,18 +31,21 @@ pub(super) fn play(args: &Play, streams: &mut Streams) -> anyhow::Result<Exit> {
     if args.terminal {
         return game::play(&args.file, streams);
     }
-    let first = read(&args.file)?;
+    let saved = lessons::find(&args.file)
+        .map_or(args.file.clone(), |it| format!("{}{}", it.name, scenarios::SUFFIX).into());
+    let file = EditedFile { given: &args.file, saved: &saved };
+    let first = read(file.current())?;
     let server = Server::http(("127.0.0.1", args.port))
         .map_err(|error| anyhow!("failed to listen on port {}: {error}", args.port))?;
     let address = server.server_addr();
     let secret = secret()?;
     streams.print(&format!(
         "http://{address}/{secret}/ shows {}. Press Ctrl-C to stop.\n",
-        args.file.display()
+        file.current().display()
     ))?;
     streams.out.flush()?;
     let mut session = Session {
-        file: &args.file,
+        file,
         port: server.server_addr().to_ip().map_or(0, |it| it.port()),
         secret,
         consent: streams.consent.clone(),
@@ -72,13 +75,25 @@ fn secret() -> anyhow::Result<String> {
 }
 
 fn read(file: &Path) -> anyhow::Result<String> {
-    let bytes = scenarios::read(file, Scenario::MAX_BYTES as u64)?;
+    let bytes = scenarios::source(file)?;
     let text = String::from_utf8(bytes);
     text.with_context(|| format!("{} is not UTF-8", file.display()))
 }
 
+/// A lesson is saved as a copy in the current directory, which then takes its place.
+struct EditedFile<'a> {
+    given: &'a Path,
+    saved: &'a Path,
+}
+
+impl EditedFile<'_> {
+    fn current(&self) -> &Path {
+        if self.saved.exists() { self.saved } else { self.given }
+    }
+}
+
 struct Session<'a> {
-    file: &'a Path,
+    file: EditedFile<'a>,
     port: u16,
     /// The first segment of every path. Other users of this computer can reach the port, but do not know this.
     secret: String,
@@ -131,8 +146,8 @@ impl Session<'_> {
 
     /// Loads the text that the page sent. In a game, that is the changed settings, one per line.
     fn load(&self, text: &str) -> Result<Scenario, Problems> {
-        let shown = self.file.display().to_string();
-        let name = scenarios::name(self.file);
+        let shown = self.file.current().display().to_string();
+        let name = scenarios::name(self.file.current());
         if self.game.is_none() {
             return Scenario::load(&name, &shown, text, &[]);
         }
@@ -142,8 +157,8 @@ impl Session<'_> {
 
     fn page(&self) -> anyhow::Result<HttpResponse> {
         let Some(game) = self.game else {
-            let text = read(self.file)?.replace("\r\n", "\n");
-            return Ok(html(&editor(&json!({ "file": self.file, "text": text }))));
+            let text = read(self.file.current())?.replace("\r\n", "\n");
+            return Ok(html(&editor(&json!({ "file": self.file.saved, "text": text }))));
         };
         let scenario = self.load("").map_err(|_| anyhow!("the file has errors"))?;
         let settings = settings_of(&self.first).map_err(|error| anyhow!(error))?;
@@ -162,13 +177,13 @@ impl Session<'_> {
     fn save(&self, body: &str) -> anyhow::Result<HttpResponse> {
         let [before, after]: [String; 2] =
             serde_json::from_str(body).context("expected an array of two strings")?;
-        let now = read(self.file)?;
+        let now = read(self.file.current())?;
         if now.replace("\r\n", "\n") != before {
             return Ok(plain(409, "not saved: the file has changed on disk. Reload the page"));
         }
         // Browsers normalise line endings to LF.
         let ends = if now.contains("\r\n") { "\r\n" } else { "\n" };
-        scenarios::write(self.file, &after.replace('\n', ends))?;
+        scenarios::write(self.file.saved, &after.replace('\n', ends))?;
         Ok(plain(200, "saved"))
     }
 
@@ -184,7 +199,7 @@ impl Session<'_> {
                 &json!([{ "line": 1, "column": 1, "message": error.to_string() }]),
             ));
         }
-        let file = self.file.display().to_string();
+        let file = self.file.current().display().to_string();
         let origin = Origin { file, overrides: Vec::new(), variants: scenario.variants.len() };
         Ok(html(&page(&scenario, &origin, &run_all(&scenario, seed), &[], None)))
     }

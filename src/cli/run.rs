@@ -17,7 +17,7 @@ use super::junit::{CaseResult, FirstFailure, Junit};
 use super::page::{RecordedRun, page, run_one, run_traced};
 use super::scenarios::{self, Loaded, description};
 use super::sweep::{self, Case, Format};
-use super::{ask, exit::Exit, outputs, streams::Streams};
+use super::{ask, exit::Exit, lessons, outputs, streams::Streams};
 
 pub(super) fn run(args: &Run, streams: &mut Streams) -> anyhow::Result<Exit> {
     let reports = [("--junit", &args.junit), ("--trace", &args.trace), ("--html", &args.html)];
@@ -68,7 +68,7 @@ pub(super) fn run(args: &Run, streams: &mut Streams) -> anyhow::Result<Exit> {
 }
 
 fn is_one_file(args: &Run) -> bool {
-    args.paths.len() == 1 && args.paths[0].is_file()
+    matches!(&args.paths[..], [path] if path.is_file() || lessons::find(path).is_some())
 }
 
 /// One run of one file shows what happens. Anything else is a test, of which often only the exit code is read.

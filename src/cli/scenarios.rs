@@ -9,10 +9,10 @@ use retrial_plan::Plan;
 use retrial_report::Origin;
 use retrial_scenario::{Problems, Scenario};
 
-use super::streams::Streams;
+use super::{lessons, streams::Streams};
 
 /// The suffix of scenario files; other files in a directory are ignored.
-const SUFFIX: &str = ".scenario.toml";
+pub(super) const SUFFIX: &str = ".scenario.toml";
 
 /// A scenario and its file.
 pub(super) struct Loaded {
@@ -45,6 +45,8 @@ pub(super) fn files(paths: &[PathBuf]) -> anyhow::Result<Vec<PathBuf>> {
             if files.len() == before {
                 bail!("no *{SUFFIX} file in {}", path.display());
             }
+        } else if lessons::is_directory(path) {
+            files.extend(lessons::ALL.iter().map(|it| PathBuf::from(it.name)));
         } else {
             files.push(path.clone());
         }
@@ -81,24 +83,29 @@ fn collect(dir: &Path, files: &mut Vec<PathBuf>) -> anyhow::Result<()> {
 /// Returns the scenario's name in reports: the file name without its suffix.
 pub(super) fn name(file: &Path) -> String {
     let name = file.file_name().unwrap_or(file.as_os_str()).to_string_lossy();
-    without_suffix(&name).to_owned()
+    lessons::find(file).map_or(without_suffix(&name), |it| it.name).to_owned()
 }
 
 pub(super) fn without_suffix(file: &str) -> &str {
     file.strip_suffix(SUFFIX).or_else(|| file.strip_suffix(".toml")).unwrap_or(file)
 }
 
-/// Fails if a directory is missing, as the defaults of `list` and `book` are outside a checkout. `usage` shows how to
-/// name another.
-pub(super) fn require_dir(dir: &Path, usage: &str) -> anyhow::Result<()> {
-    if !dir.exists() {
+/// Reads a scenario file, or the lesson of that name.
+pub(super) fn source(file: &Path) -> anyhow::Result<Vec<u8>> {
+    if let Some(lesson) = lessons::find(file) {
+        return Ok(lesson.text.into());
+    }
+    if !file.exists()
+        && let Some(lesson) = lessons::find(name(file).as_ref())
+    {
         bail!(
-            "failed to read {}: no such directory\n  = help: Retrial's own scenarios and lessons come with its source code. Run this \
-             in a checkout, or name a directory: {usage}",
-            dir.display()
+            "failed to read {}: no such file\n  = help: the lesson that comes with Retrial is named {}",
+            file.display(),
+            lesson.name
         );
     }
-    Ok(())
+    // One extra byte lets the loader detect that the file is too large.
+    read(file, Scenario::MAX_BYTES as u64 + 1)
 }
 
 /// Loads one file. The outer error is an I/O error; the inner one lists the problems in the file.
@@ -107,8 +114,7 @@ pub(super) fn load_one(
     overrides: &[String],
 ) -> anyhow::Result<Result<Scenario, Problems>> {
     let shown = file.display().to_string();
-    // One extra byte lets the loader detect that the file is too large.
-    let bytes = read(file, Scenario::MAX_BYTES as u64 + 1)?;
+    let bytes = source(file)?;
     Ok(Scenario::load_bytes(&name(file), &shown, &bytes, overrides))
 }
 

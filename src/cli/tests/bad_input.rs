@@ -135,14 +135,3 @@ fn a_trace_whose_plan_no_scenario_could_have_is_rejected() {
         rejected(&["replay", &trace], &["line 1: the plan cannot be run: ", expected_error]);
     }
 }
-
-#[test]
-fn outside_a_checkout_list_and_book_say_where_the_lessons_are() {
-    // Tests run in the crate's directory, which has no `scenarios`.
-    for (args, usage) in [(&["list"][..], "retrial list DIR"), (&["book", "out"], "--lessons DIR")]
-    {
-        let (exit, _, err) = retrial(args);
-        assert_eq!(exit, Exit::BadInput);
-        assert!(err.contains("in a checkout") && err.contains(usage), "{err}");
-    }
-}

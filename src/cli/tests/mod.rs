@@ -7,6 +7,7 @@ mod exits;
 mod hints;
 mod hunts;
 mod junit;
+mod lessons;
 mod manual;
 mod numbers;
 mod outputs;

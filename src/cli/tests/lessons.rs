@@ -1,0 +1,51 @@
+//! The lessons that come with the binary. Tests run in the crate's directory, which has no `scenarios`.
+
+use super::super::scenarios;
+use super::commands::{assert_has, output_of, retrial, text_of};
+
+#[test]
+fn every_lesson_and_game_of_the_repository_is_listed() {
+    let files =
+        scenarios::files(&["lessons", "games"].map(|it| format!("../../scenarios/{it}").into()));
+    let names: Vec<_> = files.unwrap().iter().map(|it| scenarios::name(it)).collect();
+    let list = output_of(&["list"]);
+    let listed = list.lines().filter_map(|it| it.split(' ').next()).filter(|it| !it.is_empty());
+    assert_eq!(listed.collect::<Vec<_>>(), names);
+}
+
+#[test]
+fn a_lesson_runs_by_its_name_or_number_and_by_the_printed_command() {
+    let first = output_of(&["run", "1"]);
+    let line = first.lines().find_map(|it| it.strip_prefix("reproduce  retrial ")).unwrap();
+    for line in [line, "run 01-a-topic-is-a-few-logs"] {
+        let again = output_of(&line.split(' ').collect::<Vec<_>>());
+        assert_eq!(again.lines().last(), first.lines().last());
+    }
+    assert_has(&retrial(&["play", "30", "--terminal"]).1, &["0 of 5 changes"]);
+    let (_, _, err) = retrial(&["run", "scenarios/lessons/05-segments.scenario.toml"]);
+    assert_has(&err, &["is named 05-segments"]);
+}
+
+#[test]
+fn a_book_of_lessons_is_translated_and_can_be_written_again() {
+    let dir = tempfile::tempdir().unwrap();
+    for _ in 0..2 {
+        let (_, out, err) = retrial(&["book", dir.path().to_str().unwrap(), "--lessons=1"]);
+        assert_eq!(err, "");
+        assert_has(&out, &["01-a-topic-is-a-few-logs.html"]);
+    }
+}
+
+#[test]
+fn a_second_copy_keeps_what_was_edited() {
+    let dir = tempfile::tempdir().unwrap();
+    let (name, file) = (dir.path().to_str().unwrap(), dir.path().join("05-segments.scenario.toml"));
+    output_of(&["list", "--copy", name]);
+    assert_eq!(
+        text_of(&file),
+        text_of("../../scenarios/lessons/05-segments.scenario.toml".as_ref())
+    );
+    scenarios::write(&file, "mine").unwrap();
+    output_of(&["list", "--copy", name]);
+    assert_eq!(text_of(&file), "mine");
+}
