@@ -1,14 +1,14 @@
 //! `retrial book`: writes the lessons as HTML pages with a table of contents, in English and Chinese.
 
-use std::{fs, path::Path};
+use std::path::Path;
 
-use anyhow::{Context, anyhow};
+use anyhow::anyhow;
 use retrial_report::Origin;
 use retrial_viewer::{Catalogue, Entry, Link, contents};
 
 use super::page::{RecordedRun, page, run_all};
 use super::scenarios::{self, Loaded};
-use super::{args::Book, exit::Exit, lessons, streams::Streams};
+use super::{args::Book, exit::Exit, lessons, outputs, streams::Streams};
 
 /// The link from a page to its translation.
 struct OtherLanguage {
@@ -19,7 +19,6 @@ struct OtherLanguage {
 const TO_CHINESE: OtherLanguage = OtherLanguage { name: "中文", dir: "zh/" };
 const TO_ENGLISH: OtherLanguage = OtherLanguage { name: "English", dir: "../" };
 
-#[allow(clippy::disallowed_methods, reason = "the user's directory, outside any trial")]
 pub(super) fn book(args: &Book, streams: &mut Streams) -> anyhow::Result<Exit> {
     let lessons = match scenarios::load(&args.lessons, &[])? {
         Ok(lessons) => lessons,
@@ -41,7 +40,6 @@ pub(super) fn book(args: &Book, streams: &mut Streams) -> anyhow::Result<Exit> {
         }
     }
     let zh = args.dir.join("zh");
-    fs::create_dir_all(&zh).with_context(|| format!("failed to create {}", zh.display()))?;
     let files: Vec<String> = lessons.iter().map(|lesson| file_of(&lesson.origin)).collect();
     for (index, lesson) in lessons.iter().enumerate() {
         let ran = run_all(&lesson.scenario, None);
@@ -60,7 +58,7 @@ pub(super) fn book(args: &Book, streams: &mut Streams) -> anyhow::Result<Exit> {
     {
         let address = format!("{}index.html", other.dir);
         let beside = Link { text: other.name, href: &address, is_next: false };
-        scenarios::write(&dir.join("index.html"), &contents(&entries, &[beside], language))?;
+        outputs::write(&dir.join("index.html"), &contents(&entries, &[beside], language))?;
     }
     for text in chinese.missing() {
         streams.eprint(&format!("no Chinese translation: {text}\n"))?;
@@ -91,5 +89,5 @@ fn write(
     links.extend(next.map(|address| Link { text: "Next lesson", href: address, is_next: true }));
     links.push(Link { text: other.name, href: &beside, is_next: false });
     let html = page(&lesson.scenario, &lesson.origin, ran, &links, language);
-    scenarios::write(&dir.join(file), &html)
+    outputs::write(&dir.join(file), &html)
 }

@@ -51,7 +51,7 @@ const MAX_SAMPLE_BYTES: u64 = 64 << 20;
 pub(super) fn check(args: &Check, streams: &mut Streams) -> anyhow::Result<Exit> {
     let began = Instant::now();
     let reports = [("--junit", args.junit.as_deref()), ("--html", args.html.as_deref())];
-    outputs::check(&reports, args.file.as_slice())?;
+    outputs::check(&reports, &[args.file.as_slice(), &args.records, &args.env_file].concat())?;
     let interrupt = match streams.destination {
         Destination::Process => Interrupt::listen(&[SignalKind::terminate()]),
         Destination::Buffers => Interrupt::default(),
@@ -108,7 +108,7 @@ fn discard_old_reports(args: &Check, streams: &Streams) -> anyhow::Result<()> {
         results.path(PAGE).and(results.path(JSON))?;
         results.write(&results.path(JUNIT)?, &junit.xml(Duration::ZERO)?)?;
     }
-    args.html.as_deref().map(outputs::clear).transpose()?;
+    args.html.as_deref().map(|it| outputs::clear(it, outputs::Kind::Page)).transpose()?;
     args.junit.iter().try_for_each(|file| junit.write(file, Duration::ZERO))
 }
 

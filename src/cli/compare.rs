@@ -19,7 +19,7 @@ use retrial_types::SortedMap;
 use super::{
     args::{Compare, Seeds},
     exit::Exit,
-    lessons,
+    lessons, outputs,
     run::{prepare_release, select},
     scenarios::{self, Loaded},
     streams::Streams,
@@ -156,7 +156,8 @@ fn write_generated(pairs: &[Pair], dir: &Path) -> anyhow::Result<()> {
         let mut plan = Plan::clone(&job.plan);
         plan.run.apache_kafka = None;
         plan.run.seed = job.seed;
-        scenarios::write(&dir.join(format!("{}.scenario.toml", plan.name)), &to_toml(&plan))?;
+        let text = outputs::header("compare") + &to_toml(&plan);
+        outputs::write(&dir.join(format!("{}.scenario.toml", plan.name)), &text)?;
     }
     Ok(())
 }

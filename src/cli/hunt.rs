@@ -19,7 +19,7 @@ use super::{
     exit::Exit,
     interrupt::Interrupt,
     journal::HuntJournal,
-    lessons,
+    lessons, outputs,
     progress::LiveLine,
     run, scenarios,
     shrink::{json_line, shrink_to_file, sizes},
@@ -272,10 +272,11 @@ fn save_finding(
     let find = found.find.clone();
     let shrunk = if args.no_shrink {
         let whole = Shrunk { trial, find, trials: 0 };
-        scenarios::write(&file, &programs.add_to(&whole.to_file(&origin)))?;
+        let text = outputs::header("hunt") + &programs.add_to(&whole.to_file(&origin));
+        outputs::write(&file, &text)?;
         whole
     } else {
-        shrink_to_file(trial, find, &origin, &file, threads(args.jobs), streams)?
+        shrink_to_file(trial, find, ("hunt", &origin), &file, threads(args.jobs), streams)?
     };
     let file = file.display().to_string();
     streams.print(&if args.json {

@@ -1,13 +1,12 @@
 //! `retrial completions` and `retrial man`: shell completions and man pages, generated from the clap definitions.
 
-use std::{fs, io};
+use std::io;
 
-use anyhow::Context;
 use clap::Command;
 use clap_mangen::roff::{Roff, roman};
 
 use super::args::{self, Completions, Man};
-use super::{exit::Exit, scenarios, streams::Streams};
+use super::{exit::Exit, outputs, streams::Streams};
 
 pub(super) fn completions(args: &Completions, streams: &mut Streams) -> anyhow::Result<Exit> {
     // `generate` panics on a write error, such as a closed pipe, so it writes to a buffer.
@@ -25,11 +24,10 @@ pub(super) fn man(args: &Man, streams: &mut Streams) -> anyhow::Result<Exit> {
         streams.print(&page(&command)?)?;
         return Ok(Exit::AsExpected);
     };
-    fs::create_dir_all(dir).with_context(|| format!("failed to create {}", dir.display()))?;
     let subcommands = command.get_subcommands().filter(|it| !it.is_hide_set());
     for command in [&command].into_iter().chain(subcommands) {
         let name = command.get_display_name().unwrap_or(command.get_name());
-        scenarios::write(&dir.join(format!("{name}.1")), &page(command)?)?;
+        outputs::write(&dir.join(format!("{name}.1")), &page(command)?)?;
     }
     Ok(Exit::AsExpected)
 }

@@ -1,6 +1,8 @@
 //! Checks and creates the output files that the command line names.
 //!
 //! A forgotten argument is enough to name the wrong file: `run --junit *.toml` takes the first scenario as the report.
+//! Which files a program reads cannot be known. So a file with contents is replaced only if it begins as Retrial begins that
+//! very kind of file.
 
 use std::path::{self, Path, PathBuf};
 use std::{fs, os::unix::fs::MetadataExt};
@@ -9,22 +11,77 @@ use anyhow::{Context, bail};
 
 use super::scenarios;
 
+/// The number of bytes that show what a file is.
+const HEAD_BYTES: usize = 256;
+
+/// A kind of file that Retrial writes.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Kind<'t> {
+    Trace,
+    Junit,
+    Page,
+    Manual,
+    /// A file that has the [`header`] of this command.
+    Toml(&'t str),
+}
+
+impl<'t> Kind<'t> {
+    fn of(text: &'t str) -> Option<Self> {
+        let head = retrial_plan::truncated(text, HEAD_BYTES);
+        let signatures = [
+            (Kind::Trace, r#"{"retrial-trace":"#, ""),
+            (Kind::Junit, "<?xml", r#"<testsuites name="retrial""#),
+            (Kind::Page, "<!doctype html>", r#"name="generator" content="Retrial""#),
+            (Kind::Manual, ".", "Retrial Manual"),
+        ];
+        let command = head.split('`').nth(1).and_then(|it| it.strip_prefix("retrial "));
+        let signed = signatures.iter().find(|it| head.starts_with(it.1) && head.contains(it.2));
+        signed.map(|it| it.0).or(command.filter(|it| head.starts_with(&header(it))).map(Kind::Toml))
+    }
+}
+
+/// Returns the first line of a TOML file that this command may replace.
+pub(super) fn header(command: &str) -> String {
+    format!("# Written by `retrial {command}`, which may overwrite it.\n")
+}
+
 /// Checks the files of reports, each given with its flag, without touching them.
 ///
 /// # Errors
-/// Fails if one is an input, is named like a scenario file, or is given for two flags.
+/// Fails if one is an input, is given for two flags, or exists and is not an earlier report of its flag.
 pub(super) fn check(reports: &[(&str, Option<&Path>)], inputs: &[PathBuf]) -> anyhow::Result<()> {
     let given = reports.iter().filter_map(|(flag, file)| Some((*flag, (*file)?)));
     let given: Vec<(&str, &Path)> = given.collect();
     for (index, &(flag, file)) in given.iter().enumerate() {
         check_is_no_input(flag, file, inputs)?;
-        let shown = file.display();
-        if is_toml(file) || fs::canonicalize(file).is_ok_and(|target| is_toml(&target)) {
-            bail!("{flag} {shown}: a .toml file may be a scenario, so it is not overwritten");
-        }
         if let Some((other, _)) = given[..index].iter().find(|(_, other)| is_same(file, other)) {
-            bail!("{other} and {flag} would both write {shown}");
+            bail!("{other} and {flag} would both write {}", file.display());
         }
+        let kind = match flag {
+            "--trace" => Some(Kind::Trace),
+            "--junit" => Some(Kind::Junit),
+            "--html" => Some(Kind::Page),
+            _ => None,
+        };
+        check_is_replaceable(file, kind).context(flag.to_owned())?;
+    }
+    Ok(())
+}
+
+/// Fails if the file has contents that are not of this kind.
+pub(super) fn check_is_replaceable(file: &Path, kind: Option<Kind>) -> anyhow::Result<()> {
+    // The shell may have redirected a stream to a regular file.
+    let is_stream = ["/dev/stdout", "/dev/stderr"].map(Path::new).contains(&file);
+    if is_stream || !fs::metadata(file).is_ok_and(|it| it.is_file() && it.len() > 0) {
+        return Ok(());
+    }
+    let head = scenarios::read(file, HEAD_BYTES as u64)?;
+    if kind.is_none() || Kind::of(&String::from_utf8_lossy(&head)) != kind {
+        bail!(
+            "{} is not overwritten, because it is not an earlier result of this kind\n  \
+             = help: choose another path, or remove the file",
+            file.display()
+        );
     }
     Ok(())
 }
@@ -40,26 +97,32 @@ pub(super) fn check_is_no_input(flag: &str, file: &Path, inputs: &[PathBuf]) -> 
 }
 
 /// Writes a file, and first creates its directory if that is missing.
+///
+/// # Errors
+/// Fails if that would replace anything but a file of the same kind as `text`.
 pub(super) fn write(file: &Path, text: &str) -> anyhow::Result<()> {
+    prepare(file, Kind::of(text))?;
+    scenarios::write(file, text)
+}
+
+fn prepare(file: &Path, kind: Option<Kind>) -> anyhow::Result<()> {
+    // This comes first, because `new/../app.py` exists only once `new` does.
     if let Some(dir) = file.parent() {
         fs::create_dir_all(dir).with_context(|| format!("failed to create {}", dir.display()))?;
     }
-    scenarios::write(file, text)
+    check_is_replaceable(file, kind)
 }
 
 /// Checks that a file can be written, and removes what an earlier run has left there. No empty file remains, which a
 /// program would find in its directory.
-pub(super) fn clear(file: &Path) -> anyhow::Result<()> {
-    write(file, "")?;
+pub(super) fn clear(file: &Path, kind: Kind) -> anyhow::Result<()> {
+    prepare(file, Some(kind))?;
+    scenarios::write(file, "")?;
     if fs::symlink_metadata(file).is_ok_and(|found| found.is_file()) {
         // The file may be writable although its directory is not.
         let _ = fs::remove_file(file);
     }
     Ok(())
-}
-
-fn is_toml(file: &Path) -> bool {
-    file.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("toml"))
 }
 
 /// True if both paths name one regular file, which need not exist yet. Devices such as `/dev/null` can be shared.

@@ -106,13 +106,13 @@ fn prepare(args: &Run, streams: &mut Streams) -> anyhow::Result<Result<Prepared,
         bail!("--ask applies to the base scenario: omit --variant");
     }
     if let Some(file) = &args.trace {
-        outputs::clear(file).context("failed to write the trace")?;
+        outputs::clear(file, outputs::Kind::Trace).context("failed to write the trace")?;
     }
     if let Some(file) = &args.html {
         if !is_full_report(args) {
             bail!("--html needs exactly one scenario file");
         }
-        outputs::clear(file).context("failed to write the page")?;
+        outputs::clear(file, outputs::Kind::Page).context("failed to write the page")?;
     }
     Ok(Ok((loaded, cases)))
 }
@@ -250,11 +250,11 @@ fn write_files(args: &Run, loaded: &Loaded, ran: &[RecordedRun]) -> anyhow::Resu
     if let Some(file) = &args.trace {
         let text: String =
             ran.iter().map(|(report, _)| write_trace(&report.trial, origin)).collect();
-        scenarios::write(file, &text).context("failed to write the trace")?;
+        outputs::write(file, &text).context("failed to write the trace")?;
     }
     if let Some(file) = &args.html {
         let html = page(scenario, origin, ran, &[], None);
-        scenarios::write(file, &html).context("failed to write the page")?;
+        outputs::write(file, &html).context("failed to write the page")?;
     }
     Ok(())
 }

@@ -51,6 +51,7 @@ pub(super) fn shrink(args: &Shrink, streams: &mut Streams) -> anyhow::Result<Exi
     let Failing { file, jobs, json, .. } = &args.failing;
     if let Some(out) = &args.out {
         outputs::check_is_no_input("--out", out, std::slice::from_ref(file))?;
+        outputs::check_is_replaceable(out, Some(outputs::Kind::Toml("shrink")))?;
     }
     let (job, trial, find) = failing(&args.failing, streams)?;
     let out = &match &args.out {
@@ -60,7 +61,7 @@ pub(super) fn shrink(args: &Shrink, streams: &mut Streams) -> anyhow::Result<Exi
     let command = Programs::of(&job.plan).command(out);
     let origin = format!("Shrunk from seed {} of {}.", job.seed, scenarios::name(file));
     let before = sizes(&trial);
-    let shrunk = shrink_to_file(trial, find, &origin, out, threads(*jobs), streams)?;
+    let shrunk = shrink_to_file(trial, find, ("shrink", &origin), out, threads(*jobs), streams)?;
     let out = out.display().to_string();
     let Shrunk { trial, find, trials } = &shrunk;
     streams.print(&if *json {
@@ -78,22 +79,25 @@ pub(super) fn shrink(args: &Shrink, streams: &mut Streams) -> anyhow::Result<Exi
 pub(super) fn shrink_to_file(
     trial: Trial,
     find: Find,
-    origin: &str,
+    (command, origin): (&str, &str),
     file: &Path,
     threads: usize,
     streams: &mut Streams,
 ) -> anyhow::Result<Shrunk> {
     let mut line = LiveLine::new(streams);
     let programs = Programs::of(&trial.plan);
+    let write = |it: &Shrunk| {
+        outputs::write(file, &(outputs::header(command) + &programs.add_to(&it.to_file(origin))))
+    };
     let mut written = Ok(());
     // Each smaller plan is written at once, so that Ctrl-C leaves the smallest one so far.
     let shrunk = retrial_hunt::shrink(trial, find, threads, |shrunk| {
         line.show(streams.err, || format!("shrinking: {}", sizes(&shrunk.trial)));
-        written = scenarios::write(file, &programs.add_to(&shrunk.to_file(origin)));
+        written = write(shrunk);
     });
     line.finish();
     written?;
-    scenarios::write(file, &programs.add_to(&shrunk.to_file(origin)))?;
+    write(&shrunk)?;
     Ok(shrunk)
 }
 

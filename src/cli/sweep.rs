@@ -18,7 +18,7 @@ use retrial_types::SortedMap;
 
 use super::junit::{CaseResult, FirstFailure, Junit};
 use super::streams::{Destination, Streams};
-use super::{exit::Exit, interrupt::Interrupt, progress::Progress, scenarios};
+use super::{exit::Exit, interrupt::Interrupt, outputs, progress::Progress};
 
 /// The limit on trials per sweep, which keeps a job and possibly some buffered output for each. Split larger ranges.
 const MAX_TRIALS: u64 = 10_000_000;
@@ -151,7 +151,7 @@ pub(super) fn sweep(
     let exit = collector.exit();
     collector.summary(began.elapsed(), exit)?;
     if let Some(file) = &options.trace {
-        scenarios::write(file, &collector.traces.text).context("failed to write the trace")?;
+        outputs::write(file, &collector.traces.text).context("failed to write the trace")?;
     }
     Ok(exit)
 }
