@@ -197,3 +197,53 @@ fn a_written_scenario_expects_what_the_command_line_required() {
     });
     assert!(text.ends_with(&tables.concat()), "{text}");
 }
+
+#[test]
+#[ignore = "needs Python"]
+fn no_result_has_a_secret_and_the_printed_command_repeats_the_finding() {
+    let leak = "def do_POST(self):
+        from os import environ
+        got = [environ[it] for it in 'ABCD'] + [self.headers['Authorization']]
+        assert all('made-up' in it for it in got)
+        print('got', *got)";
+    let project = Project::new(&[
+        (
+            "main.py",
+            &include_str!("fixtures/programs/undeclared_web.py")
+                .replace("def do_POST(self):", leak),
+        ),
+        (
+            "compose.yml",
+            "services: {app: {build: ., env_file: c.env, environment: ['D=x://u:${PW:-no}@db']}}",
+        ),
+        ("b.env", "B=made-up-222222"),
+        ("c.env", "C=made-up-333333"),
+        (".env", "PW=made-up-444444"),
+    ]);
+    let mut all = project.check(
+        1,
+        &[
+            r#"--request=POST http://localhost:8000/orders {"id": "ORD-10482"}"#,
+            "--header=Authorization: Bearer made-up-555555",
+            "--env=A=made-up-111111",
+            "--env-file=b.env",
+            "--only=kill",
+            "--fail-fast",
+            "--out=out",
+        ],
+    );
+    let replay = Command::new(env!("CARGO_BIN_EXE_retrial"))
+        .args(all.rsplit_once("retrial ").unwrap().1.split(' ').take(6))
+        .args(["--logs", "--html=out/run.html"])
+        .envs([("A", "made-up-111111"), ("AUTHORIZATION", "Bearer made-up-555555")])
+        .current_dir(project.0.path())
+        .output()
+        .unwrap();
+    assert_eq!(replay.status.code(), Some(1), "{replay:?}");
+    assert_has(&project.read("out/report.html"), &["got *** *** *** x://u:***@db ***"]);
+    all += &String::from_utf8_lossy(&replay.stdout);
+    for file in fs::read_dir(project.0.path().join("out")).unwrap() {
+        all += &fs::read_to_string(file.unwrap().path()).unwrap();
+    }
+    assert!(!all.contains("made-up-"));
+}

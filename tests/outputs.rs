@@ -183,7 +183,10 @@ fn a_group_may_have_the_name_of_its_topic() {
         "check --env CASE=plain --env GROUP=orders --write found.scenario.toml -- ./service",
         &[0],
     );
-    let printed = case.retrial("check --pairs 0 --only reset found.scenario.toml", &[0]);
+    let printed = case.retrial(
+        "check --pairs 0 --only reset found.scenario.toml --env CASE=plain --env GROUP=orders",
+        &[0],
+    );
     assert!(printed.contains("orders loses nothing"), "{printed}");
 }
 

@@ -36,6 +36,10 @@ pub(super) struct Args {
     /// Let a scenario's services connect to the real servers that it names
     #[arg(long, global = true)]
     pub real_services: bool,
+
+    /// Set a variable of the program after `--`, or one that a scenario refers to. A bare NAME takes your own value
+    #[arg(long, global = true, value_name = "NAME[=VALUE]", value_parser = variable)]
+    pub env: Vec<(String, Option<String>)>,
 }
 
 #[derive(Subcommand, Debug)]
@@ -112,7 +116,7 @@ pub(super) enum Subcommands {
 #[derive(clap::Args, Debug)]
 pub(super) struct Check {
     /// A scenario file
-    #[arg(value_name = "FILE", conflicts_with_all = ["program", "value", "records", "schema", "key_format", "request", "respond", "env", "env_file", "compose", "service", "setup", "migrations", "topic", "line", "write"])]
+    #[arg(value_name = "FILE", conflicts_with_all = ["program", "value", "records", "schema", "key_format", "request", "respond", "env_file", "compose", "service", "setup", "migrations", "topic", "line", "write"])]
     pub file: Option<PathBuf>,
 
     /// The command line of a program, which runs in the current directory
@@ -166,10 +170,6 @@ pub(super) struct Check {
     /// Read environment variables of the program from this file
     #[arg(long, value_name = "FILE")]
     pub env_file: Vec<PathBuf>,
-
-    /// Set an environment variable of the program, which inherits none
-    #[arg(long, value_name = "NAME=VALUE", value_parser = variable)]
-    pub env: Vec<(String, String)>,
 
     /// Send records only to this topic [default: all that the program reads, except retry topics]
     #[arg(long, value_name = "NAME")]
@@ -256,10 +256,12 @@ pub(super) struct Check {
     pub html: Option<PathBuf>,
 }
 
-fn variable(text: &str) -> Result<(String, String), &'static str> {
-    let (name, value) =
-        text.split_once('=').filter(|it| !it.0.is_empty()).ok_or("expected NAME=VALUE")?;
-    Ok((name.to_owned(), value.to_owned()))
+fn variable(text: &str) -> Result<(String, Option<String>), &'static str> {
+    let (name, value) = text.split_once('=').map_or((text, None), |it| (it.0, Some(it.1)));
+    if name.is_empty() || name.contains(['{', '}']) {
+        return Err("expected NAME=VALUE or NAME, without braces in the name");
+    }
+    Ok((name.to_owned(), value.map(str::to_owned)))
 }
 
 #[derive(clap::Args, Debug)]

@@ -20,14 +20,14 @@ const TO_CHINESE: OtherLanguage = OtherLanguage { name: "中文", dir: "zh/" };
 const TO_ENGLISH: OtherLanguage = OtherLanguage { name: "English", dir: "../" };
 
 pub(super) fn book(args: &Book, streams: &mut Streams) -> anyhow::Result<Exit> {
-    let lessons = match scenarios::load(&args.lessons, &[])? {
+    let mut lessons = match scenarios::load(&args.lessons, &[])? {
         Ok(lessons) => lessons,
         Err(problems) => {
             scenarios::print_problems(&problems, streams)?;
             return Ok(Exit::BadInput);
         }
     };
-    lessons.iter().try_for_each(|lesson| streams.consent.check_all(&lesson.scenario))?;
+    lessons.iter_mut().try_for_each(|lesson| streams.consent.admit_all(&mut lesson.scenario))?;
     let mut chinese = Catalogue::chinese();
     if args.lessons.iter().any(|it| lessons::is_directory(it) || lessons::find(it).is_some()) {
         chinese.add(lessons::CHINESE).map_err(anyhow::Error::msg)?;

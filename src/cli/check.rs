@@ -26,9 +26,10 @@ use super::{
     page::run_one,
     progress::LiveLine,
     results::{Programs, Results},
-    scenarios,
+    scenarios, secrets,
     streams::{Destination, Streams},
     sweep::threads,
+    variables::Given,
 };
 
 /// The file that a failed discovery leaves, and its first line.
@@ -73,7 +74,7 @@ pub(super) fn check(args: &Check, streams: &mut Streams) -> anyhow::Result<Exit>
     interrupt.defer();
     let mut outcome =
         search(&plan, &options, args, &interrupt, streams).map_err(|error| match &found {
-            Some(found) => with_draft(&error.to_string(), found, args),
+            Some(found) => with_draft(&error.to_string(), found, args, &streams.consent.given),
             None => error,
         })?;
     if let Some(found) = found {
@@ -150,7 +151,9 @@ fn plan(
                 for gap in gaps.iter().chain(doubt) {
                     streams.print(&fit(&format!("Left out: {gap}.\n"), streams.layout().width))?;
                 }
-                let next = format!("retrial check {}\n", quoted(&file.display().to_string()));
+                let flags = streams.consent.given.flags();
+                let next =
+                    format!("retrial check {}{flags}\n", quoted(&file.display().to_string()));
                 streams.print(&(fit(&describe(&scenario.plan), streams.layout().width) + &next))?;
                 return Ok(None);
             }
@@ -163,8 +166,10 @@ fn plan(
         })?;
     }
     let variant = args.variant.as_deref().filter(|it| *it != retrial_report::BASE);
-    let mut plan = Plan::clone(scenarios::plan_of(&scenario, variant)?);
-    streams.consent.check(&plan)?;
+    let mut plan = Arc::clone(scenarios::plan_of(&scenario, variant)?);
+    streams.consent.admit(&mut plan)?;
+    streams.eprint(&streams.consent.unused(&[&plan]))?;
+    let mut plan = Arc::unwrap_or_clone(plan);
     plan.run.seed = args.seed.unwrap_or(plan.run.seed);
     Ok(Some((plan, scenario.accepted)))
 }
@@ -187,13 +192,17 @@ fn check_new_scenario(file: &Path) -> anyhow::Result<()> {
 }
 
 /// Returns the samples of the command line, and lists where it has tombstones.
-fn samples(args: &Check, tombstones: &mut Vec<String>) -> anyhow::Result<Vec<Sample>> {
+fn samples(
+    args: &Check,
+    headers: &[(String, String)],
+    tombstones: &mut Vec<String>,
+) -> anyhow::Result<Vec<Sample>> {
     let read = |file: &Path| {
         String::from_utf8(scenarios::read(file, MAX_SAMPLE_BYTES)?).with_context(|| {
             format!("{} is not UTF-8. Write binary records as JSON (`kcat -s value=avro`), and pass --schema", file.display())
         })
     };
-    let mut all: Vec<_> = args.request.iter().map(|it| it.sample(&args.header)).collect();
+    let mut all: Vec<_> = args.request.iter().map(|it| it.sample(headers)).collect();
     for file in &args.records {
         all.extend(
             Sample::read_all(&file.display().to_string(), &read(file)?, tombstones)
@@ -220,15 +229,19 @@ fn samples(args: &Check, tombstones: &mut Vec<String>) -> anyhow::Result<Vec<Sam
 fn infer_scenario(args: &Check, streams: &mut Streams) -> anyhow::Result<Discovered> {
     args.write.as_deref().map(check_new_scenario).transpose()?;
     let mut tombstones = Vec::new();
+    let (credentials, headers): (_, Vec<_>) =
+        args.header.iter().cloned().partition(|it| it.1.contains("${"));
     let program = Program {
         command: args.program.clone(),
-        env: args.env.iter().cloned().collect(),
+        env: streams.consent.given.of_env.clone(),
+        variables: streams.consent.given.values.clone(),
+        credentials,
         env_files: args.env_file.clone(),
         compose: args.compose.clone(),
         service: args.service.clone(),
         setup: args.setup.clone(),
         migrations: args.migrations.clone(),
-        samples: samples(args, &mut tombstones)?,
+        samples: samples(args, &headers, &mut tombstones)?,
         tombstones,
         value_formats: args.schema.clone(),
         key_formats: args.key_format.clone(),
@@ -242,17 +255,18 @@ fn infer_scenario(args: &Check, streams: &mut Streams) -> anyhow::Result<Discove
     let found = discover(&program, &mut |what| line.show(streams.err, || what.to_owned()));
     line.finish();
     let found = found.map_err(anyhow::Error::msg)?;
+    secrets::add(&found.variables, &found.text);
     for note in found.notes.iter().filter(|_| !args.json) {
         streams.print(&fit(&format!("{note}.\n"), streams.layout().width))?;
     }
     match &found.failure {
-        Some(failure) => Err(with_draft(failure, &found, args)),
+        Some(failure) => Err(with_draft(failure, &found, args, &streams.consent.given)),
         None => Ok(found),
     }
 }
 
 /// Writes what has been discovered, and returns an error that says where.
-fn with_draft(message: &str, found: &Discovered, args: &Check) -> anyhow::Error {
+fn with_draft(message: &str, found: &Discovered, args: &Check, given: &Given) -> anyhow::Error {
     let write = || {
         if let Some(file) = &args.write {
             return scenarios::write(file, &format!("{DRAFT_HEADER}{}", found.text))
@@ -266,7 +280,7 @@ fn with_draft(message: &str, found: &Discovered, args: &Check) -> anyhow::Error 
     match write() {
         Ok(file) => anyhow!(
             "{message}\n  = note: to see all that it prints, run the draft of its scenario: {} --logs",
-            Programs::here().command(&file)
+            Programs::here().command(&file, given)
         ),
         Err(error) => anyhow!("{message}\n  = note: {error:#}"),
     }
@@ -311,6 +325,7 @@ fn search(
                 line.show(err, || format!("reducing finding {done} of {all}"))
             }
             Progress::Found(severity, what) => {
+                let what = secrets::mask(what);
                 let label = match severity {
                     Severity::Failure => Tone::Bad.paint("    FOUND"),
                     Severity::Accepted => Tone::Warning.paint(" ACCEPTED"),
@@ -343,8 +358,10 @@ fn save(
         for (finding, shown) in outcome.findings.iter().zip(&mut report.findings) {
             let file = results.new_path(&shown.title, "scenario.toml");
             results.write(&file, &programs.add_to(&outcome.to_file(finding)))?;
-            (shown.command, shown.file) =
-                (Some(programs.command(&file)), Some(file.display().to_string()));
+            (shown.command, shown.file) = (
+                Some(programs.command(&file, &streams.consent.given)),
+                Some(file.display().to_string()),
+            );
         }
         if let Some(tables) = Some(outcome.acceptances()).filter(|it| !it.is_empty()) {
             let text = format!(

@@ -60,7 +60,7 @@ pub(super) fn compare(args: &Compare, streams: &mut Streams) -> anyhow::Result<E
         }
     };
     let mut pairs = file_trials(args, &loaded)?;
-    pairs.iter().try_for_each(|pair| streams.consent.check(&pair.job.plan))?;
+    pairs.iter_mut().try_for_each(|pair| streams.consent.admit(&mut pair.job.plan))?;
     pairs.extend(generated_trials(args, &campaigns)?);
     if pairs.len() > MAX_TRIALS {
         bail!("too many trials for one comparison: at most {MAX_TRIALS} are allowed");

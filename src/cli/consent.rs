@@ -1,13 +1,14 @@
 //! What a scenario may do outside of the simulation. Only the command line can allow it, never a file or a trace, which
 //! may come from anybody.
 
-use std::path::Path;
+use std::{path::Path, sync::Arc};
 
 use anyhow::bail;
 use retrial_plan::Plan;
-use retrial_scenario::Scenario;
+use retrial_scenario::{Scenario, Variables, to_toml};
 
 use super::args::{self, Args, Subcommands};
+use super::{secrets, variables::Given};
 
 /// The permissions that the command line gives.
 #[derive(Clone, Debug, Default)]
@@ -20,10 +21,12 @@ pub(super) struct Consent {
     real_services: bool,
     /// The release of Apache Kafka that may be used. Its jars run unconfined while it is prepared.
     kafka: Option<String>,
+    /// The only variables that a scenario can get from its user.
+    pub given: Given,
 }
 
 impl Consent {
-    pub(super) fn of(command: &str, args: &Args) -> Consent {
+    pub(super) fn of(command: &str, args: &Args, given: Given) -> Consent {
         let (real_time, kafka) = match &args.subcommand {
             Subcommands::Run(run) => (run.real_time, run.kafka.clone()),
             Subcommands::Replay(replay) => (replay.real_time, replay.kafka.clone()),
@@ -40,11 +43,43 @@ impl Consent {
             real_time,
             real_services: real_time || args.real_services,
             kafka,
+            given,
         }
     }
 
+    /// Makes a plan ready to run: checks its permissions, and gives it the values of its variables.
+    pub(super) fn admit(&self, plan: &mut Arc<Plan>) -> anyhow::Result<()> {
+        self.check(plan)?;
+        if plan.has_programs() {
+            let mut variables = Variables::new(&self.given.values);
+            variables.resolve(Arc::make_mut(plan)).map_err(anyhow::Error::msg)?;
+            if !variables.used.is_empty() {
+                secrets::add(
+                    &variables.used,
+                    &format!("{} {} {}", plan.name, plan.folder, to_toml(plan)),
+                );
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns a warning for each `--env` that has no effect on these admitted plans.
+    pub(super) fn unused(&self, plans: &[&Plan]) -> String {
+        let resolved = || plans.iter().flat_map(|it| &it.resolved);
+        let unused = self
+            .given
+            .of_env
+            .iter()
+            .filter(|name| !resolved().any(|it| it.written.contains(&format!(":{name}}}"))));
+        unused
+            .map(|it| {
+                format!("warning: --env {it} has no effect: the scenario has no ${{env:{it}}}\n")
+            })
+            .collect()
+    }
+
     /// Fails if the plan needs a permission that was not given, or something that this host lacks.
-    pub(super) fn check(&self, plan: &Plan) -> anyhow::Result<()> {
+    fn check(&self, plan: &Plan) -> anyhow::Result<()> {
         let name = &plan.name;
         if plan.run.real_time && !self.real_time {
             bail!(
@@ -94,10 +129,10 @@ impl Consent {
         self.kafka.is_some() && !self.real_time
     }
 
-    /// Checks a scenario and all of its variants.
-    pub(super) fn check_all(&self, scenario: &Scenario) -> anyhow::Result<()> {
-        self.check(&scenario.plan)?;
-        scenario.variants.iter().try_for_each(|variant| self.check(&variant.plan))
+    /// Admits a scenario and all of its variants.
+    pub(super) fn admit_all(&self, scenario: &mut Scenario) -> anyhow::Result<()> {
+        self.admit(&mut scenario.plan)?;
+        scenario.variants.iter_mut().try_for_each(|variant| self.admit(&mut variant.plan))
     }
 }
 

@@ -15,7 +15,7 @@ pub(super) fn diff(args: &Diff, streams: &mut Streams) -> anyhow::Result<Exit> {
     }
     let scenario = scenarios::load_one(&args.file, &[])?;
     let changed = scenarios::load_one(&args.file, &args.overrides)?;
-    let (scenario, changed) = match (scenario, changed) {
+    let (mut scenario, changed) = match (scenario, changed) {
         (Ok(scenario), Ok(changed)) => (scenario, changed),
         (Err(problems), _) | (_, Err(problems)) => {
             scenarios::print_problems(&[problems], streams)?;
@@ -25,10 +25,11 @@ pub(super) fn diff(args: &Diff, streams: &mut Streams) -> anyhow::Result<Exit> {
     let own = scenario.plan.run.seed;
     let seed = args.seed.unwrap_or(own);
     let variant = args.variant.as_deref();
-    streams.consent.check(&scenario.plan)?;
-    streams.consent.check(plan_of(&changed, variant)?)?;
+    streams.consent.admit(&mut scenario.plan)?;
+    let mut changed = plan_of(&changed, variant)?.clone();
+    streams.consent.admit(&mut changed)?;
     let first = run_trial(&scenario.plan, None, own);
-    let second = run_trial(plan_of(&changed, variant)?, variant, seed);
+    let second = run_trial(&changed, variant, seed);
     let mut name: Vec<String> = variant.iter().map(|id| format!("variant {id}")).collect();
     name.extend(args.seed.iter().map(|seed| format!("seed {seed}")));
     name.extend(args.overrides.iter().cloned());

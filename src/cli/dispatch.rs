@@ -8,6 +8,7 @@ use retrial_report::Charset;
 use super::args::{self, Args, Subcommands};
 use super::consent::Consent;
 use super::streams::{Destination, Streams};
+use super::variables::Given;
 use super::{
     book, check, compare, diff, exit::Exit, explain, hunt, lint, list, logging, manual, play,
     replay, run, separator, serve, shrink,
@@ -50,7 +51,7 @@ fn dispatch<A: Into<OsString> + Clone>(
     }
     let matches = args::command().version(version).try_get_matches_from(words);
     let command = matches.iter().find_map(|it| it.subcommand_name()).unwrap_or_default().to_owned();
-    let args = match matches.and_then(|matches| Args::from_arg_matches(&matches)) {
+    let mut args = match matches.and_then(|matches| Args::from_arg_matches(&matches)) {
         Ok(args) => args,
         Err(error) => return print_usage(&error, &mut streams),
     };
@@ -60,7 +61,10 @@ fn dispatch<A: Into<OsString> + Clone>(
     if args.unconfined {
         retrial_trial::allow_unconfined();
     }
-    streams.consent = Consent::of(&command, &args);
+    streams.consent = match Given::take(&mut args) {
+        Ok(given) => Consent::of(&command, &args, given),
+        Err(error) => return report_error(&error, &mut streams),
+    };
     // These start programs before they have a plan.
     let discovers =
         matches!(&args.subcommand, Subcommands::Check(check) if !check.program.is_empty());

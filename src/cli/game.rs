@@ -52,7 +52,8 @@ pub(super) fn play(file: &Path, streams: &mut Streams) -> anyhow::Result<Exit> {
         if line == "quit" {
             return Ok(Exit::NotAsExpected);
         } else if line == "seeds" {
-            let Ok(scenario) = scenarios::load_one(file, &changes)? else { continue };
+            let Ok(mut scenario) = scenarios::load_one(file, &changes)? else { continue };
+            streams.consent.admit(&mut scenario.plan)?;
             if is_won(&scenario, streams)? {
                 return Ok(Exit::AsExpected);
             }
@@ -92,7 +93,6 @@ fn key_of(change: &str) -> &str {
 
 /// Runs the seeds up to the first failure, and prints the outcome.
 fn is_won(scenario: &Scenario, streams: &mut Streams) -> anyhow::Result<bool> {
-    streams.consent.check(&scenario.plan)?;
     let mut first = *scenario.seeds.start();
     let last = *scenario.seeds.end();
     while first <= last {

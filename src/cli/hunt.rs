@@ -48,7 +48,11 @@ pub(super) fn hunt(args: &args::Hunt, streams: &mut Streams) -> anyhow::Result<E
         shard: args.shard,
         variations: args.variations,
     };
-    let mut journal = HuntJournal::open(args.out.as_deref(), seed_flags(args), &hunt)?;
+    let mut journal = HuntJournal::open(
+        args.out.as_deref(),
+        seed_flags(args) + &streams.consent.given.flags(),
+        &hunt,
+    )?;
     let is_interrupted = search(args, &hunt, &mut journal, streams)?;
     journal.save()?;
     let exit = print_summary(&journal, args, streams)?;
@@ -260,7 +264,7 @@ fn save_finding(
         None => Results::named("hunt")?.new_path(&name, "scenario.toml"),
     };
     let programs = Programs::of(&trial.plan);
-    let command = programs.command(&file);
+    let command = programs.command(&file, &streams.consent.given);
     let mut origin = format!("Found by {}: {again}", journal.build);
     if trial.seed != seed {
         origin += &format!(

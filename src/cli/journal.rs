@@ -11,7 +11,7 @@ use retrial_hunt::{Hunt, SearchSpace, Shard, Summary};
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::scenarios;
+use super::{scenarios, secrets};
 
 /// The size limit of a journal, in bytes.
 const MAX_BYTES: u64 = 64 << 20;
@@ -95,7 +95,7 @@ impl HuntJournal {
     pub fn save(&self) -> anyhow::Result<()> {
         let Some(file) = &self.file else { return Ok(()) };
         let next = file.with_extension("next");
-        scenarios::write(&next, &serde_json::to_string_pretty(self)?)?;
+        scenarios::write(&next, &secrets::mask(&serde_json::to_string_pretty(self)?))?;
         fs::rename(&next, file).with_context(|| format!("failed to write {}", file.display()))
     }
 

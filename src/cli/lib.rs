@@ -16,6 +16,7 @@
 //! | `replay`, `diff`, `compare` | commands that compare two runs |
 //! | `play`, `game`, `book`, `page` | HTML pages and games |
 //! | `list`, `lint`, `explain`, `manual` | commands that run no trial, including `schema`, `completions` and `man` |
+//! | `consent`, `variables`, `secrets` | what the command line allows and gives a scenario; masking of what looks secret |
 //! | `lessons` | the lessons that come with the binary |
 //! | `serve` | the broker on real sockets and disks |
 //! | `scenarios`, `outputs` | finds and loads scenario files; keeps reports from overwriting them |
@@ -52,6 +53,7 @@ mod replay;
 mod results;
 mod run;
 mod scenarios;
+mod secrets;
 mod separator;
 mod serve;
 mod shrink;
@@ -59,6 +61,7 @@ mod streams;
 mod sweep;
 #[cfg(test)]
 mod tests;
+mod variables;
 
 pub use args::command;
 pub use dispatch::main;

@@ -9,7 +9,7 @@ use std::{fs, os::unix::fs::MetadataExt};
 
 use anyhow::{Context, bail};
 
-use super::scenarios;
+use super::{scenarios, secrets};
 
 /// The number of bytes that show what a file is.
 const HEAD_BYTES: usize = 256;
@@ -96,13 +96,13 @@ pub(super) fn check_is_no_input(flag: &str, file: &Path, inputs: &[PathBuf]) -> 
     }
 }
 
-/// Writes a file, and first creates its directory if that is missing.
+/// Writes a file without secrets, and first creates its directory if that is missing.
 ///
 /// # Errors
 /// Fails if that would replace anything but a file of the same kind as `text`.
 pub(super) fn write(file: &Path, text: &str) -> anyhow::Result<()> {
     prepare(file, Kind::of(text))?;
-    scenarios::write(file, text)
+    scenarios::write(file, &secrets::mask_file(text))
 }
 
 fn prepare(file: &Path, kind: Option<Kind>) -> anyhow::Result<()> {

@@ -16,7 +16,7 @@ use tiny_http::{Header, Method, Request, Response, Server};
 use super::consent::Consent;
 use super::game::{self, failures};
 use super::page::{page, run_all};
-use super::{args::Play, exit::Exit, lessons, scenarios, streams::Streams};
+use super::{args::Play, exit::Exit, lessons, scenarios, secrets, streams::Streams};
 
 /// Protects against cross-site request forgery: another origin cannot send a custom header without a CORS preflight,
 /// which this server never grants.
@@ -189,25 +189,33 @@ impl Session<'_> {
 
     /// Runs the scenario and its variants, or only the base scenario with the given seed.
     fn run(&self, text: &str, seed: Option<u64>) -> anyhow::Result<HttpResponse> {
-        let scenario = match self.load(text) {
+        let mut scenario = match self.load(text) {
             Ok(scenario) => scenario,
             Err(problems) => return Ok(data(422, &Value::Array(problems.to_json()))),
         };
-        if let Err(error) = self.consent.check_all(&scenario) {
+        if let Err(error) = self.consent.admit_all(&mut scenario) {
             return Ok(data(
                 422,
                 &json!([{ "line": 1, "column": 1, "message": error.to_string() }]),
             ));
         }
         let file = self.file.current().display().to_string();
-        let origin = Origin { file, overrides: Vec::new(), variants: scenario.variants.len() };
-        Ok(html(&page(&scenario, &origin, &run_all(&scenario, seed), &[], None)))
+        let origin = Origin {
+            file,
+            overrides: Vec::new(),
+            variants: scenario.variants.len(),
+            env: self.consent.given.names(),
+        };
+        let page = page(&scenario, &origin, &run_all(&scenario, seed), &[], None);
+        Ok(html(&secrets::mask_file(&page)))
     }
 
     /// Runs these seeds, and returns the failing ones with their reasons.
     fn seeds(&self, text: &str, seeds: RangeInclusive<u64>) -> anyhow::Result<HttpResponse> {
-        let Ok(scenario) = self.load(text) else { return Ok(plain(422, "the file has errors")) };
-        self.consent.check_all(&scenario)?;
+        let Ok(mut scenario) = self.load(text) else {
+            return Ok(plain(422, "the file has errors"));
+        };
+        self.consent.admit_all(&mut scenario)?;
         let failed = failures(&scenario, seeds);
         let failed = failed.iter().map(|(seed, why)| json!({ "seed": seed, "why": why }));
         Ok(data(200, &Value::Array(failed.collect())))

@@ -16,9 +16,9 @@ pub(super) fn replay(args: &Replay, streams: &mut Streams) -> anyhow::Result<Exi
     let mut recordings =
         read_trace(&bytes).with_context(|| format!("failed to read {}", args.file.display()))?;
     for recording in &mut recordings {
-        streams.consent.check(&recording.plan)?;
         let located = recording.locate(&args.file).map_err(anyhow::Error::msg);
         located.with_context(|| format!("failed to replay {}", args.file.display()))?;
+        streams.consent.admit(&mut recording.plan)?;
     }
     let layout = streams.layout();
     let began = std::time::Instant::now();

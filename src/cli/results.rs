@@ -13,6 +13,8 @@ use retrial_report::quoted;
 use retrial_scenario::below_current_directory;
 use xxhash_rust::xxh3::xxh3_64;
 
+use super::{secrets, variables::Given};
+
 /// The default output directory, in the current one.
 pub(super) const ROOT: &str = "retrial-out";
 const MANIFEST: &str = ".retrial";
@@ -91,8 +93,9 @@ impl Results {
         files.find(|it| it.symlink_metadata().is_err()).expect("there are numbers without end")
     }
 
-    /// Writes a file whose path comes from this directory.
+    /// Writes a file whose path comes from this directory, without secrets.
     pub(super) fn write(&self, file: &Path, text: &str) -> anyhow::Result<()> {
+        let text = secrets::mask_file(text);
         let entry = entry(file, text.as_bytes()) + "\n";
         self.manifest()
             .and_then(|mut it| it.write_all(entry.as_bytes()))
@@ -150,13 +153,14 @@ impl Programs {
     }
 
     /// Returns the shell command that runs such a file.
-    pub(super) fn command(&self, file: &Path) -> String {
+    pub(super) fn command(&self, file: &Path, given: &Given) -> String {
         let shown = |path: &Path| quoted(&path.display().to_string()).to_string();
+        let flags = given.flags();
         match self.0.as_ref().filter(|it| below_current_directory(it).is_none()) {
-            None => format!("retrial run {}", shown(file)),
+            None => format!("retrial run {}{flags}", shown(file)),
             Some(directory) => {
                 format!(
-                    "env -C {} retrial run {}",
+                    "env -C {} retrial run {}{flags}",
                     shown(directory),
                     shown(&path::absolute(file).unwrap_or(file.into()))
                 )

@@ -90,12 +90,15 @@ fn prepare(args: &Run, streams: &mut Streams) -> anyhow::Result<Result<Prepared,
         overrides.push(REAL_TIME.to_owned());
     }
     overrides.extend(args.kafka.as_deref().map(prepare_release).transpose()?);
-    let loaded = match scenarios::load(&args.paths, &overrides)? {
+    let mut loaded = match scenarios::load(&args.paths, &overrides)? {
         Ok(loaded) => loaded,
         Err(problems) => return Ok(Err(problems)),
     };
-    let cases = select(&loaded, &args.variant, args.seeds.as_ref(), args.seed)?;
-    cases.iter().try_for_each(|case| streams.consent.check(&case.plan))?;
+    loaded.iter_mut().for_each(|it| it.origin.env = streams.consent.given.names());
+    let mut cases = select(&loaded, &args.variant, args.seeds.as_ref(), args.seed)?;
+    cases.iter_mut().try_for_each(|case| streams.consent.admit(&mut case.plan))?;
+    let plans: Vec<_> = cases.iter().map(|case| &*case.plan).collect();
+    streams.eprint(&streams.consent.unused(&plans))?;
     if args.kafka.is_some() && cases.iter().any(|case| case.plan.has_broker_bugs()) {
         streams.eprint("note: [historical-bugs] changes only simulated clients. Apache Kafka's brokers are not affected\n")?;
     }

@@ -130,7 +130,8 @@ pub(super) fn load(
             Ok(scenario) => {
                 let variants = scenario.variants.len();
                 let file = file.display().to_string();
-                let origin = Origin { file, overrides: overrides.to_vec(), variants };
+                let origin =
+                    Origin { file, overrides: overrides.to_vec(), variants, env: Vec::new() };
                 loaded.push(Loaded { origin, scenario });
             }
             Err(found) => problems.push(found),
@@ -163,9 +164,10 @@ pub(super) fn load_plan(
     streams: &mut Streams,
 ) -> anyhow::Result<Arc<Plan>> {
     let scenario = load_one(file, overrides)?.map_err(|problems| anyhow!("\n{problems}"))?;
-    let plan = plan_of(&scenario, variant)?;
-    streams.consent.check(plan)?;
-    Ok(Arc::clone(plan))
+    let mut plan = Arc::clone(plan_of(&scenario, variant)?);
+    streams.consent.admit(&mut plan)?;
+    streams.eprint(&streams.consent.unused(&[&plan]))?;
+    Ok(plan)
 }
 
 /// Returns the scenario's summary, or the variant's own description, because the summary may not hold for a variant.

@@ -58,7 +58,7 @@ pub(super) fn shrink(args: &Shrink, streams: &mut Streams) -> anyhow::Result<Exi
         Some(out) => out.clone(),
         None => Results::named("shrink")?.new_path(&scenarios::name(file), "scenario.toml"),
     };
-    let command = Programs::of(&job.plan).command(out);
+    let command = Programs::of(&job.plan).command(out, &streams.consent.given);
     let origin = format!("Shrunk from seed {} of {}.", job.seed, scenarios::name(file));
     let before = sizes(&trial);
     let shrunk = shrink_to_file(trial, find, ("shrink", &origin), out, threads(*jobs), streams)?;

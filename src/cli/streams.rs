@@ -60,11 +60,11 @@ impl<'a> Streams<'a> {
     }
 
     pub(crate) fn print(&mut self, text: &str) -> io::Result<()> {
-        self.out.write_all(text.as_bytes())
+        self.out.write_all(self.consent.given.for_terminal(text).as_bytes())
     }
 
     pub(crate) fn eprint(&mut self, text: &str) -> io::Result<()> {
-        self.err.write_all(text.as_bytes())
+        self.err.write_all(self.consent.given.for_terminal(text).as_bytes())
     }
 }
 

@@ -108,7 +108,10 @@ fn the_error_of_a_damaged_trace_names_the_line() {
         rejected(&["replay", &trace], &[&[&trace as &str], parts].concat());
     };
     damaged(b"", &["line 1: the file is empty"]);
-    damaged(SMALL.as_bytes(), &["line 1: not the header of a trace written by `retrial run --trace`"]);
+    damaged(
+        SMALL.as_bytes(),
+        &["line 1: not the header of a trace written by `retrial run --trace`"],
+    );
     damaged(good.replace(third, "{").as_bytes(), &["line 3: not an event: "]);
     damaged(&good.as_bytes()[..good.len() / 2], &["line "]);
     let cut = &good.as_bytes()[..good.rfind("{\"e\"").unwrap()];

@@ -12,3 +12,4 @@ mod manual;
 mod numbers;
 mod outputs;
 mod programs;
+mod variables;

@@ -15,6 +15,7 @@ const LIMIT: Span = Span::from_millis(600_000);
 pub(super) fn blank(title: &str, cluster: ClusterPlan, end_ms: u64, latency_ms: u64) -> Plan {
     let end = End::At(Span::from_millis(end_ms));
     Plan {
+        resolved: Vec::new(),
         setup: Default::default(),
         name: String::new(),
         folder: String::new(),

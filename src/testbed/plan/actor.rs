@@ -83,6 +83,7 @@ pub struct ProducerPlan {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub program: Option<Command>,
     /// Environment variables for the program. {member} expands to its machine name, and {i} to its number.
+    /// ${env:NAME} is the value that --env gives, and ${file:PATH:NAME} that in a file of NAME=VALUE lines.
     #[serde(default, skip_serializing_if = "Environment::is_empty")]
     pub env: Environment,
     /// How long the program has to exit after `stop` or `deploy` has sent it SIGTERM, before it gets SIGKILL. The
@@ -263,6 +264,7 @@ pub struct GroupPlan {
     pub program: Option<Command>,
     /// Environment variables for the program. {member} expands to its machine name, with / replaced by -, and {i} to
     /// its number.
+    /// ${env:NAME} is the value that --env gives, and ${file:PATH:NAME} that in a file of NAME=VALUE lines.
     #[serde(default, skip_serializing_if = "Environment::is_empty")]
     pub env: Environment,
     /// How long the program has to exit after `stop` or `deploy` has sent it SIGTERM, before it gets SIGKILL. The

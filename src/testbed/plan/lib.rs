@@ -21,6 +21,7 @@
 //! | `trigger`, `action`, `chaos` | when a step fires, what it does, and random faults |
 //! | `expect`, `guarantee`, `cause`, `exemption` | expectations, and the vocabulary of verdicts |
 //! | `time_limits` | time limits derived from a plan |
+//! | `variables` | values that are referenced, not stored |
 //! | `text` | shortening of quoted texts |
 //! | `apache` | the parts of a plan that cannot run on Apache Kafka |
 //! | `duration`, `settings`, `file_format` | serde support for durations, `config` tables and values with several forms |
@@ -57,6 +58,7 @@ mod text;
 mod time_limits;
 mod top_level;
 mod trigger;
+mod variables;
 
 use indexmap::IndexMap;
 
@@ -91,7 +93,7 @@ pub use security::{HTTPS_PORT, SecurityPlan};
 pub use server::{Paths, ServerKind, ServerPlan, SetupPlan};
 pub use service::{RealServer, RoutePlan, ServiceKind, ServicePlan};
 pub use text::{shortened, truncated};
-pub use top_level::{End, NetworkPlan, Plan, RunPlan, Step};
+pub use top_level::{End, NetworkPlan, Plan, Resolved, RunPlan, Step};
 pub use trigger::{EventName, Trigger};
 
 /// Settings by Kafka's property names, with their values as strings.

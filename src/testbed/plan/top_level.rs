@@ -77,6 +77,9 @@ pub struct Plan {
     /// Commands that run once before all trials, such as migrations.
     #[serde(default, skip_serializing_if = "is_default")]
     pub setup: SetupPlan,
+    /// The variables that had references. Not a key of scenario files.
+    #[serde(skip)]
+    pub resolved: Vec<Resolved>,
     /// The faults and other actions, each with its trigger.
     #[serde(default, rename = "step")]
     pub steps: Vec<Step>,
@@ -237,4 +240,15 @@ pub struct Step {
     pub action: Action,
     /// Text that the timeline shows when the step fires.
     pub say: Option<String>,
+}
+
+/// A variable or a header whose references have been replaced by their values.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Resolved {
+    /// The name of the variable or header.
+    pub name: String,
+    /// What the scenario has: `Bearer ${env:TOKEN}`.
+    pub written: String,
+    /// What the program gets.
+    pub value: String,
 }

@@ -13,6 +13,9 @@ pub struct Origin {
     pub overrides: Vec<String>,
     /// Number of variants besides the base.
     pub variants: usize,
+    /// The names of the variables that the command line gives.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub env: Vec<String>,
 }
 
 /// The prefix of the override that `--kafka` sets.
@@ -55,8 +58,13 @@ impl Origin {
             };
             line.push_str(&option);
         }
-        line
+        line + &env_flags(&self.env)
     }
+}
+
+/// Returns ` --env NAME` for each name, to be appended to a command.
+pub fn env_flags(names: &[String]) -> String {
+    names.iter().map(|it| format!(" --env {}", quoted(it))).collect()
 }
 
 /// The name that `--variant` uses for the scenario without any variant.

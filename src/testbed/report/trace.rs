@@ -104,7 +104,7 @@ pub fn write_trace(trial: &Trial, origin: &Origin) -> String {
         notices: Notices::of(trial),
         loaded,
         folder: folder.map(|folder| folder.to_string_lossy().into_owned()),
-        plan: Arc::clone(&trial.plan),
+        plan: Arc::new(trial.plan.with_references()),
         lines: Vec::new(),
         system: SystemLog::default(),
     };

@@ -18,6 +18,7 @@
 //! | `load`, `stages` | drive the stages above |
 //! | `metadata` | the keys that are not part of the plan: metadata and variants |
 //! | `problem` | errors with their spans, rendered like those of rustc |
+//! | `variables` | resolves references to the command line and to env files |
 //! | `print` | writes a plan as TOML |
 //! | `schema` | the JSON Schema, derived from the plan's types and doc comments |
 //! | `explain`, `glossary` | the entries of `retrial explain` and of the generated reference |
@@ -37,6 +38,7 @@ mod shorthand;
 mod stages;
 mod tree;
 mod validate;
+mod variables;
 mod variants;
 
 #[cfg(test)]
@@ -52,3 +54,4 @@ pub use print::{to_toml, toml_key, try_to_toml};
 pub(crate) use problem::Finding;
 pub use problem::Problems;
 pub use schema::schema;
+pub use variables::{Variables, interpolate};

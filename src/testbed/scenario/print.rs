@@ -20,7 +20,7 @@ pub fn to_toml(plan: &Plan) -> String {
 /// # Errors
 /// Fails if the plan has a value that TOML cannot represent, such as an integer of 64 bits.
 pub fn try_to_toml(plan: &Plan) -> Result<String, String> {
-    let written = Table::try_from(plan).map_err(|error| error.to_string())?;
+    let written = Table::try_from(plan.with_references()).map_err(|error| error.to_string())?;
     let mut text = format!("scenario = {VERSION}\n");
     for (key, value) in written {
         match value {

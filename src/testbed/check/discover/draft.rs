@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use retrial_checker::Trial;
 use retrial_history::{ClientEvent, ProgramEvent};
 use retrial_plan::{Command, Environment, OutputLevel, ServiceKind, matches_pattern};
+use retrial_scenario::Variables;
 use retrial_trial::{Observations, Protocol};
 use retrial_types::{SortedMap, SortedSet};
 
@@ -30,7 +31,12 @@ const HEAD_START: u64 = 3;
 #[allow(missing_docs)]
 pub struct Program {
     pub command: Command,
-    pub env: Environment,
+    /// The names of `--env`.
+    pub env: Vec<String>,
+    /// The values to which `${env:NAME}` resolves.
+    pub variables: Environment,
+    /// The headers of the request that have references. They are not varied.
+    pub credentials: Vec<(String, String)>,
     pub env_files: Vec<PathBuf>,
     pub compose: Option<PathBuf>,
     pub service: Option<String>,
@@ -65,6 +71,8 @@ pub(super) struct Guesses {
 pub(super) struct Draft<'p> {
     pub program: &'p Program,
     pub env: Environment,
+    /// The same, as the scenario has it: with references.
+    pub written_env: Environment,
     pub compose: Compose,
     pub peers: Peers,
     pub guesses: Guesses,
@@ -95,17 +103,20 @@ impl<'p> Draft<'p> {
             retrial_plan::shortened(&env.keys().cloned().collect::<Vec<_>>().join(", "), 200)
         };
         for file in &program.env_files {
-            let env = project::read_env(file)?;
+            let env = Variables::references(file)?;
             notes.push(format!("From {}: {}", file.display(), names(&env)));
             given.extend(env);
         }
-        given.extend(program.env.clone());
+        given.extend(program.env.iter().map(|it| (it.clone(), Variables::reference(it))));
+        let mut values = Variables::new(&program.variables);
         let file = program
             .compose
             .clone()
             .or_else(project::find_compose)
             .filter(|it| it != Path::new("none"));
-        let compose = match file.map(|it| Compose::read(&it, program.service.as_deref(), &given)) {
+        let compose = match file
+            .map(|it| Compose::read(&it, program.service.as_deref(), &given, &mut values))
+        {
             None if program.service.is_some() => {
                 return Err("--service needs a Compose file: name it with --compose".into());
             }
@@ -125,6 +136,7 @@ impl<'p> Draft<'p> {
             env.extend(own.clone());
         }
         env.extend(given);
+        let (env, written_env) = (values.values(&env), env);
         if let Some(missing) = program.migrations.iter().find(|it| !Path::new(it).exists()) {
             return Err(format!("--migrations {missing}: there is no such file or directory"));
         }
@@ -139,6 +151,7 @@ impl<'p> Draft<'p> {
         let mut draft = Draft {
             program,
             env,
+            written_env,
             compose,
             peers: Peers { has_tls, ..Peers::default() },
             guesses: Guesses { is_framed, ..Guesses::default() },
@@ -154,6 +167,15 @@ impl<'p> Draft<'p> {
         };
         draft.choose_samples();
         Ok(draft)
+    }
+
+    /// Returns the name and the value of all that the scenario may refer to.
+    pub fn referenced(&self) -> Vec<(String, String)> {
+        let mut variables = Variables::new(&self.program.variables);
+        for env in self.compose.servers.iter().map(|it| &it.env).chain([&self.written_env]) {
+            variables.values(env);
+        }
+        variables.used.into_iter().chain(self.program.variables.clone()).collect()
     }
 
     /// Returns the name of the scenario, which is that of the program in it.

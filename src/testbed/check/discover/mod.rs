@@ -11,7 +11,7 @@
 //!
 //! | module | contents |
 //! |---|---|
-//! | `project` | reads Compose files and files of environment variables |
+//! | `project` | reads Compose files |
 //! | `topics` | guesses the topics that a program never asks for |
 //! | `samples`, `variants`, `probes` | reads the samples, renames their ids, and finds out which of those may change |
 //! | `peers` | derives services and servers from handshakes |
@@ -34,7 +34,7 @@ use retrial_checker::{Trial, TrialEnd};
 use retrial_history::{ClientEvent, ProgramEvent, Standing};
 use retrial_hunt::Find;
 use retrial_plan::{OutputLevel, Plan, ServiceKind};
-use retrial_scenario::Scenario;
+use retrial_scenario::{Scenario, Variables};
 use retrial_trial::{Protocol, find_migrations, run_observed, setup_of};
 
 pub use self::draft::Program;
@@ -60,6 +60,8 @@ pub struct Discovered {
     pub name: String,
     /// The scenario file. After a failure it has all that was found until then.
     pub text: String,
+    /// The names and values of the variables that it refers to. The notes and the failure may quote those.
+    pub variables: Vec<(String, String)>,
     /// What was taken from where.
     pub notes: Vec<String>,
     /// What the scenario leaves out, as noun phrases.
@@ -85,6 +87,7 @@ pub fn discover(program: &Program, progress: &mut dyn FnMut(&str)) -> Result<Dis
     Ok(Discovered {
         name: draft.name(),
         text: text(draft, Purpose::Check),
+        variables: draft.referenced(),
         notes,
         gaps,
 doubt: program.tombstones.first().map(|it| format!("{it} is a tombstone, and the work on those is not judged. Remove it, or --write a scenario and add a producer with `tombstones = true`")),
@@ -318,10 +321,14 @@ impl Search<'_> {
 /// Loads the draft. The user has not written it, so an error has no place in it.
 fn load(draft: &Draft<'_>, purpose: Purpose) -> Result<Plan, Problem> {
     let loaded = Scenario::load(&draft.name(), "draft.scenario.toml", &text(draft, purpose), &[]);
-    loaded.map(|it| Arc::unwrap_or_clone(it.plan)).map_err(|problems| {
+    let mut plan = loaded.map(|it| Arc::unwrap_or_clone(it.plan)).map_err(|problems| {
         let first = problems.findings().next().expect("an error has a problem");
         Problem::new(first.message, first.help.unwrap_or_default())
-    })
+    })?;
+    Variables::new(&draft.program.variables)
+        .resolve(&mut plan)
+        .map_err(|why| Problem::new(why, ""))?;
+    Ok(plan)
 }
 
 /// True if the program keeps an aggregate on its own disk, which a second member would split.

@@ -1,4 +1,6 @@
-//! Reads a project's own configuration: files of environment variables, and its Compose file. No image is run.
+//! Reads a project's own configuration: its Compose file. No image is run.
+//!
+//! Environments have references in place of the values of env files and of the command line.
 #![allow(clippy::disallowed_methods, reason = "these are the user's files")]
 
 use std::{
@@ -8,6 +10,7 @@ use std::{
 };
 
 use retrial_plan::{Environment, ServerKind};
+use retrial_scenario::{Variables, interpolate};
 use serde_yaml_ng::Value;
 
 const MAX_FILE_BYTES: u64 = 4 << 20;
@@ -71,82 +74,6 @@ pub(super) fn read_all(path: &Path, depth: u8) -> String {
         .unwrap_or_else(|_| entries.map(|it| read_all(&it.path(), depth - 1) + "\n").collect())
 }
 
-/// Reads a file of `NAME=VALUE` lines as Compose does. dotenvy would expand the variables of Retrial's own environment, and
-/// rejects a space in a value without quotes.
-pub(super) fn read_env(file: &Path) -> Result<Environment, String> {
-    let (text, mut env) = (read(file)?, Environment::new());
-    let mut lines = text.lines().map(str::trim).zip(1..);
-    while let Some((line, number)) = lines.find(|(it, _)| !it.is_empty() && !it.starts_with('#')) {
-        let error = |what| format!("{}:{number}: {what}", file.display());
-        let (name, value) = line
-            .trim_start_matches("export ")
-            .split_once('=')
-            .ok_or_else(|| error("expected NAME=VALUE"))?;
-        let value = match value.trim_start().split_at_checked(1) {
-            Some((quote @ ("\"" | "'"), rest)) => {
-                let mut rest = rest.to_owned();
-                let end = loop {
-                    match rest.match_indices(quote).find(|(at, _)| !rest[..*at].ends_with('\\')) {
-                        Some((end, _)) => break end,
-                        None => {
-                            rest = rest
-                                + "\n"
-                                + lines.next().ok_or_else(|| error("the quote is not closed"))?.0
-                        }
-                    }
-                };
-                let inner = rest[..end].replace(&format!("\\{quote}"), quote);
-                if quote == "'" { inner } else { interpolate(&inner.replace("\\n", "\n"), &env) }
-            }
-            _ => interpolate(value.split(" #").next().unwrap_or(value).trim(), &env),
-        };
-        env.insert(name.trim().to_owned(), value);
-    }
-    Ok(env)
-}
-
-/// Expands `$NAME`, `${NAME}`, `${NAME:-default}` and `${NAME:+other}`, as the Compose Specification defines them.
-fn interpolate(text: &str, env: &Environment) -> String {
-    let is_name = |it: char| it.is_ascii_alphanumeric() || it == '_';
-    // Each open brace has its own buffer, so that defaults can nest.
-    let (mut outer, mut done, mut rest) = (Vec::new(), String::new(), text);
-    while let Some(next) = rest.chars().next() {
-        rest = &rest[next.len_utf8()..];
-        match next {
-            '$' if rest.starts_with('{') => {
-                outer.push(std::mem::take(&mut done));
-                rest = &rest[1..];
-            }
-            '$' if rest.starts_with(|it: char| is_name(it) && !it.is_ascii_digit()) => {
-                let name;
-                (name, rest) = rest.split_at(rest.find(|it| !is_name(it)).unwrap_or(rest.len()));
-                done += env.get(name).map_or("", |it| it);
-            }
-            '$' => {
-                done.push('$');
-                rest = rest.strip_prefix('$').unwrap_or(rest);
-            }
-            '}' if !outer.is_empty() => {
-                let (name, operator) =
-                    done.split_at(done.find(|it| !is_name(it)).unwrap_or(done.len()));
-                let value =
-                    env.get(name).filter(|it| !(it.is_empty() && operator.starts_with(':')));
-                let value = match (value, operator.trim_start_matches(':').split_at_checked(1)) {
-                    (None, Some(("-", other))) | (Some(_), Some(("+", other))) => other,
-                    (value, _) => value.map_or("", |it| it),
-                };
-                done = outer.pop().unwrap_or_default() + value;
-            }
-            _ => done.push(next),
-        }
-        if done.len() as u64 > MAX_FILE_BYTES {
-            break;
-        }
-    }
-    outer.push(done);
-    outer.join("${")
-}
-
 /// Returns the Compose file of the current directory, or of a parent within the same repository.
 pub(super) fn find_compose() -> Option<PathBuf> {
     let mut directory = PathBuf::new();
@@ -163,20 +90,30 @@ pub(super) fn find_compose() -> Option<PathBuf> {
 struct Reader<'r> {
     directory: &'r Path,
     variables: Environment,
+    /// The same names, with references as their values.
+    references: Environment,
 }
 
 impl Compose {
     /// Reads a file. Without `wanted`, the program's service is the only one that is built from the current directory.
-    pub fn read(path: &Path, wanted: Option<&str>, given: &Environment) -> Result<Compose, String> {
+    pub fn read(
+        path: &Path,
+        wanted: Option<&str>,
+        given: &Environment,
+        values: &mut Variables,
+    ) -> Result<Compose, String> {
         let (file, directory) =
             (path.display().to_string(), path.parent().unwrap_or(Path::new("")));
         let invalid = |error| format!("{file}: {error}");
         let mut yaml: Value = serde_yaml_ng::from_str(&read(path)?).map_err(invalid)?;
         yaml.apply_merge().map_err(invalid)?;
-        let mut variables = read_env(&directory.join(".env")).unwrap_or_default();
-        variables.extend(given.clone());
-        variables.entry("PWD".into()).or_insert_with(|| ".".into());
-        let reader = Reader { directory, variables };
+        let mut references = Variables::references(&directory.join(".env")).unwrap_or_default();
+        references.extend(given.clone());
+        references.entry("PWD".into()).or_insert_with(|| ".".into());
+        let variables = values.values(&references);
+        // `${NAME:-default}` has to see that a value is empty.
+        references.extend(variables.clone().into_iter().filter(|it| it.1.is_empty()));
+        let reader = Reader { directory, variables, references };
         let services =
             yaml["services"].as_mapping().ok_or_else(|| format!("{file} has no `services`"))?;
         let services: Vec<_> =
@@ -217,6 +154,11 @@ impl Reader<'_> {
         }
     }
 
+    /// Like [`Reader::text`], with references in place of the values of variables.
+    fn written(&self, value: &Value) -> Option<String> {
+        value.as_str().map(|it| interpolate(it, &self.references)).or_else(|| self.text(value))
+    }
+
     fn is_built_here(&self, service: &Value) -> bool {
         let build = &service["build"];
         let context = self
@@ -236,21 +178,26 @@ impl Reader<'_> {
         {
             let file = self.directory.join(file);
             // Such a file is often not in the repository.
-            env.extend(if file.exists() { read_env(&file)? } else { Environment::new() });
+            env.extend(if file.exists() {
+                Variables::references(&file)?
+            } else {
+                Environment::new()
+            });
         }
         let given = &service["environment"];
         let mapped = given
             .as_mapping()
             .into_iter()
             .flatten()
-            .filter_map(|(name, it)| Some((self.text(name)?, self.text(it))));
-        let listed =
-            items(given).iter().filter_map(|it| self.text(it)).map(|it| match it.split_once('=') {
+            .filter_map(|(name, it)| Some((self.text(name)?, self.written(it))));
+        let listed = items(given).iter().filter_map(|it| self.written(it)).map(|it| {
+            match it.split_once('=') {
                 Some((name, value)) => (name.to_owned(), Some(value.to_owned())),
                 None => (it, None),
-            });
+            }
+        });
         for (name, value) in mapped.chain(listed) {
-            env.extend(value.or_else(|| self.variables.get(&name).cloned()).map(|it| (name, it)));
+            env.extend(value.or_else(|| self.references.get(&name).cloned()).map(|it| (name, it)));
         }
         // It names directories of the image.
         env.shift_remove("PATH");
@@ -300,13 +247,6 @@ mod tests {
     use super::*;
 
     #[test]
-    fn variables_expand_as_in_compose() {
-        let env = [("A", "a"), ("E", "")].map(|(name, it)| (name.to_owned(), it.to_owned())).into();
-        let text = "$A/${B:-${A}x}/${E:-d}/${E-d}/${A:+p}/$$A/$2/{}/${A";
-        assert_eq!(interpolate(text, &env), "a/ax/d//p/$A/$2/{}/${A");
-    }
-
-    #[test]
     fn a_compose_file_gives_the_environment_and_the_servers() {
         let directory = tempfile::tempdir().unwrap();
         let yaml = r#"
@@ -323,10 +263,16 @@ services:
         for (name, text) in [("compose.yml", yaml), (".env", env), ("a.sql", ""), ("b.sql", "")] {
             fs::write(directory.path().join(name), text).unwrap();
         }
-        let compose =
-            Compose::read(&directory.path().join("compose.yml"), Some("app"), &Environment::new())
-                .unwrap();
-        let env = compose.own.unwrap().1;
+        let compose = Compose::read(
+            &directory.path().join("compose.yml"),
+            Some("app"),
+            &Environment::new(),
+            &mut Variables::default(),
+        )
+        .unwrap();
+        let written = compose.own.unwrap().1;
+        assert_eq!(written["DB"], format!("db:${{file:{}/.env:PORT}}", directory.path().display()));
+        let env = Variables::default().values(&written);
         assert_eq!(
             ["DB", "DEBUG", "NAME", "KEY"].map(|it| &env[it]),
             ["db:5433", "true", "My Shop", "a\n$b"]

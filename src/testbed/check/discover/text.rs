@@ -77,7 +77,7 @@ pub(super) fn text(draft: &Draft<'_>, purpose: Purpose) -> String {
     if !draft.program.setup.is_empty() {
         file.add("\n[setup]");
         file.set("commands", &draft.program.setup);
-        file.env(&draft.env);
+        file.env(&draft.written_env);
     }
     file.input();
     file.program();
@@ -373,6 +373,7 @@ impl Writer<'_> {
         first
             .headers
             .iter()
+            .chain(&program.credentials)
             .for_each(|(name, it)| self.set(&format!("headers.{}", toml_key(name)), it));
         if let Some(request) = &program.request {
             let (call, path) = (&request.call, first.key.unwrap_or_default());
@@ -440,7 +441,7 @@ impl Writer<'_> {
             self.table("producers", &name);
         }
         self.set("program", &draft.program.command);
-        self.env(&draft.env);
+        self.env(&draft.written_env);
         if !is_probed && draft.program.request.is_none() {
             self.add("app.restart-after = \"10s\"  # its supervisor");
         }

@@ -15,6 +15,7 @@ fn origin() -> Origin {
         file: "lessons/12.toml".to_owned(),
         overrides: vec!["run.limit='1m'".to_owned()],
         variants: 0,
+        env: Vec::new(),
     }
 }
 

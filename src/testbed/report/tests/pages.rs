@@ -21,6 +21,7 @@ fn origin() -> Origin {
         file: "scenarios/lessons/12-commit-before-processing.scenario.toml".to_owned(),
         overrides: Vec::new(),
         variants: 2,
+        env: Vec::new(),
     }
 }
 

@@ -18,6 +18,7 @@ fn origin() -> Origin {
         file: "lessons/12.toml".to_owned(),
         overrides: vec!["producers.shop.records = 5".into()],
         variants: 2,
+        env: Vec::new(),
     }
 }
 

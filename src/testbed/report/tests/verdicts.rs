@@ -35,7 +35,7 @@ fn layout() -> Layout {
 }
 
 fn origin() -> Origin {
-    Origin { file: "12.toml".to_owned(), overrides: Vec::new(), variants: 0 }
+    Origin { file: "12.toml".to_owned(), overrides: Vec::new(), variants: 0, env: Vec::new() }
 }
 
 /// Returns a trial whose scenario expects nothing.

@@ -1,0 +1,31 @@
+//! The values that a scenario refers to, and that no file may store.
+
+use crate::{Action, Plan};
+
+impl Plan {
+    /// Returns the name and the value of each environment variable, and of each header of a caller.
+    pub fn variables_mut(&mut self) -> impl Iterator<Item = (&String, &mut String)> {
+        let mut all = vec![&mut self.setup.env];
+        all.extend(self.groups.values_mut().map(|it| &mut it.env));
+        all.extend(self.producers.values_mut().map(|it| &mut it.env));
+        all.extend(self.servers.values_mut().map(|it| &mut it.env));
+        all.extend(self.steps.iter_mut().filter_map(|step| match &mut step.action {
+            Action::Deploy { env, .. } => Some(env),
+            _ => None,
+        }));
+        let headers = self.callers.values_mut().flat_map(|it| &mut it.headers);
+        all.into_iter().flatten().chain(headers.map(|(name, it)| (name, &mut it.0)))
+    }
+
+    /// Returns the plan as a file may have it, with references in place of their values.
+    pub fn with_references(&self) -> Plan {
+        let mut plan = Plan { resolved: Vec::new(), ..self.clone() };
+        for (name, value) in plan.variables_mut() {
+            if let Some(it) = self.resolved.iter().find(|it| it.name == *name && it.value == *value)
+            {
+                value.clone_from(&it.written);
+            }
+        }
+        plan
+    }
+}
