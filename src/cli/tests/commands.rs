@@ -405,3 +405,18 @@ fn a_sweep_counts_repetitions_apart_from_trials() {
     assert_has(&err, &["Running 2 trials on 1 thread, and repeating 2 to check determinism"]);
     assert_has(&out, &["Summary 2 trials"]);
 }
+
+#[test]
+fn an_incident_that_violates_several_guarantees_has_its_evidence_once() {
+    let (_dir, file) = small();
+    let lesson = text_of(scenario(LESSON).as_ref());
+    let mut text = lesson.split_once("[[expect]]").unwrap().0.to_owned();
+    for guarantee in ["effect-at-least-once", "processed-at-least-once"] {
+        text +=
+            &format!("[[expect]]\nguarantee = '{guarantee}'\nof = 'billing'\nverdict = 'holds'\n");
+        scenarios::write(file.as_ref(), &text).unwrap();
+        let (_, out, err) = retrial(&["run", &file, "--set=run.trials=3"]);
+        assert_eq!(out.matches("because  committed-before-processing").count(), 1, "{out}{err}");
+        assert!(out.find("expected holds").unwrap() < out.find("because  ").unwrap(), "{out}");
+    }
+}

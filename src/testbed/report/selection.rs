@@ -149,7 +149,7 @@ fn repeats(effect: &GuaranteeResult, processing: Guarantee, all: &[GuaranteeResu
     })
 }
 
-fn violations(verdict: &Verdict) -> &[Violation] {
+pub(super) fn violations(verdict: &Verdict) -> &[Violation] {
     match verdict {
         Verdict::Violated { violations } => violations,
         _ => &[],

@@ -8,7 +8,7 @@ use retrial_history::History;
 use retrial_plan::{Cause, Expectation, ExpectedVerdict, Tolerance};
 
 use super::layout::{Tone, pad, width_of, wrap};
-use super::selection::{Report, ReportedVerdict, entries, names, unmet};
+use super::selection::{Report, ReportedVerdict, entries, names, unmet, violations};
 use super::{
     Layout,
     advice::{advice, evidence},
@@ -89,6 +89,18 @@ fn shares_reason(trial: &Trial, entry: &ReportedVerdict, other: &ReportedVerdict
     entry.is_unknown() && other.actual == entry.actual && other.expectation_result(trial).is_none()
 }
 
+/// True if a violation with this cause fails an expectation, which then gets the evidence.
+fn fails_expectation(trial: &Trial, cause: Cause) -> bool {
+    let unmet = trial.expectation_results.iter().filter(|it| !it.met);
+    unmet.filter_map(|it| it.verdict.as_ref()).flat_map(violations).any(|it| it.cause == cause)
+}
+
+/// True if the evidence of two violations has the same events, which each guarantee describes in its own words.
+fn is_same_incident(one: &Violation, other: &Violation) -> bool {
+    let [first, second] = [one, other].map(|it| it.why.iter().map(|link| link.event));
+    one.cause == other.cause && !one.why.is_empty() && first.eq(second)
+}
+
 /// The verdict list under construction.
 struct List<'a> {
     trial: &'a Trial,
@@ -115,7 +127,11 @@ impl<'a> List<'a> {
         self.headline(&symbol(judgement, expectation), &text::subject(expectation), &text);
         if let Some(Verdict::Violated { violations }) = &judgement.verdict {
             for (cause, same) in by_cause(violations) {
-                if !judgement.met || self.explained.iter().all(|it| it.why != same[0].why) {
+                let is_shown = self.explained.iter().any(|it| match judgement.met {
+                    true => it.why == same[0].why,
+                    false => is_same_incident(it, same[0]),
+                });
+                if !is_shown {
                     self.evidence(cause, &same, judgement.met);
                 }
             }
@@ -125,7 +141,7 @@ impl<'a> List<'a> {
         }
     }
 
-    /// Writes a verdict without an expectation. Evidence is omitted for a cause that has already been shown.
+    /// Writes a verdict without an expectation. Evidence is omitted for a cause that is shown elsewhere.
     fn write_unexpected(&mut self, entry: &'a ReportedVerdict) {
         let mut text = without_end(self.trial, &entry.actual);
         let symbol = match entry.verdict {
@@ -142,7 +158,7 @@ impl<'a> List<'a> {
         };
         self.headline(&symbol, &(entry.guarantee.to_string(), entry.of.clone()), &text);
         for (cause, same) in by_cause(entry.violations()) {
-            if !self.is_explained(cause) {
+            if !self.is_explained(cause) && !fails_expectation(self.trial, cause) {
                 self.evidence(cause, &same, true);
             }
         }
