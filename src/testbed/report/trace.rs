@@ -227,7 +227,14 @@ impl Recording {
         places.extend(self.folder.as_ref().map(Into::into));
         places.extend(trace.parent().map(|beside| here.join(beside)));
         let name = Path::new(&self.origin.file).file_name().unwrap_or_default();
-        let found = places.into_iter().find(|place| place.join(name).is_file());
+        // With the key `directory`, as in a finding, the file is not beside its programs.
+        let file = Path::new(".").join(&self.origin.file);
+        let found = if file.parent() == Some(&Path::new(".").join(recorded)) {
+            places.into_iter().find(|place| place.join(name).is_file())
+        } else {
+            let mut roots = here.ancestors().filter(|_| file.is_relative());
+            roots.find(|it| it.join(&file).is_file()).map(|it| it.join(recorded))
+        };
         // The scenario file itself is not needed, and may have been removed.
         let found = found.or_else(|| self.folder.as_ref().map(Into::into)).filter(|it| it.is_dir());
         let found = found.ok_or_else(|| {
