@@ -289,7 +289,7 @@ pub enum Action {
     /// Starts the producer, group, member or reader that `node` names.
     Start {
         /// A producer, a group, a member or a reader.
-        #[serde(rename = "node", alias = "actor")]
+        #[serde(rename = "node")]
         actor: String,
     },
     /// Makes a simulated producer or a caller send its next `records` now. With `run.paced` it sends nothing else.
@@ -308,10 +308,7 @@ pub enum Action {
     /// Closes a client, or shuts a broker or controller down gracefully. A broker first transfers the leadership of its
     /// partitions (controlled shutdown). A real program gets SIGTERM, and SIGKILL if it still runs after its
     /// `grace-period`.
-    Stop {
-        #[serde(alias = "actor")]
-        node: NodeRef,
-    },
+    Stop { node: NodeRef },
     /// Closes a member and restarts it, as a rolling deployment does. `config` overrides the member's settings in the
     /// file. If it sets `group.protocol`, the file's settings for the other protocol are dropped. A real program,
     /// which may also be a producer, is stopped as by `stop`, and restarts with `program` and `env`. Its files stay.

@@ -26,7 +26,7 @@ pub struct Plan {
     #[serde(default, skip_serializing_if = "String::is_empty")]
     #[schemars(skip)]
     pub folder: String,
-    /// The claim that the scenario demonstrates.
+    /// The claim that the scenario demonstrates. It defaults to the name of the file.
     pub title: String,
     /// The Kafka release whose defaults apply: 4.1.
     #[serde(default = "profile")]

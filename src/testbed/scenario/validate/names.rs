@@ -92,7 +92,7 @@ impl Names {
             }
             Some("add-broker") => self.added.extend(step.text("node").map(str::to_owned)),
             Some("start") => {
-                let actor = step.text("actor").or_else(|| step.text("node"));
+                let actor = step.text("node");
                 self.started.extend(actor.map(|it| Reference::parse(it).name.to_owned()));
             }
             _ => {}
