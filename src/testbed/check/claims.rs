@@ -405,7 +405,7 @@ impl Claim {
     ) -> Judgement {
         found.sort_by_key(|violation| violation.cause);
         found.dedup_by_key(|violation| violation.cause);
-        let reason = || result.actual.trim_start_matches("unknown: ").to_owned();
+        let reason = || result.unknown.as_ref().unwrap_or(&result.actual).clone();
         match (&self.expectation, &result.verdict) {
             _ if result.met => Judgement::Holds,
             (Expectation::Guarantee { guarantee, of, .. }, _) if !found.is_empty() => {

@@ -27,6 +27,8 @@ pub struct ExpectationResult {
     pub state_differs: bool,
     /// The result in one line of the report: `violated: orders-0@2, @3, @4`, `10`.
     pub actual: String,
+    /// Why the verdict, the fact or the state is unknown; `None` if it is known.
+    pub unknown: Option<String>,
 }
 
 /// Returns one result for each expectation of the plan.
@@ -156,10 +158,21 @@ fn expectations(plan: &Plan, checker: &Checker<'_>) -> Vec<ExpectationResult> {
                 }
                 _ => false,
             };
-            let actual =
-                seen.describe() + &output.as_ref().map(|it| format!(" [{it}]")).unwrap_or_default();
+            let output = output.as_ref().map(|it| format!(" [{it}]")).unwrap_or_default();
+            let actual = seen.describe() + &output;
+            let unknown = match &seen {
+                Verdict::Unknown { reason, .. } => Some(format!("{reason}{output}")),
+                _ => None,
+            };
             let verdict = Some(seen);
-            ExpectationResult { expectation: number, met, verdict, state_differs: false, actual }
+            ExpectationResult {
+                expectation: number,
+                met,
+                verdict,
+                state_differs: false,
+                actual,
+                unknown,
+            }
         }
         Expectation::Fact { fact, of, name, is, after, wait, .. } => {
             let upto =
@@ -169,6 +182,7 @@ fn expectations(plan: &Plan, checker: &Checker<'_>) -> Vec<ExpectationResult> {
                 upto => facts::measure(&checker.model, *fact, of, name.as_deref(), upto.flatten()),
             };
             let met = seen.as_ref().is_ok_and(|seen| compare(is, *seen));
+            let unknown = seen.as_ref().err().cloned();
             let actual = seen.map_or_else(|unknown| unknown, |seen| seen.to_string());
             ExpectationResult {
                 expectation: number,
@@ -176,15 +190,24 @@ fn expectations(plan: &Plan, checker: &Checker<'_>) -> Vec<ExpectationResult> {
                 verdict: None,
                 state_differs: false,
                 actual,
+                unknown,
             }
         }
         Expectation::State(state) => {
-            let (met, state_differs, actual) = match states::compare(&checker.model, number, state)
-            {
+            let compared = states::compare(&checker.model, number, state);
+            let unknown = compared.as_ref().err().cloned();
+            let (met, state_differs, actual) = match compared {
                 Ok((is_same, actual)) => (is_same != state.differs, !is_same, actual),
                 Err(why) => (false, false, format!("unknown: {why}")),
             };
-            ExpectationResult { expectation: number, met, verdict: None, state_differs, actual }
+            ExpectationResult {
+                expectation: number,
+                met,
+                verdict: None,
+                state_differs,
+                actual,
+                unknown,
+            }
         }
     });
     results.collect()

@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use retrial_checker::Trial;
 use retrial_history::{ClientEvent, ProgramEvent};
+use retrial_model::{extra_name, machine_of};
 use retrial_plan::{Command, Environment, OutputLevel, ServiceKind, matches_pattern};
 use retrial_trial::{Observations, Protocol};
 use retrial_types::{SortedMap, SortedSet};
@@ -227,11 +228,8 @@ impl<'p> Draft<'p> {
                 Some(super::topics::mentioned(&(settings + &self.program.command.join(" "))));
         }
         let mut used: SortedSet<&str> = asked.unknown_topics.iter().map(|it| &**it).collect();
-        for event in trial
-            .history
-            .events
-            .iter()
-            .filter(|it| trial.plan.runs_program(it.node.split('+').next().unwrap_or(&it.node)))
+        for event in
+            trial.history.events.iter().filter(|it| trial.plan.runs_program(machine_of(&it.node)))
         {
             if let Some(ProgramEvent::Sent { topic, .. }) = event.kind.program() {
                 used.insert(topic);
@@ -242,7 +240,7 @@ impl<'p> Draft<'p> {
                 _ => continue,
             };
             let own = trial.plan.group_of(&event.node).and(self.group.as_deref());
-            let group = event.node.split_once('+').map(|it| it.1).or(own).unwrap_or_default();
+            let group = extra_name(&event.node).or(own).unwrap_or_default();
             for topic in partitions.iter().map(|it| it.topic.as_str()).filter(|it| !is_internal(it))
             {
                 used.insert(topic);
