@@ -39,7 +39,7 @@ pub(super) fn book(args: &Book, streams: &mut Streams) -> anyhow::Result<Exit> {
     for texts in args.lessons.iter().map(|dir| dir.join(CHINESE)) {
         if texts.is_file() {
             let file = String::from_utf8(scenarios::read(&texts, u64::MAX)?);
-            let added = file.map_err(|error| error.to_string()).and_then(|it| chinese.add(&it));
+            let added = file.map_err(anyhow::Error::new).and_then(|it| Ok(chinese.add(&it)?));
             added.map_err(|error| anyhow!("{}: {error}", texts.display()))?;
         }
     }

@@ -128,8 +128,7 @@ fn file_trials(args: &Compare, loaded: &[Loaded]) -> anyhow::Result<Vec<Pair>> {
 fn generated_trials(args: &Compare, campaigns: &[PathBuf]) -> anyhow::Result<Vec<Pair>> {
     let mut targets = Vec::new();
     for name in campaigns {
-        let target =
-            SearchSpace::named(&name.to_string_lossy(), &[]).map_err(anyhow::Error::msg)?;
+        let target = SearchSpace::named(&name.to_string_lossy(), &[])?;
         targets.push(target.on(Some(args.kafka.clone())));
     }
     let Some(first) = targets.first() else { return Ok(Vec::new()) };
@@ -139,7 +138,7 @@ fn generated_trials(args: &Compare, campaigns: &[PathBuf]) -> anyhow::Result<Vec
     let all = seeds.clone().flat_map(|seed| targets.iter().map(move |target| (target, seed)));
     let mut pairs = Vec::new();
     for (target, seed) in all.take(MAX_TRIALS + 1) {
-        let plan = target.plan(seed).map_err(anyhow::Error::msg)?;
+        let plan = target.plan(seed)?;
         pairs.push(Pair { job: Job { plan, variant: None, seed }, scope: Scope::Claims });
     }
     Ok(pairs)

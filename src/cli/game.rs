@@ -7,7 +7,7 @@ use std::{ops::RangeInclusive, path::Path, sync::Arc};
 use anyhow::Context;
 use retrial_checker::Trial;
 use retrial_report::{Tally, as_expected};
-use retrial_scenario::{Scenario, changed_settings};
+use retrial_scenario::{Scenario, SettingsError, changed_settings};
 use retrial_trial::{Job, sweep};
 
 use super::{exit::Exit, scenarios, streams::Streams, sweep::threads};
@@ -62,7 +62,7 @@ pub(super) fn play(file: &Path, streams: &mut Streams) -> anyhow::Result<Exit> {
             let mut next = changes.clone();
             next.retain(|change| key_of(change) != key_of(line));
             next.push(line.to_owned());
-            let settings: Result<Vec<usize>, String> = next.iter().map(|it| settings(it)).collect();
+            let settings: Result<Vec<usize>, _> = next.iter().map(|it| settings(it)).collect();
             if let Err(error) = &settings {
                 streams.print(&format!("{error}\n"))?;
             } else if settings.is_ok_and(|each| each.iter().sum::<usize>() > game.changes) {
@@ -79,7 +79,7 @@ pub(super) fn play(file: &Path, streams: &mut Streams) -> anyhow::Result<Exit> {
 }
 
 /// Returns the number of settings in a change; an inline table may set several.
-fn settings(change: &str) -> Result<usize, String> {
+fn settings(change: &str) -> Result<usize, SettingsError> {
     // An unquoted string is not valid TOML, but counts as one value.
     let changed = changed_settings("", change)
         .or_else(|_| changed_settings("", &format!("{}=0", key_of(change))))?;

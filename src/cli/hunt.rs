@@ -92,9 +92,7 @@ fn targets(args: &args::Hunt, streams: &mut Streams) -> anyhow::Result<Vec<Searc
                 scenarios::load_plan(Path::new(name), &of_files, args.variant.as_deref(), streams)?;
             SearchSpace::of_file(name, plan)
         } else {
-            SearchSpace::named(name, &args.overrides)
-                .map_err(anyhow::Error::msg)?
-                .on(args.kafka.clone())
+            SearchSpace::named(name, &args.overrides)?.on(args.kafka.clone())
         };
         if targets.iter().any(|known| known.name == space.name) {
             bail!("`{}` is named twice", space.name);
@@ -155,7 +153,7 @@ fn search(
         if ends { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     });
     line.finish();
-    searched.map_err(anyhow::Error::msg)?;
+    searched?;
     Ok(interrupt.finish())
 }
 

@@ -146,7 +146,7 @@ impl Session<'_> {
             return Ok(html(&editor(&json!({ "file": self.file, "text": text }))));
         };
         let scenario = self.load("").map_err(|_| anyhow!("the file has errors"))?;
-        let settings = settings_of(&self.first).map_err(|error| anyhow!(error))?;
+        let settings = settings_of(&self.first)?;
         Ok(html(&game_page(&json!({
             "title": scenario.title,
             "summary": scenario.summary,

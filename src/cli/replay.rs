@@ -17,7 +17,7 @@ pub(super) fn replay(args: &Replay, streams: &mut Streams) -> anyhow::Result<Exi
         read_trace(&bytes).with_context(|| format!("failed to read {}", args.file.display()))?;
     for recording in &mut recordings {
         streams.consent.check(&recording.plan)?;
-        let located = recording.locate(&args.file).map_err(anyhow::Error::msg);
+        let located = recording.locate(&args.file);
         located.with_context(|| format!("failed to replay {}", args.file.display()))?;
     }
     let layout = streams.layout();
@@ -34,7 +34,7 @@ pub(super) fn replay(args: &Replay, streams: &mut Streams) -> anyhow::Result<Exi
             streams.print(&logs(trial))?;
         }
         if let Some(until) = args.until {
-            let shown = moment(&report, until, &layout).map_err(anyhow::Error::msg)?;
+            let shown = moment(&report, until, &layout)?;
             streams.print(&shown)?;
         } else if runs.is_empty() {
             streams.print(&trial_page(&report, recordings.len() - 1, None, &layout))?;

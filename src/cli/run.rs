@@ -113,7 +113,7 @@ fn prepare(args: &Run, streams: &mut Streams) -> anyhow::Result<Result<Prepared,
 
 /// Prepares a release of Apache Kafka, downloading it if necessary, and returns the override that selects it in a plan.
 pub(super) fn prepare_release(release: &str) -> anyhow::Result<String> {
-    Release::prepare(release, &|what| eprintln!("{what}")).map_err(anyhow::Error::msg)?;
+    Release::prepare(release, &|what| eprintln!("{what}"))?;
     Ok(format!("{RELEASE}{release}"))
 }
 

@@ -17,8 +17,8 @@ use super::{
     coordinator_logs::CoordinatorLogs,
     logs::Logs,
     metadata::Metadata,
-    operator,
-    release::{Release, copy_formatted},
+    operator::{self, Rejected},
+    release::{Release, ReleaseError, copy_formatted},
     requests::Requests,
     settings,
     watch::{NodeObserver, Seen, Stderr},
@@ -32,7 +32,7 @@ pub struct Apache {
     release: Release,
     metadata: Metadata,
     /// The result of creating the plan's topics; `None` until Kafka has responded.
-    topics: Lock<Option<Result<(), String>>>,
+    topics: Lock<Option<Result<(), Rejected>>>,
 }
 
 /// The interval between checks that all brokers are up.
@@ -64,9 +64,9 @@ pub fn add_apache_kafka(
     machines: &Machines,
     placement: &Placement,
     directories: &Arc<TrialDirectories>,
-) -> Result<Apache, String> {
+) -> Result<Apache, ReleaseError> {
     if let Some(obstacle) = plan.obstacles().first() {
-        return Err(obstacle.to_string());
+        return Err(ReleaseError::Unsupported(obstacle.clone()));
     }
     let release = Release::prepare(release, &|what| tracing::info!("{what}"))?;
     let metadata = Metadata::new(placement.voters());
@@ -184,7 +184,7 @@ impl Node {
 
 impl Apache {
     /// Returns the result of creating the plan's topics; `None` if it is not known yet.
-    pub fn topics(&self) -> Option<Result<(), String>> {
+    pub fn topics(&self) -> Option<Result<(), Rejected>> {
         self.topics.lock().clone()
     }
 

@@ -22,11 +22,19 @@ const GROUP: i8 = 32;
 const UPGRADE: i8 = 1;
 const SAFE_DOWNGRADE: i8 = 2;
 
+/// A part of the plan that the cluster has rejected.
+#[derive(Clone, Debug, thiserror::Error)]
+#[error("Apache Kafka did not take {what}: {why}")]
+pub struct Rejected {
+    what: String,
+    why: String,
+}
+
 /// Applies the plan to a new cluster. `major` is the release's major version.
 ///
 /// # Errors
 /// Fails with the first request that Kafka rejects.
-pub async fn set_up(admin: &Admin, plan: &Plan, major: u32) -> Result<(), String> {
+pub async fn set_up(admin: &Admin, plan: &Plan, major: u32) -> Result<(), Rejected> {
     let version = plan.historical_bugs.transactions.transaction_version;
     // Earlier releases lack this feature, and support only the first transaction protocol.
     if version != TransactionVersion::default() && major >= 4 {
@@ -41,7 +49,7 @@ pub async fn set_up(admin: &Admin, plan: &Plan, major: u32) -> Result<(), String
     create_topics(admin, plan, major).await
 }
 
-async fn set_feature(admin: &Admin, name: &str, level: i16, how: i8) -> Result<(), String> {
+async fn set_feature(admin: &Admin, name: &str, level: i16, how: i8) -> Result<(), Rejected> {
     let update = FeatureUpdateKey::default()
         .with_feature(text(name))
         .with_max_version_level(level)
@@ -59,7 +67,7 @@ async fn configure_group(
     admin: &Admin,
     group: &str,
     settings: &[(String, String)],
-) -> Result<(), String> {
+) -> Result<(), Rejected> {
     let settings = settings.iter().map(|(name, value)| {
         AlterableConfig::default().with_name(text(name)).with_value(Some(text(value)))
     });
@@ -77,7 +85,7 @@ async fn configure_group(
     results.try_for_each(|one| check(&what, one.error_code, one.error_message.as_deref()))
 }
 
-async fn create_topics(admin: &Admin, plan: &Plan, major: u32) -> Result<(), String> {
+async fn create_topics(admin: &Admin, plan: &Plan, major: u32) -> Result<(), Rejected> {
     let topics = plan.topics.iter().zip(replicas_of_topics(plan));
     let topics: Vec<NewTopic> = topics
         .map(|((name, topic), replicas)| NewTopic {
@@ -95,11 +103,11 @@ async fn create_topics(admin: &Admin, plan: &Plan, major: u32) -> Result<(), Str
     })
 }
 
-fn check(what: &str, code: i16, message: Option<&str>) -> Result<(), String> {
+fn check(what: &str, code: i16, message: Option<&str>) -> Result<(), Rejected> {
     let Some(error) = ResponseError::try_from_code(code) else { return Ok(()) };
     Err(rejection(what, message.map_or_else(|| error.to_string(), str::to_owned)))
 }
 
-fn rejection(what: &str, why: impl std::fmt::Display) -> String {
-    format!("Apache Kafka did not take {what}: {why}")
+fn rejection(what: &str, why: impl std::fmt::Display) -> Rejected {
+    Rejected { what: what.to_owned(), why: why.to_string() }
 }

@@ -15,6 +15,7 @@ use retrial_kernel::host_command;
 use retrial_machines::{
     java::JARS, java::cached_directory, java::compile, java::download, java::run,
 };
+use retrial_plan::Obstacle;
 
 use super::settings::{CLUSTER_ID, LOG_DIRECTORY, META_PROPERTIES, of_warm_up, to_text};
 
@@ -49,6 +50,18 @@ const JVM_OPTIONS: &[&str] = &[
     "-XX:-BytecodeVerificationRemote",
 ];
 
+/// Why a release cannot run a plan.
+#[derive(Debug, thiserror::Error)]
+#[allow(missing_docs, reason = "the messages describe the variants")]
+pub enum ReleaseError {
+    #[error("{0} is neither a version such as 4.4.0 nor a directory")]
+    Unknown(String),
+    #[error("Apache Kafka {name}: {what}: {error}")]
+    Prepare { name: String, what: &'static str, error: io::Error },
+    #[error("{0}")]
+    Unsupported(Obstacle),
+}
+
 /// A release that is ready to run.
 #[derive(Clone, Debug)]
 pub struct Release {
@@ -62,13 +75,13 @@ impl Release {
     ///
     /// # Errors
     /// Fails if the release cannot be downloaded, formatted or started.
-    pub fn prepare(name: &str, report: &dyn Fn(&str)) -> Result<Release, String> {
+    pub fn prepare(name: &str, report: &dyn Fn(&str)) -> Result<Release, ReleaseError> {
         let given = Path::new(name);
         let is_directory = given.is_dir();
         if !is_directory && !name.starts_with(|first: char| first.is_ascii_digit()) {
-            return Err(format!("{name} is neither a version such as 4.4.0 nor a directory"));
+            return Err(ReleaseError::Unknown(name.to_owned()));
         }
-        let about = |what: &str, error: io::Error| format!("Apache Kafka {name}: {what}: {error}");
+        let about = |what, error| ReleaseError::Prepare { name: name.to_owned(), what, error };
         let cached =
             cached_directory(&format!("kafka-{}", name.trim_matches('/').replace('/', "-")));
         let (directory, _lock) =

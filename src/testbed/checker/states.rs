@@ -15,7 +15,7 @@ pub(crate) fn compare(
     index: usize,
     state: &StateExpectation,
 ) -> Result<(bool, String), String> {
-    let actual = lines(model.inspected(index, false)?);
+    let actual = lines(model.inspected(index, false).map_err(|why| why.to_string())?);
     let wanted = lines(match &state.result {
         Some(result) => result,
         None => model.inspected(index, true).map_err(|why| format!("without faults, {why}"))?,

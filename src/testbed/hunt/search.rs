@@ -21,6 +21,7 @@ use retrial_trial::run_trial;
 
 use crate::anomaly::{unexpected, without_numbers};
 use crate::rare::{CoverageCache, States, rarest, window_before};
+use crate::search_space::HuntError;
 use crate::{Find, FoundAnomaly, SearchSpace, Summary, onto_events::onto_event};
 
 /// A variation with new coverage earns another one, up to this multiple of the requested number.
@@ -36,15 +37,20 @@ pub struct Shard {
     pub count: u64,
 }
 
-impl FromStr for Shard {
-    type Err = String;
+/// A text that is no [`Shard`].
+#[derive(PartialEq, Eq, Debug, thiserror::Error)]
+#[error("expected K/N with K from 0 to N - 1, like 0/8")]
+pub struct BadShard;
 
-    fn from_str(text: &str) -> Result<Shard, String> {
+impl FromStr for Shard {
+    type Err = BadShard;
+
+    fn from_str(text: &str) -> Result<Shard, BadShard> {
         let shard = text.split_once('/').and_then(|(index, count)| {
             Some(Shard { index: index.parse().ok()?, count: count.parse().ok()? })
         });
         let shard = shard.filter(|shard| shard.index < shard.count);
-        shard.ok_or_else(|| "expected K/N with K from 0 to N - 1, like 0/8".to_owned())
+        shard.ok_or(BadShard)
     }
 }
 
@@ -96,8 +102,8 @@ struct Queue<F> {
     /// The index of the next seed to start, and of the next one to report.
     begun: u64,
     done: u64,
-    waiting: BTreeMap<u64, Result<Summary, String>>,
-    ending: Option<Result<(), String>>,
+    waiting: BTreeMap<u64, Result<Summary, HuntError>>,
+    ending: Option<Result<(), HuntError>>,
     report: F,
 }
 
@@ -107,7 +113,7 @@ impl<F: FnMut(Summary) -> ControlFlow<()>> Queue<F> {
         self.ending.is_none().then_some(self.begun - 1)
     }
 
-    fn add(&mut self, number: u64, result: Result<Summary, String>) {
+    fn add(&mut self, number: u64, result: Result<Summary, HuntError>) {
         self.waiting.insert(number, result);
         while self.ending.is_none()
             && let Some(result) = self.waiting.remove(&self.done)
@@ -133,7 +139,7 @@ impl Hunt {
         done: u64,
         threads: usize,
         report: impl FnMut(Summary) -> ControlFlow<()> + Send,
-    ) -> Result<(), String> {
+    ) -> Result<(), HuntError> {
         let waiting = BTreeMap::new();
         let queue = Lock::new(Queue { begun: done, done, waiting, ending: None, report });
         let cache = CoverageCache::default();
@@ -161,9 +167,8 @@ impl Hunt {
                 self.trials(space, seed, cache).map(|trials| sum(space, seed, &trials))
             });
             // Without a result for this seed, later seeds would wait forever.
-            let result = catch_unwind(run).unwrap_or_else(|_| {
-                Err(format!("Retrial itself panicked in seed {seed} of {}", space.name))
-            });
+            let result = catch_unwind(run)
+                .unwrap_or_else(|_| Err(HuntError::Panicked { seed, space: space.name.clone() }));
             queue.lock().add(number, result);
         }
     }
@@ -192,7 +197,7 @@ impl Hunt {
         space: &SearchSpace,
         seed: u64,
         cache: &CoverageCache,
-    ) -> Result<Vec<Examined>, String> {
+    ) -> Result<Vec<Examined>, HuntError> {
         let mut trials = vec![Examined::run(&space.plan(seed)?, seed)];
         if !space.is_generated() || self.variations == 0 {
             return Ok(trials);
@@ -229,7 +234,7 @@ impl Hunt {
         window: RangeInclusive<u64>,
         cache: &CoverageCache,
         trials: &mut Vec<Examined>,
-    ) -> Result<(), String> {
+    ) -> Result<(), HuntError> {
         if trials.last().is_some_and(|last| !last.finds.is_empty()) {
             return Ok(());
         }

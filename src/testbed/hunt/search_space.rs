@@ -4,7 +4,22 @@ use std::sync::Arc;
 
 use retrial_campaign::{Campaign, Entry, campaigns, entries};
 use retrial_plan::{EventName, Expectation, Guarantee, Obstacle, Part, Plan, Trigger};
-use retrial_scenario::{Scenario, nearest, to_toml};
+use retrial_scenario::{Problems, Scenario, nearest, to_toml};
+
+/// Why a hunt cannot begin or continue.
+#[derive(Debug, thiserror::Error)]
+#[allow(missing_docs, reason = "the messages describe the variants")]
+pub enum HuntError {
+    #[error(
+        "`{name}` is not a file, campaign or historical bug: {}`retrial hunt --list` lists them",
+        .nearest.map(|it| format!("did you mean `{it}`? ")).unwrap_or_default()
+    )]
+    UnknownName { name: String, nearest: Option<&'static str> },
+    #[error("--set does not fit the plan of seed {seed}:\n{problems}")]
+    Overrides { seed: u64, problems: Problems },
+    #[error("Retrial itself panicked in seed {seed} of {space}")]
+    Panicked { seed: u64, space: String },
+}
 
 /// A search space, which maps each seed to a plan.
 pub struct SearchSpace {
@@ -36,7 +51,7 @@ impl SearchSpace {
     ///
     /// # Errors
     /// Fails if the name is unknown, and suggests the nearest one.
-    pub fn named(name: &str, overrides: &[String]) -> Result<SearchSpace, String> {
+    pub fn named(name: &str, overrides: &[String]) -> Result<SearchSpace, HuntError> {
         let overrides = overrides.to_vec();
         let entries = entries();
         let plans = if let Some(campaign) = campaigns().into_iter().find(|it| it.name == name) {
@@ -46,10 +61,7 @@ impl SearchSpace {
         } else {
             let names = campaigns().into_iter().map(|campaign| campaign.name);
             let near = nearest(name, names.chain(entries.iter().map(|entry| entry.name)));
-            let help = near.map(|near| format!("did you mean `{near}`? ")).unwrap_or_default();
-            return Err(format!(
-                "`{name}` is not a file, campaign or historical bug: {help}`retrial hunt --list` lists them"
-            ));
+            return Err(HuntError::UnknownName { name: name.to_owned(), nearest: near });
         };
         Ok(SearchSpace { name: name.to_owned(), plans, release: None })
     }
@@ -80,7 +92,7 @@ impl SearchSpace {
     ///
     /// # Errors
     /// Fails if the overrides are not valid for that plan.
-    pub fn plan(&self, seed: u64) -> Result<Arc<Plan>, String> {
+    pub fn plan(&self, seed: u64) -> Result<Arc<Plan>, HuntError> {
         let (campaign, historical_bug, overrides) = match &self.plans {
             Plans::File(plan) => return Ok(Arc::clone(plan)),
             Plans::Generated { campaign, historical_bug, overrides } => {
@@ -92,14 +104,13 @@ impl SearchSpace {
             (entry.restore)(&mut plan);
             // The bug's settings may violate other guarantees too, and the hunt would stop at one of those.
             plan.expectations.retain(|expectation| {
-                matches!(expectation, Expectation::Guarantee { guarantee, .. } if entry.violates.contains(guarantee) || *guarantee == Guarantee::ProtocolConformance)
+                let Expectation::Guarantee { guarantee, .. } = expectation else { return false };
+                entry.violates.contains(guarantee) || *guarantee == Guarantee::ProtocolConformance
             });
         }
         if !overrides.is_empty() {
             let loaded = Scenario::load(&plan.name, &plan.name, &to_toml(&plan), overrides);
-            let scenario = loaded.map_err(|problems| {
-                format!("--set does not fit the plan of seed {seed}:\n{problems}")
-            })?;
+            let scenario = loaded.map_err(|problems| HuntError::Overrides { seed, problems })?;
             plan = Arc::unwrap_or_clone(scenario.plan);
         }
         if let Some(release) = &self.release {

@@ -45,6 +45,16 @@ pub fn check_host() -> Result<(), HostError> {
     Ok(())
 }
 
+/// Why a trial has no directories for its programs.
+#[derive(Debug, thiserror::Error)]
+#[allow(missing_docs, reason = "the messages describe the variants")]
+pub enum DirectoriesError {
+    #[error(transparent)]
+    Host(#[from] HostError),
+    #[error("the programs can have no folder: {0}")]
+    Create(io::Error),
+}
+
 /// The directories of one trial, which are removed on drop or when this process is killed.
 #[derive(Debug)]
 pub struct TrialDirectories {
@@ -59,12 +69,11 @@ impl TrialDirectories {
     ///
     /// # Errors
     /// Fails if it cannot be created, or if this host cannot run its programs.
-    pub fn new(plan: &Plan, seed: u64) -> Result<Self, String> {
+    pub fn new(plan: &Plan, seed: u64) -> Result<Self, DirectoriesError> {
         if !plan.run.real_time {
-            check_host().map_err(|error| error.to_string())?;
+            check_host()?;
         }
-        Self::create(plan, seed)
-            .map_err(|error| format!("the programs can have no folder: {error}"))
+        Self::create(plan, seed).map_err(DirectoriesError::Create)
     }
 
     fn create(plan: &Plan, seed: u64) -> io::Result<Self> {

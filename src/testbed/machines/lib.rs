@@ -32,7 +32,7 @@ pub use contents::{
     Segments, StoredBatch, contents, contents_and_transactions, segments, stored_batch,
     transactions,
 };
-pub use directories::{TrialDirectories, check_host};
+pub use directories::{DirectoriesError, TrialDirectories, check_host};
 pub use jvm_options::{JAVA_TOOL_OPTIONS, add_jvm_option};
 pub use machines::{Deployment, Exit, Machines, Order, Program, Status};
 pub use network::with_host_names;

@@ -14,10 +14,12 @@
 //! | `security`, `trust` | TLS and SASL on its connections |
 //! | `caller` | simulated HTTP clients that call it |
 //! | `state` | runs the queries and commands of expectations |
+//! | `error` | why a program cannot be installed |
 
 mod caller;
 mod catch_all;
 mod disk;
+mod error;
 mod exchanges;
 mod handshake;
 mod machine;

@@ -16,7 +16,8 @@ use retrial_history::{
 use retrial_kernel::{FileObserver, Hosts, MachineFiles, Observer, Output, Termination, Writer};
 use retrial_machines::{
     Deployment, Exit, StderrTail, TrialDirectories, Writers, add_jvm_option, failure,
-    java::switch_threads, real_time, shortened, with_host_names,
+    java::{AgentError, switch_threads},
+    real_time, shortened, with_host_names,
 };
 use retrial_plan::{Alias, Command, Environment, Plan, RealServer, Span, expand_member, host_name};
 use retrial_sinks::{Context, Line, Process, SentRecord, Sinks};
@@ -133,7 +134,9 @@ fn use_host_paths(program: &mut retrial_kernel::Program) -> io::Result<()> {
 
 impl RealProgram {
     /// Returns the command and the environment of the plan, with the changes of the latest `deploy`.
-    pub(super) fn current_version(&self) -> Result<(Command, Vec<(OsString, OsString)>), String> {
+    pub(super) fn current_version(
+        &self,
+    ) -> Result<(Command, Vec<(OsString, OsString)>), AgentError> {
         let Deployment { program, env } = self.context.trial.machines.deployment(&self.node);
         let mut given = self.environment.clone();
         given.extend(env);
@@ -200,7 +203,7 @@ impl RealProgram {
             Role::Server { has_kind: true } => files,
             _ => MachineFiles { unlisted: own_files(&source), source: Some(source), ..files },
         };
-        let (command, environment) = self.current_version()?;
+        let (command, environment) = self.current_version().map_err(|error| error.to_string())?;
         let mut program = retrial_kernel::Program {
             file: command.first().map(PathBuf::from).unwrap_or_default(),
             arguments: command.iter().skip(1).cloned().collect(),

@@ -7,7 +7,7 @@ use retrial_history::NodeName;
 use retrial_machines::{Exit, Program};
 use retrial_sinks::{RETRY_INTERVAL, Server, SetupError};
 
-use crate::{machine::RealProgram, set::Programs};
+use crate::{error::InstallError, machine::RealProgram, set::Programs};
 
 /// All servers of a trial, in the order of the plan.
 pub struct Servers(Vec<Arc<Server>>);
@@ -17,7 +17,7 @@ impl Servers {
     ///
     /// # Errors
     /// Fails if the thread-switching agent cannot be built.
-    pub fn add(programs: &Programs) -> Result<Self, String> {
+    pub fn add(programs: &Programs) -> Result<Self, InstallError> {
         let context = &programs.context;
         let mut servers = Vec::new();
         for (name, plan) in &context.trial.plan.servers {

@@ -8,7 +8,7 @@ use retrial_plan::{Command, Environment, ServerPlan, Span};
 use retrial_sinks::{Context, Sinks};
 
 use crate::machine::{ProgramObservers, RealProgram, Role, Shared};
-use crate::{disk::is_disk_at_risk, probe::Probes, security::Security};
+use crate::{disk::is_disk_at_risk, error::InstallError, probe::Probes, security::Security};
 
 /// The delay before a server that has failed is restarted.
 const SERVER_RESTART: Span = Span::from_millis(1_000);
@@ -29,7 +29,7 @@ impl Programs {
     ///
     /// # Errors
     /// Fails if the certificates or the thread-switching agent cannot be made.
-    pub fn add(trial: &Context, sinks: &Sinks, probes: &Probes) -> Result<Self, String> {
+    pub fn add(trial: &Context, sinks: &Sinks, probes: &Probes) -> Result<Self, InstallError> {
         let plan = &trial.plan;
         let context = Arc::new(Shared {
             trial: trial.clone(),
@@ -38,7 +38,7 @@ impl Programs {
             watches: ProgramObservers::default(),
             probes: probes.clone(),
             exchanges: Arc::default(),
-            security: Arc::new(Security::new(plan)?),
+            security: Arc::new(Security::new(plan).map_err(InstallError::Certificate)?),
         });
         if plan.has_programs() {
             trial.machines.recorder.watch(Arc::new(context.watches.clone()));
@@ -107,7 +107,7 @@ impl Programs {
     ///
     /// # Errors
     /// Fails if the thread-switching agent cannot be built.
-    pub(crate) fn install(&self, real: &RealProgram, program: Program) -> Result<(), String> {
+    pub(crate) fn install(&self, real: &RealProgram, program: Program) -> Result<(), InstallError> {
         real.current_version()?;
         let Context { plan, machines, .. } = &self.context.trial;
         machines.add(real.node.clone(), program);
@@ -118,7 +118,7 @@ impl Programs {
         Ok(())
     }
 
-    fn install_client(&self, real: RealProgram) -> Result<(), String> {
+    fn install_client(&self, real: RealProgram) -> Result<(), InstallError> {
         let real = Arc::new(real);
         let shared = Arc::clone(&real);
         self.install(

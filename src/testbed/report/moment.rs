@@ -19,16 +19,25 @@ pub enum Moment {
     After(EventId),
 }
 
-impl FromStr for Moment {
-    type Err = String;
+/// Why a moment cannot be shown.
+#[derive(PartialEq, Eq, Debug, thiserror::Error)]
+#[allow(missing_docs, reason = "the messages describe the variants")]
+pub enum MomentError {
+    #[error("`{0}` is neither a time like 12.5s nor an event like e212")]
+    Malformed(String),
+    #[error("the trial has no event at {moment}: it has e0 to e{last}, and ends at {end}")]
+    OutOfRange { moment: Moment, last: usize, end: Moment },
+}
 
-    fn from_str(text: &str) -> Result<Self, String> {
+impl FromStr for Moment {
+    type Err = MomentError;
+
+    fn from_str(text: &str) -> Result<Self, MomentError> {
         if let Some(Ok(id)) = text.strip_prefix('e').map(str::parse) {
             return Ok(Moment::After(EventId(id)));
         }
         let time: Result<Span, _> = text.parse();
-        let time = time
-            .map_err(|_| format!("`{text}` is neither a time like 12.5s nor an event like e212"))?;
+        let time = time.map_err(|_| MomentError::Malformed(text.to_owned()))?;
         Ok(Moment::At(u64::try_from(time.0.as_nanos()).unwrap_or(u64::MAX)))
     }
 }
@@ -43,7 +52,7 @@ impl fmt::Display for Moment {
 }
 
 /// Renders the timeline up to the moment, and the state of the cluster then. Fails if the trial has no event there.
-pub fn moment(report: &Report, moment: Moment, layout: &Layout) -> Result<String, String> {
+pub fn moment(report: &Report, moment: Moment, layout: &Layout) -> Result<String, MomentError> {
     let trial = &report.trial;
     let events = &trial.history.events;
     let upto = match moment {
@@ -52,8 +61,8 @@ pub fn moment(report: &Report, moment: Moment, layout: &Layout) -> Result<String
     };
     let last = events.get(..upto).and_then(<[Event]>::last).ok_or_else(|| {
         let last = events.len().saturating_sub(1);
-        let end = text::time(events.last().map_or(0, |event| event.at));
-        format!("the trial has no event at {moment}: it has e0 to e{last}, and ends at {end}")
+        let end = Moment::At(events.last().map_or(0, |event| event.at));
+        MomentError::OutOfRange { moment, last, end }
     })?;
     // Verdicts are dropped, because their evidence may lie after the moment.
     let mut before = Report { trial: trial.clone(), entries: Vec::new() };

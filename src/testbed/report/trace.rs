@@ -210,6 +210,13 @@ fn without_line(error: &serde_json::Error) -> String {
     }
 }
 
+/// The directory of this scenario file, which has the programs of a recording, is missing.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "its programs are beside {0}, which was not found: replay it from the directory of that run"
+)]
+pub struct ProgramsNotFound(String);
+
 impl Recording {
     /// Points the plan at the scenario's directory, from which its programs are copied. That is the first of these that
     /// has the scenario file: the recorded path as seen from the current directory or one above it, as in another
@@ -217,7 +224,7 @@ impl Recording {
     ///
     /// # Errors
     /// Fails if the plan has programs and there is no such directory.
-    pub fn locate(&mut self, trace: &Path) -> Result<(), String> {
+    pub fn locate(&mut self, trace: &Path) -> Result<(), ProgramsNotFound> {
         if !self.plan.has_programs() {
             return Ok(());
         }
@@ -230,10 +237,7 @@ impl Recording {
         let found = places.into_iter().find(|place| place.join(name).is_file());
         // The scenario file itself is not needed, and may have been removed.
         let found = found.or_else(|| self.folder.as_ref().map(Into::into)).filter(|it| it.is_dir());
-        let found = found.ok_or_else(|| {
-            let file = &self.origin.file;
-            format!("its programs are beside {file}, which was not found: replay it from the directory of that run")
-        })?;
+        let found = found.ok_or_else(|| ProgramsNotFound(self.origin.file.clone()))?;
         Arc::make_mut(&mut self.plan).folder = found.to_string_lossy().into_owned();
         Ok(())
     }

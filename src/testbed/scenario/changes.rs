@@ -22,11 +22,21 @@ pub struct Setting {
     pub meaning: String,
 }
 
+/// Why the settings of a file cannot be listed or compared.
+#[derive(Debug, thiserror::Error)]
+#[allow(missing_docs, reason = "the messages describe the variants")]
+pub enum SettingsError {
+    #[error("{}", .0.message())]
+    Syntax(toml::de::Error),
+    #[error("`{0}` is not a setting: only the settings of topics, clients and brokers may change")]
+    NotASetting(String),
+}
+
 /// Returns the settings in a file, in source order.
 ///
 /// # Errors
-/// Returns the parser's message if the file is not valid TOML.
-pub fn settings_of(text: &str) -> Result<Vec<Setting>, String> {
+/// Fails if the file is not valid TOML.
+pub fn settings_of(text: &str) -> Result<Vec<Setting>, SettingsError> {
     let all = explanations();
     let mut found = Vec::new();
     for (key, value) in in_order(text)? {
@@ -47,8 +57,8 @@ pub fn settings_of(text: &str) -> Result<Vec<Setting>, String> {
 /// Returns the keys of the settings that `after` changes, adds or removes.
 ///
 /// # Errors
-/// Returns a message if anything other than a setting differs, or if either file is not valid TOML.
-pub fn changed_settings(before: &str, after: &str) -> Result<Vec<String>, String> {
+/// Fails if anything other than a setting differs, or if either file is not valid TOML.
+pub fn changed_settings(before: &str, after: &str) -> Result<Vec<String>, SettingsError> {
     let before = leaves(before)?;
     let after = leaves(after)?;
     let keys = before.keys().chain(after.keys().filter(|key| !before.contains_key(*key)));
@@ -56,9 +66,7 @@ pub fn changed_settings(before: &str, after: &str) -> Result<Vec<String>, String
         keys.filter(|key| before.get(*key) != after.get(*key)).cloned().collect();
     changed.sort();
     match changed.iter().find(|key| !is_setting(key)) {
-        Some(key) => Err(format!(
-            "`{key}` is not a setting: only the settings of topics, clients and brokers may change"
-        )),
+        Some(key) => Err(SettingsError::NotASetting(key.clone())),
         None => Ok(changed),
     }
 }
@@ -76,14 +84,14 @@ fn is_setting(key: &str) -> bool {
 }
 
 /// Returns all non-table values by their dotted keys.
-fn leaves(text: &str) -> Result<SortedMap<String, Value>, String> {
+fn leaves(text: &str) -> Result<SortedMap<String, Value>, SettingsError> {
     Ok(in_order(text)?.into_iter().collect())
 }
 
 /// Returns all non-table values with their dotted keys, in source order.
-fn in_order(text: &str) -> Result<Vec<(String, Value)>, String> {
+fn in_order(text: &str) -> Result<Vec<(String, Value)>, SettingsError> {
     let mut found = Vec::new();
-    let root: Table = text.parse().map_err(|error: toml::de::Error| error.message().to_owned())?;
+    let root: Table = text.parse().map_err(SettingsError::Syntax)?;
     add("", root, &mut found);
     Ok(found)
 }
@@ -129,7 +137,12 @@ mod tests {
     #[test]
     fn nothing_but_settings_may_change() {
         let fewer = FILE.replace("records = 10", "records = 1");
-        assert!(changed_settings(FILE, &fewer).unwrap_err().contains("`producers.shop.records`"));
+        assert!(
+            changed_settings(FILE, &fewer)
+                .unwrap_err()
+                .to_string()
+                .contains("`producers.shop.records`")
+        );
         assert!(changed_settings(FILE, "[").is_err());
     }
 

@@ -42,7 +42,7 @@ mod variants;
 #[cfg(test)]
 mod tests;
 
-pub use changes::{Setting, changed_settings, settings_of};
+pub use changes::{Setting, SettingsError, changed_settings, settings_of};
 pub use explain::{explain, explanations, vocabulary};
 pub use glossary::{Explanation, nearest};
 pub use load::{Scenario, below_current_directory};

@@ -19,8 +19,8 @@ pub fn to_toml(plan: &Plan) -> String {
 ///
 /// # Errors
 /// Fails if the plan has a value that TOML cannot represent, such as an integer of 64 bits.
-pub fn try_to_toml(plan: &Plan) -> Result<String, String> {
-    let written = Table::try_from(plan).map_err(|error| error.to_string())?;
+pub fn try_to_toml(plan: &Plan) -> Result<String, toml::ser::Error> {
+    let written = Table::try_from(plan)?;
     let mut text = format!("scenario = {VERSION}\n");
     for (key, value) in written {
         match value {

@@ -89,11 +89,25 @@ impl Context {
     }
 
     /// Returns a directory of the trial that no program can write to.
-    pub(crate) fn scratch_directory(&self) -> Result<PathBuf, String> {
-        let directories = self.directories.as_ref().ok_or("the plan has no programs")?;
+    pub(crate) fn scratch_directory(&self) -> Result<PathBuf, StartError> {
+        let directories = self.directories.as_ref().ok_or(StartError::NoPrograms)?;
         let made = directories.of_machine("trial");
-        made.map(|(directory, _)| directory).map_err(|error| format!("it has no folder: {error}"))
+        made.map(|(directory, _)| directory).map_err(StartError::Directory)
     }
+}
+
+/// Why a sink cannot be created.
+#[derive(Debug, thiserror::Error)]
+#[allow(missing_docs, reason = "the messages describe the variants")]
+pub enum StartError {
+    #[error(transparent)]
+    Pattern(#[from] regex::Error),
+    #[error("{0}")]
+    MalformedCall(String),
+    #[error("the plan has no programs")]
+    NoPrograms,
+    #[error("it has no folder: {0}")]
+    Directory(std::io::Error),
 }
 
 /// Returns the match of an output whose whole content is this effect.

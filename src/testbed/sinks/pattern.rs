@@ -35,13 +35,13 @@ pub(crate) struct Pattern {
 
 impl Pattern {
     /// Compiles the pattern of a line.
-    pub fn of_line(text: &str, effect: EffectMatch) -> Result<Self, String> {
-        Pattern::new(text.trim(), false, effect).map_err(|error| error.to_string())
+    pub fn of_line(text: &str, effect: EffectMatch) -> Result<Self, regex::Error> {
+        Pattern::new(text.trim(), false, effect)
     }
 
     /// Compiles the pattern of a URL path, in which a placeholder matches within one segment.
-    pub fn of_path(text: &str, effect: EffectMatch) -> Result<Self, String> {
-        Pattern::new(text.trim_end_matches('/'), true, effect).map_err(|error| error.to_string())
+    pub fn of_path(text: &str, effect: EffectMatch) -> Result<Self, regex::Error> {
+        Pattern::new(text.trim_end_matches('/'), true, effect)
     }
 
     fn new(text: &str, is_path: bool, effect: EffectMatch) -> Result<Self, regex::Error> {

@@ -5,7 +5,7 @@ use std::{path::Path, sync::Arc};
 use retrial_kernel::{FileCall, FileChange, FileObserver, Files};
 use retrial_plan::Plan;
 
-use crate::context::Context;
+use crate::context::{Context, StartError};
 use crate::dialogue::{Dialogue, Turns};
 use crate::sink::{Factory, Pending, SetupError, Sink};
 
@@ -38,7 +38,7 @@ impl Prepared {
     ///
     /// # Errors
     /// Fails if a pattern is invalid, or if a directory cannot be created.
-    pub fn start(self, context: &Context) -> Result<Sinks, String> {
+    pub fn start(self, context: &Context) -> Result<Sinks, StartError> {
         self.0.into_iter().map(|factory| factory(context)).collect::<Result<_, _>>().map(Sinks)
     }
 }

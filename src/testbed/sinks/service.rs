@@ -9,7 +9,7 @@ use retrial_machines::{Exit, Program, sample};
 use retrial_plan::{RoutePlan, ServiceKind, ServicePlan};
 use retrial_sim::Probability;
 
-use crate::context::Context;
+use crate::context::{Context, StartError};
 use crate::dialogue::Dialogue;
 use crate::sink::{SetupError, Sink};
 
@@ -66,8 +66,8 @@ struct Services(Vec<(Arc<Service>, Arc<dyn Protocol>)>);
 pub(crate) fn install<P: Protocol + 'static>(
     context: &Context,
     kinds: &[ServiceKind],
-    protocol: impl Fn(Arc<Service>) -> Result<P, String>,
-) -> Result<Arc<dyn Sink>, String> {
+    protocol: impl Fn(Arc<Service>) -> Result<P, StartError>,
+) -> Result<Arc<dyn Sink>, StartError> {
     let mut simulated = Vec::new();
     for (name, plan) in context.plan.services.iter().filter(|(_, it)| kinds.contains(&it.kind)) {
         let service = Arc::new(Service {

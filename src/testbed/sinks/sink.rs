@@ -8,13 +8,16 @@ use retrial_kernel::FileObserver;
 use retrial_plan::{Command, StateExpectation};
 use retrial_wire::Payload;
 
-use crate::{context::Context, dialogue::Dialogue};
+use crate::{
+    context::{Context, StartError},
+    dialogue::Dialogue,
+};
 
 /// A machine's name, and what is wrong with its set-up.
 pub type SetupError = (NodeName, String);
 
 /// Creates a sink in the simulation, before the machines of real programs exist.
-pub(crate) type Factory = Box<dyn FnOnce(&Context) -> Result<Arc<dyn Sink>, String> + Send>;
+pub(crate) type Factory = Box<dyn FnOnce(&Context) -> Result<Arc<dyn Sink>, StartError> + Send>;
 
 /// One run of a real program.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]

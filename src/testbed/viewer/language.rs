@@ -84,9 +84,9 @@ impl Catalogue {
         catalogue
     }
 
-    /// Adds the lesson texts from a TOML document. Fails with the parser's message.
-    pub fn add(&mut self, file: &str) -> Result<(), String> {
-        let Texts { text } = toml::from_str(file).map_err(|error| error.to_string())?;
+    /// Adds the lesson texts from a TOML document. Fails if it is malformed.
+    pub fn add(&mut self, file: &str) -> Result<(), toml::de::Error> {
+        let Texts { text } = toml::from_str(file)?;
         let texts = text.into_iter().map(|text| (plain(&text.en), text.zh.trim().to_owned()));
         self.whole.extend(texts);
         Ok(())

@@ -24,6 +24,11 @@ const SOURCES: [(&str, &str); 2] = [
 /// The bytecode library. This version supports the class files of Java 25.
 const ASM: [&str; 3] = ["org.ow2.asm", "asm", "9.8"];
 
+/// The agent cannot be built.
+#[derive(Debug, thiserror::Error)]
+#[error("thread-switches needs Maven and a JDK: {0}")]
+pub struct AgentError(io::Error);
+
 /// Attaches the agent to every JVM that starts with this environment.
 ///
 /// # Errors
@@ -31,9 +36,8 @@ const ASM: [&str; 3] = ["org.ow2.asm", "asm", "9.8"];
 pub fn switch_threads(
     probability: f64,
     environment: &mut Vec<(OsString, OsString)>,
-) -> Result<(), String> {
-    let agent =
-        prepare().map_err(|error| format!("thread-switches needs Maven and a JDK: {error}"))?;
+) -> Result<(), AgentError> {
+    let agent = prepare().map_err(AgentError)?;
     add_jvm_option(environment, &format!("-javaagent:{}={probability}", agent.display()));
     Ok(())
 }

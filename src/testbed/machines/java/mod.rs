@@ -4,5 +4,5 @@
 mod agent;
 mod tools;
 
-pub use agent::switch_threads;
+pub use agent::{AgentError, switch_threads};
 pub use tools::{JARS, cached_directory, compile, download, run};

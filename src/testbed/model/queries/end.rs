@@ -9,6 +9,18 @@ use retrial_types::TopicPartition;
 use crate::clients::machine_of;
 use crate::model::Model;
 
+/// Why the state that an expectation is about is unknown.
+#[derive(Debug, thiserror::Error)]
+#[allow(missing_docs, reason = "the messages describe the variants")]
+pub enum UnknownState<'a> {
+    #[error("{}", cut_off_reason(.client, .what, .key))]
+    CutOff { client: &'a str, what: &'a str, key: &'a str },
+    #[error("the trial did not reach its end")]
+    Unfinished,
+    #[error("{0}")]
+    Unreadable(&'a str),
+}
+
 /// The reason why the history lacks the final logs and offsets.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub enum MissingFinalState<'a> {
@@ -84,17 +96,19 @@ impl<'a> Model<'a> {
     ///
     /// # Errors
     /// Says why it is unknown: it could not be read, or the trial stopped waiting for a client that could have changed it.
-    pub fn inspected(&self, expectation: usize, is_reference: bool) -> Result<&'a str, String> {
+    pub fn inspected(
+        &self,
+        expectation: usize,
+        is_reference: bool,
+    ) -> Result<&'a str, UnknownState<'a>> {
         if let Some(TrialEvent::CutOff { client, what, key }) =
             self.last_cut_off().and_then(|event| event.kind.trial())
         {
-            return Err(cut_off_reason(client, what, key));
+            return Err(UnknownState::CutOff { client, what, key });
         }
-        let result = *self
-            .inspected
-            .get(&(expectation, is_reference))
-            .ok_or("the trial did not reach its end")?;
-        result.map_err(str::to_owned)
+        let result =
+            *self.inspected.get(&(expectation, is_reference)).ok_or(UnknownState::Unfinished)?;
+        result.map_err(UnknownState::Unreadable)
     }
 
     /// Returns why the history lacks the final logs and offsets; `None` if it has them.

@@ -31,11 +31,7 @@ pub struct Authority {
 
 impl Authority {
     /// Issues the certificate for these host names and IP addresses.
-    pub(super) fn new(hosts: Vec<String>) -> Result<Authority, String> {
-        Self::issue(hosts).map_err(|error| format!("no certificate can be made: {error}"))
-    }
-
-    fn issue(hosts: Vec<String>) -> Result<Authority, rcgen::Error> {
+    pub(super) fn new(hosts: Vec<String>) -> Result<Authority, rcgen::Error> {
         let (own_key, server_key) = (Key::numbered(2), Key::numbered(3));
         let mut own = CertificateParams::default();
         own.distinguished_name.push(DnType::CommonName, "Retrial CA");

@@ -24,7 +24,7 @@ pub struct Security {
 impl Security {
     /// # Errors
     /// Fails if a host name cannot be in a certificate.
-    pub fn new(plan: &Arc<Plan>) -> Result<Self, String> {
+    pub fn new(plan: &Arc<Plan>) -> Result<Self, rcgen::Error> {
         let mut brokers = bootstrap(plan);
         brokers
             .extend(plan.added_brokers().iter().map(|(name, _)| Address::new(*name, BROKER_PORT)));

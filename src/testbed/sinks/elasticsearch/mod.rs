@@ -30,12 +30,15 @@ use self::{node::Product, store::Store};
 use crate::content::decompress;
 use crate::http::{Api, Call, Failure, HttpServer, Request, Response, unescape};
 use crate::service::{MAX_REQUEST_BYTES, Service, install};
-use crate::{context::Context, sink::Sink};
+use crate::{
+    context::{Context, StartError},
+    sink::Sink,
+};
 
 #[derive(Default)]
 struct Elasticsearch(Lock<Store>);
 
-pub(crate) fn start(context: &Context) -> Result<Arc<dyn Sink>, String> {
+pub(crate) fn start(context: &Context) -> Result<Arc<dyn Sink>, StartError> {
     install(context, &[ServiceKind::Elasticsearch], |service| {
         HttpServer::new(service, Some(Arc::new(Elasticsearch::default())))
     })

@@ -4,7 +4,7 @@ use retrial_history::{Change, EffectMatch, Output, Purpose};
 use retrial_plan::{Observable, ServiceCall, ServiceKind};
 
 use super::message::Request;
-use crate::context::{Context, whole_match};
+use crate::context::{Context, StartError, whole_match};
 use crate::pattern::Pattern;
 
 /// Describes the calls to one service.
@@ -16,11 +16,11 @@ pub(super) struct Calls {
 }
 
 impl Calls {
-    pub fn new(context: &Context, service: &str) -> Result<Self, String> {
+    pub fn new(context: &Context, service: &str) -> Result<Self, StartError> {
         let mut declared = Vec::new();
         for observable in context.observables() {
             let Observable::Call(call) = observable else { continue };
-            let call: ServiceCall = call.parse()?;
+            let call: ServiceCall = call.parse().map_err(StartError::MalformedCall)?;
             if call.service == service {
                 declared
                     .push((call.method, Pattern::of_path(&call.path, whole_match(observable))?));

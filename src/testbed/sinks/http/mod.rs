@@ -18,9 +18,13 @@ pub(crate) use self::api::{Api, Call, Failure};
 pub use self::message::{MAX_HEADERS, chunked};
 pub(crate) use self::message::{Request, Response, chunks, unescape};
 pub(crate) use self::server::HttpServer;
-use crate::{context::Context, service::install, sink::Sink};
+use crate::{
+    context::{Context, StartError},
+    service::install,
+    sink::Sink,
+};
 
-pub(crate) fn start(context: &Context) -> Result<Arc<dyn Sink>, String> {
+pub(crate) fn start(context: &Context) -> Result<Arc<dyn Sink>, StartError> {
     let kinds = [ServiceKind::Http, ServiceKind::SchemaRegistry];
     install(context, &kinds, |service| HttpServer::new(service, None))
 }

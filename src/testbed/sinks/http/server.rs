@@ -14,6 +14,7 @@ use super::calls::Calls;
 use super::dialogue::HttpDialogue;
 use super::message::{Request, Response, read_request};
 use super::relay::{connect, relay};
+use crate::context::StartError;
 use crate::dialogue::Dialogue;
 use crate::service::{Connection, Outcome, Protocol, Service, rejection};
 
@@ -45,7 +46,7 @@ impl Protocol for HttpServer {
 }
 
 impl HttpServer {
-    pub fn new(service: Arc<Service>, api: Option<Arc<dyn Api>>) -> Result<Self, String> {
+    pub fn new(service: Arc<Service>, api: Option<Arc<dyn Api>>) -> Result<Self, StartError> {
         let calls = Calls::new(&service.context, &service.name)?;
         Ok(HttpServer { service, api, calls, known: Lock::default() })
     }

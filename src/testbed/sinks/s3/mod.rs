@@ -22,12 +22,15 @@ use retrial_plan::ServiceKind;
 use self::{store::Store, target::Target};
 use crate::http::{Api, Call, Failure, HttpServer, Request, Response, chunks};
 use crate::service::{Service, install};
-use crate::{context::Context, sink::Sink};
+use crate::{
+    context::{Context, StartError},
+    sink::Sink,
+};
 
 #[derive(Default)]
 struct S3(Lock<Store>);
 
-pub(crate) fn start(context: &Context) -> Result<Arc<dyn Sink>, String> {
+pub(crate) fn start(context: &Context) -> Result<Arc<dyn Sink>, StartError> {
     install(context, &[ServiceKind::S3], |it| HttpServer::new(it, Some(Arc::new(S3::default()))))
 }
 

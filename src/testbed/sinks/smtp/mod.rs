@@ -16,7 +16,11 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 use self::mail::Mail;
 use self::session::{CLOSING, SEND_DATA, Session, Step};
 use crate::service::{Connection, Outcome, Protocol, Service, install, rejection};
-use crate::{context::Context, dialogue::Dialogue, sink::Sink};
+use crate::{
+    context::{Context, StartError},
+    dialogue::Dialogue,
+    sink::Sink,
+};
 
 struct Smtp {
     service: Arc<Service>,
@@ -25,7 +29,7 @@ struct Smtp {
     what: Arc<str>,
 }
 
-pub(crate) fn start(context: &Context) -> Result<Arc<dyn Sink>, String> {
+pub(crate) fn start(context: &Context) -> Result<Arc<dyn Sink>, StartError> {
     install(context, &[ServiceKind::Smtp], |service| {
         let destination = format!("mail via {}", service.name);
         Ok(Smtp { what: format!("DATA {destination}").into(), destination, service })

@@ -31,7 +31,7 @@ use retrial_types::SortedMap;
 
 use self::database::Database;
 use self::image::{MAGIC, Part};
-use crate::context::Context;
+use crate::context::{Context, StartError};
 use crate::local::{Local, Outbox, Store};
 use crate::sink::{SetupError, Sink};
 use crate::view::View;
@@ -53,7 +53,7 @@ struct OfMachine {
     has_too_many: bool,
 }
 
-pub(crate) fn start(context: &Context) -> Result<Arc<dyn Sink>, String> {
+pub(crate) fn start(context: &Context) -> Result<Arc<dyn Sink>, StartError> {
     let plan = &context.plan;
     let views = View::all(context, |name| !plan.servers.contains_key(name));
     let views: Vec<_> = views.into_iter().map(Arc::new).collect();

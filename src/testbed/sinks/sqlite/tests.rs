@@ -276,7 +276,10 @@ fn errors_say_whether_the_program_may_yet_mend_them() {
     writer.read();
     assert!(matches!(writer.query("select id from invoices"), Err(QueryError::Missing(_))));
     assert_eq!(check("select id from invoices;"), Ok(()));
-    assert_eq!(check("select order from invoices"), Err("near \"order\": syntax error".into()));
+    assert_eq!(
+        check("select order from invoices"),
+        Err(QueryError::Invalid("near \"order\": syntax error".into()))
+    );
 }
 
 #[test]

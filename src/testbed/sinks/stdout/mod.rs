@@ -10,7 +10,7 @@ use retrial_kernel::Output as Stream;
 use retrial_plan::{EffectPlan, Observable, truncated};
 
 use self::buffering::Buffering;
-use crate::context::{Context, whole_match};
+use crate::context::{Context, StartError, whole_match};
 use crate::pattern::Pattern;
 use crate::sink::{Line, Process, SentRecord, Sink};
 
@@ -30,7 +30,7 @@ struct Owner {
     buffering: Option<Lock<Buffering>>,
 }
 
-pub(crate) fn start(context: &Context) -> Result<Arc<dyn Sink>, String> {
+pub(crate) fn start(context: &Context) -> Result<Arc<dyn Sink>, StartError> {
     let compile = |effects: &[EffectPlan]| {
         let lines = effects.iter().filter_map(|it| match &it.observable {
             Observable::Line(text) => Some(Pattern::of_line(text, whole_match(&it.observable))),

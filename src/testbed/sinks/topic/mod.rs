@@ -5,12 +5,12 @@ use std::sync::Arc;
 use retrial_history::{Change, EventId, Output, Purpose};
 use retrial_plan::Observable;
 
-use crate::context::{Context, whole_match};
+use crate::context::{Context, StartError, whole_match};
 use crate::sink::{Process, SentRecord, Sink};
 
 struct Topics(Context);
 
-pub(crate) fn start(context: &Context) -> Result<Arc<dyn Sink>, String> {
+pub(crate) fn start(context: &Context) -> Result<Arc<dyn Sink>, StartError> {
     Ok(Arc::new(Topics(context.clone())))
 }
 

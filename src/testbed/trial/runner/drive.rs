@@ -156,6 +156,11 @@ pub(super) async fn drive(
     }
 }
 
+/// Attributes an error to the trial as a whole, since no single machine has caused it.
+fn of_trial(error: impl std::error::Error) -> SetupError {
+    ("trial".into(), error.to_string())
+}
+
 impl Drop for Driver {
     fn drop(&mut self) {
         self.machines.clear();
@@ -173,7 +178,6 @@ impl Driver {
         attributor: Option<Arc<Attributor>>,
     ) -> Result<Driver, SetupError> {
         let trial: NodeName = "trial".into();
-        let of_trial = |what| (trial.clone(), what);
         let machines = Machines::new(world.clone(), recorder.clone());
         let (actors, operations) = Actors::new(&plan);
         let actors = Arc::new(actors);
@@ -315,7 +319,7 @@ impl Driver {
         let deadline = self.world.now() + CLUSTER_HEALS_WITHIN;
         while self.world.now() < deadline {
             if let Some(created) = apache.topics() {
-                return created;
+                return created.map_err(|error| error.to_string());
             }
             self.world.sleep(POLL_INTERVAL).await;
         }

@@ -230,7 +230,8 @@ fn record_references(plan: &Plan, seed: u64, recorder: &Recorder) {
     let model = Model::of(&reference.history);
     let at = recorder.with(|history| history.events.last().map_or(0, |event| event.at));
     for (expectation, _) in states() {
-        let result = model.inspected(expectation, false).map(Into::into).map_err(Into::into);
+        let result = model.inspected(expectation, false);
+        let result = result.map(Into::into).map_err(|why| why.to_string().into());
         let state = FinalEvent::State { expectation, is_reference: true, result };
         recorder.record(at, &"trial".into(), None, state);
     }

@@ -150,7 +150,8 @@ impl Snapshot {
         let directories = match TrialDirectories::new(plan, SEED) {
             Ok(directories) => Arc::new(directories),
             Err(why) => {
-                return Snapshot { failure: Some((SETUP.into(), why)), ..Snapshot::default() };
+                let failure = Some((SETUP.into(), why.to_string()));
+                return Snapshot { failure, ..Snapshot::default() };
             }
         };
         let (trial, observations) =

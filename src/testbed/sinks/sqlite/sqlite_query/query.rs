@@ -177,10 +177,10 @@ fn authorise(AuthContext { action, .. }: AuthContext<'_>) -> Authorization {
 ///
 /// # Errors
 /// Returns the mistake, such as a syntax error.
-pub fn check(query: &str) -> Result<(), String> {
+pub fn check(query: &str) -> Result<(), QueryError> {
     let reader = Reader::empty().map_err(QueryError::from);
     match reader.and_then(|reader| reader.prepare(query).map(drop)) {
         Ok(()) | Err(QueryError::Missing(_)) => Ok(()),
-        Err(error) => Err(error.to_string()),
+        Err(error) => Err(error),
     }
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use retrial_history::NodeName;
-use retrial_machines::{Status, TrialDirectories};
+use retrial_machines::{DirectoriesError, Status, TrialDirectories};
 use retrial_plan::Plan;
 use retrial_programs::Observations;
 
@@ -55,7 +55,7 @@ impl Stage {
         &self,
         plan: &Plan,
         seed: u64,
-    ) -> Result<Arc<TrialDirectories>, String> {
+    ) -> Result<Arc<TrialDirectories>, DirectoriesError> {
         let (earlier, servers) = match self {
             Stage::Only => return TrialDirectories::new(plan, seed).map(Arc::new),
             Stage::Setup(directories, _) => return Ok(Arc::clone(directories)),
