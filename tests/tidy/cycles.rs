@@ -11,7 +11,7 @@ const ALLOWED: [(&str, &str); 11] = [
     ("log/append", "`Log` is one type in several files"),
     ("plan/action", "a plan is one type, whose parts name each other"),
     ("raft/candidate", "each role turns into the others"),
-    ("scenario/validate/clients", "the parts of a plan are checked against each other"),
+    ("scenario/validate/clients", "`Clients` is one type in two files"),
     ("sim/disk", "`World` owns the machines, and their disks and sockets crash with them"),
     ("sim/disk/faults", "the same, by file"),
     ("trial/nemesis/act", "`Nemesis` is one type in several files"),

@@ -6,7 +6,10 @@ use retrial_plan::{
 };
 
 use super::{
-    cursor::Cursor, programs, references::References, services::header, top_level::within,
+    cursor::{Cursor, within},
+    programs,
+    references::References,
+    services::header,
 };
 use crate::problem::{Findings, Place};
 

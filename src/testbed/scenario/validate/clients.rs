@@ -9,7 +9,10 @@ use retrial_types::{Pattern, TopicPartition};
 
 use super::settings::{self, CheckedSettings};
 use super::{
-    cursor::Cursor, programs, references::References, steps::awaited, top_level::within,
+    cursor::{Cursor, within},
+    programs,
+    references::References,
+    steps::awaited,
     transactions,
 };
 use crate::problem::{Findings, Place};

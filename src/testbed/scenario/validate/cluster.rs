@@ -4,7 +4,10 @@ use retrial_config::{BrokerConfig, Side};
 use retrial_plan::{ClusterPlan, Controllers, Plan, TopicPlan};
 
 use super::settings::{self, CheckedSettings};
-use super::{cursor::Cursor, names::Names, top_level::within};
+use super::{
+    cursor::{Cursor, within},
+    names::Names,
+};
 use crate::problem::{Findings, Place};
 
 /// Upper limits. Larger trials are slow and their reports unreadable, and campaigns and lessons need far less.

@@ -1,6 +1,8 @@
 //! Maps the parts of a plan back to their spans in the file.
 
-use crate::problem::Place;
+use std::ops::RangeInclusive;
+
+use crate::problem::{Findings, Place};
 use crate::tree::{Entry, Table, Value};
 
 static EMPTY: Table = Table { entries: Vec::new() };
@@ -57,5 +59,22 @@ impl<'t> Cursor<'t> {
 
     pub(super) fn item(self, key: &str, index: usize) -> Place {
         self.table.list(key).get(index).map_or_else(|| self.value(key), |node| node.place)
+    }
+}
+
+/// Reports a number outside the supported range.
+pub(super) fn within(
+    key: &str,
+    value: impl Into<i64>,
+    allowed: RangeInclusive<i64>,
+    at: Cursor<'_>,
+    found: &mut Findings,
+) {
+    let value = value.into();
+    if !allowed.contains(&value) {
+        let min = allowed.start();
+        let max = allowed.end();
+        let message = format!("`{key}` cannot be {value}: expected a number from {min} to {max}");
+        found.add(at.value(key), message);
     }
 }

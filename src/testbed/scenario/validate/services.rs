@@ -2,7 +2,10 @@
 
 use retrial_plan::{Plan, RoutePlan, ServicePlan};
 
-use super::{cluster::check_probability, cursor::Cursor, top_level::within};
+use super::{
+    cluster::check_probability,
+    cursor::{Cursor, within},
+};
 use crate::problem::{Findings, Place};
 
 /// The headers by which a client finds the end of a response.

@@ -8,7 +8,12 @@ use retrial_plan::{
 use retrial_types::{SortedMap, SortedSet};
 
 use super::cluster::{MAX_BROKERS, MAX_PARTITIONS, check_probability, placed};
-use super::{cursor::Cursor, programs, references::References, settings, top_level::within};
+use super::{
+    cursor::{Cursor, within},
+    programs,
+    references::References,
+    settings,
+};
 use crate::problem::{Findings, Place};
 
 pub(super) struct Steps<'n> {

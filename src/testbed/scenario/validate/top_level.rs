@@ -1,6 +1,6 @@
 //! Runs all checks on a plan, in the order in which files usually list its parts.
 
-use std::{ops::RangeInclusive, time::Duration};
+use std::time::Duration;
 
 use retrial_config::{BrokerConfig, Side};
 use retrial_plan::{ChaosFault, ChaosPlan, End, NodeRef, Plan, SetupPlan, Span};
@@ -179,22 +179,5 @@ fn profile(given: &str, top: Cursor<'_>, found: &mut Findings) {
             format!("only those of {PROFILE} are; `--kafka` runs a release of Apache Kafka")
         });
         found.add(top.value("kafka"), message).help(help);
-    }
-}
-
-/// Reports a number outside the supported range.
-pub(super) fn within(
-    key: &str,
-    value: impl Into<i64>,
-    allowed: RangeInclusive<i64>,
-    at: Cursor<'_>,
-    found: &mut Findings,
-) {
-    let value = value.into();
-    if !allowed.contains(&value) {
-        let min = allowed.start();
-        let max = allowed.end();
-        let message = format!("`{key}` cannot be {value}: expected a number from {min} to {max}");
-        found.add(at.value(key), message);
     }
 }

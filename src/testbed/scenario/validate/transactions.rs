@@ -4,8 +4,8 @@ use retrial_config::{ProducerConfig, Side};
 use retrial_plan::{App, EffectKind, GroupPlan, LoopStep, ProducerPlan, Subject, TextTemplate};
 
 use super::clients::{CLIENT_ID, Clients, check_template};
+use super::cursor::{Cursor, within};
 use super::settings::{self, CheckedSettings};
-use super::{cursor::Cursor, top_level::within};
 use crate::problem::Findings;
 
 const ID: &str = "transactional.id";
