@@ -4,7 +4,7 @@
 //! deliberately changes the course of trials must update them:
 //!
 //! ```text
-//! INSTA_UPDATE=always cargo test --test sims digests
+//! cargo insta test --accept --test sims -- digests
 //! ```
 
 use retrial_campaign::DELIVERY;

@@ -7,14 +7,15 @@ use similar::TextDiff;
 
 /// True if stale text is to be rewritten instead of reported.
 pub(crate) fn is_updating() -> bool {
-    env::var_os("UPDATE_EXPECT").is_some()
+    // `cargo insta test` sets it to `new`, or with `--check` to `no`.
+    env::var("INSTA_UPDATE").is_ok_and(|it| ["always", "new", "force"].contains(&it.as_str()))
 }
 
 /// Describes how committed text differs from current text.
 pub(crate) fn stale(place: &str, committed: &str, current: &str) -> String {
     let diff = TextDiff::from_lines(committed, current);
     let diff = diff.unified_diff().to_string();
-    format!("{place} is stale; run the test with UPDATE_EXPECT=1 to rewrite it\n{diff}")
+    format!("{place} is stale; `cargo insta test --accept --test docs` rewrites it\n{diff}")
 }
 
 /// Checks or rewrites a file of the repository. Differences that `mask` removes do not count.

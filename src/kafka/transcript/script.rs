@@ -1,11 +1,15 @@
 //! Parses a script, runs it, and compares the effects with the expected transcript.
 
-use std::{collections::BTreeSet, sync::Mutex};
-
-use expect_test::Expect;
-
-/// The transcripts that have already failed in this process.
-static FAILED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+/// Makes the argument of [`Player::plays`] from an inline snapshot, `@"..."`. The calling crate must depend on `insta`.
+#[macro_export]
+macro_rules! transcript {
+    (@$text:literal) => {
+        ($text, |played: &str| {
+            // Several tests may share a preamble.
+            insta::allow_duplicates! { insta::assert_snapshot!(played, @$text); }
+        })
+    };
+}
 
 /// A test driver that feeds script inputs to a state machine.
 pub trait Player: Sized {
@@ -14,26 +18,18 @@ pub trait Player: Sized {
 
     /// Runs the inputs of a transcript, and panics if the effects differ. Returns `self`, so that transcripts can be
     /// chained.
-    fn plays(mut self, transcript: Expect) -> Self {
-        let script = transcript.data().trim_start_matches('\n').trim_end();
+    fn plays(mut self, (script, assert_snapshot): (&str, fn(&str))) -> Self {
+        let script = script.trim_start_matches('\n').trim_end();
         let indent = script.len() - script.trim_start().len();
-        let lines: Vec<_> = script.lines().map(|line| line.get(indent..).unwrap_or("")).collect();
+        let lines = script.lines().map(|line| line.get(indent..).unwrap_or(""));
         let mut played = String::new();
-        for line in lines.iter().filter(|line| !line.starts_with(' ')) {
+        for line in lines.filter(|line| !line.starts_with(' ')) {
             played += &format!("{line}\n");
             for effect in Input::parse(line).iter().flat_map(|input| self.play(input)) {
                 played += &format!("    {effect}\n");
             }
         }
-        if played.lines().ne(lines) {
-            // `expect-test` corrupts a source file if it rewrites the same transcript twice.
-            let is_first = FAILED.lock().is_ok_and(|mut known| known.insert(script.to_owned()));
-            assert!(
-                is_first,
-                "this shared transcript differs; another test shows the diff:\n{played}"
-            );
-            transcript.assert_eq(&played);
-        }
+        assert_snapshot(&played);
         self
     }
 }

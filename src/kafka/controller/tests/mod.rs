@@ -22,7 +22,7 @@ use kafka_protocol::messages::{
 };
 use retrial_metadata::{Image, LeaderRecoveryState};
 use retrial_protocol::message::text;
-use retrial_transcript::{Player, expect};
+use retrial_transcript::{Player, transcript};
 
 use self::driver::{Driver, config, controller};
 use crate::prelude::*;

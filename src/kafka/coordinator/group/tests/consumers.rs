@@ -228,408 +228,408 @@ proptest! {
 
 #[test]
 fn a_partition_moves_when_its_owner_has_revoked_it() {
-    coordinator().with_two_consumers().plays(expect![[r#"
-        in a owns=t-0,t-1
-            + g a unrevoked in 2 [t-0@2] without [t-1@2]
-            * reconciling 3 t-0:a -t-1:a
-            a <- epoch 2 [t-0]
-        in b
-            + g b unreleased in 3 []
-            * reconciling 3 t-0:a -t-1:a
-            b <- epoch 3
-        in a
-            + g a stable in 3 [t-0@2]
-            * reconciling 3 t-0:a
-            a <- epoch 3
-        in b
-            + g b stable in 3 [t-1@3]
-            * assignment 3 t-0:a t-1:b
-            b <- epoch 3 [t-1]
-        in a
-            a <- epoch 3
-        show
-            Stable 3 of 3 with 2 members by uniform
-    "#]]);
+    coordinator().with_two_consumers().plays(transcript!(@r"
+    in a owns=t-0,t-1
+        + g a unrevoked in 2 [t-0@2] without [t-1@2]
+        * reconciling 3 t-0:a -t-1:a
+        a <- epoch 2 [t-0]
+    in b
+        + g b unreleased in 3 []
+        * reconciling 3 t-0:a -t-1:a
+        b <- epoch 3
+    in a
+        + g a stable in 3 [t-0@2]
+        * reconciling 3 t-0:a
+        a <- epoch 3
+    in b
+        + g b stable in 3 [t-1@3]
+        * assignment 3 t-0:a t-1:b
+        b <- epoch 3 [t-1]
+    in a
+        a <- epoch 3
+    show
+        Stable 3 of 3 with 2 members by uniform
+    "));
 }
 
 #[test]
 fn a_member_that_keeps_its_partitions_for_too_long_is_removed() {
-    coordinator().with_two_consumers().plays(expect![[r#"
-        in a rebalance=30000
-            + g a reads t
-            + g a unrevoked in 2 [t-0@2] without [t-1@2]
-            * reconciling 3 t-0:a -t-1:a
-            a <- epoch 2 [t-0]
-        tick 20s
-        in a owns=t-0,t-1
-            a <- epoch 2
-        in b
-            + g b unreleased in 3 []
-            * reconciling 3 t-0:a -t-1:a
-            b <- epoch 3
-        tick 20s
-            at 30.000s
-            + g a has nothing
-            + g a shall have nothing
-            + g a removed
-            + g epoch 4
-            * a left: it did not rejoin within the rebalance timeout
-            * rebalance: epoch 4 begins: a is gone
-            * reconciling 4
-        in a
-            a <- UNKNOWN_MEMBER_ID
-        in b
-            + g b shall have [t-0 t-1]
-            + g target 4
-            + g b stable in 4 [t-0@4 t-1@4]
-            * assignment 4 t-0:b t-1:b
-            b <- epoch 4 [t-0 t-1]
-    "#]]);
+    coordinator().with_two_consumers().plays(transcript!(@r"
+    in a rebalance=30000
+        + g a reads t
+        + g a unrevoked in 2 [t-0@2] without [t-1@2]
+        * reconciling 3 t-0:a -t-1:a
+        a <- epoch 2 [t-0]
+    tick 20s
+    in a owns=t-0,t-1
+        a <- epoch 2
+    in b
+        + g b unreleased in 3 []
+        * reconciling 3 t-0:a -t-1:a
+        b <- epoch 3
+    tick 20s
+        at 30.000s
+        + g a has nothing
+        + g a shall have nothing
+        + g a removed
+        + g epoch 4
+        * a left: it did not rejoin within the rebalance timeout
+        * rebalance: epoch 4 begins: a is gone
+        * reconciling 4
+    in a
+        a <- UNKNOWN_MEMBER_ID
+    in b
+        + g b shall have [t-0 t-1]
+        + g target 4
+        + g b stable in 4 [t-0@4 t-1@4]
+        * assignment 4 t-0:b t-1:b
+        b <- epoch 4 [t-0 t-1]
+    "));
 }
 
 #[test]
 fn a_heartbeat_that_waits_for_a_change_is_in_time() {
-    coordinator().with_one_consumer().plays(expect![[r#"
-        tick 43s
-        hold
-        in b topics=u
-            + g b reads u
-            + g epoch 3
-            + g b shall have []
-            + g target 3
-            + g b stable in 3 []
-        in a
-        tick 3s
-        flow
-            * b joined
-            * rebalance: epoch 3 begins: b joined
-            * reconciling 3 t-0:a t-1:a
-            b <- epoch 3 []
-            + g a stable in 3 [t-0@2 t-1@2]
-            * assignment 3 t-0:a t-1:a
-            a <- epoch 3
-        show
-            Stable 3 of 3 with 2 members by uniform
-    "#]]);
+    coordinator().with_one_consumer().plays(transcript!(@r"
+    tick 43s
+    hold
+    in b topics=u
+        + g b reads u
+        + g epoch 3
+        + g b shall have []
+        + g target 3
+        + g b stable in 3 []
+    in a
+    tick 3s
+    flow
+        * b joined
+        * rebalance: epoch 3 begins: b joined
+        * reconciling 3 t-0:a t-1:a
+        b <- epoch 3 []
+        + g a stable in 3 [t-0@2 t-1@2]
+        * assignment 3 t-0:a t-1:a
+        a <- epoch 3
+    show
+        Stable 3 of 3 with 2 members by uniform
+    "));
 }
 
 #[test]
 fn a_static_member_that_is_away_need_not_revoke_partitions() {
-    coordinator().plays(expect![[r#"
-        topics t=2
-        in a topics=t instance=i rebalance=10000
-            + g a reads t
-            + g epoch 2
-            + g a shall have [t-0 t-1]
-            + g target 2
-            + g a stable in 2 [t-0@2 t-1@2]
-            * a joined
-            * rebalance: epoch 2 begins: a joined
-            * assignment 2 t-0:a t-1:a
-            a <- epoch 2 [t-0 t-1]
-        in b topics=t
-            + g b reads t
-            + g epoch 3
-            + g a shall have [t-0]
-            + g b shall have [t-1]
-            + g target 3
-            + g b unreleased in 3 []
-            * b joined
-            * rebalance: epoch 3 begins: b joined
-            * reconciling 3 t-0:a t-1:a
-            b <- epoch 3 []
-        in a
-            + g a unrevoked in 2 [t-0@2] without [t-1@2]
-            * reconciling 3 t-0:a -t-1:a
-            a <- epoch 2 [t-0]
-        away a
-            + g a unrevoked in -2 [t-0@0]
-            * reconciling 3 t-0:a
-            a <- epoch -2
-        tick 20s
-    "#]]);
+    coordinator().plays(transcript!(@r"
+    topics t=2
+    in a topics=t instance=i rebalance=10000
+        + g a reads t
+        + g epoch 2
+        + g a shall have [t-0 t-1]
+        + g target 2
+        + g a stable in 2 [t-0@2 t-1@2]
+        * a joined
+        * rebalance: epoch 2 begins: a joined
+        * assignment 2 t-0:a t-1:a
+        a <- epoch 2 [t-0 t-1]
+    in b topics=t
+        + g b reads t
+        + g epoch 3
+        + g a shall have [t-0]
+        + g b shall have [t-1]
+        + g target 3
+        + g b unreleased in 3 []
+        * b joined
+        * rebalance: epoch 3 begins: b joined
+        * reconciling 3 t-0:a t-1:a
+        b <- epoch 3 []
+    in a
+        + g a unrevoked in 2 [t-0@2] without [t-1@2]
+        * reconciling 3 t-0:a -t-1:a
+        a <- epoch 2 [t-0]
+    away a
+        + g a unrevoked in -2 [t-0@0]
+        * reconciling 3 t-0:a
+        a <- epoch -2
+    tick 20s
+    "));
 }
 
 #[test]
 fn a_member_that_names_another_instance_id_frees_the_first() {
-    coordinator().plays(expect![[r#"
-        in a topics=t instance=i
-            + g a reads t
-            + g epoch 2
-            + g a shall have []
-            + g target 2
-            + g a stable in 2 []
-            * a joined
-            * rebalance: epoch 2 begins: a joined
-            * assignment 2
-            a <- epoch 2 []
-        in a topics=t epoch=0 instance=j
-            + g a reads t
-            a <- epoch 2 []
-        in b topics=t instance=i
-            + g b reads t
-            + g epoch 3
-            + g b shall have []
-            + g target 3
-            + g b stable in 3 []
-            * b joined
-            * rebalance: epoch 3 begins: b joined
-            * reconciling 3
-            b <- epoch 3 []
-    "#]]);
+    coordinator().plays(transcript!(@r"
+    in a topics=t instance=i
+        + g a reads t
+        + g epoch 2
+        + g a shall have []
+        + g target 2
+        + g a stable in 2 []
+        * a joined
+        * rebalance: epoch 2 begins: a joined
+        * assignment 2
+        a <- epoch 2 []
+    in a topics=t epoch=0 instance=j
+        + g a reads t
+        a <- epoch 2 []
+    in b topics=t instance=i
+        + g b reads t
+        + g epoch 3
+        + g b shall have []
+        + g target 3
+        + g b stable in 3 []
+        * b joined
+        * rebalance: epoch 3 begins: b joined
+        * reconciling 3
+        b <- epoch 3 []
+    "));
 }
 
 #[test]
 fn a_silent_member_is_removed() {
-    coordinator().with_one_consumer().plays(expect![[r#"
-        tick 45s
-            at 45.000s
-            + g a has nothing
-            + g a shall have nothing
-            + g a removed
-            + g epoch 3
-            + g target 3
-            * a left: no heartbeat within session.timeout.ms
-            * rebalance: epoch 3 begins: a is gone
-            * assignment 3
-        show
-            Empty 3 of 3 with 0 members by uniform
-    "#]]);
+    coordinator().with_one_consumer().plays(transcript!(@r"
+    tick 45s
+        at 45.000s
+        + g a has nothing
+        + g a shall have nothing
+        + g a removed
+        + g epoch 3
+        + g target 3
+        * a left: no heartbeat within session.timeout.ms
+        * rebalance: epoch 3 begins: a is gone
+        * assignment 3
+    show
+        Empty 3 of 3 with 0 members by uniform
+    "));
 }
 
 #[test]
 fn a_member_that_is_being_removed_cannot_commit() {
-    coordinator().with_two_consumers().plays(expect![[r#"
-        hold
-        out a
-            + g a has nothing
-            + g a shall have nothing
-            + g a removed
-            + g epoch 4
-        commit a t-0=5 v=9
-            * commit by a rejected: UnknownMemberId
-            a <- commit t-0 UNKNOWN_MEMBER_ID
-    "#]]);
+    coordinator().with_two_consumers().plays(transcript!(@r"
+    hold
+    out a
+        + g a has nothing
+        + g a shall have nothing
+        + g a removed
+        + g epoch 4
+    commit a t-0=5 v=9
+        * commit by a rejected: UnknownMemberId
+        a <- commit t-0 UNKNOWN_MEMBER_ID
+    "));
 }
 
 #[test]
 fn an_input_waits_for_the_change_before_it() {
-    coordinator().with_one_consumer().plays(expect![[r#"
-        hold
-        in b topics=t
-            + g b reads t
-            + g epoch 3
-            + g a shall have [t-0]
-            + g b shall have [t-1]
-            + g target 3
-            + g b unreleased in 3 []
-        in a owns=t-0,t-1
-        in b epoch=3
-        done
-            * b joined
-            * rebalance: epoch 3 begins: b joined
-            * reconciling 3 t-0:a t-1:a
-            b <- epoch 3 []
-            + g a unrevoked in 2 [t-0@2] without [t-1@2]
-        fail NOT_LEADER_OR_FOLLOWER
-            a <- NOT_COORDINATOR
-            + g b unreleased in 3 []
-        done
-            * reconciling 3 t-0:a t-1:a
-            b <- epoch 3
-    "#]]);
+    coordinator().with_one_consumer().plays(transcript!(@r"
+    hold
+    in b topics=t
+        + g b reads t
+        + g epoch 3
+        + g a shall have [t-0]
+        + g b shall have [t-1]
+        + g target 3
+        + g b unreleased in 3 []
+    in a owns=t-0,t-1
+    in b epoch=3
+    done
+        * b joined
+        * rebalance: epoch 3 begins: b joined
+        * reconciling 3 t-0:a t-1:a
+        b <- epoch 3 []
+        + g a unrevoked in 2 [t-0@2] without [t-1@2]
+    fail NOT_LEADER_OR_FOLLOWER
+        a <- NOT_COORDINATOR
+        + g b unreleased in 3 []
+    done
+        * reconciling 3 t-0:a t-1:a
+        b <- epoch 3
+    "));
 }
 
 #[test]
 fn clients_do_not_wait_for_a_change_that_takes_too_long() {
-    coordinator().with_one_consumer().plays(expect![[r#"
-        hold
-        out a
-            + g a has nothing
-            + g a shall have nothing
-            + g a removed
-            + g epoch 3
-            + g target 3
-        in a
-        tick 5s
-            at 5.000s
-            a <- COORDINATOR_NOT_AVAILABLE
-            a <- COORDINATOR_NOT_AVAILABLE
-        in a
-            a <- COORDINATOR_NOT_AVAILABLE
-        done
-            * a left: it left the group
-            * rebalance: epoch 3 begins: a is gone
-            * assignment 3
-        in a
-            a <- UNKNOWN_MEMBER_ID
-    "#]]);
+    coordinator().with_one_consumer().plays(transcript!(@r"
+    hold
+    out a
+        + g a has nothing
+        + g a shall have nothing
+        + g a removed
+        + g epoch 3
+        + g target 3
+    in a
+    tick 5s
+        at 5.000s
+        a <- COORDINATOR_NOT_AVAILABLE
+        a <- COORDINATOR_NOT_AVAILABLE
+    in a
+        a <- COORDINATOR_NOT_AVAILABLE
+    done
+        * a left: it left the group
+        * rebalance: epoch 3 begins: a is gone
+        * assignment 3
+    in a
+        a <- UNKNOWN_MEMBER_ID
+    "));
 }
 
 #[test]
 fn the_next_coordinator_continues_with_the_group() {
-    coordinator().with_two_consumers().plays(expect![[r#"
-        in a owns=t-0,t-1
-            + g a unrevoked in 2 [t-0@2] without [t-1@2]
-            * reconciling 3 t-0:a -t-1:a
-            a <- epoch 2 [t-0]
-        restart
-            * loaded in generation 3 [a b]
-        in a
-            + g a stable in 3 [t-0@2]
-            * reconciling 3 t-0:a
-            a <- epoch 3
-        in b
-            + g b stable in 3 [t-1@3]
-            * assignment 3 t-0:a t-1:b
-            b <- epoch 3 [t-1]
-    "#]]);
+    coordinator().with_two_consumers().plays(transcript!(@r"
+    in a owns=t-0,t-1
+        + g a unrevoked in 2 [t-0@2] without [t-1@2]
+        * reconciling 3 t-0:a -t-1:a
+        a <- epoch 2 [t-0]
+    restart
+        * loaded in generation 3 [a b]
+    in a
+        + g a stable in 3 [t-0@2]
+        * reconciling 3 t-0:a
+        a <- epoch 3
+    in b
+        + g b stable in 3 [t-1@3]
+        * assignment 3 t-0:a t-1:b
+        b <- epoch 3 [t-1]
+    "));
 }
 
 #[test]
 fn a_static_member_comes_back_to_its_partitions() {
-    coordinator().plays(expect![[r#"
-        topics t=1
-        in a topics=t instance=i
-            + g a reads t
-            + g epoch 2
-            + g a shall have [t-0]
-            + g target 2
-            + g a stable in 2 [t-0@2]
-            * a joined
-            * rebalance: epoch 2 begins: a joined
-            * assignment 2 t-0:a
-            a <- epoch 2 [t-0]
-        in b topics=t instance=i
-            b <- UNRELEASED_INSTANCE_ID
-        away a
-            + g a stable in -2 [t-0@0]
-            a <- epoch -2
-        in b topics=t instance=i
-            + g a has nothing
-            + g a shall have nothing
-            + g a removed
-            + g b reads t
-            + g b shall have [t-0]
-            + g b stable in 0 [t-0@0]
-            + g b reads t
-            + g b stable in 2 [t-0@0]
-            * b joined
-            b <- epoch 2 [t-0]
-        in a epoch=2
-            a <- FENCED_INSTANCE_ID
-    "#]]);
+    coordinator().plays(transcript!(@r"
+    topics t=1
+    in a topics=t instance=i
+        + g a reads t
+        + g epoch 2
+        + g a shall have [t-0]
+        + g target 2
+        + g a stable in 2 [t-0@2]
+        * a joined
+        * rebalance: epoch 2 begins: a joined
+        * assignment 2 t-0:a
+        a <- epoch 2 [t-0]
+    in b topics=t instance=i
+        b <- UNRELEASED_INSTANCE_ID
+    away a
+        + g a stable in -2 [t-0@0]
+        a <- epoch -2
+    in b topics=t instance=i
+        + g a has nothing
+        + g a shall have nothing
+        + g a removed
+        + g b reads t
+        + g b shall have [t-0]
+        + g b stable in 0 [t-0@0]
+        + g b reads t
+        + g b stable in 2 [t-0@0]
+        * b joined
+        b <- epoch 2 [t-0]
+    in a epoch=2
+        a <- FENCED_INSTANCE_ID
+    "));
 }
 
 #[test]
 fn a_regular_expression_finds_topics_old_and_new() {
-    coordinator().plays(expect![[r#"
-        topics tea=1 coffee=1
-        in a pattern=t.*
-            + g a reads t.*
-            + g a shall have []
-            + g target 1
-            + g a stable in 1 []
-            * a joined
-            * assignment 1
-            a <- epoch 1 [] find t.*
-        found a
-            + g t.* matches tea
-            + g epoch 2
-            * rebalance: epoch 2 begins: a subscription or a topic has changed
-            * reconciling 2
-        in a
-            + g a shall have [tea-0]
-            + g target 2
-            + g a stable in 2 [tea-0@2]
-            * assignment 2 tea-0:a
-            a <- epoch 2 [tea-0]
-        out a
-            + g a has nothing
-            + g a shall have nothing
-            + g a removed
-            + g t.* removed
-            + g epoch 3
-            + g target 3
-            * a left: it left the group
-            * rebalance: epoch 3 begins: a is gone
-            * assignment 3
-            a <- epoch -1
-        in a pattern=t(
-            a <- INVALID_REGULAR_EXPRESSION
-    "#]]);
+    coordinator().plays(transcript!(@r"
+    topics tea=1 coffee=1
+    in a pattern=t.*
+        + g a reads t.*
+        + g a shall have []
+        + g target 1
+        + g a stable in 1 []
+        * a joined
+        * assignment 1
+        a <- epoch 1 [] find t.*
+    found a
+        + g t.* matches tea
+        + g epoch 2
+        * rebalance: epoch 2 begins: a subscription or a topic has changed
+        * reconciling 2
+    in a
+        + g a shall have [tea-0]
+        + g target 2
+        + g a stable in 2 [tea-0@2]
+        * assignment 2 tea-0:a
+        a <- epoch 2 [tea-0]
+    out a
+        + g a has nothing
+        + g a shall have nothing
+        + g a removed
+        + g t.* removed
+        + g epoch 3
+        + g target 3
+        * a left: it left the group
+        * rebalance: epoch 3 begins: a is gone
+        * assignment 3
+        a <- epoch -1
+    in a pattern=t(
+        a <- INVALID_REGULAR_EXPRESSION
+    "));
 }
 
 #[test]
 fn members_commit_in_their_epoch_or_for_partitions_of_an_earlier_one() {
-    coordinator().with_two_consumers().plays(expect![[r#"
-        commit a t-1=5 v=9
-            + g t-1@5
-            * committed by a t-1@5
-            a <- commit t-1 ok
-        in a owns=t-0,t-1
-            + g a unrevoked in 2 [t-0@2] without [t-1@2]
-            * reconciling 3 t-0:a -t-1:a
-            a <- epoch 2 [t-0]
-        in a
-            + g a stable in 3 [t-0@2]
-            * reconciling 3 t-0:a
-            a <- epoch 3
-        commit a epoch=2 t-0=6 v=9
-            + g t-0@6
-            * committed by a t-0@6
-            a <- commit t-0 ok
-        commit a epoch=2 t-1=6 v=9
-            * commit by a rejected: StaleMemberEpoch
-            a <- commit t-1 STALE_MEMBER_EPOCH
-        commit a t-0=6
-            * commit by a rejected: UnsupportedVersion
-            a <- commit t-0 UNSUPPORTED_VERSION
-    "#]]);
+    coordinator().with_two_consumers().plays(transcript!(@r"
+    commit a t-1=5 v=9
+        + g t-1@5
+        * committed by a t-1@5
+        a <- commit t-1 ok
+    in a owns=t-0,t-1
+        + g a unrevoked in 2 [t-0@2] without [t-1@2]
+        * reconciling 3 t-0:a -t-1:a
+        a <- epoch 2 [t-0]
+    in a
+        + g a stable in 3 [t-0@2]
+        * reconciling 3 t-0:a
+        a <- epoch 3
+    commit a epoch=2 t-0=6 v=9
+        + g t-0@6
+        * committed by a t-0@6
+        a <- commit t-0 ok
+    commit a epoch=2 t-1=6 v=9
+        * commit by a rejected: StaleMemberEpoch
+        a <- commit t-1 STALE_MEMBER_EPOCH
+    commit a t-0=6
+        * commit by a rejected: UnsupportedVersion
+        a <- commit t-0 UNSUPPORTED_VERSION
+    "));
 }
 
 #[test]
 fn an_empty_group_is_replaced_by_one_of_the_other_protocol() {
-    coordinator().with_one_consumer().plays(expect![[r#"
-        out a
-            + g a has nothing
-            + g a shall have nothing
-            + g a removed
-            + g epoch 3
-            + g target 3
-            * a left: it left the group
-            * rebalance: epoch 3 begins: a is gone
-            * assignment 3
-            a <- epoch -1
-        join c v=3
-            + g target removed
-            + g topics removed
-            + g removed
-            * c~4 joined
-            * rebalance: c~4 joined
-            + g generation 0
-    "#]]);
+    coordinator().with_one_consumer().plays(transcript!(@r"
+    out a
+        + g a has nothing
+        + g a shall have nothing
+        + g a removed
+        + g epoch 3
+        + g target 3
+        * a left: it left the group
+        * rebalance: epoch 3 begins: a is gone
+        * assignment 3
+        a <- epoch -1
+    join c v=3
+        + g target removed
+        + g topics removed
+        + g removed
+        * c~4 joined
+        * rebalance: c~4 joined
+        + g generation 0
+    "));
 }
 
 #[test]
 fn an_empty_group_can_be_deleted() {
-    coordinator().with_one_consumer().plays(expect![[r#"
-        delete g
-            admin <- deleted g NON_EMPTY_GROUP
-        out a
-            + g a has nothing
-            + g a shall have nothing
-            + g a removed
-            + g epoch 3
-            + g target 3
-            * a left: it left the group
-            * rebalance: epoch 3 begins: a is gone
-            * assignment 3
-            a <- epoch -1
-        delete g
-            + g target removed
-            + g topics removed
-            + g removed
-            admin <- deleted g ok
-    "#]]);
+    coordinator().with_one_consumer().plays(transcript!(@r"
+    delete g
+        admin <- deleted g NON_EMPTY_GROUP
+    out a
+        + g a has nothing
+        + g a shall have nothing
+        + g a removed
+        + g epoch 3
+        + g target 3
+        * a left: it left the group
+        * rebalance: epoch 3 begins: a is gone
+        * assignment 3
+        a <- epoch -1
+    delete g
+        + g target removed
+        + g topics removed
+        + g removed
+        admin <- deleted g ok
+    "));
 }

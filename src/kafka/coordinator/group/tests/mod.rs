@@ -25,7 +25,7 @@ use kafka_protocol::messages::{
     sync_group_request::SyncGroupRequestAssignment,
 };
 use retrial_events::{Event, GroupChange};
-use retrial_transcript::{Input, Options, Player, expect};
+use retrial_transcript::{Input, Options, Player, transcript};
 
 use self::driver::{Driver, coordinator};
 use super::{GroupCoordinator, GroupResponse, OffsetsVisible, subscription::assigned_partitions};

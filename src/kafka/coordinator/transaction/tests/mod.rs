@@ -15,7 +15,7 @@ mod show;
 
 // Imports shared by the test modules.
 use retrial_events::Event;
-use retrial_transcript::{Player, error_name, expect};
+use retrial_transcript::{Player, error_name, transcript};
 
 use self::driver::{Driver, coordinator};
 use super::{
