@@ -62,7 +62,9 @@ impl Totals<'_> {
         let is_partial =
             destination.needs_whole_input && baseline.reached.keys().any(|it| self.is_unsent(it));
         if destination.has_totals() && (is_partial || extras.any(may_count)) {
-            let what = "its total is known only for the producers' `records`. Let the `send` steps send exactly those".into();
+            let what = "its total is known only for the producers' `records`. Let the `send` \
+                        steps send exactly those"
+                .into();
             return vec![Finding { deviation: None, what, write: None }];
         }
         let mut findings =
@@ -241,7 +243,9 @@ impl Totals<'_> {
             });
         }
         if destination.is_local && stores.len() > 1 && !findings.is_empty() {
-            let what = "each member has a part of it on its own disk, so it cannot be compared. Set `members = 1`".into();
+            let what = "each member has a part of it on its own disk, so it cannot be compared. \
+                        Set `members = 1`"
+                .into();
             return vec![Finding { deviation: None, what, write: None }];
         }
         findings

@@ -189,22 +189,27 @@ pub(crate) fn unknown(
         Unknown::NoEnd(MissingFinalState::Crashed) => "the trial crashed".to_owned(),
         Unknown::NoEnd(MissingFinalState::NotReadBack) => "the logs were not read back".to_owned(),
         Unknown::Leaderless(partition) => format!(
-            "{partition} could not be read at the end: no replica may lead it without an unclean election"
+            "{partition} could not be read at the end: no replica may lead it without an unclean \
+             election"
         ),
         Unknown::NotJudged(baseline) => baseline.not_judged(None).unwrap_or_default(),
-        Unknown::NoSuchOutput(setup) => format!("`output` must be one of the judged outputs of {of}: {}", setup.judged_outputs(of).join(", ")),
-        Unknown::OnlyTotals => "some outputs belong to no single record. Use the guarantees on effects".to_owned(),
+        Unknown::NoSuchOutput(setup) => format!(
+            "`output` must be one of the judged outputs of {of}: {}",
+            setup.judged_outputs(of).join(", ")
+        ),
+        Unknown::OnlyTotals => {
+            "some outputs belong to no single record. Use the guarantees on effects".to_owned()
+        }
         Unknown::HiddenWork(hidden) => describe_hidden(of, hidden),
         Unknown::Uncertain(event) => describe_hidden(of, HiddenWork::Uncertain(event)),
         Unknown::EqualRecords([(one, at), (other, again)]) => format!(
-            "{one}@{at} and {other}@{again} are equal and come from different processes, producers or \
-             transactions of one machine, so a resend cannot be distinguished from a new record. Put a unique id \
-             into each record's value or headers, and set `unique = true` for the program"
+            "{one}@{at} and {other}@{again} are equal and come from different processes, \
+             producers or transactions of one machine, so a resend cannot be distinguished from a \
+             new record. Put a unique id into each record's value or headers, and set `unique = \
+             true` for the program"
         ),
         Unknown::CutOff(event) | Unknown::SetupFailed(event) => match event.kind.trial() {
-            Some(TrialEvent::CutOff { client, what, key }) => {
-                cut_off_reason(client, what, key)
-            }
+            Some(TrialEvent::CutOff { client, what, key }) => cut_off_reason(client, what, key),
             Some(TrialEvent::SetupFailed { client, .. }) => {
                 format!("{client} is not set up correctly")
             }

@@ -124,7 +124,11 @@ impl Baseline {
                 this.reached[class].iter().any(|it| this.destinations.contains_key(it));
         }
         setup.notes.extend(is_effective.into_iter().filter(|it| !it.1).filter_map(|(topic, _)| {
-            Some(format!("the records of {} cause no output that is judged, so the work on those is not checked", topic?))
+            Some(format!(
+                "the records of {} cause no output that is judged, so the work on those is not \
+                 checked",
+                topic?
+            ))
         }));
         setup.problem =
             unreceived(plan, group, runs).or_else(|| this.problem(group, &setup, &runs[0]));
@@ -285,11 +289,14 @@ impl Baseline {
             .filter(|it| it.during == Some(1) && it.output.purpose == Purpose::Log);
         let lines: String =
             lines.take(4).map(|it| format!(" It prints `{}`.", it.output.content)).collect();
-        Some(setup.not_judged(None).unwrap_or_else(|| format!(
-            "no record causes an output that is judged (it writes to {list}), so it may have rejected them all.{lines} Give \
-             it records that it accepts (--records or --value, or `value`), or say what shows its work (--line or --output, or `effect` \
-             or `outputs`). If it writes only full batches, configure a batch size of 1"
-        )))
+        Some(setup.not_judged(None).unwrap_or_else(|| {
+            format!(
+                "no record causes an output that is judged (it writes to {list}), so it may have \
+                 rejected them all.{lines} Give it records that it accepts (--records or --value, \
+                 or `value`), or say what shows its work (--line or --output, or `effect` or \
+                 `outputs`). If it writes only full batches, configure a batch size of 1"
+            )
+        }))
     }
 }
 
@@ -331,11 +338,15 @@ fn unreceived(plan: &Plan, group: &GroupPlan, runs: &[SerialRun; 2]) -> Option<S
         plan.producers.iter().filter(|(_, it)| !it.is_program() && topics.contains(&it.topic));
     producers.find_map(|(name, producer)| {
         let is_its = |class: &&Class| matches!(class, Class::Generated(it, _) if **it == **name);
-        let received = runs.iter().map(|run| run.classes.iter().filter(is_its).count() as u64).min()?;
-        (received < producer.records).then(|| format!(
-            "it received only {received} of the {} records of {name}, although they came one at a time and without faults. \
-             See its output with `--logs`, or declare its `effect`",
-            producer.records
-        ))
+        let received =
+            runs.iter().map(|run| run.classes.iter().filter(is_its).count() as u64).min()?;
+        (received < producer.records).then(|| {
+            format!(
+                "it received only {received} of the {} records of {name}, although they came one \
+                 at a time and without faults. See its output with `--logs`, or declare its \
+                 `effect`",
+                producer.records
+            )
+        })
     })
 }

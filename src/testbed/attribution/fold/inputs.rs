@@ -56,7 +56,10 @@ impl Subject {
         });
         if is_new {
             let topic = &delivery.partition.topic;
-            self.doubt(&format!("the baseline had no such record in {topic}, so what it owes is unknown. Declare the `effect`"));
+            self.doubt(&format!(
+                "the baseline had no such record in {topic}, so what it owes is unknown. Declare \
+                 the `effect`"
+            ));
         }
         let is_foreign = self.reader().is_some_and(|it| matches!(it.class(work), Class::Other(_)));
         let is_equal =
@@ -67,7 +70,10 @@ impl Subject {
             && self.ledger.named_in(content).is_empty()
             && self.ledger.inputs.iter().enumerate().any(is_equal)
         {
-            self.doubt("it received two equal records, whose outputs cannot be told apart. If one is a resend, set `unique = true` for their producer");
+            self.doubt(
+                "it received two equal records, whose outputs cannot be told apart. If one is a \
+                 resend, set `unique = true` for their producer",
+            );
         }
         if self.owed(work).is_empty() {
             let receipt = Some(self.ledger.inputs[work].receipts.len() - 1);

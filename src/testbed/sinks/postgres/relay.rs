@@ -101,7 +101,12 @@ impl Relay {
             let mut created = self.created.lock().await;
             if created.len() < MAX_CREATED && !created.contains(&statement) {
                 let mut session = self.session("postgres").await?;
-                session.rows("set default_transaction_read_only = off; set lock_timeout = 0; set statement_timeout = 0").await?;
+                session
+                    .rows(
+                        "set default_transaction_read_only = off; set lock_timeout = 0; set \
+                         statement_timeout = 0",
+                    )
+                    .await?;
                 match session.query(&statement).await? {
                     Err(error) if !EXISTS.contains(&&*error.code) => return Err(error.into()),
                     _ => created.insert(statement),

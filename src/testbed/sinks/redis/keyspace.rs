@@ -188,7 +188,11 @@ impl Keyspace {
                 } else if let Some(sender) = sender {
                     self.on_edit(&key, &found, &edit, sender);
                 } else {
-                    self.report_key(&key, "it has a value that no client was seen to write. Check it with an expectation that has a `command`");
+                    self.report_key(
+                        &key,
+                        "it has a value that no client was seen to write. Check it with an \
+                         expectation that has a `command`",
+                    );
                 }
             }
             self.keep(&key, found);

@@ -163,7 +163,10 @@ impl Database {
                 "its changes cannot be read: {why}. Declare an `effect` with `rows`"
             ));
         } else if batch.may_be_corrupt {
-            self.report_tables("it restarted with `fsync` or `full_page_writes` off, so it may be corrupt. Turn them on");
+            self.report_tables(
+                "it restarted with `fsync` or `full_page_writes` off, so it may be corrupt. Turn \
+                 them on",
+            );
         }
         for (view, result) in self.views.iter().zip(batch.results) {
             let Some(table) = self.check(view, result) else { continue };
