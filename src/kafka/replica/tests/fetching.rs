@@ -205,7 +205,8 @@ fn a_follower_above_the_leaders_end_truncates() {
 
 #[test]
 fn epochs_may_be_queried_before_fetching() {
-    World::new(truncating(Truncation::LeaderEpochKip279)).with_one_record_fetched().plays(transcript!(@r"
+    World::new(truncating(Truncation::LeaderEpochKip279)).with_one_record_fetched().plays(
+        transcript!(@r"
     produce b0 acks=1
     elect b1
     see b1
@@ -240,7 +241,8 @@ fn epochs_may_be_queried_before_fetching() {
         b0 0:  | a0 d2
         b1 0:  | a0 d2
         b2 0: a0 | d2
-    "));
+    "),
+    );
 }
 
 /// The divergence cannot be found, because the records to compare are deleted.
