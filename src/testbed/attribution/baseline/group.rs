@@ -124,7 +124,11 @@ impl Baseline {
                 this.reached[class].iter().any(|it| this.destinations.contains_key(it));
         }
         setup.notes.extend(is_effective.into_iter().filter(|it| !it.1).filter_map(|(topic, _)| {
-            Some(format!("the records of {} cause no output that is judged, so the work on those is not checked", topic?))
+            Some(format!(
+                "the records of {} cause no output that is judged, so the work on those is not \
+                 checked",
+                topic?
+            ))
         }));
         setup.problem =
             unreceived(plan, group, runs).or_else(|| this.problem(group, &setup, &runs[0]));
