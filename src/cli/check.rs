@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, anyhow, bail};
 use retrial_check::{
-    Discovered, Fault, Options, Outcome, Program, Progress, Sample, describe, discover,
+    CheckError, Discovered, Fault, Options, Outcome, Program, Progress, Sample, describe, discover,
 };
 use retrial_env::Lock;
 use retrial_harness::report::{CheckReport, Conclusion, Severity, Status};
@@ -75,7 +75,7 @@ pub(super) fn check(args: &Check, streams: &mut Streams) -> anyhow::Result<Exit>
     let mut outcome =
         search(&plan, &options, args, &interrupt, streams).map_err(|error| match &found {
             Some(found) => with_draft(&error.to_string(), found, args, &streams.consent.given),
-            None => error,
+            None => error.into(),
         })?;
     if let Some(found) = found {
         outcome.add_discovery(found);
@@ -309,7 +309,7 @@ fn search(
     args: &Check,
     interrupt: &Interrupt,
     streams: &mut Streams,
-) -> anyhow::Result<Outcome> {
+) -> Result<Outcome, CheckError> {
     let mut line = LiveLine::new(streams);
     line.show(streams.err, || "running its baseline".to_owned());
     let began = Instant::now();
@@ -340,7 +340,7 @@ fn search(
         if interrupt.is_pressed() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     });
     line.finish();
-    Ok(outcome?)
+    outcome
 }
 
 /// Writes the findings and the reports, and adds their paths to the report.

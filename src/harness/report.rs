@@ -224,7 +224,7 @@ pub struct Node {
     pub kind: NodeKind,
     /// `orders`, `billing`, `db`.
     pub name: String,
-    /// `3 partitions`, `python3 billing.py, 2 members`, `postgres`. It may be empty.
+    /// `3 partitions`, `2 members`, `postgres`. It may be empty.
     pub detail: String,
 }
 
@@ -284,7 +284,7 @@ pub struct Row {
     pub planned: usize,
     /// The rounds in which it was injected.
     pub tried: usize,
-    /// Why some or all of its rounds were not tried.
+    /// Why some or all of its rounds were not tried, or not judged.
     pub untried: Option<String>,
     /// One for each column.
     pub cells: Vec<Cell>,

@@ -1,6 +1,6 @@
 //! Crosses every fault of the space with every output, so that what was not tried shows beside what was.
 
-use retrial_harness::report::{Cell, Column, Matrix, Row, Share, Status};
+use retrial_harness::report::{Cell, Column, Matrix, Row, Share, Status, Symptom};
 
 use crate::outcome::{Finding, Outcome};
 use crate::space::{Dimension, Fault, condition};
@@ -38,6 +38,9 @@ impl Outcome {
         };
         let untried = match faults[..] {
             _ if planned == 0 => Some("it has no target in these programs"),
+            _ if tried > 0 && self.ignores_repeats(faults) => {
+                Some("only --expect exactly-once judges whether it is applied twice")
+            }
             _ if tried >= planned => None,
             [fault] if !self.options.allows(fault) => Some("--only or --skip excludes it"),
             [_] if self.is_cut_short => Some("the search was stopped"),
@@ -58,6 +61,12 @@ impl Outcome {
         }
     }
 
+    /// True if the fault is a duplicate record and no claim is about that, so that a tick would suggest idempotence.
+    fn ignores_repeats(&self, faults: &[Fault]) -> bool {
+        faults == [Fault::Duplicate]
+            && self.tallies.iter().all(|it| it.claim.symptom != Symptom::RepeatedInput)
+    }
+
     fn cell(&self, faults: &Vec<Fault>, column: &Column) -> Cell {
         let is_here = |finding: &Finding| {
             let Some(claim) = finding.claim else { return finding.under.contains(faults) };
@@ -73,6 +82,8 @@ impl Outcome {
         let findings: Vec<_> =
             (0..self.findings.len()).filter(|it| is_here(&self.findings[*it])).collect();
         let judged = self.results.get(faults).and_then(|it| it.worst.get(column)).copied();
+        let is_partial = column.output.is_some() && self.ignores_repeats(faults);
+        let judged = judged.filter(|it| !is_partial || *it != Status::Holds);
         let status = findings.iter().map(|it| self.findings[*it].status()).chain(judged).max();
         Cell { status: status.unwrap_or(Status::NotChecked), findings }
     }

@@ -372,7 +372,7 @@ mod tests {
         let all = explanations();
         let bare = all.iter().filter(|one| is_key(one) && !has_example(one));
         let bare: Vec<_> = bare.map(|one| format!("{} ({})", one.name, one.kind)).collect();
-        assert_eq!(bare, [""; 0], "add a line to words/examples.scenario.toml");
+        assert_eq!(bare, [""; 0], "add a line to glossary/examples.scenario.toml");
     }
 
     #[test]
