@@ -33,7 +33,7 @@ jobs:
           target: ${{ matrix.target }}
           manylinux: "2_28"
           docker-options: --env RETRIAL_COMMIT
-          args: --profile dist --out wheels
+          args: --release --out wheels
       - name: Check the wheel and pack its binary
         run: .ci/package wheels/*.whl ${{ matrix.target }} dist
       - name: Run the action with the archive
