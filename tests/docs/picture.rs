@@ -1,4 +1,4 @@
-//! Renders the picture in the README from the output of its `cargo run` command.
+//! Renders the README's picture of a scenario from the output of its `retrial run` command.
 
 use anstyle_svg::{Term, WIN10_CONSOLE};
 
@@ -11,11 +11,11 @@ const FULL_SCREEN: usize = 33;
 const SMALL_SCREEN: usize = 24;
 
 #[test]
-fn the_picture_shows_the_main_command_on_one_screen() {
+fn the_picture_shows_a_scenario_on_one_screen() {
     let readme = Page::read("README.md".as_ref());
     let blocks = readme.blocks();
     let command =
-        blocks.iter().find(|it| it.body.starts_with("cargo run")).unwrap().body.trim_end();
+        blocks.iter().find(|it| it.body.starts_with("retrial run")).unwrap().body.trim_end();
     let output = Session::new().run(&format!("export CLICOLOR_FORCE=1; {command}"), 0).unwrap();
     assert!(output.lines().count() < FULL_SCREEN, "{output}");
     for part in ["violated", "lost power", "--seed"] {
