@@ -85,6 +85,23 @@ fn a_failed_discovery_names_what_is_missing_and_leaves_a_draft() {
 
 #[test]
 #[ignore = "needs Python"]
+fn a_consumer_that_exits_when_idle_is_not_blamed_on_its_samples() {
+    let program = r#"
+from confluent_kafka import Consumer
+consumer = Consumer({"bootstrap.servers": "kafka:9092", "group.id": "shipping"})
+consumer.subscribe(["paid"])
+while not consumer.assignment():
+    consumer.poll(0.1)
+while record := consumer.poll(1):
+    print(record.value())
+consumer.close()
+"#;
+    let error = Project::new(&[("main.py", program)]).check(2, &["--value", SAMPLE]);
+    assert_has(&error, &["exited without an error", "keep polling"]);
+}
+
+#[test]
+#[ignore = "needs Python"]
 fn a_group_may_have_the_name_of_its_topic_and_of_a_host_that_it_calls() {
     let scenario = discover(&["--env=MODE=calls", "--env=GROUP=paid", "--env=HOST=paid"]);
     assert_has(&scenario, &["[topics.paid]", "[groups.paid]", "[services.paid]"]);

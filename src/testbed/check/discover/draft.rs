@@ -135,6 +135,12 @@ impl<'p> Draft<'p> {
         if let Some((service, own)) = compose.own.as_ref().filter(|it| !it.1.is_empty()) {
             notes.push(format!("From {}, service {service}: {}", compose.file, names(own)));
             env.extend(own.clone());
+        } else if compose.own.is_none() && !compose.built.is_empty() {
+            let Compose { file, built, .. } = &compose;
+            notes.push(format!(
+                "No variables from {file}: --service selects one of {}",
+                built.join(", ")
+            ));
         }
         env.extend(given);
         let (env, written_env) = (values.values(&env), env);

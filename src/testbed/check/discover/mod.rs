@@ -31,7 +31,7 @@ mod variants;
 use std::{path::Path, sync::Arc};
 
 use retrial_checker::{Trial, TrialEnd};
-use retrial_history::{ClientEvent, ProgramEvent, Standing};
+use retrial_history::{ClientEvent, Loss, MachineEvent, ProgramEvent, Standing};
 use retrial_hunt::Find;
 use retrial_plan::{OutputLevel, Plan, ServiceKind};
 use retrial_scenario::{Scenario, Variables};
@@ -375,6 +375,11 @@ fn obstacle(draft: &Draft<'_>, trial: &Trial, start: u64) -> Option<Problem> {
         format!("the program failed on {}: {}", sample.origin, failure(trial, 0)?.1)
     } else if input.chains.is_empty() {
         return None;
+    } else if program.request.is_none() && input.work().next().is_none() && has_exited_unfed(trial)
+    {
+        let what = "the program exited without an error before it had received a sample";
+        let help = "it has to keep polling while its topic is idle: raise its limit, such as consumer_timeout_ms, or start it in a loop";
+        return Some(Problem::new(what, help).with_error(draft, trial, 0));
     } else if program.request.is_some() && !input.work().any(|it| it.starts_with("topic ")) {
         let status = trial.history.events.iter().find_map(|it| match it.kind.program()? {
             ProgramEvent::Responded { status, .. } => {
@@ -408,6 +413,13 @@ fn obstacle(draft: &Draft<'_>, trial: &Trial, start: u64) -> Option<Problem> {
         return None;
     };
     Some(Problem::new(what, help).with_error(draft, trial, start))
+}
+
+/// True if the program has ended by itself, and never received a record.
+fn has_exited_unfed(trial: &Trial) -> bool {
+    let mut own = trial.history.events.iter().filter(|it| it.node.starts_with(HOST));
+    own.clone().any(|it| it.kind.machine() == Some(&MachineEvent::Stopped { loss: Loss::Nothing }))
+        && !own.any(|it| matches!(it.kind.program(), Some(ProgramEvent::Polled { .. })))
 }
 
 /// Returns why the program has not become ready for input, unless it is a producer that has finished.
