@@ -5,6 +5,7 @@
 
 use std::fs;
 use std::io::Write;
+use std::os::unix::fs::PermissionsExt;
 use std::path::{self, Path, PathBuf};
 
 use anyhow::{Context, bail};
@@ -30,21 +31,23 @@ impl Results {
         fs::create_dir_all(directory).and_then(|()| results.manifest()).with_context(|| {
             format!("failed to write to the output directory {}", directory.display())
         })?;
+        if directory.starts_with(ROOT) {
+            // It exists already after the first run.
+            let _ = fs::File::create_new(Path::new(ROOT).join(".gitignore"))
+                .and_then(|mut it| it.write_all(b"*\n"));
+        }
         Ok(results)
     }
 
     /// Creates `retrial-out/NAME` or, in a read-only checkout, a temporary directory that is kept.
     pub(super) fn named(name: &str) -> anyhow::Result<Results> {
-        let Ok(results) = Results::at(&Path::new(ROOT).join(file_stem(name))) else {
-            let temporary = tempfile::Builder::new().prefix("retrial-out-").tempdir();
-            return Results::at(
-                &temporary.context("no directory for the results is writable")?.keep(),
-            );
-        };
-        // It exists already after the first run.
-        let _ = fs::File::create_new(Path::new(ROOT).join(".gitignore"))
-            .and_then(|mut it| it.write_all(b"*\n"));
-        Ok(results)
+        Results::at(&Path::new(ROOT).join(file_stem(name))).or_else(|_| {
+            // The results have the programs' logs, which are not for other users.
+            let private = fs::Permissions::from_mode(0o700);
+            let temporary =
+                tempfile::Builder::new().prefix("retrial-out-").permissions(private).tempdir();
+            Results::at(&temporary.context("no directory for the results is writable")?.keep())
+        })
     }
 
     /// Removes what [`Results::named`] has created, as far as it holds nothing else.

@@ -86,7 +86,7 @@ fn is_distinct(text: &str) -> bool {
             }
 }
 
-/// Returns the forms in which a secret may appear: in JSON, XML, URLs and Base64.
+/// Returns the forms in which a secret may appear: in JSON, XML, URLs, Base64 and byte strings.
 fn forms(secret: &str) -> Vec<String> {
     let json = |text: &str| {
         let quoted = serde_json::Value::from(text).to_string();
@@ -104,6 +104,17 @@ fn forms(secret: &str) -> Vec<String> {
             xml::escape::escape_str_pcdata(text).into_owned(),
             xml::escape::escape_str_attribute(text).into_owned(),
         ]);
+        // Python escapes all but ASCII, in `bytes` and in JSON.
+        let units = json(text)
+            .encode_utf16()
+            .map(|it| match u8::try_from(it) {
+                Ok(byte) if byte.is_ascii() => char::from(byte).to_string(),
+                _ => format!("\\u{it:04x}"),
+            })
+            .collect();
+        for escaped in [text.as_bytes().escape_ascii().to_string(), units] {
+            all.extend([json(&escaped), escaped]);
+        }
         // Within a longer text, as in HTTP's basic authentication, the encoding depends on the alignment.
         let aligned = (0..3).filter_map(|skipped| text.as_bytes().get(skipped..));
         all.extend(aligned.map(|it| BASE64_STANDARD_NO_PAD.encode(&it[..it.len() / 3 * 3])));
@@ -211,6 +222,7 @@ mod tests {
             ),
             ("JAAS=Plain required password=\"swordfish\";", "required swordfish", "required ***"),
             ("DB_PASS=a\"b<c&d", r#""a\"b<c&d" a"b&lt;c&amp;d"#, "\"***\" ***"),
+            ("DB_PASS=sé-secret", r"b's\xc3\xa9-secret' s\u00e9-secret", "b'***' ***"),
             ("DB_PASS=hunter2hunter", "Basic YTpodW50ZXIyaHVudGVy", "Basic YTpo***"),
         ] {
             assert_eq!(shown(variable, text), expected, "{variable}");
