@@ -1,7 +1,7 @@
 //! Derives the flow of data between topics, programs and peers from the trial without faults.
 
 use retrial_checker::Trial;
-use retrial_harness::report::{Edge, Node, NodeKind, Output, Topology};
+use retrial_harness::report::{Delivery, Edge, Node, NodeKind, Output, Topology};
 use retrial_plan::{EventName, Plan};
 use retrial_report::count;
 
@@ -47,11 +47,7 @@ impl Flows {
             };
             let program = machine(plan, &output.by);
             let to = match event.node == output.by {
-                true => Node {
-                    kind: NodeKind::Peer,
-                    name: "local".into(),
-                    detail: format!("on the machines of {}", program.name),
-                },
+                true => local(&program),
                 false => machine(plan, &event.node),
             };
             if program.kind == NodeKind::Program {
@@ -73,16 +69,22 @@ impl Flows {
     pub fn topology(&self, outputs: &[Output]) -> Topology {
         let Topology { mut nodes, mut edges } = Topology::default();
         for (ends, output) in &self.0 {
+            // The outputs of a web service are judged as those of its caller.
+            let output = output.as_ref().and_then(|[of, name]| {
+                let own = outputs.iter().position(|it| it.of == *of && it.name == *name);
+                own.or_else(|| outputs.iter().position(|it| it.name == *name))
+            });
+            // Nearly every program writes a log.
+            if ends[1] == local(&ends[0])
+                && output.is_none_or(|it| outputs[it].verdict == Delivery::BestEffort)
+            {
+                continue;
+            }
             let [from, to] = ends.each_ref().map(|end| {
                 nodes.iter().position(|it| it == end).unwrap_or_else(|| {
                     nodes.push(end.clone());
                     nodes.len() - 1
                 })
-            });
-            // The outputs of a web service are judged as those of its caller.
-            let output = output.as_ref().and_then(|[of, name]| {
-                let own = outputs.iter().position(|it| it.of == *of && it.name == *name);
-                own.or_else(|| outputs.iter().position(|it| it.name == *name))
             });
             match edges.iter_mut().find(|it| (it.from, it.to) == (from, to)) {
                 Some(edge) => edge.outputs.extend(output),
@@ -91,6 +93,12 @@ impl Flows {
         }
         Topology { nodes, edges }
     }
+}
+
+/// Returns the place of a program's files and standard streams.
+fn local(program: &Node) -> Node {
+    let detail = format!("on the machines of {}", program.name);
+    Node { kind: NodeKind::Peer, name: "local".into(), detail }
 }
 
 fn topic(plan: &Plan, name: &str) -> Node {

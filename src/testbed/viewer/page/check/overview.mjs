@@ -45,7 +45,7 @@ const Outputs = () => {
 
 const Claim = ({ claim, index }) => {
   const first = findings.findIndex((it) => it.claim === index);
-  const extent = `${claim.severity && claim.severity !== "failure" ? `${claim.severity}; ` : ""}${claim.extent}`;
+  const extent = `${claim.severity === "allowed" ? "allowed; " : ""}${claim.extent}`;
   // The matrix repeats the faults of a violation, so that list may be cut short.
   return html`<li class=${claim.status === "violated" ? "brief" : ""} title="${claim.observed} ${claim.extent}">
     <${Sign} tone=${toneOf(claim)} /> ${first < 0 ? html`<b>${claim.observed}</b>` : html`<a href=${address(first)}>${claim.observed}</a>`}
