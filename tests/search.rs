@@ -74,6 +74,17 @@ fn a_member_that_never_works_again_stalls_although_another_takes_over() {
 
 #[test]
 #[ignore = "needs Go"]
+fn a_loss_does_not_hide_a_member_that_never_works_again() {
+    let case = Case::new("skips-and-hangs");
+    for (options, hangs) in [("--only error", false), ("--only error --env BUG=yes", true)] {
+        let report = case.check(options, &[1]);
+        assert!(report.contains(LOSES), "{report}");
+        assert_eq!(report.contains("✗ worker stalls in one process"), hangs, "{report}");
+    }
+}
+
+#[test]
+#[ignore = "needs Go"]
 fn a_second_fault_reaches_the_error_path() {
     let report = twins("unchecked-fallback", "--only unavailable", LOSES);
     assert!(report.contains("backup/charges"), "{report}");

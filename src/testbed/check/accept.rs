@@ -57,9 +57,21 @@ impl Occurrence {
             };
             *finding == self.title
                 && under.as_ref().is_none_or(has_fault)
-                && outputs.as_ref().is_none_or(|all| self.outputs.iter().all(|it| all.contains(it)))
+                && outputs.as_ref().is_none_or(|all| {
+                    self.outputs.iter().all(|name| all.iter().any(|it| names(it, name)))
+                })
         })
     }
+}
+
+/// True if an entry's output is this one. In `accept.toml`, `***` replaces a secret, such as that in the path of a webhook.
+fn names(written: &str, output: &str) -> bool {
+    let Some((head, rest)) = written.split_once("***") else { return written == output };
+    let (middle, tail) = rest.rsplit_once("***").unwrap_or(("", rest));
+    let inner = output.strip_prefix(head).and_then(|it| it.strip_suffix(tail));
+    inner
+        .and_then(|it| middle.split("***").try_fold(it, |it, part| Some(it.split_once(part)?.1)))
+        .is_some()
 }
 
 /// True if a round has violated a required claim in a way that no entry accepts.

@@ -281,7 +281,8 @@ impl<'t> Judge<'t> {
             found.retain(|it| match symptom {
                 Stall | Blocked | BlockedByNull => is_last && self.is_stalled(of),
                 BlockedByRejection => is_last,
-                Hang => is_last && !self.is_stalled(of) && self.found(Loss, of).is_empty(),
+                // This counts beside a loss too, because that may be accepted.
+                Hang => is_last && !self.is_stalled(of),
                 Uncommitted => is_last && loss.is_some_and(|it| it.met) && !self.is_stalled(of),
                 Loss => is_own(it) && !self.waits(of, it),
                 Duplicate | RepeatedInput | Reorder | Unmet => is_own(it),

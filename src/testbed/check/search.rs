@@ -70,6 +70,11 @@ pub fn check(
     let is_aimed = options.allows(Fault::Kill)
         && options.pairs > 0
         && !tried.iter().any(|it| has_new_failure(it, &options.accepted));
+    if options.pairs > 0
+        && tried.iter().any(|it| it.fails() && !has_new_failure(it, &options.accepted))
+    {
+        outcome.coverage.gaps.push("second faults after an accepted finding".to_owned());
+    }
     let mut aimed = if is_aimed { early_commits(&tried) } else { Vec::new() };
     outcome.coverage.pairs.planned = pairs.len() + aimed.len();
     aimed.truncate(options.pairs.div_ceil(4));
@@ -113,7 +118,9 @@ impl<P: FnMut(Progress) -> ControlFlow<()> + Send> Search<'_, P> {
         let mut tried = self.run(&self.attempts(short));
         let implied = long.extract_if(.., |long| {
             let failed = tried.iter().filter(|it| {
-                it.fails() && it.failures().iter().any(|it| !without_faults.contains(it))
+                // Only a failure of the check makes the long form needless: it may hide another behind an accepted one.
+                has_new_failure(it, &self.options.accepted)
+                    && it.failures().iter().any(|it| !without_faults.contains(it))
             });
             failed
                 .flat_map(|it| &it.round().faults)

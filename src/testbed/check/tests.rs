@@ -104,14 +104,12 @@ fn an_accepted_finding_fails_only_under_another_fault() {
         "{}",
         text(&outcome)
     );
-    let report = checked(&plan, &Options { only: vec![Fault::Kill, Fault::PowerLoss], ..known })
-        .report(false);
-    let [new, old, ..] = &report.findings[..] else { panic!("{report:?}") };
-    assert_eq!((report.result, &new.title), (Conclusion::Fail, &old.title));
-    assert_eq!(
-        (new.severity, &*new.under[0], old.severity),
-        (Severity::Failure, "a power loss", Severity::Accepted)
-    );
+    let mut other = known;
+    other.accepted[0].under = Some(vec!["terminate".into()]);
+    let report = checked(&plan, &other).report(false);
+    let new = &report.findings[0];
+    assert_eq!((report.result, &new.title), (Conclusion::Fail, &other.accepted[0].finding));
+    assert_eq!((new.severity, &*new.under[0]), (Severity::Failure, "SIGKILL"));
 }
 
 #[test]
@@ -125,6 +123,10 @@ fn an_acceptance_covers_only_its_own_outputs() {
     let accepted = Scenario::load("test", "test", &file, &[]).unwrap().accepted;
     assert_eq!(at(&["table \"a\""]).accepted_by(&accepted), Some(0));
     assert_eq!(at(&["table \"a\"", "table b"]).accepted_by(&accepted), None);
+    let mut masked = accepted;
+    masked[0].outputs = Some(vec!["POST hooks/***/to/***/send".into()]);
+    assert_eq!(at(&["POST hooks/s3cret/to/t0ken/send"]).accepted_by(&masked), Some(0));
+    assert_eq!(at(&["POST hooks/s3cret/from/t0ken/send"]).accepted_by(&masked), None);
 }
 
 #[test]
