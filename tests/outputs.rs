@@ -9,7 +9,7 @@ use crate::clients::environment::{prepared, python, require, run};
 /// A directory with the fixtures. Each test has its own, because a check writes its findings there.
 pub(crate) struct Case {
     name: &'static str,
-    directory: PathBuf,
+    pub directory: PathBuf,
     search_path: String,
 }
 

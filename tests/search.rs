@@ -85,6 +85,26 @@ fn a_loss_does_not_hide_a_member_that_never_works_again() {
 
 #[test]
 #[ignore = "needs Go"]
+fn one_cause_is_accepted_under_one_fault_and_fails_under_another() {
+    let case = Case::new("accepted");
+    let env = "--env CASE=skips-and-hangs";
+    case.retrial(&format!("check {env} --write known.toml -- ./service"), &[0]);
+    let check = format!("check known.toml {env} --pairs 0 --out out --only error");
+    case.retrial(&check, &[1]);
+    let read = |name| std::fs::read_to_string(case.directory.join(name)).unwrap();
+    let known = read("known.toml") + &read("out/accept.toml");
+    std::fs::write(case.directory.join("known.toml"), known).unwrap();
+    case.retrial(&format!("{check},unavailable"), &[1]);
+    let report: serde_json::Value = serde_json::from_str(&read("out/report.json")).unwrap();
+    let findings = report["findings"].as_array().unwrap();
+    let old = findings.iter().find(|it| it["severity"] == "accepted").unwrap();
+    let is_new =
+        |it: &serde_json::Value| it["severity"] == "failure" && it["title"] == old["title"];
+    assert!(findings.iter().any(is_new), "{report}");
+}
+
+#[test]
+#[ignore = "needs Go"]
 fn a_second_fault_reaches_the_error_path() {
     let report = twins("unchecked-fallback", "--only unavailable", LOSES);
     assert!(report.contains("backup/charges"), "{report}");

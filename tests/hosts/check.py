@@ -36,6 +36,12 @@ def trials(*arguments):
     return {"verdicts": sorted(f"{it['guarantee']} of {it['of']}: {it['verdict']}" for it in judged), "digests": digests}
 
 
+def simulated():
+    # One at a time, because in a directory a scenario without expectations fails.
+    results = [trials(f"simulated/{name}") for name in sorted(os.listdir("simulated"))]
+    return {key: [item for result in results for item in result[key]] for key in results[0]}
+
+
 def example(path):
     return trials(path, "--variant=base", *TWICE)
 
@@ -64,7 +70,7 @@ def refusal():
 
 
 CHECKS = {
-    "simulated": lambda: trials("simulated"),
+    "simulated": simulated,
     "parent-directory": lambda: probe("parent-directory"),
     "tmp": lambda: probe("tmp") or probe("tmp"),
     "shared-memory": lambda: probe("shared-memory") or probe("shared-memory"),
