@@ -5,6 +5,7 @@
 
 use retrial_harness::report::Status;
 use retrial_hunt::Find;
+use retrial_plan::matches_parts;
 use retrial_scenario::Acceptance;
 use retrial_types::{SortedMap, SortedSet};
 
@@ -66,12 +67,7 @@ impl Occurrence {
 
 /// True if an entry's output is this one. In `accept.toml`, `***` replaces a secret, such as that in the path of a webhook.
 fn names(written: &str, output: &str) -> bool {
-    let Some((head, rest)) = written.split_once("***") else { return written == output };
-    let (middle, tail) = rest.rsplit_once("***").unwrap_or(("", rest));
-    let inner = output.strip_prefix(head).and_then(|it| it.strip_suffix(tail));
-    inner
-        .and_then(|it| middle.split("***").try_fold(it, |it, part| Some(it.split_once(part)?.1)))
-        .is_some()
+    matches_parts(Vec::from_iter(written.split("***")).into_iter(), output)
 }
 
 /// True if a round has violated a required claim in a way that no entry accepts.

@@ -83,7 +83,7 @@ pub use expect::{
 pub use guarantee::{Guarantee, Subject};
 pub use hosts::{Alias, host_name};
 pub use names::Reference;
-pub use output::{OutputLevel, matches_pattern};
+pub use output::{OutputLevel, matches_parts, matches_pattern};
 pub use payload::{Format, SchemaPlan, SchemaType, TextTemplate};
 pub use placement::replicas_of_topics;
 pub use program::{Command, Environment, expand_member};

@@ -21,7 +21,11 @@ named!(OutputLevel);
 
 /// True if the name matches a pattern in which `*` stands for any text.
 pub fn matches_pattern(pattern: &str, name: &str) -> bool {
-    let mut parts = pattern.split('*');
+    matches_parts(pattern.split('*'), name)
+}
+
+/// True if the name consists of these parts, with any text between them.
+pub fn matches_parts<'p>(mut parts: impl DoubleEndedIterator<Item = &'p str>, name: &str) -> bool {
     let Some(rest) = name.strip_prefix(parts.next().unwrap_or_default()) else { return false };
     let Some(end) = parts.next_back() else { return rest.is_empty() };
     parts
