@@ -60,7 +60,7 @@ fn brokers_group_services_and_dead_letters_are_discovered() {
     let parts = [
         r#"names = ["kafka.internal:29092", "spare:29092"]"#,
         r#"names = ["localhost:8080"]"#,
-        "[groups.shipping]\ntopics = [\"paid\"]\nmembers = 2",
+        "topics = [\"paid\"]\nmembers = 2",
         "[topics.unshipped]",
         "# [[expect]]\n# guarantee = \"effect-at-most-once\"",
     ];
@@ -198,7 +198,7 @@ fn braces_in_a_sample_are_text_and_a_tombstone_keeps_the_check_from_passing() {
         &report,
         &[
             "Varied in paid.jsonl:1: order_id.",
-            "? paid.jsonl:2 is a tombstone",
+            "input paid.jsonl:2 is not tested: it is a tombstone",
             "--respond for localhost/v1/rats",
         ],
     );

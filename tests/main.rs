@@ -12,6 +12,8 @@ mod cleaning_crashes;
 mod clients;
 mod command_line;
 mod conformance;
+#[cfg(target_os = "linux")]
+mod contract;
 mod determinism;
 mod discovery;
 mod ending;

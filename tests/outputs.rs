@@ -172,7 +172,7 @@ fn a_check_refuses_a_program_whose_mail_server_is_missing() {
     let printed = case.check("--write found.toml", &[0]);
     assert!(printed.contains("At mail:1025: simulated smtp"), "{printed}");
     let printed = case
-        .retrial("check found.toml --env CASE=unserved-smtp --set services.mail.kind=http", &[2]);
+        .retrial("check found.toml --env CASE=unserved-smtp --set services.mail.kind=http --set contract.worker.causes=[]", &[2]);
     assert!(printed.contains("the peer mail:1025 never completed an exchange"), "{printed}");
 }
 

@@ -106,7 +106,9 @@ fn one_cause_is_accepted_under_one_fault_and_fails_under_another() {
 #[test]
 #[ignore = "needs Go"]
 fn a_second_fault_reaches_the_error_path() {
-    let report = twins("unchecked-fallback", "--only unavailable", LOSES);
+    let options =
+        "--only unavailable --set contract.worker.permit.'*backup/charges'.reason='spare'";
+    let report = twins("unchecked-fallback", options, LOSES);
     assert!(report.contains("backup/charges"), "{report}");
 }
 

@@ -227,7 +227,7 @@ fn rows_and_files_are_outputs_before_the_program_can_act_on_them() {
         }
         assert!(steps("file counter").contains(&"unknown commit ".repeat(4)), "{variant}");
         let mut work =
-            events.iter().filter(|it| it["purpose"] == "work").map(|it| &it["destination"]);
+            events.iter().filter(|it| it["medium"] == "file").map(|it| &it["destination"]);
         assert_eq!(
             work.find(|it| *it != "file counter" && readable.iter().all(|name| *it != name)),
             None

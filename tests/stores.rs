@@ -32,7 +32,7 @@ fn describe(event: &Value) -> Option<String> {
     if event["event"] == "printed" && event["node"] == "shop" {
         return Some(text(&event["line"]));
     }
-    if event["event"] != "output" || event["node"] == event["by"] && event["purpose"] == "log" {
+    if event["event"] != "output" || event["node"] == event["by"] && event["medium"] == "printed" {
         return None;
     }
     let change = match event["change"].as_object().and_then(|it| it.iter().next()) {
@@ -45,8 +45,8 @@ fn describe(event: &Value) -> Option<String> {
             None => format!(" {}={}", text(&field["name"]), text(&field["value"])),
         }
     });
-    let [by, destination, purpose] = ["by", "destination", "purpose"].map(|it| text(&event[it]));
-    Some(format!("    {by} -> {destination} ({purpose}): {change}{}", fields.collect::<String>()))
+    let [by, destination, medium] = ["by", "destination", "medium"].map(|it| text(&event[it]));
+    Some(format!("    {by} -> {destination} ({medium}): {change}{}", fields.collect::<String>()))
 }
 
 #[test]

@@ -92,7 +92,7 @@ def summary(report):
             delivery = "; ".join([it.verdict.replace("-", " "), *it.notes])
             yield f"<tr>{tag('td', it.of)}{tag('td', it.name)}{tag('td', delivery)}</tr>"
         yield "</table>"
-    yield from (tag("p", it) for it in report.doubts + report.warnings)
+    yield from (tag("p", str(it)) for it in [*report.questions, *report.warnings])
     for it in report.findings:
         title = tag("summary", ": ".join(filter(None, [it.severity, it.title, it.reason])))
         yield f"<details{' open' if it.severity == 'failure' else ''}>{title}{tag('pre', str(it))}</details>"

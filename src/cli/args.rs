@@ -6,7 +6,7 @@ use clap::{CommandFactory, Parser, Subcommand};
 use clap_complete::Shell;
 use retrial_check::{Fault, Semantics};
 use retrial_hunt::Shard;
-use retrial_plan::{Controllers, OutputLevel, Span};
+use retrial_plan::{Controllers, Level, Span};
 use retrial_report::Moment;
 
 use super::address::{Advertise, Listen, Only};
@@ -175,13 +175,17 @@ pub(super) struct Check {
     #[arg(long, value_name = "NAME")]
     pub topic: Option<String>,
 
-    /// The printed line that shows finished work, such as "charged {record}" [default: all outputs of its baseline]
+    /// The printed line that shows finished work, such as "charged {record}"
     #[arg(long, value_name = "PATTERN")]
     pub line: Option<String>,
 
-    /// Check nothing, and write what was discovered to this scenario file
+    /// Check nothing, and write what was discovered to this scenario file, with a proposed contract
     #[arg(long, value_name = "FILE", conflicts_with_all = ["json", "junit", "html", "out", "overrides"])]
     pub write: Option<PathBuf>,
+
+    /// Check nothing, and update the contract in the scenario file to what the program does now
+    #[arg(long, requires = "file", conflicts_with_all = ["program", "json", "junit", "html", "out", "overrides", "variant"])]
+    pub update: bool,
 
     /// Use this variant of the file
     #[arg(long, value_name = "ID", conflicts_with = "program")]
@@ -197,7 +201,7 @@ pub(super) struct Check {
 
     /// Set what is required of an output: best-effort, at-least-once or exactly-once. In its name, * stands for any text
     #[arg(long, value_name = "NAME=LEVEL", value_parser = output)]
-    pub output: Vec<(String, OutputLevel)>,
+    pub output: Vec<(String, Option<Level>)>,
 
     /// Use this value for the record that the program cannot parse, and fail if the program stops at it or at a null key or value
     #[arg(long, value_name = "TEXT")]
@@ -708,8 +712,9 @@ impl FromStr for Seeds {
     }
 }
 
-fn output(text: &str) -> Result<(String, OutputLevel), &'static str> {
+fn output(text: &str) -> Result<(String, Option<Level>), &'static str> {
     let parsed = text.rsplit_once('=').filter(|it| !it.0.is_empty()).and_then(|(name, level)| {
+        let level = Some(level).filter(|level| *level != "best-effort");
         Some((name.to_owned(), serde_json::from_value(level.into()).ok()?))
     });
     parsed.ok_or("expected a name and best-effort, at-least-once or exactly-once, as in 'table audit=best-effort'")

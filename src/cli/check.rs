@@ -11,14 +11,15 @@ use retrial_check::{
 };
 use retrial_env::Lock;
 use retrial_harness::report::{CheckReport, Conclusion, Severity, Status};
-use retrial_plan::{OutputLevel, Plan, TextTemplate};
+use retrial_plan::{Plan, TextTemplate};
 use retrial_report::{Tone, fit, quoted};
-use retrial_scenario::{Acceptance, Scenario};
+use retrial_scenario::{Acceptance, Scenario, toml_key};
 use retrial_viewer::check_page;
 use tokio::signal::unix::SignalKind;
 
 use super::{
     args::Check,
+    contract,
     exit::Exit,
     interrupt::Interrupt,
     junit::Junit,
@@ -61,16 +62,19 @@ pub(super) fn check(args: &Check, streams: &mut Streams) -> anyhow::Result<Exit>
     interrupt.finish();
     discard_old_reports(args, streams)?;
     let found = (!args.program.is_empty()).then(|| infer_scenario(args, streams)).transpose()?;
-    let Some((plan, accepted)) = plan(args, found.as_ref(), streams)? else {
-        return Ok(Exit::AsExpected);
-    };
+    let (plan, accepted) = plan(args, found.as_ref(), streams)?;
     if !plan.is_repeatable() {
         bail!("this command needs a deterministic trial: no real time and no real server");
     }
-    if !args.json {
-        streams.print(&fit(&describe(&plan), streams.layout().width))?;
+    let options = options(args, found.as_ref(), accepted);
+    match (&args.write, &found, &args.file) {
+        (Some(file), Some(found), _) => {
+            return contract::write(file, found, &plan, &options, streams);
+        }
+        (.., Some(file)) if args.update => return contract::update(file, &plan, &options, streams),
+        _ if args.json => {}
+        _ => streams.print(&fit(&describe(&plan), streams.layout().width))?,
     }
-    let options = options(args, found.as_ref().map_or(&args.output, |it| &it.outputs), accepted);
     interrupt.defer();
     let mut outcome =
         search(&plan, &options, args, &interrupt, streams).map_err(|error| match &found {
@@ -81,6 +85,10 @@ pub(super) fn check(args: &Check, streams: &mut Streams) -> anyhow::Result<Exit>
         outcome.add_discovery(found);
     }
     let mut report = outcome.report(interrupt.finish());
+    for question in report.questions.iter_mut().filter(|_| args.file.is_none()) {
+        let line = format!("contract.{}.{}", toml_key(&question.of), question.answer);
+        question.flag = Some(format!("--set {}", quoted(&line)));
+    }
     // A full disk must not cost the result.
     let saved = save(&outcome, &mut report, &plan, args, began.elapsed(), streams);
     for warning in &report.warnings {
@@ -128,12 +136,12 @@ fn results(args: &Check, scenario: &str, has_passed: bool) -> anyhow::Result<Opt
     (!has_passed).then(|| Results::named(&name)).transpose()
 }
 
-/// Returns the plan to check and its known findings; `None` if it was only to be written.
+/// Returns the plan to check and its known findings.
 fn plan(
     args: &Check,
     found: Option<&Discovered>,
     streams: &mut Streams,
-) -> anyhow::Result<Option<(Plan, Vec<Acceptance>)>> {
+) -> anyhow::Result<(Plan, Vec<Acceptance>)> {
     let scenario = match (&args.file, found) {
         (Some(file), _) => scenarios::load_one(file, &args.overrides)?
             .map_err(|problems| anyhow!("\n{problems}"))?,
@@ -142,22 +150,9 @@ fn plan(
                 "name a scenario file, or a program after `--`: retrial check -- python3 billing.py"
             )
         }
-        (None, Some(Discovered { name, text, gaps, doubt, .. })) => {
-            let scenario = Scenario::load(name, DRAFT, text, &args.overrides);
-            let scenario = scenario.map_err(|problems| anyhow!("\n{problems}"))?;
-            if let Some(file) = &args.write {
-                let expected = retrial_check::expectations(&scenario.plan, &args.expect);
-                scenarios::write(file, &format!("{text}{expected}"))?;
-                for gap in gaps.iter().chain(doubt) {
-                    streams.print(&fit(&format!("Left out: {gap}.\n"), streams.layout().width))?;
-                }
-                let flags = streams.consent.given.flags();
-                let next =
-                    format!("retrial check {}{flags}\n", quoted(&file.display().to_string()));
-                streams.print(&(fit(&describe(&scenario.plan), streams.layout().width) + &next))?;
-                return Ok(None);
-            }
-            scenario
+        (None, Some(Discovered { name, text, .. })) => {
+            Scenario::load(name, DRAFT, text, &args.overrides)
+                .map_err(|problems| anyhow!("\n{problems}"))?
         }
     };
     for name in scenario.accepted.iter().flat_map(|it| it.under.iter().flatten()) {
@@ -171,7 +166,7 @@ fn plan(
     streams.eprint(&streams.consent.unused(&[&plan]))?;
     let mut plan = Arc::unwrap_or_clone(plan);
     plan.run.seed = args.seed.unwrap_or(plan.run.seed);
-    Ok(Some((plan, scenario.accepted)))
+    Ok((plan, scenario.accepted))
 }
 
 /// True if a file does not exist, or is a draft.
@@ -286,14 +281,14 @@ fn with_draft(message: &str, found: &Discovered, args: &Check, given: &Given) ->
     }
 }
 
-fn options(args: &Check, levels: &[(String, OutputLevel)], accepted: Vec<Acceptance>) -> Options {
+fn options(args: &Check, found: Option<&Discovered>, accepted: Vec<Acceptance>) -> Options {
     Options {
         accepted,
         required: args.expect.clone(),
         only: args.only.clone(),
         skip: args.skip.clone(),
         pairs: args.pairs,
-        outputs: levels.to_vec(),
+        outputs: found.map_or(&args.output, |found| &found.outputs).clone(),
         malformed: args.malformed.clone(),
         fails_fast: args.fail_fast,
         shard: args.shard,
@@ -311,7 +306,7 @@ fn search(
     streams: &mut Streams,
 ) -> Result<Outcome, CheckError> {
     let mut line = LiveLine::new(streams);
-    line.show(streams.err, || "running its baseline".to_owned());
+    line.show(streams.err, || "making serial runs".to_owned());
     let began = Instant::now();
     let outcome = retrial_check::check(plan, options, |progress| {
         let err = &mut *streams.err;

@@ -121,7 +121,8 @@ impl Junit {
                 }),
             });
         }
-        let rest = details(None) + &report.doubts.join("\n");
+        let mut rest = details(None);
+        rest.extend(report.questions.iter().map(|it| format!("{it}\n")));
         let has_failure = report.claims.iter().any(|it| it.severity == Some(Severity::Failure));
         let is_explained = report.result == Conclusion::Fail && has_failure && rest.is_empty();
         if report.result != Conclusion::Pass && !is_explained {

@@ -30,6 +30,7 @@ mod book;
 mod check;
 mod compare;
 mod consent;
+mod contract;
 mod diff;
 mod dispatch;
 mod exit;

@@ -100,7 +100,7 @@ fn failures(report: &CheckReport) -> impl Iterator<Item = &Finding> {
 fn message(Ended { report, context, .. }: &Ended<CheckReport>) -> String {
     let mut text = format!("{} {}\n\n", report.result, report.headline);
     text.extend(failures(report).map(|it| format!("{it}\n")));
-    text.extend(report.doubts.iter().map(|it| format!("{it}\n\n")));
+    text.extend(report.questions.iter().map(|it| format!("{it}\n\n")));
     text + &replay(report.seed) + context
 }
 

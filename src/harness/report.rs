@@ -37,8 +37,8 @@ pub struct CheckReport {
     pub coverage: Coverage,
     /// What discovery took from where.
     pub discovery: Vec<String>,
-    /// Why the check cannot pass whatever its trials show, each with the remedy.
-    pub doubts: Vec<String>,
+    /// What the owner of a contract has to decide. The check does not pass while there are any.
+    pub questions: Vec<Question>,
     /// What is surprising, and violates no claim.
     pub notes: Vec<String>,
     /// What may have made the trials differ from a real run, or keeps them from repeating.
@@ -142,11 +142,11 @@ pub enum Delivery {
     LostAndDuplicated,
     /// No loss was seen, but the search was incomplete or some rounds could not be judged.
     Unknown,
-    /// Nothing is required of it, as of a log or a cache.
+    /// Nothing is required of it, because it is waived or a log.
     BestEffort,
     /// Retrial cannot judge it. The notes say why.
     NotJudged,
-    /// Records that go there during a fault count as done, as in a dead-letter topic.
+    /// Records go there after a fault, as to a dead-letter topic. They count as done if the contract permits that.
     Diverted,
 }
 
@@ -206,6 +206,48 @@ pub struct Finding {
     pub file: Option<String>,
     /// The shell command that runs that file.
     pub command: Option<String>,
+}
+
+/// Something that was not tested, or that violates a contract unless it is intended.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Question {
+    /// The group or the caller whose contract it is.
+    pub of: String,
+    /// What happened: `orders-0@3 never reached redis totals, which looks like a cache`.
+    pub what: String,
+    /// The faults under which it did; none if it is about the samples.
+    pub under: Vec<String>,
+    /// The line of the contract that says yes: `waive."redis totals" = "a cache"`.
+    pub answer: String,
+    /// The same as a flag of `retrial check`, if the check has no scenario file.
+    pub flag: Option<String>,
+}
+
+impl Question {
+    /// Returns what happened, the question, and the line that says yes.
+    #[must_use]
+    pub fn lines(&self) -> [String; 3] {
+        let Question { of, what, under, answer, flag } = self;
+        let more = if under.len() > 3 { " and others" } else { "" };
+        let what = match under.len().min(3) {
+            0 => format!("{of}: {what}"),
+            shown => format!("{of}, under {}{more}: {what}", under[..shown].join(", ")),
+        };
+        match flag {
+            Some(flag) => [what, "Is that intended? If so, add this flag:".into(), flag.clone()],
+            None => [
+                what,
+                format!("Is that intended? If so, add this line to the contract of {of}:"),
+                answer.clone(),
+            ],
+        }
+    }
+}
+
+impl fmt::Display for Question {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.lines().join("\n    "))
+    }
 }
 
 /// The flow of data in a trial without faults.
@@ -278,7 +320,7 @@ pub struct Row {
     pub faults: Vec<String>,
     /// `SIGKILL`.
     pub title: String,
-    /// `Baseline`, `Input`, `Process`, `Peers`, `Network`, `Kafka` or `Pairs`.
+    /// `No fault`, `Input`, `Process`, `Peers`, `Network`, `Kafka` or `Pairs`.
     pub group: String,
     /// The rounds that a whole check has for it; 0 if it has no target in these programs.
     pub planned: usize,

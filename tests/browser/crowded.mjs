@@ -43,7 +43,7 @@ export const crowded = (report) => {
   return {
     ...report,
     ...{ result: "interrupted", name: LONG, outputs, findings, matrix: { columns, rows } },
-    ...{ doubts: ["billing rejects every record"], warnings: ["shipping reads the real clock"], notes: [HOSTILE] },
+    ...{ questions: [{ of: "billing", what: "orders-0@3 never reached redis totals", under: [], answer: HOSTILE }], warnings: ["shipping reads the real clock"], notes: [HOSTILE] },
     claims: findings.map((it) => ({ ...it, observed: it.title, extent: "under SIGKILL" })),
     topology: { nodes, edges: edges.map(([from, to, ...some]) => ({ from, to, outputs: some })) },
   };

@@ -169,7 +169,7 @@ impl Session {
 fn excerpt(output: &str, from: Option<&str>, to: Option<&str>) -> Result<String, String> {
     // Whether `shrink` and `check` print their progress depends on the speed of the machine.
     let progress =
-        Regex::new(r"^ +(shrinking:|(FOUND|ALLOWED|ACCEPTED) \[|looking for |trying a |discovery, trial |running its baseline|reducing finding |\d+ of \d+ (trials|rounds)$)").unwrap();
+        Regex::new(r"^ +(shrinking:|(FOUND|ALLOWED|ACCEPTED) \[|looking for |trying a |discovery, trial |making serial runs|reducing finding |\d+ of \d+ (trials|rounds)$)").unwrap();
     let lines = output.lines().filter(|line| !progress.is_match(line));
     let lines: Vec<&str> = lines.map(str::trim_end).collect();
     let find = |text: &str, start: usize| {

@@ -6,7 +6,7 @@
 The variable RETRIAL_SEED replaces the seeds of a test, and RETRIAL names another binary than the wheel's.
 """
 
-from ._reports import CheckReport, Claim, Expectation, Finding, Output, RetrialError, ScenarioReport, Variant
+from ._reports import CheckReport, Claim, Expectation, Finding, Output, Question, RetrialError, ScenarioReport, Variant
 from ._run import binary, check, scenario
 
 __all__ = [
@@ -15,6 +15,7 @@ __all__ = [
     "Expectation",
     "Finding",
     "Output",
+    "Question",
     "RetrialError",
     "ScenarioReport",
     "Variant",

@@ -75,6 +75,19 @@ class Finding:
 
 
 @dataclass(frozen=True)
+class Question:
+    """Something that keeps a check from passing until the contract of `of` has the line `answer`."""
+
+    of: str
+    what: str
+    answer: str
+    flag: str | None
+
+    def __str__(self) -> str:
+        return f"{self.of}: {self.what}\n    Is that intended? If so, add: {self.flag or self.answer}"
+
+
+@dataclass(frozen=True)
 class CheckReport:
     """The result of `retrial check`. `json` has all of it, including the matrix of faults."""
 
@@ -85,7 +98,7 @@ class CheckReport:
     outputs: list[Output]
     claims: list[Claim]
     findings: list[Finding]
-    doubts: list[str]
+    questions: list[Question]
     warnings: list[str]
     json: dict[str, Any] = field(repr=False)
 
@@ -93,7 +106,7 @@ class CheckReport:
     def from_json(cls, data: dict[str, Any]) -> CheckReport:
         """Reads the content of a report.json. Raises RetrialError if it has another version."""
         _require_version(data.get("version"), 1)
-        return _load(cls, {**data, "json": data}, outputs=Output, claims=Claim, findings=Finding)
+        return _load(cls, {**data, "json": data}, outputs=Output, claims=Claim, findings=Finding, questions=Question)
 
     def summary(self) -> str:
         """Returns the result, the outputs, and the failing and accepted findings, without paths, times or counts."""

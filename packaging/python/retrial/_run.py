@@ -71,7 +71,7 @@ def check(
         return report
     head = f"{'expected a violation, but got: ' if fails else ''}{report.result.upper()} {report.headline}"
     tail = f"{_replay(report.seed)}\nresults  {results}\n{errors}"
-    raise AssertionError("\n\n".join([head, *map(str, failures), *report.doubts, tail]).rstrip())
+    raise AssertionError("\n\n".join([head, *map(str, failures), *map(str, report.questions), tail]).rstrip())
 
 
 def scenario(

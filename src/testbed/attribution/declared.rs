@@ -8,7 +8,7 @@ use std::{
     sync::Arc,
 };
 
-use retrial_history::{Change, Content, EffectMatch, Field, Output, Purpose};
+use retrial_history::{Change, Content, EffectMatch, Field, Medium, Output};
 use retrial_plan::EffectPlan;
 
 use crate::{
@@ -44,7 +44,7 @@ impl Problem {
                  write {records}"
             }
             Problem::Parts => {
-                "may be a further part of a record's work, or a repetition. Remove `effect`, so that the baseline tells \
+                "may be a further part of a record's work, or a repetition. Remove `effect`, so that a contract tells \
                  them apart"
             }
             Problem::Wording => {
@@ -121,7 +121,7 @@ impl Declared {
             return works;
         }
         // A row has a serial key of its own, which equals a small id by chance.
-        let may_be_copy = self.has_own_ids || output.purpose != Purpose::View;
+        let may_be_copy = self.has_own_ids || output.medium != Medium::View;
         let short = only_column(&scope).and_then(|it| self.by_short_ids(ledger, &it));
         let one =
             || ledger.copied_in(&scope).filter(|_| may_be_copy).or_else(|| by_key(ledger, &scope));
@@ -357,5 +357,5 @@ fn is_empty_batch(scope: &Content) -> bool {
 
 /// True if a row has left the result of a declared query.
 pub(crate) fn is_removal(output: &Output) -> bool {
-    output.purpose == Purpose::View && matches!(output.change, Change::Delete(_) | Change::Lost(_))
+    output.medium == Medium::View && matches!(output.change, Change::Delete(_) | Change::Lost(_))
 }

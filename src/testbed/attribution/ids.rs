@@ -1,14 +1,17 @@
-//! Which words of an input are its ids, and where they occur in an output.
+//! The words of an input, and where its ids occur in an output.
 //!
 //! A program can only have copied an id from the one input that has it, so a match needs no field name and no context.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use retrial_history::Content;
 use rustc_hash::FxHashMap as HashMap;
 
 /// The index of an input in its ledger. Redeliveries, resends and copies in retry topics share it.
 pub(crate) type Work = usize;
+
+/// The words of an input, by the names that a contract has for them: `value.id`, `value.items.0.sku`, `value.text#3`.
+pub(crate) type Slots = BTreeMap<String, String>;
 
 /// The shortest id with letters and digits. Programs write `v1` or `s3` by themselves.
 const MIN_LENGTH: usize = 4;
@@ -27,11 +30,15 @@ pub(crate) struct Ids {
 }
 
 impl Ids {
-    /// Adds a word of this input, or with `None` one that several inputs are known to have.
-    pub fn add(&mut self, word: String, work: Option<Work>) {
-        self.lengths.insert(word.len());
-        let owner = self.owners.entry(word).or_insert(work);
-        *owner = owner.filter(|_| *owner == work);
+    /// Adds an id of this input.
+    pub fn add(&mut self, id: &str, work: Work) {
+        // A UUID is often stored without its hyphens.
+        let unhyphenated = (id.len() > LONG).then(|| id.replace('-', ""));
+        for spelling in unhyphenated.iter().map(String::as_str).chain([id]) {
+            self.lengths.insert(spelling.len());
+            let owner = self.owners.entry(spelling.to_ascii_lowercase()).or_insert(Some(work));
+            *owner = owner.filter(|owner| *owner == work);
+        }
     }
 
     /// Returns the words that several inputs have.
@@ -69,28 +76,46 @@ pub(crate) fn words(text: &str) -> impl Iterator<Item = &str> {
     words.map(|word| word.trim_matches(['-', '_'])).filter(|word| !word.is_empty())
 }
 
-/// Returns the words of an input that are ids, unless another input has them too.
+/// Returns the words of an input.
+pub(crate) fn slots(content: &Content) -> Slots {
+    let mut by_name: BTreeMap<String, Vec<&str>> = BTreeMap::new();
+    for field in &content.fields {
+        let is_plain = |character: char| character.is_alphanumeric() || "._-".contains(character);
+        let name = field.name.replace('[', ".").replace(']', "").replace(|it| !is_plain(it), "_");
+        by_name.entry(name).or_default().extend(words(&field.value));
+    }
+    let mut slots = Slots::new();
+    for (name, all) in by_name {
+        for (word, position) in all.iter().zip(1..) {
+            let slot = if all.len() == 1 { name.clone() } else { format!("{name}#{position}") };
+            slots.insert(slot, (*word).to_owned());
+        }
+    }
+    slots
+}
+
+/// Returns the ids of an input by the definition of the key `effect`: its unmistakable words, unless another input has them.
 pub(crate) fn candidates(content: &Content) -> BTreeSet<String> {
     let all = content.fields.iter().flat_map(|field| words(&field.value));
-    let all = all.filter(|word| is_unmistakable(word)).map(str::to_ascii_lowercase);
-    // A UUID is often stored without its hyphens.
-    let spellings = all.flat_map(|it| [(it.len() > LONG).then(|| it.replace('-', "")), Some(it)]);
-    spellings.flatten().collect()
+    all.filter(|word| is_unmistakable(word) && !is_time(word))
+        .map(str::to_ascii_lowercase)
+        .collect()
 }
 
 pub(crate) fn has_digit(text: &str) -> bool {
     text.bytes().any(|it| it.is_ascii_digit())
 }
 
-fn is_unmistakable(word: &str) -> bool {
+/// True for a word that a program would not write by chance.
+pub(crate) fn is_unmistakable(word: &str) -> bool {
     let is_hex = word.bytes().all(|it| it.is_ascii_hexdigit());
     let shortest = if is_hex { MIN_HEX_LENGTH } else { MIN_LENGTH };
-    has_digit(word) && (shortest..=MAX_LENGTH).contains(&word.len()) && !is_time(word)
+    has_digit(word) && (shortest..=MAX_LENGTH).contains(&word.len())
 }
 
 /// True for a part of an RFC 3339 time, and for a Unix time from 2023 to 2033. A program may read the same time from its
 /// own clock, while it works on another input.
-fn is_time(word: &str) -> bool {
+pub(crate) fn is_time(word: &str) -> bool {
     let is_number = |text: &str| text.bytes().all(|it| it.is_ascii_digit());
     let is_unix =
         is_number(word) && [10, 13, 16, 19].contains(&word.len()) && ("17".."20").contains(&word);

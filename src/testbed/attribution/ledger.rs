@@ -1,7 +1,9 @@
-//! The inputs and the writes of one group, caller or input, and which write has paid for what.
+//! The inputs and the writes of one group, caller or input, and which write counts as which effect.
 
 use std::{
+    cell::OnceCell,
     collections::{BTreeMap, BTreeSet},
+    fmt,
     sync::Arc,
 };
 
@@ -12,7 +14,7 @@ use retrial_types::{Offset, TopicPartition};
 use rustc_hash::FxHashMap as HashMap;
 
 use crate::{
-    ids::{Ids, Work, candidates},
+    ids::{Ids, Slots, Work, candidates, slots},
     items::{Item, items, payload, without_indices},
 };
 
@@ -39,7 +41,14 @@ impl Origin {
 /// A record, a request or a declared item.
 pub(crate) struct Given {
     pub origin: Origin,
+    /// Its first delivery.
+    pub event: EventId,
     pub content: Content,
+    slots: OnceCell<Slots>,
+    /// True if it is a request that has been accepted.
+    pub is_accepted: bool,
+    /// The destination that has rejected it for good, with the effects that it has rejected.
+    pub rejection: Option<(Arc<str>, Vec<usize>)>,
     /// The deliveries of a record and of its copies, in order.
     pub receipts: Vec<Receipt>,
     /// How often each effect exists.
@@ -48,7 +57,24 @@ pub(crate) struct Given {
     pub diverted_to: Option<Arc<str>>,
 }
 
+/// Writes `orders-0@3`, or `request 3`.
+impl fmt::Display for Given {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match (self.receipts.first(), &self.origin) {
+            (Some(Receipt { delivery, .. }), _) => {
+                write!(f, "{}@{}", delivery.partition, delivery.offset)
+            }
+            (None, Origin::Numbered(_, number)) => write!(f, "request {number}"),
+            (None, Origin::Placed(partition, offset)) => write!(f, "{partition}@{offset}"),
+        }
+    }
+}
+
 impl Given {
+    pub fn slots(&self) -> &Slots {
+        self.slots.get_or_init(|| slots(&self.content))
+    }
+
     pub fn count(&self, effect: usize) -> usize {
         self.counts.get(&effect).copied().unwrap_or(0)
     }
@@ -87,6 +113,16 @@ pub(crate) struct Credit {
     pub receipt: Option<usize>,
 }
 
+/// A proposed addition to the contract, without which a write would not be this effect of an input.
+pub(crate) struct Assumption {
+    pub work: Work,
+    pub effect: usize,
+    /// What was written.
+    pub how: String,
+    /// The line that adds it.
+    pub answer: String,
+}
+
 pub(crate) struct Write {
     pub event: EventId,
     pub at: u64,
@@ -101,19 +137,25 @@ pub(crate) struct Write {
     /// True if it or an earlier write has set the entry.
     has_been_set: bool,
     pub credits: Vec<Credit>,
-    /// Its items that have paid for nothing.
-    pub strays: Vec<Item>,
+    pub assumptions: Vec<Assumption>,
+    /// Its items that count for no input.
+    pub unmatched: Vec<Item>,
 }
 
 impl Write {
+    /// True if it removes an entry that no write has set. The removal itself is then what remains, and a later one does not
+    /// undo it: `DELETE /me` removes another entry for each user.
+    pub fn is_bare_removal(&self) -> bool {
+        matches!(self.output.change, Change::Delete(_)) && !self.has_been_set
+    }
+
     /// Returns what exists because of it.
-    pub fn items(&self, ids: &Ids, is_whole: bool) -> Vec<Item> {
+    pub fn items(&self, ids: &Ids, is_whole: bool, mask: &[String]) -> Vec<Item> {
         match self.output.change {
-            Change::Append | Change::Set(_) => items(&self.output, ids, is_whole),
-            // No earlier write shows that the entry existed, so the removal itself is what remains.
-            Change::Delete(_) if !self.has_been_set => {
-                let mut items = items(&self.output, ids, true);
-                items[0].fields.insert(DELETED.to_owned(), vec![true.to_string()]);
+            Change::Append | Change::Set(_) => items(&self.output, ids, is_whole, mask),
+            _ if self.is_bare_removal() => {
+                let mut items = items(&self.output, ids, true, mask);
+                items[0].fields.insert(DELETED.to_owned(), true.to_string());
                 items
             }
             _ => Vec::new(),
@@ -141,19 +183,11 @@ pub(crate) struct Ledger {
 }
 
 impl Ledger {
-    /// Adds an input, unless it is known.
-    pub fn add_input(&mut self, origin: Origin, content: &Content) -> Work {
+    /// Adds an input without any id, unless it is known.
+    pub fn add_input(&mut self, origin: Origin, event: EventId, content: &Content) -> Work {
         let new = self.inputs.len();
         let work = *self.works.entry(origin.clone()).or_insert(new);
         if work == new {
-            let ids = candidates(content);
-            tracing::debug!(
-                work,
-                ?origin,
-                ?ids,
-                "a new input; these words are ids unless others have them"
-            );
-            ids.into_iter().for_each(|id| self.ids.add(id, Some(work)));
             for Field { name, value, .. } in &content.fields {
                 // Each segment of a path is a column too.
                 let segments =
@@ -168,13 +202,28 @@ impl Ledger {
             let (content, counts) = (content.clone(), BTreeMap::new());
             self.inputs.push(Given {
                 origin,
+                event,
                 content,
+                slots: OnceCell::new(),
+                is_accepted: false,
+                rejection: None,
                 receipts: Vec::new(),
                 counts,
                 diverted_to: None,
             });
         }
         work
+    }
+
+    /// Makes these words of an input its ids.
+    pub fn identify(&mut self, work: Work, slots: &[String]) {
+        let words = self.inputs[work].slots();
+        slots.iter().filter_map(|slot| words.get(slot)).for_each(|id| self.ids.add(id, work));
+    }
+
+    /// Gives an input the ids by which hand-written effects find it.
+    pub fn identify_for_effects(&mut self, work: Work) {
+        candidates(&self.inputs[work].content).iter().for_each(|id| self.ids.add(id, work));
     }
 
     pub fn is_waived(&self, work: Work) -> bool {
@@ -224,18 +273,19 @@ impl Ledger {
             next: None,
             has_been_set,
             credits: Vec::new(),
-            strays: Vec::new(),
+            assumptions: Vec::new(),
+            unmatched: Vec::new(),
         });
         index
     }
 
     /// Returns the writes to a destination.
-    pub fn writes_to<'l>(&'l self, destination: &'l str) -> impl Iterator<Item = &'l Write> {
+    pub fn writes_to<'l>(&'l self, destination: &str) -> impl Iterator<Item = &'l Write> {
         self.writes.iter().filter(move |it| *it.output.destination == *destination)
     }
 
     /// Returns the writes of each entry of a destination, in order. An append is an entry of its own.
-    pub fn entries<'l>(&'l self, destination: &'l str) -> Vec<Vec<&'l Write>> {
+    pub fn entries(&self, destination: &str) -> Vec<Vec<&Write>> {
         let firsts = self.writes_to(destination).filter(|it| it.previous.is_none());
         let next = |write: &&Write| Some(&self.writes[write.next?]);
         firsts.map(|first| std::iter::successors(Some(first), next).collect()).collect()

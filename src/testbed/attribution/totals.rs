@@ -1,18 +1,26 @@
-//! Compares what belongs to no single record with the baseline: outputs by their number, and entries by their final value.
+//! Compares what belongs to no single record with the serial run: outputs by their number, and entries by their final value.
 //!
-//! A total shows only the balance, so a loss and a duplicate in one trial can cancel out. The verdict says so.
+//! A total shows only the balance, so a loss and a duplicate in one trial can cancel out. The verdict says so. A record that is
+//! not owed excuses its own share of a total, which the serial run shows, and no more.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use retrial_history::{Deviation, EventId, RecordId};
+use retrial_plan::Irregularity::{Malformed, Tombstone};
 use rustc_hash::FxHashMap as HashMap;
 
 use crate::{
-    baseline::{Class, Destination, Entry},
-    items::{Fields, contrast, differences, quoted, similarity},
+    ids::Work,
+    items::Fields,
+    judge::Judge,
     ledger::{DELETED, Write},
-    parts::{Reader, number},
+    serial::Class,
+    template::{contrast, differences, increment, number, quoted, words},
+    terms::{Destination, Entry},
 };
+
+/// The most sums of excused shares that are tried for one number.
+const MAX_SUMS: usize = 10_000;
 
 /// What only Kafka's final logs can tell.
 pub trait FinalLogs {
@@ -25,21 +33,29 @@ pub trait FinalLogs {
 /// The topic of each record that has been sent.
 pub(crate) type Sent = HashMap<RecordId, std::sync::Arc<str>>;
 
-/// A difference from the baseline.
+/// A difference from the serial run.
 pub(crate) struct Finding {
     /// `None` if it cannot be judged.
     pub deviation: Option<Deviation>,
     pub what: String,
     /// The write that shows it, if one does.
     pub write: Option<EventId>,
+    /// The fields that an entry has in addition, if it is otherwise right.
+    pub added: Vec<String>,
+}
+
+impl Finding {
+    fn new(deviation: Option<Deviation>, what: impl Into<String>, write: Option<EventId>) -> Self {
+        Finding { deviation, what: what.into(), write, added: Vec::new() }
+    }
 }
 
 /// The values of one entry of a trial, each with its write.
-type Versions<'w> = Vec<(&'w Write, Option<Fields>)>;
+type Versions<'w> = Vec<(&'w Write, Option<&'w Fields>)>;
 
 /// The comparison of one destination.
 pub(crate) struct Totals<'t> {
-    pub reader: &'t Reader<'t>,
+    pub judge: &'t Judge<'t>,
     pub name: &'t str,
     pub destination: &'t Destination,
     pub logs: &'t dyn FinalLogs,
@@ -48,121 +64,133 @@ pub(crate) struct Totals<'t> {
 
 impl Totals<'_> {
     pub fn compare(&self) -> Vec<Finding> {
-        use retrial_plan::Irregularity::{Malformed, Tombstone};
-        let Totals { reader: reader @ Reader { ledger, baseline, .. }, destination, .. } = *self;
-        let mut extras =
-            (0..ledger.inputs.len()).filter(|it| matches!(reader.class(*it), Class::Extra(..)));
-        let has_extras = extras.clone().next().is_some();
-        let may_count = |it: usize| {
+        let Totals { judge: Judge { ledger, terms, .. }, destination, .. } = *self;
+        let may_count = |work: Work| {
             !matches!(
-                ledger.waived.get(&ledger.inputs[it].origin),
+                ledger.waived.get(&ledger.inputs[work].origin),
                 Some(Some(Malformed | Tombstone))
             )
         };
-        let is_partial =
-            destination.needs_whole_input && baseline.reached.keys().any(|it| self.is_unsent(it));
-        if destination.has_totals() && (is_partial || extras.any(may_count)) {
-            let what = "its total is known only for the producers' `records`. Let the `send` \
-                        steps send exactly those"
-                .into();
-            return vec![Finding { deviation: None, what, write: None }];
+        let is_partial = destination.needs_whole_input()
+            && terms.reached.keys().any(|class| self.is_unsent(class));
+        if destination.has_totals() && (is_partial || self.extras().any(may_count)) {
+            let what = "its total is known only for the producers' `records`. Let the `send` steps send exactly those";
+            return vec![Finding::new(None, what, None)];
         }
-        let mut findings =
-            if destination.entries.is_empty() { self.count() } else { self.compare_entries() };
-        // The baseline does not say what an extra record or a rejection may add.
-        findings.retain(|it| {
-            it.deviation != Some(Deviation::Excess) || (!has_extras && ledger.waived.is_empty())
-        });
-        findings
+        match &destination.entries {
+            Some(entries) => self.compare_entries(entries),
+            None => self.count(),
+        }
     }
 
-    /// True for a record of the baseline that no step has asked for yet. Paced producers send a prefix of their records, so
-    /// the first serial run has passed through the totals that the trial must have.
+    /// Returns the inputs that the serial run does not have.
+    fn extras(&self) -> impl Iterator<Item = Work> {
+        (0..self.judge.ledger.inputs.len())
+            .filter(|work| matches!(self.judge.class(*work), Class::Extra(..)))
+    }
+
+    /// Returns how often one of those was delivered. Each time it may have added as much as any record does.
+    fn spare(&self) -> usize {
+        self.extras().map(|work| self.judge.ledger.inputs[work].receipts.len().max(1)).sum()
+    }
+
+    /// True for an input of the serial run that no step has asked for yet. Paced producers send a prefix of their records, so
+    /// the serial run has passed through the totals that the trial must have.
     fn is_unsent(&self, class: &Class) -> bool {
-        matches!(class, Class::Generated(producer, number) if self.reader.plan.run.paced
+        matches!(class, Class::Generated(producer, number) if self.judge.plan.run.paced
+            && self.judge.work(class).is_none()
             && !self.sent.contains_key(&RecordId { producer: producer.clone(), number: *number, attempt: 1 }))
     }
 
     fn copies(&self, write: &Write) -> usize {
-        write.output.record.as_ref().map_or(1, |it| self.logs.copies(it))
+        write.output.record.as_ref().map_or(1, |record| self.logs.copies(record))
     }
 
-    /// Returns how often each effect of each input exists.
-    fn paid(&self) -> BTreeSet<(usize, usize)> {
-        let writes = self.reader.ledger.writes.iter().filter(|it| self.copies(it) > 0);
-        writes.flat_map(|it| &it.credits).map(|it| (it.work, it.effect)).collect()
+    /// Returns the effects that exist, each with its input.
+    fn effects(&self) -> BTreeSet<(Work, usize)> {
+        let writes = self.judge.ledger.writes.iter().filter(|write| self.copies(write) > 0);
+        writes.flat_map(|write| &write.credits).map(|credit| (credit.work, credit.effect)).collect()
     }
 
-    /// Returns the records whose share of a total may be missing: they were diverted, or were never owed.
+    /// Returns the inputs whose share of a total may be missing: they were diverted, or were never owed.
     fn excused(&self) -> BTreeSet<&Class> {
-        let (paid, baseline) = (self.paid(), self.reader.baseline);
-        let excused = baseline.reached.keys().filter(|class| {
-            let is_diverted = self.reader.work(class).is_some_and(|it| paid.contains(&(it, baseline.diversion())) || self.reader.ledger.is_waived(it));
-            is_diverted || matches!(class, Class::Generated(producer, number) if !self.logs.is_required(self.name, producer, *number))
+        let (effects, Judge { terms, ledger, plan, .. }) = (self.effects(), self.judge);
+        let excused = terms.reached.keys().filter(|class| {
+            let (Class::Generated(source, number), work) = (class, self.judge.work(class)) else {
+                return false;
+            };
+            let is_owed = match plan.callers.contains_key(&**source) {
+                true => work.is_some_and(|work| ledger.inputs[work].is_accepted),
+                false => self.logs.is_required(self.name, source, *number),
+            };
+            let is_diverted = work.is_some_and(|work| {
+                effects.contains(&(work, terms.alternative())) || ledger.is_waived(work)
+            });
+            !self.is_unsent(class) && (is_diverted || !is_owed)
         });
         excused.collect()
     }
 
     fn count(&self) -> Vec<Finding> {
-        let Totals { reader, destination, .. } = *self;
-        let (paid, excused) = (self.paid(), self.excused());
-        let mut findings = Vec::new();
-        let mut found: BTreeMap<Fields, Vec<EventId>> = BTreeMap::new();
-        for write in reader
+        let Totals { judge, destination, .. } = *self;
+        let (effects, excused) = (self.effects(), self.excused());
+        let (mut findings, mut found) = (Vec::new(), BTreeMap::<_, Vec<EventId>>::new());
+        for write in judge
             .ledger
             .writes_to(&destination.name)
-            .filter(|it| it.next.is_none() && self.copies(it) > 0)
+            .filter(|write| write.next.is_none() && self.copies(write) > 0)
         {
-            for item in &write.strays {
+            for item in &write.unmatched {
                 // Its record has all that it owes here, so this is a repetition with other content.
-                let is_extra = item.named.iter().any(|(work, _)| {
-                    let class = reader.class(*work);
-                    let parts = destination.parts.get(&class).map_or(0, Vec::len);
-                    reader.baseline.reached.contains_key(&class)
-                        && (0..parts)
-                            .all(|it| paid.contains(&(*work, destination.first_effect + it)))
+                let is_repetition = item.named.iter().any(|(work, _)| {
+                    let class = judge.class(*work);
+                    judge.terms.reached.contains_key(&class)
+                        && !judge.ledger.is_waived(*work)
+                        && destination
+                            .effects(&class)
+                            .all(|effect| effects.contains(&(*work, effect)))
                 });
                 if item.named.is_empty() {
-                    found
-                        .entry(destination.project(&item.fields))
-                        .or_default()
-                        .extend(vec![write.event; self.copies(write)]);
-                } else if is_extra && !destination.is_log {
+                    let is_unrelated =
+                        destination.has_background || item.fields.contains_key(DELETED);
+                    if destination.unnamed.contains_key(&item.fields) || !is_unrelated {
+                        found
+                            .entry(&item.fields)
+                            .or_default()
+                            .extend(vec![write.event; self.copies(write)]);
+                    }
+                } else if is_repetition && destination.asked.is_none() && !destination.is_printed {
                     let what = format!(
                         "`{}` is there beside all that its record owes",
                         write.output.content
                     );
-                    findings.push(Finding {
-                        deviation: Some(Deviation::Excess),
-                        what,
-                        write: Some(write.event),
-                    });
+                    findings.push(Finding::new(Some(Deviation::Excess), what, Some(write.event)));
                 }
             }
         }
-        let expected = destination.anonymous.keys().filter(|it| destination.owner(it).is_none());
-        for fields in expected.chain(found.keys()).collect::<BTreeSet<_>>() {
+        let records = judge.terms.setup.owed.len().max(1);
+        let all: usize = destination.unnamed.values().map(Vec::len).sum();
+        let mut spare = self.spare() * all.div_ceil(records).max(1);
+        let expected =
+            destination.unnamed.keys().filter(|fields| destination.owner(fields).is_none());
+        for fields in expected.chain(found.keys().copied()).collect::<BTreeSet<_>>() {
             let writes = found.get(fields).map_or(&[][..], Vec::as_slice);
-            let mut causes = destination.anonymous.get(fields).cloned().unwrap_or_default();
-            causes.retain(|it| !it.as_ref().is_some_and(|it| self.is_unsent(it)));
-            let optional = causes
-                .iter()
-                .filter(|it| it.as_ref().is_some_and(|it| excused.contains(it)))
-                .count();
-            let optional = if causes.contains(&None) {
-                excused.len() * causes.len().div_ceil(reader.baseline.reached.len())
-            } else {
-                optional
+            let mut causes: Vec<_> =
+                destination.unnamed.get(fields).into_iter().flatten().collect();
+            causes.retain(|class| !class.as_ref().is_some_and(|class| self.is_unsent(class)));
+            let optional = match causes.contains(&&None) {
+                true => excused.len() * causes.len().div_ceil(records),
+                false => {
+                    causes.iter().copied().flatten().filter(|class| excused.contains(class)).count()
+                }
             };
-            let is_unrelated = destination.ambient.contains(fields)
-                || (causes.is_empty()
-                    && (destination.has_background
-                        || destination.is_log
-                        || fields.contains_key(DELETED)));
-            let deviation = match writes.len() {
-                count if count + optional < causes.len() => Deviation::Shortfall,
-                count if count > causes.len() && !is_unrelated => Deviation::Excess,
-                _ => continue,
+            let deviation = match writes.len().checked_sub(causes.len()) {
+                None if writes.len() + optional < causes.len() => Deviation::Shortfall,
+                Some(excess) if excess > spare => Deviation::Excess,
+                excess => {
+                    spare -= excess.unwrap_or(0);
+                    continue;
+                }
             };
             let what = format!(
                 "the number of `{}` is {} instead of {}",
@@ -170,132 +198,194 @@ impl Totals<'_> {
                 writes.len(),
                 causes.len()
             );
-            findings.push(Finding {
-                deviation: Some(deviation),
-                what,
-                write: writes.last().copied(),
-            });
+            findings.push(Finding::new(Some(deviation), what, writes.last().copied()));
         }
         findings
     }
 
-    fn compare_entries(&self) -> Vec<Finding> {
-        let Totals { reader: Reader { ledger, .. }, destination, .. } = *self;
-        let entries = ledger.entries(&destination.name).into_iter().map(|writes| {
-            let counted = writes.into_iter().filter(|it| self.copies(it) > 0);
-            counted
-                .map(|it| {
-                    (
-                        it,
-                        it.items(&ledger.ids, true).pop().map(|it| destination.project(&it.fields)),
-                    )
-                })
-                .collect()
+    fn compare_entries(&self, entries: &[Entry]) -> Vec<Finding> {
+        let Totals { judge: Judge { ledger, .. }, destination, .. } = *self;
+        let actual = ledger.entries(&destination.name).into_iter().map(|writes| -> Versions<'_> {
+            let counted = writes.into_iter().filter(|write| self.copies(write) > 0);
+            counted.map(|write| (write, write.unmatched.first().map(|item| &item.fields))).collect()
         });
-        let mut actual: Vec<Versions<'_>> =
-            entries.filter(|it: &Versions<'_>| !it.is_empty()).collect();
-        let stores: BTreeSet<_> = actual.iter().map(|it| &it[0].0.store).collect();
-        let expected = destination.entries.iter().map(|entry| {
-            let sent = entry
-                .versions
-                .iter()
-                .take_while(|it| !it.0.as_ref().is_some_and(|it| self.is_unsent(it)));
-            Entry { versions: sent.cloned().collect() }
+        let mut actual: Vec<_> = actual.filter(|versions| !versions.is_empty()).collect();
+        let stores: BTreeSet<_> = actual.iter().map(|versions| &versions[0].0.store).collect();
+        let expected = entries.iter().map(|entry| {
+            let unsent =
+                entry.iter().position(|(by, _)| by.as_ref().is_some_and(|by| self.is_unsent(by)));
+            &entry[..unsent.unwrap_or(entry.len())]
         });
-        let expected: Vec<Entry> = expected.filter(|it| !it.versions.is_empty()).collect();
-        let mut unmatched: Vec<&Entry> = expected.iter().collect();
+        let mut unmatched: Vec<_> = expected.filter(|entry| !entry.is_empty()).collect();
         unmatched.retain(|entry| {
             let equal =
-                actual.iter().position(|it| entry.last().is_some() && last(it) == entry.last());
+                actual.iter().position(|found| goal(entry).is_some() && last(found) == goal(entry));
             equal.map(|at| actual.remove(at)).is_none()
         });
-        actual.retain(|it| {
-            !last(it).is_some_and(|it| it.contains_key(DELETED) || destination.ambient.contains(it))
+        actual.retain(|found| {
+            !last(found).is_some_and(|fields| {
+                fields.contains_key(DELETED) || destination.initial.contains(fields)
+            })
         });
 
-        let (excused, mut findings) = (self.excused(), Vec::new());
+        let (excused, mut spare, mut findings) = (self.excused(), self.spare(), Vec::new());
         for (entry, found) in pair(unmatched, &mut actual) {
-            let deviations = self.deviations(entry, &found);
-            let what = match (last(&found), entry.last()) {
-                (Some(actual), Some(expected)) => {
-                    format!("in `{}`, {}", quoted(actual), contrast(actual, expected))
-                }
-                (Some(actual), None) => format!("`{}` should have been deleted", quoted(actual)),
-                (None, Some(expected)) => format!("`{}` is missing", quoted(expected)),
+            let (what, added) = match (last(&found), goal(entry)) {
                 (None, None) => continue,
+                (value, _) if self.is_explained(entry, value, &excused) => continue,
+                (Some(value), Some(goal)) => {
+                    let names = differences(value, goal);
+                    let are_added = names.iter().all(|name| !goal.contains_key(*name));
+                    let added = names.into_iter().filter(|_| are_added).cloned().collect();
+                    (format!("in `{}`, {}", quoted(value), contrast(value, goal)), added)
+                }
+                (Some(value), None) => {
+                    (format!("`{}` should have been deleted", quoted(value)), Vec::new())
+                }
+                (None, Some(goal)) => (format!("`{}` is missing", quoted(goal)), Vec::new()),
             };
-            let is_excused = !entry.writers().is_disjoint(&excused);
-            let write = found.last().map(|it| it.0.event);
-            let counted =
-                deviations.into_iter().filter(|it| !is_excused || *it != Deviation::Shortfall);
-            findings.extend(counted.map(|it| Finding {
-                deviation: Some(it),
-                what: what.clone(),
-                write,
+            let write = found.last().map(|(write, _)| write.event);
+            let deviations = self.deviations(entry, &found).into_iter();
+            findings.extend(deviations.map(|how| Finding {
+                added: Vec::clone(&added),
+                ..Finding::new(Some(how), &*what, write)
             }));
         }
-        for (write, fields) in actual.iter().filter_map(|it| Some((it.last()?.0, last(it)?))) {
-            let what = format!("`{}` is an entry too many", quoted(fields));
-            findings.push(Finding {
-                deviation: Some(Deviation::Excess),
-                what,
-                write: Some(write.event),
-            });
+        for (write, item) in actual
+            .iter()
+            .filter_map(|found| Some((found.last()?.0, found.last()?.0.unmatched.first()?)))
+        {
+            if !item.is_expected && destination.has_background {
+                continue;
+            } else if spare > 0 {
+                spare -= 1;
+                continue;
+            }
+            let what = format!("`{}` is an entry too many", quoted(&item.fields));
+            findings.push(Finding::new(Some(Deviation::Excess), what, Some(write.event)));
         }
         if destination.is_local && stores.len() > 1 && !findings.is_empty() {
-            let what = "each member has a part of it on its own disk, so it cannot be compared. \
-                        Set `members = 1`"
-                .into();
-            return vec![Finding { deviation: None, what, write: None }];
+            let what = "each member has a part of it on its own disk, so it cannot be compared. Set `members = 1`";
+            return vec![Finding::new(None, what, None)];
         }
         findings
+    }
+
+    /// True if an entry has the value that it would have without some of the excused records, or with the spare ones.
+    fn is_explained(
+        &self,
+        entry: &[Version],
+        actual: Option<&Fields>,
+        excused: &BTreeSet<&Class>,
+    ) -> bool {
+        let is_excused = |(by, _): &Version| by.as_ref().is_some_and(|by| excused.contains(by));
+        // Any of the excused writes after the last owed one may have been the last.
+        let owed = entry.iter().rposition(|version| !is_excused(version));
+        let mut latest = entry[owed.unwrap_or(0)..]
+            .iter()
+            .map(|(_, value)| value.as_ref())
+            .chain(owed.is_none().then_some(None));
+        let Some((actual, goal)) = actual.zip(goal(entry)) else {
+            return latest.any(|value| value == actual);
+        };
+        let before = |at: usize| at.checked_sub(1).and_then(|at| entry[at].1.as_ref());
+        let shares = || (0..entry.len()).filter(|at| is_excused(&entry[*at]));
+        let is_right = |name: &&String| {
+            if latest
+                .clone()
+                .any(|value| value.is_some_and(|value| value.get(*name) == actual.get(*name)))
+            {
+                return true;
+            }
+            let Some((value, goal)) = number(actual, name)
+                .or(actual.get(*name).is_none().then_some(0.0))
+                .zip(number(goal, name))
+            else {
+                // A list lacks the elements that those records add.
+                let elements = |fields: Option<&'_ Fields>| -> BTreeSet<String> {
+                    fields
+                        .and_then(|fields| fields.get(*name))
+                        .map_or(Vec::new(), |value| words(value))
+                        .into_iter()
+                        .map(Into::into)
+                        .collect()
+                };
+                let added: BTreeSet<_> = shares()
+                    .flat_map(|at| &elements(entry[at].1.as_ref()) - &elements(before(at)))
+                    .collect();
+                let (has, needs) = (elements(Some(actual)), elements(Some(goal)));
+                return has != needs && has.is_subset(&needs) && (&needs - &has).is_subset(&added);
+            };
+            let step = |at: usize| {
+                let of = |fields: Option<&Fields>| {
+                    fields.and_then(|fields| number(fields, name)).unwrap_or(0.0)
+                };
+                increment(of(before(at)), of(entry[at].1.as_ref()))
+            };
+            let steps =
+                shares().map(|at| -step(at)).chain(vec![step(entry.len() - 1); self.spare()]);
+            let mut sums = BTreeSet::from([0_i64]);
+            for step in steps {
+                let more: Vec<_> = sums
+                    .iter()
+                    .map(|sum| sum.saturating_add(step))
+                    .take(MAX_SUMS - sums.len())
+                    .collect();
+                sums.extend(more);
+            }
+            !self.is_copied(entry, name) && sums.contains(&increment(goal, value))
+        };
+        differences(actual, goal).iter().all(is_right)
     }
 
     /// True if a field of an entry always has a value of the record that wrote it, so that it is no aggregate.
-    fn is_copied(&self, entry: &Entry, name: &str) -> bool {
-        let versions = entry.versions.iter().filter_map(|(by, it)| {
-            Some((self.reader.work(by.as_ref()?)?, number(it.as_ref()?, name)?))
+    fn is_copied(&self, entry: &[Version], name: &str) -> bool {
+        let mut versions = entry.iter().filter_map(|(by, value)| {
+            Some((self.judge.work(by.as_ref()?)?, number(value.as_ref()?, name)?))
         });
-        versions.into_iter().all(|(work, value)| {
-            self.reader.ledger.inputs[work]
+        versions.all(|(work, value)| {
+            self.judge.ledger.inputs[work]
                 .content
                 .fields
                 .iter()
-                .any(|it| it.value.parse() == Ok(value))
+                .any(|field| field.value.parse() == Ok(value))
         })
     }
 
     /// Says how the final value of an entry is wrong.
-    fn deviations(&self, entry: &Entry, found: &Versions<'_>) -> Vec<Deviation> {
+    fn deviations(&self, entry: &[Version], found: &Versions<'_>) -> Vec<Deviation> {
         let Some((write, value)) = found.last() else { return vec![Deviation::Shortfall] };
-        if let Some((actual, expected)) = value.as_ref().zip(entry.last())
-            && differences(actual, expected).iter().all(|name| {
+        if let Some((actual, goal)) = value.zip(goal(entry))
+            && differences(actual, goal).iter().all(|name| {
                 is_beyond(entry, found, name, self.is_copied(entry, name)) == Some(true)
             })
         {
             return vec![Deviation::Excess];
         }
-        let right = found.iter().rfind(|it| it.1.as_ref() == entry.last());
+        let right = found.iter().rfind(|(_, value)| *value == goal(entry));
         let older = entry
-            .versions
             .iter()
-            .rfind(|it| it.1 == *value)
-            .and_then(|it| self.reader.work(it.0.as_ref()?));
-        let Some(((right, _), older)) = right.zip(older).filter(|_| {
-            write.output.by != write.store || self.destination.is_topic || self.destination.is_local
-        }) else {
+            .rfind(|(_, older)| older.as_ref() == *value)
+            .and_then(|(by, _)| self.judge.work(by.as_ref()?));
+        let is_by_program = write.output.by != write.store
+            || self.destination.is_topic
+            || self.destination.is_local;
+        let Some(((right, _), older)) = right.zip(older).filter(|_| is_by_program) else {
             return vec![Deviation::Shortfall];
         };
         // The partition had moved to the member that wrote the right value. So the stale write is the late duplicate that
         // at-least-once delivery allows, and what it breaks is the order.
-        let receipts = &self.reader.ledger.inputs[older].receipts;
+        let receipts = &self.judge.ledger.inputs[older].receipts;
         let of = |machine| {
-            receipts.iter().filter(move |it| it.machine == machine).map(|it| &it.delivery)
+            receipts
+                .iter()
+                .filter(move |receipt| receipt.machine == machine)
+                .map(|receipt| &receipt.delivery)
         };
         let is_zombie = right.output.by != write.output.by
             && of(write.output.by.clone())
                 .next_back()
-                .is_some_and(|own| of(right.output.by.clone()).any(|it| it == own));
+                .is_some_and(|own| of(right.output.by.clone()).any(|other| other == own));
         if is_zombie {
             vec![Deviation::Stale]
         } else {
@@ -304,25 +394,35 @@ impl Totals<'_> {
     }
 }
 
-fn last<'v>(versions: &'v Versions<'_>) -> Option<&'v Fields> {
-    versions.last()?.1.as_ref()
+/// A value of an entry in the serial run, with its input.
+type Version = (Option<Class>, Option<Fields>);
+
+/// Returns the final value of an entry in the serial run; `None` if it was removed.
+fn goal(entry: &[Version]) -> Option<&Fields> {
+    entry.last()?.1.as_ref()
 }
 
-/// Removes and returns the trial's entry for each of the baseline's, best matches first; no versions if there is none.
+fn last<'v>(versions: &Versions<'v>) -> Option<&'v Fields> {
+    versions.last()?.1
+}
+
+/// Removes and returns the trial's entry for each of the serial run's, best matches first; no versions if there is none.
 fn pair<'e, 'w>(
-    expected: Vec<&'e Entry>,
+    expected: Vec<&'e [Version]>,
     actual: &mut [Versions<'w>],
-) -> Vec<(&'e Entry, Versions<'w>)> {
+) -> Vec<(&'e [Version], Versions<'w>)> {
     let mut scores = Vec::new();
     for (one, entry) in expected.iter().enumerate() {
-        let known: BTreeSet<_> = entry.versions.iter().filter_map(|it| it.1.as_ref()).collect();
+        let known: BTreeSet<_> = entry.iter().filter_map(|(_, value)| value.as_ref()).collect();
         for (other, versions) in actual.iter().enumerate() {
             let shared = versions
                 .iter()
-                .filter_map(|it| it.1.as_ref())
-                .filter(|it| known.contains(it))
+                .filter_map(|(_, value)| *value)
+                .filter(|value| known.contains(value))
                 .count();
-            let similar = entry.last().zip(last(versions)).map(|(a, b)| similarity(a, b));
+            let similar = goal(entry).zip(last(versions)).map(|(goal, value)| {
+                goal.iter().filter(|(name, own)| value.get(*name) == Some(own)).count()
+            });
             scores.extend((shared > 0 || similar.is_some()).then_some((
                 (shared > 0, similar, shared),
                 one,
@@ -331,7 +431,7 @@ fn pair<'e, 'w>(
         }
     }
     scores.sort_unstable();
-    let mut pairs: Vec<_> = expected.into_iter().map(|it| (it, Versions::new())).collect();
+    let mut pairs: Vec<_> = expected.into_iter().map(|entry| (entry, Versions::new())).collect();
     for (_, one, other) in scores.into_iter().rev() {
         if pairs[one].1.is_empty() {
             pairs[one].1 = std::mem::take(&mut actual[other]);
@@ -340,19 +440,19 @@ fn pair<'e, 'w>(
     pairs
 }
 
-/// True if a field has gone further than in the baseline: a list has more elements, or a number has passed its final value.
+/// True if a field has gone further than in the serial run: a list has more elements, or a number has passed its final value.
 /// A number that moves both ways has if it was written more often and is not copied from the records.
-fn is_beyond(entry: &Entry, found: &Versions<'_>, name: &str, is_copied: bool) -> Option<bool> {
-    let (actual, expected) = (last(found)?, entry.last()?);
+fn is_beyond(entry: &[Version], found: &Versions<'_>, name: &str, is_copied: bool) -> Option<bool> {
+    let (actual, expected) = (last(found)?, goal(entry)?);
     let Some((value, goal)) = number(actual, name).zip(number(expected, name)) else {
-        let (has, needs) = (actual.get(name)?, expected.get(name)?);
-        return Some(has.len() > needs.len() && needs.iter().all(|it| has.contains(it)));
+        let (has, needs) = (words(actual.get(name)?), words(expected.get(name)?));
+        return Some(has.len() > needs.len() && needs.iter().all(|word| has.contains(word)));
     };
     let course: Vec<f64> =
-        entry.versions.iter().filter_map(|it| number(it.1.as_ref()?, name)).collect();
+        entry.iter().filter_map(|(_, value)| number(value.as_ref()?, name)).collect();
     Some(match (course.is_sorted(), course.iter().rev().is_sorted()) {
         (true, false) => value > goal,
         (false, true) => value < goal,
-        _ => found.len() > entry.versions.len() && !is_copied,
+        _ => found.len() > entry.len() && !is_copied,
     })
 }

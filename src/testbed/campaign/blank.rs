@@ -1,6 +1,5 @@
 //! The empty plan that a campaign fills in: a cluster without clients or faults.
 
-use indexmap::IndexMap;
 use retrial_plan::{
     ClusterPlan, ConfigMap, Controllers, End, NetworkPlan, Plan, RunPlan, Span, SpanRange,
     TopicPlan,
@@ -15,32 +14,12 @@ const LIMIT: Span = Span::from_millis(600_000);
 pub(super) fn blank(title: &str, cluster: ClusterPlan, end_ms: u64, latency_ms: u64) -> Plan {
     let end = End::At(Span::from_millis(end_ms));
     Plan {
-        resolved: Vec::new(),
-        setup: Default::default(),
-        name: String::new(),
-        folder: String::new(),
-        title: title.into(),
-        kafka: "4.1".into(),
         run: RunPlan { seed: 0, end, limit: Some(LIMIT), ..RunPlan::default() },
         network: NetworkPlan {
             latency: SpanRange { min: Span::from_millis(1), ..up_to(latency_ms) },
             loss: 0.0,
         },
-        cluster,
-        security: Default::default(),
-        historical_bugs: Default::default(),
-        topics: IndexMap::new(),
-        producers: IndexMap::new(),
-        groups: IndexMap::new(),
-        readers: IndexMap::new(),
-        callers: IndexMap::new(),
-        inputs: IndexMap::new(),
-        services: IndexMap::new(),
-        servers: IndexMap::new(),
-        steps: Vec::new(),
-        chaos: None,
-        expectations: Vec::new(),
-        ignored: Vec::new(),
+        ..Plan::blank(title, cluster)
     }
 }
 

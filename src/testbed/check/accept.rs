@@ -5,7 +5,7 @@
 
 use retrial_harness::report::Status;
 use retrial_hunt::Find;
-use retrial_plan::matches_parts;
+use retrial_plan::matches_masked;
 use retrial_scenario::Acceptance;
 use retrial_types::{SortedMap, SortedSet};
 
@@ -59,15 +59,10 @@ impl Occurrence {
             *finding == self.title
                 && under.as_ref().is_none_or(has_fault)
                 && outputs.as_ref().is_none_or(|all| {
-                    self.outputs.iter().all(|name| all.iter().any(|it| names(it, name)))
+                    self.outputs.iter().all(|name| all.iter().any(|it| matches_masked(it, name)))
                 })
         })
     }
-}
-
-/// True if an entry's output is this one. In `accept.toml`, `***` replaces a secret, such as that in the path of a webhook.
-fn names(written: &str, output: &str) -> bool {
-    matches_parts(Vec::from_iter(written.split("***")).into_iter(), output)
 }
 
 /// True if a round has violated a required claim in a way that no entry accepts.

@@ -3,11 +3,11 @@
 use std::{ops::Range, sync::Arc};
 
 use retrial_checker::{Trial, TrialEnd, Verdict, Violation};
-use retrial_history::{EventId, Loss, MachineEvent, Phase, ProgramEvent, TrialEvent};
+use retrial_history::{EventId, Loss, MachineEvent, Phase, ProgramEvent, Question, TrialEvent};
 use retrial_hunt::{Anomaly, Find};
 use retrial_plan::{Expectation, Guarantee};
 use retrial_report::Notices;
-use retrial_trial::{ActKind, run_trial};
+use retrial_trial::{ActKind, run_observed};
 use retrial_types::SortedSet;
 
 use crate::claims::{Judge, Judgement, Symptom};
@@ -34,6 +34,10 @@ pub(crate) struct Tried {
     pub later: Vec<Round>,
     /// One for each claim.
     pub judgements: Vec<Judgement>,
+    /// What its contracts do not permit yet.
+    pub questions: Vec<Question>,
+    /// The topics that got records.
+    pub sends: SortedSet<String>,
     /// False if the trial did not even get to its first round. The results are then those without a fault.
     pub has_begun: bool,
     /// False if a fault could not be injected, because its point did not occur or no machine had its role.
@@ -93,11 +97,18 @@ impl Attempt {
 
     /// Returns the results of the rounds that the trial got to, and at least one.
     pub fn run(&self, is_hurried: bool) -> Vec<Tried> {
-        self.divide(&run_trial(
-            &Arc::new(plan_of(&self.stage, &self.rounds, is_hurried)),
-            None,
-            self.seed,
-        ))
+        let run = |attempt: &Attempt| {
+            run_observed(&Arc::new(plan_of(&attempt.stage, &self.rounds, is_hurried)), self.seed)
+        };
+        let (trial, observations) = run(self);
+        // A topic that the program needs only after a fault, as for dead letters, exists in production.
+        match self.stage.with_topics(&trial, &observations.unknown_topics) {
+            Some(stage) => {
+                let attempt = Attempt { stage: Arc::new(stage), ..self.clone() };
+                attempt.divide(&run(&attempt).0)
+            }
+            None => self.divide(&trial),
+        }
     }
 
     /// Like [`Self::run`], for a trial that has run.
@@ -137,6 +148,12 @@ impl Attempt {
             starts.partition_point(|it| is_total || *it <= last).saturating_sub(1)
         };
         let (judge, actions) = (Judge::new(&self.stage.claims, trial), activities(trial));
+        let asked = trial.history.events.iter().filter_map(|event| {
+            let ProgramEvent::Asked(question) = event.kind.program()? else { return None };
+            let cause = trial.history.causes(event.id).next().map_or(event.id, |cause| cause.id);
+            Some((starts.partition_point(|start| *start <= cause).saturating_sub(1), question))
+        });
+        let asked: Vec<_> = asked.collect();
         let is_bug = matches!(trial.end, TrialEnd::Crashed { .. } | TrialEnd::Broken(_));
         let each = (0..starts.len()).map(|index| {
             let is_last = index + 1 == starts.len();
@@ -150,9 +167,12 @@ impl Attempt {
             let has_fired = (is_from_start && index == 0) || has_begun && (0..attempt.round().faults.len()).all(|it| fired(&fault_id(index + 1, it)).is_some());
             let at = trial.history.events.get(starts[index].0 as usize).map(|it| it.at / 1_000_000_000);
             tracing::debug!(at, has_fired, faults = ?attempt.round().faults.iter().map(ToString::to_string).collect::<Vec<_>>(), "round");
+            let questions: Vec<_> = asked.iter().filter(|(round, _)| *round == index).map(|(_, it)| Question::clone(it)).collect();
             Tried {
                 // Violations after a bug are its consequences.
-                judgements: if is_bug { Vec::new() } else { judge.round(&is_own, is_last, tolerated) },
+                judgements: if is_bug { Vec::new() } else { judge.round(&is_own, &questions, is_last, tolerated) },
+                questions,
+                sends: if is_last { sends(trial) } else { SortedSet::new() },
                 later: self.rounds[index + 1..starts.len()].to_vec(),
                 has_begun,
                 has_fired,
@@ -197,6 +217,14 @@ fn early_commits(trial: &Trial, is_own: &dyn Fn(&Violation) -> bool) -> Vec<Stri
         _ => None,
     });
     groups.collect()
+}
+
+fn sends(trial: &Trial) -> SortedSet<String> {
+    let topics = trial.history.events.iter().filter_map(|event| match event.kind.program()? {
+        ProgramEvent::Sent { topic, .. } => Some(&**topic),
+        _ => None,
+    });
+    topics.collect::<SortedSet<_>>().into_iter().map(str::to_owned).collect()
 }
 
 fn exited(trial: &Trial) -> Vec<String> {

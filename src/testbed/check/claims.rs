@@ -5,11 +5,11 @@ use std::{cell::OnceCell, str::FromStr};
 use retrial_checker::{ExpectationResult, Trial, TrialEnd, Verdict, Violation};
 pub(crate) use retrial_harness::report::Symptom;
 use retrial_harness::report::{Column, Status};
-use retrial_history::Setup;
+use retrial_history::{Deviation, Question, Setup};
 use retrial_hunt::{Anomaly, Find};
 use retrial_model::Model;
 use retrial_plan::{
-    Expectation, ExpectedVerdict, Guarantee, OutputLevel, Plan, StateExpectation, Subject,
+    Expectation, ExpectedVerdict, Guarantee, Level, Plan, StateExpectation, Subject,
 };
 use retrial_report::advice;
 
@@ -54,6 +54,8 @@ pub(crate) enum Judgement {
     Violated(Vec<(Find, Option<String>)>),
     /// It could not be decided, for this reason.
     Unknown(String),
+    /// It holds if the answer to the round's questions is yes.
+    Asked,
     /// There was nothing to check, for this reason.
     Vacuous(String),
     /// The claim is not about this trial.
@@ -65,7 +67,7 @@ impl Judgement {
         match self {
             Judgement::Holds => Status::Holds,
             Judgement::Violated(_) => Status::Violated,
-            Judgement::Unknown(_) => Status::Unknown,
+            Judgement::Unknown(_) | Judgement::Asked => Status::Unknown,
             Judgement::Vacuous(_) | Judgement::Skipped => Status::NotChecked,
         }
     }
@@ -104,7 +106,7 @@ pub(crate) fn claims(plan: &Plan, required: &[Semantics], skips_malformed: bool)
         }));
     };
     for (name, group) in &plan.groups {
-        if is_under_test(plan, name) && !group.is_unobserved() {
+        if is_under_test(plan, name) && !plan.is_unobserved(name) {
             add(name, &[(Loss, EffectAtLeastOnce), (Stall, LagDrains), (Blocked, LagDrains)]);
             add(name, &[(Duplicate, EffectAtMostOnce), (Reorder, EffectsInKeyOrder)]);
             add(name, &[(BlockedByNull, LagDrains), (Uncommitted, LagDrains)]);
@@ -144,7 +146,7 @@ pub(crate) fn claims(plan: &Plan, required: &[Semantics], skips_malformed: bool)
     claims
 }
 
-/// Returns each of these claims on effects once more for each judged output. They are required only if `outputs` asks for
+/// Returns each of these claims on effects once more for each judged output. They are required only if the contract asks for
 /// more than the claim on all outputs.
 pub(crate) fn for_each_output(claims: &[Claim], plan: &Plan, setup: &Setup) -> Vec<Claim> {
     let on_effects = claims
@@ -152,10 +154,10 @@ pub(crate) fn for_each_output(claims: &[Claim], plan: &Plan, setup: &Setup) -> V
         .filter(|it| matches!(it.symptom, Symptom::Loss | Symptom::Duplicate | Symptom::Reorder));
     let all = on_effects.flat_map(|claim| {
         setup.judged_outputs(&claim.of).into_iter().map(move |name| {
-            let level = plan.groups.get(&claim.of).and_then(|it| it.level_of(name));
+            let level = plan.contract.get(&claim.of).and_then(|it| it.level_of(name));
             let is_required = claim.symptom == Symptom::Duplicate
                 && !claim.is_required
-                && level == Some(OutputLevel::ExactlyOnce);
+                && level == Some(Level::ExactlyOnce);
             let mut own = Claim { is_required, ..claim.clone() };
             if let Expectation::Guarantee { output, .. } = &mut own.expectation {
                 *output = Some(name.to_owned());
@@ -239,6 +241,7 @@ impl<'t> Judge<'t> {
     pub fn round(
         &self,
         is_own: &dyn Fn(&Violation) -> bool,
+        questions: &[Question],
         is_last: bool,
         tolerated: Option<Symptom>,
     ) -> Vec<Judgement> {
@@ -291,6 +294,11 @@ impl<'t> Judge<'t> {
                 _ if !applies => Judgement::Skipped,
                 (TrialEnd::SetupFailed { client, what, .. }, _) if is_last && claim.is_required => {
                     Judgement::Unknown(format!("{client}: {what}"))
+                }
+                (_, Judgement::Holds | Judgement::Vacuous(_))
+                    if questions.iter().any(|question| claim.depends_on(question)) =>
+                {
+                    Judgement::Asked
                 }
                 (_, Judgement::Unknown(_) | Judgement::Vacuous(_))
                     if matches!(symptom, Stall | Blocked) && loss.is_some_and(|it| it.met) =>
@@ -383,6 +391,16 @@ impl Claim {
         }
     }
 
+    /// True if it holds only if the answer is yes.
+    pub(crate) fn depends_on(&self, question: &Question) -> bool {
+        let Expectation::Guarantee { guarantee, .. } = self.expectation else { return false };
+        self.symptom != Symptom::RepeatedInput
+            && *question.of == *self.of
+            && Deviation::violating(guarantee)
+                .iter()
+                .any(|how| question.concerns(*how, self.output()))
+    }
+
     /// True if it only gives the verdict on one output. The claim on all of them has its findings.
     pub(crate) fn is_detail(&self) -> bool {
         self.output().is_some() && !self.is_required
@@ -413,7 +431,10 @@ impl Claim {
                 let find = |it| (Find::of_violation(trial, *guarantee, of, it), advice(trial, it));
                 Judgement::Violated(found.into_iter().map(find).collect())
             }
-            (_, Some(Verdict::Violated { .. })) => Judgement::Holds,
+            // Another round has the violation, or the question.
+            (_, Some(Verdict::Violated { .. } | Verdict::Unknown { is_asked: true, .. })) => {
+                Judgement::Holds
+            }
             (_, Some(Verdict::Unknown { is_open: false, .. })) => Judgement::Vacuous(reason()),
             _ if result.state_differs => {
                 let find = Find::of_state(trial, &self.of, &result.actual);

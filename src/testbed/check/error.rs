@@ -1,7 +1,8 @@
 //! Why a check could test nothing.
 
+use retrial_history::Breach;
 use retrial_hunt::{Find, Shard};
-use retrial_plan::OutputLevel;
+use retrial_plan::Level;
 
 /// The programs cannot be judged even without faults, or the options leave nothing to try. The message has the remedy.
 #[derive(Debug, thiserror::Error)]
@@ -21,8 +22,12 @@ pub enum CheckError {
          group's topic a producer, and do not make all outputs best effort"
     )]
     NoWork,
-    #[error("--output {pattern}={level} needs a group of real programs without an `effect`")]
-    NoBaseline { pattern: String, level: OutputLevel },
+    #[error(
+        "--output {pattern}={level} needs a group of real programs or a caller that has a contract"
+    )]
+    NoContract { pattern: String, level: Level },
+    #[error("{of} {breach}")]
+    Breach { of: String, breach: Breach },
     #[error("none of the selected faults has a target in this program")]
     NoTarget,
     #[error("shard {shard} has none of the {faults} faults: use fewer shards")]

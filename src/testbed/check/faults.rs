@@ -226,7 +226,7 @@ impl Site<'_> {
             }
             Fault::FullDisk if self.point.is_write => self.at(Basic::FullDisk, own, self.lasts),
             Fault::Clock if plan.has_programs() => {
-                // A trial begins at midnight, and the baseline masks no date. So the clock jumps ahead before it jumps back.
+                // A trial begins at midnight, and a proposed contract masks no date. So the clock jumps ahead before it jumps back.
                 let mut steps = self.at(Basic::Skew, own, self.lasts);
                 for step in &mut steps {
                     if let Action::Skew { by_ms, .. } = &mut step.action {
@@ -340,7 +340,8 @@ impl Site<'_> {
         let is_judged = |destination: &str| self.stage.judges(actor, destination);
         // Elasticsearch rejects a document, and not the batch that has it.
         if self.is_bulk() {
-            let mut all = self.stage.baselines().flat_map(|(_, it)| &it.outputs).map(|it| &it.name);
+            let mut all =
+                self.stage.setup.contracts.values().flat_map(|it| &it.outputs).map(|it| &it.name);
             let index = all.find(|it| it.starts_with("index ") && is_judged(it))?;
             return Some(format!("ITEM {index}"));
         }

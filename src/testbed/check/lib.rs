@@ -11,6 +11,7 @@
 //! | `expectations` | the `[[expect]]` tables that `--write` adds to it |
 //! | `space`, `faults` | the table of faults, and the steps of each |
 //! | `options`, `claims`, `outputs` | what each round is checked for, and what is not judged |
+//! | `contracts`, `questions` | gets the contracts, and collects what their owner has to decide |
 //! | `stage`, `reference`, `points` | the plan without faults, its trial, and the kinds of action in it |
 //! | `planning`, `rounds` | generates rounds, and packs them into trials |
 //! | `attempt`, `search` | runs one trial and divides its results; runs all of them |
@@ -21,6 +22,7 @@
 mod accept;
 mod attempt;
 mod claims;
+mod contracts;
 mod coverage;
 mod discover;
 mod error;
@@ -32,6 +34,7 @@ mod outcome;
 mod outputs;
 mod planning;
 mod points;
+mod questions;
 mod reduce;
 mod reference;
 mod report;
@@ -45,6 +48,7 @@ mod tests;
 mod topology;
 
 pub use claims::Semantics;
+pub use contracts::propose;
 pub use discover::{Discovered, Program, Request, Response, Sample, discover};
 pub use error::CheckError;
 pub use expectations::expectations;

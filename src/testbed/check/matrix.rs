@@ -29,7 +29,7 @@ impl Outcome {
         let fired = self.results.get(faults).map_or(0, |it| it.fired);
         let own = Share { planned: fired.max(1), tried: fired };
         let (group, Share { planned, tried }) = match faults[..] {
-            [] => ("Baseline".to_owned(), own),
+            [] => ("No fault".to_owned(), own),
             [fault] => (
                 format!("{:?}", fault.entry().dimension),
                 self.coverage.faults.get(&fault).copied().unwrap_or_default(),

@@ -2,7 +2,7 @@
 
 use retrial_harness::report::Severity;
 use retrial_hunt::Shard;
-use retrial_plan::OutputLevel;
+use retrial_plan::Level;
 use retrial_scenario::Acceptance;
 
 use crate::{claims::Semantics, space::Fault};
@@ -12,8 +12,8 @@ use crate::{claims::Semantics, space::Fault};
 pub struct Options {
     /// What is required in addition to [`Semantics::AtLeastOnce`] and the plan's own expectations.
     pub required: Vec<Semantics>,
-    /// Further entries for the `outputs` of each group.
-    pub outputs: Vec<(String, OutputLevel)>,
+    /// Further entries for `require` in each contract or, with `None`, for `waive`.
+    pub outputs: Vec<(String, Option<Level>)>,
     /// The known findings.
     pub accepted: Vec<Acceptance>,
     /// The faults to inject; all if it is empty.

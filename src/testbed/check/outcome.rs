@@ -3,7 +3,7 @@
 use std::{cmp::Reverse, sync::Arc};
 
 use retrial_harness::report::{Column, Severity, Status};
-use retrial_history::BaselineSetup;
+use retrial_history::{Breach, ContractSetup};
 use retrial_hunt::{Anomaly, Find};
 use retrial_plan::{Expectation, Guarantee, Plan};
 use retrial_report::Notices;
@@ -14,10 +14,11 @@ use crate::attempt::{Attempt, Tried};
 use crate::claims::{Claim, Judgement, Symptom};
 use crate::coverage::Coverage;
 use crate::options::Options;
-use crate::outputs::{Remark, Remarks, rejection};
+use crate::outputs::{Remark, Remarks};
+use crate::questions::Questions;
 use crate::reference::Reference;
 use crate::rounds::{Round, plan_of};
-use crate::space::Fault;
+use crate::space::{Fault, add_condition};
 use crate::topology::Flows;
 
 /// The results of the rounds that have the same faults.
@@ -55,6 +56,8 @@ pub(crate) struct Tally {
     pub unchecked: usize,
     /// Why the first of those had nothing.
     pub vacuous: Option<String>,
+    /// The faults of the rounds in which it depended on a question.
+    pub asked: Vec<Vec<Fault>>,
     /// The worst result of a claim that has no findings of its own.
     worst: Status,
 }
@@ -95,13 +98,16 @@ pub struct Outcome {
     pub(crate) name: String,
     pub(crate) seed: u64,
     pub(crate) options: Options,
-    /// By group.
-    pub(crate) baselines: SortedMap<String, Arc<BaselineSetup>>,
+    /// By group or caller.
+    pub(crate) contracts: SortedMap<String, Arc<ContractSetup>>,
+    /// Set if this group or caller is wrong even in a serial run. No fault is tried then.
+    pub(crate) breach: Option<(String, Breach)>,
+    /// All topics, each with whether it was added because a program asked for it after a fault.
+    pub(crate) topics: SortedMap<String, bool>,
     pub(crate) remarks: Remarks,
     /// The faults after which a member of each group exited as if it had finished.
     pub(crate) exits: SortedMap<String, SortedSet<Fault>>,
-    /// Why the check cannot pass whatever its trials show, each with the remedy.
-    pub(crate) doubts: Vec<String>,
+    pub(crate) questions: Questions,
     /// What may have made the trials differ from a real run.
     pub(crate) notices: Notices,
     /// What discovery took from where.
@@ -148,8 +154,29 @@ impl Outcome {
     /// Adds what the discovery of its scenario has used and left out.
     pub fn add_discovery(&mut self, found: crate::discover::Discovered) {
         self.sources = found.notes;
-        self.doubts.extend(found.doubt);
         self.coverage.gaps.splice(..0, found.gaps);
+    }
+
+    pub(crate) fn empty(plan: &Plan, options: &Options) -> Self {
+        Outcome {
+            tallies: Vec::new(),
+            findings: Vec::new(),
+            coverage: Coverage::default(),
+            results: SortedMap::new(),
+            is_cut_short: false,
+            flows: Flows::default(),
+            name: plan.name.clone(),
+            seed: plan.run.seed,
+            options: options.clone(),
+            contracts: SortedMap::new(),
+            breach: None,
+            topics: plan.topics.keys().map(|name| (name.clone(), false)).collect(),
+            remarks: Remarks::new(),
+            exits: SortedMap::new(),
+            questions: Questions::default(),
+            notices: Notices::default(),
+            sources: Vec::new(),
+        }
     }
 
     pub(crate) fn new(reference: &Reference, singles: &[Round], options: &Options) -> Self {
@@ -159,6 +186,7 @@ impl Outcome {
             held: 0,
             unchecked: 0,
             vacuous: None,
+            asked: Vec::new(),
             worst: Status::NotChecked,
         });
         let mut coverage = Coverage {
@@ -170,31 +198,18 @@ impl Outcome {
             .filter_map(Round::fault)
             .for_each(|it| coverage.faults.entry(it).or_default().planned += 1);
         coverage.add_input(stage, *unpaced);
+        let contracts = stage.setup.contracts.iter();
+        let silent = silent.iter().map(|name| (String::new(), name.clone()));
         Outcome {
-            sources: Vec::new(),
             tallies: tallies.collect(),
-            findings: Vec::new(),
             coverage,
-            results: SortedMap::new(),
-            is_cut_short: false,
             flows: reference.flows.clone(),
-            name: stage.plan.name.clone(),
-            seed: stage.plan.run.seed,
-            exits: SortedMap::new(),
-            baselines: stage
-                .baselines()
-                .map(|(name, it)| (name.to_string(), Arc::clone(it)))
-                .collect(),
+            contracts: contracts.map(|(name, it)| (name.to_string(), Arc::clone(it))).collect(),
             remarks: silent
-                .iter()
-                .map(|it| ((String::new(), it.clone()), Remark::BestEffort("it never responded")))
+                .map(|it| (it, Remark::BestEffort("it never responded".into())))
                 .collect(),
-            doubts: stage
-                .baselines()
-                .filter_map(|(name, it)| rejection(&stage.plan, name, it))
-                .collect(),
-            options: options.clone(),
-            notices: Notices::default(),
+            questions: Questions::new(stage),
+            ..Outcome::empty(&stage.plan, options)
         }
     }
 
@@ -206,6 +221,10 @@ impl Outcome {
         {
             self.exits.entry(group.clone()).or_default().insert(fault);
         }
+        for name in tried.attempt.stage.plan.topics.keys() {
+            self.topics.entry(name.clone()).or_insert(true);
+        }
+        self.questions.add_sends(&tried.sends);
         if let Some(bug) = &tried.bug {
             let advice = "This is a bug in Retrial, not in your program. Report it with this file.";
             self.add_finding(self.finding(&tried, None, Some(bug), Some(advice)));
@@ -219,6 +238,14 @@ impl Outcome {
                     tally.vacuous.get_or_insert_with(|| reason.clone());
                 }
                 Judgement::Skipped => {}
+                Judgement::Asked => {
+                    tally.worst = Status::Unknown.max(tally.worst);
+                    add_condition(&mut tally.asked, tried.faults());
+                    let own = tried.questions.iter().filter(|it| tally.claim.depends_on(it));
+                    for question in own.filter(|_| !tally.claim.is_detail()) {
+                        self.questions.add(question, Some(tried.faults()), tally.claim.is_required);
+                    }
+                }
                 other if tally.claim.is_detail() => tally.worst = other.status().max(tally.worst),
                 Judgement::Unknown(reason) => {
                     self.add_finding(self.finding(&tried, Some(index), None, Some(reason)))
@@ -333,6 +360,9 @@ impl Outcome {
 
     /// Returns the worst result among the required claims. Only [`Status::Holds`] passes.
     pub fn status(&self) -> Status {
+        if self.breach.is_some() {
+            return Status::Violated;
+        }
         // A symptom that is forbidden must have been looked for, in at least one of the programs.
         let is_checked = |symptom| {
             let mut claims = self.tallies.iter().enumerate();
@@ -356,7 +386,7 @@ impl Outcome {
         } else {
             Status::NotChecked
         };
-        let least = if self.doubts.is_empty() { least } else { Status::Unknown };
+        let least = if self.questions.is_open() { Status::Unknown } else { least };
         let failures = self.findings.iter().filter(|finding| self.is_required(finding));
         failures.map(Finding::status).fold(least, Status::max)
     }
@@ -367,15 +397,5 @@ pub(crate) fn severity(is_required: bool, accepted: Option<usize>) -> Severity {
         (false, _) => Severity::Allowed,
         (true, Some(_)) => Severity::Accepted,
         (true, None) => Severity::Failure,
-    }
-}
-
-/// Adds these faults to a list of conditions, unless a part of them is listed already.
-pub(crate) fn add_condition(conditions: &mut Vec<Vec<Fault>>, faults: Vec<Fault>) {
-    let suffices = |known: &Vec<Fault>| {
-        known.len() <= faults.len() && known.iter().all(|it| faults.contains(it))
-    };
-    if !conditions.iter().any(suffices) {
-        conditions.push(faults);
     }
 }

@@ -1,27 +1,27 @@
 //! What a check says about each output and each peer, and when those keep it from passing.
 
+use retrial_attribution::hint;
 use retrial_checker::Trial;
-use retrial_history::{BaselineSetup, Change, ProgramEvent, Purpose, Standing};
-use retrial_plan::{OutputLevel, Plan, matches_pattern};
+use retrial_history::{Change, Medium, Output, ProgramEvent, Standing};
+use retrial_plan::{Plan, Untested, longest_match, matches_pattern};
 use retrial_trial::Observations;
 use retrial_types::SortedMap;
 
 use crate::error::CheckError;
 use crate::options::Options;
 
-/// Why an output has no verdict. Of several for one output, the last counts.
+/// Why an output has no claim of its own. Of several for one output, the last counts.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) enum Remark {
-    BestEffort(&'static str),
+    BestEffort(String),
+    /// Its waiver is proposed.
+    Asked(String),
     NotJudged(String),
-    Diverted,
+    Diverted(String),
 }
 
 /// By the program's name and the output's.
 pub(crate) type Remarks = SortedMap<(String, String), Remark>;
-
-/// The value of each record if no sample is given. The second field tells a copy of it from a mention of its id.
-pub(crate) const INVENTED_VALUE: &str = r#"{"id": "record-{i}", "origin": "retrial"}"#;
 
 /// The most outputs of one trial that are listed beside the judged ones.
 const MAX_REMARKS: usize = 50;
@@ -29,38 +29,44 @@ const MAX_REMARKS: usize = 50;
 /// Returns a remark on each output of a trial that is not judged.
 pub(crate) fn remarks(trial: &Trial) -> Remarks {
     let (plan, setup) = (&*trial.plan, &trial.history.setup);
-    let actor = |machine: &str| {
-        plan.group_of(machine).map_or(machine.to_owned(), |(name, _)| name.to_string())
+    // What a web service writes is judged by the contract of its caller.
+    let caller = plan.callers.keys().find(|name| setup.contracts.contains_key(name.as_str()));
+    let actor = |machine: &str| match (plan.group_of(machine), caller) {
+        (Some((name, _)), _) => name.to_string(),
+        (None, Some(caller)) if plan.servers.contains_key(machine) => caller.clone(),
+        _ => machine.to_owned(),
     };
     let mut all = Remarks::new();
     for event in &trial.history.events {
         if let Some(ProgramEvent::Diverted { to, .. }) = event.kind.program() {
-            all.insert((actor(&event.node), to.to_string()), Remark::Diverted);
+            let of = actor(&event.node);
+            let permitted = plan.contract.get(&of).and_then(|it| longest_match(&it.permit, to));
+            let why = permitted.map_or("not permitted yet", |(_, it)| &it.reason).to_owned();
+            // A result that says "failed" is at an output that has a verdict.
+            if !setup.judged_outputs(&of).contains(&&**to) {
+                all.insert((of, to.to_string()), Remark::Diverted(why));
+            }
         }
-        let Some(output) = event
-            .kind
-            .output()
-            .filter(|it| it.purpose != Purpose::View && !plan.has_sink_at(&it.by))
+        let Some(output) =
+            event.kind.output().filter(|it| it.medium != Medium::View && !plan.has_sink_at(&it.by))
         else {
             continue;
         };
         let (of, name) = (actor(&output.by), &*output.destination);
-        let baseline = setup.groups.get(&*of).and_then(|it| it.baseline.as_ref());
-        let standing = baseline.and_then(|it| it.select(Some(name)).next()).map(|it| &it.standing);
+        let contract = setup.contracts.get(&*of);
+        let standing = contract.and_then(|it| it.select(Some(name)).next()).map(|it| &it.standing);
         let is_judged = output.effects.iter().any(|it| !it.is_partial)
             || (output.record.is_some() && plan.producers.contains_key(&of));
-        let remark = match (standing, output.purpose.excuse()) {
-            (Some(Standing::BestEffort(why)), _) => Remark::BestEffort(why),
+        let waiver = contract.and_then(|it| it.contract.waiver(name));
+        let remark = match (standing, waiver.or(hint(output))) {
+            _ if is_judged || matches!(output.change, Change::Rejected(_)) => continue,
+            (Some(Standing::Judged { .. }), _) => continue,
+            (Some(Standing::BestEffort(why)), _) => Remark::BestEffort(why.clone()),
+            (Some(Standing::Asked(why)), _) => Remark::Asked(why.clone()),
             (Some(Standing::NotJudged(why)), _) => Remark::NotJudged(why.clone()),
-            _ if is_judged
-                || standing.is_some()
-                || matches!(output.change, Change::Rejected(_)) =>
-            {
-                continue;
-            }
-            (_, Some(why)) => Remark::BestEffort(why),
-            _ if baseline.is_some() => {
-                Remark::NotJudged("the baseline does not write to it".into())
+            (None, Some(why)) => Remark::BestEffort(why.to_owned()),
+            _ if contract.is_some() => {
+                Remark::NotJudged("nothing goes there without a fault".into())
             }
             _ => Remark::NotJudged("only declared effects are".into()),
         };
@@ -71,7 +77,12 @@ pub(crate) fn remarks(trial: &Trial) -> Remarks {
     all
 }
 
-/// Returns the names of the peers that never responded and are best effort.
+/// True unless an output looks like a lookup, a log or telemetry. This guides the search, and decides no verdict.
+pub(crate) fn looks_like_work(output: &Output) -> bool {
+    output.medium == Medium::Expiring || (output.medium != Medium::View && hint(output).is_none())
+}
+
+/// Returns the names of the peers that never responded, and that a contract waives or asks about.
 ///
 /// # Errors
 /// Fails for any other, because the program may have skipped the work that needs it.
@@ -88,22 +99,17 @@ pub(crate) fn silent_peers(
         })
     });
     let names = silent.map(|((host, port), _)| {
-        let name = format!("peer {host}{}", port.map(|it| format!(":{it}")).unwrap_or_default());
-        let given = options.outputs.iter().map(|(pattern, level)| (pattern, level));
-        let mut levels = plan.groups.values().flat_map(|it| &it.outputs).chain(given);
-        if levels.any(|(it, level)| *level == OutputLevel::BestEffort && matches_pattern(it, &name))
-        {
+        let address = format!("{host}{}", port.map(|it| format!(":{it}")).unwrap_or_default());
+        let name = Untested::Peer(&address).to_string();
+        let given = options.outputs.iter().filter(|(_, level)| level.is_none()).map(|it| &it.0);
+        let listed =
+            plan.contract.values().flat_map(|it| it.waive.keys().chain(it.untested.keys()));
+        if listed.chain(given).any(|pattern| matches_pattern(pattern, &name)) {
             return Ok(name);
         }
         Err(CheckError::SilentPeer(name))
     });
     names.collect()
-}
-
-/// Returns why a group may only have rejected the records that Retrial made up, with the remedy.
-pub(crate) fn rejection(plan: &Plan, group: &str, baseline: &BaselineSetup) -> Option<String> {
-    let is_invented = plan.producers.values().any(|it| it.value.0 == INVENTED_VALUE);
-    Some(format!("{group}: {}", baseline.rejection(is_invented)?))
 }
 
 /// True for the topics of Kafka itself, and for those in which frameworks keep their state.

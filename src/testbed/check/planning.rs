@@ -93,9 +93,8 @@ pub(crate) fn singles(stage: &Stage, points: &[Point]) -> Vec<Round> {
     });
     let mut rounds: Vec<_> = rounds.collect();
     // Within a burst, a later record of its key overwrites what a brief fault has lost.
-    let mut outputs = stage.baselines().flat_map(|(_, it)| &it.outputs);
     if stage.plan.run.paced
-        && outputs.any(|it| matches!(it.standing, Standing::Judged { is_state: true, .. }))
+        && stage.outputs().any(|it| matches!(it, Standing::Judged { is_state: true, .. }))
     {
         let brief = rounds.iter().map(|it| &it.faults[0]).filter(|it| {
             matches!(

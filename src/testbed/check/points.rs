@@ -3,12 +3,12 @@
 use std::fmt;
 
 use retrial_checker::Trial;
-use retrial_history::{Change, EventId, NodeName, Purpose};
+use retrial_history::{Change, EventId, NodeName, Output, Standing};
 use retrial_plan::{EARLY_OR_LAST, EventName::*, Plan};
 use retrial_trial::{ActKind, Acts};
 use retrial_types::{SortedMap, SortedSet};
 
-use crate::{claims::is_under_test, space::Aim};
+use crate::{claims::is_under_test, outputs::looks_like_work, space::Aim};
 
 /// One kind of action.
 #[derive(Clone, PartialEq, Debug)]
@@ -34,9 +34,17 @@ pub(crate) fn activities(trial: &Trial) -> Vec<Activity> {
     let (plan, history) = (&*trial.plan, &trial.history);
     let (mut acts, mut all) = (Acts::default(), Vec::<Activity>::new());
     let mut has_written = SortedSet::new();
+    // This only chooses where faults are aimed. The faults at other points can show the loss of any output.
+    let is_work = |output: &Output| {
+        let mut known =
+            history.setup.contracts.values().flat_map(|it| it.select(Some(&output.destination)));
+        looks_like_work(output)
+            || (output.is_stored()
+                && known.any(|it| matches!(it.standing, Standing::Judged { .. })))
+    };
     for event in &history.events {
         if let Some(output) = event.kind.output()
-            && matches!(output.purpose, Purpose::Work | Purpose::Cache)
+            && is_work(output)
             && !matches!(output.change, Change::Rejected(_))
         {
             has_written.insert((output.by.clone(), event.node.clone()));
@@ -50,11 +58,11 @@ pub(crate) fn activities(trial: &Trial) -> Vec<Activity> {
                 if act.kind.name == Stored { event } else { history.causes(event.id).next()? };
             write.kind.output().filter(|it| it.by == write.node && it.record.is_none())
         };
-        let is_on_disk = matches!(act.kind.name, Stored | Processed)
-            && local().is_some_and(|it| it.purpose != Purpose::Log);
+        let is_on_disk =
+            matches!(act.kind.name, Stored | Processed) && local().is_some_and(is_work);
         let is_own_point = match act.kind.name {
             // A write to a peer is an exchange, and an effect is a point only if it is no other action.
-            Stored => act.peer.is_none(),
+            Stored => act.peer.is_none() && is_on_disk,
             Processed if plan.runs_program(&act.machine) => {
                 local().is_some_and(|it| !it.is_stored())
             }

@@ -5,18 +5,19 @@ use std::sync::Arc;
 use retrial_checker::TrialEnd;
 use retrial_history::ProgramEvent;
 use retrial_hunt::Find;
-use retrial_plan::{EventName, OutputLevel, Plan, matches_pattern};
-use retrial_trial::{run_observed, setup_of};
+use retrial_plan::{EventName, Plan};
+use retrial_trial::run_observed;
 
 use crate::attempt::{Attempt, Tried};
 use crate::claims::{Claim, Judgement, Symptom};
+use crate::contracts::{in_rounds, with_outputs};
 use crate::error::CheckError;
 use crate::options::Options;
 use crate::outputs::silent_peers;
 use crate::points::Point;
 use crate::rounds::{Round, plan_of};
 use crate::space::Load;
-use crate::stage::{Stage, base_plan, paced};
+use crate::stage::Stage;
 use crate::topology::Flows;
 
 /// The trial without faults.
@@ -38,9 +39,9 @@ impl Reference {
         let mut plan = with_outputs(plan, options)?;
         plan.run.paced = false;
         let mut failures = Vec::new();
-        let in_rounds = paced(&plan).and_then(|plan| {
-            let stage = Stage::new(&plan, options);
-            stage.require_divisible()?;
+        let stage = in_rounds(&plan, options);
+        stage.iter().try_for_each(Stage::require_no_breach)?;
+        let in_rounds = stage.and_then(|stage| {
             let mut reference = Self::run(stage, &[Load::Trickle, Load::Burst], options)
                 .or(Err("a trial in rounds cannot be judged"))?;
             if reference.tried.iter().any(|it| it.is_unsettled) {
@@ -60,6 +61,7 @@ impl Reference {
     }
 
     fn run(mut stage: Stage, loads: &[Load], options: &Options) -> Result<Reference, CheckError> {
+        stage.require_no_breach()?;
         let rounds: Vec<_> = loads.iter().map(|&load| Round { faults: Vec::new(), load }).collect();
         let seed = stage.plan.run.seed;
         let (trial, observations) = run_observed(&Arc::new(plan_of(&stage, &rounds, false)), seed);
@@ -99,33 +101,6 @@ impl Reference {
     }
 }
 
-/// Adds the levels of the command line to the groups that have a baseline. Each goes to those that have such an output or,
-/// if none has, to all of them, which then report it.
-fn with_outputs(plan: &Plan, options: &Options) -> Result<Plan, CheckError> {
-    let mut changed = plan.clone();
-    let mut groups: Vec<_> = changed
-        .groups
-        .iter_mut()
-        .filter(|(_, it)| it.is_program() && it.effect.is_empty())
-        .collect();
-    for (pattern, level) in &options.outputs {
-        if groups.is_empty() && *level != OutputLevel::BestEffort {
-            return Err(CheckError::NoBaseline { pattern: pattern.clone(), level: *level });
-        }
-        let setup = (groups.len() > 1).then(|| setup_of(&base_plan(plan, &[])));
-        let has_it = |group: &str| {
-            let baseline = setup.as_ref().and_then(|it| it.groups[group].baseline.as_ref());
-            baseline
-                .is_some_and(|it| it.outputs.iter().any(|it| matches_pattern(pattern, &it.name)))
-        };
-        let is_known = groups.iter().any(|(name, _)| has_it(name));
-        for (_, group) in groups.iter_mut().filter(|(name, _)| !is_known || has_it(name)) {
-            group.outputs.insert(pattern.clone(), *level);
-        }
-    }
-    Ok(changed)
-}
-
 /// Fails unless the trial without faults has decided something, and has left no required claim open.
 fn require_verdicts(claims: &[Claim], reference: &Tried) -> Result<(), CheckError> {
     let mut is_decided = reference.bug.is_some();
@@ -134,7 +109,7 @@ fn require_verdicts(claims: &[Claim], reference: &Tried) -> Result<(), CheckErro
             Judgement::Unknown(reason) if claim.is_required && !reference.fails() => {
                 return Err(CheckError::Unjudged { of: claim.of.clone(), reason: reason.clone() });
             }
-            Judgement::Holds | Judgement::Violated(_) => {
+            Judgement::Holds | Judgement::Asked | Judgement::Violated(_) => {
                 is_decided |=
                     claim.is_required && !matches!(claim.symptom, Symptom::Stall | Symptom::Hang)
             }

@@ -1,6 +1,7 @@
 //! Turns the outcome of a check into its public report, and each finding into a scenario file.
 
 use retrial_harness::report::{self, CheckReport, Conclusion, Delivery, Output, Severity, Status};
+use retrial_history::Breach;
 use retrial_hunt::Anomaly;
 use retrial_plan::{Observable, Plan};
 use retrial_report::count;
@@ -8,9 +9,9 @@ use retrial_scenario::to_toml;
 
 use crate::accept;
 use crate::claims::{Symptom, is_under_test};
-use crate::outcome::{Finding, Outcome, add_condition};
+use crate::outcome::{Finding, Outcome};
 use crate::outputs::Remark;
-use crate::space::{Fault, condition};
+use crate::space::{Fault, add_condition, condition};
 
 /// Returns a sentence about each program under test: what it reads, and what counts as its work.
 pub fn describe(plan: &Plan) -> String {
@@ -30,7 +31,10 @@ pub fn describe(plan: &Plan) -> String {
             [required].into_iter().chain(effects(true)).collect::<Vec<_>>().join(", or else ");
         let work = match (work.is_empty(), group.is_program()) {
             (false, _) => format!(" For each record it {work}."),
-            (true, true) if group.is_unobserved() => " Its own work is not judged.".to_owned(),
+            (true, true) if plan.is_unobserved(name) => " Its own work is not judged.".to_owned(),
+            (true, true) if plan.contract.get(name).is_some_and(|it| it.is_saved()) => {
+                " Each record owes what its contract says.".to_owned()
+            }
             (true, true) => " Each record owes what it causes in a serial run.".to_owned(),
             (true, false) => String::new(),
         };
@@ -90,7 +94,7 @@ impl Outcome {
             _ => Conclusion::Fail,
         };
         let outputs = self.outputs();
-        CheckReport {
+        let report = CheckReport {
             version: report::VERSION,
             name: self.name.clone(),
             seed: self.seed,
@@ -103,10 +107,14 @@ impl Outcome {
             matrix: self.matrix(),
             coverage: self.coverage.report(&self.options),
             discovery: self.sources.clone(),
-            doubts: self.doubts.clone(),
+            questions: self.questions.report(),
             notes: self.notes().collect(),
             warnings: self.notices.sentences().collect(),
             page: None,
+        };
+        match &self.breach {
+            Some((of, breach)) => with_breach(report, of, breach),
+            None => report,
         }
     }
 
@@ -123,7 +131,9 @@ impl Outcome {
             (_, Some(title)) => title,
             (Conclusion::Pass, _) if accepted > 0 => format!("no new finding under {tried}"),
             (Conclusion::Pass, _) => format!("all required claims held under {tried}"),
-            _ if !self.doubts.is_empty() => "the verdicts are in doubt".to_owned(),
+            _ if self.questions.is_open() => {
+                format!("{} to answer", count(self.questions.report().len(), "question"))
+            }
             _ if share.tried == 0 => "no fault could be injected".to_owned(),
             _ => "a required claim was never checked".to_owned(),
         };
@@ -157,47 +167,57 @@ impl Outcome {
             judged.filter_map(|claim| Some(self.judged_output(&claim.of, claim.output()?)));
         let others = self.remarks.iter().map(|((of, name), remark)| {
             let (verdict, note) = match remark {
-                Remark::BestEffort(why) => (Delivery::BestEffort, *why),
-                Remark::NotJudged(why) => (Delivery::NotJudged, &**why),
-                Remark::Diverted => {
-                    (Delivery::Diverted, "records that go there during a fault count as done")
+                Remark::BestEffort(why) => (Delivery::BestEffort, why.clone()),
+                Remark::NotJudged(why) => (Delivery::NotJudged, why.clone()),
+                Remark::Diverted(why) => (Delivery::Diverted, why.clone()),
+                Remark::Asked(why) => {
+                    // It is compared only for the records that have their required outputs.
+                    let is_intact = self.is_searched()
+                        && self.status_at(Symptom::Loss, of, None) <= Status::Unknown
+                        && !self.questions.may_lack(of, name);
+                    let verdict = if is_intact { Delivery::AtLeastOnce } else { Delivery::Unknown };
+                    (verdict, format!("it looks like {why}"))
                 }
             };
-            Output {
-                of: of.to_owned(),
-                name: name.to_owned(),
-                verdict,
-                notes: vec![note.to_owned()],
-            }
+            Output { of: of.to_owned(), name: name.to_owned(), verdict, notes: vec![note] }
         });
         judged.chain(others).collect()
     }
 
+    fn status_at(&self, symptom: Symptom, of: &str, output: Option<&str>) -> Status {
+        let mut claims = self.tallies.iter().map(|it| &it.claim);
+        let own =
+            claims.position(|it| it.symptom == symptom && it.of == of && it.output() == output);
+        own.map_or(Status::NotChecked, |it| self.status_of(it))
+    }
+
+    /// True if all selected faults were tried. Otherwise the others may be the ones that matter.
+    fn is_searched(&self) -> bool {
+        self.coverage.singles().tried > 0 && !self.is_cut_short
+    }
+
+    /// True if a program was killed at work. That makes any program repeat some, so only then does it show that it can cope.
+    fn has_killed(&self) -> bool {
+        self.coverage.faults.get(&Fault::Kill).is_some_and(|share| share.tried > 0)
+    }
+
     fn judged_output(&self, of: &str, name: &str) -> Output {
-        let status = |symptom| {
-            let mut claims = self.tallies.iter().map(|it| &it.claim);
-            let own = claims
-                .position(|it| it.symptom == symptom && it.of == of && it.output() == Some(name));
-            own.map_or(Status::NotChecked, |it| self.status_of(it))
-        };
+        let status = |symptom| self.status_at(symptom, of, Some(name));
         let verdict = match (status(Symptom::Loss), status(Symptom::Duplicate)) {
             (Status::Violated, Status::Violated) => Delivery::LostAndDuplicated,
             (Status::Violated, _) => Delivery::Lost,
-            // The faults that were not tried may be the ones that matter for this output.
-            _ if self.coverage.singles().tried == 0
-                || self.is_cut_short
-                || !self.doubts.is_empty() =>
-            {
-                Delivery::Unknown
-            }
-            (Status::Holds, Status::Holds) => Delivery::ExactlyOnce,
+            _ if !self.is_searched() => Delivery::Unknown,
+            (Status::Holds, Status::Holds) if self.has_killed() => Delivery::ExactlyOnce,
             (Status::Holds, _) => Delivery::AtLeastOnce,
             _ => Delivery::Unknown,
         };
         let mut notes = Vec::from_iter(
             (status(Symptom::Reorder) == Status::Violated).then(|| "out of order".to_owned()),
         );
-        let output = self.baselines.get(of).and_then(|it| it.select(Some(name)).next());
+        let is_open =
+            verdict == Delivery::AtLeastOnce && status(Symptom::Duplicate) == Status::Holds;
+        notes.extend(is_open.then(|| "no duplicate, but SIGKILL was not tried".to_owned()));
+        let output = self.contracts.get(of).and_then(|it| it.select(Some(name)).next());
         notes.extend(output.into_iter().flat_map(|it| it.standing.notes()));
         Output { of: of.to_owned(), name: name.to_owned(), verdict, notes }
     }
@@ -219,21 +239,21 @@ impl Outcome {
                 it.finding
             )
         });
-        self.baselines
-            .iter()
-            .flat_map(|(of, it)| it.notes.iter().map(move |note| format!("{of}: {note}")))
-            .chain(exits)
-            .chain(unused)
+        let added = self.topics.iter().filter(|(_, is_added)| **is_added).map(|(name, _)| {
+            format!("the scenario lacks the topic {name}, which a program asks for after a fault, so those trials have it")
+        });
+        self.questions.notes().chain(added).chain(exits).chain(unused)
     }
 
     fn claim_report(&self, index: usize) -> report::Claim {
         let tally = &self.tallies[index];
         let status = self.status_of(index);
-        let is_missing =
-            tally.claim.is_required && [status, self.status()] == [Status::NotChecked; 2];
+        let is_missing = tally.claim.is_required
+            && ([status, self.status()] == [Status::NotChecked; 2] || !tally.asked.is_empty());
         let severity = self.findings_of(index).map(|it| self.severity(it)).max();
         let findings = || self.findings_of(index).filter(|finding| finding.status() == status);
         let mut all: Vec<Vec<Fault>> = findings().flat_map(|it| it.under.clone()).collect();
+        all.extend(tally.asked.iter().filter(|_| status == Status::Unknown).cloned());
         all.sort_by_key(|faults| (faults.len(), faults.clone()));
         let mut under = Vec::new();
         all.into_iter().for_each(|faults| add_condition(&mut under, faults));
@@ -249,7 +269,16 @@ impl Outcome {
             Status::Holds => {
                 let others = tally.unchecked;
                 let others = (others > 0).then(|| format!("; {others} more had nothing to check"));
-                (holds, format!("in {}{}", count(tally.held, "round"), others.unwrap_or_default()))
+                let is_mild = tally.claim.symptom == Symptom::Duplicate && !self.has_killed();
+                let limit = if is_mild { ", none of them with SIGKILL" } else { "" };
+                (
+                    holds,
+                    format!(
+                        "in {}{limit}{}",
+                        count(tally.held, "round"),
+                        others.unwrap_or_default()
+                    ),
+                )
             }
             Status::Unknown => (
                 holds,
@@ -305,4 +334,45 @@ fn trigger(Finding { attempt, rate, .. }: &Finding) -> String {
         text += &format!(", after {}", count(attempt.rounds.len() - 1, "other round"));
     }
     text + &format!("; fails on {} of {}", rate.failures, count(rate.trials as usize, "seed"))
+}
+
+/// Returns the report of a check that has ended with the serial run of this group or caller.
+fn with_breach(report: CheckReport, of: &str, breach: &Breach) -> CheckReport {
+    let (what, differences, remedy) = breach.describe();
+    let (title, under) = (format!("{of} {what}"), condition(&[]));
+    let claim = report::Claim {
+        name: format!("{of} keeps its contract"),
+        of: of.to_owned(),
+        symptom: Symptom::Unmet,
+        required: true,
+        status: Status::Violated,
+        severity: Some(Severity::Failure),
+        observed: title.clone(),
+        extent: format!("under {under}"),
+    };
+    let finding = report::Finding {
+        title: title.clone(),
+        claim: Some(0),
+        status: Status::Violated,
+        severity: Severity::Failure,
+        reason: None,
+        cause: None,
+        under: vec![under],
+        rounds: 1,
+        trigger: "a serial run: one member, and one record at a time".into(),
+        seed: report.seed,
+        violation: Some(count(differences.len(), "difference")),
+        at: None,
+        evidence: differences.to_vec(),
+        advice: Some(remedy.into()),
+        file: None,
+        command: None,
+    };
+    CheckReport {
+        headline: title,
+        claims: vec![claim],
+        findings: vec![finding],
+        matrix: Default::default(),
+        ..report
+    }
 }

@@ -33,7 +33,7 @@ pub(crate) struct Round {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Setting {
     Regular,
-    /// Its input has records that no baseline has, or that may cause a crash loop.
+    /// Its input has records that no serial run has, or that may cause a crash loop.
     Irregular,
     /// Its input topics change, or have gaps.
     Gaps,
@@ -76,7 +76,7 @@ impl Round {
             Load::Trickle => vec![(stage.burst(), 500)],
             Load::Steady => vec![(MAX_LOAD, 300)],
             Load::Single => vec![(1, 0)],
-            Load::Whole => vec![(RECORDS - 2 * stage.probe, 0)],
+            Load::Whole => vec![(RECORDS - 2 * stage.probe - stage.closing(), 0)],
         }
     }
 
@@ -209,6 +209,10 @@ pub(crate) fn plan_of(stage: &Stage, rounds: &[Round], is_hurried: bool) -> Plan
         plan.steps.extend(round.steps(stage, number, last.as_deref()));
         last = plan.run.paced.then(|| format!("fresh-{number}"));
     }
+    if stage.closing() > 0 {
+        plan.steps.extend(probe(stage, "closing", when(EventName::Quiescent, last.as_deref())));
+        last = Some("closing".to_owned());
+    }
     if plan.run.end == End::Quiescent {
         plan.steps.push(step(Some(END), when(EventName::Quiescent, last.as_deref()), Action::Note));
     }
@@ -252,7 +256,7 @@ pub(crate) fn packs(stage: &Stage, rounds: Vec<Round>) -> Vec<Vec<Round>> {
                 // Most programs stop at a rejection, and the finding would have to be repeated alone.
 && !matches!(round.fault(), Some(Fault::FirstKill | Fault::Reject | Fault::Transactions))
                 && all().filter(|it| it.is_long()).count() <= MAX_LONG
-                && stage.probe + all().map(|it| it.records(stage)).sum::<u64>() <= RECORDS
+                && stage.probe + stage.closing() + all().map(|it| it.records(stage)).sum::<u64>() <= RECORDS
         };
         match packs.iter_mut().find(has_room) {
             Some(pack) => pack.push(round),

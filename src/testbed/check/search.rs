@@ -36,7 +36,12 @@ pub fn check(
     options: &Options,
     progress: impl FnMut(Progress) -> ControlFlow<()> + Send,
 ) -> Result<Outcome, CheckError> {
-    let reference = Reference::of(plan, options)?;
+    let reference = match Reference::of(plan, options) {
+        Err(CheckError::Breach { of, breach }) => {
+            return Ok(Outcome { breach: Some((of, breach)), ..Outcome::empty(plan, options) });
+        }
+        reference => reference?,
+    };
     let stage = &Arc::clone(&reference.stage);
     let all = singles(stage, &reference.points);
     let mut outcome = Outcome::new(&reference, &all, options);

@@ -128,7 +128,7 @@ pub(crate) enum Load {
     Steady,
     /// One record, whose value in a keyed store no other overwrites.
     Single,
-    /// All records of the baseline at once.
+    /// All records of the serial run at once.
     Whole,
 }
 
@@ -270,4 +270,14 @@ impl FromStr for Fault {
 pub(crate) fn condition(faults: &[Fault]) -> String {
     let faults: Vec<String> = faults.iter().map(Fault::to_string).collect();
     if faults.is_empty() { "no fault at all".to_owned() } else { faults.join(" and then ") }
+}
+
+/// Adds these faults to a list of conditions, unless a part of them is listed already.
+pub(crate) fn add_condition(conditions: &mut Vec<Vec<Fault>>, faults: Vec<Fault>) {
+    let suffices = |known: &Vec<Fault>| {
+        known.len() <= faults.len() && known.iter().all(|it| faults.contains(it))
+    };
+    if !conditions.iter().any(suffices) {
+        conditions.push(faults);
+    }
 }

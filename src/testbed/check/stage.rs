@@ -1,20 +1,23 @@
 //! The plan from which all trials of a check are made, and how its input can be sent.
 
-use std::{sync::Arc, time::Duration};
+use std::time::Duration;
 
-use retrial_history::{BaselineSetup, Setup, Standing};
-use retrial_plan::{End, Expectation, Guarantee, Plan, Span, Start, TextTemplate};
+use retrial_checker::Trial;
+use retrial_history::{Setup, Standing};
+use retrial_plan::{End, Expectation, Guarantee, Plan, Span, Start, TextTemplate, TopicPlan};
 use retrial_trial::{JAVA_TOOL_OPTIONS, keys_and_partitions, setup_of, without_faults};
 use retrial_types::SortedSet;
 
 use crate::claims::{Claim, Symptom, claims, for_each_output, is_under_test};
+use crate::error::CheckError;
 use crate::options::Options;
+use crate::outputs::is_internal;
 
 /// The time after which a supervisor restarts a program that has failed: the first back-off of Kubernetes.
-const BACKOFF: Span = Span::from_millis(10_000);
+pub(crate) const BACKOFF: Span = Span::from_millis(10_000);
 /// The time after which a program that a step has ended is restarted.
 pub(crate) const RESTART: Span = Span::from_millis(1_000);
-/// The records of each paced producer. More would fit more rounds into a trial, and make the baseline longer.
+/// The records of each paced producer. More would fit more rounds into a trial, and make the serial runs longer.
 pub(crate) const RECORDS: u64 = 240;
 /// The least records of a burst: two for each of discovery's keys, so that their order matters.
 const BURST: u64 = 10;
@@ -28,7 +31,7 @@ const JVM_OPTIONS: &str =
     "-XX:TieredStopAtLevel=1 -XX:CompileThresholdScaling=5 -Xbatch -XX:-UsePerfData";
 
 /// What all trials of a check share.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Stage {
     /// It has no faults, and its first expectations are those of the claims.
     pub plan: Plan,
@@ -50,7 +53,7 @@ pub(crate) struct Stage {
 }
 
 impl Stage {
-    /// Runs the plan's baselines, unless they are cached.
+    /// Makes the plan's serial runs, unless they are cached.
     pub fn new(plan: &Plan, options: &Options) -> Stage {
         let mut claims = claims(plan, &options.required, options.malformed.is_some());
         let setup = setup_of(&base_plan(plan, &claims));
@@ -102,16 +105,15 @@ impl Stage {
 
     /// True if each write of a group to this destination belongs to a record.
     pub fn judges(&self, group: &str, destination: &str) -> bool {
-        match self.setup.groups.get(group).map(|it| &it.baseline) {
-            Some(Some(it)) => it
+        match self.setup.contracts.get(group) {
+            Some(contract) => contract
                 .select(Some(destination))
                 .any(|it| matches!(it.standing, Standing::Judged { has_totals: false, .. })),
-            Some(None) => self
+            None => self
                 .setup
                 .judged_outputs(group)
                 .iter()
                 .any(|it| it.replace("http://", "").contains(destination)),
-            None => false,
         }
     }
 
@@ -120,20 +122,47 @@ impl Stage {
         self.sources().find(|it| self.plan.producers.get(*it).is_some_and(|it| it.topic == topic))
     }
 
-    pub fn baselines(&self) -> impl Iterator<Item = (&Arc<str>, &Arc<BaselineSetup>)> {
-        self.setup.groups.iter().filter_map(|(name, it)| Some((name, it.baseline.as_ref()?)))
+    /// Returns the standing of each output of each contract.
+    pub fn outputs(&self) -> impl Iterator<Item = &Standing> {
+        self.setup.contracts.values().flat_map(|it| &it.outputs).map(|it| &it.standing)
+    }
+
+    /// Returns the records of each source that follow the last round, once it is over. An alternative is permitted only within
+    /// a round, so those show whether a program returns to its usual outputs.
+    pub fn closing(&self) -> u64 {
+        let has_alternatives = self.plan.contract.values().any(|it| !it.permit.is_empty());
+        if has_alternatives && self.plan.run.paced { self.probe } else { 0 }
+    }
+
+    /// Returns it with those of these topics that a trial never had; `None` if there are none.
+    pub fn with_topics(&self, trial: &Trial, asked: &SortedSet<String>) -> Option<Stage> {
+        const MAX_TOPICS: usize = 20;
+        let is_missing = |name: &&String| {
+            let is_legal = (1..250).contains(&name.len())
+                && name.chars().all(|it| it.is_ascii_alphanumeric() || "._-".contains(it));
+            is_legal
+                && !is_internal(name)
+                && !trial.history.setup.topics.contains_key(name.as_str())
+        };
+        let missing: Vec<_> = asked.iter().filter(is_missing).take(MAX_TOPICS).collect();
+        let model = self.plan.topics.values().next().filter(|_| !missing.is_empty())?;
+        let topic = TopicPlan { replicas: None, config: Default::default(), ..model.clone() };
+        let mut stage = self.clone();
+        stage.plan.topics.extend(missing.into_iter().map(|name| (name.clone(), topic.clone())));
+        Some(stage)
     }
 
     /// True if a number or a final state is judged, which every record of the input changes.
     pub fn has_totals(&self) -> bool {
-        self.baselines().any(|(_, it)| it.totals(None) > 0)
+        self.setup.contracts.values().any(|it| it.has_totals())
             || self.plan.final_states().next().is_some()
     }
 
-    /// True if records beyond those of the baseline can be judged.
+    /// True if records beyond those of the serial run can be judged.
     pub fn judges_extras(&self, producer: &str) -> bool {
-        let mut samples = self.baselines().filter_map(|(_, it)| it.owed_by_sample.get(producer));
-        // A number that grows beside the id may pass a threshold that the baseline has not reached.
+        let mut samples =
+            self.setup.contracts.values().filter_map(|it| it.owed_by_sample.get(producer));
+        // A number that grows beside the id may pass a threshold that the serial run has not reached.
         let grows = |TextTemplate(it): &TextTemplate| {
             it.matches("{i}").count() > usize::from(!it.contains("{id}") && !it.contains("{uuid}"))
         };
@@ -144,19 +173,27 @@ impl Stage {
             && samples.all(|it| it.iter().any(|owed| !owed.is_empty()))
     }
 
-    /// Fails if the baselines of a paced plan cannot judge its rounds.
+    /// Fails if a program is wrong even in a serial run.
+    pub fn require_no_breach(&self) -> Result<(), CheckError> {
+        let mut breaches = self
+            .setup
+            .contracts
+            .iter()
+            .filter_map(|(of, it)| Some((of.to_string(), it.breach.clone()?)));
+        breaches.next().map_or(Ok(()), |(of, breach)| Err(CheckError::Breach { of, breach }))
+    }
+
+    /// Fails if the contracts of a paced plan cannot judge its rounds.
     pub fn require_divisible(&self) -> Result<(), &'static str> {
-        for (_, baseline) in self.baselines() {
-            let mut late = baseline
-                .owed
-                .iter()
-                .filter(|((_, number), _)| *number >= RECORDS - MAX_LOAD)
-                .peekable();
-            if baseline.problem.is_some() || baseline.not_judged(None).is_some() {
-                return Err("there is no baseline for more records");
-            } else if baseline.needs_whole_input {
+        for contract in self.setup.contracts.values() {
+            let late =
+                contract.owed.iter().filter(|((_, number), _)| *number >= RECORDS - MAX_LOAD);
+            let mut late = late.peekable();
+            if contract.problem.is_some() {
+                return Err("a serial run with more records cannot be judged");
+            } else if contract.needs_whole_input {
                 return Err("a total is known only at the end of the input");
-            } else if baseline.totals(None) == 0
+            } else if !contract.has_totals()
                 && late.peek().is_some()
                 && late.all(|it| it.1.is_empty())
             {
@@ -188,6 +225,10 @@ pub(crate) fn paced(plan: &Plan) -> Result<Plan, &'static str> {
     let obstacles = [
         (!plan.has_programs(), "the clients are simulated"),
         (schedules.is_empty() || !plan.inputs.is_empty(), "a program has input of its own"),
+        (
+            plan.contract.values().any(|it| it.is_saved() && it.fixed_input),
+            "its contract has `fixed-input`",
+        ),
         (!is_endless, "the records are a fixed list"),
         (schedules.windows(2).any(|it| it[0] != it[1]), "the producers have different schedules"),
         (plan.final_states().next().is_some(), "the scenario expects a final state"),
@@ -204,6 +245,9 @@ pub(crate) fn paced(plan: &Plan) -> Result<Plan, &'static str> {
     let mut plan = plan.clone();
     plan.run.paced = true;
     plan.producers.values_mut().filter(|it| !it.is_program()).for_each(|it| it.records = RECORDS);
+    let callers: Vec<_> =
+        plan.callers.keys().filter(|name| plan.has_contract(name)).cloned().collect();
+    callers.iter().for_each(|name| plan.callers[name].requests = RECORDS);
     Ok(plan)
 }
 

@@ -1,7 +1,7 @@
 //! Renders the report of a check for the terminal. What matters most comes last, where it stays on the screen.
 
 use retrial_harness::report::{
-    CheckReport, Conclusion, Delivery, Finding, Output, Row, Severity, Status,
+    CheckReport, Conclusion, Delivery, Finding, Output, Question, Row, Severity, Status,
 };
 use retrial_report::{Layout, Tone, count, fit};
 
@@ -11,9 +11,12 @@ pub fn text(report: &CheckReport, layout: &Layout) -> String {
     let mut findings: Vec<_> = report.findings.iter().collect();
     findings.sort_by_key(|it| it.severity);
     findings.into_iter().for_each(|it| screen.finding(it));
-    screen.coverage(report);
+    if !report.matrix.rows.is_empty() {
+        screen.coverage(report);
+    }
     screen.claims(report);
     screen.outputs(report);
+    report.questions.iter().for_each(|it| screen.question(it));
     screen.result(report);
     layout.finish(screen.text)
 }
@@ -58,6 +61,14 @@ impl Screen {
             None => all.lines().skip(1).for_each(|it| self.add(Tone::Plain, it)),
         }
         self.command(finding);
+    }
+
+    /// The answer is not wrapped, so that it can be copied.
+    fn question(&mut self, question: &Question) {
+        let [what, request, answer] = question.lines();
+        self.add_with(Tone::Bad, "?", &format!("\n? {what}"));
+        self.add(Tone::Plain, &format!("    {request}"));
+        self.text += &format!("    {}\n", Tone::Accent.paint(&answer));
     }
 
     fn coverage(&mut self, CheckReport { coverage, matrix, .. }: &CheckReport) {
@@ -115,7 +126,6 @@ impl Screen {
             );
         }
         report.notes.iter().for_each(|it| self.add_with(Tone::Warning, "!", &format!("! {it}")));
-        report.doubts.iter().for_each(|it| self.add_with(Tone::Bad, "?", &format!("? {it}")));
     }
 
     fn outputs(&mut self, report: &CheckReport) {

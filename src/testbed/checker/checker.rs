@@ -79,7 +79,7 @@ impl<'a> Checker<'a> {
                     Guarantee::EffectAtMostOnce => "no request had its effect",
                     _ => "no request was accepted",
                 };
-                Verdict::Unknown { reason: reason.into(), is_open: false }
+                Verdict::Unknown { reason: reason.into(), is_open: false, is_asked: false }
             }
             Status::Unknown(why) => unknown(guarantee, of, why, &excluded),
             Status::Holds => Verdict::Holds {
@@ -110,7 +110,7 @@ impl<'a> Checker<'a> {
             return is_killed.then_some(DECLARATION_HIDDEN_BY_KILL);
         }
         let has_totals = guarantee.depends_on_processing()
-            && self.model.baseline(of).is_some_and(|it| it.totals(None) > 0);
+            && self.model.contract(of).is_some_and(|it| it.has_totals());
         self.kill_of_printer(guarantee, of)
             .map(|_| HIDDEN_BY_KILL)
             .or(has_totals.then_some(ONLY_TOTALS))

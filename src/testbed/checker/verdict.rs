@@ -38,6 +38,8 @@ pub enum Verdict {
         reason: Arc<str>,
         /// True if there was something to check, but the result could not be determined.
         is_open: bool,
+        /// True if it holds once the questions of its trial are answered with yes.
+        is_asked: bool,
     },
 }
 
@@ -111,7 +113,7 @@ pub(crate) fn subject_matter(guarantee: Guarantee) -> (&'static str, &'static st
         | EffectAtLeastOnce
         | EffectExactlyOnce
         | SurvivingRecordsProcessed => ("record", "no acked record is in the group's topics"),
-        EffectsInKeyOrder => ("effect", "no record with a key was processed"),
+        EffectsInKeyOrder => ("effect", "no key has two records"),
         PartitionOrder | NoDuplicateAppend => ("record", "no record is in the log"),
         KeyOrder => ("record", "no record has a key"),
         TopicOrder | MonotonicPolls | NoSkip | CommittedReadsStable | OneLockHolder => {
@@ -192,7 +194,7 @@ pub(crate) fn unknown(
             "{partition} could not be read at the end: no replica may lead it without an unclean \
              election"
         ),
-        Unknown::NotJudged(baseline) => baseline.not_judged(None).unwrap_or_default(),
+        Unknown::Asked(question) => question.to_string(),
         Unknown::NoSuchOutput(setup) => format!(
             "`output` must be one of the judged outputs of {of}: {}",
             setup.judged_outputs(of).join(", ")
@@ -216,7 +218,7 @@ pub(crate) fn unknown(
             _ => unreachable!("the model keeps only such events"),
         },
     };
-    Verdict::Unknown { reason: reason.into(), is_open }
+    Verdict::Unknown { reason: reason.into(), is_open, is_asked: matches!(why, Unknown::Asked(_)) }
 }
 
 /// Explains why the history does not show which records a group processed.
@@ -227,7 +229,7 @@ pub(crate) fn describe_hidden(group: &str, hidden: HiddenWork<'_>) -> String {
                 "the program of {group} does not show its work. Expect a guarantee on its effects, or set `effect`"
             )
         }
-        HiddenWork::NoBaseline(why) => why.to_owned(),
+        HiddenWork::NoContract(why) => why.to_owned(),
         HiddenWork::Uncertain(event) => match event.kind.program() {
             Some(ProgramEvent::Uncertain { reason, .. }) => reason.to_string(),
             _ => unreachable!("the model keeps only such events"),

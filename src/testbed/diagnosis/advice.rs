@@ -48,7 +48,7 @@ impl<'a> Seen<'_, 'a> {
             SkippedAfterError if self.attempts() > 1 => Some(
                 "When the retries run out, stop without a commit or write the record to a dead-letter topic.",
             ),
-            SkippedByProgram if case.baseline(of).is_some() => {
+            SkippedByProgram if case.contract(of).is_some() => {
                 Some("Find the branch that drops such a record, or the buffer that keeps it.")
             }
             HandlerFails if self.is("reordered") => Some(HOLD_BACK),

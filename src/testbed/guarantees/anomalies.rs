@@ -88,13 +88,13 @@ anomalies! {
     Unprocessed { record: Required<'a>, measure: Measure, effect: usize }
     /// The record at one offset was completed twice, by these two events.
     Repeated { record: SeenRecord<'a>, measure: Measure, done: [EventId; 2] }
-    /// An accepted request does not have the caller's effect.
+    /// A request that was accepted, or that has another of its effects, lacks this one.
     RequestLost { request: &'a Request, hop: usize }
     /// A request has the caller's effect more than once.
     RequestRepeated { request: &'a Request, hop: usize }
     /// The record of a request follows that of a later request with the same key. Each comes with its `Reached` event.
     RequestOvertaken { key: &'a str, late: (&'a Request, EventId), overtaking: (&'a Request, EventId) }
-    /// A number or a final value at an output differs from the baseline.
+    /// A number or a final value at an output differs from the serial run.
     Deviated { event: &'a Event, output: &'a str, how: Deviation, what: &'a str }
     /// The output records of one key are in two partitions. Each comes with its event.
     OutputsSplit { key: &'a str, outputs: [(&'a TopicPartition, EventId); 2] }

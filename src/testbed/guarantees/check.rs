@@ -1,6 +1,6 @@
 //! The result of checking one guarantee.
 
-use retrial_history::{BaselineSetup, Event, Setup};
+use retrial_history::{Event, Question, Setup};
 use retrial_model::{HiddenWork, MissingFinalState, Model};
 use retrial_plan::Exemption;
 use retrial_types::{SortedMap, TopicPartition};
@@ -28,8 +28,8 @@ pub enum Unknown<'a> {
     Leaderless(&'a TopicPartition),
     /// The history does not show which records a real program processed.
     HiddenWork(HiddenWork<'a>),
-    /// This baseline has an output that follows the records and cannot be judged.
-    NotJudged(&'a BaselineSetup),
+    /// The guarantee holds if the answer to this question is yes.
+    Asked(&'a Question),
     /// The expectation names an output that is not among the judged ones of this setup.
     NoSuchOutput(&'a Setup),
     /// Some outputs belong to no single record, so the history does not show when a record was finished.

@@ -30,8 +30,8 @@ fn is_program(model: &Model<'_>, group: &str) -> bool {
 /// count as processing. If the trial stopped waiting for the group, records that it could still have completed are
 /// unknown. So are the records that a real producer could still have sent.
 ///
-/// A real program without an `effect` owes for each record what that caused in its baseline, unless it diverts the record.
-/// Its outputs without an id must not be fewer than there, and its keyed stores must end with the same values. A value
+/// A real program owes for each record what its contract says, or a permitted alternative. Its outputs without an id must
+/// not be fewer than in the serial run, and its keyed stores must end with the same values. A value
 /// that a partition's former owner overwrites with an older one violates only `effects-in-key-order`.
 ///
 /// *Does not check* that the work was correct, or that it was committed.
@@ -95,7 +95,7 @@ fn all_done<'a>(
 /// *Examines* every record that the group completed. Processing is repeated if a handler finishes the record at one
 /// offset twice, or finishes two copies that the group itself sent to a retry topic. An effect is repeated if a piece
 /// of work has it twice from any of its copies, or has both an alternative effect and the required ones. A sink that
-/// upserts by offset shows one effect for each offset. Against a baseline, no number of outputs and no aggregate may be in
+/// upserts by offset shows one effect for each offset. Under a contract, no number of outputs and no aggregate may be in
 /// excess; a write to a keyed store that leaves the same value is no repetition.
 ///
 /// *Excludes* `uncommitted-transaction`: a real program's processing is observed only through its effects, and an

@@ -116,9 +116,7 @@ fn precondition<'a>(model: &'a Model<'a>, guarantee: Guarantee, of: &str) -> Opt
         | SurvivingRecordsProcessed
         | NoCommitPassesUnprocessed
         | MonotonicPolls
-            if model
-                .baseline(of)
-                .is_some_and(|it| it.totals(None) > 0 || it.not_judged(None).is_some()) =>
+            if model.contract(of).is_some_and(|it| it.has_totals() || it.has_unjudged()) =>
         {
             Some(Unknown::OnlyTotals)
         }

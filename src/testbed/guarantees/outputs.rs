@@ -6,7 +6,7 @@ use retrial_plan::Guarantee;
 
 use crate::{
     anomalies::{Deviated, Measure},
-    check::{Check, Unknown},
+    check::{Check, Status, Unknown},
     delivery, requests, work_order,
 };
 
@@ -37,42 +37,43 @@ pub(crate) fn check<'a>(
     if output.is_some_and(|it| !model.history.setup.judged_outputs(of).contains(&it)) {
         return Some(Check::unknown(Unknown::NoSuchOutput(&model.history.setup)));
     }
-    Some(match guarantee {
-        ProcessedAtLeastOnce | EffectAtLeastOnce => checked(Deviation::Shortfall),
-        ProcessedAtMostOnce | EffectAtMostOnce => checked(Deviation::Excess),
-        ProcessedExactlyOnce | EffectExactlyOnce => {
-            checked(Deviation::Shortfall).and(checked(Deviation::Excess))
-        }
-        EffectsInKeyOrder => checked(Deviation::Stale),
-        _ => return None,
-    })
+    let kinds = Deviation::violating(guarantee);
+    let check = kinds.iter().map(|how| checked(*how)).reduce(Check::and)?;
+    // A question is all that stands between this verdict and "holds", so that its answer settles it.
+    let mut questions = model.questions.iter().filter(|_| check.status() == Status::Holds);
+    let question =
+        questions.find(|it| *it.of == *of && kinds.iter().any(|how| it.concerns(*how, output)));
+    let question = question.map(|it| Unknown::Asked(it));
+    Some(check.or_unknown(question))
 }
 
-/// Adds what the comparison with the baseline has found at the end. An output that cannot be judged may hide any anomaly.
+/// Adds what the comparison of numbers and final values has found at the end.
 fn with_totals<'a>(
     model: &'a Model<'a>,
     mut check: Check<'a>,
-    group: &'a str,
+    of: &'a str,
     output: Option<&'a str>,
     wanted: Deviation,
 ) -> Check<'a> {
-    let Some(baseline) = model.baseline(group) else { return check };
-    let found =
-        model.events_of_members(group, ..).filter_map(|event| match event.kind.program()? {
-            ProgramEvent::Deviated { output: name, how, what }
-                if *how == wanted && output.is_none_or(|it| *it == **name) =>
-            {
-                Some(Deviated { event, output: name, how: wanted, what })
-            }
-            _ => None,
-        });
-    let totals = baseline.select(output).filter(|it| {
+    let Some(contract) = model.contract(of) else { return check };
+    let is_caller = model.requests.callers.contains_key(of);
+    let events = if is_caller { model.events_on(of, ..) } else { model.events_of_members(of, ..) };
+    let found = events.filter_map(|event| match event.kind.program()? {
+        ProgramEvent::Deviated { output: name, how, what }
+            if *how == wanted && output.is_none_or(|it| *it == **name) =>
+        {
+            Some(Deviated { event, output: name, how: wanted, what })
+        }
+        _ => None,
+    });
+    let has_totals = contract.select(output).any(|it| {
         matches!(it.standing, Standing::Judged { has_totals: true, is_state, .. } if is_state || wanted != Deviation::Stale)
     });
-    if totals.count() > 0 {
-        check.checked = check.checked.max(model.consumption.works(group).len() as u64);
+    if has_totals {
+        let accepted = model.requests.of(of).filter(|it| it.accepted.is_some()).count();
+        let inputs = if is_caller { accepted } else { model.consumption.works(of).len() };
+        check.checked = check.checked.max(inputs as u64);
     }
-    let check = check.or_unknown(baseline.not_judged(output).map(|_| Unknown::NotJudged(baseline)));
-    let at_end = || Check::default().with_unfinished(model, group, found.collect());
+    let at_end = || Check::default().with_unfinished(model, of, found.collect());
     check.and(Check::at_end(model, at_end))
 }

@@ -1,7 +1,7 @@
 //! Guarantees on the requests of a caller, from the response to the effect at the end of their way.
 
 use retrial_history::Uncertainty;
-use retrial_model::Model;
+use retrial_model::{HiddenWork, Model};
 use retrial_plan::Exemption;
 
 use crate::anomalies::{RequestLost, RequestOvertaken, RequestRepeated};
@@ -15,8 +15,10 @@ fn at_effects<'a>(
     check: impl Fn(usize) -> Check<'a>,
 ) -> Check<'a> {
     let uncertain = model.uncertainty(caller, Uncertainty::Effects).map(Unknown::Uncertain);
-    if let Some(unknown) = uncertain.or(model.leaderless.first().copied().map(Unknown::Leaderless))
-    {
+    let problem = model.contract(caller).and_then(|it| it.problem.as_deref());
+    let problem = problem.map(|why| Unknown::HiddenWork(HiddenWork::NoContract(why)));
+    let leaderless = model.leaderless.first().copied().map(Unknown::Leaderless);
+    if let Some(unknown) = problem.or(uncertain).or(leaderless) {
         return Check::unknown(unknown);
     }
     let hops = model.requests.callers[caller]
@@ -29,10 +31,11 @@ fn at_effects<'a>(
         .unwrap_or_default()
 }
 
-/// `effect-at-least-once`: for a caller or an input, every accepted request has the caller's effect.
+/// `effect-at-least-once`: for a caller or an input, every accepted request has the caller's effects, and every
+/// other request has all of them or none.
 ///
-/// *Examines* each request of which an attempt got a status from 200 to 299, and each declared item of an input.
-/// A row counts if it still exists, and a
+/// *Examines* each request of which an attempt got a status from 200 to 299, each request that has an effect, and each
+/// declared item of an input. A row counts if it still exists, and a
 /// record if it is committed in its log. If the trial stopped waiting for any program, a request without its effect is
 /// unknown.
 ///
@@ -45,8 +48,12 @@ pub(crate) fn at_least_once<'a>(
     at_effects(model, caller, output, |hop| {
         let mut check = Check::default();
         let mut lost = Vec::new();
-        for request in model.requests.of(caller) {
-            if check.examine(request.accepted.ok_or(Exemption::NotAccepted)).is_none() {
+        let own = &model.requests.callers[caller];
+        for request in model.requests.of(caller).filter(|it| own.owed_hops(it).contains(&hop)) {
+            if check
+                .examine(own.is_due(request).then_some(()).ok_or(Exemption::NotAccepted))
+                .is_none()
+            {
                 continue;
             }
             lost.extend(
@@ -89,7 +96,7 @@ pub(crate) fn at_most_once<'a>(
 /// `effects-in-key-order`: for a caller, the record of a request precedes those of the requests with the same key that were
 /// first sent after it was accepted. For an input, the records are in the order of the declarations.
 ///
-/// *Examines* the first committed record of each accepted request, if the effect is a topic and the record has a key.
+/// *Examines* the first committed record of each accepted request, if the effect is a topic and an earlier record has its key.
 ///
 /// *Does not check* rows and calls, which have no key, or a key in several partitions (`key-order` does).
 pub(crate) fn in_key_order<'a>(
@@ -111,7 +118,7 @@ pub(crate) fn in_key_order<'a>(
         let (mut check, mut latest, mut late) =
             (Check::default(), std::collections::BTreeMap::new(), Vec::new());
         for (((partition, _), key, event), request, accepted) in firsts {
-            check.checked += 1;
+            check.checked += u64::from(latest.contains_key(&(partition, key)));
             let sent = request.attempts.first().copied().unwrap_or(accepted);
             let known = latest.entry((partition, key)).or_insert((sent, (request, event)));
             if accepted < known.0 {

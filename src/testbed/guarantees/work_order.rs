@@ -22,7 +22,7 @@ struct Done<'a> {
 /// *Examines* the first effect of each kind for every piece of work with a key; in a group without effects, its first
 /// processing. Work that went through a retry topic keeps the offset of its original record. The output records of a real
 /// program must be in one partition for each key, and in order there. An entry of a keyed store must not end with an older
-/// value than it has had.
+/// value than it has had. If no key has two records, there is nothing to check.
 ///
 /// *Excludes* `lost-by-kafka`.
 ///
@@ -63,6 +63,10 @@ pub(crate) fn effects_in_key_order<'a>(
             stream: (Some(key), kind),
             output: place(event),
         }));
+    }
+    let streams: HashSet<_> = all.iter().map(|done| done.stream).collect();
+    if streams.len() == all.len() {
+        return Check::default();
     }
     in_order(model, all)
 }

@@ -16,7 +16,7 @@ pub struct Field {
     /// A string without its quotes, a number, `true`, `false` or `null`.
     pub value: Arc<str>,
     /// True if its value says nothing about the work, like a serial key or an HTTP header. It is searched for ids, and
-    /// not compared with the baseline.
+    /// a contract does not list it.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_incidental: bool,
 }
@@ -100,11 +100,11 @@ pub enum Source {
 /// service, or else the program's own.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 pub struct Output {
-    /// The name in reports and in the key `outputs`: `POST payments/charges`, `table invoices`, `topic receipts`. The
+    /// The name in reports and in contracts: `POST payments/charges`, `table invoices`, `topic receipts`. The
     /// parts that vary between writes are replaced with `*`.
     pub destination: Arc<str>,
-    /// What such a destination is for.
-    pub purpose: Purpose,
+    /// The kind of destination.
+    pub medium: Medium,
     /// The machine of the program. It is the server's own if no client made the change.
     pub by: NodeName,
     /// What it does to the destination.
@@ -120,11 +120,10 @@ pub struct Output {
 }
 
 impl Output {
-    /// True if a program has changed an entry of a store other than Kafka and its logs.
+    /// True if a program has changed an entry of a store other than Kafka.
     pub fn is_stored(&self) -> bool {
         matches!(self.change, Change::Set(_) | Change::Delete(_))
-            && matches!(self.purpose, Purpose::Work | Purpose::Cache)
-            && self.record.is_none()
+            && !matches!(self.medium, Medium::Topic | Medium::View)
     }
 }
 
@@ -142,35 +141,28 @@ impl fmt::Display for Output {
     }
 }
 
-/// What a destination is for, as far as its sink can tell from the protocol. Only `Work` is judged by default.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize)]
+/// The kind of a destination, and what its protocol says about a write. It says nothing about whether the write matters.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Purpose {
-    /// Anything that is not known to be one of the others.
-    Work,
-    /// Printed lines and log files.
-    Log,
-    /// Metrics and traces.
-    Telemetry,
-    /// An entry that expires, or a runtime's temporary file.
-    Cache,
-    /// A request that should change nothing.
-    Lookup,
+pub enum Medium {
+    /// A Kafka topic.
+    Topic,
+    /// A request to a service.
+    Request,
+    /// A request that by its protocol changes nothing: a safe HTTP method (RFC 9110, section 9.2.1), a search, or a schema.
+    Query,
+    /// A table, a collection, a key of Redis, or the data of a simulated service.
+    Store,
+    /// An entry of a store that has a time to live.
+    Expiring,
+    /// A file of the program.
+    File,
+    /// A temporary file that the program had not renamed yet when it stopped.
+    Draft,
+    /// Standard output or standard error.
+    Printed,
     /// The result of a declared query. It only repeats other outputs.
     View,
-}
-
-impl Purpose {
-    /// Returns why such a destination is best effort by default; `None` if it is judged.
-    pub fn excuse(self) -> Option<&'static str> {
-        match self {
-            Purpose::Work | Purpose::View => None,
-            Purpose::Log => Some("a log"),
-            Purpose::Telemetry => Some("telemetry"),
-            Purpose::Cache => Some("a cache"),
-            Purpose::Lookup => Some("a lookup"),
-        }
-    }
 }
 
 /// What an output does to its destination. A key is unique within the destination on the event's machine.

@@ -13,13 +13,13 @@
 //! | `io` | the inputs and outputs of real programs, with their content |
 //! | `end`, `transactions` | the final logs and offsets, and the transaction outcomes that follow from them |
 //! | `record` | the ids of records |
-//! | `setup`, `baseline` | the topics, clients, settings and baselines that checkers need to know |
+//! | `setup`, `contract` | the topics, clients, settings and contracts that checkers need to know |
 //! | `recorder` | [`History`], and the [`Recorder`] that writes it and notifies watchers |
 //! | `digest` | the hash by which runs are compared |
 //! | `system` | the system calls and libraries of real programs, for traces |
 //! | `message` | requests and responses on the network, for diagrams |
 
-mod baseline;
+mod contract;
 mod digest;
 mod end;
 mod event;
@@ -34,11 +34,11 @@ mod system;
 mod transactions;
 mod trial;
 
-pub use baseline::{BaselineSetup, Deviation, OutputSetup, Standing};
+pub use contract::{Breach, ContractSetup, Deviation, OutputSetup, Question, Standing};
 pub use end::{FinalEvent, TransactionalBatch};
 pub use event::{Event, EventId, EventKind};
 pub use fault::FaultKind;
-pub use io::{Change, Content, EffectMatch, Field, Input, Output, Purpose, Source};
+pub use io::{Change, Content, EffectMatch, Field, Input, Medium, Output, Source};
 pub use message::Message;
 pub use program::{NO_RESPONSE, PROGRAM_FAILED, ProgramEvent, Uncertainty};
 pub use record::{Delivery, LoggedRecord, RecordId, key_text};

@@ -7,7 +7,7 @@ use retrial_types::{Offset, TopicPartition, TransactionResult};
 use serde::Serialize;
 
 use super::RecordId;
-use crate::{Delivery, Deviation, Input, Output};
+use crate::{Delivery, Deviation, Input, Output, Question};
 
 /// The name of the error that is recorded when a program exits abnormally.
 pub const PROGRAM_FAILED: &str = "ProgramFailed";
@@ -108,7 +108,7 @@ pub enum ProgramEvent {
     Listening { port: u16 },
     /// An output for the record is not what it owes: `state is failed instead of paid`. Its cause is the `Output`.
     Differed { of: Delivery, how: Arc<str> },
-    /// After a fault, the record's content reached a destination that it does not reach in the baseline.
+    /// After a fault, an alternative output took the place of the record's usual ones.
     Diverted { of: Delivery, to: Arc<str> },
     /// The latest such effect that was observed for the record no longer exists. Its cause is the `Output` that removed it.
     Retracted { effect: usize, of: Delivery },
@@ -137,13 +137,16 @@ pub enum ProgramEvent {
     /// A real program has not worked for `run.idle-timeout`, although it had work and no fault was active. `how` completes a
     /// sentence whose subject is the program.
     Hung { how: Arc<str> },
-    /// At the end of the trial, a number or a final value at this output of a group differs from its baseline.
+    /// At the end of the trial, a number or a final value at this output of a group or caller differs from the serial run.
     Deviated { output: Arc<str>, how: Deviation, what: Arc<str> },
     /// A real program wrote a request to a machine that is no broker. `what` is its kind, which is the same for all records,
     /// members and trials: `POST payments/charges`, `INSERT outbox`, `SET seen:*`, or `request` in an unknown protocol.
     PeerRequested { peer: NodeName, what: Arc<str> },
     /// The peer wrote its response, which has not arrived yet. The event is the program's.
     PeerResponded { peer: NodeName, what: Arc<str> },
+    /// A verdict depends on something that the contract does not permit yet. Its cause shows that, unless it concerns the
+    /// whole trial.
+    Asked(Arc<Question>),
 }
 
 impl ProgramEvent {

@@ -28,6 +28,8 @@ pub struct Setup {
     pub programs: Vec<Arc<str>>,
     /// The hops of each caller's requests, and of each input's items. Its effects come last.
     pub callers: IndexMap<Arc<str>, Vec<EffectSetup>>,
+    /// The contracts of groups and callers. Each output that an input may owe is one of the effects or hops.
+    pub contracts: IndexMap<Arc<str>, Arc<crate::ContractSetup>>,
     /// The inputs that are declared in printed lines, each with the machines that print them.
     pub printed_inputs: IndexMap<Arc<str>, Vec<Arc<str>>>,
     /// The plan indices of the steps that only send regular input or print a note, and so are no faults.
@@ -54,20 +56,11 @@ impl Setup {
 
     /// Returns the names of the outputs by which a group, a caller or an input is judged.
     pub fn judged_outputs(&self, of: &str) -> Vec<&str> {
-        match self.groups.get(of).and_then(|it| it.baseline.as_ref()) {
-            Some(baseline) => {
-                let all = baseline.outputs.iter();
-                all.filter(|it| matches!(it.standing, crate::Standing::Judged { .. }))
-                    .map(|it| &*it.name)
-                    .collect()
-            }
-            None => self
-                .effects_of(of)
-                .iter()
-                .filter(|it| !it.is_via && !it.is_alternative)
-                .map(|it| &*it.name)
-                .collect(),
-        }
+        let effects = self.effects_of(of).iter().filter(|it| !it.is_via && !it.is_alternative);
+        let outputs = self.contracts.get(of).into_iter().flat_map(|it| &it.outputs);
+        let outputs = outputs.filter(|it| matches!(it.standing, crate::Standing::Judged { .. }));
+        let names = effects.map(|it| &*it.name).chain(outputs.map(|it| &*it.name));
+        names.collect::<indexmap::IndexSet<_>>().into_iter().collect()
     }
 }
 
@@ -113,11 +106,9 @@ pub struct GroupSetup {
     pub effect: EffectKind,
     /// The observable effects of a real program, in scenario order; empty for simulated members.
     pub effects: Vec<EffectSetup>,
-    /// Set if it is judged against its baseline. Each part that a record may owe is then one of `effects`.
-    pub baseline: Option<Arc<crate::BaselineSetup>>,
     /// True if its members are real programs.
     pub program: bool,
-    /// False for a real program with neither an `effect` nor a baseline: the history does not show which records it
+    /// False for a real program with neither an `effect` nor a contract: the history does not show which records it
     /// processed.
     pub shows_work: bool,
     /// True if it uses `assign()` instead of `subscribe()`.

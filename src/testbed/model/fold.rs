@@ -47,6 +47,7 @@ impl<'a> Model<'a> {
             indexes: Default::default(),
             sent: HashMap::default(),
             ended: HashMap::default(),
+            questions: Vec::new(),
             send_ends: Vec::new(),
             acked: Vec::new(),
             targets: Default::default(),
@@ -263,6 +264,7 @@ impl<'a> Model<'a> {
             EventKind::Program(ProgramEvent::Waived { record, .. }) => {
                 self.waived.push((self.group_of.get(&*event.node).map(|it| &***it), record));
             }
+            EventKind::Program(ProgramEvent::Asked(question)) => self.questions.push(question),
             EventKind::Program(Uncertain { .. }) => self.uncertainties.push(event),
             EventKind::Client(ClientEvent::BatchRetried { .. }) => {
                 self.retries.entry(&event.node).or_default().push(event);
@@ -360,8 +362,8 @@ impl<'a> Model<'a> {
     /// Adds each output as an effect: once per committed copy in the logs, or once if retention or compaction has
     /// removed it.
     fn count_outputs(&mut self, outputs: &[Output<'a>]) {
-        let has_baseline = self.history.setup.groups.values().any(|it| it.baseline.is_some());
-        if outputs.is_empty() && self.requests.callers.is_empty() && !has_baseline {
+        let has_contract = !self.history.setup.contracts.is_empty();
+        if outputs.is_empty() && self.requests.callers.is_empty() && !has_contract {
             return;
         }
         let mut copies: HashMap<&RecordId, Vec<_>> = HashMap::default();

@@ -74,6 +74,8 @@ pub struct Model<'a> {
     /// The events at which a leader loaded the state of a share partition.
     pub share_loads: ByGroup<'a, Vec<&'a Event>>,
     pub(crate) uncertainties: Vec<&'a Event>,
+    /// What the contracts do not permit yet.
+    pub questions: Vec<&'a retrial_history::Question>,
 
     /// The start of each phase.
     pub(crate) phases: Vec<(Phase, &'a Event)>,

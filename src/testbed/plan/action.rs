@@ -384,10 +384,10 @@ pub enum Action {
         links: Links,
     },
     /// Makes a simulated service or a server reject calls without executing them, for the time in `for` or until a `heal` of
-    /// its node. A service responds with `status`. PostgreSQL and MySQL fail each write with a deadlock, which aborts
-    /// its transaction, and MongoDB fails each write too.
+    /// its node. A service responds with `status`. PostgreSQL and MySQL fail each write, and each COMMIT after one,
+    /// with a deadlock, which aborts its transaction. MongoDB fails each write and each commit too.
     /// Redis fails each command on a key with LOADING. With `to`, only the calls of that kind fail, where *
-    /// stands for any text: "POST payments/charges", "INSERT outbox", "SET seen:*".
+    /// stands for any text: "POST payments/charges", "INSERT outbox", "COMMIT", "SET seen:*".
     FailCalls {
         node: NodeRef,
         #[serde(rename = "for")]

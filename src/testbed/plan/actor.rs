@@ -14,8 +14,8 @@ use super::settings::{
 };
 use super::top_level::is_default;
 use super::{
-    ClientLibrary, Command, ConfigMap, Effects, Environment, EventName, Format, OutputLevel,
-    RecordAt, Span, SpanRange, TextTemplate, expect::records, trigger::one,
+    ClientLibrary, Command, ConfigMap, Effects, Environment, EventName, Format, RecordAt, Span,
+    SpanRange, TextTemplate, expect::records, trigger::one,
 };
 
 /// When a client starts: `"500ms"`, `{ when = "done", of = "shop" }`, or `"by-step"`.
@@ -279,18 +279,8 @@ pub struct GroupPlan {
     /// the name of its machine, such as billing-1.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hostname: Option<String>,
-    /// What is required of each output of a program without an `effect`: outputs."table audit" = "best-effort". The names
-    /// are those that `retrial check` lists, and * stands for any text. Logs, telemetry, lookups and expiring cache
-    /// entries are "best-effort" by default, and all else is "at-least-once". With "exactly-once", a check also fails on
-    /// a duplicate of that output.
-    #[serde(default, skip_serializing_if = "IndexMap::is_empty")]
-    pub outputs: IndexMap<String, OutputLevel>,
-    /// Fields of outputs that are not compared with the baseline, besides those that differ between two serial runs:
-    /// ["value.attempt", "retry_*"]. The end of a field's path is enough.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub mask: Vec<String>,
-    /// Replaces the baseline, by which each record owes what it caused in a serial run without faults. Every record then
-    /// owes this effect once, and no other output is judged. It is a printed line, { line = "charged {record}" }; an
+    /// A hand-written entry of the group's contract: every record owes this effect once. Other outputs are then judged
+    /// only if the scenario has [contract.NAME] too. It is a printed line, { line = "charged {record}" }; an
     /// output record, { topic = "invoices" }; an HTTP call, { call = "POST http://payments/charges" }; or a row in a
     /// database, { rows = "select order_id from invoices", in = "db" }.
     /// If several effects are listed, a record needs all of them, or any one that has alternative = true. A record

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::{EffectPlan, Effects, Span, SpanRange, Start, Subject, TextTemplate};
 
 /// A simulated HTTP client that sends requests to a real program. A request is accepted if it gets a status from 200 to
-/// 299, and must then take effect.
+/// 299, and must then take effect. Any other request must have all of its effects or none.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct CallerPlan {
@@ -47,11 +47,16 @@ pub struct CallerPlan {
     pub backoff: Span,
     /// What shows that a request has taken effect, at the end of its way: a row, a record in a topic, or a call to a
     /// service. It is written like a group's effect, and any program may have it. Of a list, a request needs all.
+    /// If omitted, all outputs of a request are judged, by the caller's contract.
+    #[serde(default, skip_serializing_if = "Effects::is_empty")]
     pub effect: Effects,
     /// The effects that a request has on its way, in order: [{ rows = "select payload from outbox", in = "db" }, { topic
     /// = "orders" }]. They are not required. They let a violation name the hop that lost or repeated the request.
     #[serde(default, skip_serializing_if = "Effects::is_empty")]
     pub via: Effects,
+    /// True in a serial run that sends the last request first. Not a key of scenario files.
+    #[serde(skip)]
+    pub is_reversed: bool,
 }
 
 fn every() -> SpanRange {
@@ -68,6 +73,25 @@ fn backoff() -> Span {
 }
 
 impl CallerPlan {
+    /// Returns a caller with the defaults of a scenario file.
+    pub fn new(call: TextTemplate, requests: u64) -> Self {
+        CallerPlan {
+            call,
+            requests,
+            every: every(),
+            start: Start::default(),
+            body: None,
+            response_id: None,
+            headers: IndexMap::new(),
+            timeout: timeout(),
+            retries: 0,
+            backoff: backoff(),
+            effect: Effects::default(),
+            via: Effects::default(),
+            is_reversed: false,
+        }
+    }
+
     /// Returns the hops of a request: those of `via`, and last its effect.
     pub fn hops(&self) -> impl Iterator<Item = &EffectPlan> {
         self.via.iter().chain(self.effect.iter())

@@ -72,7 +72,7 @@ causes! {
     SkippedAfterError => "Retry the failed record, or write it to a dead-letter topic before you commit past it.";
     /// The program received the record and committed past it, but never produced its effect, although it kept running.
     SkippedByProgram =>
-        "Find the branch that drops such a record or the buffer that keeps it, or if that is intended remove `effect`, so that the baseline allows it.";
+        "Find the branch that drops such a record or the buffer that keeps it, or if that is intended remove `effect`, so that a contract is proposed.";
     /// A process stopped while handling the record. The next process received it again and discarded it as already
     /// processed.
     SkippedAsDuplicate => "Mark a record as done in the same transaction as its work, and not before.";
@@ -291,14 +291,16 @@ causes! {
     Redelivered => "Use a consumer group if the order of records matters.";
     /// Several members of a share group processed records of the same partition concurrently.
     SharedPartition => "Use a consumer group if the order of records matters.";
-    /// The program wrote an output for the record, but with other content than in its baseline.
-    OutputDiffers => "Retry the record until it has its usual result, or list a field that may differ in the group's `mask`.";
-    /// An aggregate, an entry of a keyed store or the number of some outputs differs from the baseline.
+    /// The program wrote an output for the record, but with other content than its contract requires.
+    OutputDiffers => "Retry the record until it has its usual result, or list a field that may differ in the contract's `mask`.";
+    /// An aggregate, an entry of a keyed store or the number of some outputs differs from the serial run.
     TotalDiffers => "Commit only after the write has succeeded, and store an id or the offset with it so that a repetition changes nothing.";
     /// An older record overwrote the value of a newer one.
     StaleValue => "Store the offset or a version with the value, and write only if it is newer.";
     /// The outputs of one key went to several partitions.
     KeyNotKept => "If their order matters, send each output with the key of its input.";
+    /// A request failed, and has caused some of its outputs but not the others.
+    FailedInPart => "Write one output in the request, and derive the others from it: an outbox in the same transaction, or a consumer of the record.";
     /// A request was passed on after a later one with the same key.
     ReorderedBetweenHops => "Hold back the later requests of a key until the earlier one is acknowledged.";
     /// A bug: a leader or a coordinator acknowledged a write before its followers had replicated it.

@@ -18,6 +18,7 @@
 //! | `names` | references to things that share a name |
 //! | `payload` | the templates, formats and schemas of keys and values |
 //! | `program`, `effect`, `service`, `server` | real programs, their observable effects, and the services and servers they use |
+//! | `contract` | what the inputs of a real program must cause, and its waivers |
 //! | `trigger`, `action`, `chaos` | when a step fires, what it does, and random faults |
 //! | `expect`, `guarantee`, `cause`, `exemption` | expectations, and the vocabulary of verdicts |
 //! | `time_limits` | time limits derived from a plan |
@@ -35,6 +36,7 @@ mod cause;
 mod chaos;
 mod clients;
 mod cluster;
+mod contract;
 mod discovery;
 mod duration;
 mod effect;
@@ -44,7 +46,6 @@ mod file_format;
 mod guarantee;
 mod hosts;
 mod names;
-mod output;
 mod payload;
 mod placement;
 mod program;
@@ -73,6 +74,10 @@ pub use calls::CallFailure;
 pub use cause::{BugIn, Cause};
 pub use chaos::{ChaosFault, ChaosPlan, Victim};
 pub use cluster::{ClusterPlan, Controllers, TopicPlan};
+pub use contract::{
+    Alternative, CausedOutput, ContractPlan, Level, Untested, longest_match, matches_masked,
+    matches_pattern,
+};
 pub use discovery::{Discovery, SMTPS_PORT};
 pub use duration::{Span, SpanRange, SpanShape};
 pub use effect::{EffectPlan, Effects, Observable, ServiceCall};
@@ -83,7 +88,6 @@ pub use expect::{
 pub use guarantee::{Guarantee, Subject};
 pub use hosts::{Alias, host_name};
 pub use names::Reference;
-pub use output::{OutputLevel, matches_parts, matches_pattern};
 pub use payload::{Format, SchemaPlan, SchemaType, TextTemplate};
 pub use placement::replicas_of_topics;
 pub use program::{Command, Environment, expand_member};

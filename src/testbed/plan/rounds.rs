@@ -17,7 +17,7 @@ pub const EARLY_OR_LAST: &str = "early-or-last";
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Irregularity {
-    /// They come in addition to the producer's `records`, so no baseline has them. Each owes as many outputs as every
+    /// They come in addition to the producer's `records`, so no serial run has them. Each owes as many outputs as every
     /// record from its sample causes there, with the words that those have in common.
     Backlog,
     /// Like `backlog`, and all have the same key.

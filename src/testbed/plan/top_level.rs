@@ -9,9 +9,9 @@ use serde::{Deserialize, Serialize};
 
 use super::file_format::{FileValue, file_value};
 use super::{
-    Action, CallerPlan, ChaosPlan, ClusterPlan, Expectation, GroupPlan, InputPlan, ProducerPlan,
-    ReaderPlan, SecurityPlan, ServerPlan, ServicePlan, SetupPlan, Span, SpanRange, SpanShape,
-    TopicPlan, Trigger,
+    Action, CallerPlan, ChaosPlan, ClusterPlan, ContractPlan, Expectation, GroupPlan, InputPlan,
+    ProducerPlan, ReaderPlan, SecurityPlan, ServerPlan, ServicePlan, SetupPlan, Span, SpanRange,
+    SpanShape, TopicPlan, Trigger,
 };
 
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize, JsonSchema)]
@@ -77,6 +77,9 @@ pub struct Plan {
     /// Commands that run once before all trials, such as migrations.
     #[serde(default, skip_serializing_if = "is_default")]
     pub setup: SetupPlan,
+    /// What the inputs of real programs must cause, by the name of their group or caller.
+    #[serde(default, skip_serializing_if = "IndexMap::is_empty")]
+    pub contract: IndexMap<String, ContractPlan>,
     /// The variables that had references. Not a key of scenario files.
     #[serde(skip)]
     pub resolved: Vec<Resolved>,
@@ -92,6 +95,38 @@ pub struct Plan {
 }
 
 /// Returns the only supported Kafka profile, which supplies all defaults.
+impl Plan {
+    /// Returns a plan with nothing but this cluster, and the defaults of a scenario file.
+    pub fn blank(title: &str, cluster: ClusterPlan) -> Plan {
+        Plan {
+            name: String::new(),
+            folder: String::new(),
+            title: title.into(),
+            kafka: profile(),
+            ignored: Vec::new(),
+            run: RunPlan::default(),
+            network: NetworkPlan::default(),
+            cluster,
+            security: Default::default(),
+            historical_bugs: Default::default(),
+            topics: IndexMap::new(),
+            producers: IndexMap::new(),
+            groups: IndexMap::new(),
+            readers: IndexMap::new(),
+            callers: IndexMap::new(),
+            inputs: IndexMap::new(),
+            services: IndexMap::new(),
+            servers: IndexMap::new(),
+            setup: Default::default(),
+            contract: IndexMap::new(),
+            resolved: Vec::new(),
+            steps: Vec::new(),
+            chaos: None,
+            expectations: Vec::new(),
+        }
+    }
+}
+
 fn profile() -> String {
     "4.1".to_owned()
 }

@@ -67,7 +67,8 @@ impl Caller {
                 Some(()) = open.next() => {}
                 () = env.clock.sleep_until(due) => {
                     let mut next = self.next.lock();
-                    open.push(self.request(&env, *next));
+                    let number = if self.plan.is_reversed { self.plan.requests - 1 - *next } else { *next };
+                    open.push(self.request(&env, number));
                     *next += 1;
                     ordered = ordered.saturating_sub(1);
                     due = due + sample(&every.unwrap_or(self.plan.every), &mut rng);

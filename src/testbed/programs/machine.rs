@@ -10,8 +10,8 @@ use std::{
 
 use retrial_env::{Address, Env, Instant, Lock, Stream};
 use retrial_history::{
-    Change, ClientEvent, Content, Delivery, Event, EventId, EventKind, Input, NO_RESPONSE,
-    NodeName, PROGRAM_FAILED, ProgramEvent, Purpose, Source, Watcher,
+    Change, ClientEvent, Content, Delivery, Event, EventId, EventKind, Input, Medium, NO_RESPONSE,
+    NodeName, PROGRAM_FAILED, ProgramEvent, Source, Watcher,
 };
 use retrial_kernel::{FileObserver, Hosts, MachineFiles, Observer, Output, Termination, Writer};
 use retrial_machines::{
@@ -421,9 +421,12 @@ impl ProgramObserver {
     /// True if its group is judged by totals. A record then counts as processed before its share of those is written.
     fn has_totals(&self) -> bool {
         let Role::Member(group) = &self.real.role else { return false };
-        self.real.context.trial.machines.recorder.with(|it| {
-            it.setup.groups[group].baseline.as_ref().is_some_and(|it| it.totals(None) > 0)
-        })
+        self.real
+            .context
+            .trial
+            .machines
+            .recorder
+            .with(|it| it.setup.contracts.get(group).is_some_and(|it| it.has_totals()))
     }
 
     fn streams(&self) -> MutexGuard<'_, Streams> {
@@ -485,7 +488,7 @@ impl ProgramObserver {
         let group = trial.plan.programs_at(host).first().and_then(|it| trial.plan.group_of(it));
         let output = retrial_history::Output {
             destination: format!("server {}", group.map_or(host, |(name, _)| name)).into(),
-            purpose: Purpose::Work,
+            medium: Medium::Request,
             by: node.clone(),
             change: Change::Unknown("Retrial cannot read what is sent to it".into()),
             content: Content::default(),

@@ -30,21 +30,20 @@ pub fn trial_page(
     out.push_str(&timeline(report, layout));
     out.push('\n');
     out.push_str(&log_tables(report, layout));
-    out.push_str(&layout.finish(baselines(&report.trial, layout)));
+    out.push_str(&layout.finish(contracts(&report.trial, layout)));
     out.push_str(&verdicts::verdicts(report, layout));
     out
 }
 
-/// Lists the outputs of each group that has a baseline, since its verdicts cover only the judged ones.
-fn baselines(trial: &Trial, layout: &Layout) -> String {
-    let mut out = String::new();
-    for (group, setup) in &trial.history.setup.groups {
-        let Some(baseline) = setup.baseline.as_ref().filter(|it| !it.outputs.is_empty()) else {
-            continue;
-        };
-        let outputs = baseline.outputs.iter().map(|OutputSetup { name, standing }| {
+/// Lists the outputs of each contract, since its verdicts cover only the judged ones.
+fn contracts(trial: &Trial, layout: &Layout) -> String {
+    let (mut out, setup) = (String::new(), &trial.history.setup);
+    for (group, contract) in setup.contracts.iter().filter(|(_, it)| !it.outputs.is_empty()) {
+        let members = setup.groups.get(group).map_or(&[][..], |it| &it.members);
+        let outputs = contract.outputs.iter().map(|OutputSetup { name, standing }| {
             let how = match standing {
                 Standing::Judged { .. } => "judged",
+                Standing::Asked(_) => "compared",
                 Standing::BestEffort(_) => "best effort",
                 Standing::NotJudged(_) => "not judged",
             };
@@ -56,7 +55,7 @@ fn baselines(trial: &Trial, layout: &Layout) -> String {
         });
         let diversions =
             trial.history.events.iter().filter_map(|event| match event.kind.program()? {
-                ProgramEvent::Diverted { to, .. } if setup.members.contains(&event.node) => {
+                ProgramEvent::Diverted { to, .. } if members.contains(&event.node) => {
                     Some(format!("{to}: records were diverted there"))
                 }
                 _ => None,
@@ -64,7 +63,7 @@ fn baselines(trial: &Trial, layout: &Layout) -> String {
         out.push_str(&format!("    Outputs of {group}\n"));
         for text in outputs
             .chain(diversions.collect::<SortedSet<_>>())
-            .chain(baseline.notes.iter().map(|it| format!("! {it}")))
+            .chain(contract.untested.iter().map(|it| format!("! {}", it.what)))
         {
             out.push_str(&format!(
                 "        {}\n",

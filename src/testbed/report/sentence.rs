@@ -182,9 +182,10 @@ sentences! {
         Output { 0: output } "{output}";
         Waived { record } "nothing is owed for {record}";
         Hung { how } "{how}";
-        Differed { of, how } "wrote another output for {}@{} than in the baseline: {how}", of.partition, of.offset;
+        Differed { of, how } "wrote another output for {}@{} than it owes: {how}", of.partition, of.offset;
         Diverted { of, to } "diverts {}@{} to {to}", of.partition, of.offset;
-        Deviated { output, what } "{output} differs from the baseline: {what}";
+        Deviated { output, what } "{output} differs from the serial run: {what}";
+        Asked { 0: question } "{question}";
         Retracted { effect, of } "effect {} of {}@{} is gone", effect + 1, of.partition, of.offset;
         Uncertain { reason } "uncertain: {reason}";
         SentEqual { record, previous } "{record} has the content of {previous}";

@@ -1,6 +1,6 @@
 //! Writes a plan as a scenario file, so that a hunt can save what it finds. Loading the file yields the same plan.
 
-use retrial_plan::Plan;
+use retrial_plan::{ContractPlan, Plan};
 use toml::{Table, Value};
 
 use super::shorthand::{fold, short_name};
@@ -39,6 +39,7 @@ pub fn try_to_toml(plan: &Plan) -> Result<String, toml::ser::Error> {
                     section(&format!("{key}.{}", toml_key(&name)), table, &mut text);
                 }
             }
+            Value::Table(_) if key == "contract" => text.push_str(&contracts(plan)),
             Value::Table(table) => section(&key, table, &mut text),
             Value::Array(list) if matches!(key.as_str(), "step" | "expect") => {
                 for one in list {
@@ -52,6 +53,64 @@ pub fn try_to_toml(plan: &Plan) -> Result<String, toml::ser::Error> {
         }
     }
     Ok(text)
+}
+
+fn contracts(plan: &Plan) -> String {
+    plan.contract.iter().map(|(name, contract)| contract_tables(name, contract)).collect()
+}
+
+/// Returns the tables of the contract of a group or a caller, with one line for each entry and each field.
+pub fn contract_tables(name: &str, contract: &ContractPlan) -> String {
+    fn dotted(table: Table, text: &mut String) {
+        for (key, value) in table {
+            let Value::Table(entries) = value else {
+                line(&key, &value, text);
+                continue;
+            };
+            for (name, value) in entries {
+                text.push_str(&format!("{key}.{} = {}\n", toml_key(&name), in_line(&value)));
+            }
+        }
+    }
+    let mut table = Table::try_from(contract).expect("a contract is representable in TOML");
+    let (header, causes) = (format!("contract.{}", toml_key(name)), table.remove("causes"));
+    let mut text = format!("\n[{header}]\n");
+    dotted(table, &mut text);
+    for cause in causes.iter().filter_map(Value::as_array).flatten().filter_map(Value::as_table) {
+        text.push_str(&format!("\n[[{header}.causes]]\n"));
+        dotted(cause.clone(), &mut text);
+    }
+    text
+}
+
+/// Returns the text of a scenario file with the contracts of this plan in place of its own. They take the place of the first
+/// `[contract]` table, or else follow the last line. The rest of the file stays as it is.
+pub fn with_contracts(file: &str, plan: &Plan) -> String {
+    let (mut text, mut new, mut is_inside) = (String::new(), Some(contracts(plan)), false);
+    // The comments and blank lines before a header belong to that header.
+    let mut gap = String::new();
+    for line in file.split_inclusive('\n') {
+        let trimmed = line.trim();
+        if trimmed.is_empty() || trimmed.starts_with('#') {
+            gap.push_str(line);
+            continue;
+        }
+        if trimmed.starts_with('[') {
+            let name = trimmed.trim_start_matches('[').split(['.', ']']).next();
+            is_inside = name.map(str::trim) == Some("contract");
+        }
+        let gap = std::mem::take(&mut gap);
+        if !is_inside {
+            text.extend([&gap, line]);
+        } else if let Some(new) = new.take() {
+            text.extend([&gap, new.trim_start()]);
+        }
+    }
+    text.push_str(&gap);
+    if !text.ends_with('\n') {
+        text.push('\n');
+    }
+    text + &new.unwrap_or_default()
 }
 
 /// Removes the keys that configure a simulated client from the table of a real program.

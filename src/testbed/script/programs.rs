@@ -1,7 +1,7 @@
 //! Lines about real programs: their effects, their retry topics, and what could not be observed.
 
 use retrial_history::{
-    Change, Content, EffectSetup, NodeName, Output, ProgramEvent, Purpose, TrialEvent,
+    Change, Content, EffectSetup, Medium, NodeName, Output, ProgramEvent, TrialEvent,
 };
 
 use crate::script::Script;
@@ -20,13 +20,13 @@ pub(crate) fn effects(has_several: bool, is_program: bool) -> Vec<EffectSetup> {
 }
 
 /// Returns the caller `customer`, whose requests go through an outbox and `orders` to an invoice.
-pub(crate) fn callers<T: FromIterator<(NodeName, Vec<EffectSetup>)>>() -> T {
+pub(crate) fn callers<T: FromIterator<(NodeName, Vec<EffectSetup>)>>(owes_topic: bool) -> T {
     let hops = ["the outbox", "the topic", "the invoices"];
     let hops = hops.map(|name| EffectSetup {
         name: name.into(),
         is_alternative: false,
         is_printed: false,
-        is_via: name != "the invoices",
+        is_via: name == "the outbox" || (name == "the topic" && !owes_topic),
     });
     [("customer".into(), hops.into())].into_iter().collect()
 }
@@ -48,7 +48,7 @@ impl Script {
             "calls-for" => {
                 let call = Output {
                     destination: "POST payments/charges".into(),
-                    purpose: Purpose::Work,
+                    medium: Medium::Store,
                     by: node.into(),
                     change: Change::Append,
                     content: Content::of([("headers.idempotency-key", words[1])]),

@@ -132,7 +132,6 @@ fn setup(text: &str) -> Setup {
         members,
         effect: serde_json::from_value(effect.into()).unwrap(),
         program: has_flag(text, "is-a-program") || has_flag(text, "hides-its-work"),
-        baseline: None,
         shows_work: !has_flag(text, "hides-its-work"),
         reader: has_flag(text, "is-a-reader"),
         deleted_by: has_flag(text, "is-deleted-by-step-0").then_some(0).into_iter().collect(),
@@ -150,7 +149,7 @@ fn setup(text: &str) -> Setup {
             .map(|(name, setup)| (name.into(), setup))
             .collect(),
         groups: [("billing".into(), billing)].into(),
-        callers: crate::programs::callers(),
+        callers: crate::programs::callers(has_flag(text, "has-two-effects")),
         voters: vec!["b1".into(), "b2".into(), "b3".into()],
         min_insync_replicas: 1,
         producer_id_expiration: Duration::from_secs(60),

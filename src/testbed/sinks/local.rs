@@ -11,7 +11,7 @@ use std::{
 
 use retrial_env::Lock;
 use retrial_history::{
-    Change, Content, Event, FaultKind, Loss, MachineEvent, NodeName, Output, Purpose, Watcher,
+    Change, Content, Event, FaultKind, Loss, MachineEvent, Medium, NodeName, Output, Watcher,
 };
 use retrial_kernel::{FileCall, FileChange, FileObserver, Files};
 use retrial_plan::expand_member;
@@ -45,7 +45,7 @@ pub(crate) struct Outbox {
     pub node: NodeName,
     queue: VecDeque<Recording>,
     /// What a wipe would take.
-    written: BTreeMap<Entry, (Purpose, Content)>,
+    written: BTreeMap<Entry, (Medium, Content)>,
     sizes: BTreeMap<Arc<str>, usize>,
 }
 
@@ -59,7 +59,7 @@ impl Outbox {
         }
     }
 
-    pub fn push(&mut self, destination: &str, purpose: Purpose, change: Change, content: Content) {
+    pub fn push(&mut self, destination: &str, medium: Medium, change: Change, content: Content) {
         let destination: Arc<str> = destination.into();
         let size = self.sizes.entry(Arc::clone(&destination)).or_default();
         if *size > MAX_DESTINATION_BYTES {
@@ -74,13 +74,13 @@ impl Outbox {
         };
         let entry = |key| (Arc::clone(&destination), Arc::clone(key));
         match &change {
-            Change::Set(key) => self.written.insert(entry(key), (purpose, content.clone())),
+            Change::Set(key) => self.written.insert(entry(key), (medium, content.clone())),
             Change::Delete(key) | Change::Lost(key) => self.written.remove(&entry(key)),
             _ => None,
         };
         let (context, by) = (self.context.clone(), self.node.clone());
         let output =
-            Output { destination, purpose, by, change, content, record: None, effects: Vec::new() };
+            Output { destination, medium, by, change, content, record: None, effects: Vec::new() };
         self.defer(move |node| {
             context.record(node, None, output);
         });
@@ -172,10 +172,10 @@ impl<S: Store> Watcher for Local<S> {
             }
             Some(MachineEvent::Fault { fault: FaultKind::WipedDisk, .. }) => {
                 self.with(|store, outbox| {
-                    for ((destination, key), (purpose, content)) in
+                    for ((destination, key), (medium, content)) in
                         std::mem::take(&mut outbox.written)
                     {
-                        outbox.push(&destination, purpose, Change::Lost(key), content);
+                        outbox.push(&destination, medium, Change::Lost(key), content);
                     }
                     store.on_wipe(outbox);
                 })

@@ -4,7 +4,7 @@ use std::{io, sync::Arc, time::Duration};
 
 use rand_chacha::ChaCha8Rng;
 use retrial_env::{Address, BoxFuture, Env, Lock, Stream};
-use retrial_history::{Change, Content, NodeName, Output, ProgramEvent, Purpose};
+use retrial_history::{Change, Content, Medium, NodeName, Output, ProgramEvent};
 use retrial_machines::{Exit, Program, sample};
 use retrial_plan::{RoutePlan, ServiceKind, ServicePlan};
 use retrial_sim::Probability;
@@ -169,7 +169,7 @@ impl Service {
         self.count_bytes(content.fields.iter().map(|it| it.name.len() + it.value.len()).sum());
         Output {
             destination: destination.into(),
-            purpose: Purpose::Work,
+            medium: Medium::Store,
             by: by.into(),
             change,
             content,

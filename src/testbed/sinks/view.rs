@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use retrial_env::Lock;
-use retrial_history::{Change, Content, EffectMatch, NodeName, Output, Purpose};
+use retrial_history::{Change, Content, EffectMatch, Medium, NodeName, Output};
 use retrial_plan::Observable;
 use retrial_types::SortedMap;
 
@@ -96,7 +96,7 @@ impl View {
     fn record(&self, store: &NodeName, by: &NodeName, change: Change, content: Content) {
         let output = Output {
             destination: Arc::clone(&self.effect.effect),
-            purpose: Purpose::View,
+            medium: Medium::View,
             by: by.clone(),
             change,
             content,

@@ -4,7 +4,7 @@
 //!
 //! | module | contents |
 //! |---|---|
-//! | `runner` | sets up the simulation and drives its phases: load, heal, drain and check; runs the set-up commands and the baselines of real programs |
+//! | `runner` | sets up the simulation and drives its phases: load, heal, drain and check; runs the set-up commands and the serial runs of real programs |
 //! | `workload` | simulated producers, consumers and admin operations; detects when a trial is quiescent |
 //! | `nemesis` | executes the plan's steps: injects and heals faults |
 //! | `watch` | matches events against the triggers of steps |

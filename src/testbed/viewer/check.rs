@@ -43,7 +43,8 @@ pub fn check_page(report: &CheckReport, runs: &[(Report, Vec<Message>)]) -> Stri
     // CI servers such as Jenkins serve reports with scripts disabled.
     let outputs = report.outputs.iter().map(|it| format!("{}: {}", it.name, it.verdict));
     let claims = report.claims.iter().map(|it| format!("{} ({})", it.observed, it.extent));
-    let lines: Vec<_> = outputs.chain(claims).chain(report.doubts.iter().cloned()).collect();
+    let lines: Vec<_> =
+        outputs.chain(claims).chain(report.questions.iter().map(ToString::to_string)).collect();
     let plain = escaped(&format!("{title}\n\n{}", lines.join("\n")));
     let top = format!("<noscript><pre>{plain}</pre></noscript>\n");
     let style = include_str!("page/check/style.css");

@@ -77,7 +77,6 @@ impl ExtraGroup {
             members: Vec::new(),
             effect: EffectKind::None,
             effects: Vec::new(),
-            baseline: None,
             program: true,
             shows_work: false,
             reader: false,

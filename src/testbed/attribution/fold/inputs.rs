@@ -3,23 +3,24 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use retrial_history::{
-    Change, Content, Delivery, Event, Input, NodeName, Output, ProgramEvent, Purpose, Source,
+    Change, Content, Delivery, Event, Input, Medium, NodeName, Output, ProgramEvent, Source,
 };
 
 use super::subject::{Derived, Role, Subject, processed};
 use crate::{
-    baseline::Class,
     declared::is_removal,
     ledger::{Credit, Origin},
+    serial::Class,
 };
 
 impl Subject {
     pub(super) fn on_input(&mut self, event: &Event, Input { source, content }: &Input) {
         // Callers with a common hop see each other's requests there.
         let shares_hop = self.plan.callers.get(&*event.node).is_some_and(|caller| {
-            caller
-                .hops()
-                .any(|hop| self.declared.iter().any(|it| *it.name == hop.observable.to_string()))
+            self.terms.is_some()
+                || caller.hops().any(|hop| {
+                    self.declared.iter().any(|it| *it.name == hop.observable.to_string())
+                })
         });
         match (source, &self.role) {
             (Source::Record(delivery), Role::Group(topics))
@@ -31,11 +32,13 @@ impl Subject {
                 }
             }
             (Source::Request(number), Role::Caller) if shares_hop => {
-                self.ledger.add_input(Origin::Numbered(event.node.clone(), *number), content);
+                let origin = Origin::Numbered(event.node.clone(), *number);
+                let work = self.ledger.add_input(origin, event.id, content);
+                self.identify(work);
             }
             (Source::Response(number), Role::Answered(field)) if shares_hop => {
                 let (field, id) = (field.clone(), &content.fields[0].value);
-                if !self.declare(Origin::Numbered(event.node.clone(), *number), &field, id) {
+                if !self.declare(Origin::Numbered(event.node.clone(), *number), event, &field, id) {
                     self.doubt(&format!(
                         "the response to request {number} of {} has the id {id}, like an earlier one. Either the service has \
                          forgotten that request, or `response-id` is wrong",
@@ -48,20 +51,23 @@ impl Subject {
     }
 
     pub(super) fn on_record(&mut self, event: &Event, delivery: &Delivery, content: &Content) {
-        let work = self.ledger.add_input(Origin::of(delivery), content);
+        let work = self.ledger.add_input(Origin::of(delivery), event.id, content);
         self.ledger.add_receipt(work, &event.node, delivery);
+        if self.ledger.inputs[work].receipts.len() == 1 {
+            self.identify(work);
+        }
         self.attribute_early_writes(event, work);
-        let is_new = self.reader().is_some_and(|it| {
-            matches!(it.class(work), class @ Class::Other(_) if !it.baseline.reached.contains_key(&class))
+        let is_new = self.judge().is_some_and(|it| {
+            matches!(it.class(work), class @ Class::Other(_) if !it.terms.reached.contains_key(&class))
         });
         if is_new {
             let topic = &delivery.partition.topic;
             self.doubt(&format!(
-                "the baseline had no such record in {topic}, so what it owes is unknown. Declare \
+                "the serial run had no such record in {topic}, so what it owes is unknown. Declare \
                  the `effect`"
             ));
         }
-        let is_foreign = self.reader().is_some_and(|it| matches!(it.class(work), Class::Other(_)));
+        let is_foreign = self.judge().is_some_and(|it| matches!(it.class(work), Class::Other(_)));
         let is_equal =
             |(at, it): (usize, &crate::ledger::Given)| at != work && it.content == *content;
         if is_foreign
@@ -84,16 +90,16 @@ impl Subject {
     /// A receipt is recorded once its whole response has arrived, and a program may have worked on the beginning by then.
     fn attribute_early_writes(&mut self, event: &Event, work: crate::ids::Work) {
         const MAX_WRITES: usize = 256;
-        if self.baseline.is_none() || self.ledger.inputs[work].receipts.len() > 1 {
+        if self.terms.is_none() || self.ledger.inputs[work].receipts.len() > 1 {
             return;
         }
         for index in self.ledger.writes.len().saturating_sub(MAX_WRITES)..self.ledger.writes.len() {
             let write = &self.ledger.writes[index];
             if write.output.by == event.node
-                && write.strays.iter().any(|it| it.named.is_empty())
+                && write.unmatched.iter().any(|it| it.named.is_empty())
                 && self.ledger.named_in(&write.output.content).contains(&work)
             {
-                let mut effects = self.read_against_baseline(index, false, false);
+                let mut effects = self.read_by_terms(index, false, false);
                 effects.retain(|it| it.0 == work);
                 self.settle(index, effects, |it| it.work == work);
             }
@@ -136,7 +142,7 @@ impl Subject {
         let mut works = self.ledger.named_in(&output.content);
         works.extend(works.is_empty().then(|| self.ledger.copied_in(&output.content)).flatten());
         // A program with one topic may be producing its own input.
-        if works.is_empty() && self.baseline.is_none() && self.reads.len() > 1 {
+        if works.is_empty() && self.terms.is_none() && self.reads.len() > 1 {
             self.doubt(&format!(
                 "`{}`, which it sent to {} and reads itself, has no id of a record. Put {{uuid}} or {{id}} into the records",
                 output.content, output.destination
@@ -159,11 +165,12 @@ impl Subject {
 
     /// Adds an input that is known only by its id, and attributes the earlier writes that have it. Returns false if the id
     /// is not new.
-    pub(super) fn declare(&mut self, origin: Origin, field: &str, id: &str) -> bool {
+    pub(super) fn declare(&mut self, origin: Origin, event: &Event, field: &str, id: &str) -> bool {
         if self.ledger.columns.values().any(|it| it.contains_key(id)) {
             return false;
         }
-        let work = self.ledger.add_input(origin, &Content::of([(field, id)]));
+        let work = self.ledger.add_input(origin, event.id, &Content::of([(field, id)]));
+        self.identify(work);
         let start = crate::ids::words(id)
             .flat_map(|it| it.split('-'))
             .max_by_key(|it| (crate::ids::has_digit(it), it.len()));
@@ -190,7 +197,7 @@ impl Subject {
 
     pub(super) fn on_declaration(&mut self, event: &Event, output: &Arc<Output>) {
         let Role::Input(accepted, all) = &mut self.role else { return };
-        if !self.machines.contains(&output.by) && output.purpose != Purpose::View {
+        if !self.machines.contains(&output.by) && output.medium != Medium::View {
             return;
         }
         if accepted.matched(output, true).is_some() {
@@ -205,7 +212,7 @@ impl Subject {
         all.push(Arc::clone(output));
         for id in ids.inspect_err(|why| self.doubt(why)).unwrap_or_default() {
             let (request, at) = (self.ledger.inputs.len() as u64, self.derived.len());
-            if self.declare(Origin::Numbered(self.name.clone(), request), "id", &id) {
+            if self.declare(Origin::Numbered(self.name.clone(), request), event, "id", &id) {
                 let accepted = ProgramEvent::Accepted { request, id, by: output.by.clone() };
                 self.derived.insert(
                     at,

@@ -1,8 +1,8 @@
-//! Reads an output, against the baseline or the declared effects.
+//! Reads an output, by the hand-written effects and the terms.
 
 use std::sync::Arc;
 
-use retrial_history::{Change, Delivery, Event, Output, ProgramEvent, Purpose};
+use retrial_history::{Change, Delivery, Event, Medium, Output, ProgramEvent};
 use retrial_plan::Action;
 
 use super::subject::Subject;
@@ -23,7 +23,7 @@ impl Subject {
         self.on_declaration(event, output);
         let is_member = self.is_group() && self.machines.contains(&output.by);
         let is_shared_view =
-            output.purpose == Purpose::View && self.plan.servers.contains_key(&*event.node);
+            output.medium == Medium::View && self.plan.servers.contains_key(&*event.node);
         let is_visible = is_member || is_shared_view || !self.is_group();
         for effect in
             self.declared.iter().filter(|it| is_visible && it.matched(output, true).is_some())
@@ -32,17 +32,17 @@ impl Subject {
         }
         let matched =
             self.declared.iter().rposition(|it| is_visible && it.matched(output, false).is_some());
-        let is_own = match &self.baseline {
-            Some(_) => {
-                output.purpose != Purpose::View
-                    && (is_member || self.ledger.is_recovery(event, output))
-            }
-            None => matched.is_some() || (is_member && output.record.is_some()),
-        };
+        let is_program =
+            if self.is_group() { is_member } else { !self.plan.has_sink_at(&output.by) };
+        let is_by_terms = self.terms.is_some()
+            && output.medium != Medium::View
+            && (is_program || self.ledger.is_recovery(event, output));
+        let is_own = is_by_terms || matched.is_some() || (is_member && output.record.is_some());
         match &output.change {
             Change::Unknown(why) => {
                 let is_judged = (is_own || self.plan.has_sink_at(&output.by))
-                    && self.reader().is_some_and(|it| it.may_hide_work(output));
+                    && output.medium != Medium::View
+                    && self.judge().is_some_and(|judge| judge.may_hide_work(output));
                 if is_judged || matched.is_some_and(|it| it >= self.via) {
                     self.doubt(&if is_judged { output.to_string() } else { why.to_string() });
                 }
@@ -51,10 +51,12 @@ impl Subject {
             _ if is_own => {
                 let index = self.ledger.add_write(event, output);
                 let is_read = topic.is_some_and(|it| self.reads.contains(it));
-                let effects = match self.baseline {
-                    Some(_) => self.read_against_baseline(index, has_faults, is_read),
-                    None => self.read_declared(index),
-                };
+                let mut effects = self.read_declared(index);
+                if is_by_terms {
+                    // A hand-written effect is not an alternative too.
+                    let may_divert = has_faults && matched.is_none();
+                    effects.extend(self.read_by_terms(index, may_divert, is_read));
+                }
                 self.settle(index, effects, |_| true);
                 if is_read {
                     self.forward(index);
@@ -74,7 +76,11 @@ impl Subject {
         error: &Arc<str>,
     ) {
         let declared = matched.and_then(|it| self.declared[it].inputs(&self.ledger, output).ok());
-        for work in declared.or_else(|| Some(self.reader()?.failed(output))).unwrap_or_default() {
+        let declared =
+            declared.map(|works| works.into_iter().map(|work| (work, Vec::new())).collect());
+        for (work, effects) in
+            declared.or_else(|| Some(self.judge()?.rejected(output))).unwrap_or_default()
+        {
             self.emit_about(
                 self.in_hand(work, &output.by),
                 event.id,
@@ -84,7 +90,17 @@ impl Subject {
                     error: error.clone(),
                 },
             );
-            if self.is_permanent(error) {
+            let is_asked = self
+                .terms
+                .as_ref()
+                .and_then(|terms| terms.destinations.get(&output.destination))
+                .is_some_and(|destination| destination.asked.is_some());
+            if self.is_permanent(error) && !is_asked {
+                let rejection = &mut self.ledger.inputs[work].rejection;
+                rejection
+                    .get_or_insert_with(|| (output.destination.clone(), Vec::new()))
+                    .1
+                    .extend(effects);
                 self.waive(work, event, output);
             }
         }
@@ -144,17 +160,16 @@ impl Subject {
         problem == Problem::NoId && unexplained.count() <= unowed.map(|it| it.receipts.len()).sum()
     }
 
-    pub(super) fn read_against_baseline(
+    pub(super) fn read_by_terms(
         &mut self,
         index: usize,
         has_faults: bool,
         is_read: bool,
     ) -> Vec<(Work, usize)> {
-        let (reader, write) =
-            (self.reader().expect("it has a baseline"), &self.ledger.writes[index]);
+        let (judge, write) = (self.judge().expect("it has terms"), &self.ledger.writes[index]);
         let (event, output) = (write.event, Arc::clone(&write.output));
-        let reading = reader.read(write, has_faults && !is_read);
-        if output.content.is_truncated && reader.may_hide_work(&output) {
+        let reading = judge.read(write, has_faults && !is_read);
+        if output.content.is_truncated && judge.may_hide_work(&output) {
             self.doubt(&format!(
                 "an output to {} is too large to be read whole. Send smaller records",
                 output.destination
@@ -176,8 +191,12 @@ impl Subject {
             });
         }
         // A fault may send any record to a retry topic.
-        self.ledger.writes[index].strays =
-            reading.strays.into_iter().filter(|it| !is_read || it.named.is_empty()).collect();
+        let write = &mut self.ledger.writes[index];
+        write.unmatched = reading.unmatched;
+        write
+            .unmatched
+            .retain(|item| !is_read || item.named.is_empty() || output.change != Change::Append);
+        write.assumptions = reading.assumptions;
         reading.effects
     }
 }

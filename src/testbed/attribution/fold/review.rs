@@ -2,23 +2,94 @@
 
 use std::sync::Arc;
 
-use retrial_history::{Change, ProgramEvent, Uncertainty};
+use retrial_history::{Change, Deviation, ProgramEvent, Question, Uncertainty};
 
 use super::subject::{Role, Subject};
 use crate::{
     declared::{Declared, is_removal},
-    totals::Sent,
-    totals::{FinalLogs, Finding, Totals},
+    propose,
+    questions::{Questions, waiver_question},
+    terms::Destination,
+    totals::{FinalLogs, Finding, Sent, Totals},
 };
 
 impl Subject {
-    pub(super) fn totals(&self, logs: &dyn FinalLogs, sent: &Sent) -> Vec<(Arc<str>, Finding)> {
-        let Some(reader) = &self.reader() else { return Vec::new() };
-        let all = reader.baseline.destinations.values().flat_map(|destination| {
-            let findings = Totals { reader, name: &self.name, destination, logs, sent }.compare();
-            findings.into_iter().map(|it| (destination.name.clone(), it))
+    /// Returns how the totals of the required destinations, or of the others, differ from the serial run.
+    pub(super) fn totals(
+        &self,
+        logs: &dyn FinalLogs,
+        sent: &Sent,
+        are_asked: bool,
+    ) -> Vec<(&Destination, Finding)> {
+        let (Some(judge), Some(terms)) = (&self.judge(), &self.terms) else { return Vec::new() };
+        let destinations = terms
+            .destinations
+            .values()
+            .filter(|destination| destination.asked.is_some() == are_asked);
+        let all = destinations.flat_map(|destination| {
+            let findings = Totals { judge, name: &self.name, destination, logs, sent }.compare();
+            findings.into_iter().map(move |finding| (destination, finding))
         });
         all.collect()
+    }
+
+    /// True if a complete input lacks an output whose waiver is proposed.
+    pub(super) fn lacks_asked(&self, logs: &dyn FinalLogs) -> bool {
+        let has_asked = |judge: &crate::judge::Judge<'_>| {
+            judge.terms.required().count() < judge.terms.destinations.len()
+        };
+        let Some(judge) = &self.judge().filter(has_asked) else { return false };
+        let questions = Questions::new(judge, &self.name, logs);
+        let mut all =
+            (0..self.ledger.inputs.len()).rev().flat_map(|work| questions.of_waivers(work));
+        all.any(|(_, question)| question.about == Some(Deviation::Shortfall))
+    }
+
+    /// Reports the totals that differ, and the questions.
+    pub(super) fn conclude(&mut self, logs: &dyn FinalLogs, sent: &Sent) {
+        let Some(judge) = &self.judge() else { return };
+        let mut questions = Questions::new(judge, &self.name, logs).all();
+        let (mut events, mut doubts) = (Vec::new(), Vec::new());
+        let findings = [false, true].map(|are_asked| self.totals(logs, sent, are_asked));
+        for (destination, Finding { deviation, what, write, added }) in
+            findings.into_iter().flatten()
+        {
+            let output = destination.name.clone();
+            tracing::debug!(
+                of = &*self.name,
+                output = &*output,
+                ?deviation,
+                what,
+                "differs from the serial run"
+            );
+            match (deviation, &destination.asked) {
+                (None, None) => doubts.push(format!("{output}: {what}")),
+                // The other trials of a check compare it.
+                (None, Some(_)) => {}
+                (Some(how), Some(reason)) => {
+                    let what = format!("{what} at {output}");
+                    questions
+                        .push((None, waiver_question(&self.name, destination, reason, how, &what)));
+                }
+                (Some(how), None) if added.is_empty() => {
+                    events.push((write, ProgramEvent::Deviated { output, how, what: what.into() }));
+                }
+                (about, None) => {
+                    let (of, answer) = (self.name.clone(), propose::mask_line(destination, added));
+                    let what = format!("{what} at {output}");
+                    questions
+                        .push((write, Question { of, about, outputs: vec![output], what, answer }));
+                }
+            }
+        }
+        let questions = questions
+            .into_iter()
+            .map(|(cause, question)| (cause, ProgramEvent::Asked(Arc::new(question))));
+        events
+            .into_iter()
+            .chain(questions)
+            .for_each(|(cause, event)| self.emit(None, cause, event));
+        doubts.iter().for_each(|reason| self.doubt(reason));
     }
 
     /// Describes an effect that may be written wrongly, because requests were accepted and none has ever had it.

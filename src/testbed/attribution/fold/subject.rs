@@ -6,17 +6,18 @@ use std::{
 };
 
 use retrial_history::{
-    Change, Delivery, EventId, NodeName, Output, ProgramEvent, Purpose, RecordId, Uncertainty,
+    Change, Delivery, EventId, Medium, NodeName, Output, ProgramEvent, RecordId, Uncertainty,
 };
 use retrial_plan::{EffectPlan, Plan};
 use rustc_hash::FxHashMap as HashMap;
 
 use crate::{
-    baseline::Baseline,
     declared::Declared,
     ids::Work,
+    judge::Judge,
     ledger::{Credit, Ledger, Origin},
-    parts::Reader,
+    propose::Additions,
+    terms::Terms,
 };
 
 /// An event that follows from the inputs and outputs so far.
@@ -36,11 +37,12 @@ pub(super) struct Subject {
     /// The members of a group, or the machines that declare the items of an input.
     pub machines: Vec<NodeName>,
     pub role: Role,
-    /// Empty if there is a baseline. For a caller or an input, its hops.
+    /// The hand-written effects. For a caller or an input, its hops.
     pub declared: Vec<Declared>,
     /// The number of those that are only on the way, and cannot make a verdict unknown.
     pub via: usize,
-    pub baseline: Option<Arc<Baseline>>,
+    /// The rest of its contract, if it has one.
+    pub terms: Option<Arc<Terms>>,
     pub ledger: Ledger,
     /// The topics that a group reads, including its retry topics.
     pub reads: BTreeSet<Arc<str>>,
@@ -80,7 +82,7 @@ impl Subject {
             role,
             declared: via.iter().chain(effects).map(|it| Declared::new(it, has_own_ids)).collect(),
             via: via.len(),
-            baseline: None,
+            terms: None,
             ledger: Ledger::default(),
             reads: BTreeSet::new(),
             copies: HashMap::default(),
@@ -100,9 +102,30 @@ impl Subject {
         matches!(self.role, Role::Answered(_) | Role::Input(..))
     }
 
-    pub(super) fn reader(&self) -> Option<Reader<'_>> {
-        let (plan, baseline) = (&*self.plan, self.baseline.as_deref()?);
-        Some(Reader { plan, group: &plan.groups[&*self.name], baseline, ledger: &self.ledger })
+    pub(super) fn judge(&self) -> Option<Judge<'_>> {
+        Some(Judge {
+            plan: &self.plan,
+            terms: self.terms.as_deref()?,
+            ledger: &self.ledger,
+            proposer: &Additions,
+        })
+    }
+
+    /// Gives a new input its ids.
+    pub(super) fn identify(&mut self, work: Work) {
+        if let Some(terms) = self.terms.clone() {
+            let sample =
+                crate::serial::Class::of(&self.ledger.inputs[work], &self.plan).sample(&self.plan);
+            self.ledger
+                .identify(work, terms.setup.contract.ids.get(&sample).map_or(&[], Vec::as_slice));
+        } else {
+            self.ledger.identify_for_effects(work);
+        }
+    }
+
+    /// True for an effect at a destination with a proposed waiver. Checkers do not know those.
+    fn is_asked(&self, effect: usize) -> bool {
+        self.terms.as_ref().is_some_and(|terms| effect > terms.alternative())
     }
 
     pub(super) fn emit(
@@ -157,7 +180,8 @@ impl Subject {
     ) {
         let write = &self.ledger.writes[index];
         // A declared call has happened, whatever overwrites it.
-        let is_state = self.baseline.is_some() || write.output.purpose == Purpose::View;
+        let (is_view, declared) = (write.output.medium == Medium::View, self.declared.len());
+        let is_bare = write.is_bare_removal();
         if let Some(previous) = write.previous.filter(|_| write.output.record.is_none()) {
             let held: Vec<_> =
                 self.ledger.writes[previous].credits.extract_if(.., |it| wanted(it)).collect();
@@ -171,7 +195,10 @@ impl Subject {
                         effects.remove(at);
                         self.ledger.writes[index].credits.push(credit);
                     }
-                    None if is_state => self.retract(index, credit),
+                    None if is_bare && credit.effect >= declared => {
+                        self.ledger.writes[index].credits.push(credit)
+                    }
+                    None if is_view || credit.effect >= declared => self.retract(index, credit),
                     None => self.ledger.writes[previous].credits.push(credit),
                 }
             }
@@ -181,9 +208,9 @@ impl Subject {
 
     /// Returns the effects that complete a record.
     pub(super) fn owed(&self, work: Work) -> Vec<usize> {
-        match self.reader() {
+        match self.judge() {
             _ if self.ledger.is_waived(work) => Vec::new(),
-            Some(reader) => reader.baseline.owed(&reader.class(work)),
+            Some(judge) => judge.terms.owed(&judge.class(work)),
             None => {
                 (0..self.declared.len()).filter(|it| !self.declared[*it].is_alternative).collect()
             }
@@ -197,7 +224,7 @@ impl Subject {
     }
 
     pub(super) fn credit(&mut self, index: usize, work: Work, effect: usize) {
-        let owed = self.owed(work);
+        let (owed, is_asked) = (self.owed(work), self.is_asked(effect));
         let (write, input) = (&mut self.ledger.writes[index], &mut self.ledger.inputs[work]);
         let (cause, by, output) =
             (write.event, write.output.by.clone(), write.output.record.clone());
@@ -206,6 +233,9 @@ impl Subject {
         write.credits.push(credit);
         credit.receipt.inspect(|it| _ = input.receipts[*it].effects.insert(effect));
         *input.counts.entry(effect).or_default() += 1;
+        if is_asked {
+            return;
+        }
         let completes = !owed.contains(&effect)
             || owed.iter().all(|it| input.count(*it) >= input.count(effect));
         if let Some(request) = self.request(work) {
@@ -230,6 +260,7 @@ impl Subject {
         tracing::debug!(work, effect, "retracted: the entry no longer has it");
         *self.ledger.inputs[work].counts.get_mut(&effect).expect("it was credited") -= 1;
         match self.request(work) {
+            _ if self.is_asked(effect) => {}
             Some(request) => self.emit(
                 None,
                 Some(cause),

@@ -9,47 +9,43 @@ use retrial_history::{
     Change, Deviation, Event, EventKind, MachineEvent, NO_RESPONSE, ProgramEvent, RecordId,
     TrialEvent,
 };
-use retrial_plan::Plan;
+use retrial_plan::{EventName, Plan};
 use rustc_hash::FxHashMap as HashMap;
 
 use super::subject::{Derived, Role, Subject};
-use crate::{
-    baseline::Baseline,
-    declared::Declared,
-    ledger::Origin,
-    totals::{FinalLogs, Finding},
-};
+use crate::{declared::Declared, ledger::Origin, terms::Terms, totals::FinalLogs};
 
 /// The attribution of one trial.
 pub struct Attribution {
     subjects: Vec<Subject>,
     /// The topic of each record that has been sent.
     topics: HashMap<RecordId, Arc<str>>,
+    /// True from a fault until the end of its round.
     has_faults: bool,
 }
 
 impl Attribution {
-    /// Starts the fold for a plan. `baselines` has those of its groups that declare no effect.
-    pub fn new(plan: &Arc<Plan>, baselines: &BTreeMap<String, Arc<Baseline>>) -> Self {
+    /// Starts the fold for a plan. `terms` has those of its groups and callers that have serial runs.
+    pub fn new(plan: &Arc<Plan>, terms: &BTreeMap<String, Arc<Terms>>) -> Self {
         let mut subjects = Vec::new();
+        let terms_of =
+            |name| terms.get(name).filter(|terms| terms.setup.problem.is_none()).cloned();
         for (name, group) in plan.groups.iter().filter(|(_, it)| it.is_program()) {
-            let baseline = baselines.get(name).filter(|it| it.setup.problem.is_none());
             let topics: BTreeSet<Arc<str>> =
                 plan.topics_of(group).into_iter().map(Into::into).collect();
             let mut subject =
                 Subject::new(plan, name, Role::Group(topics.clone()), &[], &group.effect);
             subject.machines = group.members.iter().map(|it| it.as_str().into()).collect();
             subject.reads = topics;
-            if let Some(baseline) = baseline {
-                baseline.shared.iter().for_each(|word| subject.ledger.ids.add(word.clone(), None));
-                subject.reads.extend(baseline.reads.clone());
-                subject.baseline = Some(Arc::clone(baseline));
-            }
-            subjects.extend((baseline.is_some() || !group.effect.is_empty()).then_some(subject));
+            subject.terms = terms_of(name);
+            subject.reads.extend(subject.terms.iter().flat_map(|terms| terms.reads.clone()));
+            subjects
+                .extend((subject.terms.is_some() || !group.effect.is_empty()).then_some(subject));
         }
         for (name, caller) in &plan.callers {
             let role = caller.response_id.clone().map_or(Role::Caller, Role::Answered);
-            subjects.push(Subject::new(plan, name, role, &caller.via, &caller.effect));
+            let subject = Subject::new(plan, name, role, &caller.via, &caller.effect);
+            subjects.push(Subject { terms: terms_of(name), ..subject });
         }
         for (name, input) in &plan.inputs {
             let role = Role::Input(Declared::new(&input.accepted[0], true), Vec::new());
@@ -93,7 +89,20 @@ impl Attribution {
                 }
             }
             EventKind::Program(act) if act.accepts() => {
-                self.subjects.iter_mut().for_each(|it| it.has_accepted |= it.name == event.node)
+                for subject in &mut self.subjects {
+                    subject.has_accepted |= subject.name == event.node;
+                    if let ProgramEvent::Responded { request, .. } = act
+                        && let Some(work) = subject
+                            .ledger
+                            .works
+                            .get(&Origin::Numbered(event.node.clone(), *request))
+                    {
+                        subject.ledger.inputs[*work].is_accepted = true;
+                    }
+                }
+            }
+            EventKind::Trial(TrialEvent::Milestone { name: EventName::Quiescent }) => {
+                self.has_faults = false
             }
             EventKind::Machine(MachineEvent::Started { .. }) => {
                 self.subjects.iter_mut().for_each(|it| it.ledger.on_restart(&event.node));
@@ -101,7 +110,10 @@ impl Attribution {
             EventKind::Trial(TrialEvent::Step { step, .. }) => {
                 let step = self.subjects.first().and_then(|it| it.plan.steps.get(*step));
                 self.has_faults |= !step.is_some_and(|it| {
-                    matches!(it.action, retrial_plan::Action::Send { with: None, .. })
+                    matches!(
+                        it.action,
+                        retrial_plan::Action::Send { with: None, .. } | retrial_plan::Action::Note
+                    )
                 });
             }
             other => self.has_faults |= other.is_error(NO_RESPONSE),
@@ -109,33 +121,26 @@ impl Attribution {
         self.subjects.iter_mut().flat_map(|it| it.derived.drain(..)).collect()
     }
 
-    /// Returns how numbers and final values differ from their baselines so far.
+    /// Returns how the required numbers and final values differ from the serial runs so far.
     pub fn deviations(&self, logs: &dyn FinalLogs) -> Vec<Deviation> {
-        let findings = self.subjects.iter().flat_map(|it| it.totals(logs, &self.topics));
-        findings.filter_map(|(_, it)| it.deviation).collect()
+        let findings =
+            self.subjects.iter().flat_map(|subject| subject.totals(logs, &self.topics, false));
+        findings
+            .filter(|(_, finding)| finding.added.is_empty())
+            .filter_map(|(_, finding)| finding.deviation)
+            .collect()
+    }
+
+    /// True if an output whose waiver is proposed is missing so far. No checker waits for it.
+    pub fn lacks_asked(&self, logs: &dyn FinalLogs) -> bool {
+        self.subjects.iter().any(|subject| subject.lacks_asked(logs))
     }
 
     /// Returns what follows once all inputs and outputs are known.
     pub fn finish(&mut self, logs: &dyn FinalLogs) -> Vec<Derived> {
         for subject in &mut self.subjects {
             subject.review();
-            for (output, Finding { deviation, what, write }) in subject.totals(logs, &self.topics) {
-                tracing::debug!(
-                    of = &*subject.name,
-                    output = &*output,
-                    ?deviation,
-                    what,
-                    "differs from the baseline"
-                );
-                match deviation {
-                    Some(how) => subject.emit(
-                        None,
-                        write,
-                        ProgramEvent::Deviated { output, how, what: what.into() },
-                    ),
-                    None => subject.doubt(&format!("{output}: {what}")),
-                }
-            }
+            subject.conclude(logs, &self.topics);
         }
         self.subjects.iter_mut().flat_map(|it| it.derived.drain(..)).collect()
     }

@@ -5,7 +5,10 @@ use std::path::{Path, PathBuf};
 use retrial_checker::Trial;
 use retrial_history::{ClientEvent, ProgramEvent};
 use retrial_model::{extra_name, machine_of};
-use retrial_plan::{Command, Environment, OutputLevel, ServiceKind, matches_pattern};
+use retrial_plan::{
+    Command, ContractPlan, Environment, Format, Level, ProducerPlan, ServiceKind, Untested,
+    matches_pattern,
+};
 use retrial_scenario::Variables;
 use retrial_trial::{Observations, Protocol};
 use retrial_types::{SortedMap, SortedSet};
@@ -15,12 +18,12 @@ use super::probes::{Input, SECOND};
 use super::project::{self, Compose};
 use super::samples::{Request, Response, Sample};
 use super::variants::chains;
-use crate::outputs::{INVENTED_VALUE, is_internal};
+use crate::outputs::is_internal;
 
 /// The name of the program's machine until its group is known. No group id has it by chance.
 pub(super) const HOST: &str = "retrial-host";
 
-/// Each further sample makes discovery and the baseline longer.
+/// Each further sample makes discovery and the serial runs longer.
 pub(super) const MAX_SAMPLES: usize = 20;
 
 /// The seconds from a consumer's last assignment to the first record. One that starts at the end of its partitions must have
@@ -53,7 +56,7 @@ pub struct Program {
     pub responses: Vec<Response>,
     pub topic: Option<String>,
     pub line: Option<String>,
-    pub outputs: Vec<(String, OutputLevel)>,
+    pub outputs: Vec<(String, Option<Level>)>,
 }
 
 /// What is tried if the program does no work.
@@ -74,11 +77,15 @@ pub(super) struct Draft<'p> {
     pub env: Environment,
     /// The same, as the scenario has it: with references.
     pub written_env: Environment,
+    /// The formats of keys and of values, each with its topic unless it is for all.
+    pub formats: [Vec<(Option<String>, Format)>; 2],
     pub compose: Compose,
     pub peers: Peers,
     pub guesses: Guesses,
     /// The number of partitions of each topic, and whether it is compacted.
     pub topics: SortedMap<String, (u32, bool)>,
+    /// Those to which the program has sent records.
+    pub written: SortedSet<String>,
     /// Those of which the program reads only the first partitions.
     pub narrowed: Vec<String>,
     /// Further topics that exist until the scenario is final, if the program lists all.
@@ -159,12 +166,14 @@ impl<'p> Draft<'p> {
             program,
             env,
             written_env,
+            formats: [formats(&program.key_formats)?, formats(&program.value_formats)?],
             compose,
             peers: Peers { has_tls, ..Peers::default() },
             guesses: Guesses { is_framed, ..Guesses::default() },
             topics: topics.map(|it| (it.clone(), (3, false))).collect(),
             groups: SortedMap::new(),
             guessed_topics: None,
+            written: SortedSet::new(),
             narrowed: Vec::new(),
             group: None,
             alone: None,
@@ -206,27 +215,99 @@ impl<'p> Draft<'p> {
         self.peers.speaking(Protocol::Service(kind)).next().is_some()
     }
 
-    /// Returns what the owner requires of an output.
-    pub fn level_of(&self, output: &str) -> Option<OutputLevel> {
+    /// Returns what the owner says about an output: its level, or `None` if it is best effort.
+    pub fn level_of(&self, output: &str) -> Option<Option<Level>> {
         self.program.outputs.iter().rfind(|it| matches_pattern(&it.0, output)).map(|it| it.1)
     }
 
-    /// Returns the owner's levels, and those of the peers that get no work: collectors of telemetry, metadata services, and
-    /// ports that are only checked.
-    pub fn levels(&self) -> SortedMap<String, OutputLevel> {
-        let telemetry = self.peers.unsupported().filter(|it| it.1.is_none()).map(|it| it.0);
-        let unserved = telemetry.chain(&self.peers.refused).map(|(host, port)| {
-            match host.ends_with(".internal") {
-                true => format!("peer {host}*"),
-                false => format!("peer {host}:{port}"),
+    /// Returns what discovery knows of the contract: what the scenario leaves untested, and what the owner has said.
+    pub fn contract(&self) -> ContractPlan {
+        let mut contract = ContractPlan::default();
+        let peer = |address: &str| Untested::Peer(address).to_string();
+        for ((host, port), _) in self.peers.unsupported().filter(|it| it.1.is_none()) {
+            let why = "Retrial cannot serve gRPC, and it looks like a collector of telemetry";
+            contract.untested.insert(peer(&format!("{host}:{port}")), why.into());
+        }
+        // Neither of these ever gets a byte from the program.
+        for (host, port) in &self.peers.refused {
+            let address = if host.ends_with(".internal") {
+                format!("{host}*")
+            } else {
+                format!("{host}:{port}")
+            };
+            contract.waive.insert(
+                peer(&address),
+                "it is closed on purpose: a cloud's metadata service, or a port of the program"
+                    .into(),
+            );
+        }
+        for checked in
+            self.supplied(true).iter().filter(|it| it.handshake.protocol == Protocol::PortCheck)
+        {
+            contract
+                .waive
+                .insert(peer(&format!("{}:*", checked.name)), "its port is only checked".into());
+        }
+        for (what, why, is_chosen) in self.left_out() {
+            match is_chosen {
+                true => contract.waive.insert(what, "--topic selects another".into()),
+                false => contract.untested.insert(what, why),
+            };
+        }
+        for (pattern, level) in &self.program.outputs {
+            contract.set_level(pattern, *level);
+            contract.untested.retain(|name, _| level.is_some() || !matches_pattern(pattern, name));
+        }
+        contract
+    }
+
+    /// Returns the samples, topics and groups that the scenario does not test, each with the reason, and whether `--topic`
+    /// excludes it.
+    fn left_out(&self) -> Vec<(String, String, bool)> {
+        let Draft { input, program, groups, .. } = self;
+        let of_input = |name: &str, why: &str, is_chosen| {
+            (Untested::Input(name).to_string(), why.to_owned(), is_chosen)
+        };
+        let tombstone =
+            "it is a tombstone, whose work is judged only for a producer with `tombstones = true`";
+        let mut all: Vec<_> =
+            program.tombstones.iter().map(|origin| of_input(origin, tombstone, false)).collect();
+        let rejected =
+            input.chains.iter().enumerate().filter(|(index, _)| input.is_rejected(*index));
+        all.extend(rejected.map(|(_, chain)| {
+            of_input(&chain.origins(), "the program accepts no copy of it with other ids", false)
+        }));
+        let Some(own) = self.group.as_ref().and_then(|group| groups.get(group)) else { return all };
+        let is_excluded =
+            |topic: &String| program.topic.as_ref().is_some_and(|wanted| wanted != topic);
+        all.extend(
+            own.iter().filter(|topic| is_excluded(topic)).map(|topic| of_input(topic, "", true)),
+        );
+        for topic in self.topics.keys().filter(|topic| !own.contains(*topic)) {
+            match groups.iter().find(|(_, topics)| topics.contains(topic)) {
+                // The work of a group that reads what the program writes is among the outputs of the first record.
+                Some(_) if self.written.contains(topic) => {}
+                Some((group, _)) => {
+                    let why = format!(
+                        "one group is checked at a time, and --topic {topic} selects this one"
+                    );
+                    all.push((Untested::Group(group).to_string(), why, is_excluded(topic)));
+                }
+                None if program
+                    .samples
+                    .iter()
+                    .any(|sample| sample.topic.as_ref() == Some(topic)) =>
+                {
+                    all.push(of_input(
+                        topic,
+                        "it has samples, and the program does not read it",
+                        is_excluded(topic),
+                    ));
+                }
+                None => {}
             }
-        });
-        let checked = self
-            .supplied(true)
-            .into_iter()
-            .filter(|it| it.handshake.protocol == Protocol::PortCheck);
-        let all = unserved.chain(checked.map(|it| format!("peer {}:*", it.name)));
-        all.map(|it| (it, OutputLevel::BestEffort)).chain(self.program.outputs.clone()).collect()
+        }
+        all
     }
 
     /// Returns the scripts of a server. The owner's migrations are for the first SQL database.
@@ -261,6 +342,7 @@ impl<'p> Draft<'p> {
         {
             if let Some(ProgramEvent::Sent { topic, .. }) = event.kind.program() {
                 used.insert(topic);
+                self.written.insert(topic.to_string());
             }
             let partitions = match event.kind.client() {
                 Some(ClientEvent::Joined { partitions, .. }) => &partitions[..],
@@ -349,8 +431,10 @@ impl<'p> Draft<'p> {
             .map(|(name, it)| (name.clone(), it))
             .unzip();
         self.group = group;
-        let invented =
-            [Sample { origin: "a made-up record".into(), ..Sample::of_value(INVENTED_VALUE) }];
+        let invented = [Sample {
+            origin: "a made-up record".into(),
+            ..Sample::of_value(ProducerPlan::MADE_UP_VALUE)
+        }];
         let given =
             if self.program.samples.is_empty() { &invented[..] } else { &self.program.samples };
         let mut samples = Vec::new();
@@ -393,6 +477,21 @@ impl<'p> Draft<'p> {
     }
 }
 
+/// Parses formats that are written as `[TOPIC=]FORMAT[#MESSAGE]`.
+fn formats(all: &[String]) -> Result<Vec<(Option<String>, Format)>, String> {
+    let parsed = all.iter().map(|text| {
+        let (topic, format) = text
+            .split_once('=')
+            .map_or((None, &**text), |(topic, format)| (Some(topic.to_owned()), format));
+        let format = match format.split_once('#') {
+            Some((schema, message)) => serde_json::json!({ "schema": schema, "message": message }),
+            None => format.into(),
+        };
+        Ok((topic, serde_json::from_value(format).map_err(|error| format!("{text}: {error}"))?))
+    });
+    parsed.collect()
+}
+
 /// Returns at most [`MAX_SAMPLES`], in their order. The first of each topic and each number of fields take precedence.
 fn diverse(samples: Vec<Sample>) -> Vec<Sample> {
     let mut seen = SortedMap::<_, usize>::new();
@@ -410,7 +509,7 @@ fn diverse(samples: Vec<Sample>) -> Vec<Sample> {
 }
 
 /// True if the name is that of a topic which a program fills itself, after a failure.
-pub(super) fn is_retry(topic: &str) -> bool {
+fn is_retry(topic: &str) -> bool {
     let name = topic.to_lowercase();
     name.contains("retry") || name.ends_with("dlt") || name.ends_with("dlq")
 }

@@ -4,12 +4,12 @@ use std::path::Path;
 
 use retrial_checker::{Trial, TrialEnd};
 use retrial_history::{ClientEvent, PROGRAM_FAILED, ProgramEvent};
-use retrial_plan::{OutputLevel, ServiceKind, shortened};
+use retrial_plan::{ServiceKind, shortened};
 use retrial_trial::Protocol;
 
-use super::draft::{Draft, MAX_SAMPLES, is_retry};
+use super::draft::{Draft, MAX_SAMPLES};
+use super::plan::written;
 use super::probes::{SECOND, is_error};
-use super::text::written;
 
 /// Why a discovery cannot go on.
 pub(super) struct Problem {
@@ -149,9 +149,7 @@ pub(super) fn configuration_help(draft: &Draft<'_>) -> String {
 pub(super) fn require_known_peers(draft: &Draft<'_>) -> Result<(), Problem> {
     for (address, what) in draft.peers.unsupported() {
         let (name, port) = (written(address), address.1);
-        if let Some(what) = what
-            .filter(|_| draft.level_of(&format!("peer {name}")) != Some(OutputLevel::BestEffort))
-        {
+        if let Some(what) = what.filter(|_| draft.level_of(&format!("peer {name}")) != Some(None)) {
             let help = format!(
                 "if it works without that peer, pass --output 'peer {name}=best-effort'. Otherwise add a server to the draft: \
                  [servers.NAME] with program = [...], port = {port} and names = [\"{name}\"]"
@@ -244,32 +242,16 @@ pub(super) fn notes(draft: &Draft<'_>) -> Vec<String> {
 
 /// Returns what the scenario leaves out, as noun phrases.
 pub(super) fn gaps(draft: &Draft<'_>) -> Vec<String> {
-    let Draft { peers, input, program, groups, .. } = draft;
+    let Draft { peers, input, program, .. } = draft;
     let lookups =
         peers.lookups.iter().filter(|name| peers.handshakes.keys().all(|it| it.0 != **name));
     let mut gaps: Vec<_> = lookups.map(|it| format!("what it may send to {it} over UDP")).collect();
-    let rejected = input
-        .chains
-        .iter()
-        .enumerate()
-        .filter(|(index, _)| input.best(*index).is_none() && !input.is_fixed());
     gaps.extend(input.is_fixed().then(|| "more records than the samples (it accepts no copy with other ids, so pass more samples)".into()));
-    gaps.extend(
-        rejected.map(|(_, it)| format!("{} (it accepts no copy with other ids)", it.origins())),
-    );
     gaps.extend(
         (program.samples.len() > MAX_SAMPLES).then(|| format!("all but {MAX_SAMPLES} samples")),
     );
     gaps.extend(draft.narrowed.iter().map(|it| {
         format!("the partitions of {it} from {} on (it never reads them)", draft.topics[it].0)
     }));
-    let Some(own) = draft.group.as_ref().and_then(|it| groups.get(it)) else { return gaps };
-    for topic in draft.topics.keys().filter(|it| !own.contains(*it) && !is_retry(it)) {
-        if let Some((group, _)) = groups.iter().find(|it| it.1.contains(topic)) {
-            gaps.push(format!("its group {group} (--topic {topic})"));
-        } else if program.samples.iter().any(|it| it.topic.as_ref() == Some(topic)) {
-            gaps.push(format!("the samples of {topic} (it does not read that topic)"));
-        }
-    }
     gaps
 }

@@ -1,4 +1,4 @@
-//! Writes a scenario for a command line, by running the program and supplying what it asks for.
+//! Builds a plan for a command line, by running the program and supplying what it asks for.
 //!
 //! 1. The program runs in a network where every address accepts connections, and gets the samples and their variants. That
 //!    is repeated for each real server that it turns out to need.
@@ -6,7 +6,7 @@
 //!    the status 201 are tried.
 //! 3. It runs with two members while each of its peers fails, which shows its dead-letter topics and fallbacks.
 //!
-//! What counts as its work is not discovered: the baseline shows that. `RETRIAL_LOG=retrial_check=trace` prints the scenario
+//! What counts as its work is not discovered: its contract is proposed from serial runs. `RETRIAL_LOG=retrial_check=trace` prints the scenario
 //! and the program's output for each trial.
 //!
 //! | module | contents |
@@ -15,16 +15,16 @@
 //! | `topics` | guesses the topics that a program never asks for |
 //! | `samples`, `variants`, `probes` | reads the samples, renames their ids, and finds out which of those may change |
 //! | `peers` | derives services and servers from handshakes |
-//! | `draft`, `text` | all that is known, and its scenario file |
+//! | `draft`, `plan` | all that is known, and its plan |
 //! | `explain` | the notes of the report, and the errors |
 
 mod draft;
 mod explain;
 mod peers;
+mod plan;
 mod probes;
 mod project;
 mod samples;
-mod text;
 mod topics;
 mod variants;
 
@@ -33,8 +33,8 @@ use std::{path::Path, sync::Arc};
 use retrial_checker::{Trial, TrialEnd};
 use retrial_history::{ClientEvent, Loss, MachineEvent, ProgramEvent, Standing};
 use retrial_hunt::Find;
-use retrial_plan::{OutputLevel, Plan, ServiceKind};
-use retrial_scenario::{Scenario, Variables};
+use retrial_plan::{Level, Plan, ServiceKind};
+use retrial_scenario::{Scenario, Variables, to_toml};
 use retrial_trial::{Protocol, find_migrations, run_observed, setup_of};
 
 pub use self::draft::Program;
@@ -42,9 +42,9 @@ use self::draft::{Draft, Guesses, HOST};
 use self::explain::{
     Problem, configuration_help, failure, first_error, lacks_table, require_known_peers,
 };
+use self::plan::{CALM, Purpose, START_SECONDS};
 use self::probes::Input;
 pub use self::samples::{Request, Response, Sample};
-use self::text::{CALM, Purpose, START_SECONDS, text};
 use self::variants::Chain;
 use crate::stage::{base_plan, economise, paced};
 
@@ -52,6 +52,12 @@ use crate::stage::{base_plan, economise, paced};
 const MAX_TRIALS: usize = 20;
 /// The second of the first probe, unless the program turns out to start later.
 const FIRST_PROBE: u64 = 30;
+
+/// The beginning of a discovered scenario file.
+const HEADER: &str = "\
+# Discovered by `retrial check`. Correct what differs in production: the replicas decide what Kafka
+# itself can lose, and a service with an `idempotency-key` ignores a repeated call that has that header.
+";
 
 /// The result of a discovery, whether or not it has succeeded.
 #[derive(Debug)]
@@ -66,10 +72,8 @@ pub struct Discovered {
     pub notes: Vec<String>,
     /// What the scenario leaves out, as noun phrases.
     pub gaps: Vec<String>,
-    /// Why a check of the scenario cannot pass, with the remedy.
-    pub doubt: Option<String>,
-    /// What is required of outputs and peers, including the peers that the program evidently works without.
-    pub outputs: Vec<(String, OutputLevel)>,
+    /// For a producer, which has no contract: the peers that it may do without, and the owner's levels.
+    pub outputs: Vec<(String, Option<Level>)>,
     /// Why the scenario cannot be checked, with the program's first error and the remedy.
     pub failure: Option<String>,
 }
@@ -83,14 +87,16 @@ pub fn discover(program: &Program, progress: &mut dyn FnMut(&str)) -> Result<Dis
     let failure = search.complete().err().map(|it| it.to_string());
     let draft = &search.draft;
     let (notes, gaps) = (explain::notes(draft), explain::gaps(draft));
-    let outputs = draft.levels().into_iter().collect();
+    let waived = draft.contract().waive.into_keys().map(|name| (name, None));
+    let required = program.outputs.iter().filter(|(_, level)| level.is_some()).cloned();
+    let is_producer = draft.group.is_none() && program.request.is_none();
+    let outputs = waived.chain(required).filter(|_| is_producer).collect();
     Ok(Discovered {
         name: draft.name(),
-        text: text(draft, Purpose::Check),
+        text: format!("{HEADER}{}", to_toml(&plan::plan(draft, Purpose::Check))),
         variables: draft.referenced(),
         notes,
         gaps,
-doubt: program.tombstones.first().map(|it| format!("{it} is a tombstone, and the work on those is not judged. Remove it, or --write a scenario and add a producer with `tombstones = true`")),
         outputs,
         failure,
     })
@@ -123,7 +129,7 @@ impl Search<'_> {
             self.draft.drop_unread_partitions(&trial);
         }
         self.fail_peers()?;
-        (self.progress)("running its baseline");
+        (self.progress)("making serial runs");
         if self.draft.alone.is_none() && has_local_state(&self.draft)? {
             self.draft.alone = Some("it keeps an aggregate on its own disk");
         }
@@ -267,7 +273,7 @@ impl Search<'_> {
         plan.run.discovery = Some(draft.peers.discovery.clone());
         let (trial, asked) = run_observed(&Arc::new(plan.clone()), plan.run.seed);
         tracing::debug!(number = self.trials, end = ?trial.end, ?asked.handshakes, "discovery");
-        tracing::trace!("{}", text(draft, purpose));
+        tracing::trace!("{}", to_toml(&plan));
         for (at, output) in trial
             .history
             .events
@@ -318,9 +324,14 @@ impl Search<'_> {
     }
 }
 
-/// Loads the draft. The user has not written it, so an error has no place in it.
+/// Returns the plan of a draft, validated and with its files read. The user has not written it, so an error has no place in it.
 fn load(draft: &Draft<'_>, purpose: Purpose) -> Result<Plan, Problem> {
-    let loaded = Scenario::load(&draft.name(), "draft.scenario.toml", &text(draft, purpose), &[]);
+    let loaded = Scenario::load(
+        &draft.name(),
+        "draft.scenario.toml",
+        &to_toml(&plan::plan(draft, purpose)),
+        &[],
+    );
     let mut plan = loaded.map(|it| Arc::unwrap_or_clone(it.plan)).map_err(|problems| {
         let first = problems.findings().next().expect("an error has a problem");
         Problem::new(first.message, first.help.unwrap_or_default())
@@ -334,9 +345,9 @@ fn load(draft: &Draft<'_>, purpose: Purpose) -> Result<Plan, Problem> {
 /// True if the program keeps an aggregate on its own disk, which a second member would split.
 fn has_local_state(draft: &Draft<'_>) -> Result<bool, Problem> {
     let plan = load(draft, Purpose::Check)?;
-    // The check needs this very baseline.
+    // The check needs these very serial runs.
     let setup = setup_of(&base_plan(paced(&plan).as_ref().unwrap_or(&plan), &[]));
-    let mut outputs = setup.groups.values().flat_map(|it| &it.baseline).flat_map(|it| &it.outputs);
+    let mut outputs = setup.contracts.values().flat_map(|it| &it.outputs);
     Ok(outputs
         .any(|it| matches!(it.standing, Standing::Judged { is_state: true, is_local: true, .. })))
 }
@@ -359,8 +370,7 @@ fn obstacle(draft: &Draft<'_>, trial: &Trial, start: u64) -> Option<Problem> {
             "pass samples that it accepts. If they refer to existing data, load that with --migrations or --setup"
         }
     };
-    let is_declared =
-        program.line.is_some() || program.outputs.iter().any(|it| it.1 != OutputLevel::BestEffort);
+    let is_declared = program.line.is_some() || program.outputs.iter().any(|it| it.1.is_some());
     let dead: Option<Vec<_>> = input
         .originals()
         .map(|it| it.1.dead_letter().filter(|it| draft.level_of(it).is_none()))
@@ -380,14 +390,14 @@ fn obstacle(draft: &Draft<'_>, trial: &Trial, start: u64) -> Option<Problem> {
         let what = "the program exited without an error before it had received a sample";
         let help = "it has to keep polling while its topic is idle: raise its limit, such as consumer_timeout_ms, or start it in a loop";
         return Some(Problem::new(what, help).with_error(draft, trial, 0));
-    } else if program.request.is_some() && !input.work().any(|it| it.starts_with("topic ")) {
+    } else if program.request.is_some() && !is_declared && input.work().next().is_none() {
         let status = trial.history.events.iter().find_map(|it| match it.kind.program()? {
             ProgramEvent::Responded { status, .. } => {
                 Some(status.as_ref().map_or_else(ToString::to_string, |it| format!("status {it}")))
             }
             _ => None,
         });
-        format!("the program sent no record for the request ({})", status.unwrap_or_default())
+        format!("the program did no work for the request ({})", status.unwrap_or_default())
     } else if let Some([name, ..]) = dead.as_deref() {
         format!("every sample ends in {name}, so the program has probably rejected them all")
     } else if !is_declared
@@ -395,20 +405,6 @@ fn obstacle(draft: &Draft<'_>, trial: &Trial, start: u64) -> Option<Problem> {
         && (has_store || first_error(trial, start).is_some())
     {
         "the samples cause no output other than logs".to_owned()
-    } else if input.needs_trial() {
-        return None;
-    } else if program.request.is_some()
-        && !input.best(0).is_some_and(|it| it.1.named.iter().any(|it| it.starts_with("topic ")))
-    {
-        let what =
-            "the program accepts the request, but no id that Retrial has varied reaches a topic";
-        return Some(
-            Problem::new(
-                what,
-                "put {i} or {uuid} into a field that does, or set `response-id` in the draft",
-            )
-            .with_error(draft, trial, start),
-        );
     } else {
         return None;
     };

@@ -2,16 +2,17 @@
 //!
 //! A trial sends each sample unchanged, and then its variants, a few seconds apart. The best variant is the one whose effects
 //! are most like those of the original, and of those the one that changes most. This only chooses the input: what each
-//! record owes is learnt from the baseline afterwards.
+//! record owes is in the contract.
 
 use std::{cmp::Reverse, sync::Arc};
 
 use retrial_checker::Trial;
-use retrial_history::{Change, Output, PROGRAM_FAILED, ProgramEvent, Purpose};
+use retrial_history::{Change, Medium, Output, PROGRAM_FAILED, ProgramEvent};
 use retrial_types::{SortedMap, SortedSet};
 
 use super::samples::Sample;
 use super::variants::{Chain, Variant};
+use crate::outputs::looks_like_work;
 
 /// The seconds between two probes.
 pub(super) const GAP: u64 = 3;
@@ -163,8 +164,7 @@ impl Input {
             else {
                 continue;
             };
-            let is_work = matches!(output.purpose, Purpose::Work | Purpose::Cache)
-                && !matches!(output.change, Change::Rejected(_));
+            let is_work = looks_like_work(output) && !matches!(output.change, Change::Rejected(_));
             // A batch is written while another record is in hand.
             let named: Vec<_> =
                 (0..=current).filter(|it| self.is_named(probes[*it].id, output)).collect();
@@ -185,7 +185,7 @@ impl Input {
                     let has_id = !named.is_empty()
                         || (variant.is_none() && ids[chain].iter().any(|it| has_word(output, it)));
                     effects.named.extend(
-                        (has_id && output.purpose == Purpose::Work)
+                        (has_id && output.medium != Medium::Expiring)
                             .then(|| output.destination.clone()),
                     );
                     last_work = last_work.max(Some(index));
@@ -254,6 +254,11 @@ impl Input {
         self.best(chain).is_none()
             && (0..self.chains[chain].variants.len())
                 .any(|it| !self.tried.contains_key(&(chain, Some(it))))
+    }
+
+    /// True if the program has accepted no variant of this chain, although it has of another.
+    pub fn is_rejected(&self, chain: usize) -> bool {
+        !self.tried.is_empty() && self.best(chain).is_none() && !self.is_fixed()
     }
 
     pub fn needs_trial(&self) -> bool {

@@ -351,6 +351,11 @@ const CASES: &str = "
     * customer reaches 0 2 billing/1 =>
     * gets-status 0 202 => gets-status 0 500
     = excluded customer effect-at-least-once
+    * customer reaches 0 2 billing/1 =>
+    * gets-status 0 202 => gets-status 0 500; has-two-effects
+    = failed-in-part customer effect-at-least-once
+    * gets-status 0 202 => gets-status 0 500; has-two-effects
+    = holds customer effect-at-least-once
     * customer reaches 0 1 shop shop#0; customer deletes-row 0 0; customer reaches 0 2 billing/1 => customer deletes-row 0 0
     = lost-between-hops customer effect-at-least-once
     ! accepted request 0 reached the outbox, but never reached the topic

@@ -140,7 +140,7 @@ pub(crate) fn why_row_missing(
     Some(Reason::new(cause, why))
 }
 
-/// Returns why a record lacks this effect although the group wrote to its destination: the content is not the baseline's.
+/// Returns why a record lacks this effect although the group wrote to its destination: the content is not the contract's.
 /// If the member stopped before it had moved on, that may only have been an intermediate state.
 pub(crate) fn why_output_differs(
     case: &Case<'_>,
@@ -148,7 +148,7 @@ pub(crate) fn why_output_differs(
     place: Place<'_>,
     effect: usize,
 ) -> Option<Reason> {
-    case.baseline(group)?;
+    case.contract(group)?;
     let differing = case.events_of_members(group, ..).filter_map(|event| {
         let ProgramEvent::Differed { of, how } = event.kind.program()? else { return None };
         let (of, output) = (

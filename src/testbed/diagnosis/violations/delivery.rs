@@ -128,7 +128,7 @@ pub(super) fn unprocessed<'a>(
     let effects = case.history.setup.groups.get(group).map_or(&[][..], |it| &it.effects);
     let named = others.chain(passed).map(|(effect, violation)| match effects {
         [_, _, ..] => {
-            let lacks = if case.baseline(group).is_some() {
+            let lacks = if case.contract(group).is_some() {
                 "an output is missing from"
             } else {
                 "there is no"

@@ -1,4 +1,4 @@
-//! Describes totals that differ from the baseline, and outputs that do not keep their key.
+//! Describes totals that differ from the serial run, and outputs that do not keep their key.
 
 use retrial_guarantees::{Deviated, OutputsSplit};
 use retrial_history::Deviation;
@@ -19,7 +19,7 @@ pub(super) fn deviated(case: &Case<'_>, group: &str, all: &[Deviated<'_>]) -> Ve
         };
         let more = Some(same.len() - 1).filter(|it| *it > 0).map(|it| format!(", and {it} more"));
         let what =
-            format!("{output} differs from the baseline: {what}{}", more.unwrap_or_default());
+            format!("{output} differs from the serial run: {what}{}", more.unwrap_or_default());
         let writes = case.events_of_members(group, ..).filter_map(|it| it.kind.output());
         let mut lost = writes
             .filter(|it| how == Deviation::Shortfall && *it.destination == *output)

@@ -27,6 +27,11 @@ pub(super) fn lost(case: &Case<'_>, caller: &str, all: &[RequestLost<'_>]) -> Ve
     let chain = Chain::new(case, caller, all[0].hop);
     let grouped = group(all.iter().map(|it| (it.request, chain.why_lost(it.request))));
     let violations = grouped.map(|(hop, requests, reason)| {
+        if reason.cause == Cause::FailedInPart {
+            let missing = &chain.hops[hop].name;
+            let what = format!("{requests} failed, and took effect except at {missing}");
+            return Violation::new("unseen", what, reason);
+        }
         let before = hop
             .min(chain.via)
             .checked_sub(1)
@@ -111,7 +116,13 @@ impl<'i, 'a> Chain<'i, 'a> {
         };
         let passed = request.traces.iter().filter(has_passed).max_by_key(|trace| trace.hop);
         let hop = self.after(passed.map(|trace| trace.hop));
-        let accepted = request.accepted.expect("only an accepted request is owed");
+        let Some(accepted) = request.accepted else {
+            let sent = request.attempts.iter();
+            let sent = sent.map(|it| Evidence::new(*it, format!("{} was sent", names(&[request]))));
+            let effects = request.traces.iter().filter(|it| it.hop >= self.via && it.copies > 0);
+            let why = sent.chain(effects.map(|trace| self.describe(request, trace)));
+            return (self.last, Reason::new(Cause::FailedInPart, why));
+        };
         let mut why = vec![Evidence::new(accepted, format!("{} was accepted", names(&[request])))];
         why.extend(passed.map(|trace| self.describe(request, trace)));
         let tried = request.traces.iter().rfind(|trace| trace.hop == hop);

@@ -1,7 +1,7 @@
 //! Queries about a group's work: whether the history shows it, and how often a record was completed.
 
 use retrial_history::{
-    BaselineSetup, Delivery, Event, EventId, Outcome, ProgramEvent, RecordId, Uncertainty,
+    ContractSetup, Delivery, Event, EventId, Outcome, ProgramEvent, RecordId, Uncertainty,
 };
 use retrial_types::{Offset, TopicPartition};
 
@@ -12,8 +12,8 @@ use crate::model::Model;
 pub enum HiddenWork<'a> {
     /// The scenario names no effect.
     NoEffect,
-    /// Its baseline shows nothing, for this reason.
-    NoBaseline(&'a str),
+    /// Its contract cannot be applied, for this reason.
+    NoContract(&'a str),
     /// This event says that an effect could not be traced to its record.
     Uncertain(&'a Event),
     /// The program has committed records, and nothing that it did matches its effects.
@@ -34,8 +34,8 @@ impl<'a> Model<'a> {
         let name = self.group_of(of).unwrap_or(of);
         let setup = self.history.setup.groups.get(name)?;
         if !setup.shows_work {
-            let problem = self.baseline(name).and_then(|it| it.problem.as_deref());
-            return Some(problem.map_or(HiddenWork::NoEffect, HiddenWork::NoBaseline));
+            let problem = self.contract(name).and_then(|it| it.problem.as_deref());
+            return Some(problem.map_or(HiddenWork::NoEffect, HiddenWork::NoContract));
         }
         let log = self.group(name);
         if let Some(event) = self.uncertainty(name, Uncertainty::Effects) {
@@ -56,7 +56,7 @@ impl<'a> Model<'a> {
                     && entry.effects.is_empty()
                     && entry.outputs.is_empty())
             });
-        (setup.program && setup.baseline.is_none() && has_committed && !has_worked)
+        (setup.program && self.contract(name).is_none() && has_committed && !has_worked)
             .then_some(HiddenWork::NothingMatched)
     }
 
@@ -74,9 +74,9 @@ impl<'a> Model<'a> {
         effects.get(self.kind_of_effect(effect)).is_some_and(|it| it.is_alternative)
     }
 
-    /// Returns the baseline of a group that is judged by one.
-    pub fn baseline(&self, group: &str) -> Option<&'a BaselineSetup> {
-        self.history.setup.groups.get(group)?.baseline.as_deref()
+    /// Returns the contract of a group or a caller that has serial runs.
+    pub fn contract(&self, of: &str) -> Option<&'a ContractSetup> {
+        self.history.setup.contracts.get(of).map(|it| &**it)
     }
 
     /// Returns where the committed copies of an output record are in the final logs.
@@ -98,7 +98,7 @@ impl<'a> Model<'a> {
     ) -> Vec<usize> {
         let setup = &self.history.setup;
         let setups = setup.effects_of(group);
-        let mut owed = match self.baseline(group) {
+        let mut owed = match self.contract(group) {
             None if setups.len() < 2 => {
                 return effects.is_empty().then_some(0).into_iter().collect();
             }
@@ -106,14 +106,9 @@ impl<'a> Model<'a> {
                 return Vec::new();
             }
             None => (0..setups.len()).filter(|kind| !setups[*kind].is_alternative).collect(),
-            Some(baseline) => {
-                let own =
-                    record.and_then(|it| baseline.owed.get(&(it.producer.clone(), it.number)));
-                let own = own.or_else(|| {
-                    let samples = baseline.owed_by_sample.get(&record?.producer)?;
-                    samples.get(record?.number as usize % samples.len())
-                });
-                own.or(baseline.owed_by_topic.get(&partition.topic.0)).cloned().unwrap_or_default()
+            Some(contract) => {
+                let own = record.and_then(|it| contract.owed_by(&it.producer, it.number));
+                own.or(contract.owed_by_topic.get(&partition.topic.0)).cloned().unwrap_or_default()
             }
         };
         owed.retain(|kind| effects.iter().all(|it| self.kind_of_effect(*it) != *kind));

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use retrial_env::Instant;
-use retrial_history::{Event, EventId, NodeName, ProgramEvent, RecordId, Setup};
+use retrial_history::{ContractSetup, Event, EventId, NodeName, ProgramEvent, RecordId, Setup};
 use retrial_types::SortedMap;
 
 /// One request, with all its attempts.
@@ -58,21 +58,33 @@ pub struct Caller {
     pub first_sent: Option<Instant>,
     /// When a request last got a response, or reached a hop for the first time.
     pub last_progress: Instant,
-    /// The hops that are its effects.
+    /// The hops that are its effects, without the alternative of a contract.
     pub effects: std::ops::Range<usize>,
+    name: NodeName,
+    contract: Option<Arc<ContractSetup>>,
     requests: SortedMap<u64, Request>,
 }
 
 impl Caller {
-    /// Returns the number of the first accepted request that has never had the effect.
+    /// Returns the hops at which a request has to take effect. An alternative effect leaves none.
+    pub fn owed_hops(&self, request: &Request) -> Vec<usize> {
+        match &self.contract {
+            None => self.effects.clone().collect(),
+            Some(_) if request.effects(self.effects.end).next().is_some() => Vec::new(),
+            Some(it) => it.owed_by(&self.name, request.number).cloned().unwrap_or_default(),
+        }
+    }
+
+    /// True if a request owes its effects: it was accepted, or it has one of them.
+    pub fn is_due(&self, request: &Request) -> bool {
+        request.accepted.is_some()
+            || self.effects.clone().any(|hop| request.effects(hop).next().is_some())
+    }
+
+    /// Returns the number of the first request that owes an effect which it has never had.
     pub fn owed(&self) -> Option<u64> {
-        let mut all = self.requests.values();
-        Some(
-            all.find(|it| {
-                it.accepted.is_some() && !self.effects.clone().all(|hop| it.has_reached(hop))
-            })?
-            .number,
-        )
+        let mut due = self.requests.values().filter(|it| self.is_due(it));
+        Some(due.find(|it| !self.owed_hops(it).iter().all(|hop| it.has_reached(*hop)))?.number)
     }
 
     /// True if its latest request was not accepted, although an earlier one was.
@@ -138,7 +150,10 @@ impl Requests {
             (
                 name.clone(),
                 Caller {
-                    effects: hops.partition_point(|it| it.is_via)..hops.len(),
+                    effects: hops.partition_point(|it| it.is_via)
+                        ..hops.partition_point(|it| !it.is_alternative),
+                    name: name.clone(),
+                    contract: setup.contracts.get(name).cloned(),
                     ..Caller::default()
                 },
             )

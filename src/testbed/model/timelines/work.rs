@@ -11,8 +11,8 @@ use std::{
 
 use retrial_env::Instant;
 use retrial_history::{
-    ClientEvent, Delivery, Event, EventKind, MachineEvent, NO_RESPONSE, NodeName, Outcome,
-    PROGRAM_FAILED, ProgramEvent, Purpose, Setup,
+    ClientEvent, Delivery, Event, EventKind, MachineEvent, Medium, NO_RESPONSE, NodeName, Outcome,
+    PROGRAM_FAILED, ProgramEvent, Setup,
 };
 use retrial_types::{Offset, TopicPartition};
 
@@ -33,7 +33,7 @@ pub struct Work {
     pub last_progress: Instant,
     /// When one of them last got an input.
     pub last_input: Instant,
-    /// When any program last wrote something other than a log.
+    /// When any program last wrote something other than a printed line.
     pub last_output: Instant,
     /// The last lines of each machine, from both output streams.
     output: BTreeMap<NodeName, VecDeque<Arc<str>>>,
@@ -141,15 +141,15 @@ impl Work {
             }
             output.push_back(line.clone());
         }
-        if self.programs.is_empty() {
-            return;
-        }
         match event.kind.program() {
             Some(ProgramEvent::Input(_)) => self.last_input = Instant::from_nanos(event.at),
-            Some(ProgramEvent::Output(it)) if it.purpose != Purpose::Log => {
+            Some(ProgramEvent::Output(it)) if it.medium != Medium::Printed => {
                 self.last_output = Instant::from_nanos(event.at)
             }
             _ => {}
+        }
+        if self.programs.is_empty() {
+            return;
         }
         let client = match event.kind.program() {
             Some(ProgramEvent::Called { caller, .. }) => caller,

@@ -9,8 +9,8 @@ use std::sync::Arc;
 use retrial_checker::{Trial, TrialEnd};
 use retrial_history::{
     BrokerEvent, Change, ClientEvent, CommitKind, DecisionReason, Event, EventId, EventKind,
-    GroupChange, LogChange, Loss, MachineEvent, NodeName, Outcome, Phase, PositionReason,
-    ProgramEvent, Purpose, TransactionChange, TransactionResult, TrialEvent, Uncertainty,
+    GroupChange, LogChange, Loss, MachineEvent, Medium, NodeName, Outcome, Phase, PositionReason,
+    ProgramEvent, TransactionChange, TransactionResult, TrialEvent, Uncertainty,
 };
 use retrial_model::Timelines;
 use retrial_plan::{Action, Span};
@@ -481,7 +481,7 @@ impl<'a> TimelineWriter<'a> {
                 Some(line(event, "ready", format!("on port {port}")))
             }
             EventKind::Program(ProgramEvent::Output(output))
-                if matches!(output.change, Change::Lost(_)) && output.purpose == Purpose::Work =>
+                if matches!(output.change, Change::Lost(_)) && output.medium != Medium::View =>
             {
                 Some(
                     line(

@@ -180,13 +180,15 @@ impl<'s> Walk<'s> {
             } else if is_root && named["properties"].is_object() {
                 path.push(NAME.to_owned());
                 (named, format!("[{key}.{NAME}]"))
-            } else if key == "routes" {
+            } else if matches!(key, "routes" | "permit") {
                 path.push(NAME.to_owned());
                 (named, format!("[{}]", path.join(".")))
+            } else if key == "causes" {
+                (item, format!("[[{}]]", path.join(".")))
             } else {
                 return;
             };
-        let below = if is_root || key == "routes" {
+        let below = if is_root || matches!(key, "routes" | "permit" | "causes") {
             Place { header, path, inner: Vec::new() }
         } else {
             let inner = [place.inner.as_slice(), &[key.to_owned()]].concat();

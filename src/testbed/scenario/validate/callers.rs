@@ -98,7 +98,8 @@ fn hops(
     at: Cursor<'_>,
     found: &mut Findings,
 ) {
-    if effect.is_empty() {
+    let has_contract = owner == Subject::Caller && at.table.get("response-id").is_none();
+    if effect.is_empty() && !has_contract {
         found.add(at.value("effect"), format!("{} needs an effect", owner.noun()));
     }
     for (key, effects) in [("via", via), ("effect", effect)] {

@@ -4,6 +4,7 @@ mod apache;
 mod callers;
 mod clients;
 mod cluster;
+mod contract;
 mod cursor;
 mod expectations;
 mod historical_bugs;

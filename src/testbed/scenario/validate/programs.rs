@@ -1,8 +1,8 @@
 //! Checks clients that are real programs.
 
 use retrial_plan::{
-    Command, EffectPlan, GroupPlan, Observable, OutputLevel, Plan, ProducerPlan, ServerKind,
-    ServiceCall, ServiceKind, Subject,
+    Command, EffectPlan, GroupPlan, Observable, Plan, ProducerPlan, ServerKind, ServiceCall,
+    ServiceKind, Subject,
 };
 
 use super::{cursor::Cursor, references::References};
@@ -11,14 +11,12 @@ use crate::problem::{Findings, Place};
 /// The keys that apply to a real program. All others configure a simulated client.
 pub(crate) const OF_PRODUCERS: [&str; 7] =
     ["program", "env", "grace-period", "unique", "topic", "start", "app"];
-pub(crate) const OF_GROUPS: [&str; 12] = [
+pub(crate) const OF_GROUPS: [&str; 10] = [
     "program",
     "env",
     "grace-period",
     "unique",
     "effect",
-    "outputs",
-    "mask",
     "hostname",
     "topics",
     "members",
@@ -54,7 +52,7 @@ pub(super) fn group(
         without_effect("env", at, found);
         without_effect("unique", at, found);
         without_effect("grace-period", at, found);
-        for key in ["effect", "outputs", "mask", "hostname"] {
+        for key in ["effect", "hostname"] {
             without_effect(key, at, found);
         }
         return false;
@@ -68,13 +66,6 @@ pub(super) fn group(
         found
             .add(at.value("hostname"), "this is no host name")
             .help("use 1 to 63 letters, digits and `-`");
-    }
-    let is_judged = plan.outputs.values().any(|it| *it != OutputLevel::BestEffort);
-    if !plan.effect.is_empty() && (is_judged || !plan.mask.is_empty()) {
-        let key = if is_judged { "outputs" } else { "mask" };
-        found
-            .add(at.entry(key), format!("`{key}` is about the baseline, which `effect` replaces"))
-            .help("remove one of the two");
     }
     for (index, effect) in plan.effect.iter().enumerate() {
         let place = at.item("effect", index);
@@ -142,7 +133,7 @@ fn service(
     } else if plan.services.get(service).is_some_and(|it| it.kind == ServiceKind::Smtp) {
         found
             .add(place, format!("`{service}` is an SMTP server, so it gets no HTTP calls"))
-            .help("remove `effect`, so that mails are compared with the baseline");
+            .help("remove `effect`, so that mails are judged by a contract");
     } else {
         references.check(service, place, &[Subject::Service], found);
     }

@@ -52,6 +52,10 @@ pub(crate) fn plan(
     cluster::topics(plan, broker.as_ref(), names, top.inner("topics"), found);
     let clients = Clients { references, plan, ignored: &plan.ignored, broker: broker.as_ref() };
     clients.all(top, found);
+    for entry in &plan.contract {
+        let at = top.inner("contract").inner(entry.0);
+        super::contract::contract(entry, plan, references, at, found);
+    }
     if let Some(broker) = broker {
         cluster::offsets_topic(given, broker, plan.cluster.brokers, found);
         super::shares::state_topic(plan, given, broker, found);

@@ -58,7 +58,7 @@ impl Store {
         }
     }
 
-    /// Returns a new id. It depends on the time, so that a baseline masks it wherever a program passes it on.
+    /// Returns a new id. It depends on the time, so that a contract masks it wherever a program passes it on.
     pub fn generate_id(&mut self) -> String {
         self.ids += 1;
         format!("{:020x}", xxh3_128_with_seed(&self.now.to_le_bytes(), self.ids) >> 48)

@@ -5,7 +5,7 @@
 //! | `tree` | the files of a machine: renames, and when a version is complete |
 //! | `entries` | the entries of one file, and how a version changes them |
 //! | `text` | decompression, lines, and the pairing of changed lines |
-//! | `names` | logs, temporary files and the files of runtimes |
+//! | `names` | temporary files and the files of runtimes |
 
 mod entries;
 mod names;
@@ -16,7 +16,7 @@ mod tree;
 
 use std::{collections::BTreeSet, path::Path, sync::Arc};
 
-use retrial_history::{Change, Field, NodeName, Purpose};
+use retrial_history::{Change, Field, Medium, NodeName};
 use retrial_kernel::{FileCall, FileChange, FileObserver, Files};
 use retrial_types::SortedMap;
 
@@ -25,7 +25,7 @@ use crate::local::{Local, Outbox, Store};
 use crate::names::generalise;
 use crate::sink::{Factory, Line, Process, Sink};
 
-const REMEDY: &str = "Let the program write text, or make this output best effort in `outputs`";
+const REMEDY: &str = "Let the program write text, or waive this output";
 
 /// Says whether a file is another sink's.
 type IsClaimed = fn(&dyn Files, &Path) -> bool;
@@ -93,9 +93,8 @@ impl OfMachine {
             } else if !is_named {
                 continue;
             }
-            let purpose =
-                if self.leftovers.contains(&path) { Purpose::Cache } else { names::purpose(&path) };
-            outbox.push(&format!("file {general}"), purpose, change, decoder.finish());
+            let medium = if self.leftovers.contains(&path) { Medium::Draft } else { Medium::File };
+            outbox.push(&format!("file {general}"), medium, change, decoder.finish());
         }
     }
 }

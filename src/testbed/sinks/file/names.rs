@@ -2,8 +2,6 @@
 
 use std::path::Path;
 
-use retrial_history::Purpose;
-
 /// The directories and extensions of what runtimes and libraries write for themselves.
 const RUNTIME_DIRECTORIES: [&str; 5] =
     ["__pycache__", "hsperfdata_", "node-compile-cache", "v8-compile-cache", "bootsnap"];
@@ -78,22 +76,4 @@ pub(super) fn is_rotation(from: &Path, to: &Path) -> bool {
     let (from, to) = (name(from), name(to));
     let common = from.bytes().zip(to.bytes()).take_while(|(one, other)| one == other).count();
     common > 0 && (to.as_bytes()[common..].iter().any(u8::is_ascii_digit) || to.ends_with(".old"))
-}
-
-pub(super) fn purpose(path: &Path) -> Purpose {
-    // The write-ahead log of a store, such as `000004.log`, has the data.
-    if name(path)
-        .strip_suffix(".log")
-        .is_some_and(|it| it.starts_with('0') && it.parse::<u64>().is_ok())
-    {
-        Purpose::Work
-    } else if has_extension(path, &["log"])
-        || directories(path).any(|it| matches!(it, "log" | "logs"))
-    {
-        Purpose::Log
-    } else if is_backup(path) || directories(path).any(|it| it == ".cache") {
-        Purpose::Cache
-    } else {
-        Purpose::Work
-    }
 }

@@ -3,7 +3,6 @@
 use std::{fs, io::Write as _, path::PathBuf};
 
 use flate2::{Compression, write::GzEncoder};
-use retrial_history::Purpose;
 use retrial_kernel::{FileCall, FileChange, FileWrites};
 
 use super::{names, tree::Tree};
@@ -143,10 +142,7 @@ fn gzip_is_read_as_it_grows_and_other_binary_data_is_unknown() {
 }
 
 #[test]
-fn names_tell_logs_and_the_files_of_runtimes_from_work() {
-    for name in ["app.log", "app.log.1.gz", "app.log-20260102", "logs/a/out.txt"] {
-        assert_eq!(names::purpose(name.as_ref()), Purpose::Log, "{name}");
-    }
+fn names_tell_the_files_of_runtimes_from_work() {
     for name in
         ["__pycache__/a.cpython-311.pyc.139", "/tmp/hsperfdata_user/2", "a.pid.tmp", "a-1.5.so"]
     {
@@ -163,7 +159,6 @@ fn names_tell_logs_and_the_files_of_runtimes_from_work() {
     ] {
         let path = name.as_ref();
         assert!(!names::is_of_runtime(path) && !names::is_temporary(path), "{name}");
-        assert_eq!(names::purpose(path), Purpose::Work, "{name}");
     }
 }
 
@@ -175,6 +170,5 @@ fn only_the_data_of_rocksdb_is_an_output() {
     }
     for name in ["db/000004.log", "db/000007.sst"] {
         assert!(!names::is_of_runtime(name.as_ref()), "{name}");
-        assert_eq!(names::purpose(name.as_ref()), retrial_history::Purpose::Work);
     }
 }

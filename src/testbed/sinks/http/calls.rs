@@ -1,6 +1,6 @@
 //! Describes a call as an output, by the semantics of its method (RFC 9110, section 9).
 
-use retrial_history::{Change, EffectMatch, Output, Purpose};
+use retrial_history::{Change, EffectMatch, Medium, Output};
 use retrial_plan::{Observable, ServiceCall, ServiceKind};
 
 use super::message::Request;
@@ -53,16 +53,8 @@ impl Calls {
             }
             _ => false,
         };
-        // A request for an access token (RFC 6749, section 3.2).
-        let is_login =
-            request.body.windows(10).any(|it| it == b"grant_type") && path.ends_with("token");
-        let purpose = if is_lookup || is_login || matches!(method, "GET" | "HEAD" | "OPTIONS") {
-            Purpose::Lookup
-        } else if is_telemetry(path) {
-            Purpose::Telemetry
-        } else {
-            Purpose::Work
-        };
+        let is_safe = is_lookup || matches!(method, "GET" | "HEAD" | "OPTIONS");
+        let medium = if is_safe { Medium::Query } else { Medium::Request };
         let mut decoder = context.decoder();
         decoder.request(target, &request.headers, &request.body).incidental(true);
         // These say how the request travels. Their numbers would equal an id only by chance.
@@ -72,33 +64,12 @@ impl Calls {
         }
         Output {
             destination: request.destination(service),
-            purpose,
+            medium,
             by: by.into(),
             change,
             content: decoder.finish(),
             record: None,
             effects: self.effects(request),
         }
-    }
-}
-
-/// True for the standard endpoints of collectors. Telemetry is not judged, so only whole paths count, and none that an
-/// application is likely to use for its work, such as `/api/v1/push`.
-fn is_telemetry(path: &str) -> bool {
-    match path.split('/').skip(1).collect::<Vec<_>>()[..] {
-        // OTLP.
-        ["v1", signal] | ["otlp", "v1", signal] => matches!(signal, "traces" | "metrics" | "logs"),
-        // Zipkin and Jaeger.
-        ["api", "v1" | "v2", "spans"] | ["api", "traces"] => true,
-        // Prometheus and Loki.
-        ["metrics", "job" | "job@base64", ..] | ["api", "v1", "write"] => true,
-        ["api", "prom", "push"] | ["loki", "api", "v1", "push"] => true,
-        // Sentry.
-        ["api", project, "envelope" | "store"] => project.parse::<u64>().is_ok(),
-        // Datadog's agent and its API.
-        [version, "traces" | "stats" | "config" | "pipeline_stats"] => version.starts_with("v0."),
-        ["telemetry", "proxy", ..] | ["profiling", "v1", "input"] | ["api", "v2", "logs"] => true,
-        ["api", "v1" | "v2", "series" | "check_run" | "distribution_points"] => true,
-        _ => false,
     }
 }

@@ -143,7 +143,9 @@ impl Relay {
                 on_hello_reply(&mut reply, server);
                 return Ok(reply);
             }
-            Kind::Write if server.fails_call(&name) => return reject(session, request).await,
+            Kind::Write | Kind::Commit if server.fails_call(&name) => {
+                return reject(session, request).await;
+            }
             Kind::Write | Kind::Other => !request.is_in_transaction(),
             Kind::Commit => true,
             Kind::Read | Kind::Housekeeping => false,

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, io, sync::Arc};
 
 use bson::{Bson, Document};
 use retrial_env::Lock;
-use retrial_history::{Change, NodeName, Output, Purpose};
+use retrial_history::{Change, Medium, NodeName, Output};
 
 use super::journal::{Changed, Journal, too_large};
 use super::message::{Message, invalid};
@@ -164,7 +164,7 @@ impl Store {
         let place = if self.has_others { format!(" in {name}") } else { String::new() };
         let output = Output {
             destination: format!("collection {namespace}{place}").into(),
-            purpose: Purpose::Work,
+            medium: Medium::Store,
             by: by.unwrap_or_else(|| name.clone()),
             change,
             content: content(&document, self.context.decoder()),

@@ -182,7 +182,13 @@ impl<'r> Connection<'r> {
         let least = if packet.tag() == Some(command::EXECUTE) { Verb::Write } else { Verb::Other };
         let is_plain = executed.iter().all(|it| it.verb >= least);
         let write = executed.iter().find(|it| it.writes());
-        if write.is_some_and(|it| is_plain && server.fails_call(&it.name))
+        let failing = match &executed[..] {
+            [commit @ Sql { verb: Verb::Commit, .. }] if packet.tag() == Some(command::QUERY) => {
+                self.has_written.then_some(commit)
+            }
+            _ => write.filter(|_| is_plain),
+        };
+        if failing.is_some_and(|it| server.fails_call(&it.name))
             && self.server.query("rollback").await?.is_ok()
         {
             return self.fail(packet).await;

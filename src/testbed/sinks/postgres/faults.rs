@@ -1,6 +1,7 @@
 //! Applies `fail-calls` and `delay-commit` to the messages of one session.
 //!
-//! A write that has to fail is replaced by an invalid one, so it is PostgreSQL that aborts the transaction. A commit is delayed
+//! A write that has to fail is replaced by an invalid one, so it is PostgreSQL that aborts the transaction. A commit that
+//! has to fail is replaced likewise, after a rollback that the client does not see. A commit is delayed
 //! by holding back its message, as the network could: `COMMIT`, or the `Sync` after a statement outside of a transaction
 //! block. A simple query outside of one has no such message, and gets a sleep as its last statement.
 
@@ -28,6 +29,16 @@ pub(super) struct Faults<'r> {
     is_aborted: bool,
     /// True until the response to a query with an added sleep.
     sleeps: bool,
+    rollback: Rollback,
+}
+
+/// The state of the rollback that replaces a commit.
+#[derive(PartialEq)]
+enum Rollback {
+    None,
+    Sent,
+    /// Its `ReadyForQuery` is still to come.
+    Complete,
 }
 
 fn encode(tag: u8, parts: &[&[u8]]) -> Vec<u8> {
@@ -38,7 +49,18 @@ fn encode(tag: u8, parts: &[&[u8]]) -> Vec<u8> {
 impl<'r> Faults<'r> {
     pub fn new(server: &'r Server, client: &'r str) -> Self {
         let (statements, is_in_block, has_written, is_aborted, sleeps) = Default::default();
-        Faults { server, client, statements, open: 1, is_in_block, has_written, is_aborted, sleeps }
+        let (open, rollback) = (1, Rollback::None);
+        Faults {
+            server,
+            client,
+            statements,
+            open,
+            is_in_block,
+            has_written,
+            is_aborted,
+            sleeps,
+            rollback,
+        }
     }
 
     /// Returns what the server gets for a client's message, and after which delay.
@@ -49,10 +71,19 @@ impl<'r> Faults<'r> {
         // Replacing a whole query is sound only if no statement of it begins or ends a transaction.
         let is_plain = executed.iter().all(|it| it.verb >= Verb::Other);
         let write = executed.iter().find(|it| it.writes()).filter(|_| is_plain && !self.is_aborted);
+        let invalid = || encode(tag, &[INVALID, if tag == b'Q' { &[0] } else { &[0; 5] }]);
         if write.is_some_and(|it| self.server.fails_call(&it.name)) {
             self.is_aborted = true;
-            let end: &[u8] = if tag == b'Q' { &[0] } else { &[0; 5] };
-            return (encode(tag, &[INVALID, end]), None);
+            return (invalid(), None);
+        }
+        if let [commit @ Sql { verb: Verb::Commit, .. }] = &executed[..]
+            && self.has_written
+            && !self.is_aborted
+            && self.server.fails_call(&commit.name)
+        {
+            self.on_statement(commit);
+            self.rollback = Rollback::Sent;
+            return ([encode(b'Q', &[b"rollback\0"]), invalid()].concat(), None);
         }
         let commits =
             executed.iter().any(|it| it.verb == Verb::Commit) || (tag == b'S' && !self.is_in_block);
@@ -90,6 +121,14 @@ impl<'r> Faults<'r> {
     /// Appends what the client gets for a message of the server.
     pub fn on_response(&mut self, message: &[u8], to: &mut Vec<u8>) {
         match (message[0], &message[5..]) {
+            (b'C', b"ROLLBACK\0") if self.rollback == Rollback::Sent => {
+                return self.rollback = Rollback::Complete;
+            }
+            (b'Z', _) if self.rollback == Rollback::Complete => {
+                return self.rollback = Rollback::None;
+            }
+            // After an earlier error in the same pipeline, the server skips the rollback.
+            (b'E', _) if self.rollback == Rollback::Sent => self.rollback = Rollback::None,
             (b'E', body) if body.windows(INVALID.len()).any(|it| it == INVALID) => {
                 return to.extend(encode(b'E', &[DEADLOCK]));
             }

@@ -7,7 +7,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use retrial_history::{Change, Content, Field, NodeName, Output, Purpose};
+use retrial_history::{Change, Content, Field, Medium, NodeName, Output};
 use xxhash_rust::xxh3::Xxh3;
 
 use super::value::{Action, Edit, Item, Kind, Value};
@@ -56,8 +56,8 @@ pub(super) struct Keyspace {
     last_number: u64,
     /// The hashes of all versions of all entries. They tell a reverted entry from a write that was not reported.
     versions: BTreeSet<u64>,
-    /// With the purpose of the last write.
-    destinations: BTreeMap<Arc<str>, Purpose>,
+    /// With the medium of the last write.
+    destinations: BTreeMap<Arc<str>, Medium>,
     /// Those that have not been recorded yet.
     pub outputs: Vec<Output>,
 }
@@ -160,7 +160,7 @@ impl Keyspace {
         if write.is_message() {
             self.add_key(key).bytes(Field::VALUE, &arguments.concat());
             let content = self.decoder.finish();
-            self.push(self.destination(key), Purpose::Work, by, Change::Append, content);
+            self.push(self.destination(key), Medium::Store, by, Change::Append, content);
         } else {
             let why = "it was written to a server that is not the latest primary. Set `min-replicas-to-write`";
             self.report_key(key, why);
@@ -237,10 +237,10 @@ impl Keyspace {
             };
         }
         let content = content(self.add_key(key), value, edit);
-        let purpose = if edit.has_ttl { Purpose::Cache } else { Purpose::Work };
+        let medium = if edit.has_ttl { Medium::Expiring } else { Medium::Store };
         let destination = self.destination(key);
-        self.destinations.insert(Arc::clone(&destination), purpose);
-        self.push(destination, purpose, by, change(entry.into()), content);
+        self.destinations.insert(Arc::clone(&destination), medium);
+        self.push(destination, medium, by, change(entry.into()), content);
     }
 
     fn add_key(&mut self, (_, key): &Key) -> &mut Decoder {
@@ -270,10 +270,10 @@ impl Keyspace {
     }
 
     fn report(&mut self, destination: Arc<str>, reason: &str) {
-        let purpose = self.destinations.get(&destination).copied().unwrap_or(Purpose::Work);
+        let medium = self.destinations.get(&destination).copied().unwrap_or(Medium::Store);
         self.push(
             destination,
-            purpose,
+            medium,
             &self.store.clone(),
             Change::Unknown(reason.into()),
             Content::default(),
@@ -283,7 +283,7 @@ impl Keyspace {
     fn push(
         &mut self,
         destination: Arc<str>,
-        purpose: Purpose,
+        medium: Medium,
         by: &NodeName,
         change: Change,
         content: Content,
@@ -291,7 +291,7 @@ impl Keyspace {
         let (by, effects) = (by.clone(), Vec::new());
         self.outputs.push(Output {
             destination,
-            purpose,
+            medium,
             by,
             change,
             content,

@@ -7,7 +7,7 @@ use std::{
 };
 
 use retrial_env::Lock;
-use retrial_history::{Change, Content, NodeName, Output, Purpose};
+use retrial_history::{Change, Content, Medium, NodeName, Output};
 use retrial_plan::ServerKind;
 use retrial_types::SortedMap;
 
@@ -298,7 +298,7 @@ impl Database {
 fn output(destination: &Arc<str>, by: &NodeName, change: Change) -> Output {
     Output {
         destination: Arc::clone(destination),
-        purpose: Purpose::Work,
+        medium: Medium::Store,
         by: by.clone(),
         change,
         content: Content::default(),

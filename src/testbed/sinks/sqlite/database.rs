@@ -7,7 +7,7 @@ use std::{
     sync::Arc,
 };
 
-use retrial_history::{Change, Content, Purpose};
+use retrial_history::{Change, Content, Medium};
 use retrial_kernel::Files;
 use retrial_sqlite_query::{Column, QueryError};
 
@@ -161,10 +161,10 @@ impl Database {
         let content = decoder.finish();
         if is_lost || row.is_deleted {
             let removal = if is_lost { Change::Lost } else { Change::Delete };
-            outbox.push(&destination, Purpose::Work, removal(Arc::clone(&key)), content.clone());
+            outbox.push(&destination, Medium::Store, removal(Arc::clone(&key)), content.clone());
         }
         if !row.is_deleted {
-            outbox.push(&destination, Purpose::Work, Change::Set(key), content);
+            outbox.push(&destination, Medium::Store, Change::Set(key), content);
         }
     }
 
@@ -212,7 +212,7 @@ impl Database {
         names.extend(names.is_empty().then_some("*"));
         for name in names {
             let change = Change::Unknown(why.as_str().into());
-            outbox.push(&destination(name, &path), Purpose::Work, change, Content::default());
+            outbox.push(&destination(name, &path), Medium::Store, change, Content::default());
         }
         for view in &self.views {
             let view = Arc::clone(view);

@@ -5,7 +5,7 @@ mod buffering;
 use std::sync::Arc;
 
 use retrial_env::Lock;
-use retrial_history::{Change, EffectMatch, EventId, Output, Purpose};
+use retrial_history::{Change, EffectMatch, EventId, Medium, Output};
 use retrial_kernel::Output as Stream;
 use retrial_plan::{EffectPlan, Observable, truncated};
 
@@ -61,7 +61,7 @@ impl Printed {
     fn output(&self, by: &Process, (stream, text): &Line, effects: Vec<EffectMatch>) -> Output {
         Output {
             destination: if *stream == Stream::Stderr { "stderr" } else { "stdout" }.into(),
-            purpose: Purpose::Log,
+            medium: Medium::Printed,
             by: by.machine.clone(),
             change: Change::Append,
             content: self.context.decoder().text("line", text.trim()).finish(),

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use retrial_history::{Change, EventId, Output, Purpose};
+use retrial_history::{Change, EventId, Medium, Output};
 use retrial_plan::Observable;
 
 use crate::context::{Context, StartError, whole_match};
@@ -39,7 +39,7 @@ impl Sink for Topics {
         let effect = declared.find(|it| matches!(it, Observable::Topic(name) if name == topic));
         let output = Output {
             destination: format!("topic {topic}").into(),
-            purpose: Purpose::Work,
+            medium: Medium::Topic,
             by: by.machine.clone(),
             change,
             content: self.0.decoder().record(topic, payload).finish(),

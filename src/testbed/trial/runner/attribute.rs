@@ -8,7 +8,7 @@ use retrial_history::{Deviation, Event, History, RecordId, Recorder, Watcher};
 use retrial_model::Model;
 use retrial_plan::Plan;
 
-use super::baseline::Baselines;
+use super::serial::AllTerms;
 
 pub(super) struct Attributor {
     attribution: Lock<Attribution>,
@@ -16,40 +16,50 @@ pub(super) struct Attributor {
     derived: Lock<Vec<Derived>>,
     /// The last answer of [`Self::deviations`], with its argument.
     last: Lock<Option<(Instant, Vec<Deviation>)>>,
+    /// The same, of [`Self::lacks_asked`].
+    lacked: Lock<Option<(Instant, bool)>>,
     recorder: Recorder,
 }
 
 impl Attributor {
     /// Begins to watch the history; `None` if the plan has nothing to attribute. It must be the first watcher, so that a
     /// step which an output triggers finds the work done.
-    pub fn watch(
-        plan: &Arc<Plan>,
-        baselines: &Baselines,
-        recorder: &Recorder,
-    ) -> Option<Arc<Self>> {
+    pub fn watch(plan: &Arc<Plan>, terms: &AllTerms, recorder: &Recorder) -> Option<Arc<Self>> {
         let attribution =
-            Lock::new(Some(Attribution::new(plan, baselines)).filter(|it| !it.is_empty())?);
+            Lock::new(Some(Attribution::new(plan, terms)).filter(|it| !it.is_empty())?);
         let this = Arc::new(Attributor {
             attribution,
             derived: Lock::default(),
             last: Lock::default(),
+            lacked: Lock::default(),
             recorder: recorder.clone(),
         });
         recorder.watch(Arc::clone(&this) as _);
         Some(this)
     }
 
-    /// Returns how the totals differ from their baselines. `changed` is the time at which that may last have changed.
+    /// Returns how the totals differ from the serial runs. `changed` is the time at which that may last have changed.
     pub fn deviations(&self, changed: Instant) -> Vec<Deviation> {
         let mut last = self.last.lock();
         last.take_if(|it| it.0 != changed);
         last.get_or_insert_with(|| (changed, self.attribution.lock().deviations(&Unread))).1.clone()
     }
 
+    /// True if an output whose waiver is proposed is missing so far.
+    pub fn lacks_asked(&self, changed: Instant) -> bool {
+        let mut last = self.lacked.lock();
+        last.take_if(|it| it.0 != changed);
+        last.get_or_insert_with(|| (changed, self.attribution.lock().lacks_asked(&Unread))).1
+    }
+
     /// Adds what can be derived only from the finished history.
     pub fn finish(&self, history: &mut History) {
-        let groups = history.setup.groups.iter().filter(|(_, it)| it.baseline.is_some());
-        let derived = if groups.clone().next().is_some() {
+        let groups = history
+            .setup
+            .groups
+            .iter()
+            .filter(|(name, _)| history.setup.contracts.contains_key(*name));
+        let derived = if !history.setup.contracts.is_empty() {
             let model = &Model::of(history);
             let required = groups.flat_map(|(name, _)| {
                 retrial_guarantees::required_records(model, name).map(|it| (&**name, it))

@@ -103,7 +103,7 @@ struct Driver {
     sinks: Sinks,
     servers: Servers,
     programs: Programs,
-    /// In a baseline, how long the trial goes on after the last input.
+    /// In a serial run, how long the trial goes on after the last input.
     tail: Duration,
     attributor: Option<Arc<Attributor>>,
     trial: NodeName,
@@ -602,23 +602,35 @@ impl Driver {
         }
     }
 
-    /// True while outputs may come that no record is known to wait for: at the end of a baseline, and until the idle timeout
-    /// if a total is short.
+    /// True while outputs may come that no record is known to wait for: at the end of a serial run, for as long after a
+    /// trial if one with a proposed waiver is missing, and until the idle timeout if a total is short.
     fn awaits_outputs(&self) -> bool {
         let now = self.world.now();
-        let [input, progress] =
-            self.progress.with_timelines(|it| [it.work.last_input, it.work.last_progress]);
-        now < input + self.tail || (now < progress + self.plan.idle_timeout() && self.is_short())
+        let [input, output, progress] = self.progress.with_timelines(|it| {
+            let callers = it.requests.callers.values().map(|caller| caller.last_progress);
+            [
+                it.work.last_input,
+                it.work.last_output,
+                callers.fold(it.work.last_progress, Instant::max),
+            ]
+        });
+        let lacks_asked =
+            || self.attributor.as_ref().is_some_and(|it| it.lacks_asked(input.max(output)));
+        now < input + self.tail
+            || (now < input + super::serial::TAIL && lacks_asked())
+            || (now < progress + self.plan.idle_timeout() && self.is_short())
     }
 
     fn is_short(&self) -> bool {
         self.deviations().contains(&Deviation::Shortfall)
     }
 
-    /// Returns how the totals differ from their baselines so far.
+    /// Returns how the totals differ from the serial runs so far.
     fn deviations(&self) -> Vec<Deviation> {
-        let changed =
-            self.progress.with_timelines(|it| it.work.last_input.max(it.work.last_output));
+        let changed = self.progress.with_timelines(|it| {
+            let callers = it.requests.callers.values().map(|caller| caller.last_progress);
+            callers.fold(it.work.last_input.max(it.work.last_output), Instant::max)
+        });
         self.attributor.as_ref().map(|it| it.deviations(changed)).unwrap_or_default()
     }
 

@@ -1,12 +1,12 @@
 //! Runs one trial from a plan and a seed to its verdicts, or many trials in parallel.
 
 mod attribute;
-mod baseline;
 mod chaos;
 mod drive;
 mod links;
 mod messages;
 mod run;
+mod serial;
 mod setup;
 mod snapshot;
 #[cfg(test)]

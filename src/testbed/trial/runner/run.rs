@@ -16,10 +16,10 @@ use retrial_types::CoveragePoints;
 use super::drive::{Driven, Stage, drive};
 use super::{
     attribute::Attributor,
-    baseline::{Baselines, baselines},
     chaos::expand,
     links::link_options,
     messages::named,
+    serial::{AllTerms, terms},
     setup::setup,
     snapshot::{Snapshot, snapshot},
 };
@@ -80,7 +80,7 @@ fn run_on_new_thread(
 ) -> (Trial, Vec<Message>, Observations) {
     // They are found on this thread, so that the trial's thread is the same whether or not they are cached.
     let mode = Mode {
-        baselines: baselines(plan, run_serially),
+        terms: terms(plan, run_serially),
         snapshot: snapshot(plan, run_commands),
         is_traced,
         ..Mode::default()
@@ -108,22 +108,22 @@ fn run_commands(plan: &Arc<Plan>, seed: u64, stage: Stage) -> (Trial, Observatio
     (trial, observations)
 }
 
-/// Describes a plan as the histories of its trials do. It runs the baselines that the plan needs, unless they are cached.
+/// Describes a plan as the histories of its trials do. It makes the serial runs that the plan needs, unless they are cached.
 pub fn setup_of(plan: &Plan) -> Setup {
-    setup_with(plan, &baselines(plan, run_serially))
+    setup_with(plan, &terms(plan, run_serially))
 }
 
-fn setup_with(plan: &Plan, baselines: &Baselines) -> Setup {
+fn setup_with(plan: &Plan, terms: &AllTerms) -> Setup {
     let mut setup = setup(plan);
-    baselines.iter().for_each(|(name, it)| it.describe(&mut setup.groups[name.as_str()]));
+    terms.iter().for_each(|(name, it)| it.describe(name, &mut setup));
     setup
 }
 
 /// What a trial needs besides its plan and its world.
 #[derive(Default)]
 struct Mode {
-    baselines: Baselines,
-    /// Set if the trial is itself a run of a baseline.
+    terms: AllTerms,
+    /// Set if the trial is itself a serial run.
     schedule: Option<Schedule>,
     is_traced: bool,
     /// The result of `[setup]`, which then decides the stage.
@@ -154,11 +154,11 @@ fn run_here(
     variant: Option<&str>,
     seed: u64,
     options: WorldOptions,
-    Mode { baselines, schedule, is_traced, snapshot, stage }: Mode,
+    Mode { terms, schedule, is_traced, snapshot, stage }: Mode,
 ) -> (Trial, Vec<Message>, Observations) {
     let plan = &expand(plan, seed, options.fork);
-    let recorder = Recorder::new(setup_with(plan, &baselines));
-    let attributor = Attributor::watch(plan, &baselines, &recorder);
+    let recorder = Recorder::new(setup_with(plan, &terms));
+    let attributor = Attributor::watch(plan, &terms, &recorder);
     if is_traced {
         recorder.keep_system_log();
     }

@@ -44,6 +44,7 @@ pub(super) fn setup(plan: &Plan) -> Setup {
         producer_id_expiration: broker.producer_id_expiration,
         programs: programs.map(|(name, _)| name.as_str().into()).collect(),
         callers: callers.chain(inputs).collect(),
+        contracts: IndexMap::new(),
         routine_steps: (0..plan.steps.len())
             .filter(|it| {
                 matches!(plan.steps[*it].action, Action::Note | Action::Send { with: None, .. })
@@ -198,7 +199,6 @@ fn of_group(name: &str, plan: &GroupPlan, whole: &Plan, shares: ShareGroupConfig
         members: plan.members.iter().map(|member| member.as_str().into()).collect(),
         effect: effect(plan),
         effects: plan.effect.iter().map(of_effect).collect(),
-        baseline: None,
         program: plan.is_program(),
         shows_work: !plan.is_program() || !plan.effect.is_empty(),
         reader: false,
@@ -272,7 +272,6 @@ fn of_reader(name: &str, plan: &ReaderPlan) -> GroupSetup {
         members: vec![name.into()],
         effect: plan.app.effect,
         effects: Vec::new(),
-        baseline: None,
         program: false,
         shows_work: true,
         reader: true,

@@ -35,7 +35,7 @@ pub(super) struct ProducerApp {
     pub bootstrap: Vec<Address>,
     pub recorder: ClientRecorder,
     pub control: Arc<Control>,
-    /// Set in a baseline.
+    /// Set in a serial run.
     pub pacer: Option<Arc<super::Pacer>>,
     /// The number of the next record. It survives a crash, as the position of a durable input would, so a send with an
     /// unknown outcome is not repeated.

@@ -1,4 +1,4 @@
-//! Paces the simulated producers of a baseline: one record at a time, each once the programs are done with the last.
+//! Paces the simulated producers of a serial run: one record at a time, each once the programs are done with the last.
 
 use std::{sync::Arc, time::Duration};
 
@@ -18,7 +18,7 @@ const ARRIVES_WITHIN: Duration = Duration::from_secs(10);
 /// A program that never falls silent gets the next record after this many times [`Schedule::silence`].
 const MAX_SILENCES: u32 = 8;
 
-/// When the records of a baseline are sent.
+/// When the records of a serial run are sent.
 pub(crate) struct Schedule {
     /// The producer and the number of each record.
     pub order: Vec<(String, u64)>,

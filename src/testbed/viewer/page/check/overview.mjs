@@ -80,7 +80,11 @@ const untried = () => {
 
 export const Overview = () => html`
   <${Result} />
-  ${report.doubts.map((it) => html`<p class="notice unknown"><b>Cannot pass:</b> ${it}</p>`)}
+  ${report.questions.map(
+    (it) => html`<p class="notice unknown">
+      <b>Is this intended?</b> ${it.of}: ${it.what}. If so, add <code>${it.flag ?? it.answer}</code>${it.flag ? "" : " to its contract"}.
+    </p>`,
+  )}
   ${report.warnings.map((it) => html`<p class="notice allowed"><b>Warning:</b> ${it}</p>`)}
   <div class="summary ${isWide ? "wide" : ""}">
     <section class="card flow">

@@ -1,59 +1,62 @@
-//! Runs the serial trials from which the baselines of a plan's groups are learnt, once for all its seeds and faults.
+//! Runs the serial trials that the contracts of a plan need, once for all its seeds and faults: one for a saved contract, and
+//! two for a proposal.
 
 use std::{
     cell::LazyCell,
     cmp::Reverse,
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     sync::{Arc, LazyLock, OnceLock},
     time::Duration,
 };
 
-use retrial_attribution::{Baseline, SerialRun};
+use retrial_attribution::{Proposal, SerialRun, Terms, propose};
 use retrial_checker::{Trial, TrialEnd};
 use retrial_env::{Lock, WallTime};
-use retrial_history::{ClientEvent, PROGRAM_FAILED};
+use retrial_history::{Breach, ClientEvent, PROGRAM_FAILED};
 use retrial_model::Model;
 use retrial_payloads::{Generator, Schemas};
 use retrial_plan::{
-    Action, ConfigMap, Plan, ProducerPlan, RunPlan, ServicePlan, Span, Start, Trigger,
+    Action, ConfigMap, ContractPlan, Plan, ProducerPlan, RunPlan, ServicePlan, Span, SpanRange,
+    Start, Trigger,
 };
 
 use crate::workload::Schedule;
 
-/// By group.
-pub(super) type Baselines = BTreeMap<String, Arc<Baseline>>;
+/// By group or caller.
+pub(super) type AllTerms = BTreeMap<String, Arc<Terms>>;
 
 /// Runs a plan with a seed, a schedule and the wall time of its start.
 pub(super) type Runner = fn(&Arc<Plan>, u64, Schedule, Option<WallTime>) -> Trial;
 
 /// The silence between two records and the time after the last, in seconds. The second pace is for programs that work or
 /// flush too slowly for the first.
-const PACES: [(u64, u64); 2] = [(1, 65), (12, 200)];
+const PACES: [(u64, u64); 2] = [(1, TAIL.as_secs()), (12, 200)];
+/// How long a serial run usually waits for outputs after its last record.
+pub(super) const TAIL: Duration = Duration::from_secs(65);
 /// The second run begins at 01:07:13.250 instead of midnight, so that all times differ but not the date, for which a
 /// database may have a partition.
 const LATER: WallTime = WallTime(1_767_229_633_250);
 /// A serial run takes at least a virtual second for each record.
 const MAX_RECORDS: u64 = 2_000;
-/// Plans whose idle timeouts are at most this share a baseline, which has the default.
+/// Plans whose idle timeouts are at most this share their serial runs, which have the default.
 const SHARED_IDLE_TIMEOUT: Duration = Duration::from_secs(720);
 
-/// The most plans whose baselines are kept.
+/// The most plans whose terms are kept.
 const MAX_CACHED: usize = 16;
 
-type Cached = ((Plan, Vec<String>), Arc<OnceLock<Baselines>>);
+type Cached = ((Plan, Vec<String>), Arc<OnceLock<AllTerms>>);
 static CACHE: LazyLock<Lock<Vec<Cached>>> = LazyLock::new(Lock::default);
 
-/// Returns the baselines that a plan needs. They depend on neither its seed nor its faults.
-pub(super) fn baselines(plan: &Plan, run: Runner) -> Baselines {
+/// Returns the terms that a plan needs. They depend on neither its seed nor its faults.
+pub(super) fn terms(plan: &Plan, run: Runner) -> AllTerms {
     // Rounds wait for the work of every group, whatever is expected of it.
     let in_rounds =
         (plan.milestones() > 0).then(|| Plan { expectations: Vec::new(), ..plan.clone() });
     let plan = in_rounds.as_ref().unwrap_or(plan);
-    let groups =
-        plan.groups.iter().filter(|(name, it)| it.is_program() && plan.needs_baseline(name));
-    let groups: Vec<String> = groups.map(|(name, _)| name.clone()).collect();
+    let names = plan.groups.keys().chain(plan.callers.keys());
+    let groups: Vec<String> = names.filter(|name| plan.needs_serial_runs(name)).cloned().collect();
     if groups.is_empty() {
-        return Baselines::new();
+        return AllTerms::new();
     }
     let key = (serial_plan(plan), groups);
     let mut cache = CACHE.lock();
@@ -65,10 +68,10 @@ pub(super) fn baselines(plan: &Plan, run: Runner) -> Baselines {
     known.get_or_init(|| learn(&key.0, &key.1, run)).clone()
 }
 
-/// Returns the plan without all that a baseline does not depend on.
+/// Returns the plan without all that a serial run does not depend on.
 fn serial_plan(plan: &Plan) -> Plan {
     let mut plan = Plan {
-        name: "baseline".into(),
+        name: "serial run".into(),
         title: String::new(),
         run: RunPlan {
             idle_timeout: plan.run.idle_timeout.filter(|it| it.0 > SHARED_IDLE_TIMEOUT),
@@ -94,23 +97,26 @@ fn serial_plan(plan: &Plan) -> Plan {
     plan
 }
 
-fn learn(plan: &Plan, groups: &[String], run: Runner) -> Baselines {
-    let records: u64 =
-        plan.producers.values().filter(|it| !it.is_program()).map(|it| it.records).sum();
-    if records > MAX_RECORDS {
+fn learn(plan: &Plan, names: &[String], run: Runner) -> AllTerms {
+    let records = plan.producers.values().filter(|it| !it.is_program()).map(|it| it.records);
+    let requests = names.iter().filter_map(|name| plan.callers.get(name)).map(|it| it.requests);
+    let inputs: u64 = records.chain(requests).sum();
+    if inputs > MAX_RECORDS {
         let why = format!(
-            "a baseline has at most {MAX_RECORDS} records, not {records}. Send fewer, or declare an `effect`"
+            "a serial run has at most {MAX_RECORDS} records, not {inputs}. Send fewer, or declare an `effect`"
         );
-        return groups
+        return names
             .iter()
-            .map(|it| (it.clone(), Arc::new(Baseline::failed(why.clone()))))
+            .map(|name| (name.clone(), Arc::new(Terms::failed(why.clone()))))
             .collect();
     }
-    let mut all = Baselines::new();
-    for (silence, tail) in PACES {
+    let saved = |name| plan.contract.get(name).filter(|contract| contract.is_saved());
+    let is_slow = names.iter().filter_map(saved).any(|contract| contract.slow);
+    let mut all = AllTerms::new();
+    for (slow, (silence, tail)) in [false, true].into_iter().zip(PACES).skip(is_slow.into()) {
         let (silence, tail) = (Duration::from_secs(silence), Duration::from_secs(tail));
         let trial = |is_second: bool, silence| {
-            tracing::debug!(records, ?silence, "serial run");
+            tracing::debug!(inputs, ?silence, "serial run");
             let schedule = Schedule { order: order(plan, is_second), silence, tail };
             let plan = Arc::new(with_one_member(plan, is_second, &schedule));
             run(&plan, 1 + u64::from(is_second), schedule, is_second.then_some(LATER))
@@ -118,19 +124,35 @@ fn learn(plan: &Plan, groups: &[String], run: Runner) -> Baselines {
         let first = trial(false, silence);
         let second = LazyCell::new(|| trial(true, silence.mul_f64(1.3)));
         let backlog = LazyCell::new(|| trial(false, Duration::ZERO));
-        for group in groups {
-            let read = |trial: &Trial| SerialRun::of(&trial.history, plan, group);
-            let baseline = match failure(&first, group).or_else(|| failure(&second, group)) {
-                Some(why) => {
-                    Baseline::failed(format!("its serial run without faults failed: {why}"))
+        let mut is_inconclusive = false;
+        for name in names {
+            let read = |trial: &Trial| SerialRun::of(&trial.history, plan, name);
+            let of_second = || saved(name).is_none().then(|| failure(&second, name)).flatten();
+            let terms = match (failure(&first, name).or_else(of_second), saved(name)) {
+                (Some(why), _) => {
+                    Terms::failed(format!("its serial run without faults failed: {why}"))
                 }
-                None => {
-                    Baseline::learn(plan, group, &[read(&first), read(&second)], || read(&backlog))
+                (None, Some(contract)) => {
+                    Terms::new(plan, name, contract.clone(), &mut read(&first))
+                }
+                (None, None) => {
+                    let mut runs = [read(&first), read(&second)];
+                    let proposal = propose(plan, name, &mut runs, || read(&backlog));
+                    is_inconclusive |= proposal.is_inconclusive;
+                    match proposal {
+                        Proposal { disagreements, .. } if !disagreements.is_empty() => {
+                            Terms::breached(Breach::Disagrees(disagreements))
+                        }
+                        Proposal { rejection: Some(why), .. } => Terms::failed(why),
+                        Proposal { contract, .. } => {
+                            Terms::new(plan, name, ContractPlan { slow, ..contract }, &mut runs[0])
+                        }
+                    }
                 }
             };
-            all.insert(group.clone(), Arc::new(baseline));
+            all.insert(name.clone(), Arc::new(terms));
         }
-        if records == 0 || !all.values().any(|it| it.is_inconclusive()) {
+        if inputs == 0 || !is_inconclusive {
             break;
         }
     }
@@ -139,7 +161,14 @@ fn learn(plan: &Plan, groups: &[String], run: Runner) -> Baselines {
 
 /// Returns the plan of one run. The second has each group's last member, so that a field with its name is masked.
 fn with_one_member(plan: &Plan, is_second: bool, schedule: &Schedule) -> Plan {
-    let mut plan = plan.clone();
+    let (original, mut plan) = (plan, plan.clone());
+    for (_, caller) in plan.callers.iter_mut().filter(|(name, _)| original.has_contract(name)) {
+        let interval = Span(schedule.silence);
+        caller.every = SpanRange { min: interval, max: interval, ..SpanRange::default() };
+        caller.is_reversed = is_second;
+        caller.start =
+            if let Start::At(_) = caller.start { caller.start.clone() } else { Start::default() };
+    }
     plan.run.idle_timeout = Some(Span(plan.idle_timeout().max(2 * schedule.tail)));
     plan.run.limit = Some(Span(plan.limit().0 + schedule.longest()));
     for group in plan.groups.values_mut().filter(|it| it.is_program()) {
@@ -189,7 +218,7 @@ fn order(plan: &Plan, is_shuffled: bool) -> Vec<(String, u64)> {
     timed.into_iter().map(|it| it.1).collect()
 }
 
-/// Returns why a run is no specification: it did not finish, or the program failed while it had records.
+/// Returns why a run does not show what each input causes: it did not finish, or the program failed or missed an input.
 fn failure(trial: &Trial, group: &str) -> Option<String> {
     match &trial.end {
         TrialEnd::Finished | TrialEnd::Broken(_) => {}
@@ -200,12 +229,40 @@ fn failure(trial: &Trial, group: &str) -> Option<String> {
         }
     }
     let model = Model::of(&trial.history);
-    let first =
-        model.consumption.seen_by(group).filter_map(|it| it.entry.delivered.first()).min()?;
-    model.events_of_members(group, *first..).find_map(|it| match it.kind.client()? {
+    if let Some(caller) = trial.plan.callers.get(group) {
+        let accepted = model.requests.of(group).filter(|it| it.accepted.is_some()).count() as u64;
+        return (accepted < caller.requests).then(|| {
+            format!(
+                "only {accepted} of {} requests were accepted. See why with `retrial run --logs`",
+                caller.requests
+            )
+        });
+    }
+    let seen: BTreeSet<_> = model
+        .consumption
+        .seen_by(group)
+        .filter_map(|it| it.entry.record.as_ref())
+        .map(|it| (&*it.producer, it.number))
+        .collect();
+    let first = model.consumption.seen_by(group).filter_map(|it| it.entry.delivered.first()).min();
+    let mut events = first.into_iter().flat_map(|first| model.events_of_members(group, *first..));
+    let error = events.find_map(|it| match it.kind.client()? {
         ClientEvent::Error { name, message } if **name == *PROGRAM_FAILED => {
             Some(format!("{message}. Give it records that it accepts, or declare its `effect`"))
         }
         _ => None,
-    })
+    });
+    let topics = trial.plan.topics_of(&trial.plan.groups[group]);
+    let mut producers = trial
+        .plan
+        .producers
+        .iter()
+        .filter(|(_, it)| !it.is_program() && topics.contains(&it.topic));
+    error.or_else(|| producers.find_map(|(name, ProducerPlan { records, .. })| {
+        let received = seen.iter().filter(|it| it.0 == name).count() as u64;
+        (received < *records).then(|| format!(
+            "it received only {received} of the {records} records of {name}, although they came one at a time. See its \
+             output with `retrial run --logs`, or declare its `effect`"
+        ))
+    }))
 }

@@ -1,0 +1,117 @@
+//! `retrial check --write` and `--update`: save the proposed contracts in a scenario file.
+
+use std::path::Path;
+
+use anyhow::{Context, anyhow};
+use retrial_check::{CheckError, Discovered, Options, describe, expectations, propose};
+use retrial_plan::{ContractPlan, Plan};
+use retrial_report::{Tone, fit, quoted};
+use retrial_scenario::{Scenario, contract_tables, with_contracts};
+use similar::TextDiff;
+
+use super::{exit::Exit, progress::LiveLine, scenarios, secrets, streams::Streams};
+
+/// Writes a discovered scenario. If no contract can be proposed, the file is written without one, so that it can be completed.
+pub(super) fn write(
+    file: &Path,
+    found: &Discovered,
+    plan: &Plan,
+    options: &Options,
+    streams: &mut Streams,
+) -> anyhow::Result<Exit> {
+    let proposed = proposal(plan, options, streams);
+    let plan = proposed.as_ref().unwrap_or(plan);
+    save(file, &(with_contracts(&found.text, plan) + &expectations(plan, &options.required)))?;
+    let width = streams.layout().width;
+    let untested = plan.contract.values().flat_map(|contract| &contract.untested);
+    for gap in
+        found.gaps.iter().cloned().chain(untested.map(|(what, why)| format!("{what} ({why})")))
+    {
+        streams.print(&fit(&format!("Left out: {gap}.\n"), width))?;
+    }
+    streams.print(&fit(&describe(plan), width))?;
+    let name = quoted(&file.display().to_string());
+    let next = format!("retrial check {name}{}", streams.consent.given.flags());
+    match &proposed {
+        Ok(plan) if plan.contract.is_empty() => streams.print(&format!("{next}\n"))?,
+        Ok(plan) => streams.print(&format!(
+            "{}\nRead that contract, commit {name}, and run:\n{next}\n",
+            tables(plan)
+        ))?,
+        Err(error) => {
+            streams.eprint(&fit(
+                &format!("warning: {name} has no contract yet, because {error}\n"),
+                width,
+            ))?;
+            streams.print(&format!("{next} --update\n"))?;
+        }
+    }
+    Ok(if matches!(proposed, Err(CheckError::Breach { .. })) {
+        Exit::NotAsExpected
+    } else {
+        Exit::AsExpected
+    })
+}
+
+/// Replaces the contracts of a scenario file, and prints the difference.
+pub(super) fn update(
+    file: &Path,
+    plan: &Plan,
+    options: &Options,
+    streams: &mut Streams,
+) -> anyhow::Result<Exit> {
+    let proposed = proposal(plan, options, streams)?;
+    let (old, new) = (tables(plan), tables(&proposed));
+    if old == new {
+        streams.print(&format!("The contract in {} is up to date.\n", file.display()))?;
+        return Ok(Exit::AsExpected);
+    }
+    let text = String::from_utf8(scenarios::read(file, Scenario::MAX_BYTES as u64)?)?;
+    save(file, &with_contracts(&text, &proposed))?;
+    for line in TextDiff::from_lines(&old, &new).unified_diff().to_string().lines() {
+        let tone = match line.chars().next() {
+            Some('-') => Tone::Bad,
+            Some('+') => Tone::Good,
+            _ => Tone::Dim,
+        };
+        streams.print(&(tone.paint(line) + "\n"))?;
+    }
+    streams.print(&format!(
+        "\nUpdated the contract in {}. Review the change, and commit it.\n",
+        file.display()
+    ))?;
+    Ok(Exit::AsExpected)
+}
+
+fn proposal(plan: &Plan, options: &Options, streams: &mut Streams) -> Result<Plan, CheckError> {
+    let mut line = LiveLine::new(streams);
+    line.show(streams.err, || "making serial runs".to_owned());
+    let proposed = propose(plan, options);
+    line.finish();
+    let mut plan = proposed?;
+    plan.contract.values_mut().for_each(remove_secrets);
+    Ok(plan)
+}
+
+/// Leaves each value with a secret to the serial run, and masks the secrets in names and reasons.
+fn remove_secrets(contract: &mut ContractPlan) {
+    for value in contract.causes.iter_mut().flat_map(|cause| cause.content.values_mut()) {
+        if secrets::mask(value) != *value {
+            *value = if value.contains("{*}") { "{*}" } else { "{serial}" }.to_owned();
+        }
+    }
+    let json = serde_json::to_string(contract).expect("a contract has only strings as keys");
+    *contract = serde_json::from_str(&secrets::mask(&json)).expect("only strings have secrets");
+}
+
+fn tables(plan: &Plan) -> String {
+    plan.contract.iter().map(|(name, contract)| contract_tables(name, contract)).collect()
+}
+
+/// Writes a scenario file, unless it could not be loaded again.
+fn save(file: &Path, text: &str) -> anyhow::Result<()> {
+    Scenario::load("scenario", &file.display().to_string(), text, &[])
+        .map_err(|problems| anyhow!("\n{problems}"))
+        .context("the file is unchanged, because it would be invalid. Keep a contract in tables that begin with [contract")?;
+    scenarios::write(file, text)
+}

@@ -1,0 +1,351 @@
+//! Decides which owed output a write is. The rule:
+//!
+//! 1. An output *belongs* to each record whose id it contains. Without an id, it belongs to the one record that caused the
+//!    same content in the serial run, if there is one.
+//! 2. It *counts* as an output that this record owes if the two are equal, apart from what the contract masks. An entry of a
+//!    store counts only as long as it has that value.
+//! 3. Otherwise it counts as an alternative, if the contract permits that one and a fault was injected in this round.
+//! 4. Nothing else counts. What belongs to no record is compared by its number or its final value (`totals`).
+//!
+//! A record is complete if each output that it owes counts once, or if an alternative does.
+//!
+//! That is sound because an id is a value of one record alone, so only work on that record can have written it. Each output
+//! counts for at most one owed output of a record, so a loss leaves one with nothing, a repetition gives one two, and an
+//! altered or swapped value is a loss. Where the rule finds nothing, `propose` may suggest an addition to the contract. The
+//! judge applies that like any other entry, so that the trial can go on, but records the [`Assumption`]. If a verdict depends
+//! on it, `questions` makes that verdict unknown. So no guess turns a violation into a pass.
+
+use std::collections::BTreeSet;
+
+use retrial_history::{Change, Field, Medium, Output, Standing};
+use retrial_plan::{Alternative, Plan, longest_match};
+
+use crate::{
+    ids::{self, Work},
+    items::{Fields, Item, is_masked, payload},
+    ledger::{Assumption, Ledger, Origin, Write},
+    serial::Class,
+    template::{self, Known, contrast, differences, number},
+    terms::{Destination, Owed, Terms},
+};
+
+/// What a write means.
+#[derive(Default)]
+pub(crate) struct Reading {
+    /// The effects that it is, each with its input.
+    pub effects: Vec<(Work, usize)>,
+    /// The proposals on which some of those depend.
+    pub assumptions: Vec<Assumption>,
+    /// Its items that count for no input, with their fields as they are compared.
+    pub unmatched: Vec<Item>,
+    /// The inputs for which it is not what they owe, each with the difference.
+    pub differing: Vec<(Work, String)>,
+    /// The inputs for which it is an alternative.
+    pub diverted: Vec<Work>,
+}
+
+/// Suggests additions to a contract, each with the line that adds it. The judge checks them, and records that it has used one.
+pub(crate) trait Proposer {
+    /// Returns the fields to mask in an output that differs in these.
+    fn mask(
+        &self,
+        destination: &Destination,
+        differing: &[&String],
+    ) -> Option<(Vec<String>, String)>;
+    /// Returns the alternatives that an item may be for an input, the narrowest first.
+    fn alternatives(
+        &self,
+        judge: &Judge<'_>,
+        output: &Output,
+        item: &Item,
+        work: Work,
+    ) -> Vec<(Alternative, String)>;
+}
+
+/// Applies the terms of a group or a caller to its ledger.
+pub(crate) struct Judge<'j> {
+    pub plan: &'j Plan,
+    pub terms: &'j Terms,
+    pub ledger: &'j Ledger,
+    pub proposer: &'j dyn Proposer,
+}
+
+impl Judge<'_> {
+    /// `may_divert` is false before a round's fault, and for a topic that the group reads itself.
+    pub fn read(&self, write: &Write, may_divert: bool) -> Reading {
+        let mut reading = Reading::default();
+        let destination = self.terms.destinations.get(&write.output.destination);
+        let may_divert = may_divert && write.output.medium != Medium::Printed;
+        if destination.is_none() && !may_divert {
+            tracing::debug!("not attributed: the destination is not judged");
+            return reading;
+        }
+        let is_whole = destination.is_some_and(|destination| destination.entries.is_some());
+        let mask = destination.map_or(&[][..], |destination| &destination.mask);
+        for mut item in write.items(&self.ledger.ids, is_whole, mask) {
+            let before = reading.effects.len();
+            let owners = destination.map(|destination| self.owners(destination, &item));
+            for (work, ids) in owners.unwrap_or_default() {
+                let destination = destination.expect("it has owners");
+                self.count(destination, write, &item, (work, ids), &mut reading);
+            }
+            if reading.effects.len() > before {
+                continue;
+            }
+            let compared = destination.and_then(|destination| destination.compared(&item.fields));
+            if may_divert && (compared.is_none() || !(is_whole || item.named.is_empty())) {
+                self.divert(&write.output, &item, &mut reading);
+            }
+            if destination.is_some() && (is_whole || reading.effects.len() == before) {
+                tracing::debug!(ids = ?item.named, "not attributed: no record owes this content by itself");
+                item.is_expected = compared.is_some();
+                item.fields = compared.unwrap_or(item.fields);
+                reading.unmatched.push(item);
+            }
+        }
+        reading
+    }
+
+    pub fn class(&self, work: Work) -> Class {
+        Class::of(&self.ledger.inputs[work], self.plan)
+    }
+
+    /// Returns the input of a generated record or request, if it has arrived.
+    pub fn work(&self, class: &Class) -> Option<Work> {
+        let Class::Generated(source, number) = class else { return None };
+        self.ledger.works.get(&Origin::Numbered(source.clone(), *number)).copied()
+    }
+
+    /// Returns the inputs that an item belongs to, each with the number of its ids.
+    fn owners(&self, destination: &Destination, item: &Item) -> Vec<(Work, usize)> {
+        if destination.entries.is_some() {
+            return Vec::new();
+        } else if !item.named.is_empty() {
+            return item.named.clone();
+        }
+        let owner = destination
+            .compared(&item.fields)
+            .and_then(|fields| self.work(destination.owner(&fields)?));
+        owner.map(|work| (work, 0)).into_iter().collect()
+    }
+
+    /// Returns the fields that an owed output must have.
+    pub fn expected(&self, destination: &Destination, owed: &Owed, work: Work) -> Fields {
+        owed.fields.clone().unwrap_or_else(|| {
+            template::instantiate(
+                &destination.templates[owed.template].content,
+                self.ledger.inputs[work].slots(),
+            )
+        })
+    }
+
+    /// True if an item is this output of an input, apart from the fields of `ignored`.
+    fn is_equal(
+        &self,
+        destination: &Destination,
+        owed: &Owed,
+        item: &Item,
+        (work, ids): (Work, usize),
+        ignored: &[String],
+    ) -> bool {
+        let cause = &destination.templates[owed.template];
+        if ids == 0 {
+            return destination.compared(&item.fields) == owed.fields;
+        } else if cause.batched || item.named.len() > 1 || ids >= 2 * owed.ids {
+            return template::contains(&item.fields, &self.expected(destination, owed, work));
+        }
+        let (mut content, mut fields, mut expected) =
+            (cause.content.clone(), item.fields.clone(), owed.fields.clone());
+        content.retain(|name, _| !is_masked(ignored, name));
+        expected
+            .iter_mut()
+            .chain([&mut fields])
+            .for_each(|fields| fields.retain(|name, _| !is_masked(ignored, name)));
+        let known = Known { input: Some(self.ledger.inputs[work].slots()), previous: None };
+        let has_header = |(name, value): (&String, &String)| {
+            item.headers.get(name) == Some(value) || is_masked(ignored, name)
+        };
+        template::read(&content, &fields, known)
+            .is_some_and(|read| expected.is_none_or(|expected| read == expected))
+            && (item.headers.is_empty() && !item.is_alone || owed.headers.iter().all(has_header))
+    }
+
+    /// Counts an item for an output that one input owes, if it is one.
+    fn count(
+        &self,
+        destination: &Destination,
+        write: &Write,
+        item: &Item,
+        (work, ids): (Work, usize),
+        reading: &mut Reading,
+    ) {
+        let held = write.previous.map_or(&[][..], |previous| &self.ledger.writes[previous].credits);
+        let in_entry = |effect| {
+            held.iter().filter(|credit| (credit.work, credit.effect) == (work, effect)).count()
+        };
+        let all = (destination.first_effect..)
+            .zip(destination.owed.get(&self.class(work)).into_iter().flatten());
+        let mut all: Vec<_> = all.filter(|(_, owed)| (owed.ids == 0) == (ids == 0)).collect();
+        // Equal outputs count in turn. What the entry held before this write is replaced by it.
+        all.sort_by_cached_key(|(effect, _)| {
+            let new = reading.effects.iter().filter(|new| **new == (work, *effect)).count();
+            self.ledger.inputs[work].count(*effect) + new - in_entry(*effect)
+        });
+        let find = |ignored: &[String]| {
+            all.iter()
+                .find(|(_, owed)| self.is_equal(destination, owed, item, (work, ids), ignored))
+        };
+        if let Some((effect, owed)) = find(&[]) {
+            return reading.effects.extend(vec![(work, *effect); (ids / owed.ids.max(1)).max(1)]);
+        }
+        let actual: Fields = item.fields.clone().into_iter().chain(item.headers.clone()).collect();
+        let others = all.iter().map(|(effect, owed)| {
+            let mut expected = self.expected(destination, owed, work);
+            expected.extend(item.headers.clone().into_iter().chain(owed.headers.clone()));
+            (*effect, expected)
+        });
+        let Some((effect, expected)) =
+            others.min_by_key(|(_, expected)| differences(&actual, expected).len())
+        else {
+            return;
+        };
+        let differing = differences(&actual, &expected);
+        let has_grown = |name: &&String| {
+            number(&actual, name)
+                .zip(number(&expected, name))
+                .is_some_and(|(new, old)| new.abs() > old.abs())
+        };
+        if in_entry(effect) > 0 && !differing.is_empty() && differing.iter().all(has_grown) {
+            // The entry was right, and only its counters have grown since: the work was done again.
+            return reading.effects.extend([(work, effect); 2]);
+        }
+        let how = contrast(&actual, &expected);
+        if let Some((fields, answer)) = self.proposer.mask(destination, &differing)
+            && let Some((effect, _)) = find(&fields)
+        {
+            reading.effects.push((work, *effect));
+            reading.assumptions.push(Assumption { work, effect: *effect, how, answer });
+        } else if write.output.medium != Medium::Printed && destination.asked.is_none() {
+            reading.differing.push((work, how));
+        }
+    }
+
+    /// Counts an item as an alternative for each input that it belongs to, if the contract permits that or one is proposed.
+    fn divert(&self, output: &Output, item: &Item, reading: &mut Reading) {
+        if matches!(output.change, Change::Delete(_)) {
+            return;
+        }
+        let mut works: Vec<_> = item.named.iter().map(|(work, _)| *work).collect();
+        works.extend(works.is_empty().then(|| self.ledger.copied_in(&output.content)).flatten());
+        works.retain(|work| !reading.diverted.contains(work));
+        let permitted = longest_match(&self.terms.setup.contract.permit, &output.destination);
+        for work in works {
+            let effect = match permitted {
+                Some((_, alternative)) => self.replaced(alternative, output, item, work),
+                None => self.proposer.alternatives(self, output, item, work).into_iter().find_map(
+                    |(proposed, answer)| {
+                        let effect = self.replaced(&proposed, output, item, work)?;
+                        reading.assumptions.push(Assumption {
+                            work,
+                            effect,
+                            how: output.to_string(),
+                            answer,
+                        });
+                        Some(effect)
+                    },
+                ),
+            };
+            if let Some(effect) = effect {
+                reading.effects.push((work, effect));
+                reading.diverted.push(work);
+            }
+        }
+    }
+
+    /// Returns the effect that an item is for an input under this alternative; `None` unless it has the required content.
+    fn replaced(
+        &self,
+        alternative: &Alternative,
+        output: &Output,
+        item: &Item,
+        work: Work,
+    ) -> Option<usize> {
+        let input = &self.ledger.inputs[work];
+        let known = Known { input: Some(input.slots()), previous: None };
+        let present =
+            lower_words(item.fields.values().chain(item.headers.values()).map(String::as_str));
+        let has = |needed: BTreeSet<String>| match alternative.content.is_empty() {
+            true => needed.is_subset(&present),
+            false => alternative.content.iter().all(|(name, pattern)| {
+                item.fields
+                    .get(name)
+                    .and_then(|value| template::read_value(pattern, name, value, known))
+                    .is_some()
+            }),
+        };
+        let Some(name) = &alternative.instead_of else {
+            // A second one, such as an alert beside a dead letter, is no repetition.
+            let is_first =
+                input.diverted_to.as_ref().is_none_or(|first| *first == output.destination);
+            return (is_first && has(self.payload_words(work))).then(|| self.terms.alternative());
+        };
+        let destination = self.terms.destinations.get(&**name)?;
+        let all = (destination.first_effect..).zip(destination.owed.get(&self.class(work))?);
+        let replaced = all.filter(|(_, owed)| has(self.copied_words(destination, owed, work)));
+        replaced.map(|(effect, _)| effect).min_by_key(|effect| input.count(*effect))
+    }
+
+    /// Returns the words of an input's value. A program may leave out a field that is null.
+    pub fn payload_words(&self, work: Work) -> BTreeSet<String> {
+        let fields = payload(&self.ledger.inputs[work].content);
+        lower_words(fields.map(|Field { value, .. }| &**value).filter(|value| *value != "null"))
+    }
+
+    /// Returns those of them that an owed output contains.
+    pub fn copied_words(
+        &self,
+        destination: &Destination,
+        owed: &Owed,
+        work: Work,
+    ) -> BTreeSet<String> {
+        let expected = self.expected(destination, owed, work);
+        &lower_words(expected.values().map(String::as_str)) & &self.payload_words(work)
+    }
+
+    /// True if it matters that an output cannot be read: its destination is compared, or the contract says nothing about it.
+    pub fn may_hide_work(&self, output: &Output) -> bool {
+        match self.terms.setup.select(Some(&output.destination)).next() {
+            Some(known) => matches!(known.standing, Standing::Judged { .. } | Standing::Asked(_)),
+            None => {
+                output.medium != Medium::Printed
+                    && self.terms.setup.contract.waiver(&output.destination).is_none()
+            }
+        }
+    }
+
+    /// Returns the inputs whose output a destination has rejected, each with the effects that it would have been.
+    pub fn rejected(&self, output: &Output) -> Vec<(Work, Vec<usize>)> {
+        let Some(destination) = self.terms.destinations.get(&output.destination) else {
+            return Vec::new();
+        };
+        let items = crate::items::items(output, &self.ledger.ids, false, &destination.mask);
+        let all = items.iter().flat_map(|item| {
+            let owners = match destination.entries {
+                Some(_) => item.named.clone(),
+                None => self.owners(destination, item),
+            };
+            owners.into_iter().map(move |(work, ids)| {
+                let owed = (destination.first_effect..)
+                    .zip(destination.owed.get(&self.class(work)).into_iter().flatten());
+                let equal = owed
+                    .filter(|(_, owed)| self.is_equal(destination, owed, item, (work, ids), &[]));
+                (work, equal.map(|(effect, _)| effect).collect())
+            })
+        });
+        all.collect()
+    }
+}
+
+pub(crate) fn lower_words<'t>(texts: impl IntoIterator<Item = &'t str>) -> BTreeSet<String> {
+    texts.into_iter().flat_map(ids::words).map(str::to_lowercase).collect()
+}

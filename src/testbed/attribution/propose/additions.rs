@@ -1,0 +1,143 @@
+//! Proposes what only a trial with faults can show: a header that a retry changes, a dead letter, a second provider, or a
+//! result that says "failed". The judge decides whether an output satisfies the proposal.
+
+use retrial_history::{Field, Medium, Output};
+use retrial_plan::Alternative;
+
+use super::hints::hint;
+use crate::{
+    ids::{Work, has_digit},
+    items::Item,
+    judge::{Judge, Proposer},
+    template::{Template, words},
+    terms::Destination,
+};
+
+/// The beginnings of the words by which a result reports a failure.
+const FAILURES: [&str; 9] =
+    ["fail", "error", "reject", "declin", "cancel", "abort", "unavail", "timeout", "dead"];
+
+/// The proposals of this module.
+pub(crate) struct Additions;
+
+impl Proposer for Additions {
+    /// Only headers are proposed.
+    fn mask(
+        &self,
+        destination: &Destination,
+        differing: &[&String],
+    ) -> Option<(Vec<String>, String)> {
+        let fields: Vec<_> = differing.iter().map(|name| (*name).clone()).collect();
+        let are_headers =
+            !fields.is_empty() && fields.iter().all(|name| name.starts_with(Field::HEADERS));
+        are_headers.then(|| (fields.clone(), mask_line(destination, fields)))
+    }
+
+    fn alternatives(
+        &self,
+        judge: &Judge<'_>,
+        output: &Output,
+        item: &Item,
+        work: Work,
+    ) -> Vec<(Alternative, String)> {
+        let all = alternatives(judge, output, item, work).into_iter();
+        all.map(|alternative| (alternative.clone(), permit_line(output, &alternative))).collect()
+    }
+}
+
+/// Returns the line of a contract that masks these fields too.
+pub(crate) fn mask_line(destination: &Destination, fields: Vec<String>) -> String {
+    format!("mask.{:?} = {:?}", destination.name, [destination.mask.clone(), fields].concat())
+}
+
+/// Returns the line of a contract that permits an alternative.
+fn permit_line(
+    output: &Output,
+    Alternative { instead_of, content, reason }: &Alternative,
+) -> String {
+    let fields: Vec<_> =
+        content.iter().map(|(name, value)| format!("{name:?} = {value:?}")).collect();
+    let keys = [
+        instead_of.as_ref().map(|name| format!("instead-of = {name:?}")),
+        (!fields.is_empty()).then(|| format!("content = {{ {} }}", fields.join(", "))),
+        Some(format!("reason = {reason:?}")),
+    ];
+    format!(
+        "permit.{:?} = {{ {} }}",
+        output.destination,
+        keys.into_iter().flatten().collect::<Vec<_>>().join(", ")
+    )
+}
+
+fn alternatives(judge: &Judge<'_>, output: &Output, item: &Item, work: Work) -> Vec<Alternative> {
+    let (terms, class) = (judge.terms, judge.class(work));
+    let new = |instead_of, content, reason: &str| Alternative {
+        instead_of,
+        content,
+        reason: reason.into(),
+    };
+    if hint(output).is_some() || terms.setup.contract.waiver(&output.destination).is_some() {
+        return Vec::new();
+    }
+    // What the record reaches anyway, such as an audit topic or an inbox, is not looked at when it fails.
+    if terms.reached.get(&class).is_none_or(|reached| reached.contains(&output.destination)) {
+        let content = terms
+            .destinations
+            .get(&output.destination)
+            .map(|destination| failure(destination, item));
+        let content = content.filter(|content| !content.is_empty());
+        return content
+            .map(|content| new(None, content, "it reports the failure"))
+            .into_iter()
+            .collect();
+    }
+    // An alert has an id too, so that alone is not enough.
+    let copied = |destination: &Destination| {
+        let owed = destination.owed.get(&class).into_iter().flatten();
+        owed.map(|owed| judge.copied_words(destination, owed, work)).collect::<Vec<_>>()
+    };
+    let is_whole = |words: &std::collections::BTreeSet<String>| {
+        words.len() > 1 || *words == judge.payload_words(work)
+    };
+    let providers = terms.required().filter(|destination| {
+        output.medium == Medium::Request
+            && !destination.is_topic
+            && copied(destination).iter().any(is_whole)
+    });
+    let mut providers: Vec<_> = providers.collect();
+    // The output that is missing comes first.
+    providers.sort_by_key(|destination| {
+        destination.effects(&class).all(|effect| judge.ledger.inputs[work].count(effect) > 0)
+    });
+    let providers = providers.into_iter().map(|destination| {
+        new(Some(destination.name.to_string()), Template::new(), "a second provider")
+    });
+    let mut all: Vec<_> = providers.collect();
+    all.push(new(None, Template::new(), "a dead letter"));
+    // It may also have only those fields of the record that its outputs need.
+    let needed: std::collections::BTreeSet<_> =
+        terms.required().flat_map(copied).flatten().collect();
+    let slots = judge.ledger.inputs[work].slots();
+    let copies = item.fields.iter().filter_map(|(name, value)| {
+        let (slot, _) = slots.iter().rfind(|(_, word)| *word == value)?;
+        Some((name.clone(), format!("{{{slot}}}")))
+    });
+    let content: Template = copies.collect();
+    let present = crate::judge::lower_words(content.keys().map(|name| &*item.fields[name]));
+    all.extend(
+        (needed.len() > 1 && needed.is_subset(&present))
+            .then(|| new(None, content, "a dead letter")),
+    );
+    all
+}
+
+/// Returns the fields by which an item reports a failure, unless its destination has such fields anyway.
+fn failure(destination: &Destination, item: &Item) -> Template {
+    let reports_failure = |value: &String| matches!(words(value)[..], [word] if !has_digit(word) && FAILURES.iter().any(|mark| word.to_lowercase().contains(mark)));
+    let is_usual = |name: &String, value: &String| {
+        destination.templates.iter().all(|cause| cause.content.get(name) == Some(value))
+    };
+    let fields =
+        item.fields.iter().filter(|(name, value)| reports_failure(value) && !is_usual(name, value));
+    fields.map(|(name, value)| (name.clone(), value.clone())).collect()
+}

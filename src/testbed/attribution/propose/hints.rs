@@ -1,0 +1,161 @@
+//! What the names of outputs suggest. A hint decides only whether a difference is reported as a finding or as a question.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use retrial_history::{Medium, Output};
+use retrial_plan::{ContractPlan, Plan, ProducerPlan, Untested};
+
+use crate::{items::payload, judge::lower_words, serial::SerialRun};
+
+pub(super) const LOOKUP: &str = "a lookup";
+pub(super) const LOG: &str = "a log";
+
+/// The words that mark the destination of rejected records.
+const DEAD_LETTERS: [&str; 7] =
+    ["dlq", "dlt", "dead", "deadletter", "poison", "rejected", "invalid"];
+/// The further words that mark a rejection in a printed line, or in the name of a program's only output.
+const COMPLAINTS: [&str; 7] =
+    ["skipped", "skipping", "failed", "error", "errors", "warn", "warning"];
+
+/// Returns what an output looks like, if that is something which programs often lose on purpose: `a cache`.
+pub fn hint(output: &Output) -> Option<&'static str> {
+    let path = output.destination.split_once(' ').map_or("", |(_, path)| path);
+    match output.medium {
+        Medium::Query => Some(LOOKUP),
+        Medium::Request if is_login(output, path) => Some(LOOKUP),
+        Medium::Request => is_telemetry(path).then_some("telemetry"),
+        Medium::Expiring => Some("a cache"),
+        Medium::Draft => Some("a temporary file"),
+        Medium::Printed => Some(LOG),
+        Medium::File => of_file(path),
+        Medium::Topic | Medium::Store | Medium::View => None,
+    }
+}
+
+/// Returns the hint that all entries of a destination have at the end.
+pub(super) fn of_destination(runs: &[SerialRun; 2], name: &str) -> Option<&'static str> {
+    let last =
+        runs.iter().flat_map(|run| run.ledger.writes_to(name)).filter(|write| write.next.is_none());
+    last.map(|write| hint(&write.output)).reduce(|one, other| one.and(other))?
+}
+
+/// True for a request for an access token (RFC 6749, section 3.2).
+fn is_login(output: &Output, path: &str) -> bool {
+    let mut fields = output.content.fields.iter();
+    path.ends_with("token")
+        && fields
+            .any(|field| field.name.contains("grant_type") || field.value.contains("grant_type"))
+}
+
+/// True for the standard endpoints of collectors. `*` stands for a number in the name of a destination.
+fn is_telemetry(url: &str) -> bool {
+    match url.split('/').skip(1).collect::<Vec<_>>()[..] {
+        // OTLP, and pushed metrics.
+        ["v1", signal] | ["otlp", "v1", signal] => matches!(signal, "traces" | "metrics" | "logs"),
+        ["metrics", ..] | ["api", "v1", "write"] => true,
+        // Zipkin, Jaeger, Loki and Sentry.
+        ["api", "v1" | "v2", "spans"] | ["api", "traces"] | ["api", "*", "envelope" | "store"] => {
+            true
+        }
+        ["api", "prom", "push"] | ["loki", "api", "v1", "push"] => true,
+        // Datadog's agent and its API.
+        [version, "traces" | "stats" | "config" | "pipeline_stats"] => version.starts_with("v0."),
+        ["telemetry", "proxy", ..] | ["profiling", "v1", "input"] | ["api", "v2", "logs"] => true,
+        ["api", "v1" | "v2", "series" | "check_run" | "distribution_points"] => true,
+        _ => false,
+    }
+}
+
+fn of_file(path: &str) -> Option<&'static str> {
+    let (directories, name) = path.rsplit_once('/').unwrap_or(("", path));
+    let is_in = |names: &[&str]| directories.split('/').any(|directory| names.contains(&directory));
+    // Numbers and `gz` do not count, as in `app.log.1.gz`.
+    let extension = name.split('.').skip(1).filter(|part| !["*", "gz"].contains(part)).last();
+    // The write-ahead log of a store, such as `000004.log`, has the data.
+    if name == "*.log" && !is_in(&["log", "logs"]) {
+        None
+    } else if extension.is_some_and(|it| it == "log" || it.starts_with("log-"))
+        || is_in(&["log", "logs"])
+    {
+        Some(LOG)
+    } else {
+        (name.ends_with('~') || extension == Some("bak") || is_in(&[".cache"])).then_some("a cache")
+    }
+}
+
+/// Returns the log of a program that writes nothing but logs, and at most one line with the id of each record. That line is
+/// all that can show its work.
+pub(super) fn only_line(run: &SerialRun) -> Option<&Arc<str>> {
+    let (mut seen, mut logs) = (BTreeSet::new(), BTreeSet::new());
+    for write in &run.ledger.writes {
+        let named = run.ledger.named_in(&write.output.content);
+        logs.extend((!named.is_empty()).then_some(&write.output.destination));
+        let is_other = match hint(&write.output) {
+            Some(LOG) => false,
+            Some(_) => !named.is_empty(),
+            None => write.during.is_some(),
+        };
+        if is_other || !named.into_iter().all(|work| seen.insert(work)) {
+            return None;
+        }
+    }
+    logs.pop_first().filter(|_| logs.is_empty())
+}
+
+/// Looks for samples that the program may have rejected, since a serial run cannot tell that from work. Notes those as
+/// untested. If it may have rejected all, returns that, with the remedy. What the scenario requires itself is work.
+pub(super) fn rejection(
+    plan: &Plan,
+    given: &ContractPlan,
+    contract: &mut ContractPlan,
+    run: &SerialRun,
+) -> Option<String> {
+    let has = |text: &str, marks: &[&str]| {
+        text.to_lowercase()
+            .split(|character: char| !character.is_alphanumeric())
+            .any(|word| marks.contains(&word))
+    };
+    // A dead-letter handler would pass a made-up record on unchanged.
+    let is_made_up =
+        plan.producers.values().any(|producer| producer.value.0 == ProducerPlan::MADE_UP_VALUE);
+    let is_copy = |name: &str| {
+        run.ledger.writes_to(name).all(|write| {
+            let written =
+                lower_words(write.output.content.fields.iter().map(|field| &*field.value));
+            let is_copied = |work: &usize| {
+                lower_words(payload(&run.ledger.inputs[*work].content).map(|field| &*field.value))
+                    .is_subset(&written)
+            };
+            write.output.medium == Medium::Topic && run.causes(write).iter().all(is_copied)
+        })
+    };
+    let required: Vec<_> =
+        contract.causes.iter().filter(|cause| !contract.ask.contains_key(&cause.output)).collect();
+    let is_own = |name: &str| given.level_of(name).is_some() && !given.is_outdated;
+    let is_suspect = |cause: &&retrial_plan::CausedOutput| {
+        let text = cause.content.get("line").unwrap_or(&cause.output);
+        let is_marked = has(text, &DEAD_LETTERS) || has(text, &COMPLAINTS);
+        given.level_of(&cause.output).is_none()
+            && (is_marked || (is_made_up && is_copy(&cause.output)))
+    };
+    if required.iter().all(is_suspect) {
+        let names: BTreeSet<_> = required.iter().map(|cause| &*cause.output).collect();
+        return Some(format!(
+            "it may have rejected every record, because all that they cause is at {}. Give it records that it accepts \
+             (`value`, or `retrial check --value`). If that is its work, say so in `require`, or with \
+             `retrial check --output '{}=at-least-once'`",
+            Vec::from_iter(names.iter().copied()).join(" and "),
+            names.first()?
+        ));
+    }
+    let rejected =
+        required.iter().filter(|cause| has(&cause.output, &DEAD_LETTERS) && !is_own(&cause.output));
+    let rejected = rejected.filter_map(|cause| {
+        let name = Untested::Sample(cause.sample.as_ref()?).to_string();
+        let why = format!("it reaches {}, so the program may have rejected it", cause.output);
+        contract.waiver(&name).is_none().then_some((name, why))
+    });
+    let rejected: Vec<_> = rejected.collect();
+    contract.untested.extend(rejected);
+    None
+}

@@ -1,0 +1,201 @@
+//! Proposes a contract from serial runs. Every heuristic about outputs is in this module.
+//!
+//! The second run differs from the first in all that must not matter: the seed, the clock, the member, the pace, and the order
+//! across keys. What both agree on is required, and a word on which they disagree is masked. A proposal may be wrong. But
+//! whatever it would excuse, the judge reports as a question, and whatever it masks is written in the contract.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `hints` | what names suggest: lookups, telemetry, logs, caches and rejections |
+//! | `outputs` | how one destination can be compared, and what differs between the runs |
+//! | `templates` | generalises the outputs of a sample's records |
+//! | `additions` | the masks and alternatives that only a trial with faults shows |
+
+mod additions;
+mod hints;
+mod outputs;
+mod templates;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use indexmap::IndexMap;
+use retrial_history::Medium;
+use retrial_plan::{
+    CausedOutput, ContractPlan, Level, Plan, longest_match, matches_masked, matches_pattern,
+};
+
+pub(crate) use self::additions::{Additions, mask_line};
+pub use self::hints::hint;
+use self::outputs::{Obstacle, Runs};
+use crate::{
+    ids::{is_time, is_unmistakable},
+    serial::{Class, SerialRun},
+    template::{Known, has_mask, read_value},
+    terms::Destination,
+};
+
+/// A proposed contract.
+pub struct Proposal {
+    /// It has all entries of the one that the scenario gives.
+    pub contract: ContractPlan,
+    /// One line for each output that the same record causes a different number of times in the two runs.
+    pub disagreements: Vec<String>,
+    /// Why the runs may show nothing but the rejection of their input, with the remedy.
+    pub rejection: Option<String>,
+    /// True if slower runs may agree on more.
+    pub is_inconclusive: bool,
+}
+
+/// Proposes the contract of a group or a caller. `backlog` runs one member with all records at once. It is called only if an
+/// output may depend on the size of a batch.
+pub fn propose(
+    plan: &Plan,
+    name: &str,
+    runs: &mut [SerialRun; 2],
+    backlog: impl FnOnce() -> SerialRun,
+) -> Proposal {
+    let given = plan.contract.get(name).cloned().unwrap_or_default();
+    let mut contract = ContractPlan { ids: ids(runs), ..given.without_proposal() };
+    runs.iter_mut().for_each(|run| run.identify(&contract));
+    let identified = ContractPlan { ids: contract.ids.clone(), ..ContractPlan::default() };
+    let backlog = std::cell::LazyCell::new(move || {
+        let mut run = backlog();
+        run.identify(&identified);
+        run
+    });
+    let names: BTreeSet<_> = runs.iter().flat_map(SerialRun::destinations).collect();
+    if given.is_outdated {
+        contract.mask.retain(|pattern, _| names.iter().any(|name| matches_pattern(pattern, name)));
+        contract
+            .require
+            .retain(|pattern, _| names.iter().any(|name| matches_pattern(pattern, name)));
+    }
+    let has_effects = !plan
+        .groups
+        .get(name)
+        .map_or_else(|| &plan.callers[name].effect, |group| &group.effect)
+        .is_empty();
+    let only_line = hints::only_line(&runs[0]).filter(|_| !has_effects);
+    let (mut disagreements, mut is_inconclusive) = (Vec::new(), false);
+    for output in names {
+        let is_required = contract.level_of(output).is_some() || only_line == Some(output);
+        let hint = hints::of_destination(runs, output).filter(|_| !is_required);
+        let mut writes = runs.iter().flat_map(|run| run.ledger.writes_to(output));
+        let is_printed = writes.any(|write| write.output.medium == Medium::Printed);
+        if contract.waiver(output).is_some()
+            || (is_printed && !is_required)
+            || runs[0].unreadable(output).is_some()
+        {
+            continue;
+        }
+        let given_mask = longest_match(&contract.mask, output)
+            .map(|(_, fields)| fields.clone())
+            .unwrap_or_default();
+        let proposer = Runs { runs, name: output, hint, is_printed, backlog: &|| &backlog };
+        let mut found = match proposer.propose(given_mask.clone()) {
+            Ok(found) => found,
+            Err(obstacle) => {
+                is_inconclusive |= hint.is_none();
+                match obstacle {
+                    Obstacle::Disagreement(line) if hint.is_none() => disagreements.push(line),
+                    Obstacle::Disagreement(why) | Obstacle::Other(why) => {
+                        _ = contract.untested.insert(output.to_string(), why)
+                    }
+                }
+                continue;
+            }
+        };
+        found.causes.iter_mut().for_each(|cause| keep_masks(cause, &given.causes));
+        let known = contract.clone();
+        contract.background.extend(found.has_background.then(|| output.to_string()));
+        if found.causes.is_empty() {
+            continue;
+        }
+        contract.by_final_value.extend(found.by_final_value.then(|| output.to_string()));
+        contract.mask.extend((found.mask != given_mask).then(|| (output.to_string(), found.mask)));
+        contract.causes.append(&mut found.causes);
+        if let Some(line) = Destination::misfit(
+            output,
+            plan,
+            &ContractPlan {
+                require: [(output.to_string(), Level::AtLeastOnce)].into(),
+                ..contract.clone()
+            },
+            &runs[0],
+        ) {
+            contract = known;
+            contract.untested.insert(
+                output.to_string(),
+                format!("its outputs are too irregular for a contract ({line})"),
+            );
+            continue;
+        }
+        match hint {
+            Some(hint) => _ = contract.ask.insert(output.to_string(), hint.to_owned()),
+            None if contract.level_of(output).is_some() => {}
+            None => _ = contract.require.insert(output.to_string(), Level::AtLeastOnce),
+        }
+    }
+    // A sample's outputs stay in the order of their names, which no timing changes.
+    contract.causes.sort_by_key(|cause| {
+        (cause.sample.is_none(), cause.sample.as_ref().map(|it| (it.len(), it.clone())))
+    });
+    let rejection =
+        hints::rejection(plan, &given, &mut contract, &runs[0]).filter(|_| !has_effects);
+    Proposal { contract, disagreements, rejection, is_inconclusive }
+}
+
+/// Keeps each mask that an outdated contract has in this output, as long as it still matches. Its owner may have written it.
+fn keep_masks(new: &mut CausedOutput, outdated: &[CausedOutput]) {
+    let same = outdated
+        .iter()
+        .filter(|old| old.sample == new.sample && matches_masked(&old.output, &new.output));
+    let equal = |old: &&CausedOutput| {
+        old.content.iter().filter(|(name, value)| new.content.get(*name) == Some(value)).count()
+    };
+    let Some(old) = same.max_by_key(equal) else { return };
+    for (name, value) in &mut new.content {
+        let mask = old.content.get(name).filter(|pattern| has_mask(pattern));
+        if let Some(mask) =
+            mask.filter(|mask| read_value(mask, name, value, Known::default()).is_some())
+        {
+            value.clone_from(mask);
+        }
+    }
+}
+
+/// Returns the fields of each sample whose words no two inputs share, and that a program would not write by chance.
+///
+/// A generated input is the same in both runs except for its times, so these are the ids that its template plants.
+fn ids(runs: &[SerialRun; 2]) -> IndexMap<String, Vec<String>> {
+    let mut is_id: BTreeMap<&String, BTreeMap<&String, bool>> = BTreeMap::new();
+    let mut first_words = BTreeMap::new();
+    for run in runs {
+        let mut owners = BTreeMap::new();
+        for (work, input) in run.ledger.inputs.iter().enumerate() {
+            for word in input.slots().values().filter(|word| is_unmistakable(word)) {
+                let owner = owners.entry(word).or_insert(Some(work));
+                *owner = owner.filter(|owner| *owner == work);
+            }
+        }
+        for ((input, class), sample) in run.ledger.inputs.iter().zip(&run.classes).zip(&run.samples)
+        {
+            for (slot, word) in input.slots() {
+                let is_planted = match class {
+                    Class::Generated(..) => {
+                        *first_words.entry((class, slot)).or_insert(word) == word
+                    }
+                    _ => !is_time(word),
+                };
+                let is_unique = owners.get(word).is_some_and(Option::is_some);
+                *is_id.entry(sample).or_default().entry(slot).or_insert(true) &=
+                    is_planted && is_unique;
+            }
+        }
+    }
+    let samples = is_id.into_iter().map(|(sample, slots)| {
+        let slots = slots.into_iter().filter(|(_, is_id)| *is_id).map(|(slot, _)| slot.clone());
+        (sample.clone(), slots.collect::<Vec<_>>())
+    });
+    samples.filter(|(_, slots)| !slots.is_empty()).collect()
+}

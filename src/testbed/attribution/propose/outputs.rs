@@ -1,0 +1,501 @@
+//! Decides how one destination can be compared, and masks what differs between the runs.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use retrial_history::{Change, Field};
+use retrial_plan::CausedOutput;
+
+use super::{
+    hints::{LOG, LOOKUP},
+    templates::{Example, templates},
+};
+use crate::{
+    ids::{Work, has_digit},
+    items::{Fields, fields},
+    ledger::{DELETED, Write},
+    serial::{Class, Observed, SerialRun},
+    template::{Known, MASKED, bare_words, is_null, map_words, read, words},
+};
+
+const HAS_NO_ID: &str = "its outputs have no id of a record, and depend on timing. Put {uuid} or {id} into a field of the records that reaches it";
+const IS_NOT_GENERATED: &str =
+    "its input comes from a real program, and not every record causes the same outputs with its id";
+const DEPENDS_ON_ORDER: &str = "records with different keys overwrite one entry, so no final value is the right one. Let the key of the records select the entry";
+
+/// Why a destination cannot be compared.
+pub(super) enum Obstacle {
+    /// The runs disagree about whether an output of a record exists.
+    Disagreement(String),
+    Other(String),
+}
+
+impl From<&str> for Obstacle {
+    fn from(why: &str) -> Self {
+        Obstacle::Other(why.to_owned())
+    }
+}
+
+/// What is proposed for one destination.
+#[derive(Default)]
+pub(super) struct Proposed {
+    pub causes: Vec<CausedOutput>,
+    pub by_final_value: bool,
+    pub has_background: bool,
+    pub mask: Vec<String>,
+}
+
+/// The serial runs, for one destination.
+pub(super) struct Runs<'r> {
+    pub runs: &'r [SerialRun; 2],
+    pub name: &'r str,
+    pub hint: Option<&'static str>,
+    pub is_printed: bool,
+    pub backlog: &'r dyn Fn() -> &'r SerialRun,
+}
+
+/// The outputs of the first run, each with its counterpart in the second, and whether they follow a record.
+type Pairs<'o> = Vec<(&'o Observed<'o>, Option<&'o Observed<'o>>, bool)>;
+
+impl Runs<'_> {
+    /// `mask` has the fields that the scenario masks.
+    pub fn propose(&self, mask: Vec<String>) -> Result<Proposed, Obstacle> {
+        let by_final_value = self.runs.iter().all(|run| has_shared_entry(run, self.name));
+        let all = self.runs.each_ref().map(|run| run.observe(self.name, by_final_value, &mask));
+        let mut proposed = Proposed { by_final_value, mask, ..Proposed::default() };
+        let mut pairs =
+            if by_final_value { self.pair_entries(&all)? } else { self.pair_named(&all)? };
+        if !by_final_value && all.iter().flatten().any(|output| !output.is_named()) {
+            match self.pair_unnamed(&all, !pairs.is_empty()) {
+                Ok(Some(unnamed)) => pairs.extend(unnamed),
+                // A request that changes nothing, and has no id, carries no work of a record.
+                Err(obstacle) if self.hint != Some(LOOKUP) => return Err(obstacle),
+                _ => proposed.has_background = true,
+            }
+        }
+        let mut unstable = BTreeSet::new();
+        let mut examples: Vec<_> =
+            pairs.iter().map(|pair| self.example(pair, &all, &mut unstable)).collect();
+        self.mask_batches(&mut examples, &proposed.mask);
+        if !by_final_value {
+            self.share_masks(&mut examples);
+        }
+        for example in &mut examples {
+            example.masked.retain(|name, _| !unstable.contains(name));
+            example.fields.retain(|name, _| !unstable.contains(name));
+        }
+        proposed.mask.extend(unstable);
+        if by_final_value && self.depends_on_order(&examples) {
+            return Err(DEPENDS_ON_ORDER.into());
+        }
+        proposed.causes = templates(self.name, &self.runs[0], examples);
+        let is_irregular = |cause: &CausedOutput| cause.sample.is_none() || cause.times == Some(0);
+        if !self.is_generated() && (by_final_value || proposed.causes.iter().any(is_irregular)) {
+            return Err(IS_NOT_GENERATED.into());
+        }
+        Ok(proposed)
+    }
+
+    fn is_generated(&self) -> bool {
+        self.runs
+            .iter()
+            .flat_map(|run| &run.classes)
+            .all(|class| matches!(class, Class::Generated(..)))
+    }
+
+    /// Returns the outputs of each generated input in each run.
+    fn by_class<'o>(
+        &self,
+        all: &'o [Vec<Observed<'o>>; 2],
+        is_named: bool,
+    ) -> BTreeMap<&Class, [Vec<&'o Observed<'o>>; 2]> {
+        let mut by_class: BTreeMap<_, [Vec<_>; 2]> = BTreeMap::new();
+        for (index, (run, outputs)) in self.runs.iter().zip(all).enumerate() {
+            for output in outputs.iter().filter(|output| output.is_named() == is_named) {
+                by_class.entry(&run.classes[output.work]).or_default()[index].push(output);
+            }
+        }
+        by_class
+    }
+
+    fn pair_named<'o>(&self, all: &'o [Vec<Observed<'o>>; 2]) -> Result<Pairs<'o>, Obstacle> {
+        let mut pairs = Pairs::new();
+        for (class, [one, other]) in self.by_class(all, true) {
+            if let Class::Generated(source, number) = class {
+                if one.len() != other.len() {
+                    return Err(Obstacle::Disagreement(format!(
+                        "input {number} of {source} has {} outputs at {} in one serial run, and {} in the other",
+                        one.len(),
+                        self.name,
+                        other.len()
+                    )));
+                }
+                pairs.extend(pair(one, other, true));
+            } else {
+                // The records of a real producer differ between runs, so all that differs between any of them is masked.
+                pairs.extend(one.into_iter().map(|output| (output, None, true)));
+            }
+        }
+        Ok(pairs)
+    }
+
+    /// Returns `None` if no record causes the outputs without an id.
+    fn pair_unnamed<'o>(
+        &self,
+        all: &'o [Vec<Observed<'o>>; 2],
+        has_ids: bool,
+    ) -> Result<Option<Pairs<'o>>, Obstacle> {
+        let [one, other] = all
+            .each_ref()
+            .map(|all| all.iter().filter(|output| !output.is_named()).collect::<Vec<_>>());
+        let [first, second] = self.runs;
+        // A call that only the first record causes, whichever that is, is lazy initialisation, such as a login.
+        let is_lazy = first.classes.len() > 1
+            && one
+                .iter()
+                .chain(&other)
+                .all(|output| output.work == 0 && output.write.output.change == Change::Append)
+            && (first.classes.first() != second.classes.first() || !self.is_generated());
+        let is_log = self.is_printed || self.hint == Some(LOG);
+        if is_lazy || (is_log && has_ids) || self.runs.iter().any(|run| is_periodic(run, self.name))
+        {
+            return Ok(None);
+        } else if !self.is_generated() {
+            return Err(IS_NOT_GENERATED.into());
+        } else if one.len() != other.len() {
+            return Err(HAS_NO_ID.into());
+        }
+        let by_class = self.by_class(all, false);
+        let pairs = match by_class.values().all(|[one, other]| one.len() == other.len()) {
+            true => {
+                by_class.into_values().flat_map(|[one, other]| pair(one, other, true)).collect()
+            }
+            // Rounds send only a part of the records, and a proposed waiver must not prevent them.
+            false if self.hint.is_some() => return Err(HAS_NO_ID.into()),
+            false => pair(one, other, false),
+        };
+        // They may be one for each poll rather than one for each record.
+        let mut in_backlog = (self.backlog)().observe(self.name, false, &[]);
+        for (output, other, _) in &pairs {
+            let expected = masked(&output.item.fields, other.map(|other| &other.item.fields));
+            let expected = expected.into_iter().collect();
+            let is_equal = |found: &Observed<'_>| {
+                let mut fields = found.item.fields.clone();
+                fields.retain(|name, _| output.item.fields.contains_key(name));
+                !found.is_named() && read(&expected, &fields, Known::default()).is_some()
+            };
+            in_backlog.swap_remove(in_backlog.iter().position(is_equal).ok_or(HAS_NO_ID)?);
+        }
+        Ok(Some(pairs))
+    }
+
+    /// Pairs each value of an entry with the final value of its counterpart, since the runs differ in the order of writes.
+    fn pair_entries<'o>(&self, all: &'o [Vec<Observed<'o>>; 2]) -> Result<Pairs<'o>, Obstacle> {
+        let entries = |index: usize| {
+            let entries = all[index].chunk_by(|one, other| {
+                one.entry.as_ref().map(|it| it.0) == other.entry.as_ref().map(|it| it.0)
+            });
+            let described = entries.map(|versions| {
+                let writers: BTreeSet<_> = versions
+                    .iter()
+                    .map(|version| &self.runs[index].classes[version.work])
+                    .collect();
+                let exists = |version: &&Observed<'_>| !version.item.fields.contains_key(DELETED);
+                let last = versions.iter().rfind(exists).unwrap_or(&versions[0]);
+                (versions, versions.last().filter(exists).is_some(), writers, last)
+            });
+            described.collect::<Vec<_>>()
+        };
+        let (one, mut others) = (entries(0), entries(1));
+        if one.iter().filter(|entry| entry.1).count()
+            != others.iter().filter(|entry| entry.1).count()
+        {
+            return Err("two serial runs left a different number of entries".into());
+        }
+        let mut pairs = Pairs::new();
+        for (versions, exists, writers, last) in one {
+            // Keys may be generated, so entries are paired by the records that wrote them, and by their values.
+            let alike = (0..others.len()).filter(|at| others[*at].1 == exists);
+            let best =
+                alike.max_by_key(|at| (others[*at].2 == writers, similarity(last, others[*at].3)));
+            let other = best.map(|at| others.swap_remove(at));
+            let counterpart = other.as_ref().map(|other| other.3);
+            let stable = masked(&last.item.fields, counterpart.map(|other| &other.item.fields))
+                .into_iter()
+                .collect();
+            let is_constant = versions
+                .iter()
+                .all(|version| read(&stable, &version.item.fields, Known::default()).is_some());
+            // The runs differ in pace and order, so a timer or a count would have had other records in hand.
+            let follows_records = is_constant || other.is_none_or(|other| other.2 == writers);
+            if !follows_records && self.hint.is_some() {
+                return Err(HAS_NO_ID.into());
+            }
+            pairs.extend(versions.iter().map(|version| (version, counterpart, follows_records)));
+        }
+        Ok(pairs)
+    }
+
+    /// Masks what differs from the counterpart. Adds the fields that are null or absent in only one run to `unstable`, and
+    /// the headers that differ.
+    fn example<'o>(
+        &self,
+        &(output, other, follows_record): &(&'o Observed<'o>, Option<&'o Observed<'o>>, bool),
+        all: &'o [Vec<Observed<'o>>; 2],
+        unstable: &mut BTreeSet<String>,
+    ) -> Example<'o> {
+        let index = |version: &Observed<'_>| version.entry.as_ref().map(|entry| entry.0);
+        let is_last = |version: &&Observed<'_>| {
+            index(version) == index(output) && !version.item.fields.contains_key(DELETED)
+        };
+        let own =
+            output.entry.as_ref().and_then(|_| all[0].iter().rfind(is_last)).unwrap_or(output);
+        let other = other.filter(|other| {
+            other.item.named.len() < 2 && own.item.named.len() < 2 || output.entry.is_some()
+        });
+        let mut marks = masked(&own.item.fields, other.map(|other| &other.item.fields));
+        if let Some(other) = other {
+            let (ours, theirs) = (&own.item, &other.item);
+            let is_unstable =
+                |name: &&String| match (ours.fields.get(*name), theirs.fields.get(*name)) {
+                    (Some(one), Some(other)) => is_null(one) != is_null(other),
+                    _ => !has_digit(name) && *name != DELETED,
+                };
+            unstable.extend(
+                ours.fields.keys().chain(theirs.fields.keys()).filter(is_unstable).cloned(),
+            );
+            let headers = ours
+                .headers
+                .iter()
+                .filter(|(name, value)| theirs.headers.get(*name) != Some(value));
+            unstable.extend(
+                headers
+                    .filter(|_| output.is_named() && theirs.is_alone)
+                    .map(|(name, _)| name.clone()),
+            );
+        }
+        // An earlier value of an entry is masked where its last one is.
+        let masked = output.item.fields.iter().map(|(name, value)| {
+            let (mark, count) = (marks.remove(name).unwrap_or_default(), words(value).len());
+            let value = match words(&mark) {
+                marks if !marks.contains(&MASKED) || is_null(value) => value.clone(),
+                marks if marks.len() != count => MASKED.to_owned(),
+                marks => map_words(value, |at, word| {
+                    if marks[at] == MASKED { MASKED } else { word }.to_owned()
+                }),
+            };
+            (name.clone(), value)
+        });
+        Example {
+            masked: masked.collect(),
+            fields: output.item.fields.clone(),
+            other: other.map(|other| &other.item.fields),
+            observed: output,
+            follows_record,
+        }
+    }
+
+    /// Masks in each output what is masked in another of its sample with the same fields. A random value with few choices is
+    /// often equal in both runs.
+    fn share_masks(&self, examples: &mut [Example<'_>]) {
+        let layout = |example: &Example<'_>| {
+            let counts =
+                example.fields.iter().map(|(name, value)| (name.clone(), words(value).len()));
+            (&self.runs[0].samples[example.observed.work], Vec::from_iter(counts))
+        };
+        let mut shared: BTreeMap<_, BTreeSet<(String, usize)>> = BTreeMap::new();
+        for example in &*examples {
+            let masked = example.masked.iter().flat_map(|(name, value)| {
+                let positions =
+                    words(value).into_iter().enumerate().filter(|(_, word)| *word == MASKED);
+                positions.map(|(at, _)| (name.clone(), at))
+            });
+            shared.entry(layout(example)).or_default().extend(masked);
+        }
+        for example in examples {
+            let masks = &shared[&layout(example)];
+            for (name, value) in example.masked.iter_mut().filter(|(_, value)| !is_null(value)) {
+                *value = map_words(value, |at, word| {
+                    if masks.contains(&(name.clone(), at)) { MASKED } else { word }.to_owned()
+                });
+            }
+        }
+    }
+
+    /// Masks the numbers that describe a batch, such as its size. A run with a backlog shows which those are.
+    fn mask_batches(&self, examples: &mut [Example<'_>], mask: &[String]) {
+        let may_describe_batch = |example: &Example<'_>| {
+            let item = &example.observed.item;
+            let mut fields = example
+                .masked
+                .iter()
+                .map(|(name, value)| (item.envelope.contains(name), words(value)));
+            example.observed.is_named()
+                && fields.any(|(is_envelope, words)| {
+                    words.iter().any(|word| {
+                        (is_envelope && has_digit(word))
+                            || (words.len() > 1 && word.parse::<f64>().is_ok())
+                    })
+                })
+        };
+        if self.hint.is_some() || !examples.iter().any(may_describe_batch) {
+            return;
+        }
+        let backlog = (self.backlog)();
+        let batches = backlog.observe(self.name, false, mask);
+        for example in examples.iter_mut().filter(|example| example.observed.is_named()) {
+            let (item, class) =
+                (&example.observed.item, &self.runs[0].classes[example.observed.work]);
+            let same = batches
+                .iter()
+                .filter(|batch| batch.is_named() && backlog.classes[batch.work] == *class);
+            let Some(batch) = same.max_by_key(|batch| similarity(example.observed, batch)) else {
+                continue;
+            };
+            let present: BTreeSet<_> = bare_words(batch.item.fields.values()).collect();
+            for (name, value) in &mut example.masked {
+                if batch.item.named.len() > 1 {
+                    let is_absent = |word: &str| {
+                        !bare_words([&word.to_owned()]).all(|word| present.contains(word))
+                    };
+                    *value = map_words(value, |_, word| {
+                        if is_absent(word) { MASKED } else { word }.to_owned()
+                    });
+                } else if item.envelope.contains(name)
+                    && !batch.item.is_alone
+                    && batch.item.fields.get(name) != item.fields.get(name)
+                {
+                    *value = MASKED.to_owned();
+                }
+            }
+        }
+    }
+
+    /// True if several records write an entry, and all that changes in it is masked and comes from the latest of them.
+    fn depends_on_order(&self, examples: &[Example<'_>]) -> bool {
+        let entry = |example: &Example<'_>| example.observed.entry.as_ref().map(|entry| entry.0);
+        examples.chunk_by(|one, other| entry(one) == entry(other)).any(|versions| {
+            let is_copied = |name: &String| {
+                versions.iter().all(|version| {
+                    let input = self.runs[0].ledger.inputs[version.observed.work].slots();
+                    version
+                        .fields
+                        .get(name)
+                        .is_some_and(|value| input.values().any(|word| word == value))
+                })
+            };
+            versions.len() > 1
+                && versions.iter().all(|version| version.masked == versions[0].masked)
+                && versions[0].masked.iter().any(|(name, value)| value == MASKED && is_copied(name))
+        })
+    }
+}
+
+/// Returns the fields with `{*}` for each word that is another in the counterpart.
+fn masked(fields: &Fields, other: Option<&Fields>) -> Fields {
+    let masked = fields.iter().map(|(name, value)| {
+        let value = match other.map(|other| other.get(name).map(|other| words(other))) {
+            None => value.clone(),
+            Some(Some(others)) if others == words(value) => value.clone(),
+            // The elements of a list are sorted, so a masked one has no place.
+            Some(Some(others))
+                if others.len() == words(value).len() && !value.contains(crate::items::LIST) =>
+            {
+                map_words(value, |at, word| {
+                    if others[at] == word { word } else { MASKED }.to_owned()
+                })
+            }
+            Some(_) => MASKED.to_owned(),
+        };
+        (name.clone(), value)
+    });
+    masked.collect()
+}
+
+/// Returns the number of words that are equal in both.
+fn similarity(one: &Observed<'_>, other: &Observed<'_>) -> usize {
+    let fields = one
+        .item
+        .fields
+        .iter()
+        .filter_map(|(name, value)| Some((value, other.item.fields.get(name)?)));
+    fields
+        .map(|(one, other)| {
+            words(one).into_iter().zip(words(other)).filter(|(one, other)| one == other).count()
+        })
+        .sum()
+}
+
+/// Pairs each output with the most similar of the others.
+fn pair<'o>(
+    one: Vec<&'o Observed<'o>>,
+    mut others: Vec<&'o Observed<'o>>,
+    follows_record: bool,
+) -> Pairs<'o> {
+    let pairs = one.into_iter().map(|output| {
+        let equal = others.iter().position(|other| other.item.fields == output.item.fields);
+        let best = equal
+            .or_else(|| (0..others.len()).rev().max_by_key(|at| similarity(output, others[*at])));
+        (output, best.map(|at| others.remove(at)), follows_record)
+    });
+    pairs.collect()
+}
+
+/// True if the final value of some entry is the work of more than one record. Whether a write to a topic counts is known
+/// only at the end, so a compacted topic is always judged by its state.
+fn has_shared_entry(run: &SerialRun, name: &str) -> bool {
+    let key = |work: Work| {
+        run.ledger.inputs[work]
+            .content
+            .fields
+            .iter()
+            .find(|field| field.name.starts_with(Field::KEY))
+    };
+    let entries = run.ledger.entries(name);
+    entries.iter().filter(|writes| writes[0].output.change.key().is_some()).any(|writes| {
+        let first = run.causes(writes[0]);
+        let is_by_other = |write: &&Write| match (&write.output.change, write.during) {
+            _ if write.is_bare_removal()
+                && !run.ledger.named_in(&write.output.content).is_empty() =>
+            {
+                false
+            }
+            // The relay of an outbox removes a row while any record is in hand, whereas a tombstone has the same key.
+            (Change::Delete(_), Some(work)) => {
+                !first.contains(&work)
+                    && key(work).is_some()
+                    && first.iter().all(|own| key(*own) == key(work))
+            }
+            _ => run.causes(write) != first,
+        };
+        writes[0].output.record.is_some() || writes[1..].iter().any(is_by_other)
+    })
+}
+
+/// True if a timer causes the writes without an id, and no record: they go on without input, at about the same rate, and what
+/// is constant in them then is the same while there is input.
+fn is_periodic(run: &SerialRun, name: &str) -> bool {
+    let [first, last, end] = run.times;
+    let writes = run
+        .ledger
+        .writes_to(name)
+        .filter(|write| run.ledger.named_in(&write.output.content).is_empty());
+    let (times, contents): (Vec<u64>, Vec<_>) =
+        writes.map(|write| (write.at, fields(write.output.content.fields.iter()))).unzip();
+    let count =
+        |from: u64, to: u64| times.iter().filter(|at| (from..to).contains(at)).count() as u64;
+    // The first third of the idle time may still have work, and a delayed flush is in only one of the others.
+    let third = (end - last) / 3;
+    let idle = [count(last + third, end - third), count(end - third, end)];
+    let [busy, quiet] =
+        [first, last + third].map(|from| &contents[times.partition_point(|at| *at < from)..]);
+    let is_constant =
+        |all: &[Fields], name| all.iter().all(|fields| fields.get(name) == all[0].get(name));
+    // An empty batch lacks the fields of a full one.
+    let follows_input = busy
+        .iter()
+        .flat_map(Fields::keys)
+        .any(|name| is_constant(quiet, name) && !is_constant(busy, name));
+    !follows_input
+        && !idle.contains(&0)
+        && count(first, last) <= (idle[0].max(idle[1]) + 1) * (last - first) / third + idle[0]
+}

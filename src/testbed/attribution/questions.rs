@@ -1,0 +1,213 @@
+//! Finds what would be a violation, had the judge not followed a proposal. A proposal that changed nothing is no question.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use retrial_history::{Deviation, EventId, OutputSetup, Question, Standing};
+use retrial_plan::Untested;
+
+use crate::{
+    ids::Work,
+    judge::Judge,
+    ledger::{Assumption, Origin},
+    terms::Destination,
+    totals::FinalLogs,
+};
+
+/// A question, with the event that shows it.
+pub(crate) type Asked = (Option<EventId>, Question);
+
+/// The questions about one trial.
+pub(crate) struct Questions<'q> {
+    judge: &'q Judge<'q>,
+    of: &'q Arc<str>,
+    logs: &'q dyn FinalLogs,
+    /// How often each input has each effect at the end, without any assumption.
+    certain: BTreeMap<(Work, usize), usize>,
+    /// The assumptions under which it has further ones, each with its write.
+    assumed: Vec<(EventId, &'q Assumption)>,
+}
+
+impl<'q> Questions<'q> {
+    pub fn new(judge: &'q Judge<'q>, of: &'q Arc<str>, logs: &'q dyn FinalLogs) -> Self {
+        let (mut certain, mut assumed) = (BTreeMap::new(), Vec::new());
+        for write in &judge.ledger.writes {
+            let copies = write.output.record.as_ref().map_or(1, |record| logs.copies(record));
+            for credit in write.credits.iter().filter(|_| copies > 0) {
+                let key = (credit.work, credit.effect);
+                match write.assumptions.iter().find(|assumed| (assumed.work, assumed.effect) == key)
+                {
+                    Some(assumption) => assumed.push((write.event, assumption)),
+                    None => *certain.entry(key).or_default() += copies,
+                }
+            }
+        }
+        Questions { judge, of, logs, certain, assumed }
+    }
+
+    pub fn all(&self) -> Vec<Asked> {
+        let works = 0..self.judge.ledger.inputs.len();
+        let of_inputs =
+            works.flat_map(|work| self.of_waivers(work).into_iter().chain(self.of_rejection(work)));
+        self.of_assumptions().chain(of_inputs).chain(self.of_serial_run()).collect()
+    }
+
+    fn count(&self, work: Work, effect: usize) -> usize {
+        self.certain.get(&(work, effect)).copied().unwrap_or(0)
+    }
+
+    fn is_assumed(&self, work: Work, effect: usize) -> bool {
+        self.assumed.iter().any(|(_, assumed)| (assumed.work, assumed.effect) == (work, effect))
+    }
+
+    /// Returns the destinations at which an input lacks one of these effects, or has a share in a total.
+    fn lacking(
+        &self,
+        work: Work,
+        is_wanted: impl Fn(usize) -> bool,
+        with_totals: bool,
+    ) -> Vec<Arc<str>> {
+        let class = self.judge.class(work);
+        let lacking = self.judge.terms.required().filter(|destination| {
+            destination
+                .effects(&class)
+                .any(|effect| is_wanted(effect) && self.count(work, effect) == 0)
+                || (with_totals && destination.has_totals())
+        });
+        lacking.map(|destination| destination.name.clone()).collect()
+    }
+
+    fn ask(
+        &self,
+        about: Deviation,
+        outputs: Vec<Arc<str>>,
+        what: String,
+        answer: String,
+    ) -> Question {
+        Question { of: self.of.clone(), about: Some(about), outputs, what, answer }
+    }
+
+    fn of_assumptions(&self) -> impl Iterator<Item = Asked> {
+        let Judge { terms, ledger, .. } = self.judge;
+        self.assumed.iter().filter_map(|(event, Assumption { work, effect, how, answer })| {
+            let is_whole = *effect == terms.alternative();
+            let lacking = self.lacking(*work, |owed| is_whole || owed == *effect, is_whole);
+            let owed = terms.owed(&self.judge.class(*work));
+            let is_incomplete =
+                is_whole && owed.iter().any(|effect| self.count(*work, *effect) == 0);
+            let is_excused = self.count(*work, terms.alternative()) > 0 || ledger.is_waived(*work);
+            if is_excused || (lacking.is_empty() && !is_incomplete) {
+                return None;
+            }
+            let at = if lacking.is_empty() {
+                "its effect".into()
+            } else {
+                format!("its usual output at {}", lacking.join(" and "))
+            };
+            let what = format!("{} lacks {at}. Instead, {how}", ledger.inputs[*work]);
+            Some((Some(*event), self.ask(Deviation::Shortfall, lacking, what, answer.clone())))
+        })
+    }
+
+    /// True if an input has all of its required outputs. Otherwise it is lost or diverted anyway.
+    fn is_complete(&self, work: Work) -> bool {
+        let (input, class) = (&self.judge.ledger.inputs[work], self.judge.class(work));
+        let owed = self.judge.terms.owed(&class);
+        let is_due = match &input.origin {
+            Origin::Numbered(..) if input.receipts.is_empty() => {
+                input.is_accepted || !owed.is_empty()
+            }
+            Origin::Numbered(source, number) => {
+                !owed.is_empty() || self.logs.is_required(self.of, source, *number)
+            }
+            Origin::Placed(..) => true,
+        };
+        is_due
+            && !self.judge.ledger.is_waived(work)
+            && input.diverted_to.is_none()
+            && owed
+                .iter()
+                .all(|effect| self.count(work, *effect) > 0 || self.is_assumed(work, *effect))
+    }
+
+    /// Asks about the outputs with a proposed waiver that a complete input lacks, or has twice.
+    pub fn of_waivers(&self, work: Work) -> Vec<Asked> {
+        let (input, class) = (&self.judge.ledger.inputs[work], self.judge.class(work));
+        let mut all = Vec::new();
+        for destination in self.judge.terms.destinations.values() {
+            let Some(reason) = destination.asked.as_ref().filter(|_| self.is_complete(work)) else {
+                continue;
+            };
+            let counts = || destination.effects(&class).map(|effect| self.count(work, effect));
+            let missing =
+                counts().any(|count| count == 0).then_some((Deviation::Shortfall, "never reached"));
+            let repeated =
+                counts().any(|count| count > 1).then_some((Deviation::Excess, "was repeated at"));
+            for (about, verb) in missing.into_iter().chain(repeated) {
+                let what = format!("{input} {verb} {}", destination.name);
+                all.push((
+                    Some(input.event),
+                    waiver_question(self.of, destination, reason, about, &what),
+                ));
+            }
+        }
+        all
+    }
+
+    /// Asks about the further outputs that an input lacks, after a service has rejected one of them for good.
+    fn of_rejection(&self, work: Work) -> Option<Asked> {
+        let input = &self.judge.ledger.inputs[work];
+        let (by, rejected) = input.rejection.as_ref()?;
+        let name = Untested::Rejection(by).to_string();
+        let lacking = self.lacking(work, |effect| !rejected.contains(&effect), false);
+        let alternative = self.judge.terms.alternative();
+        let is_excused = self.judge.terms.setup.contract.waiver(&name).is_some()
+            || self.count(work, alternative) > 0
+            || self.is_assumed(work, alternative);
+        if is_excused || lacking.is_empty() {
+            return None;
+        }
+        let what = format!(
+            "{by} rejected {input} for good, and it lacks an output at {} too",
+            lacking.join(" and ")
+        );
+        let answer = Question::waiver(&name, "the record's other work depends on this call");
+        Some((Some(input.event), self.ask(Deviation::Shortfall, lacking, what, answer)))
+    }
+
+    /// Asks about the outputs that cannot be compared, and those that equal records do not all cause.
+    fn of_serial_run(&self) -> Vec<Asked> {
+        let terms = self.judge.terms;
+        let unjudged = terms.setup.outputs.iter().filter_map(|OutputSetup { name, standing }| {
+            let Standing::NotJudged(why) = standing else { return None };
+            Some(Question { outputs: vec![name.clone()], ..Question::untested(self.of, name, why) })
+        });
+        let gaps = terms.required().filter_map(|destination| {
+            let (name, (fewer, all)) = (Untested::Gaps(&destination.name).to_string(), destination.gaps?);
+            let what = format!(
+                "even without faults, {fewer} of {all} records that differ only in their ids cause fewer outputs at {}",
+                destination.name
+            );
+            let answer = Question::waiver(&name, "it depends on the record's id");
+            let question = self.ask(Deviation::Shortfall, vec![destination.name.clone()], what, answer);
+            terms.setup.contract.waiver(&name).is_none().then_some(question)
+        });
+        unjudged.chain(gaps).map(|question| (None, question)).collect()
+    }
+}
+
+/// Returns the question about a destination whose waiver is proposed for this reason.
+pub(crate) fn waiver_question(
+    of: &Arc<str>,
+    destination: &Destination,
+    reason: &str,
+    about: Deviation,
+    what: &str,
+) -> Question {
+    Question {
+        of: of.clone(),
+        about: Some(about),
+        outputs: vec![destination.name.clone()],
+        what: format!("{what}, which looks like {reason}"),
+        answer: Question::waiver(&destination.name, reason),
+    }
+}

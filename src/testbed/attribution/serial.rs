@@ -1,0 +1,235 @@
+//! What one group or caller received and caused in a serial run: one member, one record at a time, and no faults.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use retrial_history::{Change, History, Medium, Output, ProgramEvent, Source};
+use retrial_plan::{ContractPlan, Plan};
+
+use crate::{
+    ids::{Ids, Work},
+    items::{Fields, Item},
+    ledger::{DELETED, Given, Ledger, Origin, Write},
+};
+
+/// The inputs that owe the same.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(crate) enum Class {
+    /// The record of a simulated producer, or the request, with this number. It is the same in every trial.
+    Generated(Arc<str>, u64),
+    /// One that is made from this sample beyond the planned number. No serial run has it.
+    Extra(Arc<str>, u64),
+    /// Any other record of this topic. Those differ between trials, so they owe only what all of them cause.
+    Other(Arc<str>),
+}
+
+/// Returns the number of inputs and of samples of a simulated producer or a caller.
+fn sizes(plan: &Plan, source: &str) -> Option<(u64, u64)> {
+    let producer = plan.producers.get(source).filter(|producer| !producer.is_program());
+    let producer =
+        producer.map(|producer| (producer.records, producer.samples.len().max(1) as u64));
+    producer.or_else(|| Some((plan.callers.get(source)?.requests, 1)))
+}
+
+impl Class {
+    pub fn of(input: &Given, plan: &Plan) -> Class {
+        if let Origin::Numbered(source, number) = &input.origin
+            && let Some((planned, _)) = sizes(plan, source)
+        {
+            let class = Class::Generated(source.clone(), *number);
+            return if *number < planned { class } else { class.extra(plan) };
+        }
+        Class::Other(input.topic().cloned().unwrap_or_default())
+    }
+
+    /// Returns the class of the further inputs that are made from the same sample.
+    pub fn extra(&self, plan: &Plan) -> Class {
+        match self {
+            Class::Generated(source, number) => Class::Extra(
+                source.clone(),
+                number % sizes(plan, source).map_or(1, |sizes| sizes.1),
+            ),
+            other => other.clone(),
+        }
+    }
+
+    /// Returns the name of its sample in a contract.
+    pub fn sample(&self, plan: &Plan) -> String {
+        match self.extra(plan) {
+            Class::Extra(source, index)
+                if sizes(plan, &source).is_some_and(|sizes| sizes.1 > 1) =>
+            {
+                format!("{source}#{}", index + 1)
+            }
+            Class::Extra(source, _) | Class::Generated(source, _) => source.to_string(),
+            Class::Other(topic) => format!("topic {topic}"),
+        }
+    }
+}
+
+/// The inputs and writes of a group or a caller in a trial without faults.
+pub struct SerialRun {
+    pub(crate) ledger: Ledger,
+    /// The class of each input, and the name of its sample.
+    pub(crate) classes: Vec<Class>,
+    pub(crate) samples: Vec<String>,
+    /// The topics that any consumer in the program subscribes to.
+    pub(crate) reads: BTreeSet<Arc<str>>,
+    /// The virtual times of the first input, of the last, and of the end, in nanoseconds.
+    pub(crate) times: [u64; 3],
+}
+
+/// One output of one input of a serial run.
+pub(crate) struct Observed<'r> {
+    pub write: &'r Write,
+    /// The input whose id it has, or else the one that was being processed.
+    pub work: Work,
+    pub item: Item,
+    /// For an entry that is compared by its final value, its index and its fields before this input.
+    pub entry: Option<(usize, Fields)>,
+}
+
+impl Observed<'_> {
+    /// True if it is attributed by an id.
+    pub fn is_named(&self) -> bool {
+        self.entry.is_none() && !self.item.named.is_empty()
+    }
+}
+
+impl SerialRun {
+    /// Reads the run of a group or a caller from a history. It knows no ids yet.
+    pub fn of(history: &History, plan: &Plan, name: &str) -> Self {
+        let group = history.setup.groups.get(name);
+        let is_own = |machine: &Arc<str>| match group {
+            Some(group) => group.members.contains(machine),
+            None => !plan.has_sink_at(machine),
+        };
+        let (mut ledger, mut inputs) = (Ledger::default(), Vec::new());
+        for event in &history.events {
+            match event.kind.program() {
+                Some(ProgramEvent::Input(input)) if is_own(&event.node) => {
+                    match (&input.source, group) {
+                        (Source::Record(delivery), Some(group))
+                            if group.topics.contains(&delivery.partition.topic.0)
+                                && delivery
+                                    .record
+                                    .as_ref()
+                                    .is_none_or(|id| !ledger.sent.contains_key(id)) =>
+                        {
+                            let work =
+                                ledger.add_input(Origin::of(delivery), event.id, &input.content);
+                            ledger.add_receipt(work, &event.node, delivery);
+                        }
+                        (Source::Request(number), None) => {
+                            let origin = Origin::Numbered(event.node.clone(), *number);
+                            ledger.add_input(origin, event.id, &input.content);
+                        }
+                        _ => continue,
+                    }
+                    inputs.push(event.at);
+                }
+                Some(ProgramEvent::Output(output)) if output.medium != Medium::View => {
+                    let is_of_store =
+                        matches!(output.change, Change::Unknown(_)) && plan.has_sink_at(&output.by);
+                    if is_of_store || is_own(&output.by) {
+                        ledger.add_write(event, output);
+                    }
+                }
+                _ => {}
+            }
+        }
+        let is_inside = |client: &Arc<str>| {
+            let machine = client.split('+').next();
+            group.is_some_and(|group| group.members.iter().any(|member| machine == Some(member)))
+        };
+        let groups =
+            history.setup.groups.values().filter(|group| group.members.iter().any(is_inside));
+        let classes: Vec<_> = ledger.inputs.iter().map(|input| Class::of(input, plan)).collect();
+        let end = history.events.last().map(|event| &event.at);
+        SerialRun {
+            samples: classes.iter().map(|class| class.sample(plan)).collect(),
+            classes,
+            reads: groups.flat_map(|group| group.topics.clone()).collect(),
+            times: [inputs.first(), inputs.last(), end].map(|at| at.copied().unwrap_or(0)),
+            ledger,
+        }
+    }
+
+    /// Takes the ids of its inputs from the fields that a contract names.
+    pub(crate) fn identify(&mut self, contract: &ContractPlan) {
+        self.ledger.ids = Ids::default();
+        for (work, sample) in self.samples.iter().enumerate() {
+            self.ledger.identify(work, contract.ids.get(sample).map_or(&[], Vec::as_slice));
+        }
+    }
+
+    pub(crate) fn destinations(&self) -> BTreeSet<&Arc<str>> {
+        self.ledger.writes.iter().map(|write| &write.output.destination).collect()
+    }
+
+    /// Returns the inputs that a write is for: those that it names, or else the one that was being processed.
+    pub(crate) fn causes(&self, write: &Write) -> BTreeSet<Work> {
+        let named = self.ledger.named_in(&write.output.content);
+        if named.is_empty() { write.during.into_iter().collect() } else { named }
+    }
+
+    /// Returns why the writes to a destination cannot be compared, if one of them cannot be read.
+    pub(crate) fn unreadable(&self, name: &str) -> Option<String> {
+        let mut writes = self.ledger.writes_to(name).filter(|write| write.during.is_some());
+        writes.find_map(|write| match &*write.output {
+            Output { change: Change::Unknown(why), .. } => Some(why.to_string()),
+            Output { change: Change::Rejected(error), medium, .. } if *medium != Medium::Query => {
+                Some(format!("{error}, even without faults"))
+            }
+            output if output.content.is_truncated => {
+                Some("an output is too large to be read whole".into())
+            }
+            _ => None,
+        })
+    }
+
+    /// Returns what its inputs have left at a destination, without the masked fields. With `by_final_value`, that is the
+    /// last value of each entry after each input, and otherwise what still exists at the end.
+    pub(crate) fn observe(
+        &self,
+        name: &str,
+        by_final_value: bool,
+        mask: &[String],
+    ) -> Vec<Observed<'_>> {
+        let (ledger, mut all) = (&self.ledger, Vec::new());
+        let writes = ledger.writes.iter().filter(|write| *write.output.destination == *name);
+        let named = |write: &Write| ledger.named_in(&write.output.content);
+        let remains = |write: &&Write| {
+            write
+                .next
+                .map(|next| &ledger.writes[next])
+                .is_none_or(|next| next.is_bare_removal() && named(next) != named(write))
+        };
+        for write in writes.filter(|write| !by_final_value && remains(write)) {
+            let Some(during) = write.during else { continue };
+            for item in write.items(&ledger.ids, false, mask) {
+                let works = item.named.iter().map(|(work, _)| *work);
+                let works = works.chain(item.named.is_empty().then_some(during));
+                all.extend(works.map(|work| Observed {
+                    write,
+                    work,
+                    item: item.clone(),
+                    entry: None,
+                }));
+            }
+        }
+        let entries = if by_final_value { ledger.entries(name) } else { Vec::new() };
+        for (index, writes) in entries.into_iter().enumerate() {
+            let mut previous = Fields::new();
+            for same in writes.chunk_by(|one, other| one.during == other.during) {
+                let write = same[same.len() - 1];
+                let item = write.items(&ledger.ids, true, mask).pop().unwrap_or_else(|| Item {
+                    fields: [(DELETED.to_owned(), true.to_string())].into(),
+                    ..Item::default()
+                });
+                let entry = Some((index, std::mem::replace(&mut previous, item.fields.clone())));
+                all.extend(write.during.map(|work| Observed { write, work, item, entry }));
+            }
+        }
+        all
+    }
+}

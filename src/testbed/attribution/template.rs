@@ -1,0 +1,201 @@
+//! Compares the fields of an output with the content that a contract gives it, word by word.
+
+use indexmap::IndexMap;
+use retrial_plan::{longest_match, shortened};
+
+use crate::{ids::Slots, items::Fields};
+
+/// The `content` of an output in a contract.
+pub(crate) type Template = IndexMap<String, String>;
+
+/// The placeholder of a masked value.
+pub(crate) const MASKED: &str = "{*}";
+/// The placeholder of a value that is taken from the serial run.
+pub(crate) const SERIAL: &str = "{serial}";
+
+/// What the placeholders of a template stand for. One whose value is not known here matches any word, and keeps it.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Known<'k> {
+    /// The words of the record.
+    pub input: Option<&'k Slots>,
+    /// The fields of the entry before that record; empty if it did not exist.
+    pub previous: Option<&'k Fields>,
+}
+
+fn is_separator(character: char) -> bool {
+    character.is_whitespace() || ",;|/&?=()[]\"'\\".contains(character)
+}
+
+/// Splits a value into the words that are compared.
+pub(crate) fn words(text: &str) -> Vec<&str> {
+    text.split(is_separator).filter(|word| !word.is_empty()).collect()
+}
+
+/// Replaces each word, given its position, and keeps what is between them.
+pub(crate) fn map_words(text: &str, mut replace: impl FnMut(usize, &str) -> String) -> String {
+    let (mut mapped, mut position) = (String::new(), 0);
+    for piece in text.split_inclusive(is_separator) {
+        let word = piece.trim_end_matches(is_separator);
+        if !word.is_empty() {
+            mapped += &replace(position, word);
+            position += 1;
+        }
+        mapped += &piece[word.len()..];
+    }
+    mapped
+}
+
+pub(crate) fn is_null(value: &str) -> bool {
+    matches!(words(value)[..], [] | ["null"])
+}
+
+/// Returns the value of a field that is one number.
+pub(crate) fn number(fields: &Fields, name: &str) -> Option<f64> {
+    fields.get(name)?.parse().ok().filter(|number: &f64| number.is_finite())
+}
+
+/// Returns the difference of two numbers in millionths, which hides the rounding errors of a sum.
+pub(crate) fn increment(from: f64, to: f64) -> i64 {
+    ((to - from) * 1e6).round() as i64
+}
+
+/// Returns the fields as they are compared, with `{*}` for each masked word; `None` unless they match the template.
+pub(crate) fn read(template: &Template, fields: &Fields, known: Known<'_>) -> Option<Fields> {
+    if template.keys().any(|name| !name.contains('*') && !fields.contains_key(name)) {
+        return None;
+    }
+    let mut compared = Fields::new();
+    for (name, value) in fields {
+        match template.get(name) {
+            Some(pattern) => {
+                _ = compared.insert(name.clone(), read_value(pattern, name, value, known)?)
+            }
+            // A generated name is masked together with its value.
+            None if longest_match(template, name)?.1 == MASKED => {}
+            None => {
+                let pattern = longest_match(template, name)?.1;
+                compared.insert(name.clone(), read_value(pattern, name, value, known)?);
+            }
+        }
+    }
+    Some(compared)
+}
+
+/// Like [`read`], for one field.
+pub(crate) fn read_value(
+    pattern: &str,
+    name: &str,
+    value: &str,
+    known: Known<'_>,
+) -> Option<String> {
+    let actual = words(value);
+    match pattern {
+        MASKED => return (!is_null(value)).then(|| MASKED.to_owned()),
+        SERIAL => return Some(actual.join(" ")),
+        _ => {}
+    }
+    let expected = Some(words(pattern)).filter(|expected| expected.len() == actual.len())?;
+    let pairs = expected.into_iter().zip(actual);
+    let compared = pairs.map(|(expected, actual)| read_word(expected, name, actual, known));
+    Some(compared.collect::<Option<Vec<_>>>()?.join(" "))
+}
+
+fn read_word<'w>(pattern: &str, name: &str, word: &'w str, known: Known<'_>) -> Option<&'w str> {
+    let inside = |start| pattern.strip_prefix(start)?.strip_suffix('}');
+    if pattern == MASKED {
+        return (word != "null").then_some(MASKED);
+    } else if let Some(choices) = inside("{any:") {
+        return choices.split(':').any(|choice| choice == word).then_some(MASKED);
+    }
+    let is_match = if pattern == word || pattern == SERIAL {
+        true
+    } else if let Some(step) = inside("{+").and_then(|step| step.parse::<f64>().ok()) {
+        known.previous.is_none_or(|previous| {
+            let before = number(previous, name).unwrap_or(0.0);
+            word.parse().is_ok_and(|after| increment(before, after) == increment(0.0, step))
+        })
+    } else {
+        known.input.map_or(has_placeholder(pattern), |input| fill(pattern, input) == word)
+    };
+    is_match.then_some(word)
+}
+
+/// True if a pattern matches other words than those of the serial run.
+pub(crate) fn has_mask(pattern: &str) -> bool {
+    pattern.contains(MASKED) || pattern.contains("{any:")
+}
+
+pub(crate) fn has_placeholder(text: &str) -> bool {
+    text.split_once('{').is_some_and(|(_, rest)| rest.contains('}'))
+}
+
+/// Replaces the placeholders that name a field of the record.
+pub(crate) fn fill(pattern: &str, input: &Slots) -> String {
+    let mut pieces = pattern.split('{');
+    let head = pieces.next().unwrap_or_default().to_owned();
+    pieces.fold(head, |text, piece| {
+        match piece.split_once('}').and_then(|(name, rest)| Some((input.get(name)?, rest))) {
+            Some((value, rest)) => text + value + rest,
+            None => text + "{" + piece,
+        }
+    })
+}
+
+/// Returns the words of some texts without their punctuation, which depends on their place in a list.
+pub(crate) fn bare_words<'t>(
+    texts: impl IntoIterator<Item = &'t String>,
+) -> impl Iterator<Item = &'t str> {
+    let all = texts.into_iter().flat_map(|text| words(text));
+    all.map(|word| word.trim_matches(|character: char| !character.is_alphanumeric()))
+        .filter(|word| !word.is_empty())
+}
+
+/// Returns the template with the words of a record, and with `{*}` for all its other placeholders.
+pub(crate) fn instantiate(template: &Template, input: &Slots) -> Fields {
+    let instantiated = template.iter().map(|(name, pattern)| {
+        let value = map_words(&fill(pattern, input), |_, word| {
+            if has_placeholder(word) { MASKED } else { word }.to_owned()
+        });
+        (name.clone(), value)
+    });
+    instantiated.collect()
+}
+
+/// True if a text about several records has every word that is expected for one of them.
+pub(crate) fn contains(fields: &Fields, expected: &Fields) -> bool {
+    let present: std::collections::BTreeSet<_> = bare_words(fields.values()).collect();
+    bare_words(expected.values()).all(|word| present.contains(word))
+}
+
+/// Returns the names of the fields that differ from what is expected. Both are as [`read`] or [`instantiate`] returns them,
+/// or unmasked.
+pub(crate) fn differences<'f>(actual: &'f Fields, expected: &'f Fields) -> Vec<&'f String> {
+    let names: std::collections::BTreeSet<_> = actual.keys().chain(expected.keys()).collect();
+    let differs = |name: &&String| match (actual.get(*name), expected.get(*name)) {
+        (Some(actual), Some(expected)) => {
+            read_value(expected, name, actual, Known { input: Some(&Slots::new()), previous: None })
+                .is_none()
+        }
+        _ => !name.contains('*'),
+    };
+    names.into_iter().filter(differs).collect()
+}
+
+/// Describes the first differences: `state is failed instead of paid`.
+pub(crate) fn contrast(actual: &Fields, expected: &Fields) -> String {
+    let described = differences(actual, expected).into_iter().take(3).map(|name| {
+        let shown = |fields: &Fields| fields.get(name).map(|value| shortened(value, 80));
+        match (shown(actual), shown(expected)) {
+            (Some(actual), Some(expected)) => format!("{name} is {actual} instead of {expected}"),
+            (Some(actual), None) => format!("{name} is new ({actual})"),
+            (None, _) => format!("{name} is missing"),
+        }
+    });
+    described.collect::<Vec<_>>().join(", ")
+}
+
+/// Writes the beginning of some fields, for a message.
+pub(crate) fn quoted<'f>(fields: impl IntoIterator<Item = (&'f String, &'f String)>) -> String {
+    retrial_history::Content::of(fields.into_iter().map(|(name, value)| (&**name, &**value)))
+        .to_string()
+}

@@ -1,0 +1,645 @@
+//! Applies a contract to a serial run: checks that the run keeps it, and takes from the run what it leaves open.
+//!
+//! A contract describes samples, and a trial has hundreds of records. The run says which records cause an output that only
+//! some do, and what `{serial}` stands for in each (after Line-Up: Burckhardt et al., PLDI 2010). It can add no output, no mask
+//! and no waiver, so a change of the program is a difference and never a new requirement.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use indexmap::IndexMap;
+use retrial_history::{
+    Breach, ContractSetup, EffectSetup, Field, Medium, OutputSetup, Question, Setup, Standing,
+};
+use retrial_plan::{
+    CausedOutput, ContractPlan, EffectKind, Plan, Untested, longest_match, matches_masked,
+    matches_pattern,
+};
+
+use crate::{
+    ids::Work,
+    items::{Fields, is_masked},
+    serial::{Class, Observed, SerialRun},
+    template::{self, Known, MASKED, contrast, differences, quoted},
+};
+
+/// The most differences that are listed.
+const MAX_DIFFERENCES: usize = 20;
+
+/// What each input of a group or a caller owes.
+#[derive(Default, Debug)]
+pub struct Terms {
+    /// The destinations that are compared.
+    pub(crate) destinations: BTreeMap<Arc<str>, Destination>,
+    /// The destinations that each input reached, even if nothing of it stayed there.
+    pub(crate) reached: BTreeMap<Class, BTreeSet<Arc<str>>>,
+    pub(crate) reads: BTreeSet<Arc<str>>,
+    /// The hand-written effects come first. This is their number, and those that every input owes.
+    declared: (usize, Vec<usize>),
+    /// The effects after those: the outputs of the required destinations, and last the alternative to all of them. The
+    /// effects of the other destinations follow, and checkers do not know them.
+    effects: Vec<EffectSetup>,
+    pub(crate) setup: Arc<ContractSetup>,
+}
+
+/// The terms for one destination.
+#[derive(Default, Debug)]
+pub(crate) struct Destination {
+    pub name: Arc<str>,
+    /// The reason of its proposed waiver, if it is not required.
+    pub asked: Option<String>,
+    pub mask: Vec<String>,
+    pub templates: Vec<CausedOutput>,
+    /// The index of its first effect. Each output that an input owes here is one effect.
+    pub first_effect: usize,
+    pub owed: BTreeMap<Class, Vec<Owed>>,
+    /// The outputs without an id, each with the input that caused it, where that is known. One that occurs once is owed too.
+    pub unnamed: BTreeMap<Fields, Vec<Option<Class>>>,
+    /// Set if it is compared by its final state.
+    pub entries: Option<Vec<Entry>>,
+    /// True if it gets writes that no input causes.
+    pub has_background: bool,
+    /// The entries that exist before the first input, and that no input changes.
+    pub initial: BTreeSet<Fields>,
+    pub is_topic: bool,
+    /// True if it is on the member's own disk.
+    pub is_local: bool,
+    pub is_printed: bool,
+    /// How many inputs cause fewer outputs here than others with the same value, and the number of those inputs.
+    pub gaps: Option<(usize, usize)>,
+}
+
+/// One output that an input owes.
+#[derive(Clone, Debug)]
+pub(crate) struct Owed {
+    /// An index into the templates.
+    pub template: usize,
+    /// Its fields in the serial run, as they are compared; `None` if the run does not have this input.
+    pub fields: Option<Fields>,
+    pub headers: Fields,
+    /// How often it has the input's ids.
+    pub ids: usize,
+}
+
+/// The values of an entry that several inputs write, each with its input. `None` stands for a removal.
+pub(crate) type Entry = Vec<(Option<Class>, Option<Fields>)>;
+
+impl Terms {
+    /// Returns the terms of a program that cannot be judged. `why` ends with the remedy.
+    pub fn failed(why: String) -> Self {
+        let setup = ContractSetup { problem: Some(why), ..ContractSetup::default() };
+        Terms { setup: Arc::new(setup), ..Terms::default() }
+    }
+
+    /// Returns the terms of a program that is wrong without faults.
+    pub fn breached(breach: Breach) -> Self {
+        let problem = Some(format!("it {breach}"));
+        let setup = ContractSetup { problem, breach: Some(breach), ..ContractSetup::default() };
+        Terms { setup: Arc::new(setup), ..Terms::default() }
+    }
+
+    /// Applies a contract to the serial run of the group or caller with this name.
+    pub fn new(plan: &Plan, name: &str, contract: ContractPlan, run: &mut SerialRun) -> Self {
+        let _span = tracing::debug_span!("contract", of = name).entered();
+        run.identify(&contract);
+        let run = &*run;
+        let mut terms =
+            Terms { reads: run.reads.clone(), declared: declared(plan, name), ..Terms::default() };
+        let mut setup = ContractSetup { contract, ..ContractSetup::default() };
+        let mut differences = gone(&setup.contract, run);
+        for output in run.destinations() {
+            let standing = match Destination::new(output, &setup.contract, run) {
+                Ok(mut destination) => {
+                    differences.extend(destination.apply(plan, &setup.contract.ids, run));
+                    let standing = destination.standing();
+                    if !destination.templates.is_empty() {
+                        terms.destinations.insert(output.clone(), destination);
+                    }
+                    standing
+                }
+                Err(standing) => standing,
+            };
+            tracing::debug!(destination = &**output, ?standing);
+            setup.outputs.push(OutputSetup { name: output.clone(), standing });
+        }
+        if !differences.is_empty() {
+            differences.truncate(MAX_DIFFERENCES);
+            return Terms::breached(Breach::Differs(differences));
+        }
+        terms.number_effects();
+        terms.add_inputs(plan, run, &mut setup);
+        setup.untested = terms.untested(name, &setup, run);
+        setup.problem = terms.problem(&setup, run);
+        Terms { setup: Arc::new(setup), ..terms }
+    }
+
+    fn number_effects(&mut self) {
+        let (asked, required): (Vec<_>, Vec<_>) =
+            self.destinations.values_mut().partition(|destination| destination.asked.is_some());
+        for destination in required {
+            destination.first_effect = self.declared.0 + self.effects.len();
+            let (name, is_printed) = (destination.name.clone(), destination.is_printed);
+            let effect = EffectSetup { name, is_printed, ..EffectSetup::default() };
+            self.effects.extend(vec![effect; destination.most_owed()]);
+        }
+        let name = "an alternative".into();
+        self.effects.push(EffectSetup { name, is_alternative: true, ..EffectSetup::default() });
+        let mut next = self.declared.0 + self.effects.len();
+        for destination in asked {
+            destination.first_effect = next;
+            next += destination.most_owed();
+        }
+    }
+
+    /// Notes what each input has reached and what it owes.
+    fn add_inputs(&mut self, plan: &Plan, run: &SerialRun, setup: &mut ContractSetup) {
+        let mut reached = vec![BTreeSet::new(); run.classes.len()];
+        for write in &run.ledger.writes {
+            for work in run.causes(write) {
+                reached[work].insert(write.output.destination.clone());
+            }
+        }
+        for (class, reached) in run.classes.iter().zip(reached) {
+            for class in [class.clone(), class.extra(plan)] {
+                self.reached.entry(class).or_default().extend(reached.clone());
+            }
+        }
+        for class in self.reached.keys() {
+            let owed = self.owed(class);
+            match class.clone() {
+                Class::Generated(source, number) => drop(setup.owed.insert((source, number), owed)),
+                Class::Extra(source, _) => {
+                    setup.owed_by_sample.entry(source).or_default().push(owed)
+                }
+                Class::Other(topic) => drop(setup.owed_by_topic.insert(topic, owed)),
+            }
+        }
+        let needs_whole_input = self.required().any(Destination::needs_whole_input);
+        setup.needs_whole_input = needs_whole_input;
+    }
+
+    /// Returns what the contract leaves untested, and does not waive.
+    fn untested(&self, name: &str, setup: &ContractSetup, run: &SerialRun) -> Vec<Question> {
+        let mut all: BTreeMap<String, String> =
+            setup.contract.untested.clone().into_iter().collect();
+        let has_work = |sample: &String| {
+            let mut templates =
+                self.destinations.values().flat_map(|destination| &destination.templates);
+            !self.declared.1.is_empty()
+                || templates
+                    .any(|template| template.sample.as_ref().is_none_or(|own| own == sample))
+        };
+        for (input, sample) in run.ledger.inputs.iter().zip(&run.samples).rev() {
+            if !has_work(sample) {
+                let why = format!("it causes nothing that is compared (`{}`)", input.content);
+                all.insert(Untested::Sample(sample).to_string(), why);
+            }
+        }
+        all.retain(|what, _| {
+            setup.contract.waiver(what).is_none() && setup.select(Some(what)).next().is_none()
+        });
+        all.into_iter().map(|(what, why)| Question::untested(name, what, &why)).collect()
+    }
+
+    /// Returns why nothing can be judged.
+    fn problem(&self, setup: &ContractSetup, run: &SerialRun) -> Option<String> {
+        let names: Vec<&str> = setup.outputs.iter().map(|output| &*output.name).collect();
+        let list = if names.is_empty() { "nothing".to_owned() } else { names.join(", ") };
+        let is_unknown =
+            |pattern: &&String| !names.iter().any(|name| matches_pattern(pattern, name));
+        if let Some(pattern) = setup.contract.require.keys().find(is_unknown) {
+            return Some(format!("it has no output `{pattern}`. It writes to {list}"));
+        } else if self.required().next().is_some() || !self.declared.1.is_empty() {
+            return None;
+        }
+        let unjudged = setup.outputs.iter().find_map(|output| match &output.standing {
+            Standing::NotJudged(why) => Some((&output.name, why)),
+            _ => None,
+        });
+        if let Some((name, why)) = unjudged {
+            return Some(format!("it writes to {name}, which cannot be judged: {why}"));
+        }
+        let lines = run.ledger.writes.iter().filter(|write| write.during == Some(1));
+        let lines = lines.filter(|write| write.output.medium == Medium::Printed).take(4);
+        let lines: String =
+            lines.map(|line| format!(" It prints `{}`.", line.output.content)).collect();
+        Some(format!(
+            "no record causes an output that is judged (it writes to {list}), so it may have rejected them all.{lines} Give \
+             it records that it accepts (`value`, or `retrial check --records`), or say what shows its work (`effect` or \
+             `require`, or `retrial check --line`). If it writes only full batches, configure a batch size of 1"
+        ))
+    }
+
+    /// Tells the checkers what the group or caller with this name owes.
+    pub fn describe(&self, name: &str, setup: &mut Setup) {
+        setup.contracts.insert(name.into(), Arc::clone(&self.setup));
+        if let Some(group) = setup.groups.get_mut(name) {
+            group.effects.extend(self.effects.clone());
+            group.shows_work = self.setup.problem.is_none();
+            if self.required().any(|destination| destination.is_topic) {
+                group.effect = EffectKind::Produce;
+            } else if group.effect == EffectKind::None {
+                group.effect = EffectKind::Append;
+            }
+        } else if let Some(hops) = setup.callers.get_mut(name) {
+            hops.extend(self.effects.clone());
+        }
+    }
+
+    pub(crate) fn required(&self) -> impl Iterator<Item = &Destination> {
+        self.destinations.values().filter(|destination| destination.asked.is_none())
+    }
+
+    /// Returns the required effects that such an input owes.
+    pub(crate) fn owed(&self, class: &Class) -> Vec<usize> {
+        let outputs = self.required().flat_map(|destination| destination.effects(class));
+        self.declared.1.iter().copied().chain(outputs).collect()
+    }
+
+    /// Returns the effect that completes an input in place of all others.
+    pub(crate) fn alternative(&self) -> usize {
+        self.declared.0 + self.effects.len() - 1
+    }
+}
+
+/// Returns the number of hand-written effects, and those that every input owes.
+fn declared(plan: &Plan, name: &str) -> (usize, Vec<usize>) {
+    let (via, effects) = match plan.groups.get(name) {
+        Some(group) => (0, &group.effect),
+        None => (plan.callers[name].via.len(), &plan.callers[name].effect),
+    };
+    let required = (via..).zip(effects.iter()).filter(|(_, effect)| !effect.is_alternative);
+    (via + effects.len(), required.map(|(index, _)| index).collect())
+}
+
+/// Describes the ids of a contract that a run does not have, and the outputs whose destination or whose sample a run does not have.
+fn gone(contract: &ContractPlan, run: &SerialRun) -> Vec<String> {
+    let destinations = run.destinations();
+    let gone = contract.causes.iter().filter(|cause| {
+        contract.waiver(&cause.output).is_none()
+            && !(destinations.iter().any(|name| matches_masked(&cause.output, name))
+                && cause.sample.as_ref().is_none_or(|sample| run.samples.contains(sample)))
+    });
+    // The records of a real producer need not all have the same fields.
+    let generated = run
+        .samples
+        .iter()
+        .zip(&run.classes)
+        .zip(&run.ledger.inputs)
+        .filter(|((_, class), _)| matches!(class, Class::Generated(..)));
+    let firsts: BTreeMap<_, _> =
+        generated.rev().map(|((sample, _), input)| (sample, input)).collect();
+    let ids = firsts.into_iter().flat_map(|(sample, input)| {
+        let absent = contract
+            .ids
+            .get(sample)
+            .into_iter()
+            .flatten()
+            .filter(|id| !input.slots().contains_key(*id));
+        absent.map(move |id| format!("gone: the id {id} of {sample}"))
+    });
+    ids.chain(gone.map(|cause| describe_gone(cause, ""))).collect()
+}
+
+/// Returns [`Destination::gaps`], given the outputs of each input.
+fn gaps(
+    run: &SerialRun,
+    outputs: &[Vec<&Observed<'_>>],
+    ids: &IndexMap<String, Vec<String>>,
+) -> Option<(usize, usize)> {
+    let mut by_value: BTreeMap<_, Vec<usize>> = BTreeMap::new();
+    for ((input, sample), outputs) in run.ledger.inputs.iter().zip(&run.samples).zip(outputs) {
+        let Some(ids) = ids.get(sample) else { continue };
+        let value = input
+            .slots()
+            .iter()
+            .filter(|(slot, _)| slot.starts_with(Field::VALUE) && !ids.contains(slot));
+        let count = outputs.iter().filter(|output| output.is_named()).count();
+        by_value.entry((sample, Vec::from_iter(value))).or_default().push(count);
+    }
+    by_value.into_values().find_map(|counts| {
+        let most = counts.iter().max()?;
+        let fewer = counts.iter().filter(|count| *count < most).count();
+        (fewer > 0).then_some((fewer, counts.len()))
+    })
+}
+
+fn describe_gone(cause: &CausedOutput, extent: &str) -> String {
+    let sample = cause.sample.as_ref().map(|sample| format!(" of {sample}")).unwrap_or_default();
+    format!("gone: {}{sample}{extent}: {}", cause.output, quoted(&cause.content))
+}
+
+impl Destination {
+    /// Reads what a contract says about a destination. The error says why it is not compared.
+    fn new(name: &Arc<str>, contract: &ContractPlan, run: &SerialRun) -> Result<Self, Standing> {
+        let writes = || run.ledger.writes_to(name);
+        let is_required = contract.level_of(name).is_some();
+        let is_printed = writes().any(|write| write.output.medium == Medium::Printed);
+        if let Some(reason) = contract.waiver(name) {
+            return Err(Standing::BestEffort(reason.to_owned()));
+        } else if is_printed && !is_required {
+            return Err(Standing::BestEffort("a log".into()));
+        } else if let Some(why) =
+            contract.untested.get(&**name).cloned().or_else(|| run.unreadable(name))
+        {
+            return Err(Standing::NotJudged(why));
+        }
+        let is_named = |written: &String| matches_masked(written, name);
+        let mask = longest_match(&contract.mask, name)
+            .map(|(_, fields)| fields.clone())
+            .unwrap_or_default();
+        let causes = contract.causes.iter().filter(|cause| is_named(&cause.output));
+        let templates = causes.cloned().map(|mut cause| {
+            cause.content.retain(|field, _| !is_masked(&mask, field));
+            cause
+        });
+        let asked = contract.ask.iter().find(|(written, _)| is_named(written) && !is_required);
+        Ok(Destination {
+            name: name.clone(),
+            asked: asked.map(|(_, reason)| reason.clone()),
+            templates: templates.collect(),
+            mask,
+            entries: contract.by_final_value.iter().any(is_named).then(Vec::new),
+            has_background: contract.background.iter().any(is_named),
+            is_topic: writes().any(|write| write.output.medium == Medium::Topic),
+            is_local: writes()
+                .any(|write| write.store == write.output.by && write.output.record.is_none()),
+            is_printed,
+            ..Destination::default()
+        })
+    }
+
+    /// Returns the first difference between a run and what a contract says about this destination.
+    pub fn misfit(
+        name: &Arc<str>,
+        plan: &Plan,
+        contract: &ContractPlan,
+        run: &SerialRun,
+    ) -> Option<String> {
+        Destination::new(name, contract, run)
+            .ok()?
+            .apply(plan, &contract.ids, run)
+            .into_iter()
+            .next()
+    }
+
+    /// Matches the outputs of a run with the templates, and keeps their values. Returns the differences.
+    fn apply(
+        &mut self,
+        plan: &Plan,
+        ids: &IndexMap<String, Vec<String>>,
+        run: &SerialRun,
+    ) -> Vec<String> {
+        let observed = run.observe(&self.name, self.entries.is_some(), &self.mask);
+        let mut by_work = vec![Vec::new(); run.classes.len()];
+        observed.iter().for_each(|output| by_work[output.work].push(output));
+        let (mut uses, mut missing) =
+            (vec![0; self.templates.len()], vec![0; self.templates.len()]);
+        let (mut changed, mut new) = (BTreeMap::new(), BTreeMap::new());
+        for (work, outputs) in by_work.iter().enumerate() {
+            let (matched, mut left) = self.assign(run, work, outputs);
+            for (output, matched) in outputs.iter().zip(matched) {
+                if let Some((template, fields)) = matched {
+                    uses[template] += 1;
+                    self.keep(plan, &run.classes[work], output, template, fields);
+                } else if output.is_named() || !self.has_background {
+                    let line = self.describe_unmatched(run, output, &mut left);
+                    match line {
+                        (Some(template), line) => changed.entry(template).or_insert(line),
+                        (None, line) => new.entry(&run.samples[work]).or_insert(line),
+                    };
+                }
+            }
+            left.into_iter().for_each(|template| missing[template] += 1);
+        }
+        self.keep_totals(run);
+        self.gaps = gaps(run, &by_work, ids);
+        let gone = self.templates.iter().enumerate().filter_map(|(index, cause)| {
+            let has_sample =
+                cause.sample.as_ref().is_none_or(|sample| run.samples.contains(sample));
+            match (uses[index], missing[index]) {
+                _ if changed.contains_key(&index) || !has_sample => None,
+                (0, _) => Some(describe_gone(cause, "")),
+                (_, 0) => None,
+                (uses, missing) => {
+                    Some(describe_gone(cause, &format!(", {missing} of {} times", uses + missing)))
+                }
+            }
+        });
+        gone.chain(changed.values().cloned()).chain(new.into_values()).collect()
+    }
+
+    /// Returns the template and the compared fields of each output of one input, and the templates that it lacks.
+    fn assign(
+        &self,
+        run: &SerialRun,
+        work: Work,
+        outputs: &[&Observed<'_>],
+    ) -> (Vec<Option<(usize, Fields)>>, Vec<usize>) {
+        let is_own = |cause: &CausedOutput| cause.sample.as_ref() == Some(&run.samples[work]);
+        let input = run.ledger.inputs[work].slots();
+        let candidates = outputs.iter().map(|output| {
+            let previous = output.entry.as_ref().map(|(_, previous)| previous);
+            let templates = self.templates.iter().enumerate();
+            let templates = templates.filter(|(_, cause)| is_own(cause) || cause.sample.is_none());
+            let matching = templates.filter_map(|(index, cause)| {
+                if output.is_named() && (cause.batched || output.item.named.len() > 1) {
+                    let expected = template::instantiate(&cause.content, input);
+                    return template::contains(&output.item.fields, &expected)
+                        .then_some((index, expected));
+                }
+                let known = Known { input: Some(input), previous };
+                Some((index, template::read(&cause.content, &output.item.fields, known)?))
+            });
+            matching.collect::<Vec<_>>()
+        });
+        let mut candidates: Vec<_> = candidates.enumerate().collect();
+        candidates.sort_by_key(|(_, matching)| matching.len());
+        let own = self.templates.iter().enumerate().filter(|(_, cause)| is_own(cause));
+        let mut left: Vec<_> =
+            own.flat_map(|(index, cause)| vec![index; cause.times.unwrap_or(1) as usize]).collect();
+        let mut matched = vec![None; outputs.len()];
+        for (output, matching) in candidates {
+            let is_optional = |index: usize| {
+                self.templates[index].times == Some(0) || self.templates[index].sample.is_none()
+            };
+            let owed = matching.iter().find(|(index, _)| left.contains(index));
+            let best = owed.or_else(|| matching.iter().find(|(index, _)| is_optional(*index)));
+            if let Some(at) = owed.and_then(|(index, _)| left.iter().position(|own| own == index)) {
+                left.remove(at);
+            }
+            matched[output] = best.cloned();
+        }
+        (matched, left)
+    }
+
+    /// Describes an output that matches no template. It has changed if its input lacks another, which is then returned too.
+    fn describe_unmatched(
+        &self,
+        run: &SerialRun,
+        output: &Observed<'_>,
+        left: &mut Vec<usize>,
+    ) -> (Option<usize>, String) {
+        let (name, sample, fields) = (&self.name, &run.samples[output.work], &output.item.fields);
+        let input = run.ledger.inputs[output.work].slots();
+        let known =
+            Known { input: Some(input), previous: output.entry.as_ref().map(|entry| &entry.1) };
+        // A field that matches is expected as it is, so that only the others show.
+        let expected = |index: usize| -> Fields {
+            let content = self.templates[index].content.iter().map(|(field, pattern)| {
+                let value = fields.get(field);
+                let value = value
+                    .filter(|value| template::read_value(pattern, field, value, known).is_some());
+                let expected = || match pattern.strip_prefix("{+") {
+                    Some(step) => format!("{} more than before", step.trim_end_matches('}')),
+                    None => template::fill(pattern, input),
+                };
+                (field.clone(), value.cloned().unwrap_or_else(expected))
+            });
+            content.collect()
+        };
+        let nearest =
+            (0..left.len()).min_by_key(|at| differences(fields, &expected(left[*at])).len());
+        match nearest.map(|at| left.remove(at)) {
+            Some(index) => (
+                Some(index),
+                format!("changed: {name} of {sample}: {}", contrast(fields, &expected(index))),
+            ),
+            None => (None, format!("new: {name} of {sample}: {}", quoted(fields))),
+        }
+    }
+
+    /// Notes that an input owes this output.
+    fn keep(
+        &mut self,
+        plan: &Plan,
+        class: &Class,
+        output: &Observed<'_>,
+        template: usize,
+        fields: Fields,
+    ) {
+        let cause = &self.templates[template];
+        if output.entry.is_some() {
+            return;
+        } else if !output.is_named() {
+            let class = cause.sample.as_ref().map(|_| class.clone());
+            let fields = self.compared(&output.item.fields).unwrap_or(fields);
+            return self.unnamed.entry(fields).or_default().push(class);
+        }
+        let ids = output
+            .item
+            .named
+            .iter()
+            .find(|(work, _)| *work == output.work)
+            .map_or(1, |named| named.1);
+        let general = Owed { template, fields: None, headers: Fields::new(), ids };
+        let times = cause.times.unwrap_or(1) as usize;
+        let extra = self.owed.entry(class.extra(plan)).or_default();
+        if extra.iter().filter(|owed| owed.template == template).count() < times {
+            extra.push(general.clone());
+        }
+        if matches!(class, Class::Generated(..)) {
+            let own =
+                Owed { fields: Some(fields), headers: output.item.headers.clone(), ..general };
+            self.owed.entry(class.clone()).or_default().push(own);
+        }
+    }
+
+    /// Keeps the values of the entries, and lets each input owe the outputs without an id that only it has caused.
+    fn keep_totals(&mut self, run: &SerialRun) {
+        for (fields, causes) in &self.unnamed {
+            if let [Some(class)] = &causes[..] {
+                let owed = Owed {
+                    template: 0,
+                    fields: Some(fields.clone()),
+                    headers: Fields::new(),
+                    ids: 0,
+                };
+                self.owed.entry(class.clone()).or_default().push(owed);
+            }
+        }
+        let ledger = &run.ledger;
+        self.has_background |= ledger.writes_to(&self.name).any(|write| write.during.is_none());
+        if self.entries.is_none() {
+            return;
+        }
+        let entries = ledger.entries(&self.name).into_iter().map(|writes| -> Entry {
+            let versions = writes.into_iter().map(|write| {
+                let item = write.items(&ledger.ids, true, &self.mask).pop();
+                let fields = item.map(|item| self.compared(&item.fields).unwrap_or(item.fields));
+                (write.during.map(|work| run.classes[work].clone()), fields)
+            });
+            versions.collect()
+        });
+        let (initial, entries): (Vec<_>, Vec<_>) = entries.partition(|versions| {
+            versions[0].0.is_none() && versions.iter().all(|(_, value)| *value == versions[0].1)
+        });
+        self.initial = initial.into_iter().filter_map(|mut versions| versions.pop()?.1).collect();
+        self.entries = Some(entries);
+    }
+
+    /// Returns the fields of an output that belongs to no known input, as they are compared; `None` unless a template matches.
+    /// The template that masks least applies.
+    pub fn compared(&self, fields: &Fields) -> Option<Fields> {
+        let matching = self.templates.iter();
+        let matching =
+            matching.filter_map(|cause| template::read(&cause.content, fields, Known::default()));
+        matching.min_by_key(|compared| {
+            compared.values().map(|value| value.matches(MASKED).count()).sum::<usize>()
+        })
+    }
+
+    /// Returns the effects that such an input owes here.
+    pub fn effects(&self, class: &Class) -> std::ops::Range<usize> {
+        self.first_effect..self.first_effect + self.owed.get(class).map_or(0, Vec::len)
+    }
+
+    fn most_owed(&self) -> usize {
+        self.owed.values().map(Vec::len).max().unwrap_or(0)
+    }
+
+    /// Returns the one input that caused an output with these compared fields and without an id.
+    pub fn owner(&self, fields: &Fields) -> Option<&Class> {
+        if let [only] = &self.unnamed.get(fields)?[..] { only.as_ref() } else { None }
+    }
+
+    /// True if some of it is judged only at the end.
+    pub fn has_totals(&self) -> bool {
+        self.entries.is_some() || self.unnamed.keys().any(|fields| self.owner(fields).is_none())
+    }
+
+    /// True if its totals are not known after each input, because they follow no single one.
+    pub fn needs_whole_input(&self) -> bool {
+        self.templates.iter().any(|cause| cause.sample.is_none())
+    }
+
+    fn standing(&self) -> Standing {
+        let fields = self.templates.iter().flat_map(|cause| &cause.content);
+        let masked = fields.filter(|(_, pattern)| template::has_mask(pattern));
+        let masked = masked.map(|(name, pattern)| match template::words(pattern).len() {
+            1 => name.clone(),
+            _ => format!("a part of {name}"),
+        });
+        match &self.asked {
+            _ if self.templates.is_empty() && self.has_background => {
+                Standing::BestEffort("written at the start or by a timer".into())
+            }
+            _ if self.templates.is_empty() => {
+                Standing::BestEffort("no record leaves anything there".into())
+            }
+            Some(reason) => Standing::Asked(reason.clone()),
+            None => Standing::Judged {
+                masked: masked
+                    .chain(self.mask.clone())
+                    .collect::<BTreeSet<_>>()
+                    .into_iter()
+                    .collect(),
+                has_totals: self.has_totals(),
+                is_state: self.entries.is_some(),
+                is_local: self.is_local,
+            },
+        }
+    }
+}

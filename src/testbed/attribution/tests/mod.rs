@@ -1,0 +1,564 @@
+//! Programs are functions from a record's number to its writes. A write is text: `POST id=order-3 sku=lamp` appends,
+//! `table/7 total=3` sets the entry 7, and `table/7` deletes it.
+
+mod properties;
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use retrial_history::{
+    Breach, Change, Content, Delivery, EffectMatch, History, Input, Medium, Output, ProgramEvent,
+    RecordId, Source, Standing, TrialEvent,
+};
+use retrial_plan::{ContractPlan, EventName, Irregularity, Plan};
+use retrial_scenario::{Scenario, contract_tables};
+use retrial_types::{Offset, TopicPartition};
+
+use crate::{
+    Attribution, FinalLogs, Proposal, SerialRun, Terms,
+    ids::{Ids, candidates},
+    propose,
+};
+
+fn plan(keys: &str) -> Arc<Plan> {
+    let text = format!(
+        "scenario = 1\ntitle = 't'\n[topics.orders]\n[producers.shop]\ntopic = 'orders'\nrecords = 4\n\
+         [groups.billing]\ntopics = ['orders']\nmembers = 2\nprogram = ['true']\n{keys}"
+    );
+    Scenario::load("t", "t.scenario.toml", &text, &[]).unwrap().plan
+}
+
+fn content(text: &str) -> Content {
+    let text: Vec<_> = text.split_whitespace().map(|it| it.replace('~', " ")).collect();
+    Content::of(text.iter().map(|it| it.split_once('=').unwrap()))
+}
+
+/// Steps are separated by `;`. A number receives that record, `@2` switches to that member, `fault` is a fault, and
+/// `calm` ends its round.
+fn history(plan: &Plan, steps: &str) -> History {
+    let mut history = History { events: Vec::new(), ..retrial_script::history_of("") };
+    let mut by: Arc<str> = "billing/1".into();
+    for step in steps.split(';').map(str::trim).filter(|it| !it.is_empty()) {
+        let (head, rest) = step.split_once(' ').unwrap_or((step, ""));
+        if let Some(member) = head.strip_prefix('@') {
+            by = format!("billing/{member}").into();
+        } else if head == "fault" {
+            history.append("trial".into(), None, TrialEvent::Step { step: 0, say: None }.into());
+        } else if head == "calm" {
+            history.append(
+                "trial".into(),
+                None,
+                TrialEvent::Milestone { name: EventName::Quiescent }.into(),
+            );
+        } else if let Ok(number) = head.parse::<u64>() {
+            let record = RecordId { producer: "shop".into(), number, attempt: 1 };
+            if rest == "malformed" {
+                let waived = ProgramEvent::Waived {
+                    record: record.clone(),
+                    with: Some(Irregularity::Malformed),
+                };
+                history.append("shop".into(), None, waived.into());
+            }
+            let record = Some(record);
+            let source = Source::Record(Delivery {
+                partition: TopicPartition::new("orders", 0),
+                offset: Offset(number as i64),
+                record,
+            });
+            let mut content = content(&format!(
+                "key=key-{} value.id=order-{number} value.n={number} value.sku=lamp",
+                number % 2
+            ));
+            content.fields.truncate(if rest == "tombstone" { 1 } else { usize::MAX });
+            history.append(
+                by.clone(),
+                None,
+                ProgramEvent::Input(Input { source, content }.into()).into(),
+            );
+        } else {
+            let (name, change) = match head.split_once('/') {
+                Some((name, key)) if rest.is_empty() || name == "DELETE" => {
+                    (name, Change::Delete(key.into()))
+                }
+                Some((name, key)) => (name, Change::Set(key.into())),
+                None if head == "opaque" => (head, Change::Unknown("it is binary".into())),
+                None => (head, Change::Append),
+            };
+            let effects = plan.groups["billing"].effect.iter().map(|it| EffectMatch {
+                effect: it.observable.to_string().into(),
+                captured: rest.contains('{').then(|| content(rest)),
+                is_partial: false,
+            });
+            let medium = match name {
+                "log" => Medium::Printed,
+                "GET" => Medium::Query,
+                "cache" => Medium::Expiring,
+                "POST" | "spare" => Medium::Request,
+                _ => Medium::Store,
+            };
+            let (destination, by, effects) = (name.into(), by.clone(), effects.collect());
+            let output = Output {
+                destination,
+                medium,
+                by,
+                change,
+                content: content(rest),
+                record: None,
+                effects,
+            };
+            history.append("store".into(), None, ProgramEvent::Output(output.into()).into());
+        }
+    }
+    history
+}
+
+/// The program gets the record's number, and a clock that differs between runs.
+type Program = fn(u64, u64) -> String;
+
+fn steps(program: impl Fn(u64, u64) -> String, order: &[u64], clock: u64) -> String {
+    order.iter().zip(clock..).map(|(it, now)| format!("{it};{};", program(*it, now))).collect()
+}
+
+fn run(plan: &Plan, program: impl Fn(u64, u64) -> String, order: &[u64], clock: u64) -> SerialRun {
+    SerialRun::of(&history(plan, &steps(program, order, clock)), plan, "billing")
+}
+
+fn proposal(plan: &Plan, program: impl Fn(u64, u64) -> String + Copy) -> Proposal {
+    let mut runs = [run(plan, program, &[0, 1, 2, 3], 100), run(plan, program, &[1, 3, 0, 2], 200)];
+    propose(plan, "billing", &mut runs, || run(plan, program, &[0, 1, 2, 3], 300))
+}
+
+/// Applies a contract to a further serial run, after it has been saved and loaded.
+fn terms(contract: &ContractPlan, program: impl Fn(u64, u64) -> String) -> Terms {
+    let plan = plan(&contract_tables("billing", contract));
+    Terms::new(
+        &plan,
+        "billing",
+        plan.contract["billing"].clone(),
+        &mut run(&plan, program, &[0, 1, 2, 3], 500),
+    )
+}
+
+struct Complete;
+
+impl FinalLogs for Complete {
+    fn copies(&self, _: &RecordId) -> usize {
+        1
+    }
+
+    fn is_required(&self, _: &str, _: &str, _: u64) -> bool {
+        true
+    }
+}
+
+fn fold(plan: &Arc<Plan>, terms: Option<&Arc<Terms>>, steps: &str) -> Vec<ProgramEvent> {
+    let mut attribution = Attribution::new(
+        plan,
+        &terms.map(|it| ("billing".into(), Arc::clone(it))).into_iter().collect(),
+    );
+    let derived: Vec<_> =
+        history(plan, steps).events.iter().flat_map(|it| attribution.apply(it)).collect();
+    derived.into_iter().chain(attribution.finish(&Complete)).map(|it| it.event).collect()
+}
+
+fn judge(program: Program, done: &[u64], rest: &str) -> String {
+    judge_with("", program, done, rest)
+}
+
+/// Runs the program on the records in `done`, then the steps of `rest`, and lists what is wrong under a contract with these
+/// lines. A question is listed as the line that answers it.
+fn judge_with(
+    lines: &str,
+    program: impl Fn(u64, u64) -> String + Copy,
+    done: &[u64],
+    rest: &str,
+) -> String {
+    let plan = plan(&format!("[contract.billing]\n{lines}"));
+    let terms = Arc::new(terms(&proposal(&plan, program).contract, program));
+    assert_eq!(terms.setup.problem, None);
+    let (mut counts, mut found) = (BTreeMap::<_, i32>::new(), Vec::new());
+    for event in fold(&plan, Some(&terms), &(steps(program, done, 400) + rest)) {
+        match event {
+            ProgramEvent::Observed { effect, of, .. } => {
+                *counts.entry((of.offset.0 as u64, effect)).or_default() += 1
+            }
+            ProgramEvent::Retracted { effect, of } => {
+                *counts.entry((of.offset.0 as u64, effect)).or_default() -= 1
+            }
+            ProgramEvent::Deviated { how, .. } => found.push(format!("{how:?}")),
+            ProgramEvent::Asked(question) => found.push(question.answer.clone()),
+            ProgramEvent::Uncertain { .. } => found.push("unknown".into()),
+            _ => {}
+        }
+    }
+    for ((_, number), owed) in &terms.setup.owed {
+        let count = |effect: &usize| counts.get(&(*number, *effect)).copied().unwrap_or(0);
+        let is_lost = count(&terms.alternative()) == 0 && owed.iter().any(|it| count(it) == 0);
+        found.extend(is_lost.then(|| format!("lost {number}")));
+        found.extend(owed.iter().any(|it| count(it) > 1).then(|| format!("twice {number}")));
+    }
+    found.dedup();
+    found.join(", ")
+}
+
+const CHARGE: Program = |i, now| format!("POST value.id=order-{i} value.state=paid value.at={now}");
+
+#[test]
+fn an_id_is_matched_whole_and_only_while_one_input_has_it() {
+    let mut ids = Ids::default();
+    let inputs = [
+        "a=order-1 b=customer-7 c=v1 d=2026-01-01T00:00:01.500Z e=1767225601500",
+        "a=order-12 b=customer-7 c=123456789",
+    ];
+    for (work, text) in inputs.iter().enumerate() {
+        candidates(&content(text)).iter().for_each(|id| ids.add(id, work));
+    }
+    assert_eq!(ids.find("ORDER-12/invoice-order-1.pdf INV123456789"), [1, 0, 1]);
+    assert!(
+        ids.find(
+            "order-123 reorder-1 customer-7 v1 2026-01-01T00:00:01.500Z 1767225601500 é1234567890"
+        )
+        .is_empty()
+    );
+}
+
+#[test]
+fn a_record_owes_what_it_caused() {
+    let items: Program = |i, _| {
+        if i < 3 {
+            String::new()
+        } else {
+            format!("POST id=order-{i} sku=lamp; POST id=order-{i} sku=desk")
+        }
+    };
+    assert_eq!(judge(items, &[0, 1, 2, 3], ""), "");
+    assert_eq!(
+        judge(items, &[], "3; POST id=order-3 sku=lamp; 3; POST id=order-3 sku=lamp"),
+        "lost 3, twice 3"
+    );
+}
+
+#[test]
+fn other_content_pays_for_nothing_unless_it_is_masked() {
+    let failed = "3; POST value.id=order-3 value.state=failed value.at=1";
+    assert_eq!(judge(CHARGE, &[0, 1, 2], failed), "lost 3");
+    assert_eq!(judge(CHARGE, &[0, 1, 2, 3], failed), "Excess");
+    assert_eq!(
+        judge(
+            CHARGE,
+            &[0, 1, 2],
+            "3; POST value.id=order-3 value.state=paid value.at=1 value.error=yes"
+        ),
+        "lost 3"
+    );
+    assert_eq!(
+        judge(
+            CHARGE,
+            &[0, 1, 2],
+            "3; POST value.id=order-3 value.state=paid value.at=1 headers.retry=1"
+        ),
+        r#"mask."POST" = ["headers.retry"]"#
+    );
+    assert_eq!(
+        judge(CHARGE, &[0, 1, 2], "3; POST value.id=order-3 value.state=paid value.at=null"),
+        "lost 3"
+    );
+    assert_eq!(judge_with("mask.POST = ['state']", CHARGE, &[0, 1, 2], failed), "");
+    let invoice: Program = |i, _| format!("POST total=25 lines[0].id=order-{i}");
+    assert_eq!(judge(invoice, &[0, 1, 2], "3; POST total=0 lines[0].id=order-3"), "lost 3");
+    let standing =
+        terms(&proposal(&plan(""), CHARGE).contract, CHARGE).setup.outputs[0].standing.clone();
+    assert!(matches!(standing, Standing::Judged { masked, .. } if masked == ["value.at"]));
+}
+
+#[test]
+fn a_batch_equals_its_elements() {
+    let list: Program = |i, _| format!("POST count=1 rows[0].id=order-{i} rows[0].ok=true");
+    let batch =
+        "2; 3; POST count=2 rows[0].id=order-2 rows[0].ok=true rows[1].id=order-3 rows[1].ok=";
+    assert_eq!(judge_with("mask.POST = ['count']", list, &[0, 1], &format!("{batch}true")), "");
+    assert_eq!(
+        judge_with("mask.POST = ['count']", list, &[0, 1], &format!("{batch}false")),
+        "lost 3"
+    );
+    let line: Program = |i, now| format!("log line={now}~stored~order-{i}");
+    assert_eq!(judge(line, &[0, 1], "2; 3; log line=9~stored~order-2,order-3,order-2"), "twice 2");
+    assert_eq!(judge(line, &[0, 1], "2; 3; log line=9~dropped~order-2,order-3"), "lost 2, lost 3");
+}
+
+#[test]
+fn the_fields_of_an_element_stay_together() {
+    let lines = |first, second| {
+        format!(
+            "POST id=order-3 lines[0].{} lines[1].{}",
+            str::replace(first, ' ', " lines[0]."),
+            str::replace(second, ' ', " lines[1].")
+        )
+    };
+    let transfer: Program = |i, _| {
+        format!("POST id=order-{i} lines[0].to=ann lines[0].sum=-5 lines[1].to=bob lines[1].sum=5")
+    };
+    assert_eq!(
+        judge(transfer, &[0, 1, 2], &format!("3; {}", lines("to=bob sum=5", "to=ann sum=-5"))),
+        ""
+    );
+    assert_eq!(
+        judge(transfer, &[0, 1, 2], &format!("3; {}", lines("to=bob sum=-5", "to=ann sum=5"))),
+        "lost 3"
+    );
+}
+
+#[test]
+fn a_random_word_is_masked_although_both_runs_may_agree_on_it() {
+    let program: Program = |i, now| {
+        let (zone, trace) = (if (i, now) == (0, 202) { "us" } else { "eu" }, (i, now) == (1, 200));
+        format!("POST id=order-{i} zone={zone} trace={trace}")
+    };
+    assert_eq!(judge(program, &[0, 2, 3], "1; POST id=order-1 zone=us trace=true"), "");
+}
+
+#[test]
+fn an_update_keeps_a_mask_in_the_content_and_a_misspelt_id_is_a_difference() {
+    let mut contract = proposal(&plan(""), CHARGE).contract;
+    contract.causes[0].content["value.state"] = "{any:paid:free}".into();
+    let mut outdated = Plan::clone(&plan(&contract_tables("billing", &contract)));
+    outdated.contract["billing"].is_outdated = true;
+    assert_eq!(proposal(&outdated, CHARGE).contract, contract);
+    contract.ids["shop"].push("value.idd".into());
+    let expected = Breach::Differs(vec!["gone: the id value.idd of shop".into()]);
+    assert_eq!(terms(&contract, CHARGE).setup.breach, Some(expected));
+}
+
+#[test]
+fn a_row_counts_as_it_is_at_the_end() {
+    let row: Program = |i, _| {
+        format!("table/{i} id=order-{i} state=new seen=1; table/{i} id=order-{i} state=paid seen=1")
+    };
+    assert_eq!(judge(row, &[0, 1, 2, 3, 3], ""), "");
+    assert_eq!(
+        judge(row, &[0, 1, 2, 3], "table/3 id=order-3 state=new seen=1; table/2"),
+        "lost 2, lost 3"
+    );
+    assert_eq!(judge(row, &[0, 1, 2, 3], "table/3 id=order-3 state=paid seen=2"), "twice 3");
+}
+
+#[test]
+fn a_shared_entry_is_judged_by_its_final_value() {
+    let upsert: Program = |i, now| format!("table/{0} key=key-{0} last=order-{i} at={now}", i % 2);
+    assert_eq!(judge(upsert, &[2, 1, 3, 1, 3], ""), "");
+    assert_eq!(judge(upsert, &[0, 1, 2], ""), "Shortfall");
+    assert_eq!(judge(upsert, &[0, 2, 3, 1], ""), "Stale, Shortfall");
+    assert_eq!(judge(upsert, &[0, 1, 2, 3], "@2; 1; table/1 key=key-1 last=order-1 at=1"), "Stale");
+    let sum: Program = |i, _| format!("table/{0} key=key-{0} sum={1}", i % 2, 25 * (i / 2 + 1));
+    assert_eq!(judge(sum, &[0, 1, 2], "3; table/0 key=key-0 sum=75"), "Excess, Shortfall");
+    let named: Program = |_, now| {
+        format!("table/a name=sum value={}; table/b name=time value={now}", now % 100 + 10)
+    };
+    assert_eq!(judge(named, &[0, 1, 2, 3], ""), "");
+    assert_eq!(judge(named, &[0, 1, 2], ""), "Shortfall");
+    let erase: Program =
+        |i, _| if i == 3 { "table/1".into() } else { format!("table/{} last=order-{i}", i % 2) };
+    assert_eq!(judge(erase, &[2, 3], ""), "");
+    assert_eq!(judge(erase, &[0, 1, 2], ""), "Shortfall");
+}
+
+#[test]
+fn removals_of_one_address_are_told_apart_by_their_ids() {
+    let erase: Program = |i, _| format!("DELETE/me user=order-{i}");
+    assert_eq!(judge(erase, &[0, 1, 2, 3, 1], ""), "");
+    assert_eq!(judge(erase, &[0, 2, 3], "1"), "lost 1");
+}
+
+#[test]
+fn outputs_without_an_id_are_counted() {
+    let ping: Program = |_, now| format!("POST text=hello at={now}");
+    assert_eq!(judge(ping, &[0, 1, 2], ""), "Shortfall");
+    assert_eq!(judge(ping, &[0, 1, 2, 3, 3], ""), "Excess");
+    assert_eq!(
+        judge(|i, _| format!("POST square={}", i * i), &[0, 1, 1, 3], "2"),
+        "twice 1, lost 2"
+    );
+}
+
+const PERMITS_DLQ: &str = "permit.dlq.reason = 'a dead letter'";
+const DEAD_LETTER: &str = "3; fault; dlq id=order-3 n=3 sku=lamp";
+
+/// The second serial run has another order, in which a sum passes through the same values.
+fn sum(_: u64, now: u64) -> String {
+    format!("table/0 name=revenue sum={}", 25 * (now % 100 + 1))
+}
+
+#[test]
+fn a_dead_letter_excuses_only_its_own_share_of_a_total() {
+    let ping: Program = |_, now| format!("POST text=hello at={now}");
+    for program in [ping, sum] {
+        assert_eq!(judge_with(PERMITS_DLQ, program, &[0, 1, 2], DEAD_LETTER), "");
+        assert_eq!(
+            judge_with(PERMITS_DLQ, program, &[0, 1], &format!("2; {DEAD_LETTER}")),
+            "Shortfall"
+        );
+    }
+}
+
+#[test]
+fn a_record_that_is_not_owed_excuses_only_its_own_excess() {
+    let ping: Program = |_, now| format!("POST text=hello at={now}");
+    let pings = |count| format!("4 malformed; {}", "POST text=hello at=1;".repeat(count));
+    assert_eq!(judge(ping, &[0, 1, 2, 3], &pings(1)), "");
+    assert_eq!(judge(ping, &[0, 1, 2, 3], &pings(2)), "Excess");
+    assert_eq!(judge(sum, &[0, 1, 2, 3], "4 malformed; table/0 name=revenue sum=125"), "");
+    assert_eq!(judge(sum, &[0, 1, 2, 3], "4 malformed; table/0 name=revenue sum=150"), "Excess");
+}
+
+#[test]
+fn an_alternative_counts_only_with_its_content_and_in_the_round_of_a_fault() {
+    let failed = "permit.POST = { content.'value.state' = 'failed', reason = 'a saga' }";
+    let spare = "permit.spare = { instead-of = 'POST', reason = 'a second provider' }";
+    for (lines, rest, expected) in [
+        (PERMITS_DLQ, "fault; dlq why=timeout id=order-3 n=3 sku=lamp", ""),
+        (PERMITS_DLQ, "dlq id=order-3 n=3 sku=lamp", "lost 3"),
+        (PERMITS_DLQ, "fault; calm; dlq id=order-3 n=3 sku=lamp", "lost 3"),
+        (PERMITS_DLQ, "fault; dlq id=order-3 n=3", "lost 3"),
+        (PERMITS_DLQ, "fault; dlq id=order-2 n=2 sku=lamp", "lost 3"),
+        (PERMITS_DLQ, "fault; dlq/1 id=order-3 n=3 sku=lamp; dlq/1", "lost 3"),
+        (spare, "fault; spare order=order-3", ""),
+        (failed, "fault; POST value.id=order-3 value.state=failed", ""),
+        (failed, "fault; POST value.id=order-3 value.state=free", "lost 3"),
+        ("", "fault; alerts why=timeout id=order-3", "lost 3"),
+        ("", "fault; log id=order-3 n=3 sku=lamp", "lost 3"),
+    ] {
+        assert_eq!(
+            judge_with(lines, CHARGE, &[0, 1, 2], &format!("3; {rest}")),
+            expected,
+            "{rest}"
+        );
+    }
+    let inbox: Program =
+        |i, _| format!("inbox/{i} id=order-{i} n={i} sku=lamp; POST id=order-{i}; inbox/{i}");
+    assert_eq!(judge(inbox, &[0, 1, 2], "fault; 3; inbox/3 id=order-3 n=3 sku=lamp"), "lost 3");
+}
+
+#[test]
+fn a_proposal_that_matters_is_a_question_and_its_answer_settles_it() {
+    let program: Program =
+        |i, now| format!("GET id=order-{i}; cache/{i} id=order-{i}; {}", CHARGE(i, now));
+    let charge = "POST value.id=order-3 value.state=paid value.at=1";
+    assert_eq!(judge(program, &[0, 1, 2, 3], ""), "");
+    for (rest, about) in [
+        (format!("3; GET id=order-3; {charge}"), "waive.\"cache\""),
+        (format!("3; cache/3 id=order-3; {charge}"), "waive.\"GET\""),
+        (DEAD_LETTER.to_owned(), "permit.\"dlq\""),
+        ("3; fault; POST value.id=order-3 value.state=failed".to_owned(), "permit.\"POST\""),
+    ] {
+        let answer = judge(program, &[0, 1, 2], &rest);
+        assert!(answer.starts_with(about), "{answer}");
+        assert_eq!(judge_with(&answer, program, &[0, 1, 2], &rest), "", "{answer}");
+    }
+    let without_cache = format!("3; GET id=order-3; {charge}");
+    assert_eq!(
+        judge_with("require.cache = 'at-least-once'", program, &[0, 1, 2], &without_cache),
+        "lost 3"
+    );
+}
+
+#[test]
+fn a_saved_contract_shows_what_an_edit_has_changed() {
+    let program: Program = |i, now| format!("{}; mail order=order-{i}", CHARGE(i, now));
+    let contract = proposal(&plan(""), program).contract;
+    let edits: [(Program, &str); 5] = [
+        (CHARGE, "gone: mail of shop: "),
+        (
+            |i, now| format!("{}; mail order=order-{i}; sms to=order-{i}", CHARGE(i, now)),
+            "new: sms of shop: order-0",
+        ),
+        (
+            |i, now| format!("{}; mail order=order-{i}", CHARGE(i, now).replace("paid", "free")),
+            "changed: POST of shop: value.state is free instead of paid",
+        ),
+        (
+            |i, now| {
+                CHARGE(i, now) + &format!("; mail order=order-{i}").repeat(usize::from(i != 2))
+            },
+            "gone: mail of shop, 1 of 4 times",
+        ),
+        (
+            |i, now| CHARGE(i, now) + &format!("; mail order=order-{i}").repeat(2),
+            "new: mail of shop",
+        ),
+    ];
+    assert_eq!(terms(&contract, program).setup.breach, None);
+    for (edited, expected) in edits {
+        let breach = terms(&contract, edited).setup.breach.clone();
+        assert!(
+            matches!(&breach, Some(Breach::Differs(lines)) if lines.len() == 1 && lines[0].starts_with(expected)),
+            "{expected}: {breach:?}"
+        );
+    }
+}
+
+#[test]
+fn what_cannot_be_judged_is_said() {
+    let cases: [(Program, &str); 7] = [
+        (|_, _| String::new(), "may have rejected"),
+        (|i, _| format!("log line=got~order-{i}; log line=did~order-{i}"), "--line"),
+        (|i, _| format!("POST id=order-{i}; opaque"), "it is binary"),
+        (|i, now| format!("POST id=order-{i};").repeat(now as usize % 2), "in one serial run, and"),
+        (
+            |_, now| "POST flush=yes;".repeat(usize::from(!(301..400).contains(&now))),
+            "depend on timing",
+        ),
+        (|i, _| format!("table/0 last=order-{i}"), "overwrite one entry"),
+        (|i, _| format!("orders-dlq id=order-{i}"), "may have rejected"),
+    ];
+    let said = |lines: &str, program: Program| {
+        let Proposal { contract, disagreements, rejection, .. } =
+            proposal(&plan(&format!("[contract.billing]\n{lines}")), program);
+        let setup = terms(&contract, program).setup;
+        let unjudged = setup.outputs.iter().find_map(|output| match &output.standing {
+            Standing::NotJudged(why) => Some(why.clone()),
+            _ => None,
+        });
+        disagreements
+            .into_iter()
+            .next()
+            .or(rejection)
+            .or(setup.problem.clone())
+            .or(unjudged)
+            .unwrap_or_default()
+    };
+    for (program, expected) in cases {
+        assert!(said("", program).contains(expected), "{expected}: {}", said("", program));
+    }
+    assert_eq!(said("waive.opaque = 'a checksum'", cases[2].0), "");
+    assert!(said("require.typo = 'exactly-once'", CHARGE).contains("no output `typo`"));
+}
+
+#[test]
+fn a_declared_effect_is_attributed_or_unknown() {
+    for (id, steps, expected) in [
+        ("", "w header=order-2", "2"),
+        ("", "w ids[0]=order-3 ids[1]=order-1", "3 1"),
+        ("", "w {record}=3", "3"),
+        ("", "w {offset}=-0@2", "2"),
+        ("", "w ids=[]", ""),
+        ("", "5 tombstone; w {record}=key-1", "5"),
+        (", id = 'order_no'", "w cents=1 orderNo=3", "3"),
+        ("", "w cents=1 orderNo=3", "?"),
+        ("", "w customer=key-1", "?"),
+        ("", "w id=order-3 previous=order-2", "?"),
+        ("", "w {record}=order-0..order-3", "?"),
+        ("", "w id=order-3 sku=lamp; w id=order-3 sku=desk", "3 3 ?"),
+        ("", "w {*}=INFO {record}=order-1; w {*}=FEHLER {record}=order-2", "1 2 ?"),
+        ("", "w/1 id=order-1; w/1 id=order-1", "1"),
+    ] {
+        let plan = plan(&format!("effect = {{ line = '{{record}}'{id} }}"));
+        let found =
+            fold(&plan, None, &format!("0;1;2;3;{steps}")).into_iter().filter_map(|event| {
+                match event {
+                    ProgramEvent::Observed { of, .. } => Some(of.offset.to_string()),
+                    ProgramEvent::Uncertain { .. } => Some("?".into()),
+                    _ => None,
+                }
+            });
+        assert_eq!(found.collect::<Vec<_>>().join(" "), expected, "{steps}");
+    }
+}

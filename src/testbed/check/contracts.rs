@@ -1,0 +1,74 @@
+//! Gets the contracts of a plan: for a check, and for `--write` and `--update` to save them.
+
+use retrial_history::Standing;
+use retrial_plan::{ContractPlan, Level, Plan, matches_pattern};
+use retrial_trial::setup_of;
+
+use crate::error::CheckError;
+use crate::options::Options;
+use crate::stage::{Stage, base_plan, paced};
+
+/// Returns the plan with the contracts that its serial runs propose. A saved one is replaced, but what its owner has decided
+/// stays: levels, masks, waivers and alternatives.
+///
+/// # Errors
+/// Fails if a program cannot be judged, or is wrong even without faults.
+pub fn propose(plan: &Plan, options: &Options) -> Result<Plan, CheckError> {
+    let mut plan = with_outputs(plan, options)?;
+    plan.run.paced = false;
+    plan.contract.values_mut().for_each(|contract| contract.is_outdated = contract.is_saved());
+    let (stage, fixed_input) = match in_rounds(&plan, options) {
+        Ok(stage) => (stage, false),
+        Err(_) => (Stage::new(&plan, options), paced(&plan).is_ok()),
+    };
+    stage.require_no_breach()?;
+    for (name, setup) in &stage.setup.contracts {
+        if let Some(reason) = setup.problem.clone() {
+            return Err(CheckError::Unjudged { of: name.to_string(), reason });
+        }
+        let contract = ContractPlan { fixed_input, ..setup.contract.clone() };
+        plan.contract.insert(name.to_string(), contract);
+    }
+    Ok(plan)
+}
+
+/// Returns the stage whose input is sent in rounds. It may breach its contracts.
+///
+/// # Errors
+/// Says why the input has to be sent as the scenario says.
+pub(crate) fn in_rounds(plan: &Plan, options: &Options) -> Result<Stage, &'static str> {
+    let stage = Stage::new(&paced(plan)?, options);
+    if stage.require_no_breach().is_ok() {
+        stage.require_divisible()?;
+    }
+    let has_unjudged =
+        |stage: &Stage| stage.outputs().any(|it| matches!(it, Standing::NotJudged(_)));
+    if has_unjudged(&stage) && !has_unjudged(&Stage::new(plan, options)) {
+        return Err("an output cannot be judged for more records");
+    }
+    Ok(stage)
+}
+
+/// Adds the levels of the command line to the contracts. Each goes to those that have such an output or, if none has, to all
+/// of them, which then report it.
+pub(crate) fn with_outputs(plan: &Plan, options: &Options) -> Result<Plan, CheckError> {
+    let mut changed = plan.clone();
+    let all = plan.groups.keys().chain(plan.callers.keys());
+    let names: Vec<_> = all.filter(|name| plan.has_contract(name)).collect();
+    for (pattern, level) in &options.outputs {
+        if let ([], Some::<Level>(level)) = (&names[..], *level) {
+            return Err(CheckError::NoContract { pattern: pattern.clone(), level });
+        }
+        let setup = (names.len() > 1).then(|| setup_of(&base_plan(plan, &[])));
+        let has_it = |name: &str| {
+            let contract = setup.as_ref().and_then(|setup| setup.contracts.get(name));
+            contract
+                .is_some_and(|it| it.outputs.iter().any(|it| matches_pattern(pattern, &it.name)))
+        };
+        let is_known = names.iter().any(|name| has_it(name));
+        for name in names.iter().filter(|name| !is_known || has_it(name)) {
+            changed.contract.entry(name.to_string()).or_default().set_level(pattern, *level);
+        }
+    }
+    Ok(changed)
+}

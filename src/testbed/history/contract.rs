@@ -1,0 +1,213 @@
+//! What checkers and reports know about the contract of a group or a caller.
+
+use std::{collections::BTreeMap, fmt, sync::Arc};
+
+use retrial_plan::{ContractPlan, Guarantee};
+use serde::Serialize;
+
+/// A contract, applied to the records of a serial run.
+#[derive(Clone, PartialEq, Debug, Default)]
+pub struct ContractSetup {
+    /// The saved contract, or else the proposed one.
+    pub contract: ContractPlan,
+    /// Each destination of the serial run, by name.
+    pub outputs: Vec<OutputSetup>,
+    /// The effects that each record of a simulated producer or each request owes, as indices into
+    /// [`Setup::effects_of`](crate::Setup::effects_of).
+    pub owed: BTreeMap<(Arc<str>, u64), Vec<usize>>,
+    /// Those of the ones that no serial run has, for each sample of their producer or caller.
+    pub owed_by_sample: BTreeMap<Arc<str>, Vec<Vec<usize>>>,
+    /// Those of the other records, by topic.
+    pub owed_by_topic: BTreeMap<Arc<str>, Vec<usize>>,
+    /// True if a total is known only for the whole input, and not after each record.
+    pub needs_whole_input: bool,
+    /// What was not tested, and keeps a check from passing.
+    pub untested: Vec<Question>,
+    /// Why nothing can be judged, with the remedy. Its subject is "it", the program.
+    pub problem: Option<String>,
+    /// Set if the program is wrong even without faults. Nothing can be judged then either.
+    pub breach: Option<Breach>,
+}
+
+/// What is wrong with a serial run. Each variant has one line for each difference.
+#[derive(Clone, PartialEq, Debug)]
+pub enum Breach {
+    /// It differs from the saved contract.
+    Differs(Vec<String>),
+    /// A second serial run has more or fewer outputs for the same record.
+    Disagrees(Vec<String>),
+}
+
+impl Breach {
+    /// Returns what the program does, the differences, and the remedy.
+    pub fn describe(&self) -> (&'static str, &[String], &'static str) {
+        match self {
+            Breach::Differs(lines) => (
+                "differs from its contract",
+                lines,
+                "If that is intended, run `retrial check --update` with the scenario, and review the change.",
+            ),
+            Breach::Disagrees(lines) => (
+                "loses or repeats work without any fault",
+                lines,
+                "Look for a race, a buffer that is not flushed, or a decision that depends on time or on chance.",
+            ),
+        }
+    }
+}
+
+/// Writes what the program does, without a subject, with the differences and the remedy.
+impl fmt::Display for Breach {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (what, lines, remedy) = self.describe();
+        write!(f, "{what}: {}. {remedy}", lines.join("; "))
+    }
+}
+
+/// One destination of a serial run.
+#[derive(Clone, PartialEq, Debug)]
+#[allow(missing_docs)]
+pub struct OutputSetup {
+    pub name: Arc<str>,
+    pub standing: Standing,
+}
+
+/// Whether a destination is judged.
+#[derive(Clone, PartialEq, Debug)]
+pub enum Standing {
+    /// Every trial is compared with the contract.
+    Judged {
+        /// The fields that are masked, as a whole or in part.
+        masked: Vec<String>,
+        /// True if some of it is judged by a number or a final value, and not for each record.
+        has_totals: bool,
+        /// True if it is judged by its final state alone.
+        is_state: bool,
+        /// True if each member has its own.
+        is_local: bool,
+    },
+    /// It is compared too, but a waiver is proposed for this reason. So a difference is a [`Question`].
+    Asked(String),
+    /// Nothing is required of it, for this reason.
+    BestEffort(String),
+    /// It follows the records and cannot be judged, for this reason. No guarantee about all outputs holds then.
+    NotJudged(String),
+}
+
+impl Standing {
+    /// Returns what a reader must know about it, as phrases.
+    pub fn notes(&self) -> Vec<String> {
+        const MAX_MASKED: usize = 20;
+        match self {
+            Standing::Asked(why) => vec![format!("it looks like {why}")],
+            Standing::BestEffort(why) | Standing::NotJudged(why) => vec![why.clone()],
+            Standing::Judged { masked, has_totals, is_state, .. } => {
+                let more = masked.len().checked_sub(MAX_MASKED).filter(|more| *more > 0);
+                let more = more.map(|more| format!("{more} more"));
+                let masked: Vec<_> = masked.iter().take(MAX_MASKED).cloned().chain(more).collect();
+                let how = if *is_state { "by its final state" } else { "by number" };
+                let masked = (!masked.is_empty()).then(|| format!("masked: {}", masked.join(", ")));
+                has_totals.then(|| how.to_owned()).into_iter().chain(masked).collect()
+            }
+        }
+    }
+}
+
+impl ContractSetup {
+    /// Returns all outputs, or the one with this name.
+    pub fn select<'b>(&'b self, name: Option<&'b str>) -> impl Iterator<Item = &'b OutputSetup> {
+        self.outputs.iter().filter(move |it| name.is_none_or(|name| *it.name == *name))
+    }
+
+    /// True if some output is judged by a number or a final value.
+    pub fn has_totals(&self) -> bool {
+        let mut outputs = self.outputs.iter();
+        outputs.any(|it| matches!(it.standing, Standing::Judged { has_totals: true, .. }))
+    }
+
+    /// True if some output follows the records and cannot be judged.
+    pub fn has_unjudged(&self) -> bool {
+        self.outputs.iter().any(|it| matches!(it.standing, Standing::NotJudged(_)))
+    }
+
+    /// Returns the effects that a numbered record or request owes; `None` for a record of a real producer.
+    pub fn owed_by(&self, source: &Arc<str>, number: u64) -> Option<&Vec<usize>> {
+        self.owed.get(&(source.clone(), number)).or_else(|| {
+            let samples = self.owed_by_sample.get(source)?;
+            samples.get(number as usize % samples.len())
+        })
+    }
+}
+
+/// Something that violates the contract unless its owner has intended it. It makes the verdicts that it concerns unknown.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
+pub struct Question {
+    /// The group or the caller.
+    pub of: Arc<str>,
+    /// The kind of violation that it would be; `None` if it could hide any.
+    pub about: Option<Deviation>,
+    /// The outputs that it concerns.
+    pub outputs: Vec<Arc<str>>,
+    /// What happened, without a full stop.
+    pub what: String,
+    /// The line of the contract that says yes.
+    pub answer: String,
+}
+
+impl Question {
+    /// Returns a question about something that is not tested. Waiving this name answers it.
+    pub fn untested(of: &str, name: impl fmt::Display, why: &str) -> Question {
+        let name = name.to_string();
+        Question {
+            of: of.into(),
+            about: None,
+            outputs: Vec::new(),
+            what: format!("{name} is not tested: {why}"),
+            answer: Question::waiver(&name, "it does not matter"),
+        }
+    }
+
+    /// Returns the line that waives a name.
+    pub fn waiver(name: &str, reason: &str) -> String {
+        format!("waive.{name:?} = {reason:?}")
+    }
+
+    /// True if it concerns this kind of violation, at all outputs or at this one.
+    pub fn concerns(&self, how: Deviation, output: Option<&str>) -> bool {
+        self.about.is_none_or(|about| about == how)
+            && output.is_none_or(|name| self.outputs.iter().any(|own| **own == *name))
+    }
+}
+
+impl fmt::Display for Question {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Question { of, what, answer, .. } = self;
+        write!(f, "{what}. If that is intended, say so in the contract of {of}: {answer}")
+    }
+}
+
+/// How a number of outputs or a final value differs from the serial run.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Deviation {
+    /// Work is missing from it.
+    Shortfall,
+    /// It has some work twice.
+    Excess,
+    /// It had the right value, and an older one has overwritten that.
+    Stale,
+}
+
+impl Deviation {
+    /// Returns those that violate a guarantee.
+    pub fn violating(guarantee: Guarantee) -> &'static [Deviation] {
+        use Guarantee::*;
+        match guarantee {
+            ProcessedAtLeastOnce | EffectAtLeastOnce => &[Deviation::Shortfall],
+            ProcessedAtMostOnce | EffectAtMostOnce => &[Deviation::Excess],
+            ProcessedExactlyOnce | EffectExactlyOnce => &[Deviation::Shortfall, Deviation::Excess],
+            EffectsInKeyOrder => &[Deviation::Stale],
+            _ => &[],
+        }
+    }
+}

@@ -1,0 +1,287 @@
+//! The contract of a real program: what each of its inputs must cause, and what its owner permits instead.
+
+use std::ops::Not;
+
+use indexmap::IndexMap;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::{EventName, Expectation, Plan, ProducerPlan, Reference, Trigger, named};
+
+/// What the records of a group, or the requests of a caller, must cause. `retrial check --write` proposes it from serial runs
+/// without faults, and `--update` proposes it again. As long as it has no `causes`, each command proposes the rest anew.
+///
+/// Outputs have the names that `retrial check` lists. In `require`, `mask`, `waive` and `permit`, * stands for any text, and
+/// the longest pattern applies.
+#[derive(Clone, PartialEq, Eq, Default, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields, default)]
+pub struct ContractPlan {
+    /// The fields of each sample that identify a record. An output that contains one of their values belongs to that
+    /// record. A sample is named after its producer or caller, with #2 for the second of its `samples`. The records of a
+    /// real producer are one sample, named like "topic orders". "value.text#3" is the third word of that field.
+    #[serde(skip_serializing_if = "IndexMap::is_empty")]
+    pub ids: IndexMap<String, Vec<String>>,
+    /// The outputs that must not be lost: "at-least-once". With "exactly-once", a duplicate fails `retrial check` too.
+    /// Lines on stdout and stderr are compared only if they are listed here.
+    #[serde(skip_serializing_if = "IndexMap::is_empty")]
+    pub require: IndexMap<String, Level>,
+    /// The outputs that are compared by the final value of each entry, because several records write one entry.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub by_final_value: Vec<String>,
+    /// The outputs that also get writes without an id which no record causes, such as heartbeats. Those are not compared.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub background: Vec<String>,
+    /// The fields of each output that are not compared at all, such as the number of an attempt. The end of a field's
+    /// path is enough.
+    #[serde(skip_serializing_if = "IndexMap::is_empty")]
+    pub mask: IndexMap<String, Vec<String>>,
+    /// Proposed waivers, each with its reason. Such an output is compared, and if some of it is missing, the verdict is
+    /// unknown until you move it to `waive` or to `require`.
+    #[serde(skip_serializing_if = "IndexMap::is_empty")]
+    pub ask: IndexMap<String, String>,
+    /// What cannot be tested, each with the reason. No check passes until you have removed the obstacle, or have moved
+    /// the entry to `waive`.
+    #[serde(skip_serializing_if = "IndexMap::is_empty")]
+    pub untested: IndexMap<String, String>,
+    /// What does not matter, each with your reason: an output that is best effort, or anything else that a check has
+    /// asked about, such as "input refunds". With "*", nothing is compared.
+    #[serde(skip_serializing_if = "IndexMap::is_empty")]
+    pub waive: IndexMap<String, String>,
+    /// The outputs that may complete a record after a fault, in place of its usual ones: a dead-letter topic, a second
+    /// provider, or a result that says "failed". In a check, they may do so only in the round of that fault.
+    #[serde(skip_serializing_if = "IndexMap::is_empty")]
+    pub permit: IndexMap<String, Alternative>,
+    /// True if a serial run leaves 12 seconds between two records instead of one, for a program that flushes slowly.
+    #[serde(skip_serializing_if = "Not::not")]
+    pub slow: bool,
+    /// True if it holds only for the `records` of the producers, so that a check cannot send further ones in rounds.
+    #[serde(skip_serializing_if = "Not::not")]
+    pub fixed_input: bool,
+    /// The outputs that the samples cause. If the program's serial run differs from them, the check fails at once.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub causes: Vec<CausedOutput>,
+    /// True while `--update` proposes it again. Not a key of scenario files.
+    #[serde(skip)]
+    pub is_outdated: bool,
+}
+
+/// The delivery semantics that are required of one output.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum Level {
+    /// It must not be lost.
+    AtLeastOnce,
+    /// It must not be lost or duplicated.
+    ExactlyOnce,
+}
+
+named!(Level);
+
+/// One output that a sample causes.
+#[derive(Clone, PartialEq, Eq, Default, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
+pub struct CausedOutput {
+    /// The sample, named as in `ids`. It is omitted if the output follows no single record, like a total that a timer
+    /// flushes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sample: Option<String>,
+    /// The name of the output.
+    pub output: String,
+    /// How often each record of the sample causes it. The default is 1, and 0 means that only some records do: the
+    /// serial run shows which.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub times: Option<u32>,
+    /// True if it is always one text about several records. That text must then contain the words of `content`.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub batched: bool,
+    /// Its fields, which are compared word by word. {value.id} is that field of the record. {*} is a masked value, such
+    /// as a time: anything but null. {any:paid:free} is one of those words. {serial} depends on the record, and must be
+    /// as in the serial run. So must {+25}, a number that each record increases by 25. In a name, * stands for any text.
+    #[serde(default)]
+    pub content: IndexMap<String, String>,
+}
+
+/// An output that may complete a record in place of its usual ones.
+#[derive(Clone, PartialEq, Eq, Default, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
+pub struct Alternative {
+    /// The one output that it replaces, as a second provider does. If omitted, it replaces all outputs of its record.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub instead_of: Option<String>,
+    /// The fields that it must have beside an id, written as in `causes`. If omitted, it must contain the record's whole
+    /// value or, with `instead-of`, all of it that the replaced output contains.
+    #[serde(default, skip_serializing_if = "IndexMap::is_empty")]
+    pub content: IndexMap<String, String>,
+    /// Why that is acceptable.
+    pub reason: String,
+}
+
+/// True if the name matches a pattern in which `*` stands for any text.
+pub fn matches_pattern(pattern: &str, name: &str) -> bool {
+    matches_parts(pattern.split('*'), name)
+}
+
+/// True if a file names this output. In files, `***` replaces a secret, such as that in the path of a webhook.
+pub fn matches_masked(written: &str, name: &str) -> bool {
+    matches_parts(Vec::from_iter(written.split("***")).into_iter(), name)
+}
+
+/// True if the name consists of these parts, with any text between them.
+fn matches_parts<'p>(mut parts: impl DoubleEndedIterator<Item = &'p str>, name: &str) -> bool {
+    let Some(rest) = name.strip_prefix(parts.next().unwrap_or_default()) else { return false };
+    let Some(end) = parts.next_back() else { return rest.is_empty() };
+    parts
+        .try_fold(rest, |rest, part| Some(rest.split_once(part)?.1))
+        .is_some_and(|it| it.ends_with(end))
+}
+
+/// Returns the entry with the longest pattern that matches the name.
+pub fn longest_match<'t, T>(
+    table: &'t IndexMap<String, T>,
+    name: &str,
+) -> Option<(&'t String, &'t T)> {
+    let matching = table.iter().filter(|(pattern, _)| matches_pattern(pattern, name));
+    matching.max_by_key(|(pattern, _)| pattern.len())
+}
+
+impl ContractPlan {
+    /// Returns the reason for which this is waived. A longer pattern in `require` takes precedence.
+    pub fn waiver(&self, name: &str) -> Option<&str> {
+        let (pattern, reason) = longest_match(&self.waive, name)?;
+        let required = longest_match(&self.require, name);
+        required.is_none_or(|(other, _)| other.len() <= pattern.len()).then_some(reason)
+    }
+
+    /// Returns what is required of an output.
+    pub fn level_of(&self, output: &str) -> Option<Level> {
+        let (_, level) = longest_match(&self.require, output)?;
+        self.waiver(output).is_none().then_some(*level)
+    }
+
+    /// Sets what is required of the outputs that match a pattern. `None` waives them.
+    pub fn set_level(&mut self, pattern: &str, level: Option<Level>) {
+        self.require.retain(|name, _| !matches_pattern(pattern, name));
+        self.waive.retain(|name, _| !matches_pattern(pattern, name));
+        match level {
+            Some(level) => drop(self.require.insert(pattern.into(), level)),
+            None => drop(self.waive.insert(pattern.into(), "it is best effort".into())),
+        }
+    }
+
+    /// True if it has been saved, and so is not proposed again.
+    pub fn is_saved(&self) -> bool {
+        !self.causes.is_empty() && !self.is_outdated
+    }
+
+    /// Returns it without what a proposal has taken from the serial runs, so that the next one starts afresh.
+    pub fn without_proposal(&self) -> ContractPlan {
+        let mut kept = ContractPlan {
+            require: self.require.clone(),
+            mask: self.mask.clone(),
+            untested: self.untested.clone(),
+            waive: self.waive.clone(),
+            permit: self.permit.clone(),
+            ..ContractPlan::default()
+        };
+        kept.untested.retain(|name, _| Untested::is_of_discovery(name));
+        kept
+    }
+}
+
+/// What a contract may waive, other than an output.
+#[derive(Clone, Copy, Debug)]
+pub enum Untested<'n> {
+    /// A topic that has samples and no reader, or a reader and no samples.
+    Input(&'n str),
+    /// A further group of the program.
+    Group(&'n str),
+    /// An address that Retrial does not serve.
+    Peer(&'n str),
+    /// A sample that causes no work.
+    Sample(&'n str),
+    /// An output that equal records do not all cause.
+    Gaps(&'n str),
+    /// The other outputs of a record, once a service has rejected this one for good.
+    Rejection(&'n str),
+}
+
+impl Untested<'_> {
+    /// True if only discovery can have written an entry with this name.
+    fn is_of_discovery(name: &str) -> bool {
+        let kinds = [Untested::Input(""), Untested::Group(""), Untested::Peer("")];
+        kinds.iter().any(|kind| name.starts_with(&kind.to_string()))
+    }
+}
+
+/// Writes its key in `untested` and `waive`.
+impl std::fmt::Display for Untested<'_> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Untested::Input(topic) => write!(f, "input {topic}"),
+            Untested::Group(group) => write!(f, "group {group}"),
+            Untested::Peer(address) => write!(f, "peer {address}"),
+            Untested::Sample(sample) => write!(f, "sample {sample}"),
+            Untested::Gaps(output) => write!(f, "gaps in {output}"),
+            Untested::Rejection(output) => write!(f, "rejection by {output}"),
+        }
+    }
+}
+
+impl ProducerPlan {
+    /// The value that `retrial check` sends if it has no sample. The second field tells a copy of it from a mention of its id.
+    pub const MADE_UP_VALUE: &'static str = r#"{"id": "record-{i}", "origin": "retrial"}"#;
+
+    /// True if it is simulated and has `acks=0`, so that no group owes its records.
+    pub fn is_unacknowledged(&self) -> bool {
+        self.config.get("acks").is_some_and(|it| it == "0")
+    }
+}
+
+impl Plan {
+    /// True if this is a group of real programs or a caller whose outputs are compared with serial runs. Hand-written effects
+    /// are its whole contract, unless it has a table under `[contract]` too.
+    pub fn has_contract(&self, name: &str) -> bool {
+        let group = self.groups.get(name).filter(|it| it.is_program()).map(|it| &it.effect);
+        let caller = self.callers.get(name).filter(|it| it.response_id.is_none());
+        let Some(effects) = group.or(caller.map(|it| &it.effect)) else { return false };
+        match self.contract.get(name) {
+            Some(contract) => !contract.waive.contains_key("*") || !contract.require.is_empty(),
+            None => effects.is_empty(),
+        }
+    }
+
+    /// True if it is a group of real programs whose work nothing shows.
+    pub fn is_unobserved(&self, name: &str) -> bool {
+        let group = self.groups.get(name);
+        group.is_some_and(|it| it.is_program() && it.effect.is_empty()) && !self.has_contract(name)
+    }
+
+    /// True if trials need the serial runs of this group or caller. A plan whose expectations and steps are all about other
+    /// things goes without them.
+    pub fn needs_serial_runs(&self, name: &str) -> bool {
+        let is_expected = self.expectations.iter().any(|it| {
+            matches!(it, Expectation::Guarantee { guarantee, of, .. } if of == name && guarantee.depends_on_processing())
+        });
+        // The trigger may also name a topic or a partition, which any group may read.
+        let is_about_it = |of: &str| {
+            let actor = of.split('/').next().unwrap_or(of);
+            actor == name || !(self.groups.contains_key(actor) || self.readers.contains_key(actor))
+        };
+        let is_awaited = self.steps.iter().any(|step| {
+            matches!(&step.trigger, Trigger::When { event: EventName::Processing | EventName::Processed, of, .. }
+                if of.as_ref().is_none_or(|it| is_about_it(Reference::parse(it).name)))
+        });
+        self.has_contract(name)
+            && self.is_repeatable()
+            && (self.expectations.is_empty()
+                || is_expected
+                || is_awaited
+                || self.contract.contains_key(name)
+                || self.callers.contains_key(name))
+    }
+
+    /// True if the machine is a server whose writes Retrial reads.
+    pub fn has_sink_at(&self, machine: &str) -> bool {
+        self.servers.get(machine).is_some_and(|it| it.kind.is_some())
+    }
+}

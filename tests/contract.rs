@@ -1,0 +1,95 @@
+//! `retrial check` from discovery to a saved contract, on a program that needs nothing but this test's own binary.
+
+use std::{env, fs, io::Write as _, path::Path, process::Command, time::Duration};
+
+use retrial_client::Consumer;
+use retrial_config::{ConsumerConfig, Settings, Side};
+use retrial_env::Address;
+use retrial_types::TopicName;
+
+use crate::worlds::in_the_real_world;
+
+/// Appends each order to the files that `outputs.txt` names. With `early` among them, it commits first.
+fn billing() {
+    let settings = fs::read_to_string("outputs.txt").unwrap();
+    let (early, files): (Vec<_>, Vec<_>) = settings.split(' ').partition(|word| *word == "early");
+    let servers = env::var("KAFKA_BOOTSTRAP_SERVERS").unwrap();
+    let servers: Vec<_> = servers
+        .split(',')
+        .filter_map(|address| address.rsplit_once(':'))
+        .map(|(host, port)| Address::new(host, port.parse().unwrap()))
+        .collect();
+    let pairs = [
+        ("group.id", "billing"),
+        ("auto.offset.reset", "earliest"),
+        ("enable.auto.commit", "false"),
+    ];
+    let config =
+        ConsumerConfig::from_settings(&Settings::from_pairs(Side::Consumer, pairs).unwrap());
+    in_the_real_world(1, async |env| {
+        let mut consumer = Consumer::new(&env, &servers, config.unwrap(), None).unwrap();
+        consumer.subscribe([TopicName::from("orders")], None).await.unwrap();
+        loop {
+            let polled = consumer.poll(Duration::from_secs(5)).await.unwrap();
+            if !polled.is_empty() && !early.is_empty() {
+                consumer.commit_sync(None).await.unwrap();
+            }
+            for (_, order) in polled.iter() {
+                for name in &files {
+                    let mut file =
+                        fs::File::options().create(true).append(true).open(name).unwrap();
+                    file.write_all(&[order.value.as_deref().unwrap(), b"\n"].concat()).unwrap();
+                }
+            }
+            if !polled.is_empty() {
+                consumer.commit_sync(None).await.unwrap();
+            }
+        }
+    });
+}
+
+/// Runs a check of a version of the program, and returns what it printed.
+#[track_caller]
+fn check(directory: &Path, version: &str, arguments: &[&str], code: i32) -> String {
+    fs::write(directory.join("outputs.txt"), version).unwrap();
+    let mut command = Command::new("timeout");
+    command.arg(crate::HANG_GUARD.as_secs().to_string()).arg(env!("CARGO_BIN_EXE_retrial"));
+    let fast = ["check", "--env=IS_BILLING=1", "--only=kill", "--pairs=0", "--fail-fast"];
+    let output = command.args(fast).args(arguments).current_dir(directory).output().unwrap();
+    let printed = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+    assert_eq!(output.status.code(), Some(code), "{printed}");
+    printed
+}
+
+#[test]
+fn a_saved_contract_fails_a_bug_passes_its_fix_and_notices_an_edit() {
+    // The simulation runs this very test as its program.
+    if env::var_os("IS_BILLING").is_some() {
+        return billing();
+    }
+    let directory = tempfile::tempdir().unwrap();
+    let check =
+        |version, arguments: &[&str], code| check(directory.path(), version, arguments, code);
+    let saved = || fs::read_to_string(directory.path().join("billing.toml")).unwrap();
+    let program = env::current_exe().unwrap();
+    let sample = r#"--value={"id": "ORD-10482", "amount": 25}"#;
+    let write = [sample, "--write=billing.toml", "--", program.to_str().unwrap(), "contract::"];
+    check("early invoices.jsonl receipts.jsonl", &write, 0);
+    let first = saved();
+    assert!(first.contains(r#""{value.id}""#), "{first}");
+
+    let bug = check("early invoices.jsonl receipts.jsonl", &["billing.toml"], 1);
+    assert!(bug.contains("billing loses work (committed-before-processing)"), "{bug}");
+    check("invoices.jsonl receipts.jsonl", &["billing.toml"], 0);
+    check("invoices.jsonl receipts.jsonl", &["billing.toml", "--update", "--seed=7"], 0);
+    assert_eq!(saved(), first, "it depends on neither the seed nor the time of a commit");
+
+    let edit = check("invoices.jsonl", &["billing.toml"], 1);
+    assert!(edit.contains("gone: file receipts.jsonl"), "{edit}");
+    let diff = check("invoices.jsonl", &["billing.toml", "--update"], 0);
+    assert!(
+        diff.contains("-output = \"file receipts.jsonl\"") && !saved().contains("receipts"),
+        "{diff}"
+    );
+    check("invoices.jsonl", &["billing.toml"], 0);
+}
