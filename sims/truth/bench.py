@@ -56,7 +56,7 @@ def install(work):
 
 
 def run(trials, retrial, work):
-    """Runs the trials of one shape in one process, which then needs the baseline of each twin only once."""
+    """Runs the trials of one shape in one process, which then needs the serial runs of each twin only once."""
     files = dict.fromkeys(trial.file() for trial in trials)
     with tempfile.TemporaryDirectory() as folder:
         trace = Path(folder, "trace")
@@ -86,12 +86,14 @@ def by_trial(text, heading):
 
 def compare(trial, ledger, verdicts):
     shape = trial.shape
-    orders = {order for order, _ in ledger.log("orders")}
+    orders = ledger.accepted if shape.server else {order for order, _ in ledger.log("orders")}
     records = RECORDS + shape.tombstones
     if len(ledger.sent if shape.producer else orders) != records:
         trial.errors.append(f"the trial ended with {len(orders)} of {records} orders in the ledger")
         return
     truth = ledger.producer_verdicts() if shape.producer else {}
+    if shape.server:
+        truth = ledger.caller_verdicts(shape)
     if shape.consumer:
         truth |= ledger.group_verdicts("billing", shape)
     trial.broken = bool(truth[shape.breaks])

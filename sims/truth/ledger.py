@@ -12,7 +12,7 @@ The programs write these lines to standard error, unbuffered:
     LEDGER log TOPIC PARTITION OFFSET ID KEY     the auditor, a read_committed consumer, read this record
 
 A caller cannot know whether a request without a response did its work, so the ledger of an HTTP service is its access
-log. Nothing else in a trace is read.
+log. That of a web service's caller is the status of each response. Nothing else in a trace is read.
 """
 
 import json
@@ -31,6 +31,7 @@ class Ledger:
         self.sent = {}
         self.acked = set()
         self.calls = defaultdict(list)
+        self.accepted = set()
         self.fetched_last_by = {}
         self.storing = {}
         self.writes = []
@@ -41,6 +42,8 @@ class Ledger:
                 self.enter(event["node"], *event["line"].split()[1:])
             elif event.get("event") == "called" and event["has_worked"]:
                 self.serve(event["node"], event["caller"], *event["request"].split()[:2])
+            elif event.get("event") == "responded" and event["status"].get("Ok") == 200:
+                self.accepted.add(f"order-{event['request']}")
 
     def serve(self, service, member, method, target):
         if method == "POST":
@@ -80,18 +83,20 @@ class Ledger:
         """Returns the entries of an output, in order and with repetitions. Each is ID, or ID/ITEM."""
         if output.kind == "topic":
             # Every program keeps the key, so the outputs of a key are in one partition.
-            return [order for order, _ in self.log(output.name)]
+            entries = [entry for entry, _ in self.log(output.name) if entry.endswith("/failed") == bool(output.suffix)]
+            return [entry.removesuffix(output.suffix) for entry in entries]
         return self.calls[output.name] if output.kind == "call" else self.did[group]
 
     def group_verdicts(self, group, shape):
         """Returns what violates each guarantee of a group. A guarantee with nothing to check is left out."""
         orders = dict(self.log("orders"))
         diverted = [order for output in shape.outputs if output.rule == "diverted" for order in self.done(group, output)]
+        usual = [set(self.done(group, output)) for output in shape.outputs if output.rule == "each"]
         verdicts = {"no-skip": self.skipped(group)}
         for output in shape.outputs:
             match output.rule:
                 case "each":
-                    found = judge_entries(orders, shape.owes, self.done(group, output), diverted)
+                    found = judge_entries(orders, shape.owes, self.done(group, output), diverted, set.intersection(*usual))
                 case "latest":
                     found = judge_store(orders, self.writes)
                 case "count":
@@ -104,6 +109,13 @@ class Ledger:
             for guarantee, violations in found.items():
                 verdicts.setdefault(guarantee, []).extend(violations)
         return verdicts
+
+    def caller_verdicts(self, shape):
+        """A request owes all outputs if it was accepted, or if it has any."""
+        outputs = [Counter(self.done(None, output)) for output in shape.outputs]
+        due = sorted(self.accepted.union(*outputs))
+        return {LOST: [order for order in due if any(counts[order] == 0 for counts in outputs)],
+                DUPLICATED: [order for order in due if any(counts[order] > 1 for counts in outputs)]}
 
     def skipped(self, group):
         """Returns the orders that a group never received, although it received a later one of their partition."""
@@ -124,9 +136,9 @@ class Ledger:
         }
 
 
-def judge_entries(orders, owes, done, diverted):
-    """A diversion takes the place of the work, so an order that has both is there twice."""
-    counts = Counter(done + diverted)
+def judge_entries(orders, owes, done, diverted, complete):
+    """A diversion takes the place of the rest of the work, so an order that has it and is `complete` is there twice."""
+    counts = Counter(done) | Counter(diverted + [order for order in done if order in complete])
     owed = [entry for order in orders for entry in owes(order)]
     if unexpected := counts.keys() - set(owed):
         raise ValueError(f"no order owes {unexpected}")

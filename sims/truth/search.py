@@ -91,6 +91,7 @@ def check(retrial, work, service, variant):
         symptom = claim["symptom"] if finding["status"] == "violated" else "unknown"
         if claim["required"] or (symptom == SYMPTOMS[service.breaks][0] and "resent-after-restart" not in finding["title"]):
             failures.append((symptom, f"{finding['title']}: {finding['trigger']}", finding["file"]))
+    failures += [("unknown", question["what"], None) for question in result["questions"]]
     seconds = after.children_user + after.children_system - before.children_user - before.children_system
     return failures, 1 + result["coverage"]["faults"]["tried"] + result["coverage"]["pairs"]["tried"], seconds
 

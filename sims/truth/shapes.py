@@ -29,6 +29,7 @@ class Output:
     kind: str  # line, file, topic or call
     name: str = None  # of the topic or the service
     rule: str = "each"  # each, diverted, latest, count or total; see README.md
+    suffix: str = ""  # of its entries in the ledger, if its topic has another output too
 
 
 CHARGED = Output("line")
@@ -66,7 +67,9 @@ class Shape:
     outputs: list = field(default_factory=lambda: [CHARGED])
     value: str | list = TEXT  # a template, or samples
     owes: Callable = lambda order: [order]  # the ledger's entries for an order, in each output
-    best_effort: str = None  # the outputs that the ledger does not cover
+    waived: str = None  # the outputs that the ledger does not cover
+    permit: dict = field(default_factory=dict)  # the alternatives of its contract
+    server: list = None  # a web service in place of the consumer, with a caller in place of the producer
     keys: int = 5
     tombstones: int = 0  # this many keys are deleted after the last order
     producer: list = None  # a real program in place of the simulated producer
@@ -80,11 +83,12 @@ class Shape:
 
     @property
     def language(self):
-        return {"bin/truth": "Go", "node": "Node"}.get((self.consumer or self.producer)[0], "Python")
+        return {"bin/truth": "Go", "node": "Node"}.get((self.consumer or self.producer or self.server)[0], "Python")
 
     def claims(self):
         """Returns the guarantees that are compared, each with its subject."""
         return ([(name, "billing") for name in GROUP_GUARANTEES if self.consumer]
+                + [(name, "shop") for name in [LOST, DUPLICATED] if self.server]
                 + [(name, "shop") for name in PRODUCER_GUARANTEES if self.producer])
 
 
@@ -113,9 +117,14 @@ SHAPES = [
     Shape("transactions", DUPLICATED, go("transactions"), [INVOICED], UUID),
     Shape("topic-ack", LOST, go("topic-ack"), [INVOICED]),
     Shape("dead-letter", LOST, go("dead-letter"), [POSTED, Output("topic", "orders-dlq", "diverted")], UUID,
-          services={"payments": FLAKY}),
+          services={"payments": FLAKY}, permit={"topic orders-dlq": {}}),
+    Shape("failed-result", LOST, go("failed-result"), [POSTED, INVOICED, Output("topic", "invoices", "diverted", "/failed")], UUID,
+          services={"payments": FAILING}, permit={"topic invoices": {'content."value.status"': "failed"}}),
     Shape("second-provider", LOST, go("second-provider"), [POSTED, Output("call", "spare", "diverted")], WIDE,
-          services={"payments": FAILING, "spare": FAILING}),
+          services={"payments": FAILING, "spare": FAILING}, permit={"POST spare/*": {"instead-of": "POST payments/charges"}}),
+    Shape("web-second-call", LOST, outputs=[POSTED, Output("call", "stock")], server=go("web-second-call"),
+          services={"payments": {"idempotency-key": "X-Request-Id"}, "stock": {**FLAKY, "idempotency-key": "X-Request-Id"}}, idle="2m"),
+    Shape("web-early-response", LOST, outputs=[INVOICED], server=go("web-early-response")),
     Shape("filter", LOST, go("filter"), [INVOICED], NUMERIC, owes=unless_empty),
     Shape("line-items", LOST, go("line-items"), [POSTED], BASKETS, owes=each_item, services={"payments": FLAKY}),
     # Only the last write of a key decides its final value, so more keys give a bug more chances.
@@ -129,8 +138,8 @@ SHAPES = [
     Shape("file-lines", LOST, go("file-lines"), [Output("file")], WIDE),
     Shape("retry-topic", LOST, go("retry-topic"), value=UUID, topics=["orders", "orders-retry"], services={"rates": FAILING}),
     Shape("two-effects", LOST, go("two-effects"), [CHARGED, INVOICED]),
-    Shape("inbox", LOST, go("inbox"), value=UUID, members=1, best_effort="file inbox*"),
-    Shape("outbox", LOST, go("outbox"), [INVOICED], members=1, partitions=1, best_effort="file *"),
+    Shape("inbox", LOST, go("inbox"), value=UUID, members=1, waived="file inbox*"),
+    Shape("outbox", LOST, go("outbox"), [INVOICED], members=1, partitions=1, waived="file *"),
     Shape("key-workers", REORDERED, go("key-workers"), value=NUMERIC),
     Shape("two-groups", LOST, go("two-groups")),
     Shape("slow-handler", LOST, go("slow-handler"), members=1, services={"rates": FAILING}, idle="2m"),
@@ -149,7 +158,7 @@ SHAPES = [
 
 
 def output_topics(shape):
-    return [output.name for output in shape.outputs if output.kind == "topic"]
+    return list(dict.fromkeys(output.name for output in shape.outputs if output.kind == "topic"))
 
 
 def system(shape):
@@ -157,24 +166,29 @@ def system(shape):
     records = {"topic": "orders", "every": "100ms", "key": f"customer-{{i%{shape.keys}}}"}
     shop = {"program": shape.producer, "unique": shape.unique} if shape.producer else {
         **records, "records": RECORDS, "samples" if isinstance(shape.value, list) else "value": shape.value}
+    caller = {"call": "POST http://billing:8000/orders", "requests": RECORDS, "start": "5s", "every": "100ms", "retries": 20,
+              "body": '{"id": "order-{i}", "amount": 25}'}
     tables = [
         ("[run]", {"idle-timeout": shape.idle}),
         ("[cluster]", {"brokers": 3, "config": {"group.initial.rebalance.delay.ms": 500}}),
         *((f"[topics.{topic}]", {"partitions": shape.partitions, "replication-factor": 3, "config": {"min.insync.replicas": 2}})
           for topic in dict.fromkeys(shape.topics + ["orders"] + output_topics(shape))),
-        ("[producers.shop]", shop),
+        ("[callers.shop]", caller) if shape.server else ("[producers.shop]", shop),
     ]
+    if shape.server:
+        tables.append(("[servers.billing]", {"program": shape.server, "port": 8000}))
     if shape.tombstones:
         tables.append(("[producers.eraser]", {**records, "records": shape.tombstones, "tombstones": True,
                                               "start": {"when": "done", "of": "shop"}}))
     if shape.consumer:
         group = {"topics": shape.topics, "members": shape.members, "program": shape.consumer,
                  "env": {"MEMBER": "{member}"}, "app": {"restart-after": "1s"}}
+        contract = {f'permit."{name}"': {**keys, "reason": "the ledger has it"} for name, keys in shape.permit.items()}
         if CHARGED in shape.outputs:
-            group["outputs.stdout"] = "at-least-once"
-        if shape.best_effort:
-            group[f'outputs."{shape.best_effort}"'] = "best-effort"
-        tables.append(("[groups.billing]", group))
+            contract["require.stdout"] = "at-least-once"
+        for name in filter(None, [shape.waived, "rates" in shape.services and "GET rates/*"]):
+            contract[f'waive."{name}"'] = "the ledger does not cover it"
+        tables += [("[groups.billing]", group), ("[contract.billing]", contract)]
     return tables + [(f"[services.{name}]", {"latency": "100ms..300ms", **keys}) for name, keys in shape.services.items()]
 
 
@@ -182,6 +196,12 @@ def faults(shape):
     """Returns the steps that are aimed at the work, and the random faults."""
     members = [f"billing/{n + 1}" for n in range(shape.members)]
     tables = [("[[step]]", step) for step in shape.steps]
+    if shape.server:
+        return tables + [
+            ("[[step]]", {"id": "crash", "at": "8s", "do": "crash", "node": "billing"}),
+            ("[[step]]", {"after": "crash", "wait": "1s", "do": "restart", "node": "billing"}),
+            ("[chaos]", {"faults": ["crash", "pause", "network-partition"], "nodes": BROKERS,
+                         "from": "6s", "every": "1s..3s", "for": "200ms..3s", "until": "15s"})]
     if not shape.consumer:
         return tables + [("[chaos]", {"faults": ["crash", "pause", "network-partition"], "nodes": BROKERS,
                                       "from": "6s", "every": "500ms..2s", "for": "200ms..5s", "until": "20s"})]
@@ -198,7 +218,7 @@ def faults(shape):
 
 
 def bug(shape):
-    buggy = "groups.billing" if shape.consumer else "producers.shop"
+    buggy = "groups.billing" if shape.consumer else "servers.billing" if shape.server else "producers.shop"
     return "[[variant]]", {"id": "bug", f"set.{buggy}.env.BUG": "yes"}
 
 
@@ -207,8 +227,8 @@ def scenario(shape, seed):
     audited = ["orders"] + output_topics(shape)
     tables = system(shape)
     dict(tables)["[run]"]["seed"] = seed
-    tables.insert([header for header, _ in tables].index("[producers.shop]") + 1,
-                  ("[groups.auditor]", {"topics": audited, "program": go("auditor") + audited, 'outputs."*"': "best-effort"}))
+    tables += [("[groups.auditor]", {"topics": audited, "program": go("auditor") + audited}),
+               ("[contract.auditor]", {'waive."*"': "it only writes the ledger"})]
     claims = [{"guarantee": name, "of": subject, "verdict": "holds"} for name, subject in shape.claims()]
     return render(shape, [*tables, *faults(shape), *(("[[expect]]", claim) for claim in claims),
                           bug(shape), *(("[[variant.expect]]", claim) for claim in claims)])

@@ -18,36 +18,39 @@ import (
 )
 
 var services = map[string]func(){
-	"anonymous-calls": anonymousCalls,
-	"auditor":         auditor,
-	"batch-call":      batchCall,
-	"batch-line":      batchLine,
-	"binary-mirror":   binaryMirror,
-	"binary-shop":     binaryShop,
-	"commit-first":    commitFirst,
-	"dead-letter":     deadLetter,
-	"file-lines":      fileLines,
-	"filter":          filter,
-	"http-retry":      httpRetry,
-	"inbox":           inbox,
-	"key-workers":     keyWorkers,
-	"line-items":      lineItems,
-	"outbox":          outbox,
-	"own-resend":      ownResend,
-	"protobuf":        protobuf,
-	"protobuf-shop":   protobufShop,
-	"retry-topic":     retryTopic,
-	"second-provider": secondProvider,
-	"slow-handler":    slowHandler,
-	"tombstones":      tombstones,
-	"topic-ack":       topicAck,
-	"totals-file":     totalsFile,
-	"totals-put":      totalsPut,
-	"transactions":    transactions,
-	"two-effects":     twoEffects,
-	"two-groups":      twoGroups,
-	"unsafe-retries":  unsafeRetries,
-	"upsert":          upsert,
+	"anonymous-calls":    anonymousCalls,
+	"auditor":            auditor,
+	"batch-call":         batchCall,
+	"batch-line":         batchLine,
+	"binary-mirror":      binaryMirror,
+	"binary-shop":        binaryShop,
+	"commit-first":       commitFirst,
+	"dead-letter":        deadLetter,
+	"failed-result":      failedResult,
+	"file-lines":         fileLines,
+	"filter":             filter,
+	"http-retry":         httpRetry,
+	"inbox":              inbox,
+	"key-workers":        keyWorkers,
+	"line-items":         lineItems,
+	"outbox":             outbox,
+	"own-resend":         ownResend,
+	"protobuf":           protobuf,
+	"protobuf-shop":      protobufShop,
+	"retry-topic":        retryTopic,
+	"second-provider":    secondProvider,
+	"slow-handler":       slowHandler,
+	"tombstones":         tombstones,
+	"topic-ack":          topicAck,
+	"totals-file":        totalsFile,
+	"totals-put":         totalsPut,
+	"transactions":       transactions,
+	"two-effects":        twoEffects,
+	"two-groups":         twoGroups,
+	"unsafe-retries":     unsafeRetries,
+	"upsert":             upsert,
+	"web-early-response": webEarlyResponse,
+	"web-second-call":    webSecondCall,
 }
 
 var (
@@ -129,10 +132,13 @@ func commit(client *kgo.Client, records ...*kgo.Record) {
 	}
 }
 
-// recordID also names a tombstone. No key has two of them.
+// recordID also names a failed result, and a tombstone. No key has two tombstones.
 func recordID(record *kgo.Record) string {
 	if record.Value == nil {
 		return "tombstone:" + string(record.Key)
+	}
+	if bytes.Contains(record.Value, []byte(`"status": "failed"`)) {
+		return orderID(record.Value) + "/failed"
 	}
 	return orderID(record.Value)
 }
@@ -182,7 +188,7 @@ func post(url string, body []byte, idempotencyKey string) bool {
 	return succeeded(web.Do(request))
 }
 
-// lookUp reads from a service. It changes nothing, and fails only because of a fault, so never in a baseline.
+// lookUp reads from a service. It changes nothing, and fails only because of a fault, so never in a serial run.
 func lookUp() bool {
 	return succeeded(web.Get("http://rates/today"))
 }

@@ -22,7 +22,7 @@ def work():
 
 
 def look_up():
-    """Reads from a service. It changes nothing, and fails only because of a fault, so never in a baseline."""
+    """Reads from a service. It changes nothing, and fails only because of a fault, so never in a serial run."""
     try:
         with closing(HTTPConnection("rates", timeout=2)) as connection:
             connection.request("GET", "/today")
