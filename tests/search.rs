@@ -134,3 +134,9 @@ fn a_service_that_refuses_all_further_requests_stalls() {
 fn the_error_handling_of_every_sample_is_reached() {
     twins("rare-branch", r#"--only flaky --value {"id":"order-{i}","status":"s{i%10}"}"#, LOSES);
 }
+
+#[test]
+#[ignore = "needs Go"]
+fn an_error_hits_each_call_of_a_record_to_one_endpoint() {
+    twins("last-of-four-calls", "--only error", LOSES);
+}

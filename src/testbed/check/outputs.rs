@@ -41,7 +41,8 @@ pub(crate) fn remarks(trial: &Trial) -> Remarks {
         if let Some(ProgramEvent::Diverted { to, .. }) = event.kind.program() {
             let of = actor(&event.node);
             let permitted = plan.contract.get(&of).and_then(|it| longest_match(&it.permit, to));
-            let why = permitted.map_or("not permitted yet", |(_, it)| &it.reason).to_owned();
+            let why =
+                permitted.map_or("the contract does not list it", |(_, it)| &it.reason).to_owned();
             // A result that says "failed" is at an output that has a verdict.
             if !setup.judged_outputs(&of).contains(&&**to) {
                 all.insert((of, to.to_string()), Remark::Diverted(why));

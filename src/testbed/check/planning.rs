@@ -92,6 +92,9 @@ pub(crate) fn singles(stage: &Stage, points: &[Point]) -> Vec<Round> {
         Round { faults: vec![it], load }
     });
     let mut rounds: Vec<_> = rounds.collect();
+    let further = further_errors(stage, &rounds);
+    rounds.extend(further);
+    rounds.sort_by_key(Round::fault);
     // Within a burst, a later record of its key overwrites what a brief fault has lost.
     if stage.plan.run.paced
         && stage.outputs().any(|it| matches!(it, Standing::Judged { is_state: true, .. }))
@@ -118,6 +121,26 @@ pub(crate) fn singles(stage: &Stage, points: &[Point]) -> Vec<Round> {
         rounds.sort_by_key(Round::fault);
     }
     rounds
+}
+
+/// Returns an error for each write of a kind that one record makes several times. Each may have error handling of its own.
+fn further_errors(stage: &Stage, rounds: &[Round]) -> Vec<Round> {
+    const MAX_WRITES: u64 = 6;
+    // A point is counted in a burst without faults.
+    let records = Round { faults: Vec::new(), load: Load::Burst }.records(stage);
+    let samples = stage.plan.producers.values().map(|it| it.samples.len() as u64).fold(1, u64::max);
+    let errors =
+        rounds.iter().map(|round| &round.faults[0]).filter(|Injection { fault, point, .. }| {
+            let is_repeated = point.times > records * stage.sources().count() as u64;
+            stage.plan.run.paced && *fault == Fault::Error && point.is_write && is_repeated
+        });
+    let all = errors.flat_map(|error| {
+        let writes = (error.point.times * samples).div_ceil(records).min(MAX_WRITES);
+        let load = if samples == 1 { Load::Single } else { Load::Trickle };
+        (1..=writes)
+            .map(move |count| Round { faults: vec![Injection { count, ..error.clone() }], load })
+    });
+    all.collect()
 }
 
 /// True if a second fault can follow the round's.

@@ -101,7 +101,8 @@ impl Round {
         all
     }
 
-    fn records(&self, stage: &Stage) -> u64 {
+    /// Returns the number of records of each source.
+    pub fn records(&self, stage: &Stage) -> u64 {
         let late = self.late_input(stage).into_iter().map(|it| it.2);
         self.input(stage).into_iter().chain(late).map(|it| it.0).sum::<u64>() + stage.probe
     }
