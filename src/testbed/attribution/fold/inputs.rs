@@ -60,7 +60,10 @@ impl Subject {
         let is_new = self.judge().is_some_and(|it| {
             matches!(it.class(work), class @ Class::Other(_) if !it.terms.reached.contains_key(&class))
         });
-        if is_new {
+        // What the group has sent itself for no record, such as a probe at its start, is no input of a serial run either.
+        let is_own =
+            delivery.record.as_ref().is_some_and(|record| self.ledger.sent.contains_key(record));
+        if is_new && !is_own {
             let topic = &delivery.partition.topic;
             self.doubt(&format!(
                 "the serial run had no such record in {topic}, so what it owes is unknown. Declare \

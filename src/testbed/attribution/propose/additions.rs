@@ -1,4 +1,4 @@
-//! Proposes what only a trial with faults can show: a header that a retry changes, a dead letter, a second provider, or a
+//! Proposes what only a trial with faults can show: a field that a retry changes, a dead letter, a second provider, or a
 //! result that says "failed". The judge decides whether an output satisfies the proposal.
 
 use retrial_history::{Field, Medium, Output};
@@ -9,6 +9,7 @@ use crate::{
     ids::{Work, has_digit},
     items::Item,
     judge::{Judge, Proposer},
+    ledger::last_name,
     template::{Template, words},
     terms::Destination,
 };
@@ -17,20 +18,26 @@ use crate::{
 const FAILURES: [&str; 9] =
     ["fail", "error", "reject", "declin", "cancel", "abort", "unavail", "timeout", "dead"];
 
+/// The parts of the names of fields that count attempts.
+const ATTEMPTS: [&str; 4] = ["attempt", "retry", "retries", "deliverycount"];
+
 /// The proposals of this module.
 pub(crate) struct Additions;
 
 impl Proposer for Additions {
-    /// Only headers are proposed.
+    /// Only headers and counters of attempts are proposed.
     fn mask(
         &self,
         destination: &Destination,
         differing: &[&String],
     ) -> Option<(Vec<String>, String)> {
         let fields: Vec<_> = differing.iter().map(|name| (*name).clone()).collect();
-        let are_headers =
-            !fields.is_empty() && fields.iter().all(|name| name.starts_with(Field::HEADERS));
-        are_headers.then(|| (fields.clone(), mask_line(destination, fields)))
+        let may_vary = !fields.is_empty()
+            && fields.iter().all(|name| {
+                name.starts_with(Field::HEADERS)
+                    || ATTEMPTS.iter().any(|mark| last_name(name).contains(mark))
+            });
+        may_vary.then(|| (fields.clone(), mask_line(destination, fields)))
     }
 
     fn alternatives(

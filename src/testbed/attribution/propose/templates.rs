@@ -37,7 +37,7 @@ struct Sample<'s> {
     run: &'s SerialRun,
     is_generated: bool,
     has_records: bool,
-    /// The names that every example has. Any other with a digit is generated.
+    /// The names that every example has. Any other with a digit is generated, and so is one with an id.
     common: BTreeSet<&'s String>,
 }
 
@@ -124,7 +124,8 @@ impl Sample<'_> {
 
     /// Returns the name of a field in a template.
     fn key(&self, name: &String) -> String {
-        let is_generated = has_digit(name) && !self.common.contains(name);
+        let is_generated = has_digit(name)
+            && !(self.common.contains(name) && self.run.ledger.ids.find(name).is_empty());
         let parts =
             name.split('.').map(|part| if is_generated && has_digit(part) { "*" } else { part });
         parts.collect::<Vec<_>>().join(".")

@@ -329,6 +329,15 @@ fn an_update_keeps_a_mask_in_the_content_and_a_misspelt_id_is_a_difference() {
 }
 
 #[test]
+fn a_counter_of_attempts_is_a_question() {
+    let job: Program = |i, _| format!("jobs/{i} id=order-{i} attempts=1");
+    assert_eq!(
+        judge(job, &[0, 1, 2], "3; jobs/3 id=order-3 attempts=2"),
+        r#"mask."jobs" = ["attempts"]"#
+    );
+}
+
+#[test]
 fn a_row_counts_as_it_is_at_the_end() {
     let row: Program = |i, _| {
         format!("table/{i} id=order-{i} state=new seen=1; table/{i} id=order-{i} state=paid seen=1")
