@@ -85,7 +85,7 @@ assert.match(await text(".result"), /^PASS.*no findings/);
 
 await openChanged("failing", "crowded", crowded);
 const overview = await text(".overview");
-for (const it of ["INTERRUPTED", "rejects every record", "reads the real clock", "not judged", "the check was interrupted", HOSTILE]) {
+for (const it of ["INTERRUPTED", "never reached redis totals", "reads the real clock", "not judged", "the check was interrupted", HOSTILE]) {
   assert.ok(overview.includes(it), it);
 }
 const nodes = await boxes(".node");
