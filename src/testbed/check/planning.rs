@@ -93,8 +93,6 @@ pub(crate) fn singles(stage: &Stage, points: &[Point]) -> Vec<Round> {
     });
     let mut rounds: Vec<_> = rounds.collect();
     let further = further_errors(stage, &rounds);
-    rounds.extend(further);
-    rounds.sort_by_key(Round::fault);
     // Within a burst, a later record of its key overwrites what a brief fault has lost.
     if stage.plan.run.paced
         && stage.outputs().any(|it| matches!(it, Standing::Judged { is_state: true, .. }))
@@ -118,8 +116,9 @@ pub(crate) fn singles(stage: &Stage, points: &[Point]) -> Vec<Round> {
             })
             .collect();
         rounds.extend(alone);
-        rounds.sort_by_key(Round::fault);
     }
+    rounds.extend(further);
+    rounds.sort_by_key(Round::fault);
     rounds
 }
 
