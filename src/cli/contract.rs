@@ -6,7 +6,7 @@ use anyhow::{Context, anyhow};
 use retrial_check::{CheckError, Discovered, Options, describe, expectations, propose};
 use retrial_plan::{ContractPlan, Plan};
 use retrial_report::{Tone, fit, quoted};
-use retrial_scenario::{Scenario, contract_tables, with_contracts};
+use retrial_scenario::{Scenario, contracts, with_contracts};
 use similar::TextDiff;
 
 use super::{exit::Exit, progress::LiveLine, scenarios, secrets, streams::Streams};
@@ -36,7 +36,7 @@ pub(super) fn write(
         Ok(plan) if plan.contract.is_empty() => streams.print(&format!("{next}\n"))?,
         Ok(plan) => streams.print(&format!(
             "{}\nRead that contract, commit {name}, and run:\n{next}\n",
-            tables(plan)
+            contracts(plan)
         ))?,
         Err(error) => {
             streams.eprint(&fit(
@@ -61,7 +61,7 @@ pub(super) fn update(
     streams: &mut Streams,
 ) -> anyhow::Result<Exit> {
     let proposed = proposal(plan, options, streams)?;
-    let (old, new) = (tables(plan), tables(&proposed));
+    let (old, new) = (contracts(plan), contracts(&proposed));
     if old == new {
         streams.print(&format!("The contract in {} is up to date.\n", file.display()))?;
         return Ok(Exit::AsExpected);
@@ -102,10 +102,6 @@ fn remove_secrets(contract: &mut ContractPlan) {
     }
     let json = serde_json::to_string(contract).expect("a contract has only strings as keys");
     *contract = serde_json::from_str(&secrets::mask(&json)).expect("only strings have secrets");
-}
-
-fn tables(plan: &Plan) -> String {
-    plan.contract.iter().map(|(name, contract)| contract_tables(name, contract)).collect()
 }
 
 /// Writes a scenario file, unless it could not be loaded again.

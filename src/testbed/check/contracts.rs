@@ -1,7 +1,6 @@
 //! Gets the contracts of a plan: for a check, and for `--write` and `--update` to save them.
 
-use retrial_history::Standing;
-use retrial_plan::{ContractPlan, Level, Plan, matches_pattern};
+use retrial_plan::{ContractPlan, Plan, matches_pattern};
 use retrial_trial::setup_of;
 
 use crate::error::CheckError;
@@ -41,8 +40,7 @@ pub(crate) fn in_rounds(plan: &Plan, options: &Options) -> Result<Stage, &'stati
     if stage.require_no_breach().is_ok() {
         stage.require_divisible()?;
     }
-    let has_unjudged =
-        |stage: &Stage| stage.outputs().any(|it| matches!(it, Standing::NotJudged(_)));
+    let has_unjudged = |stage: &Stage| stage.setup.contracts.values().any(|it| it.has_unjudged());
     if has_unjudged(&stage) && !has_unjudged(&Stage::new(plan, options)) {
         return Err("an output cannot be judged for more records");
     }
@@ -56,7 +54,7 @@ pub(crate) fn with_outputs(plan: &Plan, options: &Options) -> Result<Plan, Check
     let all = plan.groups.keys().chain(plan.callers.keys());
     let names: Vec<_> = all.filter(|name| plan.has_contract(name)).collect();
     for (pattern, level) in &options.outputs {
-        if let ([], Some::<Level>(level)) = (&names[..], *level) {
+        if let ([], Some(level)) = (&names[..], *level) {
             return Err(CheckError::NoContract { pattern: pattern.clone(), level });
         }
         let setup = (names.len() > 1).then(|| setup_of(&base_plan(plan, &[])));

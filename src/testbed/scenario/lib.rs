@@ -49,7 +49,7 @@ pub use explain::{explain, explanations, vocabulary};
 pub use glossary::{Explanation, nearest};
 pub use load::{Scenario, below_current_directory};
 pub use metadata::{Acceptance, Game, Prediction};
-pub use print::{contract_tables, to_toml, toml_key, try_to_toml, with_contracts};
+pub use print::{contracts, to_toml, toml_key, try_to_toml, with_contracts};
 #[cfg(test)]
 pub(crate) use problem::Finding;
 pub use problem::Problems;

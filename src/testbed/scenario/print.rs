@@ -55,12 +55,13 @@ pub fn try_to_toml(plan: &Plan) -> Result<String, toml::ser::Error> {
     Ok(text)
 }
 
-fn contracts(plan: &Plan) -> String {
+/// Returns the tables of all contracts of a plan.
+pub fn contracts(plan: &Plan) -> String {
     plan.contract.iter().map(|(name, contract)| contract_tables(name, contract)).collect()
 }
 
 /// Returns the tables of the contract of a group or a caller, with one line for each entry and each field.
-pub fn contract_tables(name: &str, contract: &ContractPlan) -> String {
+fn contract_tables(name: &str, contract: &ContractPlan) -> String {
     fn dotted(table: Table, text: &mut String) {
         for (key, value) in table {
             let Value::Table(entries) = value else {

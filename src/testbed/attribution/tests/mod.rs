@@ -10,7 +10,7 @@ use retrial_history::{
     RecordId, Source, Standing, TrialEvent,
 };
 use retrial_plan::{ContractPlan, EventName, Irregularity, Plan};
-use retrial_scenario::{Scenario, contract_tables};
+use retrial_scenario::{Scenario, contracts};
 use retrial_types::{Offset, TopicPartition};
 
 use crate::{
@@ -127,9 +127,15 @@ fn proposal(plan: &Plan, program: impl Fn(u64, u64) -> String + Copy) -> Proposa
     propose(plan, "billing", &mut runs, || run(plan, program, &[0, 1, 2, 3], 300))
 }
 
+/// Returns a plan that is loaded from a file with this contract.
+fn saved(contract: &ContractPlan) -> Arc<Plan> {
+    let contract = [("billing".to_owned(), contract.clone())].into();
+    plan(&contracts(&Plan { contract, ..Plan::clone(&plan("")) }))
+}
+
 /// Applies a contract to a further serial run, after it has been saved and loaded.
 fn terms(contract: &ContractPlan, program: impl Fn(u64, u64) -> String) -> Terms {
-    let plan = plan(&contract_tables("billing", contract));
+    let plan = saved(contract);
     Terms::new(
         &plan,
         "billing",
@@ -320,7 +326,7 @@ fn a_random_word_is_masked_although_both_runs_may_agree_on_it() {
 fn an_update_keeps_a_mask_in_the_content_and_a_misspelt_id_is_a_difference() {
     let mut contract = proposal(&plan(""), CHARGE).contract;
     contract.causes[0].content["value.state"] = "{any:paid:free}".into();
-    let mut outdated = Plan::clone(&plan(&contract_tables("billing", &contract)));
+    let mut outdated = Plan::clone(&saved(&contract));
     outdated.contract["billing"].is_outdated = true;
     assert_eq!(proposal(&outdated, CHARGE).contract, contract);
     contract.ids["shop"].push("value.idd".into());
