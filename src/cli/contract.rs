@@ -95,6 +95,10 @@ fn proposal(plan: &Plan, options: &Options, streams: &mut Streams) -> Result<Pla
 
 /// Leaves each value with a secret to the serial run, and masks the secrets in names and reasons.
 fn remove_secrets(contract: &mut ContractPlan) {
+    contract
+        .causes
+        .iter_mut()
+        .for_each(|cause| cause.first.retain(|_, value| secrets::mask(value) == *value));
     for value in contract.causes.iter_mut().flat_map(|cause| cause.content.values_mut()) {
         if secrets::mask(value) != *value {
             *value = if value.contains("{*}") { "{*}" } else { "{serial}" }.to_owned();

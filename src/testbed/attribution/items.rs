@@ -5,7 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use retrial_history::{Content, Field, Output};
 use retrial_plan::matches_pattern;
 
-use crate::ids::{Ids, Work, is_unmistakable};
+use crate::{
+    ids::{Ids, Work, is_unmistakable},
+    template::MASKED,
+};
 
 /// Content without its layout: the value of each field. The elements of a list are sorted, and joined with [`LIST`].
 pub(crate) type Fields = BTreeMap<String, String>;
@@ -124,7 +127,11 @@ pub(crate) fn fields<'f>(all: impl Iterator<Item = &'f Field>) -> Fields {
     all.iter().for_each(|field| {
         values.entry(without_indices(&field.name)).or_default().push(&field.value)
     });
-    values.into_iter().map(|(name, values)| (name, values.join(LIST))).collect()
+    // What a program writes must not be read as a mask.
+    values
+        .into_iter()
+        .map(|(name, values)| (name, values.join(LIST).replace(MASKED, r"{\*}")))
+        .collect()
 }
 
 /// Returns `value.items.sku` for `value.items[2].sku`.

@@ -13,6 +13,9 @@ pub(crate) const MASKED: &str = "{*}";
 /// The placeholder of a value that is taken from the serial run.
 pub(crate) const SERIAL: &str = "{serial}";
 
+/// A longer value would hide the rest of a contract.
+pub(crate) const MAX_VALUE_BYTES: usize = 240;
+
 /// What the placeholders of a template stand for. One whose value is not known here matches any word, and keeps it.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Known<'k> {
@@ -192,6 +195,14 @@ pub(crate) fn contrast(actual: &Fields, expected: &Fields) -> String {
         }
     });
     described.collect::<Vec<_>>().join(", ")
+}
+
+/// Returns a value, or its checksum if it is long.
+pub(crate) fn abridged(value: &str) -> String {
+    match value.len() {
+        ..=MAX_VALUE_BYTES => value.to_owned(),
+        _ => format!("{{crc32c:{:08x}}}", crc32c::crc32c(value.as_bytes())),
+    }
 }
 
 /// Writes the beginning of some fields, for a message.

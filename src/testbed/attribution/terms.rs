@@ -83,6 +83,14 @@ pub(crate) struct Owed {
     pub ids: usize,
 }
 
+/// An output of a generated input in the serial run.
+#[derive(Clone)]
+pub(crate) struct Match {
+    work: Work,
+    /// Its fields as they are compared, and its headers. Long values are abridged.
+    pub fields: Fields,
+}
+
 /// The values of an entry that several inputs write, each with its input. `None` stands for a removal.
 pub(crate) type Entry = Vec<(Option<Class>, Option<Fields>)>;
 
@@ -112,7 +120,7 @@ impl Terms {
         for output in run.destinations() {
             let standing = match Destination::new(output, &setup.contract, run) {
                 Ok(mut destination) => {
-                    differences.extend(destination.apply(plan, &setup.contract.ids, run));
+                    differences.extend(destination.apply(plan, &setup.contract.ids, run).1);
                     let standing = destination.standing();
                     if !destination.templates.is_empty() {
                         terms.destinations.insert(output.clone(), destination);
@@ -326,6 +334,22 @@ fn gaps(
     })
 }
 
+/// Describes how the outputs of the first record differ from [`CausedOutput::first`], unless one of them has those values.
+fn describe_first(cause: &CausedOutput, matches: &[Match]) -> Option<String> {
+    let expected: Fields = cause.first.clone().into_iter().collect();
+    let own = matches.iter().take_while(|output| output.work == matches[0].work).map(|output| {
+        let mut actual = output.fields.clone();
+        actual.retain(|name, _| expected.contains_key(name));
+        contrast(&actual, &expected)
+    });
+    let how = own.min_by_key(String::len).filter(|how| !how.is_empty())?;
+    Some(format!(
+        "changed: {} of the first {}: {how}",
+        cause.output,
+        cause.sample.as_deref().unwrap_or("record")
+    ))
+}
+
 fn describe_gone(cause: &CausedOutput, extent: &str) -> String {
     let sample = cause.sample.as_ref().map(|sample| format!(" of {sample}")).unwrap_or_default();
     format!("gone: {}{sample}{extent}: {}", cause.output, quoted(&cause.content))
@@ -353,6 +377,7 @@ impl Destination {
         let causes = contract.causes.iter().filter(|cause| is_named(&cause.output));
         let templates = causes.cloned().map(|mut cause| {
             cause.content.retain(|field, _| !is_masked(&mask, field));
+            cause.first.retain(|field, _| !is_masked(&mask, field));
             cause
         });
         let asked = contract.ask.iter().find(|(written, _)| is_named(written) && !is_required);
@@ -371,27 +396,28 @@ impl Destination {
         })
     }
 
-    /// Returns the first difference between a run and what a contract says about this destination.
-    pub fn misfit(
+    /// Returns the outputs of a run that match each template of this destination, or else the first difference.
+    pub fn fit(
         name: &Arc<str>,
         plan: &Plan,
         contract: &ContractPlan,
         run: &SerialRun,
-    ) -> Option<String> {
-        Destination::new(name, contract, run)
-            .ok()?
-            .apply(plan, &contract.ids, run)
-            .into_iter()
-            .next()
+    ) -> Result<Vec<Vec<Match>>, String> {
+        let Ok(mut destination) = Destination::new(name, contract, run) else {
+            return Ok(Vec::new());
+        };
+        let (matches, differences) = destination.apply(plan, &contract.ids, run);
+        differences.into_iter().next().map_or(Ok(matches), Err)
     }
 
-    /// Matches the outputs of a run with the templates, and keeps their values. Returns the differences.
+    /// Matches the outputs of a run with the templates, and keeps their values. Returns the matches of each, and the differences.
     fn apply(
         &mut self,
         plan: &Plan,
         ids: &IndexMap<String, Vec<String>>,
         run: &SerialRun,
-    ) -> Vec<String> {
+    ) -> (Vec<Vec<Match>>, Vec<String>) {
+        let mut matches = vec![Vec::new(); self.templates.len()];
         let observed = run.observe(&self.name, self.entries.is_some(), &self.mask);
         let mut by_work = vec![Vec::new(); run.classes.len()];
         observed.iter().for_each(|output| by_work[output.work].push(output));
@@ -403,6 +429,14 @@ impl Destination {
             for (output, matched) in outputs.iter().zip(matched) {
                 if let Some((template, fields)) = matched {
                     uses[template] += 1;
+                    if matches!(run.classes[work], Class::Generated(..)) {
+                        let headers = output.item.headers.iter().filter(|_| output.is_named());
+                        let all = fields
+                            .iter()
+                            .chain(headers)
+                            .map(|(name, value)| (name.clone(), template::abridged(value)));
+                        matches[template].push(Match { work, fields: all.collect() });
+                    }
                     self.keep(plan, &run.classes[work], output, template, fields);
                 } else if output.is_named() || !self.has_background {
                     let line = self.describe_unmatched(run, output, &mut left);
@@ -413,6 +447,11 @@ impl Destination {
                 }
             }
             left.into_iter().for_each(|template| missing[template] += 1);
+        }
+        for (index, cause) in self.templates.iter().enumerate() {
+            if let Some(line) = describe_first(cause, &matches[index]) {
+                changed.entry(index).or_insert(line);
+            }
         }
         self.keep_totals(run);
         self.gaps = gaps(run, &by_work, ids);
@@ -428,7 +467,7 @@ impl Destination {
                 }
             }
         });
-        gone.chain(changed.values().cloned()).chain(new.into_values()).collect()
+        (matches, gone.chain(changed.values().cloned()).chain(new.into_values()).collect())
     }
 
     /// Returns the template and the compared fields of each output of one input, and the templates that it lacks.

@@ -99,6 +99,11 @@ pub struct CausedOutput {
     /// as in the serial run. So must {+25}, a number that each record increases by 25. In a name, * stands for any text.
     #[serde(default)]
     pub content: IndexMap<String, String>,
+    /// What `content` leaves to the serial run, as it is for the first record that causes this output: the fields with
+    /// {serial}, and the headers of a request. So an edit of those is a difference too. A long value is written as its
+    /// checksum: {crc32c:1a2b3c4d}.
+    #[serde(default, skip_serializing_if = "IndexMap::is_empty")]
+    pub first: IndexMap<String, String>,
 }
 
 /// An output that may complete a record in place of its usual ones.

@@ -2,10 +2,10 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use retrial_history::{Medium, Output};
+use retrial_history::{Field, Medium, Output};
 use retrial_plan::{ContractPlan, Plan, ProducerPlan, Untested};
 
-use crate::{items::payload, judge::lower_words, serial::SerialRun};
+use crate::{ids::has_digit, items::payload, judge::lower_words, serial::SerialRun};
 
 pub(super) const LOOKUP: &str = "a lookup";
 pub(super) const LOG: &str = "a log";
@@ -37,6 +37,19 @@ pub(super) fn of_destination(runs: &[SerialRun; 2], name: &str) -> Option<&'stat
     let last =
         runs.iter().flat_map(|run| run.ledger.writes_to(name)).filter(|write| write.next.is_none());
     last.map(|write| hint(&write.output)).reduce(|one, other| one.and(other))?
+}
+
+/// True for a header that the program seems to set itself, and that is no credential. Those of its client library change with
+/// the version that is installed.
+pub(super) fn is_own_header(field: &str, value: &str, depends_on_record: bool) -> bool {
+    const CREDENTIALS: [&str; 7] =
+        ["auth", "cookie", "key", "password", "secret", "signature", "token"];
+    let Some(name) = field.strip_prefix(Field::HEADERS).map(str::to_lowercase) else {
+        return false;
+    };
+    let is_credential =
+        CREDENTIALS.iter().any(|mark| name.contains(mark)) && !name.contains("idempot");
+    !is_credential && (depends_on_record || (name.starts_with(".x-") && !has_digit(value)))
 }
 
 /// True for a request for an access token (RFC 6749, section 3.2).

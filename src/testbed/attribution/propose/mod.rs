@@ -114,21 +114,23 @@ pub fn propose(
         contract.by_final_value.extend(found.by_final_value.then(|| output.to_string()));
         contract.mask.extend((found.mask != given_mask).then(|| (output.to_string(), found.mask)));
         contract.causes.append(&mut found.causes);
-        if let Some(line) = Destination::misfit(
+        let required = [(output.to_string(), Level::AtLeastOnce)].into();
+        match Destination::fit(
             output,
             plan,
-            &ContractPlan {
-                require: [(output.to_string(), Level::AtLeastOnce)].into(),
-                ..contract.clone()
-            },
+            &ContractPlan { require: required, ..contract.clone() },
             &runs[0],
         ) {
-            contract = known;
-            contract.untested.insert(
-                output.to_string(),
-                format!("its outputs are too irregular for a contract ({line})"),
-            );
-            continue;
+            Ok(matches) => {
+                let new = contract.causes[known.causes.len()..].iter_mut().zip(matches);
+                new.for_each(|(cause, matches)| cause.first = templates::first(cause, &matches));
+            }
+            Err(line) => {
+                contract = known;
+                let why = format!("its outputs are too irregular for a contract ({line})");
+                contract.untested.insert(output.to_string(), why);
+                continue;
+            }
         }
         match hint {
             Some(hint) => _ = contract.ask.insert(output.to_string(), hint.to_owned()),

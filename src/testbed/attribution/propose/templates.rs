@@ -4,20 +4,20 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use retrial_plan::CausedOutput;
 
+use super::hints::is_own_header;
 use crate::{
     ids::{Slots, has_digit},
     items::Fields,
     serial::{Class, Observed, SerialRun},
     template::{
-        Known, MASKED, SERIAL, Template, bare_words, fill, increment, is_null, map_words, number,
-        read, words,
+        Known, MASKED, MAX_VALUE_BYTES, SERIAL, Template, bare_words, fill, increment, is_null,
+        map_words, number, read, words,
     },
+    terms::Match,
 };
 
 /// The most kinds of output of one sample at one destination. If there are more, their words do not tell them apart.
 const MAX_KINDS: usize = 16;
-/// A longer value would hide the rest of a contract, and is left to the serial run.
-const MAX_VALUE_BYTES: usize = 240;
 /// The most words of an `{any:...}`.
 const MAX_CHOICES: usize = 4;
 
@@ -92,10 +92,27 @@ pub(super) fn templates(
                 times: name.map(|_| times).filter(|times| *times != 1),
                 batched,
                 content: same[0].0.clone().into_iter().collect(),
+                first: Template::new(),
             });
         }
     }
     causes
+}
+
+/// Returns [`CausedOutput::first`], given the outputs that match the rest of it.
+pub(super) fn first(cause: &CausedOutput, matches: &[Match]) -> Template {
+    let Some(Match { fields, .. }) = matches.first().filter(|_| cause.sample.is_some()) else {
+        return Template::new();
+    };
+    let listed = fields.iter().filter(|(name, value)| match cause.content.get(*name) {
+        Some(pattern) => pattern.contains(SERIAL),
+        None => is_own_header(
+            name,
+            value,
+            matches.iter().any(|other| other.fields.get(*name) != Some(value)),
+        ),
+    });
+    listed.map(|(name, value)| (name.clone(), value.clone())).collect()
 }
 
 /// Divides the outputs of one kind into the first of each record, the second, and so on, such as the items of an order.

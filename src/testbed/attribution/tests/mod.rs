@@ -27,9 +27,14 @@ fn plan(keys: &str) -> Arc<Plan> {
     Scenario::load("t", "t.scenario.toml", &text, &[]).unwrap().plan
 }
 
+/// `~` is a space, and `!name` the header of a request.
 fn content(text: &str) -> Content {
     let text: Vec<_> = text.split_whitespace().map(|it| it.replace('~', " ")).collect();
-    Content::of(text.iter().map(|it| it.split_once('=').unwrap()))
+    let mut content = Content::of(text.iter().map(|it| it.split_once('=').unwrap()));
+    for field in content.fields.iter_mut().filter(|field| field.name.starts_with('!')) {
+        (field.name, field.is_incidental) = (field.name.replace('!', "headers.").into(), true);
+    }
+    content
 }
 
 /// Steps are separated by `;`. A number receives that record, `@2` switches to that member, `fault` is a fault, and
@@ -332,6 +337,45 @@ fn an_update_keeps_a_mask_in_the_content_and_a_misspelt_id_is_a_difference() {
     contract.ids["shop"].push("value.idd".into());
     let expected = Breach::Differs(vec!["gone: the id value.idd of shop".into()]);
     assert_eq!(terms(&contract, CHARGE).setup.breach, Some(expected));
+}
+
+#[test]
+fn an_edit_of_a_computed_value_or_of_a_header_is_a_difference() {
+    let program = |factor: u64, text: &'static str, header: &'static str| {
+        move |i, _| {
+            let header = header.replace('#', &format!("order-{i}"));
+            format!(
+                "POST id=order-{i} price={} text={} {header}",
+                100 + factor * (i + 1),
+                text.repeat(100)
+            )
+        }
+    };
+    const HEADERS: &str = "!idempotency-key=# !x-tenant=acme !x-api-key=hunter !accept=gzip";
+    let contract = proposal(&plan(""), program(7, "long", HEADERS)).contract;
+    let listed = ["headers.idempotency-key", "headers.x-tenant", "price", "text"];
+    assert_eq!(Vec::from_iter(contract.causes[0].first.keys()), listed);
+    let difference = |factor, text, header| match terms(&contract, program(factor, text, header))
+        .setup
+        .breach
+        .clone()
+    {
+        Some(Breach::Differs(lines)) => {
+            lines.concat().replace("changed: POST of the first shop: ", "")
+        }
+        _ => String::new(),
+    };
+    assert_eq!(difference(7, "long", "!idempotency-key=# !x-tenant=acme !accept=br"), "");
+    assert_eq!(difference(8, "long", HEADERS), "price is 108 instead of 107");
+    assert_eq!(difference(7, "long", "!x-tenant=acme"), "headers.idempotency-key is missing");
+    assert!(difference(7, "lang", HEADERS).starts_with("text is {crc32c:"));
+}
+
+#[test]
+fn an_output_that_looks_like_a_mask_is_compared() {
+    let program: Program = |i, _| format!("POST id=order-{i} glob={{*}}");
+    assert_eq!(judge(program, &[0, 1, 2, 3], ""), "");
+    assert_eq!(judge(program, &[0, 1, 2], "3; POST id=order-3 glob=none"), "lost 3");
 }
 
 #[test]

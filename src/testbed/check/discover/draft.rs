@@ -24,7 +24,7 @@ use crate::outputs::is_internal;
 pub(super) const HOST: &str = "retrial-host";
 
 /// Each further sample makes discovery and the serial runs longer.
-pub(super) const MAX_SAMPLES: usize = 20;
+const MAX_SAMPLES: usize = 20;
 
 /// The seconds from a consumer's last assignment to the first record. One that starts at the end of its partitions must have
 /// done so by then.
@@ -272,6 +272,18 @@ impl<'p> Draft<'p> {
             "it is a tombstone, whose work is judged only for a producer with `tombstones = true`";
         let mut all: Vec<_> =
             program.tombstones.iter().map(|origin| of_input(origin, tombstone, false)).collect();
+        if program
+            .samples
+            .iter()
+            .filter(|sample| sample.topic.as_ref().is_none_or(|topic| self.is_input(topic)))
+            .count()
+            > MAX_SAMPLES
+        {
+            let why = format!(
+                "a check takes only {MAX_SAMPLES} of the samples, so pass one for each path through the program"
+            );
+            all.push(of_input("of further samples", &why, false));
+        }
         let rejected =
             input.chains.iter().enumerate().filter(|(index, _)| input.is_rejected(*index));
         all.extend(rejected.map(|(_, chain)| {

@@ -7,7 +7,7 @@ use retrial_history::{ClientEvent, PROGRAM_FAILED, ProgramEvent};
 use retrial_plan::{ServiceKind, shortened};
 use retrial_trial::Protocol;
 
-use super::draft::{Draft, MAX_SAMPLES};
+use super::draft::Draft;
 use super::plan::written;
 use super::probes::{SECOND, is_error};
 
@@ -242,14 +242,11 @@ pub(super) fn notes(draft: &Draft<'_>) -> Vec<String> {
 
 /// Returns what the scenario leaves out, as noun phrases.
 pub(super) fn gaps(draft: &Draft<'_>) -> Vec<String> {
-    let Draft { peers, input, program, .. } = draft;
+    let Draft { peers, input, .. } = draft;
     let lookups =
         peers.lookups.iter().filter(|name| peers.handshakes.keys().all(|it| it.0 != **name));
     let mut gaps: Vec<_> = lookups.map(|it| format!("what it may send to {it} over UDP")).collect();
     gaps.extend(input.is_fixed().then(|| "more records than the samples (it accepts no copy with other ids, so pass more samples)".into()));
-    gaps.extend(
-        (program.samples.len() > MAX_SAMPLES).then(|| format!("all but {MAX_SAMPLES} samples")),
-    );
     gaps.extend(draft.narrowed.iter().map(|it| {
         format!("the partitions of {it} from {} on (it never reads them)", draft.topics[it].0)
     }));
