@@ -20,6 +20,8 @@ mod ending;
 mod examples;
 mod hang_guard;
 mod hostile;
+#[cfg(target_os = "linux")]
+mod jvm;
 mod linux;
 mod log_crashes;
 mod mongodb;

@@ -54,7 +54,7 @@ const JAVA: [&str; 8] = [
 
 /// Returns a directory with the compiled programs, and with the jars of Kafka's own client, of Kafka Streams, and of the
 /// tools for transactions and groups.
-pub(super) fn java_client() -> PathBuf {
+pub(crate) fn java_client() -> PathBuf {
     let project = sources().join("java/pom.xml");
     let programs = JAVA.map(|name| sources().join(name));
     let files: Vec<&Path> = [&project].into_iter().chain(&programs).map(PathBuf::as_path).collect();

@@ -9,7 +9,7 @@ const FENCED: &[(&str, &[&str], &str)] = &[
     ("std::time::Instant", &["src/env/real", "src/cli"], "env::Instant"),
     (
         "SystemTime",
-        &["src/env/real", "src/cli", "src/testbed/sinks/relational/template"],
+        &["src/env/real", "src/cli", "src/testbed/machines/cache"],
         "env.clock.wall_time()",
     ),
     (
@@ -32,7 +32,7 @@ const FENCED: &[(&str, &[&str], &str)] = &[
             "src/process",
             "src/testbed/machines/directories",
             "src/testbed/machines/java",
-            "src/testbed/sinks/relational/template",
+            "src/testbed/machines/cache",
             "src/testbed/apache",
         ],
         "the plan or the command line",

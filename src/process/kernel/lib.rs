@@ -125,7 +125,7 @@ cfg_if::cfg_if! {
 }
 
 pub use dns::Hosts;
-pub use machine_files::{copy_tree, remove_tree};
+pub use machine_files::{backdate, copy_tree, remove_tree};
 pub use program::{
     FileCall, FileChange, FileObserver, FileWrites, Files, HostError, MachineFiles, Observer,
     Output, OutputLimit, Program, Repeatability, Termination, Timer, Writer,

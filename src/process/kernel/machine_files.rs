@@ -59,8 +59,8 @@ pub(crate) const INHERITED_VARIABLES: [(&str, &[&str]); 9] = [
 impl MachineFiles {
     /// A machine without a source and without inherited variables.
     pub fn new(private: PathBuf) -> Self {
-        let (unlisted, inherited, provided) = Default::default();
-        MachineFiles { private, source: None, unlisted, inherited, provided }
+        let (unlisted, inherited, provided, attached) = Default::default();
+        MachineFiles { private, source: None, unlisted, inherited, provided, attached }
     }
 
     /// Inherits the variables of this process with which programs find their interpreters and libraries.
@@ -160,6 +160,14 @@ pub fn copy_tree(from: &Path, to: &Path) -> io::Result<()> {
     copy(from, to, Checkout::default())
 }
 
+/// Gives a file the modification time of those that a machine had when it booted.
+///
+/// # Errors
+/// Fails if the file cannot be opened or changed.
+pub fn backdate(file: &Path) -> io::Result<()> {
+    fs::File::open(file)?.set_modified(UNIX_EPOCH + Duration::from_secs(BOOT_TIME))
+}
+
 /// Copies a tree. What cannot be copied, such as an unreadable file or a link that leads upwards, is linked.
 fn copy(from: &Path, to: &Path, checkout: Checkout) -> io::Result<()> {
     let found = from.symlink_metadata()?;
@@ -176,9 +184,8 @@ fn copy(from: &Path, to: &Path, checkout: Checkout) -> io::Result<()> {
         let target = fs::read_link(from).ok().filter(is_downwards);
         return symlink(target.as_deref().unwrap_or(from), to);
     }
-    let copied = fs::File::open(to)?;
-    copied.set_modified(UNIX_EPOCH + Duration::from_secs(BOOT_TIME))?;
-    copied.set_permissions(Permissions::from_mode(checkout.usual_mode(found.permissions().mode())))
+    backdate(to)?;
+    fs::set_permissions(to, Permissions::from_mode(checkout.usual_mode(found.permissions().mode())))
 }
 
 /// Creates a directory and its parents if it is missing. Its mode does not depend on the umask.

@@ -29,6 +29,8 @@ pub struct MachineFiles {
     /// Further read-only files, by machine path. One in `/etc` appears only if it replaces a file of the host, and any
     /// other must be in `/retrial`. Without namespaces there are none.
     pub provided: Vec<(String, Vec<u8>)>,
+    /// Further read-only directories, each with its machine path in `/retrial` and its path on the host.
+    pub attached: Vec<(PathBuf, PathBuf)>,
 }
 
 /// Enforces the limits on a program's output. Lines are limited too, because each becomes a history event.

@@ -12,9 +12,7 @@ use std::{
 };
 
 use retrial_kernel::host_command;
-use retrial_machines::{
-    java::JARS, java::cached_directory, java::compile, java::download, java::run,
-};
+use retrial_machines::{cached_directory, java::JARS, java::compile, java::download, java::run};
 use retrial_plan::Obstacle;
 
 use super::settings::{CLUSTER_ID, LOG_DIRECTORY, META_PROPERTIES, of_warm_up, to_text};

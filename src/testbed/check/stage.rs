@@ -5,7 +5,7 @@ use std::time::Duration;
 use retrial_checker::Trial;
 use retrial_history::{Setup, Standing};
 use retrial_plan::{End, Expectation, Guarantee, Plan, Span, Start, TextTemplate, TopicPlan};
-use retrial_trial::{JAVA_TOOL_OPTIONS, keys_and_partitions, setup_of, without_faults};
+use retrial_trial::{java_commands, keys_and_partitions, setup_of, without_faults};
 use retrial_types::SortedSet;
 
 use crate::claims::{Claim, Symptom, claims, for_each_output, is_under_test};
@@ -23,12 +23,6 @@ pub(crate) const RECORDS: u64 = 240;
 const BURST: u64 = 10;
 /// The most records of one round's load, and so the most samples that every round can send.
 pub(crate) const MAX_LOAD: u64 = 40;
-
-/// Options of the JIT compiler that make a JVM's start cheaper, which is most of what its trials cost. A program's command
-/// line overrides them. They have it compile only with C1, only hot methods, and at once: one thread runs at a time, so
-/// compiling in the background gains nothing. The sampler of performance counters would wake 20 times a second.
-const JVM_OPTIONS: &str =
-    "-XX:TieredStopAtLevel=1 -XX:CompileThresholdScaling=5 -Xbatch -XX:-UsePerfData";
 
 /// What all trials of a check share.
 #[derive(Clone, Debug)]
@@ -314,16 +308,7 @@ pub(crate) fn economise(plan: &mut Plan) {
             .entry("metadata.max.idle.interval.ms".into())
             .or_insert_with(|| "0".into());
     }
-    let groups = plan.groups.values_mut().map(|it| (&it.program, &mut it.env));
-    let producers = plan.producers.values_mut().map(|it| (&it.program, &mut it.env));
-    let servers = plan.servers.values_mut().map(|it| (&it.program, &mut it.env));
-    for (_, env) in
-        groups.chain(producers).chain(servers).filter(|(program, _)| is_java(program.as_deref()))
-    {
-        env.entry(JAVA_TOOL_OPTIONS.to_owned()).or_insert_with(|| JVM_OPTIONS.to_owned());
+    if java_commands(plan).next().is_some() {
+        plan.run.tune_jvm.get_or_insert(true);
     }
-}
-
-fn is_java(command: Option<&[String]>) -> bool {
-    command.and_then(<[_]>::first).is_some_and(|file| file.rsplit('/').next() == Some("java"))
 }

@@ -370,17 +370,17 @@ fn a_group_that_stops_at_a_malformed_record_does_not_hide_the_losses_of_another(
 }
 
 #[test]
-fn only_a_jvm_without_options_of_its_own_gets_those_for_a_cheap_start() {
-    let options = |program: &str, own: Option<&str>| {
+fn a_jvm_is_tuned_unless_the_scenario_forbids_that() {
+    let tuned = |program: &[&str], given| {
         let mut plan = Plan::clone(&plan(COMMITS_LAST));
-        let group = &mut plan.groups["billing"];
-        group.program = Some(vec![program.to_owned()]);
-        group.env.extend(own.map(|own| ("JAVA_TOOL_OPTIONS".to_owned(), own.to_owned())));
-        base_plan(&plan, &[]).groups["billing"].env.get("JAVA_TOOL_OPTIONS").cloned()
+        plan.groups["billing"].program = Some(program.iter().copied().map(Into::into).collect());
+        plan.run.tune_jvm = given;
+        base_plan(&plan, &[]).run.tune_jvm
     };
-    assert!(options("/opt/jdk/bin/java", None).is_some_and(|it| it.contains("-Xbatch")));
-    assert_eq!(options("java", Some("")), Some(String::new()));
-    assert_eq!(options("python3", None), None);
+    assert_eq!(tuned(&["/opt/jdk/bin/java"], None), Some(true));
+    assert_eq!(tuned(&["sh", "-c", "exec java -jar billing.jar"], None), Some(true));
+    assert_eq!(tuned(&["java"], Some(false)), Some(false));
+    assert_eq!(tuned(&["python3", "java/billing.py"], None), None);
 }
 
 #[test]

@@ -1,11 +1,11 @@
 //! Runs a short program for its output, outside of the history.
 
-use std::{sync::Arc, time::Duration};
+use std::{sync::Arc, thread, time::Duration};
 
 use retrial_env::{Address, Env, Lock};
 use retrial_kernel::{Hosts, Observer, Output, Program, Termination, Writer};
 use retrial_plan::Span;
-use retrial_sim::{MachineOptions, World};
+use retrial_sim::{MachineOptions, World, WorldOptions};
 use tokio::sync::oneshot;
 
 use super::printed::{StderrTail, failure};
@@ -44,6 +44,20 @@ pub async fn run_command(
         Box::pin(async move { drop(sender.send(run(&adapt(env), &program, hosts, limit).await)) })
     });
     result.await.expect("no fault reaches this machine")
+}
+
+/// Runs a program to its end, alone in a new simulation with a fixed seed. So what it writes is the same on every host.
+///
+/// # Errors
+/// As [`run_command`].
+pub fn simulate(program: Program, limit: Duration) -> Result<(), String> {
+    let run = async move |world: World| {
+        run_command(&world, program, Hosts::default(), limit, |env| env).await.map(drop)
+    };
+    let ran =
+        thread::scope(|scope| scope.spawn(|| World::run(0, WorldOptions::default(), run)).join());
+    ran.unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+        .map_err(|crash| crash.to_string())?
 }
 
 async fn run(

@@ -6,12 +6,14 @@
 //! | `brokers`, `observe`, `contents` | Retrial's own brokers, their events, and the logs on their disks |
 //! | `directories`, `copy`, `network` | the files and the host names that real processes see |
 //! | `command`, `printed` | runs a short command; splits output into lines |
-//! | `java`, `jvm_options` | builds Java code, and passes options to a JVM |
+//! | `java`, `jvm_options` | builds Java code, and tunes a JVM |
+//! | `cache` | keeps prepared files between commands |
 //! | `real_time` | ordinary processes or containers, in real time |
 //! | `failures` | failing calls and lookups, and delayed commits |
 //! | `spans` | samples durations |
 
 mod brokers;
+mod cache;
 mod command;
 mod contents;
 mod copy;
@@ -27,13 +29,14 @@ pub mod real_time;
 mod spans;
 
 pub use brokers::{BROKER_PORT, Placement, add_brokers, bootstrap};
-pub use command::{CommandOutput, run_command};
+pub use cache::{CacheError, cached, cached_directory, version_of};
+pub use command::{CommandOutput, run_command, simulate};
 pub use contents::{
     Segments, StoredBatch, contents, contents_and_transactions, segments, stored_batch,
     transactions,
 };
 pub use directories::{DirectoriesError, TrialDirectories, check_host};
-pub use jvm_options::{JAVA_TOOL_OPTIONS, add_jvm_option};
+pub use jvm_options::add_jvm_option;
 pub use machines::{Deployment, Exit, Machines, Order, Program, Status};
 pub use network::with_host_names;
 pub use printed::{Lines, StderrTail, Writers, failure, shortened};

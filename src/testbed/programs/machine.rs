@@ -162,7 +162,7 @@ impl RealProgram {
         trial.plan.run.discovery.is_some() && trial.is_observed(&self.node)
     }
 
-    fn directories(&self) -> &TrialDirectories {
+    fn directories(&self) -> &Arc<TrialDirectories> {
         self.context.trial.directories.as_ref().expect("a plan with programs has directories")
     }
 
@@ -214,6 +214,7 @@ impl RealProgram {
             disk: self.context.trial.machines.mounted_disk(&self.node),
             timer_slack: self.context.trial.plan.run.timer_slack.map(|Span(it)| it),
         };
+        self.context.trial.jvms.tune(&command, &mut program, self.directories());
         if let Some(authority) = self.context.security.authority() {
             trust(authority, &mut program);
         }

@@ -276,6 +276,23 @@ pub(super) fn is_executable(file: &Path) -> bool {
     fs::metadata(file).is_ok_and(|found| found.is_file() && found.mode() & 0o111 != 0)
 }
 
+/// Returns where the further directories of a program appear.
+pub(super) fn attached_mounts(program: &Program) -> impl Iterator<Item = Mount> {
+    program.files.attached.iter().cloned().map(|(path, host)| Mount { path, host })
+}
+
+impl Program {
+    /// Returns the host's file that the machine has at this path, unless it has replaced that. The path may be relative to the
+    /// working directory.
+    pub fn host_path(&self, path: &Path) -> PathBuf {
+        let path = Path::new(WORKDIR).join(path);
+        project_mounts(self)
+            .chain(attached_mounts(self))
+            .find_map(|mount| mount.host_path(&path))
+            .unwrap_or(path)
+    }
+}
+
 /// Returns where the source and its parents appear, innermost first.
 pub(super) fn project_mounts(program: &Program) -> impl Iterator<Item = Mount> {
     let sources = program.files.source.iter().flat_map(|source| source.ancestors());

@@ -6,6 +6,7 @@
 //! | [`ANCESTORS`] | its parents, so that `..` leads where it does on the host |
 //! | [`PRIVATE`] | the machine's own, writable |
 //! | `/retrial/venv`, `/retrial/node` | installed [`packages`](super::packages) |
+//! | others in `/retrial` | [`MachineFiles::attached`](crate::MachineFiles::attached) |
 //! | [`COMMANDS`] | what the program needs of the caller's `PATH` |
 //! | `/proc`, `/sys`, `/dev`, a few files in `/etc` | the same on every host |
 //! | everything else | the host's |
@@ -23,7 +24,9 @@ use std::{
 use retrial_trap::{Root, Step};
 
 use super::{
-    environment::{ANCESTORS, COMMANDS, HOME, Tools, WORKDIR, is_executable, project_mounts},
+    environment::{
+        ANCESTORS, COMMANDS, HOME, Tools, WORKDIR, attached_mounts, is_executable, project_mounts,
+    },
     foreign,
     mounts::{Mount, STUBS},
 };
@@ -119,7 +122,8 @@ impl Layout {
         }
         create_service_directories(&program.files.private.join("run"))?;
         let packages = tools.packages().map(|it| it.mount.clone());
-        let moved = project_mounts(program).chain(packages).collect();
+        let moved =
+            project_mounts(program).chain(packages).chain(attached_mounts(program)).collect();
         let needed = tools.needed.iter().filter_map(|path| {
             let mount = writable[1..].iter().find(|mount| path.starts_with(&mount.path))?;
             let name = path.strip_prefix(&mount.path).ok()?.iter().next()?;
@@ -178,8 +182,10 @@ impl Layout {
         for (name, target) in &self.tools.commands {
             steps.link(Path::new(COMMANDS).join(name), target.clone());
         }
-        for Mount { path, host } in self.tools.packages().map(|it| &it.mount) {
-            steps.directory(path);
+        for Mount { path, host } in
+            self.tools.packages().map(|it| it.mount.clone()).chain(attached_mounts(program))
+        {
+            steps.directory(&path);
             steps.bind(host, path);
         }
         for (file, text) in &self.tools.rewritten {

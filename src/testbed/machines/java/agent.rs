@@ -13,8 +13,8 @@ use std::{
 
 use retrial_kernel::host_command;
 
-use super::tools::{JARS, cached_directory, compile, download, run};
-use crate::jvm_options::add_jvm_option;
+use super::tools::{JARS, compile, download, run};
+use crate::{cache::cached_directory, jvm_options::add_jvm_option};
 
 const SOURCES: [(&str, &str); 2] = [
     ("Switches.java", include_str!("Switches.java")),

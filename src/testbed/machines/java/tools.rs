@@ -1,8 +1,8 @@
-//! Downloads jars with Maven and compiles Java sources, caching the results in the user's cache directory.
+//! Downloads jars with Maven and compiles Java sources.
 
 use std::{
     fs, io,
-    path::{Path, PathBuf},
+    path::Path,
     process::{Command, Stdio},
 };
 
@@ -10,18 +10,6 @@ use retrial_kernel::host_command;
 
 /// The subdirectory for downloaded jars.
 pub const JARS: &str = "libs";
-
-/// Creates and locks a directory in the user's cache. Other processes block until the returned file is closed.
-pub fn cached_directory(name: &str) -> io::Result<(PathBuf, fs::File)> {
-    let of_user = std::env::var_os("HOME").map(|home| PathBuf::from(home).join(".cache"));
-    let given = std::env::var_os("XDG_CACHE_HOME").map(PathBuf::from);
-    let cache = given.or(of_user).ok_or_else(|| io::Error::other("HOME is not set"))?;
-    let directory = cache.join("retrial").join(name);
-    fs::create_dir_all(&directory)?;
-    let lock = fs::File::create(directory.join("lock"))?;
-    lock.lock()?;
-    Ok((directory, lock))
-}
 
 /// Downloads Maven artifacts (group, artifact and version) and their dependencies into the [`JARS`] subdirectory.
 pub fn download(artifacts: &[[&str; 3]], directory: &Path) -> io::Result<()> {

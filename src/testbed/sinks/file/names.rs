@@ -5,8 +5,8 @@ use std::path::Path;
 /// The directories and extensions of what runtimes and libraries write for themselves.
 const RUNTIME_DIRECTORIES: [&str; 5] =
     ["__pycache__", "hsperfdata_", "node-compile-cache", "v8-compile-cache", "bootsnap"];
-const RUNTIME_EXTENSIONS: [&str; 9] =
-    ["dbtmp", "pid", "lock", "lck", "pyc", "class", "jar", "jsa", "so"];
+const RUNTIME_EXTENSIONS: [&str; 11] =
+    ["classlist", "vmlog", "dbtmp", "pid", "lock", "lck", "pyc", "class", "jar", "jsa", "so"];
 /// The bookkeeping of RocksDB and LevelDB, without numbers. It has facts about the host, and ids from `rdrand`.
 const STORE_FILES: [&str; 7] =
     ["LOG", "LOG.old", "LOCK", "IDENTITY", "CURRENT", "MANIFEST-", "OPTIONS-"];

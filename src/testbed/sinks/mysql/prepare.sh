@@ -16,12 +16,12 @@ mariadb --no-defaults -S /run/mysql.sock -u root -e "
     drop database if exists sys;
     truncate mysql.help_topic;
     create database if not exists \`$database\`"
-mkdir /tmp/bin
+mkdir /run/bin
 printf '#!/bin/sh\nexec "%s" --no-defaults --default-character-set=utf8mb4 "$@" %s\n' "$(command -v mariadb)" \
-    '-h localhost --protocol=socket -S /run/mysql.sock -u retrial --password=' >/tmp/bin/mariadb
-chmod +x /tmp/bin/mariadb
-ln -s mariadb /tmp/bin/mysql
-export PATH="/tmp/bin:$PATH" MYSQL_USER="$user" MYSQL_DATABASE="$database" MARIADB_USER="$user" MARIADB_DATABASE="$database"
+    '-h localhost --protocol=socket -S /run/mysql.sock -u retrial --password=' >/run/bin/mariadb
+chmod +x /run/bin/mariadb
+ln -s mariadb /run/bin/mysql
+export PATH="/run/bin:$PATH" MYSQL_USER="$user" MYSQL_DATABASE="$database" MARIADB_USER="$user" MARIADB_DATABASE="$database"
 
 # The script of a container image may create the user or the database, which exist here already.
 tolerate="s/^\s*create\s+(database|schema|user)\s+([\`'\"]?($database|$user)\b)/create \1 if not exists \2/I"

@@ -5,12 +5,15 @@ use std::{sync::Arc, thread, time::Duration};
 use retrial_checker::{BrokenInvariant, CheckResults, Trial, TrialEnd, check_trial};
 use retrial_env::WallTime;
 use retrial_history::{FinalEvent, MachineEvent, Message, NodeName, Recorder, Setup};
-use retrial_machines::real_time;
+use retrial_machines::{
+    java::{Archives, Jvms},
+    real_time,
+};
 use retrial_model::{Model, Timelines};
 use retrial_plan::{Action, Expectation, Plan, ServicePlan};
 use retrial_programs::Observations;
 use retrial_sim::{Crash, Fork, World, WorldOptions};
-use retrial_sinks::Prepared;
+use retrial_sinks::{Prepared, SetupError};
 use retrial_types::CoveragePoints;
 
 use super::drive::{Driven, Stage, drive};
@@ -19,7 +22,7 @@ use super::{
     chaos::expand,
     links::link_options,
     messages::named,
-    serial::{AllTerms, terms},
+    serial::{AllTerms, Learnt, learnt},
     setup::setup,
     snapshot::{Snapshot, snapshot},
 };
@@ -79,8 +82,10 @@ fn run_on_new_thread(
     is_traced: bool,
 ) -> (Trial, Vec<Message>, Observations) {
     // They are found on this thread, so that the trial's thread is the same whether or not they are cached.
+    let Learnt { terms, archives } = learnt(plan, run_serially);
     let mode = Mode {
-        terms: terms(plan, run_serially),
+        terms,
+        archives,
         snapshot: snapshot(plan, run_commands),
         is_traced,
         ..Mode::default()
@@ -93,8 +98,10 @@ fn run_serially(
     seed: u64,
     schedule: Schedule,
     start_time: Option<WallTime>,
+    archives: Archives,
 ) -> Trial {
     let mode = Mode {
+        archives,
         schedule: Some(schedule),
         snapshot: snapshot(plan, run_commands),
         ..Mode::default()
@@ -110,7 +117,7 @@ fn run_commands(plan: &Arc<Plan>, seed: u64, stage: Stage) -> (Trial, Observatio
 
 /// Describes a plan as the histories of its trials do. It makes the serial runs that the plan needs, unless they are cached.
 pub fn setup_of(plan: &Plan) -> Setup {
-    setup_with(plan, &terms(plan, run_serially))
+    setup_with(plan, &learnt(plan, run_serially).terms)
 }
 
 fn setup_with(plan: &Plan, terms: &AllTerms) -> Setup {
@@ -123,6 +130,7 @@ fn setup_with(plan: &Plan, terms: &AllTerms) -> Setup {
 #[derive(Default)]
 struct Mode {
     terms: AllTerms,
+    archives: Archives,
     /// Set if the trial is itself a serial run.
     schedule: Option<Schedule>,
     is_traced: bool,
@@ -138,11 +146,13 @@ fn spawn(
     options: WorldOptions,
     mode: Mode,
 ) -> (Trial, Vec<Message>, Observations) {
+    let jvms =
+        Jvms::new(plan, mode.archives.clone()).map_err(|error| ("trial".into(), error.to_string()));
     thread::scope(|scope| {
         let trial = thread::Builder::new()
             .name(format!("{} seed {seed}", plan.name))
             .stack_size(STACK_BYTES)
-            .spawn_scoped(scope, || run_here(plan, variant, seed, options, mode))
+            .spawn_scoped(scope, || run_here(plan, variant, seed, options, mode, jvms))
             .expect("a thread can be spawned");
         // The simulator catches the panics of its machines; only the testbed itself can panic here.
         trial.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
@@ -154,7 +164,8 @@ fn run_here(
     variant: Option<&str>,
     seed: u64,
     options: WorldOptions,
-    Mode { terms, schedule, is_traced, snapshot, stage }: Mode,
+    Mode { terms, schedule, is_traced, snapshot, stage, .. }: Mode,
+    jvms: Result<Jvms, SetupError>,
 ) -> (Trial, Vec<Message>, Observations) {
     let plan = &expand(plan, seed, options.fork);
     let recorder = Recorder::new(setup_with(plan, &terms));
@@ -168,7 +179,7 @@ fn run_here(
         plan.run.real_time.then(real_time::wall_time).or(after_setup).or(options.start_time);
     let options = WorldOptions { link: link_options(plan), start_time: began, ..options };
     let stage = snapshot.as_ref().map_or(Ok(stage), |it| it.begin(&recorder));
-    let sinks = stage.and_then(|stage| Ok((Prepared::new(plan)?, stage)));
+    let sinks = stage.and_then(|stage| Ok((Prepared::new(plan)?, stage, jvms?)));
     let (result, coverage) = CoveragePoints::during(|| {
         World::run(seed, options, |world| {
             drive(

@@ -13,6 +13,7 @@ use retrial_attribution::{Proposal, SerialRun, Terms, propose};
 use retrial_checker::{Trial, TrialEnd};
 use retrial_env::{Lock, WallTime};
 use retrial_history::{Breach, ClientEvent, PROGRAM_FAILED};
+use retrial_machines::java::Archives;
 use retrial_model::Model;
 use retrial_payloads::{Generator, Schemas};
 use retrial_plan::{
@@ -25,8 +26,15 @@ use crate::workload::Schedule;
 /// By group or caller.
 pub(super) type AllTerms = BTreeMap<String, Arc<Terms>>;
 
+/// What all trials of a plan take from its serial runs.
+#[derive(Clone, Default)]
+pub(super) struct Learnt {
+    pub terms: AllTerms,
+    pub archives: Archives,
+}
+
 /// Runs a plan with a seed, a schedule and the wall time of its start.
-pub(super) type Runner = fn(&Arc<Plan>, u64, Schedule, Option<WallTime>) -> Trial;
+pub(super) type Runner = fn(&Arc<Plan>, u64, Schedule, Option<WallTime>, Archives) -> Trial;
 
 /// The silence between two records and the time after the last, in seconds. The second pace is for programs that work or
 /// flush too slowly for the first.
@@ -44,11 +52,11 @@ const SHARED_IDLE_TIMEOUT: Duration = Duration::from_secs(720);
 /// The most plans whose terms are kept.
 const MAX_CACHED: usize = 16;
 
-type Cached = ((Plan, Vec<String>), Arc<OnceLock<AllTerms>>);
+type Cached = ((Plan, Vec<String>), Arc<OnceLock<Learnt>>);
 static CACHE: LazyLock<Lock<Vec<Cached>>> = LazyLock::new(Lock::default);
 
-/// Returns the terms that a plan needs. They depend on neither its seed nor its faults.
-pub(super) fn terms(plan: &Plan, run: Runner) -> AllTerms {
+/// Returns what a plan needs of serial runs. That depends on neither its seed nor its faults.
+pub(super) fn learnt(plan: &Plan, run: Runner) -> Learnt {
     // Rounds wait for the work of every group, whatever is expected of it.
     let in_rounds =
         (plan.milestones() > 0).then(|| Plan { expectations: Vec::new(), ..plan.clone() });
@@ -56,7 +64,7 @@ pub(super) fn terms(plan: &Plan, run: Runner) -> AllTerms {
     let names = plan.groups.keys().chain(plan.callers.keys());
     let groups: Vec<String> = names.filter(|name| plan.needs_serial_runs(name)).cloned().collect();
     if groups.is_empty() {
-        return AllTerms::new();
+        return Learnt::default();
     }
     let key = (serial_plan(plan), groups);
     let mut cache = CACHE.lock();
@@ -76,6 +84,7 @@ fn serial_plan(plan: &Plan) -> Plan {
         run: RunPlan {
             idle_timeout: plan.run.idle_timeout.filter(|it| it.0 > SHARED_IDLE_TIMEOUT),
             timer_slack: plan.run.timer_slack,
+            tune_jvm: plan.run.tune_jvm,
             ..RunPlan::default()
         },
         historical_bugs: Default::default(),
@@ -97,33 +106,46 @@ fn serial_plan(plan: &Plan) -> Plan {
     plan
 }
 
-fn learn(plan: &Plan, names: &[String], run: Runner) -> AllTerms {
+fn learn(plan: &Plan, names: &[String], run: Runner) -> Learnt {
+    let failed = |why: String| Learnt {
+        terms: names
+            .iter()
+            .map(|name| (name.clone(), Arc::new(Terms::failed(why.clone()))))
+            .collect(),
+        ..Learnt::default()
+    };
     let records = plan.producers.values().filter(|it| !it.is_program()).map(|it| it.records);
     let requests = names.iter().filter_map(|name| plan.callers.get(name)).map(|it| it.requests);
     let inputs: u64 = records.chain(requests).sum();
     if inputs > MAX_RECORDS {
-        let why = format!(
+        return failed(format!(
             "a serial run has at most {MAX_RECORDS} records, not {inputs}. Send fewer, or declare an `effect`"
-        );
-        return names
-            .iter()
-            .map(|name| (name.clone(), Arc::new(Terms::failed(why.clone()))))
-            .collect();
+        ));
     }
     let saved = |name| plan.contract.get(name).filter(|contract| contract.is_saved());
     let is_slow = names.iter().filter_map(saved).any(|contract| contract.slow);
-    let mut all = AllTerms::new();
+    let (mut all, mut archives) = (AllTerms::new(), Archives::wanted());
     for (slow, (silence, tail)) in [false, true].into_iter().zip(PACES).skip(is_slow.into()) {
         let (silence, tail) = (Duration::from_secs(silence), Duration::from_secs(tail));
-        let trial = |is_second: bool, silence| {
+        let trial = |is_second: bool, silence, archives: &Archives| {
             tracing::debug!(inputs, ?silence, "serial run");
             let schedule = Schedule { order: order(plan, is_second), silence, tail };
             let plan = Arc::new(with_one_member(plan, is_second, &schedule));
-            run(&plan, 1 + u64::from(is_second), schedule, is_second.then_some(LATER))
+            run(
+                &plan,
+                1 + u64::from(is_second),
+                schedule,
+                is_second.then_some(LATER),
+                archives.clone(),
+            )
         };
-        let first = trial(false, silence);
-        let second = LazyCell::new(|| trial(true, silence.mul_f64(1.3)));
-        let backlog = LazyCell::new(|| trial(false, Duration::ZERO));
+        let first = trial(false, silence, &archives);
+        archives = match archives.dump() {
+            Ok(dumped) => dumped,
+            Err(error) => return failed(error.to_string()),
+        };
+        let second = LazyCell::new(|| trial(true, silence.mul_f64(1.3), &archives));
+        let backlog = LazyCell::new(|| trial(false, Duration::ZERO, &archives));
         let mut is_inconclusive = false;
         for name in names {
             let read = |trial: &Trial| SerialRun::of(&trial.history, plan, name);
@@ -156,7 +178,7 @@ fn learn(plan: &Plan, names: &[String], run: Runner) -> AllTerms {
             break;
         }
     }
-    all
+    Learnt { terms: all, archives }
 }
 
 /// Returns the plan of one run. The second has each group's last member, so that a field with its name is masked.

@@ -1,0 +1,332 @@
+//! Makes the starts of a JVM cheaper, which are most of what its trials cost: `run.tune-jvm`.
+//!
+//! The JVMs of a plan's first serial run list the classes that they load, and all later trials start with a class data sharing
+//! (CDS) archive of those. An archive changes the timing of a trial, so it must not matter whether it was cached. That holds
+//! because the first serial run never has one, and because it is dumped in a simulation too, at the machine's fixed paths.
+
+use std::{
+    collections::BTreeMap,
+    fs,
+    io::Read as _,
+    path::{Path, PathBuf},
+    sync::{Arc, LazyLock},
+    time::Duration,
+};
+
+use retrial_env::Lock;
+use retrial_kernel::{MachineFiles, Program, backdate, remove_tree};
+use retrial_plan::{Command, Plan};
+
+use super::jars;
+use crate::{
+    cache::{CacheError, cached, mark_as_used, version_of},
+    command::simulate,
+    directories::TrialDirectories,
+    jvm_options::add_jvm_option,
+};
+
+/// Options that do not change what a program computes. Its own override them.
+const OPTIONS: [&str; 10] = [
+    "-XX:+IgnoreUnrecognizedVMOptions",
+    "-XX:+UnlockDiagnosticVMOptions",
+    // A trial is too short for the optimising compiler, and most methods of a start are not worth compiling.
+    "-XX:TieredStopAtLevel=1",
+    "-XX:CompileThresholdScaling=5",
+    // One thread runs at a time, so compiling in the background gains nothing.
+    "-Xbatch",
+    // Its sampler would wake 20 times a second.
+    "-XX:-UsePerfData",
+    // Otherwise the growth of the class metadata causes several full collections.
+    "-XX:MetaspaceSize=256m",
+    // The thread that would enlarge this table gets no turn while the main thread is busy.
+    "-XX:+UnlockExperimentalVMOptions",
+    "-XX:SymbolTableSize=262144",
+    // An archive that is mapped at another address has to be patched.
+    "-XX:ArchiveRelocationMode=0",
+];
+
+/// The machine paths of an unpacked application, and of the directory with the archive.
+const UNPACKED: &str = "/retrial/java/application";
+const ARCHIVED: &str = "/retrial/java/archive";
+const ARCHIVE: &str = "classes.jsa";
+
+/// The files in a machine's `/run` to which a JVM writes its classes and its system properties.
+const CLASS_LIST: &str = "retrial.classlist";
+const LOG: &str = "retrial.vmlog";
+
+/// The most bytes that are read of a script, and of each of those files.
+const MAX_SCRIPT_BYTES: u64 = 64 << 10;
+const MAX_LIST_BYTES: u64 = 64 << 20;
+
+/// The limit in virtual time for dumping an archive.
+const DUMP_LIMIT: Duration = Duration::from_secs(600);
+
+/// The layouts of this process, by folder and command. Each costs a look into every jar.
+static LAYOUTS: LazyLock<Lock<BTreeMap<(String, Command), Layout>>> = LazyLock::new(Lock::default);
+
+/// How the JVMs of one trial start; cheap to clone.
+#[derive(Clone, Default)]
+pub struct Jvms {
+    layouts: BTreeMap<Command, Layout>,
+    archives: Archives,
+}
+
+/// The class archives of a plan's commands.
+#[derive(Clone, Default)]
+pub enum Archives {
+    /// There are none.
+    #[default]
+    None,
+    /// The trial is to find out which classes they need.
+    Wanted(Arc<Lock<Started>>),
+    /// Their entries in the cache.
+    Dumped(Arc<BTreeMap<Command, PathBuf>>),
+}
+
+/// The latest start of each command, with the directories that have its files.
+type Started = BTreeMap<Command, (Program, Arc<TrialDirectories>)>;
+
+/// Where the classes of a command are.
+#[derive(Clone, Default)]
+struct Layout {
+    /// The index of the argument with its jar or its class path, and what replaces that.
+    argument: Option<(usize, String)>,
+    /// If that jar is unpacked, its hash and its entry in the cache.
+    unpacked: Option<(u128, PathBuf)>,
+}
+
+/// Returns the commands of a plan that name `java`, themselves or in a shell script.
+pub fn java_commands(plan: &Plan) -> impl Iterator<Item = &Command> {
+    let names_java = |text: &str| {
+        text.split(|it: char| !it.is_alphanumeric() && !"._-".contains(it))
+            .any(|word| word == "java")
+    };
+    let is_launcher = move |word: &String| {
+        let script =
+            read(&Path::new(&plan.folder).join(word), MAX_SCRIPT_BYTES).unwrap_or_default();
+        let is_shell = word.ends_with(".sh")
+            || script
+                .lines()
+                .next()
+                .is_some_and(|first| first.starts_with("#!") && first.contains("sh"));
+        (names_java(word) && (word.contains(' ') || word.ends_with("java")))
+            || (is_shell && names_java(&script))
+    };
+    let groups = plan.groups.values().map(|group| &group.program);
+    let producers = plan.producers.values().map(|producer| &producer.program);
+    let servers =
+        plan.servers.values().filter(|server| server.kind.is_none()).map(|server| &server.program);
+    groups
+        .chain(producers)
+        .chain(servers)
+        .flatten()
+        .filter(move |command| command.iter().any(is_launcher))
+}
+
+/// Reads the beginning of a regular file.
+fn read(file: &Path, limit: u64) -> Option<String> {
+    let mut bytes = Vec::new();
+    file.is_file()
+        .then(|| fs::File::open(file).ok()?.take(limit).read_to_end(&mut bytes).ok())??;
+    Some(String::from_utf8_lossy(&bytes).into_owned())
+}
+
+impl Jvms {
+    /// Prepares the JVMs of a plan, if it has `run.tune-jvm`. It must not be called within a simulation.
+    ///
+    /// # Errors
+    /// Fails if the cache cannot be written.
+    pub fn new(plan: &Plan, archives: Archives) -> Result<Jvms, CacheError> {
+        let mut layouts = BTreeMap::new();
+        if plan.run.tune_jvm != Some(true) || plan.run.real_time {
+            return Ok(Jvms::default());
+        }
+        for command in java_commands(plan) {
+            let (mut known, key) = (LAYOUTS.lock(), (plan.folder.clone(), command.clone()));
+            if !known.contains_key(&key) {
+                known.insert(key.clone(), Layout::of(command, Path::new(&plan.folder))?);
+            }
+            known[&key].unpacked.iter().try_for_each(|(_, entry)| mark_as_used(entry))?;
+            layouts.insert(command.clone(), known[&key].clone());
+        }
+        if let Archives::Dumped(entries) = &archives {
+            entries.values().try_for_each(|entry| mark_as_used(entry))?;
+        }
+        Ok(Jvms { layouts, archives })
+    }
+
+    /// Changes a program with this command, if that is one of the JVMs.
+    pub fn tune(
+        &self,
+        command: &Command,
+        program: &mut Program,
+        directories: &Arc<TrialDirectories>,
+    ) {
+        let Some(layout) = self.layouts.get(command) else { return };
+        layout.apply(program);
+        let mut options = OPTIONS.map(String::from).to_vec();
+        match &self.archives {
+            Archives::None => {}
+            Archives::Wanted(started) => {
+                started.lock().insert(command.clone(), (program.clone(), Arc::clone(directories)));
+                options.extend([
+                    format!("-XX:DumpLoadedClassList=/run/{CLASS_LIST}"),
+                    format!("-XX:LogFile=/run/{LOG}"),
+                ]);
+                // The log begins with the system properties, and the list of flags is long enough to flush them.
+                options.extend(
+                    ["-XX:+LogVMOutput", "-XX:-DisplayVMOutput", "-XX:+PrintFlagsFinal"]
+                        .map(String::from),
+                );
+            }
+            Archives::Dumped(entries) => {
+                if let Some(entry) = entries.get(command) {
+                    program.files.attached.push((ARCHIVED.into(), entry.clone()));
+                    // A JVM that rejects the archive does without, and must not say so on the program's stdout.
+                    options.extend([
+                        format!("-XX:SharedArchiveFile={ARCHIVED}/{ARCHIVE}"),
+                        "-Xlog:all=off".into(),
+                    ]);
+                }
+            }
+        }
+        options.iter().rev().for_each(|option| add_jvm_option(&mut program.environment, option));
+    }
+}
+
+impl Layout {
+    fn of(command: &Command, folder: &Path) -> Result<Layout, CacheError> {
+        let is_option =
+            |word: &String| ["-jar", "-cp", "-classpath", "--class-path"].contains(&word.as_str());
+        let option = command
+            .iter()
+            .position(is_option)
+            .filter(|_| command[0].rsplit('/').next() == Some("java"));
+        // What follows the main class is the program's own.
+        let option = option.filter(|at| {
+            command[1..*at].iter().all(|word| word.starts_with('-') || word.contains('='))
+        });
+        let Some((index, value)) = option.and_then(|at| Some((at, command.get(at + 1)?))) else {
+            return Ok(Layout::default());
+        };
+        if command[index] != "-jar" {
+            let argument =
+                jars::with_directories_last(value, folder).map(|class_path| (index, class_path));
+            return Ok(Layout { argument, unpacked: None });
+        }
+        let jar = folder.join(value);
+        let Some(hash) = jars::hash(&jar).ok().filter(|_| jars::is_spring_boot(&jar)) else {
+            return Ok(Layout::default());
+        };
+        let unpack = |entry: &Path| match jars::unpack(&jar, entry) {
+            Err(zip::result::ZipError::Io(error))
+                if error.kind() == std::io::ErrorKind::StorageFull =>
+            {
+                Err(error.into())
+            }
+            result => result.map_err(|error| CacheError::Failed(error.to_string())),
+        };
+        Ok(optional(cached("java-applications", hash, unpack))?.map_or_else(
+            Layout::default,
+            |entry| Layout {
+                argument: Some((index, format!("{UNPACKED}/{}", jars::APPLICATION))),
+                unpacked: Some((hash, entry)),
+            },
+        ))
+    }
+
+    fn apply(&self, program: &mut Program) {
+        let Some((index, replacement)) = &self.argument else { return };
+        if let Some((hash, entry)) = &self.unpacked {
+            // A set-up command may have built another jar on the machine.
+            if jars::hash(&program.directory.join(&program.arguments[*index]))
+                .is_ok_and(|own| own != *hash)
+            {
+                return;
+            }
+            program.files.attached.push((UNPACKED.into(), entry.clone()));
+        }
+        program.arguments[*index].clone_from(replacement);
+    }
+}
+
+/// Returns `None` for an entry that cannot be made. That is the same on every host, unlike a cache that cannot be written.
+fn optional(entry: Result<PathBuf, CacheError>) -> Result<Option<PathBuf>, CacheError> {
+    match entry {
+        Err(CacheError::Failed(why)) => {
+            tracing::debug!(why, "a JVM is not tuned");
+            Ok(None)
+        }
+        entry => entry.map(Some),
+    }
+}
+
+impl Archives {
+    /// Returns those of a trial that is to find out which classes they need.
+    pub fn wanted() -> Archives {
+        Archives::Wanted(Arc::default())
+    }
+
+    /// Dumps the archives that were wanted, once that trial has ended. A JVM that rejects its list gets none.
+    ///
+    /// # Errors
+    /// Fails if the cache cannot be written.
+    pub fn dump(self) -> Result<Archives, CacheError> {
+        let Archives::Wanted(started) = self else { return Ok(self) };
+        let (started, mut entries) = (std::mem::take(&mut *started.lock()), BTreeMap::new());
+        for (command, (program, _directories)) in started {
+            entries.extend(
+                dump(&program).map(optional).transpose()?.flatten().map(|entry| (command, entry)),
+            );
+        }
+        Ok(Archives::Dumped(Arc::new(entries)))
+    }
+}
+
+/// Returns the entry with the archive for the last JVM that a program has started; `None` if that has left no list.
+fn dump(program: &Program) -> Option<Result<PathBuf, CacheError>> {
+    let [classes, log] = [CLASS_LIST, LOG]
+        .map(|name| read(&program.files.private.join("run").join(name), MAX_LIST_BYTES));
+    let (classes, log) = (classes?, log?);
+    // The JVM was killed, perhaps within a line.
+    let classes = &classes[..=classes.rfind('\n')?];
+    let property =
+        |name: &str| log.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix('='));
+    let home = Path::new(property("java.home")?);
+    // An archive is valid for every class path that begins with its own, which must have no directory.
+    let class_path = property("java.class.path")?.split(':');
+    let class_path: Vec<_> =
+        class_path.take_while(|entry| program.host_path(Path::new(entry)).is_file()).collect();
+    // A JVM compares only the sizes and the times of the jars, and on a machine all have the same time. So the key has to
+    // cover their content, or an edited program would run its old classes.
+    let hashes =
+        jars::hashes(class_path.iter().map(|entry| program.host_path(Path::new(entry))).collect())?;
+    let key =
+        (classes, &class_path, hashes, version_of(&program.host_path(&home.join("lib/modules"))));
+    Some(cached("java-archives", key, |entry| {
+        let (directory, private) = (entry.join("work"), entry.join("system"));
+        fs::create_dir_all(private.join("tmp"))?;
+        fs::create_dir(&directory)?;
+        fs::write(private.join("tmp").join(CLASS_LIST), classes)?;
+        let files = [
+            format!("-XX:SharedClassListFile=/tmp/{CLASS_LIST}"),
+            format!("-XX:SharedArchiveFile=/tmp/{ARCHIVE}"),
+        ];
+        let options = OPTIONS.into_iter().chain(["-Xshare:dump"]).map(String::from).chain(files);
+        tracing::debug!(classes = classes.lines().count(), "dumping a class archive");
+        let dumping = Program {
+            file: home.join("bin/java"),
+            arguments: options.chain(["-cp".into(), class_path.join(":")]).collect(),
+            environment: Vec::new(),
+            directory: directory.clone(),
+            files: MachineFiles { private: private.clone(), ..program.files.clone() },
+            host: "setup".into(),
+            disk: None,
+            timer_slack: None,
+        };
+        simulate(dumping, DUMP_LIMIT).map_err(CacheError::Failed)?;
+        fs::rename(private.join("tmp").join(ARCHIVE), entry.join(ARCHIVE))?;
+        backdate(&entry.join(ARCHIVE))?;
+        Ok(remove_tree(&private).and_then(|()| remove_tree(&directory))?)
+    }))
+}

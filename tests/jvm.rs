@@ -1,0 +1,109 @@
+//! `run.tune-jvm`: a class archive is used, changes no trial by being cached, and never outlives an edit.
+
+use std::{fs, process::Command};
+
+use tempfile::TempDir;
+
+use crate::clients::environment::java_client;
+
+/// Builds `charges.jar` with the layout of Spring Boot but without its launcher, so that it runs only if it is unpacked, and
+/// `plain.jar`. Their entries are not compressed, so that an edit keeps their sizes.
+const BUILD: &str = r#"
+mkdir -p BOOT-INF/classes BOOT-INF/lib
+cp "$1"/kafka-clients-* "$1"/slf4j-api-* BOOT-INF/lib
+javac -cp 'BOOT-INF/lib/*' -d BOOT-INF/classes Charges.java
+printf 'Main-Class: org.springframework.boot.loader.launch.JarLauncher\nStart-Class: Charges\n' > manifest
+jar c0fm charges.jar manifest BOOT-INF
+jar c0f plain.jar -C BOOT-INF/classes .
+echo 'exec java -Xshare:on -cp "$PWD/plain.jar:BOOT-INF/lib/*" Charges' > start.sh
+"#;
+
+const SCENARIO: &str = r#"scenario = 1
+title = "A tuned JVM"
+run.tune-jvm = true
+topics.orders = {}
+producers.shop = { topic = "orders", records = 3, value = "order-{i}" }
+groups.billing = { topics = ["orders"], program = PROGRAM }
+"#;
+
+/// A project with a cache of its own.
+struct Project {
+    directory: TempDir,
+    cache: TempDir,
+}
+
+impl Project {
+    fn new(program: &str) -> Project {
+        let project = Project {
+            directory: tempfile::tempdir().unwrap(),
+            cache: tempfile::tempdir().unwrap(),
+        };
+        fs::write(
+            project.directory.path().join("jvm.scenario.toml"),
+            SCENARIO.replace("PROGRAM", program),
+        )
+        .unwrap();
+        project.build("charged");
+        project
+    }
+
+    fn build(&self, verb: &str) {
+        let source = include_str!("fixtures/programs/Charges.java").replace("charged", verb);
+        fs::write(self.directory.path().join("Charges.java"), source).unwrap();
+        let mut shell = Command::new("sh");
+        assert!(
+            shell
+                .args(["-ec", BUILD, "sh"])
+                .arg(java_client())
+                .current_dir(&self.directory)
+                .status()
+                .unwrap()
+                .success()
+        );
+    }
+
+    /// Returns the report of a trial, with its digest and the program's output.
+    fn run(&self) -> String {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_retrial"));
+        command.args(["run", "jvm.scenario.toml", "--logs"]).current_dir(&self.directory);
+        let output = command.env("XDG_CACHE_HOME", self.cache.path()).output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+        String::from_utf8(output.stdout).unwrap()
+    }
+
+    fn archives(&self) -> usize {
+        let entries = fs::read_dir(self.cache.path().join("retrial/java-archives")).unwrap();
+        entries.filter(|entry| entry.as_ref().unwrap().path().join("classes.jsa").exists()).count()
+    }
+}
+
+fn digest(report: &str) -> &str {
+    report
+        .split_once(", trace ")
+        .unwrap_or_else(|| panic!("{report}"))
+        .1
+        .split_whitespace()
+        .next()
+        .unwrap()
+}
+
+#[test]
+#[ignore = "needs Java"]
+fn a_trial_is_the_same_with_a_cold_cache_a_warm_one_and_one_elsewhere() {
+    // With this option, a JVM that rejects its archive does not start.
+    let mut project = Project::new(r#"["java", "-Xshare:on", "-jar", "charges.jar"]"#);
+    let (cold, warm) = (project.run(), project.run());
+    assert!(cold.contains("charged order-2") && project.archives() == 1, "{cold}");
+    project.cache = tempfile::tempdir().unwrap();
+    assert_eq!([digest(&warm), digest(&project.run())], [digest(&cold); 2]);
+}
+
+#[test]
+#[ignore = "needs Java"]
+fn an_edit_that_keeps_the_size_of_a_jar_gets_a_new_archive() {
+    let project = Project::new(r#"["sh", "start.sh"]"#);
+    assert!(project.run().contains("charged order-2"));
+    project.build("shipped");
+    let report = project.run();
+    assert!(report.contains("shipped order-2") && project.archives() == 2, "{report}");
+}
