@@ -219,6 +219,14 @@ pub(super) struct Check {
     #[arg(long = "for", value_name = "TIME")]
     pub time: Option<Span>,
 
+    /// Stop after this wall-clock time, such as 5m, and report what has been tried
+    #[arg(long, value_name = "TIME", conflicts_with_all = ["write", "update"])]
+    pub budget: Option<Span>,
+
+    /// Pass when the budget is spent, if all claims have held under at least this percentage of the faults
+    #[arg(long, value_name = "PERCENT", requires = "budget", value_parser = clap::value_parser!(u8).range(1..=100))]
+    pub min_coverage: Option<u8>,
+
     /// The most pairs of faults to try
     #[arg(long, value_name = "N", default_value_t = 12)]
     pub pairs: usize,

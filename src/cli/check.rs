@@ -1,5 +1,6 @@
 //! `retrial check`: finds the delivery semantics of a program, or of the programs of a scenario.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 use std::path::Path;
 use std::sync::Arc;
@@ -8,9 +9,10 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, anyhow, bail};
 use retrial_check::{
     CheckError, Discovered, Fault, Options, Outcome, Program, Progress, Sample, describe, discover,
+    finding_text,
 };
 use retrial_env::Lock;
-use retrial_harness::report::{CheckReport, Conclusion, Severity, Status};
+use retrial_harness::report::{CheckReport, Conclusion, Finding, Severity, Status};
 use retrial_plan::{Plan, TextTemplate};
 use retrial_report::{Tone, fit, quoted};
 use retrial_scenario::{Acceptance, Scenario, toml_key};
@@ -24,13 +26,13 @@ use super::{
     interrupt::Interrupt,
     junit::Junit,
     outputs,
-    page::run_one,
-    progress::LiveLine,
+    page::{RecordedRun, run_one},
     results::{Programs, Results},
     scenarios, secrets,
     streams::{Destination, Streams},
     sweep::threads,
     variables::Given,
+    worker::{Limits, Update, Updates},
 };
 
 /// The file that a failed discovery leaves, and its first line.
@@ -49,7 +51,10 @@ const MAX_PAGE_RUNS: usize = 8;
 /// The size limit of a file of samples.
 const MAX_SAMPLE_BYTES: u64 = 64 << 20;
 
-#[allow(clippy::disallowed_methods, reason = "wall-clock time, only for the JUnit report")]
+#[allow(
+    clippy::disallowed_methods,
+    reason = "wall-clock time, only for the budget and the reports"
+)]
 pub(super) fn check(args: &Check, streams: &mut Streams) -> anyhow::Result<Exit> {
     let began = Instant::now();
     let reports = [("--junit", args.junit.as_deref()), ("--html", args.html.as_deref())];
@@ -58,10 +63,26 @@ pub(super) fn check(args: &Check, streams: &mut Streams) -> anyhow::Result<Exit>
         Destination::Process => Interrupt::listen(&[SignalKind::terminate()]),
         Destination::Buffers => Interrupt::default(),
     };
-    // Before the search, there are no results that a signal would have to wait for.
-    interrupt.finish();
+    let limits = Limits { interrupt, began, budget: args.budget.map(|budget| budget.0) };
+    if args.write.is_some() || args.update {
+        // There are no results that a signal would have to wait for.
+        limits.interrupt.finish();
+    }
     discard_old_reports(args, streams)?;
-    let found = (!args.program.is_empty()).then(|| infer_scenario(args, streams)).transpose()?;
+    let found = match (!args.program.is_empty())
+        .then(|| infer_scenario(args, &limits, streams))
+        .transpose()?
+    {
+        Some(None) => {
+            let outcome = Outcome::unstarted(
+                "program",
+                args.seed.unwrap_or(1),
+                &options(args, None, Vec::new()),
+            );
+            return conclude(&outcome, &Programs::here(), args, &limits, streams);
+        }
+        found => found.flatten(),
+    };
     let (plan, accepted) = plan(args, found.as_ref(), streams)?;
     if !plan.is_repeatable() {
         bail!("this command needs a deterministic trial: no real time and no real server");
@@ -75,22 +96,50 @@ pub(super) fn check(args: &Check, streams: &mut Streams) -> anyhow::Result<Exit>
         _ if args.json => {}
         _ => streams.print(&fit(&describe(&plan), streams.layout().width))?,
     }
-    interrupt.defer();
+    let programs = Programs::of(&plan);
     let mut outcome =
-        search(&plan, &options, args, &interrupt, streams).map_err(|error| match &found {
+        search(plan, options, &programs, args, &limits, streams).map_err(|error| match &found {
             Some(found) => with_draft(&error.to_string(), found, args, &streams.consent.given),
             None => error.into(),
         })?;
     if let Some(found) = found {
         outcome.add_discovery(found);
     }
-    let mut report = outcome.report(interrupt.finish());
+    conclude(&outcome, &programs, args, &limits, streams)
+}
+
+/// Saves and prints the report of a check that has ended or has been stopped.
+fn conclude(
+    outcome: &Outcome,
+    programs: &Programs,
+    args: &Check,
+    limits: &Limits,
+    streams: &mut Streams,
+) -> anyhow::Result<Exit> {
+    let mut report =
+        outcome.report(limits.interrupt.is_pressed() || !outcome.is_decided(args.min_coverage));
     for question in report.questions.iter_mut().filter(|_| args.file.is_none()) {
         let line = format!("contract.{}.{}", toml_key(&question.of), question.answer);
         question.flag = Some(format!("--set {}", quoted(&line)));
     }
+    let has_page = args.html.is_some() || args.out.is_some() || report.result != Conclusion::Pass;
+    let plans: Vec<_> = outcome
+        .findings
+        .iter()
+        .take(MAX_PAGE_RUNS)
+        .filter(|_| has_page)
+        .map(|finding| Arc::new(finding.plan()))
+        .collect();
+    let threads = threads(args.jobs);
+    let runs = limits.run(
+        streams,
+        move |updates| page_runs(&plans, threads, &updates),
+        |_, _| String::new(),
+    );
+    limits.interrupt.finish();
     // A full disk must not cost the result.
-    let saved = save(&outcome, &mut report, &plan, args, began.elapsed(), streams);
+    let saved =
+        save(outcome, &mut report, &runs.unwrap_or_default(), programs, args, limits, streams);
     for warning in &report.warnings {
         streams.eprint(&format!("warning: {warning}\n"))?;
     }
@@ -124,7 +173,7 @@ fn discard_old_reports(args: &Check, streams: &Streams) -> anyhow::Result<()> {
 /// Returns the output directory of the check of a scenario, without the results of its last run.
 fn results(args: &Check, scenario: &str, has_passed: bool) -> anyhow::Result<Option<Results>> {
     if let Some(out) = &args.out {
-        return Results::at(out).map(Some);
+        return Results::at(out).inspect(|results| results.clear(args.file.as_slice())).map(Some);
     }
     let shard = (args.shard.count > 1).then(|| format!("shard {}", args.shard.index));
     let name = format!(
@@ -220,8 +269,12 @@ fn samples(
     Ok(vec![Sample::of_value(&value)])
 }
 
-/// Runs the program of the command line, and returns its scenario.
-fn infer_scenario(args: &Check, streams: &mut Streams) -> anyhow::Result<Discovered> {
+/// Runs the program of the command line, and returns its scenario; `None` if a limit is reached first.
+fn infer_scenario(
+    args: &Check,
+    limits: &Limits,
+    streams: &mut Streams,
+) -> anyhow::Result<Option<Discovered>> {
     args.write.as_deref().map(check_new_scenario).transpose()?;
     let mut tombstones = Vec::new();
     let (credentials, headers): (_, Vec<_>) =
@@ -245,10 +298,10 @@ fn infer_scenario(args: &Check, streams: &mut Streams) -> anyhow::Result<Discove
         topic: args.topic.clone(),
         line: args.line.clone(),
         outputs: args.output.clone(),
+        is_to_be_saved: args.write.is_some(),
     };
-    let mut line = LiveLine::new(streams);
-    let found = discover(&program, &mut |what| line.show(streams.err, || what.to_owned()));
-    line.finish();
+    let phase = move |updates: Updates| discover(&program, &mut |what| _ = updates.status(what));
+    let Some(found) = limits.run(streams, phase, |_, _| String::new()) else { return Ok(None) };
     let found = found.map_err(anyhow::Error::msg)?;
     secrets::add(&found.variables, &found.text);
     for note in found.notes.iter().filter(|_| !args.json) {
@@ -256,7 +309,7 @@ fn infer_scenario(args: &Check, streams: &mut Streams) -> anyhow::Result<Discove
     }
     match &found.failure {
         Some(failure) => Err(with_draft(failure, &found, args, &streams.consent.given)),
-        None => Ok(found),
+        None => Ok(Some(found)),
     }
 }
 
@@ -296,60 +349,97 @@ fn options(args: &Check, found: Option<&Discovered>, accepted: Vec<Acceptance>) 
     }
 }
 
-/// Runs the search, and shows its progress and its findings on standard error.
-#[allow(clippy::disallowed_methods, reason = "wall-clock time, only for --for and for progress")]
+/// Runs the search, and shows and saves each finding when it is found. If a limit is reached, returns the results so far.
 fn search(
-    plan: &Plan,
-    options: &Options,
+    plan: Plan,
+    options: Options,
+    programs: &Programs,
     args: &Check,
-    interrupt: &Interrupt,
+    limits: &Limits,
     streams: &mut Streams,
 ) -> Result<Outcome, CheckError> {
-    let mut line = LiveLine::new(streams);
-    line.show(streams.err, || "making serial runs".to_owned());
-    let began = Instant::now();
-    let outcome = retrial_check::check(plan, options, |progress| {
-        let err = &mut *streams.err;
-        match progress {
-            Progress::Random(_) if began.elapsed() >= args.time.unwrap_or_default().0 => {
-                return ControlFlow::Break(());
-            }
-            Progress::Planned(done, all) => line.show(err, || format!("{done} of {all} rounds")),
-            Progress::Random(done) => line.show(err, || format!("{done} random rounds")),
-            Progress::Reducing(done, all) => {
-                line.show(err, || format!("reducing finding {done} of {all}"))
-            }
-            Progress::Found(severity, what) => {
-                let what = secrets::mask(what);
-                let label = match severity {
-                    Severity::Failure => Tone::Bad.paint("    FOUND"),
-                    Severity::Accepted => Tone::Warning.paint(" ACCEPTED"),
-                    Severity::Allowed => Tone::Warning.paint("  ALLOWED"),
-                };
-                line.print(
-                    err,
-                    &format!("{label} [{:5.1}s] {what}", began.elapsed().as_secs_f64()),
-                );
-            }
+    let (mut so_far, time) =
+        (Outcome::unstarted(&plan.name, plan.run.seed, &options), args.time.unwrap_or_default().0);
+    let mut shown = BTreeSet::new();
+    let on_results = |outcome: Outcome, streams: &Streams| {
+        let mut report = outcome.report(true);
+        let mut text = String::new();
+        if outcome.findings.is_empty() && !std::mem::take(&mut shown).is_empty() {
+            text += "    Those findings rest on a contract that longer serial runs do not confirm. The check begins again.\n";
         }
-        if interrupt.is_pressed() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
-    });
-    line.finish();
-    outcome
+        let is_new = |index: &usize| {
+            shown.insert((report.findings[*index].severity, report.findings[*index].title.clone()))
+        };
+        let new: Vec<_> = (0..report.findings.len()).filter(is_new).collect();
+        if new.iter().any(|index| report.findings[*index].severity == Severity::Failure) {
+            // If this fails, it does so again at the end, and is reported then.
+            let _ = save(&outcome, &mut report, &[], programs, args, limits, streams);
+        }
+        text.extend(
+            new.into_iter().map(|index| announcement(&report.findings[index], limits, streams)),
+        );
+        so_far = outcome;
+        secrets::mask(&text).into_owned()
+    };
+    let ended = limits.run(
+        streams,
+        move |updates| retrial_check::check(&plan, &options, reporter(updates, time)),
+        on_results,
+    );
+    ended.unwrap_or(Ok(so_far))
 }
 
-/// Writes the findings and the reports, and adds their paths to the report.
+/// Returns the callback of a search, which goes on at random until it has taken this time.
+#[allow(clippy::disallowed_methods, reason = "wall-clock time, only for --for and for progress")]
+fn reporter(updates: Updates, time: Duration) -> impl FnMut(Progress) -> ControlFlow<()> {
+    let (began, mut first_round) = (Instant::now(), None);
+    move |progress| match progress {
+        Progress::Random(_) if began.elapsed() >= time => ControlFlow::Break(()),
+        Progress::Random(done) => {
+            updates.send(Update::Status(format!("{done} random rounds"), began.checked_add(time)))
+        }
+        Progress::Planned(done, all) => {
+            let since = *first_round.get_or_insert_with(Instant::now);
+            let end = (done > 0).then(|| since + since.elapsed().mul_f64(all as f64 / done as f64));
+            updates.send(Update::Status(format!("{done} of {all} rounds"), end))
+        }
+        Progress::Reducing(done, all) => {
+            updates.status(&format!("reducing finding {done} of {all}"))
+        }
+        Progress::Doing(what) => updates.status(what),
+        Progress::Results(outcome) => updates.send(Update::Results(Box::new(outcome.clone()))),
+    }
+}
+
+/// Returns the line about a new finding and, if it fails the check, all that is known of it so far.
+fn announcement(finding: &Finding, limits: &Limits, streams: &Streams) -> String {
+    let (label, details) = match finding.severity {
+        Severity::Failure => {
+            (Tone::Bad.paint("    FOUND"), finding_text(finding, &streams.layout()) + "\n")
+        }
+        Severity::Accepted => (Tone::Warning.paint(" ACCEPTED"), String::new()),
+        Severity::Allowed => (Tone::Warning.paint("  ALLOWED"), String::new()),
+    };
+    let (seconds, under) =
+        (limits.began.elapsed().as_secs_f64(), finding.under.first().map_or("", String::as_str));
+    // The line has the title already.
+    let details: String =
+        details.split_inclusive('\n').skip_while(|line| !line.starts_with("    ")).collect();
+    format!("{label} [{seconds:5.1}s] {} under {under}\n{details}", finding.title)
+}
+
+/// Writes the findings and the reports, and adds their paths to the report. `runs` are the trials of the first findings.
 fn save(
     outcome: &Outcome,
     report: &mut CheckReport,
-    plan: &Plan,
+    runs: &[RecordedRun],
+    programs: &Programs,
     args: &Check,
-    wall: Duration,
-    streams: &mut Streams,
+    limits: &Limits,
+    streams: &Streams,
 ) -> anyhow::Result<()> {
-    let results = results(args, &plan.name, report.result == Conclusion::Pass)?;
+    let results = results(args, &report.name, report.result == Conclusion::Pass)?;
     if let Some(results) = &results {
-        let programs = Programs::of(plan);
         for (finding, shown) in outcome.findings.iter().zip(&mut report.findings) {
             let file = results.new_path(&shown.title, "scenario.toml");
             results.write(&file, &programs.add_to(&outcome.to_file(finding)))?;
@@ -371,32 +461,24 @@ fn save(
     };
     let mut junit = Junit::new(streams.layout());
     junit.add_check(report);
-    write(JUNIT, args.junit.as_deref(), &junit.xml(wall)?)?;
+    write(JUNIT, args.junit.as_deref(), &junit.xml(limits.began.elapsed())?)?;
     if let Some(file) =
         args.html.clone().or(results.as_ref().map(|it| it.path(PAGE)).transpose()?)
     {
-        let mut line = LiveLine::new(streams);
-        line.show(streams.err, || "writing the page".to_owned());
-        let html = page(report, outcome, threads(args.jobs));
-        line.finish();
-        write(PAGE, args.html.as_deref(), &html)?;
+        write(PAGE, args.html.as_deref(), &check_page(report, runs))?;
         report.page = Some(file.display().to_string());
     }
     write(JSON, None, &(serde_json::to_string(report)? + "\n"))
 }
 
-/// Returns the page, with the trials of the first findings.
-fn page(report: &CheckReport, outcome: &Outcome, threads: usize) -> String {
-    let most = if report.result == Conclusion::Interrupted { 0 } else { MAX_PAGE_RUNS };
-    let plans: Vec<_> =
-        outcome.findings.iter().take(most).map(|it| Arc::new(it.plan())).enumerate().collect();
-    let runs = Lock::new(Vec::new());
-    let run = |(index, plan): &(usize, Arc<Plan>)| {
+/// Repeats the trials of findings, for the page.
+fn page_runs(plans: &[Arc<Plan>], threads: usize, updates: &Updates) -> Vec<RecordedRun> {
+    let _ = updates.status("repeating the findings for the page");
+    let runs = Lock::new(BTreeMap::new());
+    let run = |(index, plan): &(usize, &Arc<Plan>)| {
         let run = run_one(plan, None, plan.run.seed);
-        runs.lock().push((*index, run));
+        runs.lock().insert(*index, run);
     };
-    retrial_trial::sweep(&plans, threads, run, |_, ()| {});
-    let mut runs = runs.into_inner();
-    runs.sort_by_key(|it| it.0);
-    check_page(report, &runs.into_iter().map(|it| it.1).collect::<Vec<_>>())
+    retrial_trial::sweep(&Vec::from_iter(plans.iter().enumerate()), threads, run, |_, ()| {});
+    runs.into_inner().into_values().collect()
 }

@@ -22,7 +22,7 @@ pub enum Exit {
     NoProgress = 4,
     /// A simulated node panicked, or an invariant was violated: a bug in the code under test or in Retrial.
     Crashed = 101,
-    /// Stopped by Ctrl-C or by a broken pipe.
+    /// Stopped by Ctrl-C, by a broken pipe, or by the `--budget` of a check.
     Interrupted = 130,
 }
 

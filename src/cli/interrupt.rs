@@ -12,6 +12,8 @@ use super::exit::Exit;
 #[derive(Clone, Default)]
 pub(super) struct Interrupt {
     pressed: Arc<AtomicBool>,
+    /// True if the next signal exits immediately.
+    is_fatal: Arc<AtomicBool>,
 }
 
 impl Interrupt {
@@ -20,7 +22,7 @@ impl Interrupt {
     pub(crate) fn listen(others: &[SignalKind]) -> Self {
         let interrupt = Interrupt::default();
         for kind in others.iter().copied().chain([SignalKind::interrupt()]) {
-            let pressed = Arc::clone(&interrupt.pressed);
+            let Interrupt { pressed, is_fatal } = interrupt.clone();
             thread::spawn(move || {
                 let Ok(runtime) = tokio::runtime::Builder::new_current_thread().enable_io().build()
                 else {
@@ -29,7 +31,8 @@ impl Interrupt {
                 runtime.block_on(async {
                     let Ok(mut signals) = signal(kind) else { return };
                     while signals.recv().await.is_some() {
-                        if pressed.swap(true, Ordering::Relaxed) {
+                        if pressed.swap(true, Ordering::Relaxed) || is_fatal.load(Ordering::Relaxed)
+                        {
                             let _ = writeln!(io::stderr(), "\nINTERRUPTED");
                             std::process::exit(i32::from(Exit::Interrupted.code()));
                         }
@@ -42,12 +45,8 @@ impl Interrupt {
 
     /// Returns whether a signal arrived. From now on, the next signal exits immediately.
     pub(crate) fn finish(&self) -> bool {
-        self.pressed.swap(true, Ordering::Relaxed)
-    }
-
-    /// Undoes [`Interrupt::finish`]: the next signal only sets the flag.
-    pub(crate) fn defer(&self) {
-        self.pressed.store(false, Ordering::Relaxed);
+        self.is_fatal.store(true, Ordering::Relaxed);
+        self.is_pressed()
     }
 
     pub(crate) fn is_pressed(&self) -> bool {

@@ -63,6 +63,7 @@ mod sweep;
 #[cfg(test)]
 mod tests;
 mod variables;
+mod worker;
 
 pub use args::command;
 pub use dispatch::main;

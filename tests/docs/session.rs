@@ -169,7 +169,9 @@ impl Session {
 fn excerpt(output: &str, from: Option<&str>, to: Option<&str>) -> Result<String, String> {
     // Whether `shrink` and `check` print their progress depends on the speed of the machine.
     let progress =
-        Regex::new(r"^ +(shrinking:|(FOUND|ALLOWED|ACCEPTED) \[|looking for |trying a |discovery, trial |making serial runs|reducing finding |\d+ of \d+ (trials|rounds)$)").unwrap();
+        Regex::new(r"^ +(shrinking:|(ALLOWED|ACCEPTED) \[|looking for |trying a |\[\d+:\d\d\] |making serial runs|\d+ of \d+ trials$)").unwrap();
+    // A finding that fails a check is shown in full twice: when it is found, and in the report.
+    let output = Regex::new(r"(?ms)^ +FOUND \[.*?\n\n").unwrap().replace_all(output, "");
     let lines = output.lines().filter(|line| !progress.is_match(line));
     let lines: Vec<&str> = lines.map(str::trim_end).collect();
     let find = |text: &str, start: usize| {

@@ -139,6 +139,15 @@ impl Judge<'_> {
         })
     }
 
+    /// Returns the headers that its request must have.
+    fn headers(&self, owed: &Owed, work: Work) -> Fields {
+        let mut headers = owed.headers.clone();
+        for value in headers.values_mut().filter(|_| owed.fields.is_none()) {
+            *value = template::fill(value, self.ledger.inputs[work].slots());
+        }
+        headers
+    }
+
     /// True if an item is this output of an input, apart from the fields of `ignored`.
     fn is_equal(
         &self,
@@ -167,7 +176,8 @@ impl Judge<'_> {
         };
         template::read(&content, &fields, known)
             .is_some_and(|read| expected.is_none_or(|expected| read == expected))
-            && (item.headers.is_empty() && !item.is_alone || owed.headers.iter().all(has_header))
+            && (item.headers.is_empty() && !item.is_alone
+                || self.headers(owed, work).iter().all(has_header))
     }
 
     /// Counts an item for an output that one input owes, if it is one.
@@ -201,7 +211,7 @@ impl Judge<'_> {
         let actual: Fields = item.fields.clone().into_iter().chain(item.headers.clone()).collect();
         let others = all.iter().map(|(effect, owed)| {
             let mut expected = self.expected(destination, owed, work);
-            expected.extend(item.headers.clone().into_iter().chain(owed.headers.clone()));
+            expected.extend(item.headers.clone().into_iter().chain(self.headers(owed, work)));
             (*effect, expected)
         });
         let Some((effect, expected)) =

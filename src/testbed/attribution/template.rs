@@ -3,7 +3,10 @@
 use indexmap::IndexMap;
 use retrial_plan::{longest_match, shortened};
 
-use crate::{ids::Slots, items::Fields};
+use crate::{
+    ids::{Slots, is_unmistakable},
+    items::Fields,
+};
 
 /// The `content` of an output in a contract.
 pub(crate) type Template = IndexMap<String, String>;
@@ -142,6 +145,15 @@ pub(crate) fn fill(pattern: &str, input: &Slots) -> String {
             None => text + "{" + piece,
         }
     })
+}
+
+/// Replaces the unmistakable words of a record with their placeholders, so that [`fill`] gives the text again.
+pub(crate) fn generalise(text: &str, input: &Slots) -> String {
+    let mut copied: Vec<_> = input.iter().filter(|(_, word)| is_unmistakable(word)).collect();
+    copied.sort_by_key(|(_, word)| std::cmp::Reverse(word.len()));
+    copied
+        .into_iter()
+        .fold(text.to_owned(), |text, (slot, word)| text.replace(word, &format!("{{{slot}}}")))
 }
 
 /// Returns the words of some texts without their punctuation, which depends on their place in a list.

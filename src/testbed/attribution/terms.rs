@@ -69,6 +69,8 @@ pub(crate) struct Destination {
     pub is_printed: bool,
     /// How many inputs cause fewer outputs here than others with the same value, and the number of those inputs.
     pub gaps: Option<(usize, usize)>,
+    /// True if a request has a header that depends on its input, and is no copy of a part of that.
+    has_computed_header: bool,
 }
 
 /// One output that an input owes.
@@ -78,6 +80,7 @@ pub(crate) struct Owed {
     pub template: usize,
     /// Its fields in the serial run, as they are compared; `None` if the run does not have this input.
     pub fields: Option<Fields>,
+    /// Without `fields`, they have placeholders.
     pub headers: Fields,
     /// How often it has the input's ids.
     pub ids: usize,
@@ -186,6 +189,10 @@ impl Terms {
         }
         let needs_whole_input = self.required().any(Destination::needs_whole_input);
         setup.needs_whole_input = needs_whole_input;
+        setup.is_general = setup.contract.is_general()
+            && self.destinations.values().all(|destination| {
+                destination.unnamed.is_empty() && !destination.has_computed_header
+            });
     }
 
     /// Returns what the contract leaves untested, and does not waive.
@@ -437,7 +444,7 @@ impl Destination {
                             .map(|(name, value)| (name.clone(), template::abridged(value)));
                         matches[template].push(Match { work, fields: all.collect() });
                     }
-                    self.keep(plan, &run.classes[work], output, template, fields);
+                    self.keep(plan, run, output, template, fields);
                 } else if output.is_named() || !self.has_background {
                     let line = self.describe_unmatched(run, output, &mut left);
                     match line {
@@ -554,12 +561,12 @@ impl Destination {
     fn keep(
         &mut self,
         plan: &Plan,
-        class: &Class,
+        run: &SerialRun,
         output: &Observed<'_>,
         template: usize,
         fields: Fields,
     ) {
-        let cause = &self.templates[template];
+        let (cause, class) = (&self.templates[template], &run.classes[output.work]);
         if output.entry.is_some() {
             return;
         } else if !output.is_named() {
@@ -573,13 +580,27 @@ impl Destination {
             .iter()
             .find(|(work, _)| *work == output.work)
             .map_or(1, |named| named.1);
-        let general = Owed { template, fields: None, headers: Fields::new(), ids };
+        let (input, is_generated) =
+            (run.ledger.inputs[output.work].slots(), matches!(class, Class::Generated(..)));
+        let own = output.item.headers.iter().filter(|_| is_generated);
+        let headers =
+            own.map(|(name, value)| (name.clone(), template::generalise(value, input))).collect();
+        let general = Owed { template, fields: None, headers, ids };
         let times = cause.times.unwrap_or(1) as usize;
         let extra = self.owed.entry(class.extra(plan)).or_default();
         if extra.iter().filter(|owed| owed.template == template).count() < times {
             extra.push(general.clone());
         }
-        if matches!(class, Class::Generated(..)) {
+        for owed in
+            extra.iter_mut().filter(|owed| owed.template == template && output.item.is_alone)
+        {
+            let before = owed.headers.len();
+            owed.headers.retain(|name, pattern| {
+                output.item.headers.get(name) == Some(&template::fill(pattern, input))
+            });
+            self.has_computed_header |= owed.headers.len() < before;
+        }
+        if is_generated {
             let own =
                 Owed { fields: Some(fields), headers: output.item.headers.clone(), ..general };
             self.owed.entry(class.clone()).or_default().push(own);

@@ -89,9 +89,13 @@ impl Totals<'_> {
             .filter(|work| matches!(self.judge.class(*work), Class::Extra(..)))
     }
 
-    /// Returns how often one of those was delivered. Each time it may have added as much as any record does.
+    /// Returns how often one of those was delivered whose outputs here are unknown. Each time it may have added as much as any
+    /// record does.
     fn spare(&self) -> usize {
-        self.extras().map(|work| self.judge.ledger.inputs[work].receipts.len().max(1)).sum()
+        let Totals { judge: Judge { ledger, .. }, destination, .. } = *self;
+        let are_named = destination.unnamed.is_empty() && destination.entries.is_none();
+        let unknown = self.extras().filter(|work| !are_named || ledger.is_waived(*work));
+        unknown.map(|work| ledger.inputs[work].receipts.len().max(1)).sum()
     }
 
     /// True for an input of the serial run that no step has asked for yet. Paced producers send a prefix of their records, so

@@ -1,11 +1,12 @@
 //! Gets the contracts of a plan: for a check, and for `--write` and `--update` to save them.
 
+use retrial_history::Breach;
 use retrial_plan::{ContractPlan, Plan, matches_pattern};
 use retrial_trial::setup_of;
 
 use crate::error::CheckError;
 use crate::options::Options;
-use crate::stage::{Stage, base_plan, paced};
+use crate::stage::{RECORDS, Serial, Stage, base_plan, capacity, paced};
 
 /// Returns the plan with the contracts that its serial runs propose. A saved one is replaced, but what its owner has decided
 /// stays: levels, masks, waivers and alternatives.
@@ -16,9 +17,10 @@ pub fn propose(plan: &Plan, options: &Options) -> Result<Plan, CheckError> {
     let mut plan = with_outputs(plan, options)?;
     plan.run.paced = false;
     plan.contract.values_mut().for_each(|contract| contract.is_outdated = contract.is_saved());
-    let (stage, fixed_input) = match in_rounds(&plan, options) {
+    // It is made once and relied on for long, so it gets the most evidence.
+    let (stage, fixed_input) = match in_rounds(&plan, options, Serial::Full) {
         Ok(stage) => (stage, false),
-        Err(_) => (Stage::new(&plan, options), paced(&plan).is_ok()),
+        Err(_) => (Stage::new(&plan, options), paced(&plan, Serial::Full).is_ok()),
     };
     stage.require_no_breach()?;
     for (name, setup) in &stage.setup.contracts {
@@ -35,8 +37,19 @@ pub fn propose(plan: &Plan, options: &Options) -> Result<Plan, CheckError> {
 ///
 /// # Errors
 /// Says why the input has to be sent as the scenario says.
-pub(crate) fn in_rounds(plan: &Plan, options: &Options) -> Result<Stage, &'static str> {
-    let stage = Stage::new(&paced(plan)?, options);
+pub(crate) fn in_rounds(
+    plan: &Plan,
+    options: &Options,
+    serial: Serial,
+) -> Result<Stage, &'static str> {
+    let stage = Stage::new(&paced(plan, serial)?, options);
+    let differs = matches!(
+        stage.require_no_breach(),
+        Err(CheckError::Breach { breach: Breach::Differs(_), .. })
+    );
+    if capacity(&stage.plan) > RECORDS && !stage.is_general() && !differs {
+        return in_rounds(plan, options, Serial::Full);
+    }
     if stage.require_no_breach().is_ok() {
         stage.require_divisible()?;
     }
@@ -45,6 +58,21 @@ pub(crate) fn in_rounds(plan: &Plan, options: &Options) -> Result<Stage, &'stati
         return Err("an output cannot be judged for more records");
     }
     Ok(stage)
+}
+
+/// True if full serial runs propose the contracts that a stage has from brief ones, or if it has no such contracts.
+pub(crate) fn is_confirmed(stage: &Stage, options: &Options) -> bool {
+    let is_saved = |name: &str| stage.plan.contract.get(name).is_some_and(ContractPlan::is_saved);
+    if capacity(&stage.plan) <= RECORDS || stage.setup.contracts.keys().all(|name| is_saved(name)) {
+        return true;
+    }
+    paced(&stage.plan, Serial::Full).is_ok_and(|plan| {
+        let full = Stage::new(&plan, options);
+        let contracts = |stage: &Stage| {
+            Vec::from_iter(stage.setup.contracts.values().map(|setup| setup.contract.clone()))
+        };
+        full.is_general() && contracts(&full) == contracts(stage)
+    })
 }
 
 /// Adds the levels of the command line to the contracts. Each goes to those that have such an output or, if none has, to all

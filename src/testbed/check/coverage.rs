@@ -9,7 +9,7 @@ use crate::space::Fault;
 use crate::stage::Stage;
 
 /// What a check has tried.
-#[derive(Default, Debug)]
+#[derive(Clone, Default, Debug)]
 pub(crate) struct Coverage {
     pub points: Vec<String>,
     /// The faults that apply to the programs.

@@ -10,7 +10,7 @@ use retrial_trial::keys_and_partitions;
 
 use crate::points::Point;
 use crate::space::{Aim, Dimension, Fault, Length};
-use crate::stage::{RESTART, Stage};
+use crate::stage::{RECORDS, RESTART, Stage};
 
 /// The time from the start of an outage to a second fault. It outlasts the usual interval of auto-commit.
 const INTO_OUTAGE: Span = Span::from_millis(7_000);
@@ -129,7 +129,12 @@ impl Site<'_> {
         let (stage, topic) = (self.stage, &*self.point.kind.what);
         let (plan, name) = (&stage.plan, stage.source_of(topic)?);
         let partitions = plan.topics.get(topic)?.partitions as i32;
-        let records = keys_and_partitions(plan, name, 2 * partitions)?;
+        let records = keys_and_partitions(
+            plan,
+            name,
+            if plan.run.paced { RECORDS } else { plan.producers[name].records },
+            2 * partitions,
+        )?;
         let has_keys = plan.producers[name].key.is_some();
         let repeats_keys = has_keys && records.iter().skip(1).any(|it| it.0 == records[0].0);
         let among = if plan.run.paced { stage.burst() } else { 2 };

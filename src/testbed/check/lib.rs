@@ -57,4 +57,4 @@ pub use outcome::Outcome;
 pub use report::describe;
 pub use search::check;
 pub use space::Fault;
-pub use terminal::text;
+pub use terminal::{finding_text, text};

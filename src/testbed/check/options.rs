@@ -1,11 +1,10 @@
 //! The options of a check.
 
-use retrial_harness::report::Severity;
 use retrial_hunt::Shard;
 use retrial_plan::Level;
 use retrial_scenario::Acceptance;
 
-use crate::{claims::Semantics, space::Fault};
+use crate::{claims::Semantics, outcome::Outcome, space::Fault};
 
 /// What a check requires, and how much it tries.
 #[derive(Clone, Debug)]
@@ -41,8 +40,10 @@ impl Options {
 /// What a check is doing. Its caller may end each of these activities.
 #[derive(Clone, Copy, Debug)]
 pub enum Progress<'p> {
-    /// It has just seen this finding for the first time. The order of these depends on the threads.
-    Found(Severity, &'p str),
+    /// It has these results so far. Their order depends on the threads, and their findings may not be reduced yet.
+    Results(&'p Outcome),
+    /// It does this, for an unknown time.
+    Doing(&'static str),
     /// It has run this many of the rounds that are planned so far.
     Planned(usize, usize),
     /// It has run those, and this many random ones. It goes on until it is stopped.

@@ -22,7 +22,7 @@ use crate::space::{Fault, add_condition};
 use crate::topology::Flows;
 
 /// The results of the rounds that have the same faults.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct FaultResults {
     /// The number of rounds in which they were injected.
     pub fired: usize,
@@ -47,7 +47,7 @@ impl Rate {
 }
 
 /// The results of one claim over all trials.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Tally {
     pub claim: Claim,
     /// The number of rounds in which it held.
@@ -85,7 +85,7 @@ pub struct Finding {
 }
 
 /// The result of a check.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Outcome {
     pub(crate) tallies: Vec<Tally>,
     /// Those that fail the check first, then the worst first, and otherwise in the order in which they were found.
@@ -94,6 +94,8 @@ pub struct Outcome {
     pub(crate) results: SortedMap<Vec<Fault>, FaultResults>,
     /// True if the search ended before it had run all planned rounds.
     pub(crate) is_cut_short: bool,
+    /// True if these are the results so far, and further rounds are planned.
+    pub(crate) is_unfinished: bool,
     pub(crate) flows: Flows,
     pub(crate) name: String,
     pub(crate) seed: u64,
@@ -137,6 +139,15 @@ impl Finding {
         plan
     }
 
+    /// True if one round shows it on every seed, with no more records than brief serial runs have.
+    pub(crate) fn is_certain(&self) -> bool {
+        let Attempt { stage, rounds, .. } = &self.attempt;
+        self.claim.is_none()
+            || (self.rate.failures == self.rate.trials
+                && self.find.is_some()
+                && matches!(&rounds[..], [round] if round.is_small(stage)))
+    }
+
     pub(crate) fn status(&self) -> Status {
         match (self.claim, &self.find) {
             (None, _) => Status::Crashed,
@@ -157,25 +168,37 @@ impl Outcome {
         self.coverage.gaps.splice(..0, found.gaps);
     }
 
-    pub(crate) fn empty(plan: &Plan, options: &Options) -> Self {
+    /// Returns the results of a check that has tried nothing yet.
+    pub fn unstarted(name: &str, seed: u64, options: &Options) -> Self {
         Outcome {
             tallies: Vec::new(),
             findings: Vec::new(),
             coverage: Coverage::default(),
             results: SortedMap::new(),
-            is_cut_short: false,
+            is_cut_short: true,
+            is_unfinished: true,
             flows: Flows::default(),
-            name: plan.name.clone(),
-            seed: plan.run.seed,
+            name: name.to_owned(),
+            seed,
             options: options.clone(),
             contracts: SortedMap::new(),
             breach: None,
-            topics: plan.topics.keys().map(|name| (name.clone(), false)).collect(),
+            topics: SortedMap::new(),
             remarks: Remarks::new(),
             exits: SortedMap::new(),
             questions: Questions::default(),
             notices: Notices::default(),
             sources: Vec::new(),
+        }
+    }
+
+    pub(crate) fn empty(plan: &Plan, options: &Options) -> Self {
+        let topics = plan.topics.keys().map(|name| (name.clone(), false)).collect();
+        Outcome {
+            topics,
+            is_cut_short: false,
+            is_unfinished: false,
+            ..Outcome::unstarted(&plan.name, plan.run.seed, options)
         }
     }
 
@@ -214,8 +237,8 @@ impl Outcome {
     }
 
     /// Adds a round. Those without faults must come first, and all single faults before the pairs.
-    pub(crate) fn add(&mut self, tried: Tried) {
-        self.add_results(&tried);
+    pub(crate) fn add(&mut self, tried: &Tried) {
+        self.add_results(tried);
         for (group, fault) in
             tried.exited.iter().filter_map(|it| Some((it, tried.round().fault()?)))
         {
@@ -227,7 +250,7 @@ impl Outcome {
         self.questions.add_sends(&tried.sends);
         if let Some(bug) = &tried.bug {
             let advice = "This is a bug in Retrial, not in your program. Report it with this file.";
-            self.add_finding(self.finding(&tried, None, Some(bug), Some(advice)));
+            self.add_finding(self.finding(tried, None, Some(bug), Some(advice)));
         }
         for (index, judgement) in tried.judgements.iter().enumerate() {
             let tally = &mut self.tallies[index];
@@ -248,7 +271,7 @@ impl Outcome {
                 }
                 other if tally.claim.is_detail() => tally.worst = other.status().max(tally.worst),
                 Judgement::Unknown(reason) => {
-                    self.add_finding(self.finding(&tried, Some(index), None, Some(reason)))
+                    self.add_finding(self.finding(tried, Some(index), None, Some(reason)))
                 }
                 Judgement::Violated(finds) => {
                     let is_by_cause =
@@ -257,7 +280,7 @@ impl Outcome {
                         finds.iter().take(if is_by_cause { finds.len() } else { 1 })
                     {
                         self.add_finding(self.finding(
-                            &tried,
+                            tried,
                             Some(index),
                             Some(find),
                             advice.as_deref(),
@@ -266,8 +289,8 @@ impl Outcome {
                 }
             }
         }
-        self.notices.merge(tried.notices);
-        for (output, remark) in tried.remarks {
+        self.notices.merge(tried.notices.clone());
+        for (output, remark) in tried.remarks.clone() {
             let known = self.remarks.entry(output).or_insert_with(|| remark.clone());
             *known = remark.max(known.clone());
         }
@@ -358,6 +381,16 @@ impl Outcome {
         )
     }
 
+    /// True if these results decide the check although its time is up: it has run all planned rounds, it has failed, or it has
+    /// held under at least this percentage of the single faults.
+    pub fn is_decided(&self, min_coverage: Option<u8>) -> bool {
+        let share = self.coverage.singles();
+        let is_enough = |percent: u8| 100 * share.tried >= usize::from(percent) * share.planned;
+        !self.is_unfinished
+            || self.findings.iter().any(|finding| self.is_required(finding))
+            || (self.status() == Status::Holds && min_coverage.is_some_and(is_enough))
+    }
+
     /// Returns the worst result among the required claims. Only [`Status::Holds`] passes.
     pub fn status(&self) -> Status {
         if self.breach.is_some() {
@@ -392,7 +425,7 @@ impl Outcome {
     }
 }
 
-pub(crate) fn severity(is_required: bool, accepted: Option<usize>) -> Severity {
+fn severity(is_required: bool, accepted: Option<usize>) -> Severity {
     match (is_required, accepted) {
         (false, _) => Severity::Allowed,
         (true, Some(_)) => Severity::Accepted,

@@ -118,7 +118,11 @@ pub(crate) fn singles(stage: &Stage, points: &[Point]) -> Vec<Round> {
         rounds.extend(alone);
     }
     rounds.extend(further);
-    rounds.sort_by_key(Round::fault);
+    // Most public applications fail at an error of a peer (docs/applications.md), and those rounds restart no program.
+    let is_fruitful = |round: &Round| {
+        matches!(round.fault(), Some(Fault::Error | Fault::Unavailable | Fault::Refuse))
+    };
+    rounds.sort_by_key(|round| (!is_fruitful(round), round.fault()));
     rounds
 }
 

@@ -26,7 +26,7 @@ pub(crate) struct Point {
 pub(crate) struct Activity {
     pub event: EventId,
     machine: NodeName,
-    point: Point,
+    pub point: Point,
 }
 
 /// Returns the actions of the programs under test, in order.

@@ -11,7 +11,7 @@ use crate::stage::Stage;
 /// The most questions that are kept, apart from the first that keeps the check from passing.
 const MAX_QUESTIONS: usize = 50;
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Asked {
     /// The first example.
     question: Question,
@@ -22,7 +22,7 @@ struct Asked {
 }
 
 /// The questions of a check.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Questions {
     all: Vec<Asked>,
     /// The topics that a group with a contract reads, and that nothing has been sent to so far. Each is with that group.

@@ -17,7 +17,7 @@ use crate::outputs::silent_peers;
 use crate::points::Point;
 use crate::rounds::{Round, plan_of};
 use crate::space::Load;
-use crate::stage::Stage;
+use crate::stage::{Serial, Stage};
 use crate::topology::Flows;
 
 /// The trial without faults.
@@ -35,11 +35,11 @@ pub(crate) struct Reference {
 impl Reference {
     /// # Errors
     /// Fails if the trial cannot be judged.
-    pub fn of(plan: &Plan, options: &Options) -> Result<Reference, CheckError> {
+    pub fn of(plan: &Plan, options: &Options, serial: Serial) -> Result<Reference, CheckError> {
         let mut plan = with_outputs(plan, options)?;
         plan.run.paced = false;
         let mut failures = Vec::new();
-        let stage = in_rounds(&plan, options);
+        let stage = in_rounds(&plan, options, serial);
         stage.iter().try_for_each(Stage::require_no_breach)?;
         let in_rounds = stage.and_then(|stage| {
             let mut reference = Self::run(stage, &[Load::Trickle, Load::Burst], options)

@@ -126,6 +126,9 @@ impl Outcome {
         let failure = with(Severity::Failure).next().map(|it| self.title(it));
         let accepted = with(Severity::Accepted).count();
         let mut text = match (result, failure) {
+            (Conclusion::Interrupted, None) if share.planned == 0 => {
+                "before the first fault".to_owned()
+            }
             (Conclusion::Interrupted, None) => format!("after {tried}"),
             (Conclusion::Interrupted, Some(title)) => format!("after {tried}: {title}"),
             (_, Some(title)) => title,

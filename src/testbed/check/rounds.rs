@@ -9,7 +9,7 @@ use retrial_plan::{Action, End, EventName, GIVES_UP_WITHIN, Plan, Span, SpanRang
 
 use crate::faults::{Injection, step, when};
 use crate::space::{Dimension, Fault, Length, Load};
-use crate::stage::{MAX_LOAD, RECORDS, Stage};
+use crate::stage::{BRIEF, MAX_LOAD, RECORDS, Stage, capacity};
 
 /// The restart delay of a program that may be in a crash loop. A shorter one would only cost more starts.
 const CRASH_LOOP_RESTART: Span = Span::from_millis(50_000);
@@ -99,6 +99,13 @@ impl Round {
             );
         }
         all
+    }
+
+    /// True if its fault meets only records that even a brief serial run has.
+    pub fn is_small(&self, stage: &Stage) -> bool {
+        let input = self.input(stage).into_iter().map(|(records, _)| records).sum::<u64>();
+        stage.probe + input <= BRIEF
+            && !matches!(self.fault(), Some(Fault::Backlog | Fault::HotKey))
     }
 
     /// Returns the number of records of each source.
@@ -244,23 +251,27 @@ pub(crate) fn plan_of(stage: &Stage, rounds: &[Round], is_hurried: bool) -> Plan
     plan
 }
 
-/// Divides rounds into packs that fit into one trial each, keeping their order as far as possible.
-pub(crate) fn packs(stage: &Stage, rounds: Vec<Round>) -> Vec<Vec<Round>> {
+/// Divides rounds into packs that fit into one trial each, keeping their order as far as possible. `is_first` says
+/// that no others have been run.
+pub(crate) fn packs(stage: &Stage, rounds: Vec<Round>, is_first: bool) -> Vec<Vec<Round>> {
     if !stage.plan.run.paced {
         return rounds.chunks(UNPACKED).map(<[_]>::to_vec).collect();
     }
     let mut packs: Vec<Vec<Round>> = Vec::new();
+    let most = capacity(&stage.plan);
     for round in rounds {
-        let has_room = |pack: &&mut Vec<Round>| {
+        let has_room = |(index, pack): &(usize, &mut Vec<Round>)| {
+            // Results come at the end of a trial, and the first should come early.
+            let most = if *index == 0 && is_first { most.min(RECORDS) } else { most };
             let all = || pack.iter().chain([&round]);
             pack.iter().all(|it| it.setting() == round.setting() && !it.is_last())
                 // Most programs stop at a rejection, and the finding would have to be repeated alone.
 && !matches!(round.fault(), Some(Fault::FirstKill | Fault::Reject | Fault::Transactions))
                 && all().filter(|it| it.is_long()).count() <= MAX_LONG
-                && stage.probe + stage.closing() + all().map(|it| it.records(stage)).sum::<u64>() <= RECORDS
+                && stage.probe + stage.closing() + all().map(|it| it.records(stage)).sum::<u64>() <= most
         };
-        match packs.iter_mut().find(has_room) {
-            Some(pack) => pack.push(round),
+        match packs.iter_mut().enumerate().find(has_room) {
+            Some((_, pack)) => pack.push(round),
             None => packs.push(vec![round]),
         }
     }

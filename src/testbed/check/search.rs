@@ -5,23 +5,23 @@
 use std::{ops::ControlFlow, sync::Arc};
 
 use retrial_env::Lock;
-use retrial_harness::report::Severity;
 use retrial_hunt::Anomaly;
 use retrial_plan::Plan;
 use retrial_trial::sweep;
 use retrial_types::{SortedMap, SortedSet};
 
-use crate::accept::{Occurrence, has_new_failure};
+use crate::accept::has_new_failure;
 use crate::attempt::{Attempt, Tried};
+use crate::contracts::is_confirmed;
 use crate::error::CheckError;
 use crate::options::{Options, Progress};
-use crate::outcome::{Outcome, severity};
+use crate::outcome::Outcome;
 use crate::planning::{Corpus, early_commits, pairs, singles};
 use crate::reduce::reduce;
 use crate::reference::Reference;
 use crate::rounds::{Round, Setting, packs};
-use crate::space::{Fault, Load, condition};
-use crate::stage::Stage;
+use crate::space::{Fault, Load};
+use crate::stage::{Serial, Stage};
 
 /// The random rounds that are generated before the corpus learns from them.
 const GENERATION: usize = 96;
@@ -34,9 +34,31 @@ const GENERATION: usize = 96;
 pub fn check(
     plan: &Plan,
     options: &Options,
-    progress: impl FnMut(Progress) -> ControlFlow<()> + Send,
+    mut progress: impl FnMut(Progress) -> ControlFlow<()> + Send,
 ) -> Result<Outcome, CheckError> {
-    let reference = match Reference::of(plan, options) {
+    let outcome = search(plan, options, Serial::Brief, &mut progress)?;
+    // A program may treat one of many records differently, or write a rare random value. Brief serial runs then propose too
+    // strict a contract, and its false alarm needs many records, or does not occur on every seed.
+    let mut failures = outcome.findings.iter().filter(|finding| outcome.is_required(finding));
+    let Some(doubtful) = failures.find(|finding| !finding.is_certain()) else { return Ok(outcome) };
+    if progress(Progress::Doing("making longer serial runs, to confirm the contract")).is_break()
+        || is_confirmed(&doubtful.attempt.stage, options)
+    {
+        return Ok(outcome);
+    }
+    let _ = progress(Progress::Results(&Outcome::unstarted(&plan.name, plan.run.seed, options)));
+    search(plan, options, Serial::Full, &mut progress)
+}
+
+fn search(
+    plan: &Plan,
+    options: &Options,
+    serial: Serial,
+    mut progress: impl FnMut(Progress) -> ControlFlow<()> + Send,
+) -> Result<Outcome, CheckError> {
+    // Whether to go on is asked again after each trial.
+    let _ = progress(Progress::Doing("running without faults"));
+    let reference = match Reference::of(plan, options, serial) {
         Err(CheckError::Breach { of, breach }) => {
             return Ok(Outcome { breach: Some((of, breach)), ..Outcome::empty(plan, options) });
         }
@@ -66,10 +88,11 @@ pub fn check(
             it.bug.is_some() || (options.fails_fast && has_new_failure(it, &options.accepted))
         }),
         progress: Lock::new((progress, Progress::Planned(0, own.len()))),
-        announced: Lock::new(SortedSet::new()),
+        so_far: Lock::new(Outcome { is_cut_short: true, is_unfinished: true, ..outcome.clone() }),
     };
     let mut tried = reference.tried;
-    tried.iter().for_each(|it| search.announce(it));
+    search.announce(&tried);
+    search.has_ended |= search.advance(0).is_break();
     tried.extend(search.singles(own, &mut outcome));
     let mut pairs = pairs(stage, &reference.points, &tried, options);
     let is_aimed = options.allows(Fault::Kill)
@@ -84,21 +107,24 @@ pub fn check(
     outcome.coverage.pairs.planned = pairs.len() + aimed.len();
     aimed.truncate(options.pairs.div_ceil(4));
     pairs.truncate(options.pairs - aimed.len());
+    search.so_far.lock().coverage = outcome.coverage.clone();
     search.plan(pairs.len() + aimed.iter().map(|it| it.rounds.len()).sum::<usize>());
     let mut second = search.run(&aimed);
     second.retain(|it| aimed.iter().any(|own| own.round() == it.round()));
-    second.extend(search.run(&search.attempts(pairs)));
+    second.extend(search.run(&search.attempts(pairs, false)));
     outcome.coverage.pairs.tried = second.iter().filter(|it| it.has_fired).count();
     let mut corpus = Corpus::new(plan.run.seed.wrapping_add(options.shard.index));
     for tried in tried.into_iter().chain(second) {
         corpus.add(&tried, true);
-        outcome.add(tried);
+        outcome.add(&tried);
     }
     outcome
         .coverage
         .gaps
         .extend(search.has_ended.then(|| "anything after the search was stopped".to_owned()));
     outcome.is_cut_short = search.has_ended;
+    *search.so_far.lock() = outcome.clone();
+    search.announce(&[]);
     search.at_random(corpus, &mut outcome);
     search.reduce(&mut outcome);
     Ok(outcome)
@@ -113,14 +139,15 @@ struct Search<'s, P> {
     is_slow_to_settle: bool,
     has_ended: bool,
     progress: Lock<(P, Progress<'static>)>,
-    announced: Lock<SortedSet<(usize, Severity, String)>>,
+    /// The results in the order in which the trials end.
+    so_far: Lock<Outcome>,
 }
 
 impl<P: FnMut(Progress) -> ControlFlow<()> + Send> Search<'_, P> {
     fn singles(&mut self, own: Vec<Round>, outcome: &mut Outcome) -> Vec<Tried> {
         let (mut long, short): (Vec<_>, Vec<_>) = own.into_iter().partition(Round::is_long);
         let without_faults = self.confirmed.clone();
-        let mut tried = self.run(&self.attempts(short));
+        let mut tried = self.run(&self.attempts(short, true));
         let implied = long.extract_if(.., |long| {
             let failed = tried.iter().filter(|it| {
                 // Only a failure of the check makes the long form needless: it may hide another behind an accepted one.
@@ -140,7 +167,7 @@ impl<P: FnMut(Progress) -> ControlFlow<()> + Send> Search<'_, P> {
         });
         let missed: Vec<_> = missed.collect();
         self.plan(missed.len());
-        let later = self.run(&self.attempts([missed, long].concat()));
+        let later = self.run(&self.attempts([missed, long].concat(), false));
         outcome.coverage.missed =
             later.iter().filter(|it| !it.has_fired).map(|it| it.round().clone()).collect();
         tried.extend(later);
@@ -156,6 +183,7 @@ impl<P: FnMut(Progress) -> ControlFlow<()> + Send> Search<'_, P> {
         while !self.has_ended && self.advance(0).is_continue() {
             let mut attempts = self.attempts(
                 (0..GENERATION).map_while(|_| corpus.vary(self.stage, self.options)).collect(),
+                false,
             );
             for attempt in &mut attempts {
                 seed = seed.wrapping_add(1);
@@ -165,7 +193,7 @@ impl<P: FnMut(Progress) -> ControlFlow<()> + Send> Search<'_, P> {
             for tried in self.run(&attempts) {
                 outcome.coverage.random += usize::from(tried.has_fired);
                 corpus.add(&tried, false);
-                outcome.add(tried);
+                outcome.add(&tried);
             }
         }
     }
@@ -177,7 +205,10 @@ impl<P: FnMut(Progress) -> ControlFlow<()> + Send> Search<'_, P> {
             self.advance(1).is_continue().then(|| reduce(finding, outcome.is_required(finding)))
         };
         sweep(&outcome.findings, self.options.threads, run, |index, it| {
-            it.iter().for_each(|it| reduced.lock()[index] = it.clone())
+            let Some(finding) = it else { return };
+            reduced.lock()[index] = finding.clone();
+            *self.so_far.lock() = Outcome { findings: reduced.lock().clone(), ..outcome.clone() };
+            self.announce(&[]);
         });
         outcome.findings.clear();
         reduced.into_inner().into_iter().for_each(|it| outcome.add_finding(it));
@@ -199,28 +230,34 @@ impl<P: FnMut(Progress) -> ControlFlow<()> + Send> Search<'_, P> {
         report(*progress)
     }
 
-    /// Reports what a round is the first to show. One example of an allowed violation is enough.
-    fn announce(&self, tried: &Tried) {
-        for (claim, occurrence) in Occurrence::all(tried) {
-            let accepted = occurrence.accepted_by(&self.options.accepted);
-            let severity = severity(self.stage.claims[claim].is_required, accepted);
-            let Occurrence { title, faults, .. } = occurrence;
-            let line = format!("{title} under {}", condition(&faults));
-            let kind = if severity == Severity::Allowed { String::new() } else { title };
-            if self.announced.lock().insert((claim, severity, kind)) {
-                // The next `advance` asks again whether to go on.
-                let _ = self.progress.lock().0(Progress::Found(severity, &line));
+    /// Reports the results so far, with these rounds.
+    fn announce(&self, rounds: &[Tried]) {
+        let (mut so_far, (report, progress)) = (self.so_far.lock(), &mut *self.progress.lock());
+        for tried in rounds {
+            let coverage = &mut so_far.coverage;
+            match (tried.round().fault().filter(|_| tried.has_fired), &progress) {
+                (None, _) => {}
+                (_, Progress::Random(_)) => coverage.random += 1,
+                _ if tried.round().faults.len() > 1 => coverage.pairs.tried += 1,
+                // A pair may repeat the single faults that came before it.
+                (Some(fault), _) => {
+                    let share = coverage.faults.entry(fault).or_default();
+                    share.tried = share.planned.min(share.tried + 1);
+                }
             }
+            so_far.add(tried);
         }
+        // The next `advance` asks again whether to go on.
+        let _ = report(Progress::Results(&so_far));
     }
 
-    fn attempts(&self, rounds: Vec<Round>) -> Vec<Attempt> {
+    fn attempts(&self, rounds: Vec<Round>, is_first: bool) -> Vec<Attempt> {
         let attempt = |rounds| Attempt {
             stage: Arc::clone(self.stage),
             rounds,
             seed: self.stage.plan.run.seed,
         };
-        packs(self.stage, rounds).into_iter().map(attempt).collect()
+        packs(self.stage, rounds, is_first).into_iter().map(attempt).collect()
     }
 
     /// Returns the results of all rounds or, if the search ends early, of the first ones.
@@ -273,7 +310,7 @@ impl<P: FnMut(Progress) -> ControlFlow<()> + Send> Search<'_, P> {
                 self.options.fails_fast && has_new_failure(it, &self.options.accepted)
             });
             tried.truncate(failure.map_or(usize::MAX, |it| it + 1));
-            tried.iter().for_each(|it| self.announce(it));
+            self.announce(&tried);
             let flow = self.advance(tried.len());
             all.extend(tried);
             failure.map_or(flow, |_| ControlFlow::Break(()))?;

@@ -17,12 +17,25 @@ use crate::outputs::is_internal;
 pub(crate) const BACKOFF: Span = Span::from_millis(10_000);
 /// The time after which a program that a step has ended is restarted.
 pub(crate) const RESTART: Span = Span::from_millis(1_000);
-/// The records of each paced producer. More would fit more rounds into a trial, and make the serial runs longer.
+/// The records of each source in a full serial run, and so the most that a trial can send unless its contracts are general.
 pub(crate) const RECORDS: u64 = 240;
+/// The least records of each source in a brief serial run, which suffices for a general contract.
+pub(crate) const BRIEF: u64 = 40;
+/// The most records of each source in a trial with general contracts. More would leave too few trials for several cores.
+const GENERAL: u64 = 720;
 /// The least records of a burst: two for each of discovery's keys, so that their order matters.
 const BURST: u64 = 10;
 /// The most records of one round's load, and so the most samples that every round can send.
 pub(crate) const MAX_LOAD: u64 = 40;
+
+/// How much of the input of paced sources the serial runs have.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Serial {
+    /// Only enough to show what each sample causes.
+    Brief,
+    /// All that a trial sends.
+    Full,
+}
 
 /// What all trials of a check share.
 #[derive(Clone, Debug)]
@@ -156,15 +169,18 @@ impl Stage {
     pub fn judges_extras(&self, producer: &str) -> bool {
         let mut samples =
             self.setup.contracts.values().filter_map(|it| it.owed_by_sample.get(producer));
-        // A number that grows beside the id may pass a threshold that the serial run has not reached.
-        let grows = |TextTemplate(it): &TextTemplate| {
-            it.matches("{i}").count() > usize::from(!it.contains("{id}") && !it.contains("{uuid}"))
-        };
-        let own = &self.plan.producers[producer];
         self.plan.run.paced
-            && !own.samples.iter().chain([&own.value]).any(grows)
+            && !templates(&self.plan, producer).into_iter().any(grows)
             && !self.has_totals()
             && samples.all(|it| it.iter().any(|owed| !owed.is_empty()))
+    }
+
+    /// True if its contracts judge all further records as exactly as those of the serial runs.
+    pub fn is_general(&self) -> bool {
+        self.sources().all(|source| self.judges_extras(source))
+            && self.setup.contracts.values().all(|contract| {
+                contract.is_general && contract.problem.is_none() && !contract.has_unjudged()
+            })
     }
 
     /// Fails if a program is wrong even in a serial run.
@@ -198,11 +214,45 @@ impl Stage {
     }
 }
 
-/// Returns the plan with input that steps send round by round.
+/// Returns the templates of the values of a producer, or of the requests of a caller.
+fn templates<'p>(plan: &'p Plan, source: &str) -> Vec<&'p TextTemplate> {
+    match plan.callers.get(source) {
+        Some(caller) => caller.body.iter().chain([&caller.call]).collect(),
+        None => {
+            plan.producers[source].samples.iter().chain([&plan.producers[source].value]).collect()
+        }
+    }
+}
+
+/// True if a number grows beside the id. It may pass a threshold that the serial run has not reached.
+fn grows(TextTemplate(text): &TextTemplate) -> bool {
+    text.matches("{i}").count() > usize::from(!text.contains("{id}") && !text.contains("{uuid}"))
+}
+
+/// Returns the most records that a trial may send from each source.
+pub(crate) fn capacity(plan: &Plan) -> u64 {
+    let simulated = plan
+        .producers
+        .values()
+        .filter(|producer| !producer.is_program())
+        .map(|producer| producer.records);
+    let callers = plan
+        .callers
+        .iter()
+        .filter(|(name, _)| plan.has_contract(name))
+        .map(|(_, caller)| caller.requests);
+    match simulated.chain(callers).max().unwrap_or(RECORDS) {
+        ..RECORDS if plan.run.paced => GENERAL,
+        records => records,
+    }
+}
+
+/// Returns the plan with input that steps send round by round. It has full serial runs anyway if its templates or its saved
+/// contracts show that brief ones do not suffice.
 ///
 /// # Errors
 /// Says why its input has to be sent as the scenario says.
-pub(crate) fn paced(plan: &Plan) -> Result<Plan, &'static str> {
+pub(crate) fn paced(plan: &Plan, serial: Serial) -> Result<Plan, &'static str> {
     let producers = || plan.producers.values().filter(|it| !it.is_program());
     let schedules = producers().map(|it| (&it.start, it.records, it.every));
     let schedules: Vec<_> = schedules
@@ -236,12 +286,27 @@ pub(crate) fn paced(plan: &Plan) -> Result<Plan, &'static str> {
     if let Some((_, why)) = obstacles.into_iter().find(|it| it.0) {
         return Err(why);
     }
+    let sources = plan
+        .producers
+        .iter()
+        .filter(|(_, it)| !it.is_program())
+        .map(|(name, _)| name)
+        .chain(plan.callers.keys());
+    let mut all = sources.flat_map(|source| templates(plan, source));
+    let is_brief = serial == Serial::Brief
+        && all.all(|template| !grows(template) && !template.0.contains("{i%"))
+        && producers()
+            .flat_map(|producer| producer.headers.values())
+            .all(|header| !header.0.contains("{i%"))
+        && plan.contract.values().all(|contract| !contract.is_saved() || contract.is_general());
+    let brief = producers().map(|producer| 2 * producer.samples.len() as u64).fold(BRIEF, u64::max);
+    let records = if is_brief { brief } else { RECORDS };
     let mut plan = plan.clone();
     plan.run.paced = true;
-    plan.producers.values_mut().filter(|it| !it.is_program()).for_each(|it| it.records = RECORDS);
+    plan.producers.values_mut().filter(|it| !it.is_program()).for_each(|it| it.records = records);
     let callers: Vec<_> =
         plan.callers.keys().filter(|name| plan.has_contract(name)).cloned().collect();
-    callers.iter().for_each(|name| plan.callers[name].requests = RECORDS);
+    callers.iter().for_each(|name| plan.callers[name].requests = records);
     Ok(plan)
 }
 
@@ -252,7 +317,7 @@ fn probe(plan: &Plan) -> (u64, Vec<String>) {
         plan.producers.iter().filter(|(_, it)| plan.run.paced && !it.is_program())
     {
         let count = plan.topics.get(&producer.topic).map_or(1, |it| it.partitions as i32);
-        let records = keys_and_partitions(plan, name, count).unwrap_or_default();
+        let records = keys_and_partitions(plan, name, capacity(plan), count).unwrap_or_default();
         let reached =
             |records: &[(_, i32)]| records.iter().map(|it| it.1).collect::<SortedSet<_>>();
         let all = reached(&records);

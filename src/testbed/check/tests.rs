@@ -13,7 +13,7 @@ use crate::planning::singles;
 use crate::points::Point;
 use crate::reference::Reference;
 use crate::rounds::{packs, plan_of};
-use crate::stage::{Stage, base_plan, paced};
+use crate::stage::{Serial, Stage, base_plan, paced};
 use crate::{Fault, Options, Outcome, Progress, Semantics, check};
 
 const COMMITS_LAST: &str = r#"app.loop = ["poll", "process", "commit"]
@@ -156,7 +156,7 @@ fn the_matrix_tells_a_violation_from_a_pass_and_from_what_was_not_tried() {
 fn a_finding_is_announced_during_the_search_and_an_interrupted_report_has_no_tick() {
     let mut is_found = false;
     let until_found = |progress: Progress| {
-        is_found |= matches!(progress, Progress::Found(Severity::Allowed, it) if it.contains("duplicates work"));
+        is_found |= matches!(progress, Progress::Results(so_far) if so_far.findings.iter().any(|it| so_far.title(it).contains("duplicates work")));
         if is_found { ControlFlow::Break(()) } else { planned(progress) }
     };
     let outcome =
@@ -310,7 +310,8 @@ fn a_plan_without_work_is_an_error_and_not_a_pass() {
 fn every_fault_at_every_point_is_a_valid_scenario_even_among_namesakes() {
     let text = to_toml(&plan(TRANSACTIONAL));
     for text in [text.replace("orders", "billing").replace("invoices", "shop"), text] {
-        let Reference { stage, points, .. } = Reference::of(&load(&text), &options()).unwrap();
+        let Reference { stage, points, .. } =
+            Reference::of(&load(&text), &options(), Serial::Brief).unwrap();
         let rounds = singles(&stage, &points);
         for round in rounds.chunks(1) {
             let faulty = plan_of(&stage, round, false);
@@ -410,7 +411,7 @@ servers.db.kind = "postgres"
 producers.shop = { topic = "orders", records = 20, key = "k{i%7}", value = "{uuid} {i%2}" }
 groups.billing = { program = ["true"], topics = ["orders"], members = 2, effect.call = "POST http://api/charges" }"#,
     );
-    let stage = Stage::new(&paced(&plan).unwrap(), &options());
+    let stage = Stage::new(&paced(&plan, Serial::Brief).unwrap(), &options());
     let point = |name, what: &str, peer: Option<&str>| {
         let kind = retrial_trial::ActKind { actor: "billing".into(), name, what: what.into() };
         Point { kind, peer: peer.map(Into::into), is_write: true, times: 1 }
@@ -424,7 +425,7 @@ groups.billing = { program = ["true"], topics = ["orders"], members = 2, effect.
     let rounds = singles(&stage, &points);
     Fault::all()
         .for_each(|fault| assert!(rounds.iter().any(|it| it.fault() == Some(fault)), "{fault}"));
-    for pack in packs(&stage, rounds) {
+    for pack in packs(&stage, rounds, true) {
         let plan = plan_of(&stage, &pack, false);
         assert_eq!(*load(&to_toml(&plan)), plan);
     }

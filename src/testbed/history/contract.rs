@@ -21,6 +21,8 @@ pub struct ContractSetup {
     pub owed_by_topic: BTreeMap<Arc<str>, Vec<usize>>,
     /// True if a total is known only for the whole input, and not after each record.
     pub needs_whole_input: bool,
+    /// True if an input that the serial run does not have is judged as exactly as one that it has.
+    pub is_general: bool,
     /// What was not tested, and keeps a check from passing.
     pub untested: Vec<Question>,
     /// Why nothing can be judged, with the remedy. Its subject is "it", the program.

@@ -178,6 +178,16 @@ impl ContractPlan {
         !self.causes.is_empty() && !self.is_outdated
     }
 
+    /// True if `causes` says what every record of a sample owes, so that a serial run need not have each of them.
+    pub fn is_general(&self) -> bool {
+        let is_general = |cause: &CausedOutput| {
+            cause.sample.is_some()
+                && cause.times != Some(0)
+                && cause.content.values().all(|value| !value.contains("{serial}"))
+        };
+        self.by_final_value.is_empty() && self.causes.iter().all(is_general)
+    }
+
     /// Returns it without what a proposal has taken from the serial runs, so that the next one starts afresh.
     pub fn without_proposal(&self) -> ContractPlan {
         let mut kept = ContractPlan {

@@ -372,6 +372,26 @@ fn an_edit_of_a_computed_value_or_of_a_header_is_a_difference() {
 }
 
 #[test]
+fn a_general_contract_judges_a_record_that_the_serial_run_does_not_have() {
+    let is_general =
+        |program: Program| terms(&proposal(&plan(""), program).contract, program).setup.is_general;
+    let keyed: Program = |i, _| format!("POST id=order-{i} !idempotency-key=for-order-{i}");
+    assert!(is_general(keyed));
+    assert_eq!(judge(keyed, &[0, 1, 2, 3, 9], ""), "");
+    let changed = "9; POST id=order-9 !idempotency-key=other";
+    assert_eq!(
+        judge(keyed, &[0, 1, 2, 3], changed),
+        r#"mask."POST" = ["headers.idempotency-key"]"#
+    );
+    assert_eq!(judge(keyed, &[0, 1, 2, 3, 9], "POST id=null"), "Excess");
+    assert!(!is_general(|i, _| format!("POST id=order-{i} !idempotency-key={}", i * 1_234)));
+    assert!(!is_general(|i, _| format!("POST id=order-{i} price={}", i * 1_234)));
+    assert!(!is_general(|i, _| format!("POST id=order-{i}; POST text=hello")));
+    assert!(!is_general(|i, _| if i < 2 { String::new() } else { format!("POST id=order-{i}") }));
+    assert!(!is_general(sum));
+}
+
+#[test]
 fn an_output_that_looks_like_a_mask_is_compared() {
     let program: Program = |i, _| format!("POST id=order-{i} glob={{*}}");
     assert_eq!(judge(program, &[0, 1, 2, 3], ""), "");

@@ -57,6 +57,8 @@ pub struct Program {
     pub topic: Option<String>,
     pub line: Option<String>,
     pub outputs: Vec<(String, Option<Level>)>,
+    /// True with `--write`.
+    pub is_to_be_saved: bool,
 }
 
 /// What is tried if the program does no work.
@@ -499,7 +501,12 @@ fn formats(all: &[String]) -> Result<Vec<(Option<String>, Format)>, String> {
             Some((schema, message)) => serde_json::json!({ "schema": schema, "message": message }),
             None => format.into(),
         };
-        Ok((topic, serde_json::from_value(format).map_err(|error| format!("{text}: {error}"))?))
+        let mut format =
+            serde_json::from_value(format).map_err(|error| format!("{text}: {error}"))?;
+        if let Format::Schema(schema) = &mut format {
+            project::embed_if_elsewhere(schema)?;
+        }
+        Ok((topic, format))
     });
     parsed.collect()
 }

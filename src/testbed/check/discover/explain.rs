@@ -3,13 +3,16 @@
 use std::path::Path;
 
 use retrial_checker::{Trial, TrialEnd};
-use retrial_history::{ClientEvent, PROGRAM_FAILED, ProgramEvent};
-use retrial_plan::{ServiceKind, shortened};
+use retrial_history::{ClientEvent, Event, PROGRAM_FAILED, ProgramEvent};
+use retrial_plan::{EventName, ServiceKind, TextTemplate, shortened};
 use retrial_trial::Protocol;
+use retrial_types::SortedSet;
 
 use super::draft::Draft;
 use super::plan::written;
 use super::probes::{SECOND, is_error};
+use super::samples::Sample;
+use crate::points::activities;
 
 /// Why a discovery cannot go on.
 pub(super) struct Problem {
@@ -100,6 +103,69 @@ pub(super) fn first_error(trial: &Trial, since: u64) -> Option<String> {
             .filter(|it| ***it != *first)
             .map_or(first.clone(), |it| format!("{first} / {}", shortened(it, 400))),
     )
+}
+
+/// Says whether the program has fetched the samples from this second on, and what it did after the first.
+pub(super) fn how_far(trial: &Trial, since: u64) -> String {
+    let own = trial
+        .history
+        .events
+        .iter()
+        .filter(|event| event.at >= since * SECOND && !trial.plan.has_sink_at(&event.node));
+    let is_input = |event: &&Event| matches!(event.kind.program(), Some(ProgramEvent::Input(_)));
+    let (fetched, sent) = (
+        own.clone().filter(is_input).count(),
+        trial
+            .plan
+            .producers
+            .values()
+            .filter(|it| !it.is_program())
+            .map(|it| it.records)
+            .sum::<u64>(),
+    );
+    let Some(first) = own.clone().find(is_input) else {
+        return format!("It has fetched none of the {sent} records that were sent");
+    };
+    let requests = activities(trial)
+        .into_iter()
+        .filter(|act| act.event > first.id && act.point.kind.name == EventName::Requested);
+    let requests: SortedSet<_> = requests.map(|act| act.point.kind.what).collect();
+    let requests = Vec::from_iter(requests.iter().take(5).map(|what| &**what)).join(", ");
+    let last = lines(trial, first.at / SECOND).filter(|(_, is_own)| *is_own).last();
+    let last = last.map_or("printed nothing".to_owned(), |(line, _)| {
+        format!("printed `{}` last", shortened(line, 200))
+    });
+    let requests = if requests.is_empty() {
+        "sent no request to a peer".to_owned()
+    } else {
+        format!("sent {requests}")
+    };
+    format!("It has fetched {fetched} of {sent} records, then {requests}, and {last}")
+}
+
+/// Says why the samples cannot be repeated with other ids, and what to supply; `None` if they can.
+fn unvaried(Draft { input, .. }: &Draft<'_>) -> Option<String> {
+    let variants = input.chains.iter().flat_map(|chain| &chain.variants);
+    let fields: SortedSet<_> =
+        variants.flat_map(|variant| &variant.fields).map(String::as_str).collect();
+    let error = input
+        .error_of_variants()
+        .map(|line| format!(", and prints `{}`", shortened(line, 200)))
+        .unwrap_or_default();
+    let is_varied =
+        |sample: &&Sample| sample.texts().any(|text| TextTemplate(text.clone()).is_varied());
+    let why = match Vec::from_iter(fields).join(" or ") {
+        _ if input.templates().iter().flatten().all(is_varied) => return None,
+        fields if fields.is_empty() || !input.is_fixed() => {
+            "a sample has nothing that looks like an id".to_owned()
+        }
+        fields => format!(
+            "the program does not work on copies of the samples with another {fields}{error}"
+        ),
+    };
+    Some(format!(
+        "Each fault needs a trial of its own, which is slow: {why}. Put {{i}} or {{uuid}} into a field that may be new in each record"
+    ))
 }
 
 /// True if the program or its database says that a table does not exist.
@@ -236,6 +302,7 @@ pub(super) fn notes(draft: &Draft<'_>) -> Vec<String> {
     );
     let error = draft.input.lasting_error();
     notes.extend(error.map(|it| format!("Even without faults it prints `{}`", shortened(it, 300))));
+    notes.extend(unvaried(draft));
     notes.extend(draft.alone.map(|why| format!("One member: {why}")));
     notes
 }

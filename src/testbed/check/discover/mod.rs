@@ -46,7 +46,7 @@ use self::plan::{CALM, Purpose, START_SECONDS};
 use self::probes::Input;
 pub use self::samples::{Request, Response, Sample};
 use self::variants::Chain;
-use crate::stage::{base_plan, economise, paced};
+use crate::stage::{Serial, base_plan, economise, paced};
 
 /// The most trials of a discovery.
 const MAX_TRIALS: usize = 20;
@@ -150,17 +150,22 @@ impl Search<'_> {
                 (trial, problem) = self.probe()?;
             }
         }
-        if problem.is_none() && self.draft.input.lasting_error().is_none() {
-            return Ok(trial);
-        }
         let (draft, known) = (&self.draft, self.draft.guesses.clone());
         let has_schema = draft.program.value_formats.iter().any(|it| it.contains('.'));
         let framing =
             has_schema && draft.group.is_some() && !draft.uses(ServiceKind::SchemaRegistry);
-        let status = draft.input.work().any(|it| it.starts_with("POST "))
+        let has_erred = problem.is_some() || draft.input.lasting_error().is_some();
+        // A program may drop what it cannot decode without a word, and work on its other topics.
+        let idle = draft.input.idle();
+        if !has_erred && (idle == 0 || !framing) {
+            return Ok(trial);
+        }
+        let status = has_erred
+            && draft.input.work().any(|it| it.starts_with("POST "))
             && draft.program.responses.is_empty();
-        let has_times =
-            draft.ready > 0 && draft.program.samples.iter().any(|it| it.at_start() != *it);
+        let has_times = has_erred
+            && draft.ready > 0
+            && draft.program.samples.iter().any(|it| it.at_start() != *it);
         let guesses = [
             framing.then(|| Guesses { is_framed: !known.is_framed, ..known.clone() }),
             has_times.then(|| Guesses { moves_times: true, ..known.clone() }),
@@ -174,7 +179,9 @@ impl Search<'_> {
         for guess in guesses.into_iter().flatten() {
             self.draft.guesses = guess;
             if let (trial, None) = self.probe()?
-                && (problem.is_some() || self.draft.input.lasting_error().is_none())
+                && (problem.is_some()
+                    || self.draft.input.idle() < idle
+                    || (has_erred && self.draft.input.lasting_error().is_none()))
             {
                 return Ok(trial);
             }
@@ -346,7 +353,8 @@ fn load(draft: &Draft<'_>, purpose: Purpose) -> Result<Plan, Problem> {
 fn has_local_state(draft: &Draft<'_>) -> Result<bool, Problem> {
     let plan = load(draft, Purpose::Check)?;
     // The check needs these very serial runs.
-    let setup = setup_of(&base_plan(paced(&plan).as_ref().unwrap_or(&plan), &[]));
+    let serial = if draft.program.is_to_be_saved { Serial::Full } else { Serial::Brief };
+    let setup = setup_of(&base_plan(paced(&plan, serial).as_ref().unwrap_or(&plan), &[]));
     let mut outputs = setup.contracts.values().flat_map(|it| &it.outputs);
     Ok(outputs
         .any(|it| matches!(it.standing, Standing::Judged { is_state: true, is_local: true, .. })))
@@ -404,7 +412,7 @@ fn obstacle(draft: &Draft<'_>, trial: &Trial, start: u64) -> Option<Problem> {
         && input.work().next().is_none()
         && (has_store || first_error(trial, start).is_some())
     {
-        "the samples cause no output other than logs".to_owned()
+        format!("the samples cause no output other than logs. {}", explain::how_far(trial, start))
     } else {
         return None;
     };

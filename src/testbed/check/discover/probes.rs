@@ -273,6 +273,19 @@ impl Input {
             .map(|(id, it)| (&self.chains[id.0].samples[0], it))
     }
 
+    /// Returns the number of chains that cause no work.
+    pub fn idle(&self) -> usize {
+        self.originals().filter(|(_, effects)| effects.work.is_empty()).count()
+    }
+
+    /// Returns the first error that the program has printed for a variant.
+    pub fn error_of_variants(&self) -> Option<&String> {
+        self.tried
+            .iter()
+            .filter(|(id, _)| id.1.is_some())
+            .find_map(|(_, effects)| effects.error.as_ref())
+    }
+
     /// Returns an error that the program prints both for a sample and for its best variant.
     pub fn lasting_error(&self) -> Option<&String> {
         self.originals()

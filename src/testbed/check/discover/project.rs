@@ -9,8 +9,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use retrial_plan::{Environment, ServerKind};
-use retrial_scenario::{Variables, interpolate};
+use retrial_plan::{Environment, SchemaPlan, ServerKind};
+use retrial_scenario::{Variables, below_current_directory, interpolate};
 use serde_yaml_ng::Value;
 
 const MAX_FILE_BYTES: u64 = 4 << 20;
@@ -240,6 +240,34 @@ impl Reader<'_> {
             init: init.map(|it| it.display().to_string()).collect(),
         })
     }
+}
+
+/// Reads the files of a schema outside of the current directory, which a scenario may not refer to.
+///
+/// # Errors
+/// Fails if one cannot be read.
+#[allow(clippy::disallowed_methods, reason = "the user's files, outside any trial")]
+pub(super) fn embed_if_elsewhere(schema: &mut SchemaPlan) -> Result<(), String> {
+    const MAX_FILES: usize = 100;
+    let main = PathBuf::from(&schema.schema);
+    let is_elsewhere = main.is_file() && below_current_directory(&main).is_none();
+    let Some(kind) = schema.schema_type().filter(|_| is_elsewhere) else { return Ok(()) };
+    schema.schema = main.file_name().unwrap_or_default().to_string_lossy().into_owned();
+    let mut open = vec![(schema.schema.clone(), main)];
+    while let Some((name, path)) = open.pop().filter(|_| schema.files.len() < MAX_FILES) {
+        let text = std::fs::read_to_string(&path)
+            .map_err(|error| format!("cannot read {}: {error}", path.display()))?;
+        let imports = retrial_payloads::imports(kind, &text)
+            .into_iter()
+            .filter(|import| *import != name && !schema.files.contains_key(import));
+        open.extend(imports.filter_map(|import| {
+            let found =
+                path.ancestors().skip(1).map(|root| root.join(&import)).find(|file| file.is_file());
+            Some((import, found?))
+        }));
+        schema.files.insert(name, text);
+    }
+    Ok(())
 }
 
 #[cfg(test)]

@@ -6,8 +6,9 @@
 use apache_avro::reader::datum::GenericDatumReader;
 use apache_avro::schema::{DecimalSchema, NamesRef, RecordSchema, ResolvedSchema, UnionSchema};
 use apache_avro::schema_compatibility::{Compatibility, SchemaCompatibility};
+use apache_avro::validator::{SchemaNameValidator, set_schema_name_validator};
 use apache_avro::writer::datum::GenericDatumWriter;
-use apache_avro::{BigDecimal, Decimal, Schema, types::Value as Datum};
+use apache_avro::{AvroResult, BigDecimal, Decimal, Schema, types::Value as Datum};
 use jiff::{Timestamp, civil, tz::Offset};
 use serde_json::{Map, Value};
 
@@ -27,8 +28,21 @@ const MAX_SCALE: i64 = 1000;
 
 pub(crate) struct Avro(Schema);
 
+/// Accepts any name of a type, such as `order-created`. The specification does not, but several libraries do, and no name is
+/// a part of the binary encoding.
+struct AnyName;
+
+impl SchemaNameValidator for AnyName {
+    /// Returns where the name begins, after its namespace.
+    fn validate(&self, full_name: &str) -> AvroResult<usize> {
+        Ok(full_name.rfind('.').map_or(0, |dot| dot + 1))
+    }
+}
+
 impl Avro {
     pub fn parse(source: &Source, imports: &[Source]) -> Result<Self, String> {
+        // Only the first call has an effect.
+        let _ = set_schema_name_validator(Box::new(AnyName));
         // The library's syntax errors have no line.
         source.json()?;
         let invalid = |error: apache_avro::Error| format!("{}: {error}", source.name);

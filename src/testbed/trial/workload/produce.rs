@@ -300,17 +300,18 @@ fn header(name: String, value: String) -> RecordHeader {
     RecordHeader { key: StrBytes::from_string(name), value: Some(value.into()) }
 }
 
-/// Returns the key of each record of a simulated producer, and the partition to which a `send` step would send it if the topic
+/// Returns the key of each of the first records of a simulated producer, and the partition to which a `send` step would send it if the topic
 /// had this many; `None` if a record cannot be made.
 pub fn keys_and_partitions(
     plan: &retrial_plan::Plan,
     name: &str,
+    records: u64,
     partitions: i32,
 ) -> Option<Vec<(Vec<u8>, i32)>> {
     let producer = plan.producers.get(name)?;
     let generator =
         Generator::new(name, producer, &mut retrial_payloads::Schemas::new(plan).ok()?).ok()?;
-    let all = (0..producer.records).map(|number| {
+    let all = (0..records).map(|number| {
         let key = generator.generate(number, i64::from(u32::MAX) << 8).ok()?.key;
         let hashed = key
             .as_ref()
